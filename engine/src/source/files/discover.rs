@@ -40,6 +40,9 @@ pub(super) async fn columns(
             let files = footers.iter().map(|(name, footer)| (name.as_str(), &footer.schema));
             let table = declared_or_united(declared, files)?;
             spec.has_other_case = footers.iter().any(|(_, footer)| has_other_case(&table, &footer.schema));
+            let is_lacking =
+                |name: &String| footers.iter().any(|(_, footer)| schema::column_of(&footer.schema, name).is_none());
+            spec.partly_in_folders.retain(is_lacking);
             spec.rows = usize::try_from(footers.iter().map(|(_, footer)| footer.rows).sum::<u64>()).ok();
             row_groups = footers.into_iter().map(|(_, footer)| footer.row_groups).collect();
             table
@@ -74,21 +77,26 @@ pub(super) async fn columns_beside(
     }
     let Some(first_file) = listing.files.iter().find(|file| file.size > 0) else { return Ok(None) };
     let first = Listing { files: vec![first_file.clone()], ..listing.clone() };
-    let mut spec = ScanSpec { is_declared: false, ..spec.clone() };
-    let found = match spec.format {
-        FileFormat::Csv => csv::columns(&first, &mut spec, None).await?,
-        FileFormat::Json => json::columns(&first, &mut spec, None).await?,
-        FileFormat::Avro => avro::columns(listing.open(first_file)).await?,
-        FileFormat::Parquet => parquet::footer(listing.open(first_file)).await?.schema,
-        FileFormat::Xlsx => xlsx::columns_of(listing.open(first_file), spec.excel.clone()).await?.columns,
-    };
-    let has_names = match spec.format {
-        FileFormat::Csv => spec.csv.header,
-        FileFormat::Xlsx => spec.excel.header,
-        FileFormat::Json | FileFormat::Parquet | FileFormat::Avro => true,
-    };
+    let found = own_columns(&first, spec).await?;
     // Without names only the number of columns tells whether the folder's is among them.
-    Ok(if has_names || found.fields().len() < declared.fields().len() { Some(found) } else { Some(declared.clone()) })
+    let is_known = spec.has_names() || found.fields().len() < declared.fields().len();
+    Ok(Some(if is_known { found } else { declared.clone() }))
+}
+
+/// The columns that the one file of a listing has itself, whatever is declared.
+///
+/// # Errors
+/// As [`columns`].
+pub(super) async fn own_columns(listing: &Listing, spec: &ScanSpec) -> Result<Schema> {
+    let Some(file) = listing.files.first() else { return Ok(Schema::empty()) };
+    let mut spec = ScanSpec { is_declared: false, ..spec.clone() };
+    Ok(match spec.format {
+        FileFormat::Csv => csv::columns(listing, &mut spec, None).await?,
+        FileFormat::Json => json::columns(listing, &mut spec, None).await?,
+        FileFormat::Avro => avro::columns(listing.open(file)).await?,
+        FileFormat::Parquet => parquet::footer(listing.open(file)).await?.schema,
+        FileFormat::Xlsx => xlsx::columns_of(listing.open(file), spec.excel.clone()).await?.columns,
+    })
 }
 
 fn has_other_case(table: &Schema, file: &Schema) -> bool {

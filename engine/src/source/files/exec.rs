@@ -26,8 +26,9 @@ use url::Url;
 use super::csv::{self, CsvFormat};
 use super::encoding;
 use super::folders::{self, Assembly, FolderColumn};
+use super::gaps::Gaps;
 use super::input::OpenFile;
-use super::listing::display_name;
+use super::listing::{Listing, display_name};
 use super::pieces::{Part, Piece};
 use super::text::{TextPlan, column_names};
 use super::{avro, json, parquet, xlsx};
@@ -73,6 +74,9 @@ pub(super) struct ScanSpec {
     /// Columns whose values are in the names of folders.
     #[serde(default)]
     pub folders: Vec<FolderColumn>,
+    /// Columns of the files that folders name, too, for files that may lack them. In lower case.
+    #[serde(default)]
+    pub partly_in_folders: Vec<String>,
     /// The zone of times that have none; UTC without it.
     #[serde(default)]
     pub time_zone: Option<String>,
@@ -87,6 +91,15 @@ pub(super) struct ScanSpec {
 }
 
 impl ScanSpec {
+    /// Whether the files name their columns.
+    pub(super) fn has_names(&self) -> bool {
+        match self.format {
+            FileFormat::Csv => self.csv.header,
+            FileFormat::Xlsx => self.excel.header,
+            FileFormat::Json | FileFormat::Parquet | FileFormat::Avro => true,
+        }
+    }
+
     /// What becomes of records that do not parse, which are counted; `None` where such a record fails the step.
     fn counted(&self) -> Option<ParseMode> {
         match (self.format, self.mode) {
@@ -229,7 +242,7 @@ impl Reader {
     async fn open(&self, piece: Piece) -> Result<BoxStream<'static, Result<RecordBatch>>> {
         let Scan { spec, table, .. } = self.scan.as_ref();
         if spec.folders.is_empty() {
-            return self.open_file(piece).await;
+            return self.open_filled(piece).await;
         }
         let base = Stores::path(&spec.base)?;
         let value = |folder: &FolderColumn| {
@@ -238,8 +251,20 @@ impl Reader {
         };
         let values: Vec<ArrayRef> = spec.folders.iter().map(value).collect::<Result<_>>()?;
         let assembly = self.assembly.clone();
-        let rows = self.open_file(piece).await?;
+        let rows = self.open_filled(piece).await?;
         Ok(rows.map(move |batch| assembly.complete(batch?, &values)).boxed())
+    }
+
+    /// The rows of a piece in the columns that files have.
+    async fn open_filled(&self, piece: Piece) -> Result<BoxStream<'static, Result<RecordBatch>>> {
+        let (spec, Assembly { files, projection, .. }) = (&self.scan.spec, self.assembly.as_ref());
+        if spec.partly_in_folders.is_empty() {
+            return self.open_file(piece).await;
+        }
+        let store = self.stores.store(&spec.base)?;
+        let file = Listing { base: spec.base.clone(), store, files: vec![piece.file.clone()] };
+        let gaps = Gaps::new(file, spec, &files.project(projection)?, &self.zone)?;
+        Ok(gaps.filled(self.open_file(piece).await?))
     }
 
     async fn open_file(&self, piece: Piece) -> Result<BoxStream<'static, Result<RecordBatch>>> {

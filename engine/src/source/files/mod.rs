@@ -1,8 +1,8 @@
 //! Files as sources: csv, json, parquet, avro and workbooks under a URL, read as work lists. Edge.
 //!
 //! [`provider`] lists and learns the schema, [`FilesProvider`] plans pieces, [`FilesScanExec`] reads them in tasks.
-//! Rooms: `listing` and `glob` (which files), `folders` (columns that folders name), `discover` (the columns), `infer`
-//! (samples), `kind` (what values are), `union` (one schema of several files), `pieces` (how work is cut), `input` (bytes, fetched ahead),
+//! Rooms: `listing` and `glob` (which files), `folders` and `gaps` (columns that folders name), `discover` (the columns),
+//! `infer` (samples), `kind` (what values are), `union` (one schema of several files), `pieces` (how work is cut), `input` (bytes, fetched ahead),
 //! `encoding` and `unzip` (what the bytes are text of), `lines` (bytes to batches), `values` and `columns` (text to
 //! types), `text` (what a faulty row becomes), `totals` (rows that add up the others), `days` (dates that spreadsheets
 //! saved as numbers), one per format, `exec` and `wire` (the node and its bytes), `source` (files as a job names them),
@@ -17,6 +17,7 @@ mod discover;
 mod encoding;
 mod exec;
 mod folders;
+mod gaps;
 mod glob;
 mod infer;
 mod input;

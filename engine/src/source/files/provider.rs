@@ -89,6 +89,7 @@ pub(in crate::source) async fn provider_of(
         is_sampled: false,
         has_other_case: false,
         folders: Vec::new(),
+        partly_in_folders: Vec::new(),
         time_zone: None,
         projection: Vec::new(),
         fetch: None,
@@ -102,7 +103,11 @@ pub(in crate::source) async fn provider_of(
         let own = discover::columns_beside(&listing, &spec, &table, &named_by_folders).await?;
         declared = Some(folders::take_declared(table, &mut named_by_folders, own.as_ref()));
     }
+    if spec.has_names() {
+        spec.partly_in_folders = named_by_folders.iter().map(|folder| folder.name().to_lowercase()).collect();
+    }
     let (table, mut row_groups) = discover::columns(&listing, &mut spec, declared).await?;
+    spec.partly_in_folders.retain(|name| schema::column_of(&table, name).is_some());
     let (table, folders) = folders::with_folders(table, named_by_folders);
     spec.folders = folders;
     let (table, absent) = match earlier.filter(|_| !spec.is_declared) {
@@ -268,7 +273,9 @@ impl FilesProvider {
     fn prunes(&self, filter: &Expr) -> bool {
         let is_floating =
             |name: &str| self.table.field_with_name(name).is_ok_and(|field| field.data_type().is_floating());
-        !filter.column_refs().iter().any(|column| self.is_folder(&column.name) || is_floating(&column.name))
+        let is_in_folders =
+            |name: &str| self.is_folder(name) || self.spec.partly_in_folders.contains(&name.to_lowercase());
+        !filter.column_refs().iter().any(|column| is_in_folders(&column.name) || is_floating(&column.name))
     }
 
     fn is_folder(&self, name: &str) -> bool {

@@ -1,5 +1,5 @@
-//! Rows that add up the others, as reports have them below their tables. They are read like any row, because a product may
-//! have such a name, too; the output names them. Pure.
+//! Rows that add up the others, as reports have them below their tables. In a column of texts a product may have such a name,
+//! too: then they are read like any row, and the output names them. Pure.
 
 use super::text::shown;
 

@@ -5,13 +5,13 @@ use chrono::NaiveDate;
 
 use crate::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone};
 
-/// `true`, `t`, `1`, `false`, `f`, `0` in any case.
+/// What Spark casts: `true`, `t`, `yes`, `y`, `1`, and `false`, `f`, `no`, `n`, `0`, in any case.
 pub(super) fn boolean(text: &str) -> Option<bool> {
     match text.as_bytes() {
-        b"1" | b"t" | b"T" => Some(true),
-        b"0" | b"f" | b"F" => Some(false),
-        word if word.eq_ignore_ascii_case(b"true") => Some(true),
-        word if word.eq_ignore_ascii_case(b"false") => Some(false),
+        b"1" | b"t" | b"T" | b"y" | b"Y" => Some(true),
+        b"0" | b"f" | b"F" | b"n" | b"N" => Some(false),
+        word if word.eq_ignore_ascii_case(b"true") || word.eq_ignore_ascii_case(b"yes") => Some(true),
+        word if word.eq_ignore_ascii_case(b"false") || word.eq_ignore_ascii_case(b"no") => Some(false),
         _ => None,
     }
 }
@@ -109,10 +109,16 @@ pub(super) fn decimal(text: &str, precision: u8, scale: i8) -> Option<i128> {
     (magnitude < limit).then_some(if negative { -magnitude } else { magnitude })
 }
 
-/// Days since 1970-01-01 of `YYYY-MM-DD` (month and day may have one digit).
+/// Days since 1970-01-01 of `YYYY-MM-DD` (month and day may have one digit). Midnight may follow, as many programs write
+/// their dates; another time of day would be lost.
 pub(super) fn date(text: &str) -> Option<i32> {
     let (days, rest) = leading_date(text.as_bytes())?;
-    rest.is_empty().then_some(days)
+    (rest.is_empty() || is_midnight(text)).then_some(days)
+}
+
+#[cold]
+fn is_midnight(text: &str) -> bool {
+    timestamp_ntz(text).is_some_and(|micros| micros % MICROS_PER_DAY == 0)
 }
 
 /// Microseconds since the epoch of an instant; text without a zone is in `zone`.
@@ -245,7 +251,10 @@ mod tests {
             let day = chrono::NaiveDate::from_ymd_opt(1970, 1, 1).unwrap() + chrono::Duration::days(days);
             assert_eq!(date(&day.format("%Y-%m-%d").to_string()).map(i64::from), Some(days));
         }
-        assert_eq!(date("2024-2-9"), date("2024-02-09"));
+        for text in ["2024-2-9", "2024-02-09 00:00:00.000", "2024-02-09T00:00"] {
+            assert_eq!(date(text), date("2024-02-09"), "{text}");
+        }
+        assert_eq!(["2024-02-09 00:00:01", "2024-02-09 00:00:00+01"].map(date), [None, None]);
         for wrong in ["2023-02-29", "2024-13-01", "2024-00-01", "24-01-01", "2024-01-01 ", "2024/01/01", "20240101"] {
             assert_eq!(date(wrong), None, "{wrong}");
         }
@@ -284,6 +293,6 @@ mod tests {
         assert!(!looks_like_double("e5"));
         assert!(looks_like_double("-1.5e3"));
         assert_eq!(boolean("TRUE"), Some(true));
-        assert_eq!(boolean("yes"), None);
+        assert_eq!(["yes", "N", "on"].map(boolean), [Some(true), Some(false), None]);
     }
 }

@@ -18,6 +18,7 @@ use super::tokenize::{Limits, Malformed, Records, tokenize};
 use crate::source::files::columns::{Cells, ColumnBuilder};
 use crate::source::files::lines::{Decoded, RecordDecoder, Window};
 use crate::source::files::text::{self, Fault, Place, TextPlan, shown};
+use crate::source::files::totals::is_total;
 use crate::{EngineError, Result};
 
 /// Rows of which all columns are built before the next ones.
@@ -119,6 +120,16 @@ impl CsvDecoder {
         }
     }
 
+    /// The first record that is a total, where the source has such.
+    fn first_total(&self, bytes: &[u8]) -> Option<usize> {
+        let name = self.format.found.totals.as_ref()?;
+        let column = self.plan.columns.iter().position(|column| column.name() == name)?;
+        let text = std::str::from_utf8(bytes.get(..self.records.consumed)?).ok()?;
+        let (cells, mut scratch) = (self.cells(text, (*self.layout.fields.get(column)?)?), String::new());
+        let is_word = |value: &str| value.trim_start().starts_with(char::is_alphabetic) && is_total(value);
+        (0..self.records.len()).find(|row| cells.get(*row, &mut scratch).is_some_and(is_word))
+    }
+
     fn malformed(&self, text: &str, faults: &mut Vec<Fault>) {
         let found = |malformed: Malformed| match malformed {
             Malformed::TooFew(found) if found >= self.layout.least => None,
@@ -169,13 +180,19 @@ impl RecordDecoder for CsvDecoder {
         }
         let limits = Limits { records: self.plan.batch_rows, owned_until: window.owned_until, is_last: window.is_last };
         tokenize(window.bytes, &self.format.dialect, self.layout.width, limits, &mut self.records);
+        // A batch ends before a total, which is then passed by itself.
+        let total = self.first_total(window.bytes);
+        if let Some(row) = total {
+            let limits = Limits { records: row.max(1), ..limits };
+            tokenize(window.bytes, &self.format.dialect, self.layout.width, limits, &mut self.records);
+        }
         let consumed = self.records.consumed;
         let reached_end = self.records.reached_end;
         let bytes = window.bytes.get(..consumed).unwrap_or_default();
         let text = text::utf8(bytes, place)?;
         let rows = self.records.len();
         let mut batch = None;
-        if rows > 0 {
+        if rows > 0 && total != Some(0) {
             let mut faults = Vec::new();
             self.malformed(text, &mut faults);
             let decoded = self.columns(text, &mut faults)?;

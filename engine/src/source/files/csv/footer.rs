@@ -1,36 +1,85 @@
-//! Records that are none: a total below the others, and the header again where files were joined. Pure.
+//! Records that are none: a total below the others, a line below the header, and the header again where files were joined. Pure.
 //!
-//! They are read like any record, because only the author can say what they are; the output names them.
+//! A total is left out where its word stands in a column of numbers or dates, because no record can have it there. The others
+//! are read like any record, because only the author can say what they are; the output names them.
 
 use super::dialect::Dialect;
-use super::header::{Head, named};
+use super::header::{self, Head, named};
 use super::tokenize::first_record;
+use super::{CsvFormat, infer};
+use crate::Result;
+use crate::source::files::columns::is_text;
 use crate::source::files::infer::Sample;
 use crate::source::files::text::BYTE_ORDER_MARK;
 use crate::source::files::totals::{self, is_total};
+
+/// The last record of a file, where it is a total.
+struct Total {
+    /// What it is called.
+    word: String,
+    /// The field that has this word.
+    field: usize,
+    /// Where it begins among the records.
+    start: usize,
+}
+
+/// The samples without their totals, and the name of the column that has the words for them. `None` when there is no total, or
+/// the column may have any text.
+///
+/// # Errors
+/// As [`infer::infer`].
+pub(super) fn without_totals(samples: &[Sample], format: &CsvFormat) -> Result<Option<(Vec<Sample>, String)>> {
+    let cut = |sample: &Sample| {
+        let head = header::read(&sample.bytes, format, &[], true).filter(|_| sample.is_whole)?;
+        let total = total(sample.bytes.get(head.data_start..)?, &format.dialect)?;
+        let bytes = sample.bytes.slice(..head.data_start + total.start);
+        Some((Sample { bytes, ..sample.clone() }, head.names.get(total.field)?.trim().to_lowercase()))
+    };
+    let Some((_, name)) = samples.iter().find_map(cut) else { return Ok(None) };
+    let rest = |sample: &Sample| match cut(sample) {
+        Some((rest, column)) if column == name => rest,
+        _ => sample.clone(),
+    };
+    let samples: Vec<Sample> = samples.iter().map(rest).collect();
+    let column =
+        infer::infer(&samples, format, true)?.columns.into_iter().find(|column| column.name().to_lowercase() == name);
+    let typed = column.filter(|column| !is_text(column.data_type()) && !column.data_type().is_null());
+    Ok(typed.map(|column| (samples, column.name().clone())))
+}
 
 /// What the author should know, with the first file that has such a record.
 pub(super) fn notes(files: &[(&Sample, Head)], dialect: &Dialect) -> Vec<String> {
     let total = files.iter().filter(|(sample, _)| sample.is_whole).find_map(|(sample, head)| {
         let total = total(sample.bytes.get(head.data_start..)?, dialect)?;
-        Some(totals::note(&sample.name, &total))
+        Some(totals::note(&sample.name, &total.word))
     });
     let header = files.iter().find_map(|(sample, head)| {
         let (line, name) = (repeated(&sample.bytes, head)?, &sample.name);
         Some(format!("line {line} of '{name}' has the names of the header again: leave it out in the query"))
     });
-    total.into_iter().chain(header).collect()
+    let rule =
+        files.iter().find(|(sample, head)| is_rule(sample.bytes.get(head.data_start..).unwrap_or_default(), dialect));
+    let rule = rule
+        .map(|(sample, _)| format!("the first row of '{}' has only dashes: leave it out in the query", sample.name));
+    total.into_iter().chain(header).chain(rule).collect()
 }
 
-/// What the last record with values is called, where it is a total.
-fn total(records: &[u8], dialect: &Dialect) -> Option<String> {
+/// Whether the records begin with a line of dashes, as the shells of databases draw it below the names.
+fn is_rule(records: &[u8], dialect: &Dialect) -> bool {
+    let line = records.split(|byte| *byte == b'\n').next().unwrap_or_default();
+    let is_drawn = |byte: &u8| *byte == dialect.delimiter || b"-+: \r".contains(byte);
+    line.iter().all(is_drawn) && memchr::memmem::find(line, b"---").is_some()
+}
+
+fn total(records: &[u8], dialect: &Dialect) -> Option<Total> {
     let says_nothing = |byte: &u8| *byte == dialect.delimiter || *byte == dialect.quote || byte.is_ascii_whitespace();
-    let last = records.rsplit(|byte| *byte == b'\n').find(|line| !line.iter().all(says_nothing))?;
-    let (fields, _) = first_record(last, dialect, true)?;
-    let mut filled = fields.iter().map(|field| field.trim()).filter(|field| !field.is_empty());
-    let first = filled.next()?;
+    let end = records.iter().rposition(|byte| !says_nothing(byte))?;
+    let start = memchr::memrchr(b'\n', records.get(..end)?).map_or(0, |at| at + 1);
+    let (fields, _) = first_record(records.get(start..)?, dialect, true)?;
+    let mut filled = fields.iter().map(|field| field.trim()).enumerate().filter(|(_, field)| !field.is_empty());
+    let (field, word) = filled.next()?;
     // A line with nothing else does not fit the columns, and is reported for that.
-    (is_total(first) && filled.next().is_some()).then(|| first.to_owned())
+    (is_total(word) && filled.next().is_some()).then(|| Total { word: word.to_owned(), field, start })
 }
 
 /// The line in which the names of the header stand once more.
@@ -59,7 +108,6 @@ mod tests {
     use lake_job::CsvOptions;
 
     use super::*;
-    use crate::source::files::csv::{CsvFormat, header};
 
     fn found(text: &str) -> String {
         let format = CsvFormat::of(&CsvOptions::default()).unwrap();
@@ -75,6 +123,12 @@ mod tests {
         for text in ["name,n\nHats,4\nTotal\n", "name,n\nTotal,4\nHats,4\n", "name,n\n", "name,n\nHats,4\n"] {
             assert_eq!(found(text), "", "{text}");
         }
+    }
+
+    #[test]
+    fn a_line_of_dashes_below_the_header_is_named() {
+        assert!(found("id,name\r\n--,----\r\n1,Ana\r\n").contains("has only dashes"));
+        assert_eq!(found("id,name\n-,-\n1,---\n"), "");
     }
 
     #[test]

@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use arrow::datatypes::FieldRef;
+use lake_proto::quantity::counted;
 
 use super::tokenize::first_record;
 use super::{CsvFormat, preamble};
-use crate::source::files::columns::is_text;
 use crate::source::files::encoding::HEAD_BYTES;
-use crate::source::files::infer::Sample;
 use crate::source::files::text::{BYTE_ORDER_MARK, mark_length};
 use crate::source::files::{schema, text};
 use crate::{EngineError, Result};
@@ -76,7 +75,7 @@ impl Head {
     /// Where the table's columns are; `None` for a file without a header that should have one.
     ///
     /// # Errors
-    /// As [`layout`].
+    /// As [`layout`], also for a header that is a record.
     pub(in super::super) fn layout(
         &self,
         columns: &[FieldRef],
@@ -89,6 +88,9 @@ impl Head {
         if self.names.is_empty() {
             return Ok(None);
         }
+        if let Some(first) = &format.found.first_header {
+            first.refuse_record(&self.names, columns, format.is_declared, file)?;
+        }
         layout(columns, &self.names, format.is_declared, file).map(Some)
     }
 }
@@ -100,10 +102,10 @@ impl Head {
 pub(in super::super) fn column_names(header: &[String], file: &str) -> Result<Vec<String>> {
     let names: Vec<String> = named_by_place(header).collect();
     schema::check_names(names.iter().map(String::as_str), &format!("the header of '{file}'")).map_err(|error| {
-        let count = names.len();
+        let count = counted(names.len(), "column");
         let is_doubtful = header.iter().any(|name| preamble::is_value(name.trim()));
         let doubt = if is_doubtful { "; if a later line is the header, set csv = { skip_rows = … }" } else { "" };
-        let message = format!("{}, or declare a schema of {count} columns, as lake init does{doubt}", error.0.message);
+        let message = format!("{}, or declare a schema of {count}, as lake init does{doubt}", error.0.message);
         EngineError::new(error.class(), error.code(), message)
     })?;
     Ok(names)
@@ -126,81 +128,6 @@ fn named_by_place(header: &[String]) -> impl Iterator<Item = String> {
         "" => format!("_c{at}"),
         name => name.to_owned(),
     })
-}
-
-/// What the author should know of a header that may be a record: a name of it is a value of its own column.
-pub(super) fn doubt(header: &[String], columns: &[FieldRef], is_declared: bool, file: &str) -> Option<String> {
-    let value = value_among(header, columns, is_declared)?;
-    Some(format!(
-        "the first line of '{file}' was taken for its header, and {} looks like a value; if the line is a record, set \
-         csv = {{ header = false }}",
-        text::shown(value)
-    ))
-}
-
-/// What the author should know of a file whose first line has none of the names that the first file has. Parts of a file
-/// that was cut into several have no header: their first records would be lost, and with them the names of the others.
-///
-/// # Errors
-/// `invalid-job` (code `csv-header`) when the line has a value of a column in its place.
-pub(super) fn without_header(
-    files: &[(&Sample, Head)],
-    columns: &[FieldRef],
-    is_declared: bool,
-) -> Result<Option<String>> {
-    let mut files = files.iter().filter(|(_, head)| !head.names.is_empty());
-    let Some((first, Head { names: known, .. })) = files.next() else { return Ok(None) };
-    let is_known = |name: &String| {
-        let name = name.trim();
-        !name.is_empty() && known.iter().any(|known| known.trim().eq_ignore_ascii_case(name))
-    };
-    let mut note = None;
-    for (sample, Head { names, .. }) in files {
-        if names.len() != known.len() || names.iter().any(is_known) {
-            continue;
-        }
-        if let Some(value) = value_among(names, columns, is_declared) {
-            let remedy = match value_among(known, columns, is_declared) {
-                Some(_) => "set csv = { header = false }",
-                None => {
-                    "write the header there, too, or read files without one as a source with csv = { header = false }"
-                }
-            };
-            let message = format!(
-                "the first line of '{}' looks like a record: it has {} and none of the names in '{}'; {remedy}",
-                sample.name,
-                text::shown(value),
-                first.name
-            );
-            return Err(EngineError::invalid("csv-header", message));
-        }
-        if !is_declared && note.is_none() {
-            note = Some(format!(
-                "the first line of '{}' was taken for its header, and has none of the names in '{}'; if it is a record, \
-                 write the header there, too",
-                sample.name, first.name
-            ));
-        }
-    }
-    Ok(note)
-}
-
-/// The name of a header that is a value of the column in its place.
-fn value_among<'a>(header: &'a [String], columns: &[FieldRef], is_declared: bool) -> Option<&'a str> {
-    let is_column = |name: &String| columns.iter().any(|column| column.name().eq_ignore_ascii_case(name.trim()));
-    if is_declared && header.iter().any(is_column) {
-        return None;
-    }
-    // Columns of numbers are often called by a year or a day.
-    let is_year = |name: &str| matches!(name.parse::<u16>(), Ok(1900..=2100));
-    let is_time = |name: &str| name.contains(['-', '/', ':']) || name.matches('.').count() > 1;
-    let is_doubtful = |pair: &(&str, &FieldRef)| {
-        let (name, column) = *pair;
-        let data_type = column.data_type();
-        let is_of_type = !is_text(data_type) && !data_type.is_null() && data_type.is_numeric() != is_time(name);
-        is_of_type && preamble::is_value(name) && !is_year(name)
-    };
-    header.iter().map(|name| name.trim()).zip(columns).find(is_doubtful).map(|(name, _)| name)
 }
 
 /// The layout of a file without a header: fields by position.
@@ -337,23 +264,6 @@ mod tests {
         assert_eq!(read("", true), Some(Head { names: vec![], data_start: 0, titles: 0 }));
         let skipping = CsvFormat::of(&CsvOptions { skip_rows: Some(1), ..CsvOptions::default() }).unwrap();
         assert_eq!(super::read(b"x,y\na,b\n1,2\n", &skipping, &[], true), head(8, 1));
-    }
-
-    #[test]
-    fn a_header_that_may_be_a_record_is_doubted() {
-        let table = |names: [&str; 2]| -> Vec<FieldRef> {
-            let types = [DataType::Int64, DataType::Utf8View];
-            names.into_iter().zip(types).map(|(name, kind)| Arc::new(Field::new(name, kind, true))).collect()
-        };
-        let is_doubtful = |names: [&str; 2], columns, is_declared| {
-            doubt(&header(&names), &table(columns), is_declared, "f").is_some()
-        };
-        assert!(is_doubtful(["1", "Ana"], ["1", "Ana"], false));
-        assert!(is_doubtful(["1", "Ana"], ["id", "name"], true));
-        assert!(!is_doubtful(["id", "5"], ["id", "5"], false));
-        assert!(!is_doubtful(["2025", "land"], ["2025", "land"], false));
-        assert!(!is_doubtful(["2025-01", "land"], ["2025-01", "land"], false));
-        assert!(!is_doubtful(["5", "name"], ["id", "name"], true));
     }
 
     #[test]

@@ -9,6 +9,7 @@ pub(super) mod dialect;
 pub(super) mod evidence;
 mod footer;
 pub(super) mod header;
+mod headless;
 pub(super) mod infer;
 mod preamble;
 mod scanner;
@@ -31,6 +32,7 @@ use serde::{Deserialize, Serialize};
 use self::decode::CsvDecoder;
 use self::dialect::Dialect;
 use self::header::{Head, Layout};
+use self::headless::FirstHeader;
 use self::infer::Learned;
 use self::spelling::{Spelling, Written};
 use super::encoding::{self, HEAD_BYTES};
@@ -72,6 +74,12 @@ pub(super) struct Found {
     /// The columns were inferred from a part of the text: the rest may have other values.
     #[serde(default)]
     is_sampled: bool,
+    /// The column of numbers or dates in which a word marks a record as a total, which is left out.
+    #[serde(default)]
+    totals: Option<String>,
+    /// Where the driver has not seen the headers of all files.
+    #[serde(default)]
+    first_header: Option<FirstHeader>,
 }
 
 impl CsvFormat {
@@ -180,11 +188,18 @@ fn settle(
     let mut dialect = Dialect::new(&options)?;
     sniff::sniff(samples, &mut options, &mut dialect);
     let is_declared = declared.is_some();
-    let skips_empty = !is_declared && sniff::ends_with_empty_records(samples, dialect.delimiter);
-    let is_sampled = !(is_declared || are_all_files && samples.iter().all(|sample| sample.is_whole));
-    let mut found = Found { trims: dialect.trims, skips_empty, columns: BTreeMap::new(), is_sampled };
-    let format = CsvFormat::new(&options, &found, is_declared)?;
     let is_found = declared_options.delimiter.is_none() && options.delimiter.is_some_and(|found| found != ',');
+    let is_sampled = !(is_declared || are_all_files && samples.iter().all(|sample| sample.is_whole));
+    let mut found = Found { trims: dialect.trims, is_sampled, ..Found::default() };
+    // Jobs over other files may leave the totals out themselves, by a column of texts that their tables have.
+    let mut cut = None;
+    if is_found && !is_declared {
+        (cut, found.totals) = footer::without_totals(samples, &CsvFormat::new(&options, &found, false)?)?.unzip();
+    }
+    let ends_empty = |samples: &[Sample]| sniff::ends_with_empty_records(samples, dialect.delimiter);
+    found.skips_empty = !is_declared && (ends_empty(samples) || cut.as_deref().is_some_and(ends_empty));
+    let samples = cut.as_deref().unwrap_or(samples);
+    let format = CsvFormat::new(&options, &found, is_declared)?;
     let Learned { columns, written, notes } = match declared {
         Some(table) => infer::learn(samples, &format, &table, are_all_files, is_found)?,
         None => infer::infer(samples, &format, is_found)?,
@@ -198,8 +213,12 @@ fn settle(
     }
     let titles = heads.iter().map(|(_, head)| head.titles).find(|titles| *titles > 0);
     let differences = differences(&declared_options, &options, &found, titles.filter(|_| options.skip_rows.is_none()));
-    let doubt = heads.first().and_then(|(sample, head)| header::doubt(&head.names, &known, is_declared, &sample.name));
-    let doubt = doubt.or(header::without_header(&heads, &known, is_declared)?);
+    let doubt =
+        heads.first().and_then(|(sample, head)| headless::doubt(&head.names, &known, is_declared, &sample.name));
+    // With `skip_rows = 0` the job says that each file begins with its header.
+    let first = FirstHeader::of(&heads).filter(|_| declared_options.skip_rows != Some(0));
+    let doubt = doubt.or(first.as_ref().map_or(Ok(None), |first| first.note(&heads, &known, is_declared))?);
+    found.first_header = first.filter(|_| !are_all_files);
     let empty = is_declared && sniff::ends_with_empty_records(samples, format.dialect.delimiter);
     let empty =
         empty.then(|| "the last records have no values, and are rows of NULL: leave them out in the query".to_owned());
@@ -220,6 +239,7 @@ fn differences(declared: &CsvOptions, options: &CsvOptions, found: &Found, title
         (declared.multiline != options.multiline).then(|| "line breaks inside quotes".to_owned()),
         found.trims.then(|| "blanks after delimiters".to_owned()),
         found.skips_empty.then(|| "records without any value left out".to_owned()),
+        found.totals.as_ref().map(|column| format!("totals left out, known by their word in column '{column}'")),
         titles.map(|titles| format!("skip_rows {titles}")),
     ];
     let mut spellings: Vec<String> = Vec::new();

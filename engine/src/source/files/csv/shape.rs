@@ -15,7 +15,7 @@ const RARE_DELIMITERS: [char; 6] = ['^', '~', '#', ':', '\u{1}', '\u{1f}'];
 /// Lines that must have as many of them as the header.
 const LINES: usize = 50;
 
-/// Refuses web pages and JSON, which would be a table without rows or with wrong ones. A job that says how the files begin
+/// Refuses web pages, XML and JSON, which would be a table without rows or with wrong ones. A job that says how the files begin
 /// or are divided knows them.
 ///
 /// # Errors
@@ -39,6 +39,9 @@ fn other_format(text: &[u8]) -> Option<&'static str> {
     let start: Vec<u8> = start.map(u8::to_ascii_lowercase).collect();
     if start.starts_with(b"<!doctypehtml") || start.starts_with(b"<html") {
         return Some("it is a web page, perhaps one to log in; download the file again");
+    }
+    if start.starts_with(b"<?xml") {
+        return Some("it is XML, perhaps the refusal of a server; download the file again, or convert it");
     }
     let is_json = start.starts_with(b"{\"") || start.starts_with(b"[{\"");
     is_json.then_some("it is JSON; set format = \"json\"")

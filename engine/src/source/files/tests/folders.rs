@@ -95,3 +95,32 @@ async fn columns_are_widened_and_their_names_compared_without_case() {
         assert_eq!(rows, ["ID|name", "2|b"], "{folder}");
     }
 }
+
+#[tokio::test]
+async fn a_file_without_the_column_of_its_folder_gets_it_there_and_others_keep_their_own() {
+    let fixture = Fixture::new();
+    let own = batch(vec![
+        ("id", Arc::new(Int64Array::from(vec![1, 2]))),
+        ("land", Arc::new(StringArray::from(vec![Some("AT"), None]))),
+    ]);
+    fixture.write("csv/land=at/a.csv", "id,land\n1,AT\n2,\n").write("csv/land=de/a.csv", "id\n3\n");
+    fixture.write("json/land=at/a.json", "{\"id\":1,\"land\":\"AT\"}\n{\"id\":2,\"land\":null}\n");
+    fixture.write("json/land=de/a.json", "{\"id\":3}\n");
+    fixture.write("parquet/land=at/a.parquet", parquet_bytes(&own, 10));
+    fixture.write("parquet/land=de/a.parquet", parquet_bytes(&ids(vec![3]), 10));
+    fixture.write("avro/land=at/a.avro", avro_bytes(&own)).write("avro/land=de/a.avro", avro_bytes(&ids(vec![3])));
+    for (format, folder) in [
+        (FileFormat::Csv, "csv/"),
+        (FileFormat::Json, "json/"),
+        (FileFormat::Parquet, "parquet/"),
+        (FileFormat::Avro, "avro/"),
+    ] {
+        for schema in [None, declared(&[("id", ColumnType::BigInt), ("land", ColumnType::String)])] {
+            let source = FilesSource { schema, ..fixture.source(format, folder, ParseMode::FailFast) };
+            let rows = fixture.rows(&source, "SELECT id, land FROM src ORDER BY id").await.unwrap();
+            assert_eq!(rows, ["id|land", "1|AT", "2|", "3|de"], "{folder}");
+            let rows = fixture.rows(&source, "SELECT id FROM src WHERE land = 'de'").await.unwrap();
+            assert_eq!(rows, ["id", "3"], "{folder}");
+        }
+    }
+}

@@ -115,3 +115,45 @@ async fn declared_columns_take_the_spelling_that_all_values_have() {
     assert_eq!((error.class(), error.code()), (ErrorClass::InvalidJob, "csv-options"));
     assert!(error.to_string().contains("1234 with csv = { decimal = \",\" }"), "{error}");
 }
+
+#[tokio::test]
+async fn a_total_is_left_out_only_where_no_record_can_have_its_word() {
+    let fixture = Fixture::new();
+    fixture.write(
+        "in/1.csv",
+        "Tag;Text;Betrag\r\n31.12.2025;Total;1,50\r\n01.01.2026;Strom;2,00\r\n;;\r\nSumme:;;3,50\r\n\r\n",
+    );
+    fixture.write("in/2.csv", "Tag;Text;Betrag\n02.01.2026;Miete;4,25\n\"Gesamt\";;4,25");
+    let source = fixture.source(FileFormat::Csv, "in/", ParseMode::FailFast);
+    let rows = fixture.rows(&source, "SELECT * FROM src ORDER BY 1").await.unwrap();
+    assert_eq!(rows, ["Tag|Text|Betrag", "2025-12-31|Total|1.5", "2026-01-01|Strom|2.0", "2026-01-02|Miete|4.25"]);
+    assert_eq!(fixture.rows(&source, "SELECT count(*) AS n FROM src").await.unwrap(), ["n", "3"]);
+    assert!(notes(&fixture, &source).await.contains("totals left out, known by their word in column 'Tag'"));
+
+    fixture.write("firms.csv", "Firma;Umsatz\nShell;1\nTotal;1\n");
+    let source = fixture.source(FileFormat::Csv, "firms.csv", ParseMode::FailFast);
+    assert_eq!(fixture.rows(&source, "SELECT * FROM src").await.unwrap(), ["Firma|Umsatz", "Shell|1", "Total|1"]);
+    assert!(notes(&fixture, &source).await.contains("is called \"Total\""));
+}
+
+#[tokio::test]
+async fn rounded_numbers_and_files_of_another_kind_are_named() {
+    let fixture = Fixture::new();
+    let source = fixture.source(FileFormat::Csv, "in/", ParseMode::FailFast);
+    fixture.write("in/a.csv", "amount,id,sum\n12345678901234567.89,9007199254740993,0.30000000000000004\n0.01,1.5,1\n");
+    fixture.write("in/readme.txt", "Export of orders\nmade daily\n");
+    let notes = notes(&fixture, &source).await;
+    for expected in
+        ["'amount' is a double, which rounds", "such as 9007199254740993", "readme.txt' was taken for its header"]
+    {
+        assert!(notes.contains(expected), "{notes}");
+    }
+    assert!(!notes.contains("'sum'"), "{notes}");
+    fixture.write("in/b.csv", "<?xml version=\"1.0\"?>\n<Error><Code>AccessDenied</Code></Error>\n");
+    let error = fixture.rows(&source, "SELECT * FROM src").await.unwrap_err();
+    assert!(error.code() == "bad-file" && error.to_string().contains("b.csv' cannot be read: it is XML"), "{error}");
+}
+
+async fn notes(fixture: &Fixture, source: &FilesSource) -> String {
+    provider(fixture.stores.clone(), "src", source).await.unwrap().notes().join("\n")
+}

@@ -160,6 +160,34 @@ async fn parts_of_a_file_that_was_cut_are_refused_where_their_first_record_would
 }
 
 #[tokio::test]
+async fn a_part_without_a_header_is_refused_outside_the_sample_and_among_columns_of_text() {
+    let fixture = Fixture::new();
+    for part in 10..40 {
+        let header = if part == 11 { "" } else { "id,name\n" };
+        fixture.write(&format!("cut/{part}.csv"), format!("{header}{part},a\n{part},b\n"));
+    }
+    for id in [ColumnType::BigInt, ColumnType::String] {
+        let schema = declared(&[("id", id), ("name", ColumnType::String)]);
+        let source = FilesSource { schema, ..fixture.source(FileFormat::Csv, "cut/", ParseMode::Permissive) };
+        let error = fixture.rows(&source, "SELECT count(*) FROM src").await.unwrap_err();
+        assert_eq!(error.code(), "csv-header", "{error}");
+        assert!(error.to_string().contains("cut/11.csv' looks like a record"), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn headers_of_numbers_are_read_where_the_job_says_that_they_are_headers() {
+    let fixture = Fixture::new();
+    fixture.write("in/1.csv", "101,102\n1,2\n").write("in/2.csv", "201,202\n3,4\n");
+    let mut source = fixture.source(FileFormat::Csv, "in/", ParseMode::FailFast);
+    let sql = "SELECT * FROM src ORDER BY 1";
+    let error = fixture.rows(&source, sql).await.unwrap_err();
+    assert!(error.to_string().contains("skip_rows = 0 } if these lines are headers"), "{error}");
+    source.csv.skip_rows = Some(0);
+    assert_eq!(fixture.rows(&source, sql).await.unwrap(), ["101|102|201|202", "1|2||", "||3|4"]);
+}
+
+#[tokio::test]
 async fn quoted_line_breaks_are_read_in_multiline_mode() {
     let fixture = Fixture::new();
     fixture.write("in.csv", "a,b\n1,\"two\nlines\"\n2,\"\"\"q\"\"\"\n");

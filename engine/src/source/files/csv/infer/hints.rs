@@ -113,6 +113,11 @@ impl Column {
                  export them as text"
             ));
         }
+        if let Some(number) = evidence.rounded() {
+            return Some(format!(
+                "column '{name}' is a double, which rounds numbers such as {number}: declare it as decimal or string"
+            ));
+        }
         if evidence.kind != Kind::Text {
             return None;
         }
