@@ -209,11 +209,10 @@ impl Values<'_> {
 
     /// The value as Excel counts it; `None` when it has no such number, and the cell gets the text.
     fn number(&self, row: usize, shown: &str) -> Option<String> {
-        let digits = |text: &str| text.trim_start_matches('-').bytes().take_while(u8::is_ascii_digit).count();
         match self.column.kind {
-            Kind::Exact => (digits(shown) <= MOST_DIGITS).then(|| shown.to_owned()),
+            Kind::Exact => (significant_digits(shown) <= MOST_DIGITS).then(|| shown.to_owned()),
             // Not of NaN and infinity.
-            Kind::Floating => (digits(shown) > 0).then(|| shown.to_owned()),
+            Kind::Floating => shown.contains(|sign: char| sign.is_ascii_digit()).then(|| shown.to_owned()),
             Kind::Boolean => Some(u8::from(self.values.as_boolean().value(row)).to_string()),
             Kind::Date => {
                 let day = i64::from(self.values.as_primitive::<Date32Type>().value(row));
@@ -227,6 +226,12 @@ impl Values<'_> {
             Kind::Text => None,
         }
     }
+}
+
+/// Digits of a number without the zeros at its start, and without those at the end of its fraction.
+fn significant_digits(number: &str) -> usize {
+    let number = if number.contains('.') { number.trim_end_matches('0') } else { number };
+    number.bytes().filter(u8::is_ascii_digit).skip_while(|digit| *digit == b'0').count()
 }
 
 fn write_text(value: &str, place: &str, style: usize, text: &mut String) {
@@ -280,7 +285,7 @@ fn beginning(columns: &[Column]) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use arrow::array::StringArray;
+    use arrow::array::{Decimal128Array, StringArray};
 
     use super::*;
 
@@ -300,6 +305,18 @@ mod tests {
         workbook.write(&fits, &mut Vec::new()).unwrap();
         let error = workbook.write(&fits, &mut Vec::new()).unwrap_err();
         assert!(error.code() == "export-files" && error.to_string().contains("1,048,575 rows"), "{error}");
+    }
+
+    #[test]
+    fn decimals_with_more_digits_than_excel_keeps_are_texts() {
+        let numbers = [1_500_000_000_000_000_000, 123_456_789_012_345, -1_234_567_890_123_456_000, 0];
+        let values = Decimal128Array::from(numbers.to_vec()).with_precision_and_scale(38, 18).unwrap();
+        let column = Column::new(&Field::new("amount", values.data_type().clone(), false));
+        let options = FormatOptions::default();
+        let shown = ArrayFormatter::try_new(&values, &options).unwrap();
+        let cells = Values { column: &column, values: Arc::new(values.clone()), shown };
+        let is_number = |row| cells.number(row, &cells.shown.value(row).to_string()).is_some();
+        assert_eq!([0, 1, 2, 3].map(is_number), [true, true, false, true]);
     }
 
     #[test]
