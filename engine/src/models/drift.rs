@@ -36,7 +36,8 @@ pub(crate) fn functions() -> [Arc<AggregateUDF>; 2] {
 enum Shown {
     /// The greatest distance, as a number.
     Greatest,
-    /// All of them, as JSON. That of the scores is `predict`, because features are often called `score`.
+    /// All of them, as JSON. That of the scores is `predict`, because features are often called `score`; beside a feature
+    /// of that name it is `predict()`.
     Each,
 }
 
@@ -129,8 +130,10 @@ impl Accumulator for Counted {
             return Ok(ScalarValue::Float64(has_rows.then(|| distances.fold(0.0, f64::max))));
         }
         let features = self.scorer.document.features.iter().map(|feature| feature.name.clone());
+        let is_taken = features.clone().any(|name| name == PREDICT);
+        let of_scores = if is_taken { format!("{PREDICT}()") } else { PREDICT.to_owned() };
         let named: serde_json::Map<String, serde_json::Value> =
-            features.chain([PREDICT.to_owned()]).zip(distances.map(Into::into)).collect();
+            features.chain([of_scores]).zip(distances.map(Into::into)).collect();
         let text = serde_json::to_string(&named).map_err(|error| EngineError::internal(error.to_string()))?;
         Ok(ScalarValue::Utf8(has_rows.then_some(text)))
     }
