@@ -25,3 +25,4 @@ pub(crate) use self::left::left_ms;
 pub(crate) use self::time::duration;
 pub use self::time::{RunTime, keeps_running, took_ms};
 pub use self::why::why;
+pub(crate) use self::why::work;

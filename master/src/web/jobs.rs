@@ -6,6 +6,7 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use lake_web::pages::{self, Asked, WantedJob};
 
+use super::kill_token;
 use super::pages::{Pairs, Relay, bad, drawn, page_header, unknown_application};
 use crate::master::Master;
 
@@ -26,6 +27,10 @@ pub(super) async fn page(
         compared.push(record);
     }
     let runs = master.runs_of(&name, u64::MAX, pages::RUNS).await;
+    let last = match runs.first().filter(|(run, _)| run.is_over()) {
+        Some((run, _)) => master.record(&run.app_id).await.zip(kill_token(&master, &run.app_id)),
+        None => None,
+    };
     drawn(page_header, move |page_header| {
         if runs.is_empty() {
             return Err(no_such_job(&name));
@@ -34,12 +39,13 @@ pub(super) async fn page(
             [before, after] => Some([before.as_ref(), after.as_ref()]),
             _ => None,
         };
-        Ok(pages::job(&pages::Job { name: &name, runs: &runs, compared, now_ms: page_header.now_ms }))
+        let again = last.as_ref().map(|(record, token)| (record.as_ref(), token.as_str()));
+        Ok(pages::job(&pages::Job { name: &name, runs: &runs, compared, again, now_ms: page_header.now_ms }))
     })
     .await
 }
 
 fn no_such_job(name: &str) -> String {
     let name: String = name.chars().take(200).collect();
-    format!("No run of a job '{name}' is on record.")
+    format!("There is no run of a job named '{name}'.")
 }

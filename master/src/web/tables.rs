@@ -39,7 +39,7 @@ pub(super) async fn one(
 
 fn no_such_table(name: &str, location: &str) -> String {
     let place = if location.is_empty() { String::new() } else { format!(" at '{location}'") };
-    format!("No step on record has written or read a table '{name}'{place}.")
+    format!("No run has written or read a table '{name}'{place}.")
 }
 
 pub(super) async fn lineage(State(master): State<Arc<Master>>, relayed: Relay, Query(pairs): Pairs) -> Response {
@@ -50,7 +50,7 @@ pub(super) async fn lineage(State(master): State<Arc<Master>>, relayed: Relay, Q
     };
     let runs = master.steps().await;
     drawn(page_header, move |_| {
-        let unknown = || format!("No step on record has written or read a table '{}'.", wanted.table());
+        let unknown = || format!("No run has written or read a table '{}'.", wanted.table());
         pages::lineage(&runs, &wanted).ok_or_else(unknown)
     })
     .await
@@ -62,7 +62,7 @@ mod tests {
 
     #[test]
     fn a_table_that_is_not_there_is_named_with_the_place_that_was_asked_for() {
-        let sentence = "No step on record has written or read a table 'nope'";
+        let sentence = "No run has written or read a table 'nope'";
         assert_eq!(no_such_table("nope", ""), format!("{sentence}."));
         assert_eq!(no_such_table("nope", "s3://lake/x"), format!("{sentence} at 's3://lake/x'."));
     }

@@ -1,10 +1,10 @@
 // Keeps a page fresh: fetches it again when its server says that something has changed, or every few seconds where there is
 // no such word, and shows what is different. Stands still while nobody looks, text is selected or a field is filled in.
 // Focus, positions, and what is folded out stay as they were. Moments are shown in the zone of the reader.
-// Tables can be put in another order, and are cards where there is little room.
+// Tables can be put in another order, and are cards where there is little room. Graphs can be zoomed.
 const POLL_MS = 2000;
 const POLL_INSTEAD_MS = 4000;
-const LOST = "No page comes from this address any more: what is shown is not fresh.";
+const LOST = "The server does not answer. This page may be out of date.";
 const REACHABLE = "main a, main button, main input, main summary, main [tabindex]";
 const SCROLLING = "main .scroll, main pre";
 
@@ -34,7 +34,7 @@ const UNITS = {
 };
 // Columns that the reader has chosen, by table: their place, and whether the largest comes first.
 const orders = new Map();
-const nameOf = table => `${table.closest("section")?.id} ${table.closest(".scroll")?.getAttribute("aria-label")}`;
+const nameOf = part => `${part.closest("section")?.id} ${part.closest(".scroll")?.getAttribute("aria-label")}`;
 
 // By what a cell is compared: a moment with what else is there, a figure with its units, or words.
 function rank(cell) {
@@ -68,12 +68,14 @@ function arrange(root) {
     const heads = [...(table.tHead?.rows[0]?.cells ?? [])];
     const rows = [...(table.tBodies[0]?.rows ?? [])];
     if (heads.length === 0 || table.querySelector(".tree")) continue;
-    table.classList.add("cards");
+    // Rows of data have no names, and are easier to compare as a table that scrolls.
+    table.classList.toggle("cards", rows[0]?.cells[0]?.tagName === "TH");
     table.setAttribute("role", "table");
     for (const row of rows) {
       row.setAttribute("role", "row");
       [...row.cells].forEach((cell, column) => {
         cell.setAttribute("role", cell.tagName === "TH" ? "rowheader" : "cell");
+        cell.classList.toggle("none", cell.textContent === "–");
         cell.dataset.column = heads[column]?.textContent ?? "";
       });
     }
@@ -90,6 +92,43 @@ function arrange(root) {
     const order = orders.get(nameOf(table));
     if (order) sort(table, ...order);
   }
+}
+
+// Smaller graphs need no zoom.
+const FEWEST_BOXES = 5;
+const [LEAST_ZOOM, MOST_ZOOM, ZOOM_STEP] = [0.05, 2, 1.25];
+const ZOOM_BUTTONS = [["out", "−", "Zoom out"], ["in", "+", "Zoom in"], ["fit", "Fit", "Fit to the width"]];
+// Factors that the reader has chosen, by graph.
+const zooms = new Map();
+
+function scale(graph, factor) {
+  const [, , width, height] = graph.getAttribute("viewBox").split(" ");
+  graph.setAttribute("width", Math.floor(width * factor));
+  graph.setAttribute("height", Math.floor(height * factor));
+}
+
+function offerZoom(root) {
+  for (const graph of all(".scroll > .graph", root).filter(graph => all(".box", graph).length >= FEWEST_BOXES)) {
+    const buttons = Object.assign(document.createElement("div"), { className: "zoom" });
+    for (const [value, textContent, label] of ZOOM_BUTTONS) {
+      const button = Object.assign(document.createElement("button"), { type: "button", value, textContent });
+      button.setAttribute("aria-label", label);
+      buttons.append(button);
+    }
+    graph.parentElement.before(buttons);
+    if (zooms.has(nameOf(graph))) scale(graph, zooms.get(nameOf(graph)));
+  }
+}
+
+function zoom(button) {
+  const place = button.parentElement.nextElementSibling;
+  const graph = place.firstElementChild;
+  const before = zooms.get(nameOf(graph)) ?? 1;
+  const fitting = Math.min(1, place.clientWidth / graph.viewBox.baseVal.width);
+  const wanted = { out: before / ZOOM_STEP, in: before * ZOOM_STEP, fit: fitting }[button.value];
+  const factor = Math.min(MOST_ZOOM, Math.max(LEAST_ZOOM, wanted));
+  zooms.set(nameOf(graph), factor);
+  scale(graph, factor);
 }
 
 function say(text) {
@@ -120,6 +159,7 @@ function known(selector, root = document) {
 function show(fresh) {
   localise(fresh);
   arrange(fresh);
+  offerZoom(fresh);
   const folded = known("main details");
   for (const [name, next] of known("main details", fresh)) next.open = folded.get(name)?.open ?? next.open;
   const focused = [...known(REACHABLE)].find(([, element]) => element === document.activeElement)?.[0];
@@ -185,6 +225,7 @@ function look() {
 
 localise(document);
 arrange(document);
+offerZoom(document);
 if (live !== "off") {
   listen();
   setTimeout(look, POLL_MS);
@@ -195,6 +236,7 @@ if (live !== "off") {
 }
 
 document.addEventListener("click", ({ target }) => {
+  if (target.matches(".zoom button")) zoom(target);
   const head = target.closest(".order")?.closest("th");
   if (!head) return;
   const table = head.closest("table");

@@ -44,7 +44,7 @@ pub(crate) fn retail() -> Vec<Run> {
 pub(crate) fn job(runs: &[Run], running: &ApplicationRecord) -> Vec<Shown> {
     let before =
         ApplicationRecord { pipeline: jobs::pipeline(&jobs::RETAIL.replace("> 0", ">= 0")), ..running.clone() };
-    let shown_alone = Job { name: "retail", runs, compared: None, now_ms: NOW_MS };
+    let shown_alone = Job { name: "retail", runs, compared: None, again: None, now_ms: NOW_MS };
     let compared = Job { compared: Some([&before, running]), ..shown_alone };
     vec![
         shown("/jobs/retail", "job", lake_web::pages::job(&shown_alone)),

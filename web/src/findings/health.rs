@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use lake_proto::{ApplicationState, Fault};
+use lake_proto::{ApplicationState, Fault, StepState};
 use lake_record::table_history::{Runs, without_slash};
 use lake_record::{ApplicationSummary, ReadKind, StepRecord};
 use schemars::JsonSchema;
@@ -183,8 +183,8 @@ fn tables(observed: &Observed<'_>) -> Vec<TableAge> {
     let mut limits: BTreeMap<(&str, &str), (u64, &StepRecord)> = BTreeMap::new();
     for (run, steps) in observed.open.iter().chain(observed.ended) {
         for step in steps.iter() {
-            // Not every record says when its steps began. One that waits has read nothing yet.
-            let is_known = step.started_at_ms > 0 || !run.is_over();
+            // Not every record says when its steps began. One that waits, or never ran, has read nothing.
+            let is_known = step.started_at_ms > 0 || !run.is_over() || step.state == StepState::NotRun;
             let read_at_ms = if is_known { step.started_at_ms } else { run.ended_at_ms };
             let limit = limits.entry((run.job_name.as_str(), step.table.as_str())).or_insert((read_at_ms, step));
             if read_at_ms > limit.0 {

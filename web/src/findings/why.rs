@@ -159,8 +159,8 @@ fn short_of_cores(table: &str, stage: &StageRecord, now_ms: u64, reasons: &mut R
     }
 }
 
-/// What an operator does, in words.
-fn work(operator: &str) -> String {
+/// What an operator does, in words; its name where there are none.
+pub(crate) fn work(operator: &str) -> String {
     let words = match operator {
         "DeltaFilesScanExec" | "FilesScanExec" | "DataSourceExec" => "reading files",
         "PostgresScanExec" => "reading the database",
@@ -175,6 +175,10 @@ fn work(operator: &str) -> String {
         "AggregateExec" => "grouping",
         "WindowAggExec" | "BoundedWindowAggExec" => "window functions",
         "MergeExec" | "HistoryExec" => "comparing rows with those of the table",
+        "CoalescePartitionsExec" | "CoalesceBatchesExec" => "gathering rows",
+        "GlobalLimitExec" | "LocalLimitExec" => "taking the first rows",
+        "UnionExec" | "InterleaveExec" => "combining inputs",
+        "UnnestExec" => "unnesting arrays",
         join if join.ends_with("JoinExec") => "joining",
         other => return other.to_owned(),
     };

@@ -3,6 +3,7 @@
 mod again;
 mod attempts;
 mod course;
+mod failed;
 mod job;
 mod layers;
 mod pipeline;
@@ -19,12 +20,12 @@ use crate::findings::{Comparison, RunTime, Verdict, compare, took_ms, usual_ms};
 use crate::pages::asked::{Asked, Bad};
 use crate::pages::frame::{Freshness, Page, Place};
 use crate::pages::html::{
-    Html, badge, duration, element, facts, failure, is_on_request, link, moment, nowrap, section, text, tiles, under,
-    verdict, void,
+    Html, badge, duration, element, facts, link, moment, nowrap, section, text, tiles, under, verdict, void,
 };
 use crate::pages::link::{self as to, linked_job};
 use crate::pages::state::{Marked, WARN};
 
+pub(crate) use self::again::{form as again_form, quoted};
 pub(crate) use self::course::short;
 pub(crate) use self::steps::{figures, holding, state as state_of_step, versions};
 
@@ -88,7 +89,12 @@ pub fn application(application: &Application<'_>) -> Page {
 
 fn page(record: &ApplicationRecord, body: impl IntoIterator<Item = Html>) -> Page {
     let freshness = if record.origin == Origin::Live { Freshness::Live } else { Freshness::Still };
-    Page::below(Place::History, shown_name(&record.summary), freshness, body)
+    let mut page = Page::below(Place::History, shown_name(&record.summary), freshness, body);
+    let job = &record.summary.job_name;
+    if !job.is_empty() && !record.summary.is_session() {
+        page.above.push((format!("All runs of {job}"), to::job(job)));
+    }
+    page
 }
 
 /// The page of a process that runs queries of people: there are no steps to show.
@@ -187,16 +193,7 @@ impl Application<'_> {
         if !matches!(found, Verdict::Failed | Verdict::Killed) {
             parts.push(verdict(found.mark(), text(sentence)));
         }
-        if let Some(fault) = &summary.failure {
-            if !summary.is_over() {
-                parts.push(element("p", &[("class", "soft")], &[text("The last attempt ended with:")]));
-            }
-            parts.push(if is_on_request(fault) {
-                element("p", &[("class", "notice calm")], &[text(&fault.message)])
-            } else {
-                failure(fault)
-            });
-        }
+        parts.push(failed::notice(summary));
         parts.extend(remarks(self.record));
         parts.into_iter().collect()
     }
@@ -240,12 +237,12 @@ impl Application<'_> {
         let time = RunTime::of(&record.summary, &record.steps, self.earlier, self.now_ms);
         tiles(vec![
             (duration(took_ms(&record.summary, self.now_ms)), "duration".to_owned()),
-            (duration(time.waited_ms()), "of that waiting".to_owned()),
+            (duration(time.waited_ms()), "spent waiting".to_owned()),
             (usual_ms(self.earlier).map_or_else(|| "–".to_owned(), duration), "usual duration".to_owned()),
             (format!("{done} / {planned}"), "steps done".to_owned()),
-            (count(sum(|step| step.rows_in)), "rows checked".to_owned()),
+            (rows_read(record).map_or_else(|| "–".to_owned(), count), "rows read".to_owned()),
             (count(sum(|step| step.rows_out)), "rows written".to_owned()),
-            (bytes(sum(|step| step.bytes_out)), "written".to_owned()),
+            (bytes(sum(|step| step.bytes_out)), "in files written".to_owned()),
             (count(sum(StepRecord::violations)), "violations".to_owned()),
         ])
     }
@@ -285,7 +282,15 @@ impl Application<'_> {
     }
 }
 
-/// How much the record can tell.
+/// Rows that the scans of all steps have read so far; `None` where not all queries are known.
+fn rows_read(record: &ApplicationRecord) -> Option<u64> {
+    let is_known = !record.is_partial && !record.queries.is_empty();
+    let stages = record.queries.iter().flat_map(|query| &query.stages);
+    let rows = stages.flat_map(|stage| [stage.totals().input_rows, stage.being_read().0]);
+    is_known.then(|| rows.fold(0, u64::saturating_add))
+}
+
+/// What is missing from the record.
 pub(crate) fn remarks(record: &ApplicationRecord) -> Option<Html> {
     let words = match (record.origin, record.is_partial) {
         (Origin::Damaged, _) => "Read from a history file that is damaged: what could be read of it is shown.",

@@ -29,7 +29,7 @@ impl Asked {
             None => Ok(()),
             Some((key, _)) => {
                 let expected = keys.join(", ");
-                Err(Bad(format!("'{}' is nothing that this page can be asked for: expected {expected}", shown(key))))
+                Err(Bad(format!("'{}' is not a parameter of this page: expected {expected}", shown(key))))
             }
         }
     }

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use lake_proto::quantity::bytes;
 use lake_proto::{ApplicationState, WorkerState, v1};
 use lake_record::{Alert, ApplicationView, WorkerView};
+use serde::{Deserialize, Serialize};
 
 pub(crate) use self::members::{cores as worker_cores, is_here, last_sign, memory as worker_memory, standing};
 use crate::findings::Health;
@@ -92,7 +93,7 @@ pub struct Active {
 }
 
 /// What the living workers offered and what of it was used, at one moment.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
     /// When.
     pub at_ms: u64,
@@ -119,6 +120,16 @@ impl Sample {
         }
         sample
     }
+
+    /// The later sample, with the higher use of both.
+    #[must_use]
+    pub fn with_later(self, later: Self) -> Self {
+        Self {
+            cores_used: self.cores_used.max(later.cores_used),
+            memory_used_bytes: self.memory_used_bytes.max(later.memory_used_bytes),
+            ..later
+        }
+    }
 }
 
 fn memory_used(worker: &WorkerView) -> u64 {
@@ -135,7 +146,7 @@ pub fn cluster(cluster: &Cluster<'_>) -> Page {
         cluster.freshness(),
         cluster.figures(),
         cluster.running(),
-        usage::section(cluster.samples, cluster.now_ms),
+        usage::section(cluster.samples, Sample::of(cluster.workers, cluster.now_ms)),
         cluster.workers(),
         cluster.masters(),
         cluster.openness(),

@@ -11,7 +11,7 @@ const NAVIGATION: [(Place, &str, &str); 6] = [
     (Place::Cluster, "Cluster", route::CLUSTER),
     (Place::Tables, "Tables", route::TABLES),
     (Place::Lineage, "Lineage", route::LINEAGE),
-    (Place::History, "History", route::HISTORY),
+    (Place::History, "Applications", route::HISTORY),
     (Place::Schedules, "Schedules", route::SCHEDULES),
     (Place::Environment, "Environment", route::ENVIRONMENT),
 ];

@@ -11,7 +11,7 @@ use crate::pages::asked::{Asked, Bad};
 use crate::pages::frame::{Page, Place};
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{
-    Cell, Html, class_and_code, elapsed, element, heading, instant, search_with, section, span, table, text, void,
+    Cell, Html, elapsed, element, heading, instant, reason, search_with, section, span, table, text, void,
 };
 use crate::pages::link::{linked_job, route};
 use crate::pages::spent;
@@ -138,9 +138,11 @@ impl History<'_> {
     fn list(&self) -> Html {
         let rows: Vec<Vec<Cell>> = self.applications.iter().map(|summary| row(summary, self.now_ms)).collect();
         let remark = self.wanted.window.remark(rows.len(), self.total);
-        let body = table("Applications", rows, "No application is like this.");
-        let turns = self.wanted.window.turns("Pieces of the list", route::HISTORY, &self.wanted.kept(), self.total);
-        element("section", &[("id", "list")], &[heading("Found", remark), body, turns])
+        let body = table("Applications", rows, "No application matches.");
+        let turns = self.wanted.window.turns("Pages of the list", route::HISTORY, &self.wanted.kept(), self.total);
+        let is_all = self.wanted.filter == SummaryFilter::default();
+        let title = if is_all { "All applications" } else { "Matching applications" };
+        element("section", &[("id", "list")], &[heading(title, remark), body, turns])
     }
 
     fn unreadable(&self) -> Html {
@@ -154,8 +156,8 @@ impl History<'_> {
 }
 
 fn row(summary: &ApplicationSummary, now_ms: u64) -> Vec<Cell> {
-    let reason = match (&summary.failure, summary.waits_for.as_str()) {
-        (Some(fault), _) => text(class_and_code(fault)),
+    let why = match (&summary.failure, summary.waits_for.as_str()) {
+        (Some(fault), _) => reason(fault),
         (None, "") => text(""),
         (None, waits_for) => span("soft", format!("waits for {waits_for}")),
     };
@@ -166,7 +168,7 @@ fn row(summary: &ApplicationSummary, now_ms: u64) -> Vec<Cell> {
         (Instant("Submitted"), instant(summary.submitted_at_ms)),
         (Number("Duration"), [elapsed(took_ms(summary, now_ms)), spent::before(summary, now_ms)].into_iter().collect()),
         (Text("Attempt"), text(format!("{} of {}", summary.attempt, summary.max_attempts))),
-        (Text("Reason"), reason),
+        (Text("Reason"), why),
     ]
 }
 

@@ -6,10 +6,10 @@ mod words;
 
 use lake_assets::escape;
 
-pub(crate) use self::table::{Cell, Column, Order, table};
+pub(crate) use self::table::{Cell, Column, Order, long_table, table};
 pub(crate) use self::words::{
     ago, badge, cause, class_and_code, count, dash, elapsed, failure, instant, is_on_request, moment, nowrap, number,
-    optional, quantity_of_bytes, share, stamp, verdict,
+    optional, quantity_of_bytes, reason, share, verdict,
 };
 pub(crate) use crate::findings::duration;
 
@@ -154,6 +154,11 @@ pub(crate) fn search_with(action: &str, label: &str, words: &str, more: Html, is
         parts.push(link(action, "Show all"));
     }
     element("form", &[("method", "get"), ("action", action), ("class", "search"), ("role", "search")], &parts)
+}
+
+/// A part that is closed until its reader opens it.
+pub(crate) fn folded(summary: impl AsRef<str>, content: Html) -> Html {
+    element("details", &[], &[element("summary", &[], &[text(summary)]), content])
 }
 
 /// A sentence where there is nothing to show.

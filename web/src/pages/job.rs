@@ -8,7 +8,7 @@ use lake_record::table_history::Runs;
 use lake_record::{ApplicationRecord, ApplicationSummary, StepRecord};
 
 use crate::findings::{Comparison, RunTime, compare, rows_out, took_ms, usual_ms};
-use crate::pages::application::state;
+use crate::pages::application::{again_form, state};
 use crate::pages::asked::{Asked, Bad};
 use crate::pages::draw::runs::{Column as Drawn, runs};
 use crate::pages::frame::{Freshness, Page, Place};
@@ -61,6 +61,8 @@ pub struct Job<'a> {
     pub runs: &'a Runs,
     /// Two runs whose job.toml are compared.
     pub compared: Option<[&'a ApplicationRecord; 2]>,
+    /// Its last run, and what the form must carry that runs it again; `None` = that cannot be done from here.
+    pub again: Option<(&'a ApplicationRecord, &'a str)>,
     /// Now.
     pub now_ms: u64,
 }
@@ -83,7 +85,8 @@ impl Job<'_> {
 
     fn head(&self) -> Html {
         let title = element("h1", &[], &[text(self.name)]);
-        let mut head = element("div", &[("class", "title")], &[title]);
+        let again = self.again.map(|(record, token)| again_form(record, Some(token)));
+        let mut head = element("div", &[("class", "title")], &[title, again.unwrap_or_default()]);
         if let Some((summary, steps, earlier)) = self.each().next() {
             let Comparison { verdict: found, sentence } = compare(summary, steps, earlier, self.now_ms);
             let run = link(&to::application(&summary.app_id), "The last run");
@@ -146,7 +149,7 @@ impl Job<'_> {
         let remark = if self.runs.len() > SHOWN { format!("the last {SHOWN}") } else { rows.len().to_string() };
         let all = to::asked(route::HISTORY, &[("text", self.name.to_owned())]);
         let more = under("more", link(&all, "Search all runs"));
-        section("runs", "Runs", remark, &[table("Runs", rows, "No run is on record."), more])
+        section("runs", "Runs", remark, &[table("Runs", rows, "No runs."), more])
     }
 }
 

@@ -83,6 +83,17 @@ pub(crate) fn layout(sizes: &[Size], arrows: &[(usize, usize)]) -> Layout {
     Layout { size: Size { width, height }, corners, routes }
 }
 
+/// The sizes with each box as wide as the widest one in its column.
+pub(crate) fn evened(sizes: &[Size], arrows: &[(usize, usize)]) -> Vec<Size> {
+    let layered = Layered::of(sizes.len(), arrows);
+    let columns = columns(&layered, sizes);
+    let widened = |(vertex, size): (usize, &Size)| Size {
+        width: columns.get(layered.level(vertex)).map_or(size.width, |(_, width)| *width),
+        ..*size
+    };
+    sizes.iter().enumerate().map(widened).collect()
+}
+
 /// Left end and width of each column.
 fn columns(layered: &Layered, sizes: &[Size]) -> Vec<(f64, f64)> {
     let mut columns = Vec::with_capacity(layered.layers.len());

@@ -91,9 +91,11 @@ impl Logs<'_> {
         // The script takes `hidden` away: without it, there is nothing to follow.
         let tick = void("input", &[("type", "checkbox"), ("id", "follow"), ("checked", "")]);
         let follow = element("label", &[("class", "follow"), ("hidden", "")], &[tick, text(" Follow")]);
+        let ids = [void("input", &[("type", "checkbox"), ("id", "ids")]), text(" Show ids and modules")];
+        let ids = element("label", &[("hidden", "")], &ids);
         let download = element("a", &[("href", &whole), ("download", "")], &[text("Download the whole log")]);
         let size = element("span", &[("class", "soft")], &[text(format!("{} so far", bytes(tail.end)))]);
-        let mut parts = vec![element("div", &[("class", "tools")], &[follow, download, size])];
+        let mut parts = vec![element("div", &[("class", "tools")], &[follow, ids, download, size])];
         if tail.offset > 0 {
             let words = format!("Not shown before this: {}.", bytes(tail.offset));
             parts.push(element("p", &[("class", "notice")], &[text(words)]));

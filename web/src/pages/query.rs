@@ -1,6 +1,7 @@
 //! One query: its stages as a graph, their operators, how evenly the work lies, what ran where, and every attempt. Pure.
 
 mod attempts;
+mod detail;
 mod graph;
 mod skew;
 mod stage;
@@ -121,7 +122,7 @@ impl Query<'_> {
             (count(running), "attempts running".to_owned()),
             (count(self.query.failures()), "attempts failed".to_owned()),
             (duration(all.elapsed_ms), "time of all tasks".to_owned()),
-            (bytes(all.shuffle_write_bytes), "written to shuffle files".to_owned()),
+            (bytes(all.shuffle_write_bytes), "shuffled".to_owned()),
             (bytes(all.spilled_bytes), "spilled".to_owned()),
         ])
     }

@@ -21,7 +21,7 @@ const fn parts(time: &RunTime) -> [(&'static str, &'static str, u64); 8] {
         ("c4", "computed", time.computed_ms),
         ("c6", "wrote", time.wrote_ms),
         ("c3", "committed", time.committed_ms),
-        ("c7", "planned and did other work", time.other_ms),
+        ("c1", "planned and did other work", time.other_ms),
     ]
 }
 
@@ -56,7 +56,7 @@ pub(crate) fn of_step(step: &StepTime) -> Html {
         return Html::default();
     }
     let parts = parts(&time).map(|(class, _, ms)| (class, ms));
-    let mut cell = strip::shares(&parts, Size { width: 110.0, height: 8.0 });
+    let mut cell = under("", strip::shares(&parts, Size { width: 110.0, height: 8.0 }));
     cell.push(&under("parts soft small", text(words)));
     cell
 }

@@ -2,10 +2,11 @@
 
 mod lineage;
 mod one;
+mod rows;
 
 use lake_proto::quantity::bytes;
-use lake_record::StepRecord;
 use lake_record::table_history::{Runs, TableHistory, table_histories};
+use lake_record::{StepRecord, StepState};
 
 pub use self::lineage::{Wanted as WantedLineage, lineage};
 pub use self::one::{Wanted as WantedTable, table};
@@ -46,12 +47,12 @@ impl Wanted {
 pub fn tables(runs: &Runs, wanted: &Wanted) -> Page {
     let all = table_histories(runs);
     let words = wanted.text.to_lowercase();
-    let found = all.iter().filter(|table_history| table_history.contains(&words));
+    let found = all.iter().filter(|table_history| exists(table_history) && table_history.contains(&words));
     let Part { items: rows, total } = Part::of(found, wanted.window).map(|table_history| row(table_history, &all));
     let remark = wanted.window.remark(rows.len(), total);
-    let list = table_of("Tables", rows, "No step has written or read a table like this.");
+    let list = table_of("Tables", rows, "No table matches.");
     let kept = [("text", wanted.text.clone())];
-    let turns = wanted.window.turns("Pieces of the list of tables", route::TABLES, &kept, total);
+    let turns = wanted.window.turns("Pages of the list of tables", route::TABLES, &kept, total);
     let body = [
         element("h1", &[], &[text("Tables")]),
         figures(&all),
@@ -63,13 +64,29 @@ pub fn tables(runs: &Runs, wanted: &Wanted) -> Page {
 
 fn figures(all: &[TableHistory<'_>]) -> Html {
     let sum = |figure: fn(&TableHistory<'_>) -> u64| all.iter().map(figure).fold(0, u64::saturating_add);
-    let written = all.iter().filter(|table_history| !table_history.writes.is_empty()).count();
+    let written = all.iter().filter(|table_history| is_written(table_history)).count();
+    let known = all.iter().filter(|table_history| exists(table_history)).count();
     tiles(vec![
         (count(written), "tables written".to_owned()),
-        (count(all.len() - written), "tables only read".to_owned()),
+        (count(known - written), "tables only read".to_owned()),
         (count(sum(|table_history| table_history.last().map_or(0, |table| table.files))), "data files".to_owned()),
         (bytes(sum(|table_history| table_history.last().map_or(0, |table| table.bytes))), "in data files".to_owned()),
     ])
+}
+
+/// Whether a step has found its table, has left one, or is making it now.
+const fn has_table(step: &StepRecord) -> bool {
+    let is_at_work = matches!(step.state, StepState::Running | StepState::Committing);
+    is_at_work || matches!(step.state, StepState::Committed) || step.version.is_some() || step.version_before.is_some()
+}
+
+fn is_written(table_history: &TableHistory<'_>) -> bool {
+    table_history.writes.iter().any(|write| has_table(write.step))
+}
+
+/// Failed attempts to write or read a table do not make one.
+fn exists(table_history: &TableHistory<'_>) -> bool {
+    is_written(table_history) || table_history.reads.iter().any(|reading| reading.read.version.is_some())
 }
 
 /// Where the page of this table is. A name alone may stand for tables of several warehouses.
@@ -84,6 +101,8 @@ fn row(table_history: &TableHistory<'_>, all: &[TableHistory<'_>]) -> Vec<Cell> 
     name.push(&under("mono soft small wrap", text(table_history.location)));
     let last = table_history.last();
     let newest = table_history.begun().next();
+    let committed = table_history.begun().find(|write| write.step.state == StepState::Committed);
+    let outside = || if table_history.writes.is_empty() { span("soft", "written outside Lake") } else { dash() };
     vec![
         (Text("Table"), name),
         (Text("Layer"), text(Shape::of_table(table_history.name).name())),
@@ -91,8 +110,8 @@ fn row(table_history: &TableHistory<'_>, all: &[TableHistory<'_>]) -> Vec<Cell> 
         (Number("Rows"), optional(last.and_then(|table| table.rows), number)),
         (Number("Files"), optional(last, |table| number(table.files))),
         (Number("Size"), optional(last, |table| quantity_of_bytes(table.bytes))),
-        (Instant("Last written"), instant(newest.map_or(0, |write| write.at_ms()))),
-        (Text("By job"), optional(newest, |write| linked_job(&write.run.job_name))),
+        (Instant("Last written"), instant(committed.map_or(0, |write| write.at_ms()))),
+        (Text("By job"), committed.or(newest).map_or_else(outside, |write| linked_job(&write.run.job_name))),
         (Text("Last checks"), optional(newest, |write| checks(write.step))),
         (Number("Read by steps"), number(table_history.readers().len())),
     ]

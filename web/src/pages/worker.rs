@@ -110,7 +110,7 @@ impl Worker<'_> {
             let query = to::query(&running.app_id, &running.query_id);
             let mut name = nowrap(format!("stage {}, task {}", running.stage_id, attempt.task));
             if attempt.is_speculative {
-                name.push(&under("soft small", text("beside a slow one")));
+                name.push(&under("soft small", text("copy of a slow task")));
             }
             if running.is_left_over {
                 name.push(&under("soft small", text("stopping: its application has ended")));

@@ -43,7 +43,7 @@ async fn every_page_of_the_navigation_is_there_and_none_takes_what_it_cannot_mea
         ("/", "No worker is registered."),
         ("/tables", "No step has written or read"),
         ("/lineage", "No step has read or written"),
-        ("/history", "No application is like this."),
+        ("/history", "No application matches."),
         ("/environment", "master 1"),
     ] {
         let (status, page) = get(path).await;

@@ -3,11 +3,11 @@
 use lake_record::{ApplicationRecord, StepRecord, StepState};
 
 use super::{TOKEN_FIELD, is_settled, shown_name};
-use crate::pages::html::{Html, element, text, void};
+use crate::pages::html::{Html, element, link, text, void};
 use crate::pages::link as to;
 
 /// Nothing for a run that goes on, was that of a client, or whose job was not kept. `token` is what the form must carry.
-pub(super) fn form(record: &ApplicationRecord, token: Option<&str>) -> Html {
+pub(crate) fn form(record: &ApplicationRecord, token: Option<&str>) -> Html {
     let summary = &record.summary;
     let can_run = summary.is_over() && !summary.is_session() && summary.deploy_mode != "client";
     let Some(token) = token.filter(|_| can_run && record.pipeline.is_some()) else { return Html::default() };
@@ -18,15 +18,17 @@ pub(super) fn form(record: &ApplicationRecord, token: Option<&str>) -> Html {
     let is_done = |step: &StepRecord| is_settled(step) && step.state != StepState::Fenced;
     if record.steps.iter().any(is_done) && !record.steps.iter().all(is_done) {
         parts.push(button("left", if has_failed { "Run again from the failed step" } else { "Run what is left" }));
-        parts.push(text(" "));
     }
     parts.push(button("all", "Run again"));
+    if command(record).is_some() {
+        parts.push(link(&format!("{}#again", to::application(&summary.app_id)), "With other parameters"));
+    }
     let question = format!(
         "Run {} again, with the same job.toml and parameters? Steps with mode append add their rows once more.",
         shown_name(summary)
     );
     let action = to::again(&summary.app_id);
-    element("form", &[("method", "post"), ("action", &action), ("data-confirm", &question)], &parts)
+    element("form", &[("method", "post"), ("action", &action), ("class", "again"), ("data-confirm", &question)], &parts)
 }
 
 /// The command that submits the job with other parameters, for a shell; `None` for a job without parameters.
@@ -41,7 +43,7 @@ pub(super) fn command(record: &ApplicationRecord) -> Option<String> {
 }
 
 /// A word as shells read it, whatever is in it.
-fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\\''"))
 }
 

@@ -4,8 +4,9 @@ use lake_proto::ErrorClass;
 use lake_record::DriverAttempt;
 
 use super::Application;
+use super::failed::cause_within;
 use crate::pages::html::Column::{Instant, Number, Text};
-use crate::pages::html::{Html, cause, dash, duration, instant, link, nowrap, optional, section, table, text};
+use crate::pages::html::{Html, dash, duration, instant, link, nowrap, optional, section, table, text};
 use crate::pages::link as to;
 
 pub(super) fn attempts(application: &Application<'_>) -> Html {
@@ -28,19 +29,19 @@ pub(super) fn attempts(application: &Application<'_>) -> Html {
             (Instant("Ended"), instant(attempt.ended_at_ms)),
             (Number("Duration"), took),
             (Text("Exit"), text(exit(attempt))),
-            (Text("Cause"), optional(attempt.failure.as_ref(), cause)),
+            (Text("Cause"), optional(attempt.failure.as_ref(), |fault| cause_within(&record.summary, fault))),
         ]);
     }
     let summary = &record.summary;
     let remark = format!("attempt {} of {}", summary.attempt, summary.max_attempts);
-    let body = table("Launches of the driver", rows, "Its driver was not launched yet.");
+    let body = table("Launches of the driver", rows, "No driver has been launched.");
     section("attempts", "Driver", remark, &[body])
 }
 
 /// `8 (data-quality)`, `signal 9`.
 fn exit(attempt: &DriverAttempt) -> String {
     match (attempt.ended_at_ms, attempt.exit_code, attempt.signal) {
-        (0, _, _) => "runs".to_owned(),
+        (0, _, _) => "still running".to_owned(),
         (_, Some(code), _) => match ErrorClass::from_exit_code(code) {
             Some(class) => format!("{code} ({class})"),
             None => code.to_string(),
@@ -67,6 +68,6 @@ mod tests {
             attempt(5, None, 9),
             attempt(5, None, 0),
         ];
-        assert_eq!(exits, ["runs", "0", "8 (data-quality)", "101", "signal 9", "not known"]);
+        assert_eq!(exits, ["still running", "0", "8 (data-quality)", "101", "signal 9", "not known"]);
     }
 }

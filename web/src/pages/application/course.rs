@@ -1,20 +1,20 @@
 //! What ran when, and the queries that did it. Pure.
 
 use lake_proto::quantity::noun;
-use lake_record::{QueryRecord, StageRecord, StepRecord};
+use lake_record::{QueryRecord, QueryState, StageRecord, StepRecord};
 
 use super::{Application, anchor};
 use crate::pages::draw::bars::{Bar, Lane, bars};
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{
-    Cell, Html, badge, class_and_code, duration, element, empty, instant, link, nowrap, number, optional,
-    quantity_of_bytes, scroll, section, table, text, under,
+    Cell, Html, badge, class_and_code, duration, element, empty, instant, link, long_table, nowrap, number, optional,
+    quantity_of_bytes, scroll, section, text, under,
 };
 use crate::pages::link as to;
 use crate::pages::state::Marked;
 
 /// More steps are not read: the longest ones are shown.
-const MOST_STEPS: usize = 30;
+const MOST_STEPS: usize = 20;
 const MOST_LANES: usize = 150;
 /// Of the width of the drawing, the part that a wait must fill to be seen.
 const LEAST_PART: u64 = 300;
@@ -134,9 +134,10 @@ fn stage_lane(table: &str, stage: &StageRecord, href: &str, now_ms: u64) -> Opti
 
 pub(super) fn queries(application: &Application<'_>) -> Html {
     let record = application.record;
-    let rows: Vec<Vec<Cell>> = record.queries.iter().map(|query| row(application, query)).collect();
+    let is_urgent = |query: &QueryRecord| matches!(query.state, QueryState::Running | QueryState::Failed);
+    let rows: Vec<_> = record.queries.iter().map(|query| (is_urgent(query), row(application, query))).collect();
     let remark = rows.len().to_string();
-    section("queries", "Queries", remark, &[table("Queries", rows, "None is on record.")])
+    section("queries", "Queries", remark, &[long_table("Queries", rows, "No queries.")])
 }
 
 fn row(application: &Application<'_>, query: &QueryRecord) -> Vec<Cell> {
@@ -205,6 +206,6 @@ mod tests {
         };
         let steps: Vec<StepRecord> = (0..40).map(step).collect();
         let found = longest(&steps, 99);
-        assert_eq!((found.len(), found[0].table.as_str()), (MOST_STEPS, "a.10"));
+        assert_eq!((found.len(), found[0].table.as_str()), (MOST_STEPS, "a.20"));
     }
 }

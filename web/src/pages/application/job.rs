@@ -16,9 +16,9 @@ pub(super) fn job(record: &ApplicationRecord) -> Html {
         None => empty("job.toml of this run was not kept."),
     };
     let command = again::command(record).map(|command| {
-        let summary = element("summary", &[], &[text("Run it with other parameters")]);
+        let words = text("To run it with other parameters, change their values in this command:");
         let code = element("pre", &[("class", "code"), ("tabindex", "0")], &[text(command)]);
-        element("details", &[("id", "again")], &[summary, code])
+        element("div", &[("id", "again")], &[element("p", &[("class", "more")], &[words]), code])
     });
     section("job", "Job", "parameters filled in, secrets hidden", &[body, command.unwrap_or_default()])
 }

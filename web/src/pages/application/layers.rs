@@ -73,6 +73,7 @@ fn folded_node(name: &str, members: &[&Node], href: impl Fn(&str) -> String) -> 
         lines,
         href: is_table.then(|| href(name)),
         state,
+        footer: None,
         is_outside: members.iter().all(|node| node.is_outside),
     }
 }
@@ -95,7 +96,16 @@ mod tests {
 
     fn node(name: &str, state: Mark) -> Node {
         let shape = if name.contains('.') { Shape::of_table(name) } else { Shape::Source };
-        Node { shape, kind: String::new(), name: name.to_owned(), lines: vec![], href: None, state, is_outside: false }
+        Node {
+            shape,
+            kind: String::new(),
+            name: name.to_owned(),
+            lines: vec![],
+            href: None,
+            state,
+            footer: None,
+            is_outside: false,
+        }
     }
 
     fn arrow(from: usize, to: usize) -> Arrow {

@@ -1,14 +1,14 @@
 //! The pipeline as a graph: what is read on the left, what is made of it to the right. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use lake_job::{Pipeline, Read, Source, SourceInput};
 use lake_proto::quantity::{count, counted, noun};
 use lake_record::{QueryRecord, QueryState, ReadKind, StepRecord, StepState};
 
-use super::{Application, anchor, layers};
-use crate::pages::draw::graph::{Arrow, Node, Shape, with_legend};
-use crate::pages::html::{Html, duration, empty, section};
+use super::{Application, anchor, layers, steps};
+use crate::pages::draw::graph::{Arrow, MOST_BOXES, Node, Shape, with_legend};
+use crate::pages::html::{Html, duration, empty, search, section};
 use crate::pages::job_text::word;
 use crate::pages::link as to;
 use crate::pages::state::{Marked, NONE};
@@ -25,28 +25,28 @@ pub(super) fn graph_of_steps(application: &Application<'_>) -> Html {
     }
     picture.pin(&record.steps);
     let words = application.wanted.text.to_lowercase();
+    let page = to::application(&record.summary.app_id);
     let mut remark = counted(record.steps.len(), "step");
-    if picture.nodes.len() > MOST_READ {
-        let (nodes, arrows) = layers::near(&picture.nodes, &picture.arrows, &words);
-        if words.is_empty() || nodes.len() > MOST_READ {
-            remark.push_str(", by layer: a layer leads to its steps");
-            let page = to::application(&record.summary.app_id);
-            let of_layer = |name: &str| format!("{}#steps", to::asked(&page, &[("text", format!("{name}."))]));
-            (picture.nodes, picture.arrows) = layers::folded(&picture.nodes, &picture.arrows, of_layer);
-        } else {
-            remark.push_str(", of which those are shown that were searched for, with their neighbours");
-            (picture.nodes, picture.arrows) = (nodes, arrows);
-        }
+    let mut body = Vec::new();
+    if !words.is_empty() || record.steps.len() > steps::MOST_READ {
+        body.push(search(&format!("{page}#pipeline"), "Part of a table's name", &application.wanted.text));
     }
-    let body = if picture.nodes.is_empty() {
-        vec![empty(if words.is_empty() {
-            "job.toml of this run was not kept."
-        } else {
-            "No step has this in its name."
-        })]
-    } else {
-        with_legend("Steps and what they read", &picture.nodes, &picture.arrows)
-    };
+    let (mut nodes, mut arrows) = (picture.nodes, picture.arrows);
+    if !words.is_empty() {
+        (nodes, arrows) = layers::near(&nodes, &arrows, &words);
+    }
+    if nodes.len() > if words.is_empty() { MOST_READ } else { MOST_BOXES } {
+        remark.push_str(", by layer; choose a layer to see its tables");
+        let of_layer = |name: &str| format!("{}#pipeline", to::asked(&page, &[("text", format!("{name}."))]));
+        (nodes, arrows) = layers::folded(&nodes, &arrows, of_layer);
+    } else if !words.is_empty() {
+        remark = "the tables that match, with their direct inputs and outputs".to_owned();
+    }
+    match (nodes.is_empty(), words.is_empty()) {
+        (false, _) => body.extend(with_legend("Steps and what they read", &nodes, &arrows)),
+        (true, true) => body.push(empty("job.toml of this run was not kept.")),
+        (true, false) => body.push(empty("No step has this in its name.")),
+    }
     section("pipeline", "Pipeline", remark, &body)
 }
 
@@ -72,8 +72,8 @@ impl Picture {
         for source in pipeline.sources.iter().filter(|source| is_read(&source.name)) {
             self.add(Key::Source(source.name.clone()), source_node(&source.name, &kind_of(source)));
         }
-        for table in pipeline.steps() {
-            let name = table.name.to_string();
+        // Boxes keep this order where their arrows allow it.
+        for name in pipeline.steps().map(|table| table.name.to_string()).collect::<BTreeSet<_>>() {
             self.add(Key::Table(name.clone()), step_node(application, &name));
         }
         for table in pipeline.steps() {
@@ -155,8 +155,9 @@ fn source_node(name: &str, kind: &str) -> Node {
         kind: kind.to_owned(),
         name: name.to_owned(),
         lines: Vec::new(),
-        href: None,
+        href: Some("#reads".to_owned()),
         state: NONE,
+        footer: None,
         is_outside: false,
     }
 }
@@ -172,6 +173,7 @@ fn outside_node(name: &str) -> Node {
         lines: Vec::new(),
         href: Some(to::table(name)),
         state: NONE,
+        footer: None,
         is_outside: true,
     }
 }
@@ -195,10 +197,10 @@ fn step_node(application: &Application<'_>, name: &str) -> Node {
         if step.elapsed_ms(application.now_ms) > 0 {
             last.push(duration(step.elapsed_ms(application.now_ms)));
         }
-        if step.violations() > 0 {
-            last.push(format!("{} violated", count(step.violations())));
-        }
         lines.push(last.join(" · "));
+        if step.violations() > 0 {
+            lines.push(counted(step.violations(), "violation"));
+        }
     }
     Node {
         shape,
@@ -207,6 +209,7 @@ fn step_node(application: &Application<'_>, name: &str) -> Node {
         lines,
         href: anchor(&record.steps, name).map(|id| format!("#{id}")),
         state: state.mark(),
+        footer: None,
         is_outside: false,
     }
 }

@@ -1,15 +1,19 @@
 //! What the data was like: expectations, and what was read of which version. Pure.
 
 use lake_job::ExpectationAction;
+use lake_proto::quantity::counted;
 use lake_record::{ApplicationRecord, ReadKind, ViolatingRows};
 
 use super::anchor;
 use crate::pages::html::Column::{Number, Text};
 use crate::pages::html::{
-    Html, count, dash, element, heading, link, number, optional, quantity_of_bytes, scroll, section, share, span,
-    table, text,
+    Html, count, dash, element, folded, heading, link, long_table, number, optional, quantity_of_bytes, scroll,
+    section, share, span, text,
 };
 use crate::pages::link as to;
+
+/// The rows of more expectations are closed.
+const MOST_EXAMPLES: usize = 5;
 
 pub(super) fn expectations(record: &ApplicationRecord) -> Html {
     let mut rows = Vec::new();
@@ -20,7 +24,7 @@ pub(super) fn expectations(record: &ApplicationRecord) -> Html {
                 (_, "fail") => span("bad", "✕ violated"),
                 (_, _) => span("warn", "✕ violated"),
             };
-            rows.push(vec![
+            let row = vec![
                 (Text("Expectation"), text(&found.name)),
                 (Text("Step"), to_step(record, &step.table)),
                 (Text("Action"), action(record, &step.table, &found.action)),
@@ -28,20 +32,33 @@ pub(super) fn expectations(record: &ApplicationRecord) -> Html {
                 (Number("Violations"), violations(record, &step.table, &found.name, found.violations)),
                 (Number("Rows checked"), optional(found.checked, number)),
                 (Number("Share"), optional(found.checked, |checked| text(share(found.violations, checked)))),
-            ]);
+            ];
+            rows.push((found.violations > 0, row));
         }
     }
-    let remark = rows.len().to_string();
-    let mut body = vec![table("Expectations", rows, "No step has an expectation, or none was evaluated yet.")];
-    body.extend(record.violating.iter().enumerate().map(|(place, found)| examples(place, found)));
-    section("quality", "Data quality", remark, &body)
+    let violated = rows.iter().filter(|(is_violated, _)| *is_violated).count();
+    let remark = match rows.len() {
+        0 => String::new(),
+        all => format!("{violated} of {} violated", counted(all, "expectation")),
+    };
+    let list = long_table("Expectations", rows, "No step has an expectation, or none was evaluated yet.");
+    let mut all: Html = record.violating.iter().enumerate().map(|(place, found)| examples(place, found)).collect();
+    if record.violating.len() > MOST_EXAMPLES {
+        all = folded("Show rows that violate them", all);
+    }
+    section("quality", "Data quality", remark, &[list, all])
+}
+
+/// Where the page has some of the rows that violate an expectation.
+pub(super) fn place_of_rows(record: &ApplicationRecord, table: &str, expectation: &str) -> Option<String> {
+    let is_meant = |found: &ViolatingRows| found.table == table && found.expectation == expectation;
+    record.violating.iter().position(is_meant).map(|place| format!("#violating-{place}"))
 }
 
 /// How many there are, which leads to some of the rows.
 fn violations(record: &ApplicationRecord, table: &str, expectation: &str, violations: u64) -> Html {
-    let is_meant = |found: &ViolatingRows| found.table == table && found.expectation == expectation;
-    match record.violating.iter().position(is_meant) {
-        Some(place) => link(&format!("#violating-{place}"), count(violations)),
+    match place_of_rows(record, table, expectation) {
+        Some(href) => link(&href, count(violations)),
         None => number(violations),
     }
 }
@@ -50,7 +67,11 @@ fn examples(place: usize, found: &ViolatingRows) -> Html {
     let head: Html = found.columns.iter().map(|name| element("th", &[("scope", "col")], &[text(name)])).collect();
     let mut rows = Html::default();
     for row in &found.rows {
-        let value = |value: &Option<String>| value.as_ref().map_or_else(|| span("soft", "NULL"), text);
+        let value = |value: &Option<String>| match value.as_deref() {
+            None => span("soft", "NULL"),
+            Some("") => span("soft", "(empty)"),
+            Some(value) => text(value),
+        };
         let cells: Html = row.iter().map(|cell| element("td", &[], &[value(cell)])).collect();
         rows.push(&element("tr", &[], &[cells]));
     }
@@ -58,7 +79,7 @@ fn examples(place: usize, found: &ViolatingRows) -> Html {
     let title = format!("{} in {}", found.expectation, found.table);
     let rows = scroll(&title, element("table", &[], &parts));
     let heading = heading(&title, "some of the rows that violate it");
-    element("div", &[("id", &format!("violating-{place}"))], &[heading, rows])
+    element("div", &[("id", &format!("violating-{place}")), ("class", "examples")], &[heading, rows])
 }
 
 /// What becomes of rows that violate an expectation of the step of this table, with the table that has them if there is one.
@@ -79,18 +100,19 @@ pub(super) fn reads(record: &ApplicationRecord) -> Html {
                 ReadKind::Table => (link(&to::table(&read.name), &read.name), "table"),
                 ReadKind::Source => (text(&read.name), "source"),
             };
-            rows.push(vec![
-                (Text("Read"), name),
+            let row = vec![
+                (Text("Input"), name),
                 (Text("Kind"), text(kind)),
-                (Text("By step"), to_step(record, &step.table)),
+                (Text("Read by"), to_step(record, &step.table)),
                 (Number("Version"), optional(read.version, |version| text(version.to_string()))),
                 (Number("Files"), optional(read.files, number)),
-                (Number("Bytes"), optional(read.bytes, quantity_of_bytes)),
+                (Number("Size"), optional(read.bytes, quantity_of_bytes)),
                 (Text("Location"), span("mono wrap", &read.location)),
-            ]);
+            ];
+            rows.push((false, row));
         }
     }
-    let body = table("Inputs", rows, "Nothing was read yet.");
+    let body = long_table("Inputs", rows, "Nothing was read yet.");
     section("reads", "Inputs", "the versions this run read", &[body])
 }
 

@@ -1,20 +1,21 @@
 //! Steps with what they read and wrote. Pure.
 
-use lake_proto::quantity::{bytes, counted, noun};
-use lake_record::{QueryRecord, QueryState, StageRecord, StepRecord, StepRounds, StepState};
+use lake_proto::quantity::{counted, noun};
+use lake_record::{ApplicationRecord, QueryRecord, QueryState, StageRecord, StepRecord, StepRounds, StepState};
 
-use super::{Application, step_id};
+use super::failed::cause_within;
+use super::{Application, quality, step_id};
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{
-    Cell, Html, ago, badge, cause, count, dash, elapsed, element, instant, link, meter, nowrap, number, optional,
-    quantity_of_bytes, search, section, span, table, text, under,
+    Cell, Html, ago, badge, count, dash, elapsed, element, instant, link, meter, nowrap, number, optional,
+    quantity_of_bytes, section, span, table, text, under,
 };
 use crate::pages::link as to;
 use crate::pages::spent;
 use crate::pages::state::{Marked, WAITS};
 
 /// More steps are read by what runs and what has failed, and the others by search.
-const MOST_READ: usize = 15;
+pub(super) const MOST_READ: usize = 15;
 
 /// Steps with their places among all.
 type Placed<'a> = (usize, &'a StepRecord);
@@ -31,15 +32,10 @@ pub(super) fn steps(application: &Application<'_>) -> Html {
     let (first, others): (Vec<Placed<'_>>, Vec<Placed<'_>>) = steps.iter().enumerate().partition(comes_first);
     let (remark, sentence) = match (is_searched, is_long) {
         (true, _) => (format!("{} of {}", first.len(), steps.len()), "No step has this in its name."),
-        (false, true) => (steps.len().to_string(), "No step runs, and none has failed."),
+        (false, true) => (steps.len().to_string(), "No step is running, and none has failed."),
         (false, false) => (steps.len().to_string(), "No step has started yet."),
     };
-    let mut body = Vec::new();
-    if is_searched || is_long {
-        let page = to::application(&application.record.summary.app_id);
-        body.push(search(&page, "Part of a table's name", &application.wanted.text));
-    }
-    body.push(list(application, "Steps", &first, sentence));
+    let mut body = vec![list(application, "Steps", &first, sentence)];
     if !others.is_empty() {
         let summary = element("summary", &[], &[text(counted_by_state(&others))]);
         let all = list(application, "Other steps", &others, "None.");
@@ -88,7 +84,7 @@ fn row(application: &Application<'_>, index: usize, step: &StepRecord) -> Vec<Ce
         cell.push(stages(query, &href, application.now_ms));
     }
     if let Some(fault) = &step.failure {
-        cell.push(cause(fault));
+        cell.push(cause_within(&application.record.summary, fault));
     }
     let mut took = elapsed(step.elapsed_ms(application.now_ms));
     took.push(&step.time.as_ref().map(spent::of_step).unwrap_or_default());
@@ -97,13 +93,13 @@ fn row(application: &Application<'_>, index: usize, step: &StepRecord) -> Vec<Ce
         (Text("Table"), cell.into_iter().collect()),
         (Text("State"), state(step)),
         (Number("Rows checked"), checked),
-        (Number("Rows out"), written),
-        (Number("Bytes"), size),
+        (Number("Rows written"), written),
+        (Number("Size"), size),
         (Number("Files"), files),
         (Number("Version"), versions(step)),
         (Instant("Started"), instant(step.started_at_ms)),
         (Number("Duration"), took),
-        (Text("Expectations"), expectations(step)),
+        (Text("Expectations"), expectations(application.record, step)),
     ]
 }
 
@@ -118,7 +114,7 @@ fn words(rounds: &StepRounds, now_ms: u64) -> String {
             ago(rounds.committed_at_ms, now_ms)
         ),
     };
-    format!("{done}; has all that there was {}", ago(rounds.caught_up_at_ms, now_ms))
+    format!("{done}; up to date as of {}", ago(rounds.caught_up_at_ms, now_ms))
 }
 
 /// The state of a step. Green is what this run has committed, so one that was skipped or had nothing to do is calm here.
@@ -169,20 +165,26 @@ fn stages(query: &QueryRecord, href: &str, now_ms: u64) -> Html {
 }
 
 fn progress(stage: &StageRecord, href: &str, now_ms: u64) -> Html {
+    if stage.attempts.is_empty() && stage.tasks_done == 0 {
+        let words = format!("stage {}: {}, not started", stage.stage_id, counted(stage.tasks, "task"));
+        return under("stage", link(href, words));
+    }
     let totals = stage.totals();
     let failed = match stage.failed().count() {
         0 => String::new(),
         some => format!(" · {}", counted(some, "failed attempt")),
     };
+    let done = match stage.tasks_done {
+        0 => String::new(),
+        _ => format!(" · {}", counted(totals.rows, "row")),
+    };
     let label = format!(
-        "stage {}: {} of {} {}, {} running · {} · {}{}{failed}",
+        "stage {}: {} of {} {}, {} running{done}{}{failed}",
         stage.stage_id,
         stage.tasks_done,
         stage.tasks,
         noun(u64::from(stage.tasks), "task", "tasks"),
         stage.running(),
-        counted(totals.rows, "row"),
-        bytes(totals.bytes),
         spent::so_far(stage, now_ms)
     );
     let bar = meter(u64::from(stage.tasks_done), u64::from(stage.tasks), &label);
@@ -190,7 +192,7 @@ fn progress(stage: &StageRecord, href: &str, now_ms: u64) -> Html {
 }
 
 /// How many hold, and what was violated.
-fn expectations(step: &StepRecord) -> Html {
+fn expectations(record: &ApplicationRecord, step: &StepRecord) -> Html {
     if step.expectations.is_empty() {
         return dash();
     }
@@ -202,7 +204,8 @@ fn expectations(step: &StepRecord) -> Html {
     for found in step.expectations.iter().filter(|found| found.violations > 0) {
         let sign = if found.action == "fail" { "bad" } else { "warn" };
         let words = format!("✕ {}: {} violated ({})", found.name, count(found.violations), found.action);
-        cell.push(under("", span(sign, words)));
+        let href = quality::place_of_rows(record, &step.table, &found.name).unwrap_or_else(|| "#quality".to_owned());
+        cell.push(under("", element("a", &[("href", &href), ("class", sign)], &[text(words)])));
     }
     cell.into_iter().collect()
 }
@@ -260,9 +263,9 @@ mod tests {
     #[test]
     fn a_job_that_keeps_running_shows_how_far_its_tables_are() {
         let idle = StepRounds { rounds: 12, caught_up_at_ms: 59_000, ..StepRounds::default() };
-        assert_eq!(words(&idle, 60_000), "nothing new in 12 rounds; has all that there was 1.0 s ago");
+        assert_eq!(words(&idle, 60_000), "nothing new in 12 rounds; up to date as of 1.0 s ago");
         let busy = StepRounds { commits: 3, rows_out: 1_200, committed_at_ms: 50_000, ..idle };
-        let expected = "1,200 rows in 3 commits, the last 10.0 s ago; has all that there was 1.0 s ago";
+        let expected = "1,200 rows in 3 commits, the last 10.0 s ago; up to date as of 1.0 s ago";
         assert_eq!(words(&busy, 60_000), expected);
     }
 

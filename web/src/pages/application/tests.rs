@@ -35,7 +35,7 @@ fn the_page_shows_steps_checks_inputs_attempts_and_queries_and_escapes_them() {
         "3.4 %",
         "Another master led while it ran",
         "signal 9",
-        ">runs<",
+        ">still running<",
         "2 of 2 tasks",
         "2 of 5 tasks",
         "0 of 3 tasks",
@@ -64,9 +64,38 @@ fn a_number_of_violations_leads_to_some_of_the_rows() {
         rows: vec![vec![Some(HOSTILE.to_owned()), None], vec![Some("Ann".to_owned()), Some("-1".to_owned())]],
     }];
     let page = drawn(&record, None);
-    for expected in ["<a href=\"#violating-0\">345</a>", "id=\"violating-0\"", ">Ann<", ">NULL<", ">-1<"] {
+    for expected in [
+        "<a href=\"#violating-0\">345</a>",
+        "id=\"violating-0\"",
+        ">Ann<",
+        ">NULL<",
+        ">-1<",
+        "<a href=\"#violating-0\" class=\"warn\">",
+    ] {
         assert!(page.contains(expected), "{expected} is not in {page}");
     }
+}
+
+#[test]
+fn a_failure_is_said_once_with_what_to_do_and_another_one_of_a_step_is_kept() {
+    let fault = Fault::new(ErrorClass::InvalidJob, "sql", "no column named price");
+    let mut record = record();
+    record.summary = ApplicationSummary { failure: Some(fault.clone()), ..summary("FAILED") };
+    record.attempts[0].failure = Some(fault.clone());
+    record.steps[0].failure = Some(fault);
+    record.steps[1].failure = Some(Fault::new(ErrorClass::InvalidJob, "sql", "no column named day"));
+    let page = drawn(&record, None);
+    assert_eq!(page.matches("no column named price").count(), 1, "{page}");
+    assert_eq!(page.matches("href=\"#failure\"").count(), 2, "{page}");
+    assert!(page.contains("no column named day") && page.contains("What to do: </strong>Correct"), "{page}");
+}
+
+#[test]
+fn rows_read_are_those_of_all_scans_and_unknown_without_all_queries() {
+    let mut record = record();
+    assert!(drawn(&record, None).contains("<b>–</b><span>rows read<"));
+    record.is_partial = false;
+    assert!(drawn(&record, None).contains("<b>60</b><span>rows read<"));
 }
 
 #[test]
@@ -218,8 +247,8 @@ fn of_two_hundred_tables_those_that_run_or_failed_come_first_and_the_graph_is_fo
     for expected in [
         "Other steps: 198 committed",
         "layer, bronze, 150 tables, 1 failed, 1 running, 148 done",
-        "href=\"/applications/app-1?text=gold.#steps\"",
-        "the 30 longest of 200 steps",
+        "href=\"/applications/app-1?text=gold.#pipeline\"",
+        "the 20 longest of 200 steps",
     ] {
         assert!(page.contains(expected), "{expected} is not in {page}");
     }
@@ -229,6 +258,8 @@ fn of_two_hundred_tables_those_that_run_or_failed_come_first_and_the_graph_is_fo
     let found = searched(&record, None, "GOLD.T199");
     assert!(found.contains("1 of 200") && found.contains("gold, gold.t199") && !found.contains("layer, "), "{found}");
     assert!(found.find("gold.t199<").unwrap() < found.find("Other steps").unwrap(), "{found}");
+    let layer = searched(&record, None, "gold.");
+    assert!(layer.contains("gold, gold.t150") && !layer.contains("bronze, bronze.t1"), "{layer}");
     assert!(searched(&record, None, "<b>").contains("No step has this in its name."));
 }
 
@@ -244,6 +275,7 @@ fn an_ended_run_is_started_again_from_its_page() {
     record.steps[1].state = StepState::Failed;
     let page = drawn(&record, Some("token-1"));
     assert!(page.contains("/again\"") && page.contains("Run again from the failed step"), "{page}");
+    assert!(page.contains("#again\">With other parameters<") && page.contains("id=\"again\""), "{page}");
     assert!(page.contains("--param &#39;day=it&#39;\\&#39;&#39;s&#39;"), "{page}");
     record.steps[1].state = StepState::Committed;
     let page = drawn(&record, Some("token-1"));

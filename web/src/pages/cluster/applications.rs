@@ -9,7 +9,7 @@ use crate::pages::application::{named, state};
 use crate::pages::draw::strip;
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{
-    Html, class_and_code, count, duration, instant, link, nowrap, number, section, span, table, text, under,
+    Html, class_and_code, count, duration, instant, link, nowrap, number, reason, section, span, table, text, under,
 };
 use crate::pages::link as to;
 use crate::pages::spent;
@@ -29,19 +29,21 @@ impl Cluster<'_> {
                 (Text("Driver"), place(&active.application)),
             ]);
         }
-        let remark = match self.count(|state| !state.is_over()) {
-            few if few <= SHOWN => few.to_string(),
-            many => format!("{SHOWN} of {many}, those with a driver first"),
-        };
-        let body = table("Running applications", rows, "No application is running. Submit one with lake-submit.");
-        section("running", "Running applications", remark, &[body])
+        let (all, waiting) = (self.count(|state| !state.is_over()), self.count(ApplicationState::is_waiting));
+        let mut remark = format!("{} running · {} waiting", count(all.saturating_sub(waiting)), count(waiting));
+        if all > SHOWN {
+            remark.push_str(&format!(" · the first {SHOWN} are shown"));
+        }
+        let title = "Active applications";
+        let body = table(title, rows, "No application is running. Submit one with lake submit.");
+        section("running", title, remark, &[body])
     }
 
     pub(super) fn ended(&self) -> Html {
         let mut rows = Vec::new();
         for ApplicationView { summary: application, steps, .. } in self.completed {
             let rows_out = steps.iter().map(|step| step.rows_out).fold(0, u64::saturating_add);
-            let reason = application.failure.as_ref().map(class_and_code).unwrap_or_default();
+            let why = application.failure.as_ref().map(reason).unwrap_or_default();
             rows.push(vec![
                 (Text("Application"), named(application)),
                 (Text("State"), state(application)),
@@ -49,7 +51,7 @@ impl Cluster<'_> {
                 (Number("Rows written"), number(rows_out)),
                 (Number("Duration"), self.timed(application, took_ms(application, self.now_ms))),
                 (Instant("Ended"), instant(application.ended_at_ms)),
-                (Text("Reason"), text(reason)),
+                (Text("Reason"), why),
             ]);
         }
         let remark = match self.count(ApplicationState::is_over) {
@@ -78,7 +80,7 @@ impl Active {
         let failed = states.iter().filter(|state| **state == StepState::Failed).count();
         let whole = done + open.len();
         if self.application.summary.is_session() {
-            return span("soft", "queries of people");
+            return span("soft", "interactive queries");
         }
         if whole == 0 {
             return span("soft", "no step yet");
@@ -105,7 +107,7 @@ fn place(ApplicationView { summary, relaunch_reason, .. }: &ApplicationView) -> 
             worker.push(&under("mono soft nowrap", text(&summary.worker_id)));
             worker
         }
-        (reason, _) => span("soft", format!("waits for {reason}")),
+        (what, _) => span("soft", format!("waits for {what}")),
     };
     if let Some(fault) = relaunch_reason {
         let remark = format!("last attempt: {}", class_and_code(fault));

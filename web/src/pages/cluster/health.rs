@@ -6,8 +6,8 @@ use super::Cluster;
 use crate::findings::{Failure, Late, TableAge};
 use crate::pages::html::Column::{Instant, Text};
 use crate::pages::html::{
-    Cell, Html, ago, badge, class_and_code, dash, duration, instant, link, nowrap, optional, section, table, text,
-    under, verdict,
+    Cell, Html, ago, badge, dash, duration, instant, link, nowrap, optional, reason, section, table, text, under,
+    verdict,
 };
 use crate::pages::link::{self as to, linked_job, route};
 use crate::pages::state::{BAD, GOOD, WARN};
@@ -62,17 +62,15 @@ impl Cluster<'_> {
     }
 
     fn failed(&self, failure: &Failure) -> Vec<Cell> {
-        let run = link(&to::application(&failure.app_id), "the last one");
-        let words = format!("{} failed, ", counted(failure.times, "run"));
-        let mut reason = optional(failure.failure.as_ref(), |fault| {
-            text(crate::pages::draw::cut(fault.message.lines().next().unwrap_or_default(), 160))
-        });
-        if let Some(fault) = &failure.failure {
-            reason.push(&under("soft small", text(class_and_code(fault))));
-        }
+        let (words, run) = match failure.times {
+            1 => (String::new(), "A run failed"),
+            times => (format!("{} failed, ", counted(times, "run")), "the last one"),
+        };
+        let run = link(&to::application(&failure.app_id), run);
+        let why = optional(failure.failure.as_ref(), reason);
         let state = if failure.is_over { badge("RECOVERED", GOOD) } else { badge("FAILED", BAD) };
         let words = [text(words), run, text(format!(" {}", ago(failure.ended_at_ms, self.now_ms)))];
-        needs_attention(&failure.job_name, state, words.into_iter().collect(), instant(failure.ended_at_ms), reason)
+        needs_attention(&failure.job_name, state, words.into_iter().collect(), instant(failure.ended_at_ms), why)
     }
 
     /// Tables by their last commit; nothing before the first one.
@@ -115,19 +113,19 @@ fn late(late: &Late) -> Vec<Cell> {
     let words = match &late.app_id {
         Some(app_id) => {
             let run = link(&to::application(app_id), "A run");
-            [run, text(format!(" has taken {now} so far; usual are {usual}"))].into_iter().collect()
+            [run, text(format!(" has taken {now} so far; it usually takes {usual}"))].into_iter().collect()
         }
         None => text(format!("No run for {now}; usually there is one every {usual}")),
     };
     needs_attention(&late.job_name, badge("LATE", WARN), words, dash(), dash())
 }
 
-fn needs_attention(job: &str, state: Html, words: Html, ended: Html, reason: Html) -> Vec<Cell> {
+fn needs_attention(job: &str, state: Html, words: Html, ended: Html, why: Html) -> Vec<Cell> {
     vec![
         (Text("Job"), linked_job(job)),
         (Text("State"), state),
         (Text("What happened"), words),
         (Instant("Ended"), ended),
-        (Text("Reason"), reason),
+        (Text("Reason"), why),
     ]
 }

@@ -112,7 +112,6 @@ fn the_cluster_page_shows_everything_and_escapes_it() {
         ">RUNNING<",
         "1 of 3 steps",
         "6 of 16 tasks",
-        "no figures yet",
         ">DRAINING<",
         ">DECOMMISSIONED<",
         "drained and left 4.0 s ago",
@@ -123,7 +122,7 @@ fn the_cluster_page_shows_everything_and_escapes_it() {
         "data-quality",
         "<span class=\"nowrap\">4.0 s</span>",
         "All is well. Nothing has failed since yesterday.",
-        "100 of 201, those with a driver first",
+        "1 running · 200 waiting · the first 100 are shown",
         "waits for &lt;img",
         "last attempt: unavailable · driver-lost",
         ">OPEN<",
@@ -152,8 +151,10 @@ fn use_is_of_living_workers_and_drawn_over_the_last_hour() {
         Sample { at_ms: 6_000, cores_total: 4, cores_used: 3, memory_total_bytes: 1 << 30, memory_used_bytes: 3 << 28 };
     assert_eq!(now, expected);
     let samples = [Sample { at_ms: 1_000, cores_used: 1, ..now }, now];
+    let later = Sample { at_ms: 7_000, cores_used: 0, memory_used_bytes: 1 << 30, ..now };
+    assert_eq!(now.with_later(later), Sample { cores_used: 3, ..later });
     let page = drawn(&workers, &[], &samples);
-    assert!(page.contains("3 cores of 4 cores now, at most 3 cores, 50.0 % on average"), "{page}");
+    assert!(page.contains("3 cores of 4 cores now, at most 3 cores"), "{page}");
     assert!(page.contains("768 MiB of 1.0 GiB now"), "{page}");
 }
 

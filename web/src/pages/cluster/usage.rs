@@ -4,13 +4,15 @@ use lake_proto::quantity::{bytes, noun};
 
 use super::Sample;
 use crate::pages::draw::charts::{Use, usage};
-use crate::pages::html::{Html, element, heading, share, text};
+use crate::pages::html::{Html, element, heading, text};
 
 const HOUR_MS: u64 = 3_600_000;
 
-pub(super) fn section(samples: &[Sample], now_ms: u64) -> Html {
+/// `now` is the newest sample, so the charts agree with the figures above them.
+pub(super) fn section(samples: &[Sample], now: Sample) -> Html {
+    let now_ms = now.at_ms;
     let from_ms = now_ms.saturating_sub(HOUR_MS);
-    let kept: Vec<&Sample> = samples.iter().filter(|sample| sample.at_ms >= from_ms).collect();
+    let kept: Vec<&Sample> = samples.iter().filter(|sample| sample.at_ms >= from_ms).chain([&now]).collect();
     let cores: Vec<Use> =
         kept.iter().map(|s| Use { at_ms: s.at_ms, used: s.cores_used, total: s.cores_total }).collect();
     let memory: Vec<Use> =
@@ -19,40 +21,18 @@ pub(super) fn section(samples: &[Sample], now_ms: u64) -> Html {
         figure("Cores", &cores, now_ms, |number| format!("{number} {}", noun(number, "core", "cores"))),
         figure("Memory", &memory, now_ms, bytes),
     ];
-    let remark = match kept.first() {
-        Some(first) if first.at_ms > from_ms + 2 * 60_000 => "since the leader started",
-        Some(_) => "last hour",
-        None => "no figures yet",
-    };
     let charts = element("div", &[("class", "charts")], &figures);
-    element("section", &[("id", "use")], &[heading("Usage", remark), charts])
+    element("section", &[("id", "use")], &[heading("Usage", "last hour, the peak of every 10 seconds"), charts])
 }
 
 fn figure(name: &'static str, points: &[Use], now_ms: u64, words: impl Fn(u64) -> String) -> Html {
     let highest = points.iter().map(|point| point.total.max(point.used)).max().unwrap_or(0);
     let most = points.iter().map(|point| point.used).max().unwrap_or(0);
-    let summary = match points.last() {
-        Some(now) => {
-            let (used, total) = mean(points);
-            format!(
-                "{} of {} now, at most {}, {} on average",
-                words(now.used),
-                words(now.total),
-                words(most),
-                share(used, total)
-            )
-        }
-        None => "nothing yet".to_owned(),
-    };
+    let (used, total) = points.last().map_or((0, 0), |now| (now.used, now.total));
+    let summary = format!("{} of {} now, at most {}", words(used), words(total), words(most));
     let label = format!("{name} in use over the last hour: {summary}");
     let marks = ["−60 min", "−45", "−30", "−15", "now"];
     let chart = usage(&label, points, now_ms.saturating_sub(HOUR_MS), now_ms, &words(highest), &marks);
     let caption = element("figcaption", &[], &[element("strong", &[], &[text(name)]), text(format!(" {summary}"))]);
     element("figure", &[], &[caption, chart])
-}
-
-/// Of samples that are equally far apart.
-fn mean(points: &[Use]) -> (u64, u64) {
-    let sum = |figure: fn(&Use) -> u64| points.iter().map(figure).fold(0_u64, u64::saturating_add);
-    (sum(|point| point.used), sum(|point| point.total))
 }

@@ -2,7 +2,7 @@
 
 use super::{caption, coordinate, cut, hint_of, path, svg};
 use crate::pages::html::{Html, element, text};
-use crate::pages::layout::{Point, Size, layout};
+use crate::pages::layout::{Point, Size, evened, layout};
 use crate::pages::state::Mark;
 
 /// A larger graph is neither drawn nor read.
@@ -68,6 +68,8 @@ pub(crate) struct Node {
     pub(crate) lines: Vec<String>,
     pub(crate) href: Option<String>,
     pub(crate) state: Mark,
+    /// A last line with a link of its own: its words, and where it leads.
+    pub(crate) footer: Option<(String, String)>,
     /// Nothing of this picture writes it.
     pub(crate) is_outside: bool,
 }
@@ -84,6 +86,7 @@ pub(crate) struct Arrow {
 pub(crate) fn graph(label: &str, nodes: &[Node], arrows: &[Arrow]) -> Html {
     let sizes: Vec<Size> = nodes.iter().map(size).collect();
     let pairs: Vec<(usize, usize)> = arrows.iter().map(|arrow| (arrow.from, arrow.to)).collect();
+    let sizes = evened(&sizes, &pairs);
     let layout = layout(&sizes, &pairs);
     let mut parts = vec![arrow_head()];
     for (arrow, route) in arrows.iter().zip(&layout.routes) {
@@ -122,9 +125,11 @@ fn size(node: &Node) -> Size {
     let letters = |content: &str| cut(content, MOST_LETTERS).chars().count() as f64;
     let name = letters(&node.name) * LETTER;
     let kind = letters(&node.kind) * SMALL_LETTER + MARK_WIDTH;
-    let lines = node.lines.iter().map(|line| letters(line) * SMALL_LETTER);
+    let footer = node.footer.iter().map(|(words, _)| words);
+    let lines = node.lines.iter().chain(footer).map(|line| letters(line) * SMALL_LETTER);
+    let height = 42.0 + LINE * lines.clone().count() as f64;
     let width = lines.fold(name.max(kind), f64::max) + 26.0;
-    Size { width: width.max(LEAST_WIDTH).round(), height: 42.0 + LINE * node.lines.len() as f64 }
+    Size { width: width.max(LEAST_WIDTH).round(), height }
 }
 
 fn drawn(node: &Node, size: Size, corner: Point) -> Html {
@@ -152,10 +157,16 @@ fn drawn(node: &Node, size: Size, corner: Point) -> Html {
     words.extend(node.lines.iter().cloned());
     parts.extend(hint_of(&words.join(" · ")));
     let group = element("g", &[("class", &class)], &parts);
-    match &node.href {
+    let mut whole = match &node.href {
         Some(href) => element("a", &[("href", href), ("aria-label", &words.join(", "))], &[group]),
         None => group,
+    };
+    // It lies on the box, because links cannot be nested.
+    if let Some((words, href)) = &node.footer {
+        let line = caption("footer", Point { x: left, y: y + LINE }, &cut(words, MOST_LETTERS));
+        whole.push(&element("a", &[("href", href)], &[line]));
     }
+    whole
 }
 
 fn outline(shape: Shape, size: Size, corner: Point) -> String {
@@ -258,6 +269,7 @@ mod tests {
             lines: vec!["1,234 rows".to_owned()],
             href: Some("#step-1".to_owned()),
             state: GOOD,
+            footer: None,
             is_outside: false,
         }
     }

@@ -1,5 +1,7 @@
 //! A table at one of its versions, beside the version before it. Pure.
 
+use lake_proto::quantity::counted;
+
 use super::{
     Column, Failure, Grid, TableColumn, Visitor, failed, route, shown, table_place, version_place, versions_place,
 };
@@ -30,15 +32,14 @@ pub struct Older {
 pub fn older(visitor: &Visitor, older: &Older) -> String {
     let Older { schema, name, version, .. } = older;
     let title = format!("{schema}.{name}, version {version}");
-    let remark = older.rows.map(|rows| format!("{} rows", count(rows))).unwrap_or_default();
+    let remark = older.rows.map(|rows| counted(rows, "row")).unwrap_or_default();
     let mut body = vec![element("h1", &[], &[text(&title)]), ways(older), choice(older)];
     if let Some([added, removed]) = &older.changes {
-        let before = version - 1;
-        body.push(rows("added", &format!("Rows that version {before} has not"), added));
-        body.push(rows("removed", &format!("Rows that only version {before} has"), removed));
+        body.push(rows("added", &format!("Rows that version {version} added"), added));
+        body.push(rows("removed", &format!("Rows that version {version} removed"), removed));
     }
     let profiles = match older.columns.as_slice() {
-        [] => element("p", &[("class", "empty")], &[text("What is in the columns is not known.")]),
+        [] => element("p", &[("class", "empty")], &[text("There is no profile of the columns.")]),
         columns => shown("Columns", &profiles(columns)),
     };
     body.extend([section("columns", "Columns", remark, &[profiles]), rows("rows", "First rows", &older.first)]);
@@ -61,7 +62,7 @@ fn ways(older: &Older) -> Html {
     let Older { schema, name, version, newest, .. } = older;
     let to = |version: i64, words: &str| link(&version_place(schema, name, version), words);
     let mut ways = vec![
-        link(&table_place(schema, name), "The table as it is"),
+        link(&table_place(schema, name), "Current table"),
         text(" · "),
         link(&versions_place(schema, name), "All versions"),
     ];
@@ -90,10 +91,10 @@ fn profiles(columns: &[TableColumn]) -> Grid {
     let titles = [
         ("Column", false),
         ("Type", false),
-        ("NULL", true),
+        ("NULLs", true),
         ("Smallest", false),
         ("Largest", false),
-        ("Different, about", true),
+        ("Distinct (approx.)", true),
     ];
     let row = |column: &TableColumn| {
         let profile = column.profile.clone().unwrap_or_default();
@@ -138,7 +139,7 @@ mod tests {
         };
         let page = older(&visitor, &shown);
         for expected in [
-            "Rows that version 2 has not",
+            "Rows that version 3 added",
             "There are none.",
             "href=\"/tables/gold/a%2Fb/version?version=2\"",
             "href=\"/tables/gold/a%2Fb/versions\"",

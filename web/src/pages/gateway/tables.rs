@@ -1,5 +1,7 @@
 //! Tables and views as their readers see them: columns, what is in them, the first rows. Pure.
 
+use lake_proto::quantity::counted;
+
 use super::{Failure, Grid, Visitor, cell, failed, route, shown, table_place, versions_place};
 use crate::pages::html::Column::{Number, Text};
 use crate::pages::html::{Html, count, element, link, number, section, span, table as table_of, text};
@@ -72,7 +74,7 @@ pub fn tables(visitor: &Visitor, all: &[Listed]) -> String {
             (Text("Comment"), text(&table.comment)),
         ]
     });
-    let list = table_of("Tables", rows.collect(), "There is no table: expected a job to fill the warehouse.");
+    let list = table_of("Tables", rows.collect(), "There are no tables yet. Run a job to fill the warehouse.");
     let body = [element("h1", &[], &[text("Tables")]), section("list", "Tables", count(all.len()), &[list])];
     visitor.document("Tables", route::TABLES, "off", &body)
 }
@@ -83,7 +85,7 @@ pub fn table(visitor: &Visitor, table: &Table) -> String {
     let title = format!("{schema}.{name}");
     let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
     let statement = format!("SELECT * FROM {}.{}", quoted(schema), quoted(name));
-    let mut links = vec![link(&asked(route::EDITOR, &[("sql", statement)]), "Ask it in SQL")];
+    let mut links = vec![link(&asked(route::EDITOR, &[("sql", statement)]), "Query it in SQL")];
     if table.listed.kind == "table" {
         links.extend([text(" · "), link(&versions_place(schema, name), "Versions")]);
     }
@@ -95,18 +97,21 @@ pub fn table(visitor: &Visitor, table: &Table) -> String {
             (Text("Column"), span("mono", &column.name)),
             (Text("Type"), span("mono", &column.data_type)),
             (Text("Comment"), text(&column.comment)),
-            (Number("NULL"), profile.map(|profile| number(profile.nulls)).unwrap_or_default()),
+            (Number("NULLs"), profile.map(|profile| number(profile.nulls)).unwrap_or_default()),
             (Text("Smallest"), value(profile.map(|profile| &profile.least))),
             (Text("Largest"), value(profile.map(|profile| &profile.most))),
-            (Number("Different, about"), profile.and_then(|profile| profile.distinct).map(number).unwrap_or_default()),
+            (
+                Number("Distinct (approx.)"),
+                profile.and_then(|profile| profile.distinct).map(number).unwrap_or_default(),
+            ),
         ]
     });
     let mut columns = vec![table_of("Columns", rows.collect(), "It has no columns.")];
     let remark = match &table.rows {
-        Ok(rows) => format!("{} rows", count(*rows)),
+        Ok(rows) => counted(*rows, "row"),
         Err(failure) => {
             columns.insert(0, failed(failure, ""));
-            "what is in them is not known".to_owned()
+            "no profile".to_owned()
         }
     };
     let grid = |id: &str, title: &str, found: &Result<Grid, Failure>| match found {

@@ -83,7 +83,7 @@ pub fn versions(visitor: &Visitor, schema: &str, name: &str, all: &[Version], is
     let search = element("form", &[("method", "post"), ("action", &action), ("class", "tools")], &search);
     let mut body = vec![
         element("h1", &[], &[text(&title)]),
-        element("p", &[], &[link(&table_place(schema, name), "The table as it is")]),
+        element("p", &[], &[link(&table_place(schema, name), "Current table")]),
         section("list", "Versions", count(all.len()), &[list]),
     ];
     if is_own {
@@ -98,7 +98,7 @@ pub fn proposal(visitor: &Visitor, schema: &str, name: &str, proposal: &Proposal
     parts.extend(proposal.fields.iter().map(|(name, value)| hidden(name, value)));
     if proposal.may_lose {
         let tick = void("input", &[("type", "checkbox"), ("name", "loss"), ("value", "yes")]);
-        parts.push(element("p", &[], &[element("label", &[], &[tick, text(" Lose also the rows of later commits")])]));
+        parts.push(element("p", &[], &[element("label", &[], &[tick, text(" Also lose the rows of later commits")])]));
     }
     parts.push(element("button", &[("class", "danger")], &[text(proposal.label)]));
     let form = element("form", &[("method", "post"), ("action", &versions_place(schema, name))], &parts);

@@ -1,7 +1,10 @@
 //! Tables: the first column names the rows, numbers stand at the right. Pure.
 
 use super::words::zone;
-use super::{Html, element, empty, scroll, text};
+use super::{Html, count, element, empty, folded, scroll, text};
+
+/// A longer list is closed.
+const MOST_OPEN: usize = 15;
 
 /// A column by its title.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -88,6 +91,28 @@ pub(crate) fn table(label: &str, rows: Vec<Vec<Cell>>, sentence: &'static str) -
     scroll(label, element("table", &[], &parts))
 }
 
+/// A table that stays short. Of many rows only the first urgent ones are shown, and the others are closed below them. Each row
+/// comes with whether it is urgent.
+pub(crate) fn long_table(label: &str, rows: Vec<(bool, Vec<Cell>)>, sentence: &'static str) -> Html {
+    if rows.len() <= MOST_OPEN {
+        return table(label, rows.into_iter().map(|(_, row)| row).collect(), sentence);
+    }
+    let (mut first, mut others) = (Vec::new(), Vec::new());
+    for (is_urgent, row) in rows {
+        if is_urgent && first.len() < MOST_OPEN {
+            first.push(row);
+        } else {
+            others.push(row);
+        }
+    }
+    if first.is_empty() {
+        return folded(format!("Show all {}", count(others.len())), table(label, others, sentence));
+    }
+    let summary = format!("Show the other {}", count(others.len()));
+    let others = folded(summary, table(&format!("{label}, continued"), others, sentence));
+    [table(label, first, sentence), others].into_iter().collect()
+}
+
 fn cell(names_row: bool, column: &Column, content: Html) -> Html {
     let (name, mut attributes) = if names_row { ("th", vec![("scope", "row")]) } else { ("td", Vec::new()) };
     if !column.class().is_empty() {
@@ -112,6 +137,19 @@ mod tests {
             assert!(page.contains(expected), "{expected} is not in {page}");
         }
         assert_eq!(table("Things", vec![], "none").into_string(), "<p class=\"empty\">none</p>");
+    }
+
+    #[test]
+    fn of_many_rows_only_urgent_ones_are_open() {
+        let drawn = |rows: usize, urgent: usize| {
+            let row = |number: usize| (number == urgent, vec![(Column::Text("Thing"), text(format!("row {number}")))]);
+            long_table("Things", (0..rows).map(row).collect(), "none").into_string()
+        };
+        assert!(!drawn(MOST_OPEN, 3).contains("<details"));
+        assert!(drawn(20, 99).starts_with("<details><summary>Show all 20</summary>"));
+        let page = drawn(20, 17);
+        let places = ["row 17<", "Show the other 19", "row 0<"].map(|words| page.find(words).unwrap());
+        assert!(places.is_sorted(), "{page}");
     }
 
     #[test]

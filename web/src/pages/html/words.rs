@@ -4,7 +4,11 @@ use lake_proto::{ErrorClass, Fault, quantity};
 
 use super::{Html, element, text, under};
 use crate::findings::duration;
+use crate::pages::draw::cut;
 use crate::pages::state::Mark;
+
+/// Letters of a message in a list.
+const MOST_LETTERS: usize = 200;
 
 /// The name of a state as a coloured badge. The colour repeats what the word says.
 pub(crate) fn badge(state: &str, (colour, _): Mark) -> Html {
@@ -33,7 +37,16 @@ pub(crate) fn cause(fault: &Fault) -> Html {
     if is_on_request(fault) { under("soft small wrap", text(&fault.message)) } else { failure(fault) }
 }
 
-/// Whether somebody wanted it.
+/// Why something ended, for a list: the start of the message, with class and code below it.
+pub(crate) fn reason(fault: &Fault) -> Html {
+    let start = text(cut(fault.message.lines().next().unwrap_or_default(), MOST_LETTERS));
+    if is_on_request(fault) {
+        return under("soft", start);
+    }
+    [start, under("soft small", text(class_and_code(fault)))].into_iter().collect()
+}
+
+/// Whether a user asked for it.
 pub(crate) fn is_on_request(fault: &Fault) -> bool {
     fault.class == ErrorClass::Cancelled
 }
@@ -59,11 +72,6 @@ pub(crate) fn instant(at_ms: u64) -> Html {
     let exact = at.format("%Y-%m-%dT%H:%M:%SZ").to_string();
     let shown = at.format("%Y-%m-%d %H:%M:%S").to_string();
     element("time", &[("datetime", &exact), ("class", "nowrap")], &[text(shown)])
-}
-
-/// `2026-11-21 09:30 UTC`, where no element can stand.
-pub(crate) fn stamp(at_ms: u64) -> String {
-    utc(at_ms).map_or_else(|| "–".to_owned(), |at| at.format("%Y-%m-%d %H:%M UTC").to_string())
 }
 
 fn utc(at_ms: u64) -> Option<chrono::DateTime<chrono::Utc>> {
@@ -147,7 +155,6 @@ mod tests {
         let expected = "<time datetime=\"2026-11-21T09:30:12Z\" class=\"nowrap\">2026-11-21 09:30:12</time>";
         assert_eq!(instant(1_795_253_412_000).into_string(), expected);
         assert_eq!(instant(u64::MAX), text("–"));
-        assert_eq!([stamp(0), stamp(1_795_253_412_000)], ["–", "2026-11-21 09:30 UTC"]);
         assert_eq!(ago(1_000, 5_000), "4.0 s ago");
     }
 
@@ -157,6 +164,12 @@ mod tests {
         assert_eq!(killed, "<div class=\"soft small wrap\">killed on &lt;request&gt;</div>");
         let failed = cause(&Fault::new(ErrorClass::DataQuality, "expectation", "3 rows")).into_string();
         assert!(failed.contains("class=\"failure\""), "{failed}");
+    }
+
+    #[test]
+    fn a_list_has_the_first_line_of_a_failure_and_its_code() {
+        let shown = reason(&Fault::new(ErrorClass::InvalidJob, "sql", "no column <a>\nsecond")).into_string();
+        assert_eq!(shown, "no column &lt;a&gt;<div class=\"soft small\">invalid-job · sql</div>");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use lake_record::{ApplicationRecord, ApplicationSummary};
 
 use super::{Job, SHOWN};
 use crate::findings::{Line, lines};
-use crate::pages::html::{Html, element, empty, section, span, stamp, text};
+use crate::pages::html::{Html, element, empty, section, span, text};
 use crate::pages::job_text;
 use crate::pages::link as to;
 
@@ -69,7 +69,7 @@ fn choice(name: &'static str, label: &str, runs: &[&ApplicationSummary], chosen:
         if run.app_id == chosen.app_id {
             attributes.push(("selected", ""));
         }
-        let words = format!("{} · {}", stamp(run.submitted_at_ms), run.state.name().to_lowercase());
+        let words = format!("{} · {}", run.app_id, run.state.name().to_lowercase());
         options.push(&element("option", &attributes, &[text(words)]));
     }
     let select = element("select", &[("name", name), ("aria-label", label)], &[options]);

@@ -22,7 +22,7 @@ fn run(number: u64, state: &str, rows_out: u64) -> Run {
 }
 
 fn drawn(runs: &Runs, compared: Option<[&ApplicationRecord; 2]>) -> String {
-    let page = job(&Job { name: HOSTILE, runs, compared, now_ms: 2_000_000 }).body.into_string();
+    let page = job(&Job { name: HOSTILE, runs, compared, again: None, now_ms: 2_000_000 }).body.into_string();
     assert_sound(&page);
     page
 }
@@ -78,6 +78,16 @@ fn changed_lines_of_job_toml_are_marked_by_signs_and_elements() {
     assert!(page.contains("<ins>+ sql = &quot;SELECT 2 AS a&quot;\n</ins>"), "{page}");
     assert!(drawn(&runs, Some([&before, &before])).contains("the same job.toml"));
     assert!(drawn(&runs, Some([&before, &record(0, None)])).contains("was not kept"));
+}
+
+#[test]
+fn the_last_run_is_started_again_from_the_page_of_its_job() {
+    let runs = [run(0, "FINISHED", 1)];
+    let (summary, pipeline) = (runs[0].0.as_ref().clone(), Some(pipeline("SELECT 1 AS a")));
+    let last = ApplicationRecord { summary, pipeline, ..ApplicationRecord::default() };
+    let shown = Job { name: "shop", runs: &runs, compared: None, again: Some((&last, "token-1")), now_ms: 2_000_000 };
+    let page = job(&shown).body.into_string();
+    assert!(page.contains("action=\"/applications/app-0/again\"") && page.contains("token-1"), "{page}");
 }
 
 #[test]

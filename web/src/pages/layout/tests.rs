@@ -92,3 +92,10 @@ proptest! {
         prop_assert_eq!(drawn(boxes, &arrows), layout);
     }
 }
+
+#[test]
+fn boxes_of_a_column_are_equally_wide() {
+    let sizes = [100.0, 150.0, 80.0].map(|width| Size { width, height: 40.0 });
+    let widths: Vec<f64> = evened(&sizes, &[(0, 2), (1, 2)]).iter().map(|size| size.width).collect();
+    assert_eq!(widths, [150.0, 150.0, 80.0]);
+}

@@ -87,7 +87,7 @@ pub(super) fn section_of(shown: &Query<'_>) -> Html {
         parts.push(element("p", &[("class", "notice")], &[text(words)]));
     }
     parts.push(table("Attempts", rows, "None."));
-    parts.push(window.turns("Pieces of the list of attempts", &path, &wanted.kept(), total));
+    parts.push(window.turns("Pages of the list of attempts", &path, &wanted.kept(), total));
     element("section", &[("id", "tasks")], &parts)
 }
 
@@ -134,8 +134,8 @@ fn columns(wanted: &Wanted, path: &str) -> Vec<Column> {
         Text("Worker"),
         Column::Instant("Launched"),
         sorted("Time", "time"),
-        sorted("Rows", "rows"),
-        sorted("Bytes", "bytes"),
+        sorted("Rows out", "rows"),
+        sorted("Size of output", "bytes"),
         sorted("Shuffle read", "shuffle_read"),
         sorted("Shuffle written", "shuffle_written"),
         sorted("Spilled", "spilled"),
@@ -178,7 +178,7 @@ fn row((stage, number_in_task, attempt): Line<'_>, now_ms: u64) -> Vec<Html> {
     name.push(&under("soft small nowrap", which));
     let mut state = badge(attempt.state.name(), attempt.state.mark());
     if attempt.is_speculative {
-        state.push(&under("soft small", text("beside a slow one")));
+        state.push(&under("soft small", text("copy of a slow task")));
     }
     let worker = if attempt.worker_id.is_empty() {
         dash()

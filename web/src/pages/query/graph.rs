@@ -6,6 +6,7 @@ use lake_proto::quantity::{bytes, count, counted, noun};
 use lake_record::StageRecord;
 
 use super::{Query, stage_state};
+use crate::findings::work;
 use crate::pages::draw::graph::{Arrow, Node, Shape, graph};
 use crate::pages::html::{Html, duration, empty};
 
@@ -25,9 +26,9 @@ pub(super) fn section(shown: &Query<'_>) -> Html {
         }
     }
     let body = if nodes.is_empty() {
-        empty("Its stages are not on record.")
+        empty("Its stages were not kept.")
     } else {
-        graph("Stages and what they read of each other", &nodes, &arrows)
+        graph("Stages and their inputs", &nodes, &arrows)
     };
     crate::pages::html::section("stages", "Stages", stages.len().to_string(), &[body])
 }
@@ -52,20 +53,14 @@ fn node(shown: &Query<'_>, stage: &StageRecord) -> Node {
         lines,
         href: Some(format!("#stage-{}", stage.stage_id)),
         state: stage_state(shown.query, stage).1,
+        footer: None,
         is_outside: false,
     }
 }
 
-/// The one or two operators that say what a stage does: those that took most of its time, or the outermost ones.
+/// What a stage does, by the operator that took most of its time, or else by the outermost one.
 pub(super) fn main_work(stage: &StageRecord) -> String {
-    let mut by_time = super::stage::working(stage);
-    by_time.sort_by_key(|operator| std::cmp::Reverse(operator.metrics.compute_ns));
-    let mut names: Vec<&str> = Vec::new();
-    for operator in by_time {
-        let name = operator.name.strip_suffix("Exec").unwrap_or(&operator.name);
-        if !names.contains(&name) && names.len() < 2 {
-            names.push(name);
-        }
-    }
-    if names.is_empty() { "plan not on record".to_owned() } else { names.join(" · ") }
+    let operators = super::stage::working(stage);
+    let main = operators.into_iter().min_by_key(|operator| std::cmp::Reverse(operator.metrics.compute_ns));
+    main.map_or_else(|| "plan not kept".to_owned(), |operator| work(&operator.name))
 }

@@ -18,12 +18,22 @@ struct Measure {
 
 const MEASURES: [Measure; 8] = [
     Measure { name: "Time", figure: |totals| totals.elapsed_ms, words: duration, least: 1_000 },
-    Measure { name: "Rows", figure: |totals| totals.rows, words: count, least: 10_000 },
-    Measure { name: "Bytes", figure: |totals| totals.bytes, words: bytes, least: 1 << 20 },
+    Measure { name: "Rows out", figure: |totals| totals.rows, words: count, least: 10_000 },
+    Measure {
+        name: "Size of output (in memory, or table files)",
+        figure: |totals| totals.bytes,
+        words: bytes,
+        least: 1 << 20,
+    },
     Measure { name: "Rows scanned", figure: |totals| totals.input_rows, words: count, least: 10_000 },
     Measure { name: "Bytes scanned", figure: |totals| totals.input_bytes, words: bytes, least: 1 << 20 },
-    Measure { name: "Shuffle read", figure: |totals| totals.shuffle_read_bytes, words: bytes, least: 1 << 20 },
-    Measure { name: "Shuffle written", figure: |totals| totals.shuffle_write_bytes, words: bytes, least: 1 << 20 },
+    Measure { name: "Shuffle files read", figure: |totals| totals.shuffle_read_bytes, words: bytes, least: 1 << 20 },
+    Measure {
+        name: "Shuffle files written",
+        figure: |totals| totals.shuffle_write_bytes,
+        words: bytes,
+        least: 1 << 20,
+    },
     Measure { name: "Spilled", figure: |totals| totals.spilled_bytes, words: bytes, least: 1 << 20 },
 ];
 /// Fewer tasks are not compared.
@@ -45,28 +55,42 @@ pub(super) fn of(stage: &StageRecord) -> Html {
     let mut rows = Vec::new();
     for measure in &MEASURES {
         let found = distribution(done.iter().map(|totals| (measure.figure)(totals)));
-        let is_always_shown = matches!(measure.name, "Time" | "Rows" | "Bytes");
+        let is_always_shown = matches!(measure.name, "Time" | "Rows out");
         if found.max > 0 || is_always_shown {
             rows.push(row(measure, &found));
         }
     }
-    let title = heading("Tasks compared", format!("{} done", counted(done.len(), "task")));
-    element("div", &[("class", "skew")], &[title, table("Tasks compared", rows, "None.")])
+    let title = heading(
+        if done.len() == 1 { "Its task" } else { "Tasks compared" },
+        format!("{} done", counted(done.len(), "task")),
+    );
+    let class = if done.len() < FEWEST { "skew few" } else { "skew" };
+    element("div", &[("class", class)], &[title, table("Tasks compared", rows, "None.")])
 }
 
+/// One task has one figure, and a few have no median worth reading.
 fn row(measure: &Measure, found: &Distribution) -> Vec<Cell> {
     let figure = |figure: u64| nowrap((measure.words)(figure));
+    let name = (Text("Per task"), text(measure.name));
+    if found.count == 1 {
+        return vec![name, (Number("Value"), figure(found.max))];
+    }
+    if found.count < FEWEST {
+        return vec![name, (Number("Min"), figure(found.min)), (Number("Max"), figure(found.max))];
+    }
     let skew = match times(measure, found) {
         Some(words) => span("badge warn", words),
         None => span("soft", "even"),
     };
+    let drawn = strip::spread(found.min, found.median, found.p95, found.max);
+    let scaled = [span("soft small", "0 "), drawn, span("soft small", (measure.words)(found.max))];
     vec![
-        (Text("Per task"), text(measure.name)),
+        name,
         (Number("Min"), figure(found.min)),
         (Number("Median"), figure(found.median)),
         (Number("95th percentile"), figure(found.p95)),
         (Number("Max"), figure(found.max)),
-        (Text("Spread"), strip::spread(found.min, found.median, found.p95, found.max)),
+        (Text("Spread"), element("span", &[("class", "nowrap")], &scaled)),
         (Text("Skew"), skew),
     ]
 }

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 
 use lake_proto::Fault;
-use lake_proto::quantity::{count, counted, noun};
+use lake_proto::quantity::{bytes, count, counted, noun};
 use lake_record::{OperatorRecord, StageRecord};
 
-use super::{Query, skew, stage_state};
+use super::{Query, detail, skew, stage_state};
+use crate::findings::work;
 use crate::pages::html::Column::{Number, Text};
 use crate::pages::html::{
-    Cell, Html, badge, duration, element, failure, heading, link, meter, number, quantity_of_bytes, share, table, text,
-    under,
+    Cell, Html, badge, duration, element, failure, heading, link, meter, number, quantity_of_bytes, share, span, table,
+    text, under,
 };
 use crate::pages::link as to;
 use crate::pages::spent;
@@ -49,8 +50,18 @@ pub(super) fn section_of(shown: &Query<'_>, stage: &StageRecord) -> Html {
     ];
     parts.extend(failures(stage));
     parts.push(operators(stage));
+    parts.extend(spilled_by_shuffle(stage));
     parts.push(skew::of(stage));
     element("section", &[("id", &id)], &parts)
+}
+
+/// The writer of shuffle files is not among the operators, so what it has spilled is the rest of what tasks have.
+fn spilled_by_shuffle(stage: &StageRecord) -> Option<Html> {
+    let of_operators =
+        stage.operators.iter().map(|operator| operator.metrics.spilled_bytes).fold(0, u64::saturating_add);
+    let rest = stage.totals().spilled_bytes.saturating_sub(of_operators);
+    let words = format!("The stage spilled {} while it wrote shuffle files.", bytes(rest));
+    (rest > 0 && !stage.is_result).then(|| element("p", &[("class", "soft")], &[text(words)]))
 }
 
 fn attempts_of(shown: &Query<'_>, stage: &StageRecord) -> String {
@@ -107,18 +118,20 @@ fn operators(stage: &StageRecord) -> Html {
     let all: u64 = shown.iter().map(|operator| operator.metrics.compute_ns).fold(0, u64::saturating_add);
     let most = shown.iter().map(|operator| operator.metrics.compute_ns).max().unwrap_or(0);
     let rows = shown.into_iter().map(|operator| row(operator, all, most)).collect();
-    table("Operators", rows, "Its plan is not on record.")
+    table("Operators", rows, "Its plan was not kept.")
 }
 
 fn row(operator: &OperatorRecord, all: u64, most: u64) -> Vec<Cell> {
     let metrics = &operator.metrics;
-    let mut name = element(
-        "span",
-        &[("class", "tree")],
-        &[text(branch(operator.depth)), element("b", &[], &[text(&operator.name)])],
-    );
-    if !operator.detail.is_empty() {
-        name.push(&under("detail mono soft", text(&operator.detail)));
+    let words = work(&operator.name);
+    let mut title = vec![text(branch(operator.depth)), element("b", &[], &[text(&words)])];
+    if words != operator.name {
+        title.extend([text(" "), span("soft", &operator.name)]);
+    }
+    let mut name = element("span", &[("class", "tree")], &title);
+    let plain = detail::plain(&operator.name, &operator.detail);
+    if !plain.is_empty() {
+        name.push(&under("detail mono soft", text(plain)));
     }
     vec![
         (Text("Operator"), name),

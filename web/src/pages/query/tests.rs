@@ -42,7 +42,7 @@ fn the_page_shows_stages_operators_tasks_and_attempts_and_escapes_them() {
         "1 attempt failed with",
         "1 attempt was lost with a worker",
         "begun under another leader",
-        "beside a slow one",
+        "copy of a slow task",
         "1.9 s",
         "10 more attempts were counted and not kept",
         "class=\"task c2 failed\"",
@@ -54,11 +54,26 @@ fn the_page_shows_stages_operators_tasks_and_attempts_and_escapes_them() {
 }
 
 #[test]
+fn what_no_operator_has_spilled_is_said_to_be_of_the_shuffle() {
+    let mut query = many(4);
+    assert!(!drawn(&query, &[]).contains("while it wrote shuffle files"));
+    query.stages[0].operators.iter_mut().for_each(|operator| operator.metrics.spilled_bytes = 0);
+    assert!(drawn(&query, &[]).contains("The stage spilled 2.0 MiB while it wrote shuffle files."));
+}
+
+#[test]
+fn few_tasks_have_no_median_and_no_verdict() {
+    let page = drawn(&many(2), &[]);
+    assert!(page.contains(">Max<") && !page.contains("Median") && !page.contains(">even<"), "{page}");
+    assert!(drawn(&many(4), &[]).contains("Median"));
+}
+
+#[test]
 fn ten_thousand_tasks_are_less_than_a_megabyte() {
     let query = many(10_000);
     let page = drawn(&query, &[]);
     assert!(page.len() < 1 << 20, "{} bytes", page.len());
-    assert!(page.contains("10,000 attempts by worker, as how many ran at once"), "it is not aggregated");
+    assert!(page.contains("10,000 attempts by worker, shown as the number that ran at once"), "it is not aggregated");
     assert!(page.contains("1–100 of 10,000"), "it is not paged");
     let most = drawn(&query, &[("limit", "1000")]);
     assert!(most.len() < 1 << 20, "{} bytes", most.len());
@@ -93,10 +108,10 @@ fn attempts_come_in_the_order_that_is_asked_for() {
 #[test]
 fn a_sorted_column_leads_to_the_other_direction() {
     let page = drawn(&many(3), &[("sort", "rows"), ("stage", "1")]);
-    assert!(page.contains("?stage=1&amp;sort=rows&amp;order=asc#tasks\">Rows ↓</a>"), "{page}");
+    assert!(page.contains("?stage=1&amp;sort=rows&amp;order=asc#tasks\">Rows out ↓</a>"), "{page}");
     assert!(page.contains("aria-sort=\"descending\""), "{page}");
     let page = drawn(&many(3), &[("sort", "rows"), ("order", "asc")]);
-    assert!(page.contains("?sort=rows#tasks\">Rows ↑</a>"), "{page}");
+    assert!(page.contains("?sort=rows#tasks\">Rows out ↑</a>"), "{page}");
 }
 
 #[test]
@@ -109,7 +124,7 @@ fn what_cannot_be_asked_for_is_refused() {
 #[test]
 fn a_query_without_stages_is_a_page_too() {
     let page = drawn(&QueryRecord { query_id: "q".to_owned(), ..QueryRecord::default() }, &[]);
-    assert!(page.contains("Its stages are not on record.") && page.contains("No task was launched yet."), "{page}");
+    assert!(page.contains("Its stages were not kept.") && page.contains("No task was launched yet."), "{page}");
 }
 
 #[test]

@@ -44,7 +44,7 @@ pub(super) fn section_of(shown: &Query<'_>) -> Html {
     let picture = if is_each { spans(&tracks, from_ms, to_ms) } else { densities(&tracks, from_ms, to_ms) };
     let mut remark = format!("{} by worker", counted(attempts, "attempt"));
     if !is_each {
-        remark.push_str(", as how many ran at once");
+        remark.push_str(", shown as the number that ran at once");
     }
     if workers > MOST_TRACKS {
         remark.push_str(&format!(", on the first {MOST_TRACKS} of {workers} workers"));

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use lake_record::table_history::{Runs, TableHistory, without_slash};
 use lake_record::{ReadKind, StepRecord, StepState};
 
+use super::has_table;
 use crate::pages::asked::{Asked, Bad};
 use crate::pages::draw::graph::{Arrow, MOST_BOXES, Node, Shape, with_legend};
 use crate::pages::frame::{Page, Place};
@@ -57,11 +58,13 @@ impl<'a> Web<'a> {
     fn of(runs: &'a Runs) -> Self {
         let mut web = Self::default();
         let mut seen: BTreeSet<(&str, Thing<'_>)> = BTreeSet::new();
+        let all = runs.iter().flat_map(|(_, steps)| steps.iter());
+        let written: BTreeSet<Thing<'_>> = all.filter(|step| has_table(step)).map(table_of).collect();
         for (run, steps) in runs {
-            for step in steps.iter().filter(|step| step.state != StepState::Pending) {
+            for step in steps.iter().filter(|step| step.has_begun()) {
                 let made = table_of(step);
-                // Runs come with the newest first: an older one tells what is no longer so.
-                if !seen.insert((&run.job_name, made)) {
+                // Runs come with the newest first: an older one shows what is no longer so.
+                if !written.contains(&made) || !seen.insert((&run.job_name, made)) {
                     continue;
                 }
                 let entry = web.things.entry(made).or_default();
@@ -92,10 +95,10 @@ impl<'a> Web<'a> {
 
     fn drawn(&self, label: &str) -> Vec<Html> {
         if self.things.len() > MOST_BOXES {
-            return vec![empty("These are too many for a picture: search for one.")];
+            return vec![empty("There are too many tables for one picture. Search for one of them.")];
         }
         if self.things.is_empty() {
-            return vec![empty("No step has read or written a table like this.")];
+            return vec![empty("No table matches.")];
         }
         let places: BTreeMap<Thing<'_>, usize> =
             self.things.keys().enumerate().map(|(place, thing)| (*thing, place)).collect();
@@ -121,24 +124,26 @@ fn node(thing: &Thing<'_>, jobs: &BTreeSet<&str>, state: Option<&StepState>) -> 
             kind: "source".to_owned(),
             name: thing.name.to_owned(),
             lines: vec![end_of(thing.location)],
-            href: None,
+            href: Some(to::asked(route::LINEAGE, &[("table", thing.name.to_owned())])),
             state: NONE,
+            footer: None,
             is_outside: false,
         };
     }
     let shape = Shape::of_table(thing.name);
-    let line = match jobs.iter().copied().collect::<Vec<_>>().as_slice() {
-        [] => "written outside Lake".to_owned(),
-        [job] => format!("job {job}"),
-        [job, others @ ..] => format!("jobs {job} and {} more", others.len()),
+    let footer = match jobs.iter().copied().collect::<Vec<_>>().as_slice() {
+        [] => None,
+        [job] => Some((format!("job {job}"), to::job(job))),
+        [job, others @ ..] => Some((format!("jobs {job} and {} more", others.len()), to::job(job))),
     };
     Node {
         shape,
         kind: shape.name().to_owned(),
         name: thing.name.to_owned(),
-        lines: vec![line],
+        lines: if jobs.is_empty() { vec!["written outside Lake".to_owned()] } else { Vec::new() },
         href: Some(to::asked(&to::table(thing.name), &[("location", thing.location.to_owned())])),
         state: state.map_or(NONE, Marked::mark),
+        footer,
         is_outside: jobs.is_empty(),
     }
 }
@@ -170,8 +175,8 @@ pub fn lineage(runs: &Runs, wanted: &Wanted) -> Option<Page> {
         web.near(|thing| thing.name.to_lowercase().contains(&words));
     }
     let remark = match words.is_empty() && wanted.table.is_empty() {
-        true => "as the last run of each job has made it",
-        false => "what is called so, with what it is made of and what is made of it",
+        true => "by the last run of each job",
+        false => "the tables that match, with their direct inputs and outputs",
     };
     let mut parts = vec![heading("Tables and what they are made of", remark)];
     parts.extend(web.drawn("Lineage across jobs"));

@@ -7,7 +7,7 @@ use lake_proto::quantity::{FILE_SIZE_BOUNDS, bytes, count, counted};
 use lake_record::table_history::{Runs, TableHistory, Write, table_histories, without_slash};
 use lake_record::{ApplicationSummary, TableRecord};
 
-use super::{href, lineage};
+use super::{href, lineage, rows};
 use crate::pages::application::{figures, linked, state_of_step, versions};
 use crate::pages::asked::{Asked, Bad};
 use crate::pages::draw::charts::histogram;
@@ -67,6 +67,7 @@ pub fn table(runs: &Runs, name: &str, wanted: &Wanted) -> Option<Page> {
         summary(table_history),
         model(table_history),
         columns(table_history),
+        rows::section_of(table_history),
         history(table_history, wanted, &all),
         sizes(table_history),
         expectations(table_history),
@@ -111,7 +112,7 @@ fn summary(table_history: &TableHistory<'_>) -> Html {
         ("Rows", optional(last.and_then(|table| table.rows), number)),
         ("Data files", optional(last, |table| number(table.files))),
         ("Size", optional(last, |table| text(bytes(table.bytes)))),
-        ("Mean size of a file", optional(last, |table| text(bytes(table.bytes / table.files.max(1))))),
+        ("Average file size", optional(last, |table| text(bytes(table.bytes / table.files.max(1))))),
         ("Partitioned by", optional(partitions, |words| words)),
     ]);
     element("section", &[("id", "summary")], &[list])
@@ -142,7 +143,7 @@ fn model(table_history: &TableHistory<'_>) -> Html {
         row.extend([(Instant("Trained"), instant(write.at_ms())), (Text("Run"), linked(write.run))]);
         rows.push(row);
     }
-    let remark = "measured on rows that each version has not learned from";
+    let remark = "measured on rows that were held out of training";
     section("model", "Model", remark, &[table_of("Measures", rows, "No version has been measured lately.")])
 }
 
@@ -161,15 +162,20 @@ fn columns(table_history: &TableHistory<'_>) -> Html {
         }
     }
     let remark = last.map(|table| format!("{} at version {}", table.columns.len(), table.version)).unwrap_or_default();
-    section("columns", "Columns", remark, &[table_of("Columns", rows, "No column information yet.")])
+    section(
+        "columns",
+        "Columns",
+        remark,
+        &[table_of("Columns", rows, "Columns are not known: no job has written this table.")],
+    )
 }
 
 fn history(table_history: &TableHistory<'_>, wanted: &Wanted, all: &[TableHistory<'_>]) -> Html {
     let window = wanted.window;
     let Part { items: rows, total } = Part::of(table_history.begun(), window).map(written);
     let remark = window.remark(rows.len(), total);
-    let body = table_of("Versions", rows, "No step on record has written it.");
-    let turns = window.turns("Pieces of the list of versions", &href(table_history, all), &[], total);
+    let body = table_of("Versions", rows, "No job has written this table.");
+    let turns = window.turns("Pages of the list of versions", &href(table_history, all), &[], total);
     element("section", &[("id", "versions")], &[heading("Versions", remark), body, turns])
 }
 
@@ -194,7 +200,7 @@ fn written(write: &Write<'_>) -> Vec<Cell> {
         (Text("State"), state_of_step(step)),
         (Instant("Committed"), instant(write.at_ms())),
         (Number("Rows written"), rows),
-        (Number("Bytes"), size),
+        (Number("Size"), size),
         (Number("Files"), files),
         (Text("Checks"), super::checks(step)),
         (Text("Metrics of the commit"), metrics),
@@ -209,7 +215,7 @@ fn figure(value: &str) -> String {
 fn sizes(table_history: &TableHistory<'_>) -> Html {
     let with_sizes = table_history.last().filter(|table| table.file_sizes.iter().any(|files| *files > 0));
     let Some(table) = with_sizes else {
-        return section("files", "Sizes of its files", "", &[empty("No file sizes yet.")]);
+        return section("files", "File sizes", "", &[empty("File sizes are not known yet.")]);
     };
     let mut names: Vec<String> = FILE_SIZE_BOUNDS.iter().map(|bound| format!("≤ {}", short(*bound))).collect();
     names.push(format!("> {}", short(FILE_SIZE_BOUNDS.last().copied().unwrap_or_default())));
@@ -217,7 +223,7 @@ fn sizes(table_history: &TableHistory<'_>) -> Html {
     let words: Vec<String> = buckets.iter().map(|(name, files)| format!("{name}: {files}")).collect();
     let chart = histogram(&format!("Data files by size: {}", words.join(", ")), &buckets);
     let remark = format!("{} at version {}", counted(table.files, "data file"), table.version);
-    section("files", "Sizes of its files", remark, &[element("div", &[("class", "scroll")], &[chart])])
+    section("files", "File sizes", remark, &[element("div", &[("class", "scroll")], &[chart])])
 }
 
 /// Bounds are whole numbers of their unit.
@@ -246,7 +252,10 @@ fn expectations(table_history: &TableHistory<'_>) -> Html {
             (Text("Expectation"), text(name)),
             (Text("Action"), text(action)),
             (Text("Last result"), sign),
-            (Number("Violations"), number(*violations)),
+            (
+                Number("Violations"),
+                link(&format!("{}#quality", to::application(&newest.run.app_id)), count(*violations)),
+            ),
             (Number("Share"), optional(*checked, |checked| text(share(*violations, checked)))),
             (Text("From run to run"), sparkline(&shares, &hint)),
             (Number("Runs violated"), text(format!("{violated} of {}", runs.len()))),
@@ -272,8 +281,8 @@ fn users(table_history: &TableHistory<'_>) -> Html {
         |job: &str, does: &str, how: Html, run: &ApplicationSummary, at_ms, version: Option<i64>, runs: usize| {
             rows.push(vec![
                 (Text("Job"), linked_job(job)),
-                (Text("Does"), text(does)),
-                (Text("How, or into which table"), how),
+                (Text("Access"), text(does)),
+                (Text("Mode or target table"), how),
                 (Text("Last run"), linked(run)),
                 (Instant("When"), instant(at_ms)),
                 (Number("Version"), optional(version, |version| text(version.to_string()))),
@@ -289,5 +298,5 @@ fn users(table_history: &TableHistory<'_>) -> Html {
         let into = link(&to::table(step), step);
         add(job, "reads", into, reading.run, reading.step.started_at_ms, reading.read.version, times);
     }
-    section("users", "Who writes and reads it", "", &[table_of("Users", rows, "No job on record.")])
+    section("users", "Who writes and reads it", "", &[table_of("Users", rows, "No jobs.")])
 }

@@ -91,7 +91,7 @@ fn every_table_that_was_written_or_read_is_listed_with_its_last_state() {
     }
     let found = list(&runs, &[("text", "GOLD")]);
     assert!(found.contains("gold.days") && !found.contains("bronze.orders"), "{found}");
-    assert!(list(&[], &[]).contains("No step has written or read"));
+    assert!(list(&[], &[]).contains("No table matches."));
 }
 
 #[test]
@@ -110,8 +110,9 @@ fn a_table_tells_its_versions_columns_files_checks_and_users() {
         "numOutputRows 12,000",
         "violated in 2 of the last 2 runs",
         "2 of 2",
-        "bronze, bronze.orders, job shop",
-        "gold, gold.days, job report",
+        "bronze, bronze.orders",
+        "<a href=\"/jobs/shop\"><text class=\"footer\"",
+        ">job report<",
         "128 MiB",
     ] {
         assert!(page.contains(expected), "{expected} is not in {page}");
@@ -120,7 +121,7 @@ fn a_table_tells_its_versions_columns_files_checks_and_users() {
     assert!(users.contains(">writes<") && users.contains(">reads<") && users.contains("gold.days"), "{users}");
     assert_eq!(one(&runs, "silver.nobody", &[]), None);
     let only_read = one(&runs, "silver.stores", &[]).unwrap();
-    assert!(only_read.contains("No step on record has written it."), "{only_read}");
+    assert!(only_read.contains("No job has written this table."), "{only_read}");
     let second = one(&runs, "silver.orders", &[("limit", "1"), ("offset", "1")]).unwrap();
     assert!(second.contains("4 → 5") && !second.contains("5 → 6"), "{second}");
 }
@@ -156,6 +157,34 @@ fn a_step_that_never_began_is_no_version_of_its_table() {
 }
 
 #[test]
+fn a_failed_attempt_makes_no_table_and_is_not_the_last_write_of_one() {
+    let mut runs = runs();
+    let failed = |table: &str| StepRecord {
+        table: table.to_owned(),
+        location: format!("s3://lake/{table}"),
+        state: StepState::Failed,
+        ended_at_ms: 86_400_000,
+        ..StepRecord::default()
+    };
+    runs.insert(0, (Arc::clone(&runs[1].0), Arc::from([failed("gold.never"), failed("silver.orders")])));
+    let page = list(&runs, &[]);
+    assert!(!page.contains("gold.never") && !page.contains("1970-01-02"), "{page}");
+    assert!(page.contains("<b>3</b><span>tables written<") && page.contains("written outside Lake"), "{page}");
+    assert!(!graph(&runs, &[]).contains("gold.never"));
+    assert!(one(&runs, "gold.never", &[]).is_some(), "the page of its run links to it");
+}
+
+#[test]
+fn a_table_in_a_warehouse_says_how_to_see_its_rows() {
+    let step = StepRecord { location: "s3://lake/gold/days/".to_owned(), ..step("gold.days") };
+    let page = one(&[(Arc::new(summary("FINISHED")), Arc::from([step]))], "gold.days", &[]).unwrap();
+    assert!(
+        page.contains("lake gateway --warehouse &#39;s3://lake&#39;") && page.contains(">/tables/gold/days<"),
+        "{page}"
+    );
+}
+
+#[test]
 fn tables_of_one_name_at_two_locations_have_different_links() {
     let mut runs = runs();
     let other = StepRecord { location: "s3://other/silver.orders".to_owned(), ..runs[1].1[1].clone() };
@@ -178,7 +207,7 @@ fn lineage_joins_the_jobs() {
     let near = graph(&runs, &[("text", "gold")]);
     assert_eq!(near.matches("class=\"arrow\"").count(), 2, "{near}");
     assert!(!near.contains("bronze.orders"), "{near}");
-    assert!(graph(&runs, &[("text", "nobody")]).contains("like this."));
+    assert!(graph(&runs, &[("text", "nobody")]).contains("No table matches."));
 }
 
 #[test]

@@ -1,0 +1,80 @@
+//! The engine's line about an operator, without what only the engine needs. Pure.
+
+/// Types that the engine writes around a constant, as in `Int64(1)`.
+const TYPES: [&str; 11] =
+    ["Int8", "Int16", "Int32", "Int64", "UInt32", "UInt64", "Float32", "Float64", "Boolean", "Utf8", "Utf8View"];
+
+/// The line without the operator's name, places of columns, types of constants, and aliases that rename nothing.
+pub(super) fn plain(operator: &str, detail: &str) -> String {
+    let rest = detail.strip_prefix(operator).map_or(detail, |rest| rest.trim_start_matches([':', ' ']));
+    let line = TYPES.iter().fold(without_places(rest), |line, name| without_type(&line, name));
+    without_same_aliases(&line)
+}
+
+fn is_word(letter: char) -> bool {
+    letter.is_alphanumeric() || letter == '_'
+}
+
+/// `price@3` becomes `price`.
+fn without_places(line: &str) -> String {
+    let mut parts = line.split('@');
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let rest = part.trim_start_matches(|letter: char| letter.is_ascii_digit());
+        if rest.len() < part.len() && !rest.starts_with(|letter| is_word(letter) || letter == '.') {
+            plain.push_str(rest);
+        } else {
+            plain.push('@');
+            plain.push_str(part);
+        }
+    }
+    plain
+}
+
+/// `Int64(1)` becomes `1`.
+fn without_type(line: &str, name: &str) -> String {
+    let opening = format!("{name}(");
+    let mut parts = line.split(&opening);
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match part.split_once(')').filter(|(value, _)| !value.contains('(') && !plain.ends_with(is_word)) {
+            Some((value, rest)) => plain.extend([value, rest]),
+            None => plain.extend([opening.as_str(), part]),
+        }
+    }
+    plain
+}
+
+/// `[price as price]` becomes `[price]`.
+fn without_same_aliases(line: &str) -> String {
+    let mut parts = line.split(" as ");
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (alias, rest) = part.split_at(part.find(|letter| !is_word(letter)).unwrap_or(part.len()));
+        let before = plain.strip_suffix(alias).filter(|_| !alias.is_empty());
+        if before.is_some_and(|before| before.ends_with('[') || before.ends_with(", ")) {
+            plain.push_str(rest);
+        } else {
+            plain.extend([" as ", part]);
+        }
+    }
+    plain
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn places_types_and_idle_aliases_are_left_out_and_values_stay() {
+        for (detail, expected) in [
+            ("Op: expr=[a@0 as a, b@1 + a@0 as a, c@12 as d]", "expr=[a, b + a as a, c as d]"),
+            ("Op: aggr=[count(Int64(1)), max(Utf8(\"x\"))]", "aggr=[count(1), max(\"x\")]"),
+            ("Op: mail@2 = ann@163.com OR mail@2 LIKE %@%", "mail = ann@163.com OR mail LIKE %@%"),
+            ("Op: toInt64(a@1) > Int64(", "toInt64(a) > Int64("),
+            ("Op", ""),
+        ] {
+            assert_eq!(plain("Op", detail), expected);
+        }
+    }
+}
