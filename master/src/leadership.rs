@@ -15,7 +15,6 @@ use tokio_util::sync::CancellationToken;
 use crate::liveness::Fleet;
 use crate::pipelines::Pipelines;
 use crate::progress::Progress;
-use crate::samples::Samples;
 
 /// Shared by reference; every part guards itself.
 pub(crate) struct Leadership {
@@ -23,8 +22,6 @@ pub(crate) struct Leadership {
     pub(crate) fleet: Fleet,
     pub(crate) progress: Progress,
     pub(crate) pipelines: Pipelines,
-    /// How the cluster was used while it lasts.
-    pub(crate) samples: Samples,
     /// Applications that had a driver before it began.
     inherited: OnceLock<BTreeSet<AppId>>,
     /// Ends every stream and loop of this leadership; also when the master stops.
@@ -39,7 +36,6 @@ impl Leadership {
             fleet: Fleet::new(Timeouts::default()),
             progress: Progress::new(),
             pipelines: Pipelines::default(),
-            samples: Samples::default(),
             inherited: OnceLock::new(),
             stop,
         }

@@ -21,6 +21,7 @@ use crate::confirmation::Confirmation;
 use crate::fresh::Fresh;
 use crate::history::History;
 use crate::leadership::Leadership;
+use crate::samples::Samples;
 use crate::security::Security;
 
 /// Pages that get events; others ask every few seconds.
@@ -57,6 +58,8 @@ pub(crate) struct Master {
     pub(crate) reachable_host: Option<String>,
     pub(crate) history: History,
     pub(crate) fresh: Fresh,
+    /// How the cluster was used while this master led.
+    pub(crate) samples: Samples,
     /// Of stores and databases, for all jobs.
     pub(crate) profiles: ClusterProfiles,
     /// What it runs with.
@@ -102,6 +105,7 @@ impl Master {
             reachable_host,
             history,
             fresh: Fresh::default(),
+            samples: Samples::default(),
             settings,
             profiles,
             listeners: Arc::new(Semaphore::new(MOST_LISTENERS)),

@@ -96,7 +96,7 @@ pub async fn start(config: &Config) -> Result<Server, Fault> {
     let master = Master::new(security, reachable_host, ports, history, settings, profiles, config);
     master.tasks.spawn(keeper::refresh(Arc::clone(&master)));
     master.tasks.spawn(keeper::write(Arc::clone(&master)));
-    master.tasks.spawn(utilisation::watch(Arc::clone(&master)));
+    master.tasks.spawn(utilisation::watch(Arc::clone(&master), config.data_dir.join(utilisation::FILE)));
     master.tasks.spawn(alerts::send(Arc::clone(&master), webhook, pages));
     master.tasks.spawn(Arc::clone(&master.security).renew(master.stop.clone()));
     master.tasks.spawn(rotation::follow(Arc::clone(&master)));

@@ -54,7 +54,7 @@ pub(super) async fn cluster(State(master): State<Arc<Master>>, relayed: Relay) -
     let masters = lines(&group);
     let seen = Seen::by(&master);
     let open_callers = master.security.open_callers();
-    let (running_queries, samples) = (queries.values().map(Vec::len).sum(), leadership.samples.all());
+    let (running_queries, samples) = (queries.values().map(Vec::len).sum(), master.samples.all());
     drawn(page_header, move |page_header| {
         let health = seen.health();
         let shown = pages::Cluster {
