@@ -159,6 +159,18 @@ fn place(summary: &ApplicationSummary) -> (u64, &str) {
     (summary.ended_at_ms, &summary.app_id)
 }
 
+/// Keeps what an application has submitted for its record. The state drops that when the application ends, and the leader's loop
+/// keeps it only of those that get a driver.
+pub(crate) fn keep_pipeline(master: &Master, app: &AppId) {
+    let leadership = master.leadership();
+    // Within the look at the state, so that the application cannot end first and leave its pipeline here for ever.
+    master.raft.read(|state| {
+        if let Some(text) = state.application(app).and_then(|application| application.pipeline.as_deref()) {
+            leadership.pipelines.remember(app, text);
+        }
+    });
+}
+
 /// An application has ended: its record goes into the history, and what was known of it only here is given up.
 pub(crate) async fn close(master: &Master, leadership: &Leadership, app: &AppId) {
     let queries = leadership.scheduler.application_ended(app.clone()).await;

@@ -23,6 +23,7 @@ use super::{Answers, Service, invalid, until_stopped};
 use crate::effects;
 use crate::leadership::Leadership;
 use crate::master::Master;
+use crate::records;
 use crate::security::Admitted;
 use crate::worker_logs;
 
@@ -188,6 +189,7 @@ impl Submissions for Service {
     async fn kill(&self, request: Request<v1::KillRequest>) -> Result<Response<v1::ApplicationStatus>, Status> {
         let app = self.app_id(&request.get_ref().id)?;
         self.master.security.check_end(request.extensions(), &app)?;
+        records::keep_pipeline(&self.master, &app);
         self.master.raft.propose(Command::Kill { app: app.clone() }).await?;
         let is_over = |state: &State| state.application(&app).is_none_or(view::is_over);
         // The driver may take longer to be gone; the answer then says RUNNING, and Watch tells the end.
@@ -257,7 +259,10 @@ impl Submissions for Service {
             .raft
             .read(|state| state.waiting().chain(state.running()).map(|application| application.id.clone()).collect());
         let killed = u32::try_from(apps.len()).unwrap_or(u32::MAX);
-        let kills = apps.into_iter().map(|app| self.master.raft.propose(Command::Kill { app }));
+        let kills = apps.into_iter().map(|app| {
+            records::keep_pipeline(&self.master, &app);
+            self.master.raft.propose(Command::Kill { app })
+        });
         let done: Result<Vec<_>, Fault> = stream::iter(kills).buffer_unordered(KILLS_AT_ONCE).try_collect().await;
         done?;
         Ok(Response::new(v1::KillAllResponse { killed }))
