@@ -1,4 +1,5 @@
 """Pictures of every page of a small cluster; scripts/screenshots runs it."""
+import os
 import pathlib
 import sys
 import tempfile
@@ -8,10 +9,10 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "scripts"), str(ROOT / "tests/src/browser")]
 
 import places  # noqa: E402 (found by the line above)
-from processes import BIN, Cluster, Point  # noqa: E402
-from visitor import PHONE, Visitor  # noqa: E402
+from processes import BIN, Cluster, Gateway, Point  # noqa: E402
+from visitor import LOOKS, Visitor  # noqa: E402
 
-LOOKS = {"light": {"color_scheme": "light"}, "dark": {"color_scheme": "dark"}, "phone": {"color_scheme": "light", **PHONE}}
+PROGRAMS = pathlib.Path(os.environ.get("LAKE_BIN", BIN))
 RETAIL = ROOT / "examples/retail/job.toml"
 FAILING = """
 [job]
@@ -48,10 +49,19 @@ sql = "SELECT customer_id, count(*) AS invoices FROM silver.invoices GROUP BY cu
 """
 
 
+def large_job() -> str:
+    """200 tables: 20 in bronze, each with 6 in silver, and 60 in gold."""
+    table = '[[table]]\nname = "{}"\nmode = "overwrite"\nsql = "SELECT {}"\n'.format
+    bronze = [table(f"bronze.shop_{at:02}", f"value AS id FROM generate_series(1, {at + 1}000)") for at in range(20)]
+    silver = [table(f"silver.part_{at:03}", f"id FROM bronze.shop_{at // 6:02} WHERE id % 6 = {at % 6}") for at in range(120)]
+    gold = [table(f"gold.total_{at:02}", f"count(*) AS n FROM silver.part_{at * 2:03}") for at in range(60)]
+    return "".join(['[job]\nname = "shops"\n[warehouse]\nroot = "shops"\n', *bronze, *silver, *gold])
+
+
 def main():
     folder = pathlib.Path(sys.argv[1])
-    if not (BIN / "lake-master").exists():
-        sys.exit(f"no programs in {BIN}: scripts/test or scripts/build makes them")
+    if not (PROGRAMS / "lake-master").exists():
+        sys.exit(f"no programs in {PROGRAMS}: scripts/test or scripts/build makes them")
     with tempfile.TemporaryDirectory(prefix="lake-screenshots-") as work:
         shown(pathlib.Path(work), folder)
 
@@ -59,7 +69,7 @@ def main():
 def shown(work, folder):
     # The third run of the example is held where one of its tasks has all its rows.
     point = Point(work / "points", "task-before-close", "sleep-600000", is_armed=False)
-    with Cluster(work / "cluster", memory="2g", environment=point.environment) as cluster:
+    with Cluster(work / "cluster", memory="2g", environment=point.environment, programs=PROGRAMS) as cluster:
         # Without the flag, some steps of the later runs would be unchanged, and their pages empty.
         retail = ["--full-refresh", "--conf", f"warehouse.root={work / 'warehouse'}"]
         for _ in range(2):
@@ -70,13 +80,18 @@ def shown(work, folder):
         failed = cluster.detached(failing)
         if cluster.ended(failed)["state"] != "FAILED":
             sys.exit("the job that was to fail has not")
+        shops = work / "shops.toml"
+        shops.write_text(large_job())
+        large = cluster.detached(shops)
+        cluster.ended(large, 900)
         point.arm()
         running = cluster.detached(RETAIL, *retail)
         while not point.fired():
             time.sleep(0.05)
-        ids = [cluster.status(driver)["app_id"] for driver in (ended, failed, running)]
+        ids = [cluster.status(driver)["app_id"] for driver in (ended, failed, running, large)]
         try:
-            write(f"http://{cluster.http}", *ids, folder)
+            with Gateway(work / "gateway", work / "warehouse", programs=PROGRAMS) as gateway:
+                write(f"http://{cluster.http}", f"http://{gateway.ports['http']}", *ids, folder)
         finally:
             cluster.cancel(running)
             cluster.ended(running)
@@ -85,7 +100,7 @@ def shown(work, folder):
                 worker.kill()
 
 
-def write(master, ended, failed, running, folder):
+def write(master, gateway, ended, failed, running, large, folder):
     with Visitor() as visitor:
         finder = visitor.window()
         page = finder.context.new_page()
@@ -93,6 +108,14 @@ def write(master, ended, failed, running, folder):
         found["failed application"] = f"{master}/applications/{failed}"
         found["running application"] = f"{master}/applications/{running}"
         found["running query"] = places.linked(page, found["running application"], "#steps .stage a")
+        found["job"] = f"{master}/jobs/retail"
+        found["table"] = f"{master}/tables/silver.orders"
+        found["lineage of a table"] = f"{master}/lineage?text=orders"
+        found["large application"] = f"{master}/applications/{large}"
+        found["large application one layer"] = f"{master}/applications/{large}?text=bronze."
+        found["gateway table"] = f"{gateway}/tables/silver/orders"
+        found["gateway versions"] = f"{gateway}/tables/silver/orders/versions"
+        found["gateway version"] = f"{gateway}/tables/silver/orders/version"
         found["unknown page"] = f"{master}/no-such-page"
         for look, options in LOOKS.items():
             window = visitor.window(**options)

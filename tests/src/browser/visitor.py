@@ -9,6 +9,11 @@ from playwright.sync_api import expect, sync_playwright
 ZONE, ZONE_OFFSET = "Asia/Kathmandu", {"hours": 5, "minutes": 45}
 WIDE = {"width": 1280, "height": 900}
 PHONE = {"viewport": {"width": 390, "height": 844}, "is_mobile": True, "has_touch": True, "device_scale_factor": 2}
+# Options of a window for each way to look at a page.
+LOOKS: dict[str, dict[str, object]] = {
+    "light": {"color_scheme": "light", "viewport": WIDE}, "dark": {"color_scheme": "dark", "viewport": WIDE},
+    "phone": {"color_scheme": "light", **PHONE}, "dark-phone": {"color_scheme": "dark", **PHONE},
+}
 TIMEOUT_MS = 45_000
 # Nothing leaves this host, whatever a page or the browser itself would like to load.
 NOWHERE_ELSE = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"
