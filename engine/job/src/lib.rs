@@ -28,6 +28,7 @@ mod graph;
 mod location;
 mod lower;
 mod names;
+mod nested_types;
 mod overrides;
 mod params;
 pub mod pipeline;

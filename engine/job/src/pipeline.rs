@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::location::split_wildcards;
 use crate::sql::Language;
 
+mod contract;
 mod endpoint;
 mod export;
 mod http;
@@ -27,6 +28,7 @@ mod table;
 mod test;
 mod trigger;
 
+pub use contract::{ContractColumn, ContractType};
 pub use endpoint::{Endpoint, EndpointParameter, PathPart};
 pub use export::{
     ClickhouseTarget, Export, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget, PostgresTarget,
@@ -44,8 +46,8 @@ pub use source::{
 };
 pub use stream::{OnChange, Start, Stream, Streams, change};
 pub use table::{
-    AUDIT, ContractColumn, Evolution, Expectation, ExpectationAction, Freshness, MaxViolations, Quarantine, Read,
-    SENSITIVE, Script, Table, TableInput, Watermark,
+    AUDIT, Evolution, Expectation, ExpectationAction, Freshness, MaxViolations, Quarantine, Read, SENSITIVE, Script,
+    Table, TableInput, Watermark,
 };
 pub use test::{InlineRows, Test, TestRows};
 pub use trigger::Trigger;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::LoadOptions;
 use crate::document::Place;
 use crate::errors::{Code, Report};
-use crate::pipeline::{Pipeline, Read, Replaced, Streams, Table, TableInput, Watermark};
+use crate::pipeline::{Late, Missing, Pipeline, Read, Replaced, Streams, Table, TableInput, Watermark, WriteMode};
 use crate::select;
 
 /// The pipeline with the table that `written` names, which reads its quarantine.
@@ -48,13 +48,33 @@ fn read_quarantine(table: &mut Table) -> Result<(), String> {
             table.name
         ));
     }
+    let is_snapshot = match &table.mode {
+        WriteMode::Merge(merge) => merge.missing != Missing::Keep,
+        WriteMode::Scd2(scd2) => scd2.missing != Missing::Keep,
+        WriteMode::Append | WriteMode::Overwrite | WriteMode::ReplaceWhere { .. } => false,
+    };
+    if is_snapshot && table.mode.keyed().is_some_and(|keyed| keyed.sequence_by.is_empty()) {
+        return Err(format!(
+            "table {} is filled from full snapshots without 'sequence_by', so rows of older ones would replace newer rows: \
+             correct the data or the check, and run the job without --replay",
+            table.name
+        ));
+    }
     // The quarantine is no full snapshot.
     table.mode.keep_missing();
+    // Nor has it the rows that versions could be made anew from.
+    if let WriteMode::Scd2(scd2) = &mut table.mode
+        && scd2.late == Late::Rebuild
+    {
+        scd2.late = Late::Ignore;
+    }
     table.input = TableInput::Replay(quarantine.name.to_string());
     table.reads = vec![Read::External(quarantine.name.clone())];
     // The quarantine is read whole, and as it is now.
     table.streams = Streams::default();
     table.older = Vec::new();
+    // Its age says nothing of the table's input.
+    table.fresh_within = None;
     // Its rows have passed through the script already.
     table.script = None;
     // Rows that are tried again are late by now, whatever else was wrong with them.
@@ -69,7 +89,7 @@ mod tests {
     use chrono::NaiveDate;
 
     use super::*;
-    use crate::{Errors, Missing, TableName, WriteMode, parse};
+    use crate::{Errors, TableName, parse};
 
     const QUARANTINE: &str = "[[table.expect]]\nname = \"e\"\ncheck = \"id > 1\"\naction = \"quarantine\"\n";
 
@@ -90,7 +110,7 @@ mod tests {
     #[test]
     fn a_replayed_table_reads_its_quarantine_and_nothing_else() {
         let quarantine = TableName { schema: "a".to_owned(), table: "b_quarantine".to_owned() };
-        for mode in ["\"append\"", "\"merge\"\nkeys = [\"id\"]\nmissing = \"delete\""] {
+        for mode in ["\"append\"", "\"merge\"\nkeys = [\"id\"]\nsequence_by = \"at\"\nmissing = \"delete\""] {
             let pipeline = read(mode, QUARANTINE, |_| {}).unwrap();
             assert!(pipeline.sources.is_empty());
             let [table] = pipeline.tables.as_slice() else { panic!("{:?}", pipeline.tables) };
@@ -126,6 +146,8 @@ mod tests {
         for (refused, words) in [
             (read(append, "", |_| {}), "table a.b has no expectation with action = \"quarantine\""),
             (read("\"overwrite\"", QUARANTINE, |_| {}), "run the job without --replay"),
+            (read("\"scd2\"\nkeys = [\"id\"]\nmissing = \"close\"", QUARANTINE, |_| {}), "would replace newer rows"),
+            (read("\"merge\"\nkeys = [\"id\"]\nmissing = \"delete\"", QUARANTINE, |_| {}), "would replace newer rows"),
             (read(replace, QUARANTINE, |_| {}), "run the job without --replay"),
             (read(append, QUARANTINE, |options| options.replay = Some("a.x".to_owned())), "no table 'a.x'"),
             (read(append, QUARANTINE, |options| options.only = vec!["c".to_owned()]), "does not go with --only"),

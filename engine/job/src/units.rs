@@ -102,16 +102,6 @@ pub(crate) fn column_type(text: &str) -> Option<ColumnType> {
     })
 }
 
-/// A column type as in [`column_type`], and whether the column may be NULL: `bigint not null`.
-pub(crate) fn type_and_null(text: &str) -> Option<(ColumnType, bool)> {
-    let words: Vec<&str> = text.split_whitespace().collect();
-    let (kind, nullable) = match words.as_slice() {
-        [kind @ .., not, null] if not.eq_ignore_ascii_case("not") && null.eq_ignore_ascii_case("null") => (kind, false),
-        kind => (kind, true),
-    };
-    column_type(&kind.join(" ")).map(|kind| (kind, nullable))
-}
-
 fn decimal(text: &str) -> Option<ColumnType> {
     let rest = ["decimal", "numeric", "dec"].iter().find_map(|name| text.strip_prefix(name))?.trim();
     // Spark's default.
@@ -164,23 +154,6 @@ mod tests {
         }
         for text in ["", "text", "decimal(39,2)", "decimal(2,3)", "decimal(0,0)", "decimal(1,2,3)", "decimal(10,-1)"] {
             assert_eq!(column_type(text), None, "{text:?}");
-        }
-    }
-
-    #[test]
-    fn columns_may_be_null_unless_their_type_says_otherwise() {
-        let decimal = ColumnType::Decimal { precision: 12, scale: 2 };
-        for (text, expected) in [
-            ("bigint", (ColumnType::BigInt, true)),
-            ("  Bigint  NOT\tnull ", (ColumnType::BigInt, false)),
-            ("decimal(12, 2) not null", (decimal, false)),
-            ("decimal(12, 2)", (decimal, true)),
-        ] {
-            assert_eq!(type_and_null(text), Some(expected), "{text:?}");
-        }
-        for text in ["", "not null", "bigint null", "bigint not", "bigintnot null", "not null bigint", "text not null"]
-        {
-            assert_eq!(type_and_null(text), None, "{text:?}");
         }
     }
 }

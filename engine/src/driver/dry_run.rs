@@ -13,6 +13,7 @@ use serde::Serialize;
 
 use super::inputs::Planning;
 use super::query::{self, PlannedStep};
+use super::readers::{Broken, Readers};
 use super::{export, inputs};
 use crate::catalog;
 use crate::delta::{DeltaFilesScanExec, Snapshot, stats};
@@ -53,6 +54,9 @@ pub struct DryStep {
     pub columns: Vec<String>,
     /// What is different about them and those of the table that is there, in words.
     pub column_changes: Vec<String>,
+    /// Tables outside this run that read a column which is removed or changed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub breaks: Vec<Broken>,
     /// Rows of the table that is there, when the step puts others in the place of all of them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rows_replaced: Option<u64>,
@@ -101,12 +105,22 @@ pub(super) async fn step(planning: Planning<'_>, table: &Table) -> Result<(DrySt
     let plan = physical_plan(&session, frame.logical_plan()).await;
     let plan = plan.map_err(|error| places::in_query(table, error))?;
     write::mode(table).accepts(plan.clone(), destination.spec.with_checks(destination.checks))?;
-    let column_changes = destination.differences.iter().map(ToString::to_string).collect();
+    let mut column_changes: Vec<String> = destination.differences.iter().map(ToString::to_string).collect();
+    let mut breaks = Vec::new();
+    if let Target::Exists(snapshot) = &destination.target
+        && destination.differences.iter().any(|difference| difference.loss().is_some())
+    {
+        match Box::pin(Readers::of(planning.pipeline, planning.stores)).await {
+            Ok(readers) => breaks = readers.broken_by(snapshot, &destination.differences),
+            // A job may have rights to its own tables alone.
+            Err(error) => column_changes.push(format!("it is not known which tables read these columns: {error}")),
+        }
+    }
     let (version, rows_replaced) = match &destination.target {
         Target::Exists(snapshot) => (Some(snapshot.version()), rows_replaced(table, snapshot).await?),
         Target::New(_) => (None, None),
     };
-    Ok((DryStep { version, column_changes, rows_replaced, ..of_plan(table, &plan, &schema) }, schema))
+    Ok((DryStep { version, column_changes, breaks, rows_replaced, ..of_plan(table, &plan, &schema) }, schema))
 }
 
 /// All rows of the table, when none of them stays and its log knows how many there are.
@@ -129,6 +143,7 @@ pub(super) fn of_plan(table: &Table, plan: &Arc<dyn ExecutionPlan>, columns: &Sc
         tables_read: tables_read(table),
         columns: columns.fields().iter().map(|field| sql_type::column(field)).collect(),
         column_changes: Vec::new(),
+        breaks: Vec::new(),
         rows_replaced: None,
         files_read: files.read,
         files_total: files.total,
@@ -177,6 +192,9 @@ impl fmt::Display for DryRun {
             writeln!(f, "      {}, {version}, {}", step.mode, counted(step.columns.len(), "column"))?;
             for change in &step.column_changes {
                 writeln!(f, "      {change}")?;
+            }
+            for broken in &step.breaks {
+                writeln!(f, "      warning: {broken}")?;
             }
             if let Some(rows) = step.rows_replaced.filter(|rows| *rows > 0) {
                 writeln!(f, "      replaces all rows that are there: {}", counted(rows, "row"))?;

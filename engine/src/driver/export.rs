@@ -19,9 +19,10 @@ use super::dry_run::{self, DryStep};
 use super::inputs::{Needed, Planned, Planning, register};
 use super::report::StepEvent;
 use super::run::{Identity, Run};
-use super::{query, record};
+use super::{freshness, query, record};
 use crate::export::{self, Sent};
 use crate::planning::{self, physical_plan};
+use crate::runner::local::LocalRunner;
 use crate::session::local_config;
 use crate::stores::Stores;
 use crate::{EngineError, Result, places};
@@ -41,6 +42,11 @@ pub(super) async fn execute(run: &Run, index: usize, export: &Export) -> Result<
     let session = planning.session(local_config(run.runner.cores().min(CORES)))?;
     let inputs = Box::pin(register(planning, table, &session, None, Needed::Rows)).await?;
     run.report(index, StepEvent::Pinned(&inputs));
+    let here = LocalRunner::new(1, planning.runtime.clone());
+    let looking = freshness::Looking { run, runner: &here, table, target: None, session: &session };
+    for text in &Box::pin(looking.check(&inputs)).await?.warnings {
+        run.report(index, StepEvent::Noted { text, is_warning: true });
+    }
     let frame = Box::pin(query::frame(table, &session, identity.moment, &identity.run_id)).await?;
     let frame = Box::pin(query::answered(planning, &session, frame)).await?;
     let (frame, _) = in_order(export, frame, &session)?;
@@ -91,7 +97,8 @@ fn in_order(export: &Export, frame: DataFrame, session: &SessionContext) -> Resu
 
 /// Plans an export without running it, and looks whether its target takes the rows.
 async fn plan(planning: Planning<'_>, export: &Export, session: &SessionContext) -> Result<(DataFrame, SchemaRef)> {
-    Box::pin(register(planning, &export.step, session, None, Needed::Columns)).await?;
+    let inputs = Box::pin(register(planning, &export.step, session, None, Needed::Columns)).await?;
+    Box::pin(freshness::fit(planning.pipeline, &export.step, &inputs, session)).await?;
     let frame = Box::pin(query::frame(&export.step, session, DateTime::UNIX_EPOCH, "")).await?;
     let (frame, columns) = in_order(export, frame, session)?;
     let sending = export::Run::of(planning.pipeline, export, 0, "");

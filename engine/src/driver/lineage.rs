@@ -3,7 +3,7 @@
 //! A run of a job is one run there, and each of its steps another one inside it. Every driver of a submission reports the
 //! same runs. Never here: anything that a step waits for, or fails by.
 
-mod columns;
+pub(super) mod columns;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

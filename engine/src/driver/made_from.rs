@@ -25,6 +25,8 @@ pub(super) struct MadeFrom {
     recipe: Option<String>,
     /// The versions of the tables among them, as a metric.
     pub(super) reads: Option<(String, String)>,
+    /// The columns that its query needs of them, as a metric; known once the query is planned.
+    pub(super) columns: Option<(String, String)>,
 }
 
 impl MadeFrom {
@@ -34,7 +36,7 @@ impl MadeFrom {
             true => recipe(&run.pipeline, table, inputs).await,
             false => None,
         };
-        Self { inputs: inputs.digest(), recipe, reads: reads_metric(inputs.tables()) }
+        Self { inputs: inputs.digest(), recipe, reads: reads_metric(inputs.tables()), columns: None }
     }
 
     /// What the commit of rows says of it. Nothing when there was something to report of them, which would not be seen again.

@@ -11,7 +11,7 @@
 //!
 //! A step reports each event once, to `report`; `log`, `progress` (for the master and the submitter) and `lineage` (for
 //! catalogues) take it from there. `spans` stand around the work. `upkeep` keeps the table in order after its step, and `trained`
-//! reports a model to a tracking server.
+//! reports a model to a tracking server. `readers` knows which tables are made of which columns of others.
 
 mod acknowledge;
 mod attached;
@@ -29,6 +29,7 @@ mod made_from;
 mod progress;
 mod quarantine;
 mod query;
+mod readers;
 mod record;
 mod report;
 mod rounds;
@@ -50,6 +51,7 @@ pub use backfill::is_done;
 pub use dry_run::{DryRun, DryStep, dry_run};
 pub use job_tests::{Cell as TestCell, Difference as TestDifference, TestOutcome, TestResult, Tested, test};
 pub use local::{run_guarded, run_local};
+pub use readers::Broken;
 pub use show::{Shown, show};
 pub use stop::Stop;
 pub use upgrade::{Difference, Upgrade, Upgraded, UpgradedStep, Verified, upgrade, verify};

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use super::readers;
 use super::report::StepEvent;
 use crate::delta::{Size, Snapshot, Stays, history, size_after};
 use crate::sql_type::sql_type;
@@ -126,7 +127,9 @@ impl Progress {
                 let Some(table) = details.and_then(|details| details.table_after.as_mut()) else { return };
                 table.committed_at_ms = said.committed_at_ms;
                 table.operation = said.operation;
-                let figures = said.metrics.into_iter().map(|(name, value)| NamedFigure { name, value });
+                // The names of all columns that were read would fill the masters' records.
+                let figures = said.metrics.into_iter().filter(|(name, _)| name != readers::METRIC);
+                let figures = figures.map(|(name, value)| NamedFigure { name, value });
                 table.operation_metrics = figures.collect();
                 table.size = size.map(|size| size_of(&base, &size));
             });

@@ -18,7 +18,7 @@ use super::inputs::{self, Needed, Pinned, Planned, Planning, register};
 use super::made_from::MadeFrom;
 use super::report::StepEvent;
 use super::step::{Step, Work};
-use super::{freshness, script, unchanged, watermark};
+use super::{freshness, readers, script, unchanged, watermark};
 use crate::delta::pending::Replaces;
 use crate::delta::{DeltaTable, DeltaTableProvider, QuarantineSpec, Snapshot, Written};
 use crate::malformed::Malformed;
@@ -28,7 +28,7 @@ use crate::source::stream;
 use crate::stores::{Stores, parse_url};
 use crate::write::quarantine::{self, Quarantine};
 use crate::write::target::{self, Destination, Target};
-use crate::write::{Rows, Writer, expectations};
+use crate::write::{Rows, Uncommitted, Writer, expectations};
 use crate::{EngineError, Result, models, places, scores, spark, spark_sql, write};
 
 /// Writes the step's rows as data files that no log names yet. `None` when its table has these rows already.
@@ -45,10 +45,12 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     let session = planning.session(run.runner.session_config())?;
     let inputs = Box::pin(register(planning, table, &session, target.as_ref(), Needed::Rows)).await?;
     step.report(StepEvent::Pinned(&inputs));
-    if let Some(text) = freshness::check(table, &inputs).await? {
-        step.report(StepEvent::Noted { text: &text, is_warning: true });
+    let looking = freshness::Looking { run, runner: &*run.runner, table, target: target.as_ref(), session: &session };
+    let ages = Box::pin(looking.check(&inputs)).await?;
+    for text in &ages.warnings {
+        step.report(StepEvent::Noted { text, is_warning: true });
     }
-    let made_from = Box::pin(MadeFrom::of(run, table, &inputs, &session)).await;
+    let mut made_from = Box::pin(MadeFrom::of(run, table, &inputs, &session)).await;
     if let Some(target) = &target
         && unchanged::is_allowed(run, table)
         && (inputs.are_idle(table)
@@ -60,6 +62,7 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     let frame = frame(table, &session, moment, &run.identity.run_id).await?;
     let frame = Box::pin(answered(planning, &session, frame)).await?;
     step.report(StepEvent::Resolved(frame.logical_plan()));
+    made_from.columns = readers::metric(&run.pipeline, table, &inputs, frame.logical_plan());
     let frame = completed(table, &frame, &inputs, target.as_ref(), &session)?.unwrap_or(frame);
     let frame = watermark::once(table, frame, target.as_ref(), &session)?;
     let frame = Box::pin(script::made(step, &session, frame)).await?;
@@ -97,7 +100,18 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     let mut rows = write::mode(table).write(Rows { query, plan, checks }, &target, &writer).await?;
     step.report(StepEvent::Violating(&violating(step, &inputs, &target, &rows.written)));
     rows.states.extend(Box::pin(inputs.states(&run.stores, &step.location, run.identity.run_number)).await?);
-    let latest = watermark::latest(&run.pipeline, table, &target, &rows);
+    rows.states.extend(ages.states);
+    let latest = latest(step, table, &target, &rows);
+    rows.states.extend(latest);
+    if let Some(text) = &rows.hint {
+        step.report(StepEvent::Noted { text, is_warning: false });
+    }
+    Ok(Some(Work { target, rows, quarantine, made_from }))
+}
+
+/// As [`watermark::latest`], with a warning when the rows do not say it.
+fn latest(step: &Step<'_>, table: &Table, target: &Target, rows: &Uncommitted) -> Option<(String, i64)> {
+    let latest = watermark::latest(&step.run.pipeline, table, target, rows);
     if let (Some(watermark), None, Some(_)) = (&table.watermark, &latest, rows.adds().next()) {
         let text = format!(
             "no row can be late: files have no statistics of column '{}', see delta.dataSkippingStatsColumns",
@@ -105,8 +119,7 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
         );
         step.report(StepEvent::Noted { text: &text, is_warning: true });
     }
-    rows.states.extend(latest);
-    Ok(Some(Work { target, rows, quarantine, made_from }))
+    latest
 }
 
 /// Some of the rows that violate expectations, without what the job, the tables that it reads or the step's table call sensitive.
@@ -143,6 +156,7 @@ pub(super) async fn plan(planning: Planning<'_>, table: &Table, session: &Sessio
     let at = parse_url(&table.location)?;
     let found = DeltaTable::open(stores, &at).await?;
     let inputs = register(planning, table, session, found.as_ref(), Needed::Columns).await?;
+    Box::pin(freshness::fit(planning.pipeline, table, &inputs, session)).await?;
     let mut frame = frame(table, session, moment, "").await?;
     match completed(table, &frame, &inputs, found.as_ref(), session)? {
         Some(completed) => frame = completed,

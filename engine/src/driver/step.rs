@@ -203,6 +203,7 @@ impl Step<'_> {
             .chain(record::measures(self.table, &rows.written))
             .chain(made_from.metric(&rows.written))
             .chain(made_from.reads.clone())
+            .chain(made_from.columns.clone())
             .collect(),
             user_metadata: Some(self.run.identity.run_id.clone()),
         };

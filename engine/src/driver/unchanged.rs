@@ -17,7 +17,6 @@ use super::run::{Run, transaction};
 use super::{freshness, inputs, record, spans};
 use crate::Result;
 use crate::delta::{DeltaTable, Snapshot, pending};
-use crate::session::local_config;
 use crate::stores::parse_url;
 
 /// Whether the step may end without a commit. Not under `--full-refresh`, and not while an earlier driver of the run may
@@ -78,7 +77,7 @@ async fn step(run: &Run, index: usize, table: &Table) -> Result<Option<StepRecor
             return Ok(None);
         }
     }
-    if table.fresh_within.is_some() {
+    if freshness::limits(&run.pipeline, table).next().is_some() {
         Box::pin(look_at_ages(run, index, table, &target)).await?;
     }
     Ok(Some(record::ended(table, StepState::Unchanged, target.version(), started)))
@@ -87,14 +86,17 @@ async fn step(run: &Run, index: usize, table: &Table) -> Result<Option<StepRecor
 /// Looks how old everything is that the step reads: that nothing arrives any more is what the job wants to be warned of.
 ///
 /// # Errors
-/// As [`freshness::check`].
+/// As [`freshness::Looking::check`].
 async fn look_at_ages(run: &Run, index: usize, table: &Table, target: &Snapshot) -> Result<()> {
     let planned = inputs::Planned::new();
     let planning = run.planning(&planned);
-    let session = planning.session(local_config(1))?;
-    let inputs = inputs::register(planning, table, &session, Some(target), inputs::Needed::Columns).await?;
-    if let Some(text) = freshness::check(table, &inputs).await? {
-        run.report(index, StepEvent::Noted { text: &text, is_warning: true });
+    let session = planning.session(run.runner.session_config())?;
+    let has_column = freshness::limits(&run.pipeline, table).any(|limit| limit.column.is_some());
+    let needed = if has_column { inputs::Needed::Rows } else { inputs::Needed::Columns };
+    let inputs = inputs::register(planning, table, &session, Some(target), needed).await?;
+    let looking = freshness::Looking { run, runner: &*run.runner, table, target: Some(target), session: &session };
+    for text in &looking.check(&inputs).await?.warnings {
+        run.report(index, StepEvent::Noted { text, is_warning: true });
     }
     Ok(())
 }

@@ -1,8 +1,8 @@
 //! The columns that a job promises to the readers of a table: those, and no others. Pure.
 
-use arrow::datatypes::{Field, Schema};
+use arrow::datatypes::{DataType, Field, Schema};
 use datafusion::logical_expr::{Expr, ident};
-use lake_job::{AUDIT, ContractColumn, OnChange, RESCUED, Table, change};
+use lake_job::{AUDIT, ContractColumn, ContractType, OnChange, RESCUED, Table, TableInput, change};
 use lake_proto::ErrorClass;
 use lake_proto::quantity::{count, counted};
 
@@ -21,13 +21,14 @@ const CODE: &str = "contract";
 /// `invalid-job` (code `contract`) naming the first column that is missing, of another type or not promised, with its place.
 pub(super) fn agree(table: &Table, given: &Schema) -> Result<()> {
     for column in &table.contract {
-        let wanted = sql_type(&arrow_type(column.kind));
-        let name = &column.name;
+        let (name, wanted) = (&column.name, &column.kind);
         let problem = match given.fields().iter().find(|field| field.name().eq_ignore_ascii_case(name)) {
             None => format!("the query gives no column '{name}'"),
             Some(field) => match stored_type(field) {
-                kind if kind == wanted => continue,
-                kind => format!("the query gives column '{name}' as {kind}: write CAST({name} AS {wanted})"),
+                kind if is_of_type(&kind, wanted) => continue,
+                kind => {
+                    format!("the query gives column '{name}' as {}: write CAST({name} AS {wanted})", sql_type(&kind))
+                }
             },
         };
         let message = format!("'columns' of table {} has {name} {wanted}, and {problem}", table.name);
@@ -52,15 +53,38 @@ pub(super) fn agree(table: &Table, given: &Schema) -> Result<()> {
 /// Whether the column comes or goes with other keys of the job.
 fn is_ours(table: &Table, name: &str) -> bool {
     let is_omitted = table.omit.iter().any(|omitted| omitted.eq_ignore_ascii_case(name));
-    let is_of_change = table.streams.on_change == OnChange::Apply && change::COLUMNS.contains(&name);
+    // The quarantine of a table that follows changes has their columns, too.
+    let has_changes = table.streams.on_change == OnChange::Apply || matches!(table.input, TableInput::Replay(_));
+    let is_of_change = has_changes && change::COLUMNS.contains(&name);
     is_omitted || is_of_change || name == RESCUED || (table.audit && AUDIT.contains(&name))
 }
 
 /// The type that the column has in a table.
-fn stored_type(field: &Field) -> String {
+fn stored_type(field: &Field) -> DataType {
     match table_schema(&Schema::new(vec![field.clone()])) {
-        Ok(stored) => sql_type(stored.field(0).data_type()),
-        Err(_) => sql_type(field.data_type()),
+        Ok(stored) => stored.field(0).data_type().clone(),
+        Err(_) => field.data_type().clone(),
+    }
+}
+
+/// Whether a type of a table is the promised one. Fields of structs compare as columns do: by name, in any order and case.
+fn is_of_type(stored: &DataType, wanted: &ContractType) -> bool {
+    match (stored, wanted) {
+        (stored, ContractType::Plain(wanted)) => sql_type(stored) == sql_type(&arrow_type(*wanted)),
+        (DataType::List(element), ContractType::Array(wanted)) => is_of_type(element.data_type(), wanted),
+        (DataType::Map(entries, _), ContractType::Map(key, value)) => {
+            let DataType::Struct(sides) = entries.data_type() else { return false };
+            sides.iter().zip([key, value]).all(|(side, wanted)| is_of_type(side.data_type(), wanted))
+        }
+        (DataType::Struct(fields), ContractType::Struct(wanted)) => {
+            let is_there = |(name, kind): &(String, ContractType)| {
+                fields
+                    .iter()
+                    .any(|field| field.name().eq_ignore_ascii_case(name) && is_of_type(field.data_type(), kind))
+            };
+            fields.len() == wanted.len() && wanted.iter().all(is_there)
+        }
+        _ => false,
     }
 }
 

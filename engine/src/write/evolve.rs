@@ -9,11 +9,11 @@ mod wider;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, FieldRef, Fields, Schema};
-use lake_job::{Evolution, Replaced, SENSITIVE, Table};
+use lake_job::{Evolution, Replaced, SENSITIVE, Table, TableInput};
 
-pub(crate) use self::difference::Difference;
+pub(crate) use self::difference::{Difference, Loss};
 pub(super) use self::wider::wider;
-use super::Mode;
+use super::{Mode, scd2};
 use crate::delta::protocol::is_true;
 use crate::delta::widening::ENABLED as WIDENING;
 use crate::delta::{Shape, Snapshot, table_schema};
@@ -41,14 +41,19 @@ pub(super) fn evolved(step: &Table, mode: &dyn Mode, known: Snapshot, query: &Sc
         demanded: demanded(step, &known),
         rows: rows_before(step),
         may_widen: is_true(known.properties(), WIDENING) || is_true(&step.properties, WIDENING),
+        has_query: !matches!(step.input, TableInput::From(_)),
     }
     .after(step.evolve, &given, &step.partition_by)?;
-    let After { columns, partition_by, missing, differences } = after;
+    let After { columns, partition_by, missing, mut differences } = after;
     // A table that is filled anew goes by the mode's properties of today. One that was filled in another mode lacks them.
     let mut properties = mode.properties();
     properties.retain(|(key, _)| step.full_refresh || !known.properties().contains_key(key));
     // What the job says today holds, whenever the table was made.
     properties.extend(step.properties.get(SENSITIVE).map(|names| (SENSITIVE.to_owned(), names.clone())));
+    if let Some((property, columns)) = scd2::retracked(step, known.properties()) {
+        properties.push(property);
+        differences.push(Difference::Retracked { columns });
+    }
     if step.evolve == Evolution::AddColumns && differences.iter().any(Difference::is_wider) {
         properties.push((WIDENING.to_owned(), "true".to_owned()));
     }
@@ -103,6 +108,8 @@ struct Before<'a> {
     rows: RowsBefore,
     /// Whether columns may get wider types while files keep the older ones.
     may_widen: bool,
+    /// Whether a query picks the values. Without one a struct comes as its input has it, and JSON leaves out fields that are NULL.
+    has_query: bool,
 }
 
 /// The same table after the step.
@@ -130,7 +137,9 @@ impl Before<'_> {
 
     /// With the columns that only the query has behind its own.
     fn extended(&self, given: &Fields) -> Result<After> {
-        self.refuse_lost_fields(given)?;
+        if self.has_query {
+            self.refuse_lost_fields(given)?;
+        }
         let mut new = Vec::new();
         let columns = with_new(self.columns, given, "", &mut new)?;
         let (columns, wider) = if self.may_widen { self.widened(&columns, given)? } else { (columns, Vec::new()) };
@@ -149,8 +158,9 @@ impl Before<'_> {
             new.iter().map(|column| Difference::New { column: sql_type::column(column), old_rows }).collect();
         differences.extend(wider);
         let shown: Vec<&FieldRef> = missing.iter().copied().filter(|column| !is_ours(column.name())).collect();
-        let names = shown.iter().map(|column| column.name().clone()).chain(inside);
-        differences.extend(names.map(|column| Difference::Missing { column, is_kept }));
+        differences.extend(shown.iter().map(|column| Difference::Missing { column: column.name().clone(), is_kept }));
+        // An update replaces the whole struct.
+        differences.extend(inside.into_iter().map(|column| Difference::Missing { column, is_kept: false }));
         differences.extend(renamed(columns.get(self.columns.len()..).unwrap_or_default(), &shown));
         let missing = missing.iter().map(|column| column.name().clone()).collect();
         Ok(After { columns, partition_by: self.partition_by.to_vec(), missing, differences })
@@ -180,7 +190,7 @@ impl Before<'_> {
             let known = find(self.columns, column.name());
             if let Some(known) = known.filter(|known| known.data_type() != column.data_type()) {
                 let (column, was) = (sql_type::column(column), sql_type::sql_type(known.data_type()));
-                differences.push(Difference::Retyped { column, was });
+                differences.push(Difference::Retyped { column, was, within: known.name().clone() });
             }
         }
         if partition_by != self.partition_by {

@@ -4,13 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use datafusion::logical_expr::{ident, lit};
 use datafusion::prelude::DataFrame;
+use lake_proto::quantity::counted;
 
 use super::Writer;
-use crate::delta::{FILE, LiveFile, ROW_NUMBER, Snapshot, hide};
+use crate::delta::{FILE, LiveFile, ROW_NUMBER, Snapshot, hide, stats};
 use crate::{EngineError, Result};
 
 /// Rows that a commit hides at most: the driver has their numbers in memory.
 pub(super) const MOST_HIDDEN: u64 = 8 << 20;
+
+/// The property that lets a table have deletion vectors.
+const PROPERTY: &str = "delta.enableDeletionVectors";
+/// Fewer rows are written again too quickly to be worth a hint.
+const MANY_ROWS: u64 = 500_000;
 
 /// Rows of a file that go.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -42,6 +48,31 @@ pub(super) fn staying(files: &BTreeMap<usize, LiveFile>, gone: &BTreeMap<usize, 
         staying.insert(number);
     }
     staying
+}
+
+/// A hint for a table, called `name`, of which many rows are written again that deletion vectors would have left where they are.
+/// A table that has the property needs none, whatever its value is.
+pub(super) fn hint(table: &Snapshot, name: &str, files: &[LiveFile], gone: &BTreeMap<usize, Gone>) -> Option<String> {
+    if table.properties().contains_key(PROPERTY) {
+        return None;
+    }
+    let (mut count, mut changed, mut all) = (0_usize, 0_u64, 0_u64);
+    for (number, gone) in gone {
+        if let Some(file) = files.get(*number).filter(|file| hide::is_better(file, gone.rows)) {
+            count += 1;
+            changed += gone.rows;
+            all += stats::live_rows(file).unwrap_or(0);
+        }
+    }
+    (all >= MANY_ROWS).then(|| {
+        format!(
+            "{} in {} were written again for {}; deletion vectors spare that, if all readers of the table know them: ALTER TABLE \
+             {name} SET TBLPROPERTIES ('{PROPERTY}' = 'true') in lake sql, or 'false' to end this hint",
+            counted(all, "row"),
+            counted(count, "data file"),
+            counted(changed, "changed row")
+        )
+    })
 }
 
 /// The files that stay, with their new deletion vectors. `places` has the file and the number of each row that goes, among

@@ -34,6 +34,7 @@ use deltalake_core::kernel::Add;
 use lake_job::{Condition, Evolution, Table, WriteMode};
 use lake_proto::v1::RowChanges;
 
+pub(crate) use self::evolve::{Difference, Loss};
 use self::expectations::Conditions;
 use self::keyed::ByKeys;
 pub(crate) use self::keyed::placed::Placed;
@@ -147,12 +148,14 @@ pub(crate) struct Uncommitted {
     pub(crate) changes: Option<RowChanges>,
     /// What is remembered for later runs, as further transactions of the commit.
     pub(crate) states: Vec<(String, i64)>,
+    /// For people: what they may want to change about the job or the table.
+    pub(crate) hint: Option<String>,
 }
 
 impl Uncommitted {
     /// New rows that were compared with none.
     pub(crate) fn new(written: Written, change: Change) -> Self {
-        Self { written, copied: Vec::new(), change, changes: None, states: Vec::new() }
+        Self { written, copied: Vec::new(), change, changes: None, states: Vec::new(), hint: None }
     }
 
     /// All files that the commit brings into the table.

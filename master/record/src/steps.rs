@@ -99,7 +99,12 @@ fn of_pipeline(pipeline: &Pipeline) -> Vec<StepRecord> {
         mode: table.mode.to_string(),
         state: StepState::Pending,
         reads: table.reads.iter().map(|read| planned_read(pipeline, read)).collect(),
-        fresh_within_ms: table.fresh_within.map(|limit| limit.within_ms),
+        // Only the driver sees the values of a column.
+        fresh_within_ms: table
+            .fresh_within
+            .as_ref()
+            .filter(|limit| limit.column.is_none())
+            .map(|limit| limit.within_ms),
         ..StepRecord::default()
     };
     pipeline.steps().map(step).collect()

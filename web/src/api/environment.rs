@@ -238,7 +238,12 @@ mod tests {
             warehouse_root: "s3://lake".to_owned(),
             storage: BTreeMap::from([("s3://lake".to_owned(), storage)]),
             connections: BTreeMap::from([("crm".to_owned(), ConnectionProfile::Postgres { url, password })]),
-            sources: vec![Source { name: "shop".to_owned(), input: SourceInput::Http(Box::new(shop)), origin }],
+            sources: vec![Source {
+                name: "shop".to_owned(),
+                input: SourceInput::Http(Box::new(shop)),
+                origin,
+                fresh_within: None,
+            }],
             tables: Vec::new(),
             exports: Vec::new(),
             external_locations: BTreeMap::new(),

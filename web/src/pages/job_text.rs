@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use lake_job::{
-    Column, ColumnType, ConnectionProfile, CsvOptions, ExcelOptions, FilesSource, Maintain, MaxMalformed, ParseMode,
-    Pipeline, PostgresSource, Relation, Setting, Source, SourceInput, Trigger,
+    Column, ColumnType, ConnectionProfile, CsvOptions, ExcelOptions, FilesSource, Freshness, Maintain, MaxMalformed,
+    ParseMode, Pipeline, PostgresSource, Relation, Setting, Source, SourceInput, Trigger,
 };
 use serde::Serialize;
 use serde_json::Value;
@@ -119,6 +119,7 @@ fn connection(text: &mut String, name: &str, profile: &ConnectionProfile) {
 fn write_source(text: &mut String, source: &Source) {
     let _ = writeln!(text, "\n[[source]] # {}", one_line(&source.origin.to_string()));
     pair(text, "name", &quoted(&source.name));
+    write_freshness(text, source.fresh_within.as_ref());
     match &source.input {
         SourceInput::Files(files) => write_files(text, files),
         SourceInput::Postgres(postgres) => write_postgres(text, postgres),
@@ -134,6 +135,15 @@ fn write_source(text: &mut String, source: &Source) {
         SourceInput::Http(http) => http::write(text, http),
         SourceInput::Kafka(topic) => kafka::write(text, topic),
     }
+}
+
+fn write_freshness(text: &mut String, limit: Option<&Freshness>) {
+    let Some(limit) = limit else { return };
+    let within = quoted(&span(limit.within_ms));
+    let column = limit.column.as_ref().map(|column| format!(", column = {}", quoted(column))).unwrap_or_default();
+    let further = column + if limit.fails { ", action = \"fail\"" } else { "" };
+    let written = if further.is_empty() { within } else { format!("{{ within = {within}{further} }}") };
+    pair(text, "fresh_within", &written);
 }
 
 fn write_files(text: &mut String, files: &FilesSource) {

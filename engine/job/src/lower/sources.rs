@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Lowering, character, http, kafka, origin, unknown_type};
+use super::{Lowering, character, http, kafka, origin, tables, unknown_type};
 use crate::as_of::{AsOf, TIME_RULE};
 use crate::document::{Node, Place};
 use crate::errors::Code;
@@ -77,7 +77,16 @@ pub(crate) fn source(written: &spec::Source, node: &Node, lowering: &mut Lowerin
     for key in other_keys.into_iter().flatten() {
         lowering.refuse(key, node, "source", format!("'{key}' does not go with kind = \"{kind_name}\""));
     }
-    let source = Source { name: written.name.to_ascii_lowercase(), input: input?, origin: origin(&node.place) };
+    let fresh_within = tables::freshness(written.fresh_within.as_ref(), node, "source", lowering);
+    if kind_name != "files" && fresh_within.as_ref().is_some_and(|limit| limit.column.is_none()) {
+        let message = format!(
+            "a source of kind {kind_name} does not say when its rows changed: name a column with times, as in fresh_within = \
+             {{ within = \"2h\", column = \"updated_at\" }}"
+        );
+        lowering.error(node.place_of("fresh_within"), Code::MissingKey, "source.fresh_within.column", message);
+    }
+    let (name, origin) = (written.name.to_ascii_lowercase(), origin(&node.place));
+    let source = Source { name, input: input?, origin, fresh_within };
     (lowering.report.count() == before).then_some(Draft { source, name_place })
 }
 

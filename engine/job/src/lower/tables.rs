@@ -21,6 +21,7 @@ mod promises;
 mod watermark;
 
 use columns::Lists;
+pub(super) use promises::freshness;
 
 pub(crate) const DEFAULT_FILE_SIZE: u64 = 128 << 20;
 const FILE_SIZES: std::ops::RangeInclusive<u64> = 1 << 10..=64 << 30;
@@ -85,7 +86,7 @@ pub(crate) fn draft(
     let quarantine =
         expectations::quarantine(written, node, name.as_ref(), location.as_deref(), warehouse_root, lowering);
     let contract = promises::contract(node, lowering);
-    let fresh_within = promises::freshness(written, node, lowering);
+    let fresh_within = freshness(written.fresh_within.as_ref(), node, "table", lowering);
     let target_file_size_bytes = target_file_size(written, node, lowering);
     let mut properties = properties::properties(written, node, lowering);
     // An empty list shows again what was hidden.

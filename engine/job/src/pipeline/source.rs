@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{HttpSource, KafkaFormat, KafkaSource, Origin, TableName, is_default};
+use super::{Freshness, HttpSource, KafkaFormat, KafkaSource, Origin, TableName, is_default};
 use crate::as_of::AsOf;
 
 /// The column of csv and json sources that keeps the raw line of rows that did not parse whole.
@@ -18,6 +18,9 @@ pub struct Source {
     pub input: SourceInput,
     /// Its place in job.toml.
     pub origin: Origin,
+    /// How old its rows may be when a step reads them; `None` = as the step says.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fresh_within: Option<Freshness>,
 }
 
 /// Where the rows of a source come from.

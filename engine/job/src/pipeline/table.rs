@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{ColumnType, Model, Older, Origin, Streams, TableName, WriteMode, is_default};
+use super::{ContractColumn, Model, Older, Origin, Streams, TableName, WriteMode, is_default};
 
 /// One step: a Delta table and how it is filled.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -151,20 +151,6 @@ pub struct Quarantine {
     pub location: String,
 }
 
-/// A column that the query must give.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ContractColumn {
-    /// Its name.
-    pub name: String,
-    /// Its type.
-    #[serde(rename = "type")]
-    pub kind: ColumnType,
-    /// Whether it may be NULL.
-    pub nullable: bool,
-    /// Where it is written.
-    pub origin: Origin,
-}
-
 /// Which rows are late, by the times that they have. What happens to them says the expectation [`Watermark::LATE`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Watermark {
@@ -185,13 +171,16 @@ impl Watermark {
     pub const LATE: &'static str = "late";
 }
 
-/// How old the newest file of a source, or the last change of a table, may be when a step reads it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+/// How old a source or a table may be when a step reads it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Freshness {
     /// The greatest age in milliseconds; never 0.
     pub within_ms: u64,
     /// Older data fails the step; otherwise there is a warning.
     pub fails: bool,
+    /// The column whose greatest value gives the age; `None` = the newest file of a source does, or the last change of a table.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub column: Option<String>,
 }
 
 /// A check on every row before it is written.

@@ -38,6 +38,8 @@ pub struct Source {
     /// files: each file is read once, ever.
     #[schemars(extend("default" = false))]
     pub incremental: Option<bool>,
+    /// How old its rows may be when a step reads them: `"2h"` warns, `{ within = "2h", action = "fail" }` fails the step.
+    pub fresh_within: Option<super::FreshWithin>,
     /// files, delta: the version of the table that is read. Default: the newest one.
     #[schemars(range(min = 0))]
     pub version: Option<i64>,

@@ -136,6 +136,9 @@ pub struct FreshnessLimit {
     /// What older data does.
     #[schemars(extend("default" = "warn"))]
     pub action: Option<FreshnessAction>,
+    /// A column with dates or times, whose greatest value says how old the data is. Default: the time of the newest file, or
+    /// of the last change of a table.
+    pub column: Option<String>,
 }
 
 /// What data that is too old does.

@@ -114,7 +114,7 @@ fn a_contract_has_columns_in_the_order_of_the_file() {
     let pipeline = read(&with("columns = { z = \"bigint NOT NULL\", a = \"decimal(12, 2)\" }")).unwrap();
     let column = |name: &str, kind, nullable| {
         let origin = Origin { file: "job.toml".into(), line: 13 };
-        ContractColumn { name: name.into(), kind, nullable, origin }
+        ContractColumn { name: name.into(), kind: crate::ContractType::Plain(kind), nullable, origin }
     };
     let decimal = ColumnType::Decimal { precision: 12, scale: 2 };
     let expected = [column("z", ColumnType::BigInt, false), column("a", decimal, true)];
@@ -128,6 +128,7 @@ fn a_contract_has_columns_in_the_order_of_the_file() {
             "'bigin not null' is not a type",
         ),
         ("{ a = \"int\", A = \"int\" }", "13:24: error[duplicate-name]: table.columns.A", "listed twice"),
+        ("{ a = \"array<text>\" }", "13:17: error[invalid-value]: table.columns.a", "such as array<string>"),
         ("{ a = 5 }", "13:17: error[wrong-type]: table.columns.a", "expected a text"),
         ("{ \"\" = \"int\" }", "13:13: error[invalid-name]: table.columns", "expected a column name"),
     ] {
@@ -137,19 +138,26 @@ fn a_contract_has_columns_in_the_order_of_the_file() {
 
 #[test]
 fn data_that_is_too_old_warns_unless_it_is_to_fail() {
-    let fresh = |written: &str| read(&with(&format!("fresh_within = {written}"))).unwrap().tables[0].fresh_within;
+    let fresh =
+        |written: &str| read(&with(&format!("fresh_within = {written}"))).unwrap().tables.remove(0).fresh_within;
     for (written, fails) in [
         ("\"2h\"", false),
         ("{ within = \"2h\" }", false),
         ("{ within = \"2h\", action = \"warn\" }", false),
         ("{ within = \"2h\", action = \"fail\" }", true),
     ] {
-        assert_eq!(fresh(written), Some(Freshness { within_ms: 7_200_000, fails }), "{written}");
+        assert_eq!(fresh(written), Some(Freshness { within_ms: 7_200_000, fails, column: None }), "{written}");
     }
+    assert_eq!(fresh("{ within = \"2h\", column = \"at\" }").unwrap().column.as_deref(), Some("at"));
     for (written, beginning, words) in [
         ("\"0h\"", "13:16: error[invalid-value]: table.fresh_within", "above zero"),
         ("{ within = \"today\" }", "13:27: error[invalid-value]: table.fresh_within", "30m"),
         ("{ action = \"fail\" }", "13:16: error[missing-key]: table.fresh_within.within", "'within' is missing"),
+        (
+            "{ within = \"2h\", column = \"\" }",
+            "13:42: error[invalid-name]: table.fresh_within.column",
+            "a column name",
+        ),
         ("2", "13:16: error[wrong-type]: table.fresh_within", "expected a text or { within = ... }"),
     ] {
         assert_one(&with(&format!("fresh_within = {written}")), &format!("job.toml:{beginning}"), words);

@@ -7,7 +7,7 @@ use arrow::array::{Array, ArrayRef, ArrowPrimitiveType, AsArray, RecordBatch, ne
 use arrow::compute::{cast, interleave};
 use arrow::datatypes::{DataType, Int8Type, Int32Type, Int64Type, Schema};
 use arrow::row::{Row, RowConverter, Rows, SortField};
-use arrow::util::display::array_value_to_string;
+use arrow::util::display::{ArrayFormatter, FormatOptions, array_value_to_string};
 use lake_proto::ErrorClass;
 
 use super::decision::{self, Origin, Plan, width};
@@ -238,8 +238,13 @@ impl Batches {
         if is_older || self.is_delete(newest)? || self.content(newest)? == self.content(at)? {
             return Ok(());
         }
-        let differ =
-            self.plan.compared.iter().filter(|column| self.shown(**column, newest) != self.shown(**column, at));
+        // An empty text and NULL differ, also inside of other values.
+        let text = |column: usize, at: At| {
+            let values = self.column(column, at).ok()?;
+            let shown = ArrayFormatter::try_new(values, &FormatOptions::new().with_null("\0")).ok()?;
+            shown.value(at.row).try_to_string().ok()
+        };
+        let differ = self.plan.compared.iter().filter(|column| text(**column, newest) != text(**column, at));
         let differ: Vec<&str> = differ.map(|column| self.name(*column)).collect();
         let sequence: Vec<&str> = self.plan.sequence.iter().map(|column| self.name(*column)).collect();
         let (which, remedy) = match sequence.as_slice() {

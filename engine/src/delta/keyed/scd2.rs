@@ -31,8 +31,12 @@ const TO: usize = FURTHER + 1;
 /// Of the last event in the time of a version, whose values it has.
 const LAST: usize = FURTHER + 2;
 const TRACKED: usize = FURTHER + 3;
-/// What the table had before this run.
+/// What the table had before this run, without the columns of [`Plan::later`].
 const SETTLED: usize = FURTHER + 4;
+/// What is tracked, without those.
+const TRACKED_EARLY: usize = FURTHER + 5;
+/// The first of those, each in a list of its own.
+const LATER: usize = FURTHER + 6;
 
 /// Which columns decide, and how. Positions are those in the table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +50,10 @@ pub(crate) struct Plan {
     pub(crate) tracked: Vec<usize>,
     /// Columns that the table gets with this run. They are filled in where a version is current.
     pub(crate) fresh: Vec<usize>,
+    /// Columns that earlier runs have filled in so. An event that comes again may have a value where its version has NULL, or
+    /// the other way round, and is not late for that.
+    #[serde(default)]
+    pub(crate) later: Vec<usize>,
     pub(crate) late: Late,
     /// The moment of the run, in microseconds: versions end then whose keys the input lacks.
     pub(crate) moment: i64,
@@ -68,9 +76,11 @@ impl Decisions for Plan {
 
     fn decider(&self, rows: &Schema) -> Result<HistoryDecider> {
         let last: Vec<usize> = self.common.sequence.iter().take(1).copied().collect();
-        let is_settled = |column: &usize| !self.fresh.contains(column);
+        let is_settled = |column: &usize| !self.fresh.contains(column) && !self.later.contains(column);
         let settled: Vec<usize> = self.common.compared.iter().copied().filter(is_settled).collect();
-        let compared: [&[usize]; 5] = [&[self.from], &[self.to], &last, &self.tracked, &settled];
+        let early: Vec<usize> = self.tracked.iter().copied().filter(is_settled).collect();
+        let lists: [&[usize]; 6] = [&[self.from], &[self.to], &last, &self.tracked, &settled, &early];
+        let compared: Vec<&[usize]> = lists.into_iter().chain(self.later.chunks(1)).collect();
         let mut batches = Batches::new(&self.common, rows, &compared)?;
         let end = if self.common.is_whole { batches.add_columns(self.end(rows)?, 1).next() } else { None };
         let answers = Answers::new(&self.common, rows);

@@ -96,9 +96,12 @@ impl Trial<'_> {
             }
             // Of inputs that are read only once, the rows of the test are the new ones.
             table.streams.start = Start::Beginning;
+            // They are as old as the test.
+            table.fresh_within = None;
             table.older.iter_mut().for_each(|older| older.is_replaced = true);
         }
         for source in &mut job.sources {
+            source.fresh_within = None;
             let input = Box::pin(self.source(source)).await;
             source.input = input.map_err(|error| error.within(format!("rows of {}", source.name)))?;
         }

@@ -4,10 +4,11 @@
 //! `GROUP BY` of others). Where a plan has a node that this does not know, nothing is reported of what comes through it: a
 //! lineage that is not there is better than a wrong one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchema, JoinType};
+use datafusion::logical_expr::expr::InSubquery;
 use datafusion::logical_expr::{Distinct, Expr, Join, LogicalPlan};
 use lake_telemetry::lineage::Transformation;
 
@@ -15,11 +16,11 @@ use crate::new_rows::plain_name;
 
 /// A column of something that is read.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Source {
+pub(in crate::driver) struct Source {
     /// As the query names it, folded.
-    pub(super) table: String,
+    pub(in crate::driver) table: String,
     /// As the table names it.
-    pub(super) column: String,
+    pub(in crate::driver) column: String,
 }
 
 /// What a column is made of.
@@ -29,6 +30,63 @@ pub(super) type Origins = BTreeMap<Source, Transformation>;
 pub(super) fn of(query: &LogicalPlan) -> Vec<(String, Origins)> {
     let names = query.schema().fields().iter().map(|field| field.name().clone());
     names.zip(origins(query)).collect()
+}
+
+/// The columns without which the query would fail or give other columns: those that it names anywhere, and those that a `*`
+/// brings into its rows.
+pub(in crate::driver) fn needed(query: &LogicalPlan) -> BTreeSet<Source> {
+    let mut found: BTreeSet<Source> = origins(query).into_iter().flat_map(Origins::into_keys).collect();
+    // The walks themselves have no errors.
+    let _ = query.apply_with_subqueries(|node| {
+        if !is_star(node) {
+            found.extend(named_by(node));
+        }
+        Ok(TreeNodeRecursion::Continue)
+    });
+    found
+}
+
+/// Whether the node passes on all columns as they are.
+fn is_star(node: &LogicalPlan) -> bool {
+    let LogicalPlan::Projection(projection) = node else { return false };
+    projection.expr.len() == projection.input.schema().fields().len()
+        && projection.expr.iter().all(|expression| matches!(expression, Expr::Column(_)))
+}
+
+/// What the expressions of one node are made of, with what they hand to subqueries and get from them.
+fn named_by(node: &LogicalPlan) -> Vec<Source> {
+    let (mut columns, mut found) = (Vec::new(), Vec::new());
+    let _ = node.apply_expressions(|expression| {
+        expression.apply(|part| {
+            let subquery = match part {
+                Expr::Column(column) => {
+                    columns.push(column.clone());
+                    None
+                }
+                Expr::Exists(exists) => Some(&exists.subquery),
+                Expr::InSubquery(InSubquery { subquery, .. }) | Expr::ScalarSubquery(subquery) => {
+                    found.extend(origins(&subquery.subquery).into_iter().flat_map(Origins::into_keys));
+                    Some(subquery)
+                }
+                _ => None,
+            };
+            for outer in subquery.into_iter().flat_map(|subquery| &subquery.outer_ref_columns) {
+                if let Expr::OuterReferenceColumn(_, column) = outer {
+                    columns.push(column.clone());
+                }
+            }
+            Ok(TreeNodeRecursion::Continue)
+        })
+    });
+    if columns.is_empty() {
+        return found;
+    }
+    for input in node.inputs() {
+        let known = origins(input);
+        let places = columns.iter().filter_map(|column| input.schema().maybe_index_of_column(column));
+        found.extend(places.filter_map(|place| known.get(place)).flat_map(|origins| origins.keys().cloned()));
+    }
+    found
 }
 
 /// One for each column of the plan.
@@ -245,6 +303,30 @@ mod tests {
         ];
         for (sql, expected) in rows {
             assert_eq!(reported(sql).await, expected, "{sql}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_query_needs_the_columns_that_it_names_and_those_that_it_gives() {
+        for (sql, expected) in [
+            ("SELECT * FROM shops", "shops.City shops.id"),
+            ("SELECT count(*) AS n FROM shops", ""),
+            ("WITH o AS (SELECT * FROM bronze.orders) SELECT id FROM o WHERE price > 1", "orders.id orders.price"),
+            ("SELECT id FROM (SELECT id, price FROM bronze.orders) AS o", "orders.id orders.price"),
+            (
+                "SELECT price FROM bronze.orders AS o JOIN shops AS s ON o.shop = s.id",
+                "orders.price orders.shop shops.id",
+            ),
+            ("SELECT max(price) AS most FROM bronze.orders GROUP BY ROLLUP (shop)", "orders.price orders.shop"),
+            (
+                "SELECT 1 AS one FROM shops AS s WHERE EXISTS (SELECT * FROM bronze.orders WHERE shop = s.id)",
+                "orders.shop shops.id",
+            ),
+        ] {
+            let frame = session().sql(sql).await.unwrap();
+            let name = |source: &Source| format!("{}.{}", source.table.trim_start_matches("bronze."), source.column);
+            let found: Vec<String> = needed(frame.logical_plan()).iter().map(name).collect();
+            assert_eq!(found.join(" "), expected, "{sql}");
         }
     }
 

@@ -149,6 +149,32 @@ async fn a_new_column_is_filled_into_current_versions_and_makes_others_from_the_
 }
 
 #[tokio::test]
+async fn a_new_column_is_filled_in_from_rows_that_come_again_and_none_of_them_is_late() {
+    for late in ["ignore", "fail"] {
+        let folder = folder();
+        let step = |columns: &str, more: &str| {
+            let values = "(1, 1, 'Rom', 'a'), (2, 1, 'Ulm', 'b'), (2, 2, 'Graz', 'c'), (3, 1, 'Bonn', NULL), (3, 2, 'Bonn', 'd')";
+            let sql = format!("SELECT {columns} FROM (VALUES {values}{more}) AS t(id, at, city, mail)");
+            let keys = "keys = [\"id\"]\nsequence_by = \"at\"\nevolve = \"add_columns\"";
+            format!("sql = \"{sql}\"\nmode = \"scd2\"\n{keys}\nlate = \"{late}\"")
+        };
+        run(&folder, &step("id, at, city", ""), 1).await.unwrap();
+        let filled = counts(&run(&folder, &step("*", ""), 2).await.unwrap());
+        assert_eq!((filled.inserted, filled.updated, filled.late), (0, 3, 0), "{late}");
+        let versions = ["1|1|Rom|1||a", "2|1|Ulm|1|2|", "2|2|Graz|2||c", "3|2|Bonn|1||d"];
+        assert_eq!(rows(&folder).await, versions);
+        let again = run(&folder, &step("*", ""), 3).await.unwrap();
+        assert_eq!(counts(&again), RowChanges { unchanged: 3, ..RowChanges::default() }, "{late}");
+        // From now on it is tracked.
+        run(&folder, &step("*", ", (1, 4, 'Rom', 'z')"), 4).await.unwrap();
+        assert_eq!(rows(&folder).await[..2], ["1|1|Rom|1|4|a", "1|4|Rom|4||z"]);
+        let between = run(&folder, &step("*", ", (1, 4, 'Rom', 'z'), (1, 3, 'Rom', 'y')"), 5).await;
+        let between = between.map(|step| counts(&step).late).map_err(|error| error.code().to_owned());
+        assert_eq!(between, if late == "fail" { Err("scd2-late".to_owned()) } else { Ok(1) });
+    }
+}
+
+#[tokio::test]
 async fn columns_that_do_not_go_with_a_history_are_refused_before_anything_is_written() {
     let folder = folder();
     let step = history("(1, 1, 'Rom', 'a', 'i')", ORDERED);
@@ -199,4 +225,20 @@ async fn a_full_refresh_makes_the_history_anew() {
     let options = Resources { cores: 1, memory_bytes: 256 << 20, spill_directory };
     run_here(pipeline, options, watch::channel(Vec::new()).0).await.unwrap();
     assert_eq!(rows(&folder).await, ["1|2|Bonn|a|2|3", "1|3|Graz|a|3|"]);
+}
+
+#[tokio::test]
+async fn a_dry_run_says_that_other_columns_are_tracked_until_a_run_has_done_so() {
+    let folder = folder();
+    let first = history("(1, 1, 'Rom', 'a', 'i')", ORDERED);
+    let said =
+        async |step: &str| crate::driver::dry_run(job(&folder, step)).await.unwrap().steps.remove(0).column_changes;
+    run(&folder, &first, 1).await.unwrap();
+    assert!(said(&first).await.is_empty());
+    for (number, track, words) in [(2, "track = [\"mail\", \"city\"]", "[mail, city]"), (3, "", "all columns")] {
+        let step = first.replace("track = [\"city\"]", track);
+        assert_eq!(said(&step).await, [format!("'track' counts from this run on: {words}")]);
+        run(&folder, &step, number).await.unwrap();
+        assert!(said(&step).await.is_empty());
+    }
 }

@@ -259,3 +259,37 @@ async fn two_merges_at_once_leave_one_row_for_each_key() {
     let left: Vec<_> = std::fs::read_dir(folder.path().join("lake/bronze/numbers/_lake/staged")).unwrap().collect();
     assert!(left.is_empty(), "{left:?}");
 }
+
+#[tokio::test]
+async fn many_rows_that_are_written_again_for_few_get_a_hint_unless_the_table_has_chosen() {
+    let chosen = "\nproperties = { \"delta.enableDeletionVectors\" = false }";
+    for (rows, properties, expected) in [(500_000, "", 1), (500_000, chosen, 0), (1000, "", 0)] {
+        let folder = folder();
+        let all = query(&format!("SELECT value AS id, 0 AS n FROM generate_series(1, {rows})"));
+        run(&folder, &format!("{all}{properties}"), 1).await.unwrap();
+        let one = "sql = \"SELECT 7 AS id, 1 AS n\"\nmode = \"merge\"\nkeys = [\"id\"]";
+        let (merged, shown) = shown_run(&folder, one, 2).await;
+        assert_eq!(counts(&merged.unwrap()).updated, 1);
+        let words = "SET TBLPROPERTIES ('delta.enableDeletionVectors' = 'true')";
+        let is_hint = |note: &&String| note.contains(words) && note.contains("written again for 1 changed row");
+        assert_eq!(shown.notes.iter().filter(is_hint).count(), expected, "{:?}", shown.notes);
+    }
+}
+
+#[tokio::test]
+async fn rows_that_differ_by_an_empty_text_and_null_are_refused_with_the_column() {
+    let refused = run(&folder(), &merge("(1, 1, '', 'i'), (1, 1, NULL, 'i')", ORDERED), 1).await.unwrap_err();
+    assert!(refused.to_string().contains("two rows for id = 1 that differ in city,"), "{refused}");
+}
+
+#[tokio::test]
+async fn a_new_table_names_the_columns_whose_changes_it_would_not_see() {
+    let step =
+        "sql = \"SELECT 1 AS _id, 1 AS at, false AS _deleted\"\nmode = \"merge\"\nkeys = [\"_id\"]\naudit = true";
+    for (keys, expected) in [("", true), ("sequence_by = \"at\"", false)] {
+        let (merged, shown) = shown_run(&folder(), &format!("{step}\n{keys}"), 1).await;
+        merged.unwrap();
+        let is_hint = |note: &String| note.starts_with("a row that changes only in _deleted counts as unchanged");
+        assert_eq!(shown.notes.iter().any(is_hint), expected, "{:?}", shown.notes);
+    }
+}

@@ -186,6 +186,45 @@ async fn replayed_rows_move_when_they_pass_and_stay_with_new_rules_when_not() {
 }
 
 #[tokio::test]
+async fn a_replayed_row_that_is_older_than_the_versions_of_its_key_is_late() {
+    let folder = folder();
+    let history = |check: &str| {
+        merge("(1, 1, 'a'), (1, 2, 'x'), (1, 3, 'c'), (2, 1, 'a'), (2, 2, 'x')", check).replace("\"merge\"", "\"scd2\"")
+    };
+    run(&folder, &history("word <> 'x'"), 1).await.unwrap();
+    let replayed = replay(&folder, &history("word <> 'y'"), 2, Arc::new(Alone)).await.unwrap();
+    assert_eq!(replayed.changes, Some(RowChanges { inserted: 1, updated: 1, late: 1, ..RowChanges::default() }));
+    assert_eq!(rows(&folder).await, ["1|1|a|1|3", "1|3|c|3|", "2|1|a|1|2", "2|2|x|2|"]);
+}
+
+#[tokio::test]
+async fn a_table_that_follows_changes_and_promises_columns_is_replayed() {
+    let folder = folder();
+    run(&folder, &query("SELECT id FROM numbers"), 1).await.unwrap();
+    let body = |check: &str| {
+        format!(
+            "[[table]]\nname = \"t\"\nfrom = \"stream(bronze.numbers)\"\nmode = \"merge\"\nkeys = [\"id\"]\n\
+             on_change = \"apply\"\ncolumns = {{ id = \"bigint\" }}\n\
+             [[table.expect]]\nname = \"few\"\ncheck = \"{check}\"\naction = \"quarantine\"\n"
+        )
+    };
+    let job = super::streams::Job { folder: &folder, version: 2, body: &body("id < 3") };
+    job.run(1).await.unwrap();
+    let job = super::streams::Job { body: &body("id < 9"), ..job };
+    job.run_with(2, |options| options.replay = Some("t".to_owned())).await.unwrap();
+    assert_eq!(job.rows("t").await.len(), 3);
+}
+
+#[tokio::test]
+async fn a_quarantine_is_replayed_however_old_it_is() {
+    let folder = folder();
+    let mode = format!("{APPEND}\nfresh_within = {{ within = \"1ms\", action = \"fail\" }}");
+    run(&folder, &step(&mode, "(1, 'a'), (-1, 'b')"), 1).await.unwrap();
+    replay(&folder, &checked(&mode, "(9, 'not read')", "id > -5", ""), 2, Arc::new(Alone)).await.unwrap();
+    assert_eq!(rows(&folder).await, ["-1|b", "1|a"]);
+}
+
+#[tokio::test]
 async fn a_quarantine_that_cannot_take_a_row_is_named_before_anything_is_written() {
     let (folder, empty) = (folder(), folder());
     run(&folder, &merge("(1, 1, 'a'), (2, 1, NULL)", "word IS NOT NULL"), 1).await.unwrap();
@@ -223,10 +262,10 @@ async fn a_quarantine_gets_the_columns_that_its_table_gets() {
 }
 
 /// The masters of a driver that is given up when it has asked so often whether it may write into a log.
-struct Losing(AtomicUsize);
+pub(super) struct Losing(AtomicUsize);
 
 impl Losing {
-    fn after(writes: usize) -> Arc<dyn Commits> {
+    pub(super) fn after(writes: usize) -> Arc<dyn Commits> {
         Arc::new(Self(AtomicUsize::new(writes)))
     }
 }

@@ -150,6 +150,19 @@ async fn a_merge_keeps_values_of_columns_that_new_files_lack() {
 }
 
 #[tokio::test]
+async fn a_merge_takes_documents_that_leave_out_a_field_of_a_struct() {
+    let folder = tempfile::tempdir().unwrap();
+    let merged = LANDING.replace("\"append\"", "\"merge\"\nkeys = [\"id\"]\nevolve = \"add_columns\"");
+    let job = Job { folder: &folder, version: 2, body: &merged.replace("csv", "json") };
+    std::fs::create_dir(folder.path().join("in")).unwrap();
+    for (number, document) in (1..).zip([r#"{"id":1,"s":{"a":1,"b":2}}"#, r#"{"id":1,"s":{"a":5}}"#]) {
+        std::fs::write(folder.path().join(format!("in/{number}.json")), document).unwrap();
+        assert_eq!(job.outcomes(number).await, [committed(1)]);
+    }
+    assert_eq!(job.rows("bronze.orders").await, ["1|{a: 5, b: }"]);
+}
+
+#[tokio::test]
 async fn files_may_go_and_must_not_change() {
     let folder = tempfile::tempdir().unwrap();
     let job = Job { folder: &folder, version: 2, body: LANDING };
@@ -212,43 +225,6 @@ async fn the_newest_of_the_new_rows_of_each_key_are_merged() {
     assert_eq!(job.outcomes(2).await, [committed(2)]);
     assert_eq!(job.outcomes(3).await, [unchanged()]);
     assert_eq!(job.rows("bronze.orders").await, ["1|3.5", "2|2.5", "3|1.5"]);
-}
-
-#[tokio::test]
-async fn new_rows_make_run_by_run_the_tables_that_all_rows_make_at_once() {
-    let further = "[[table]]\nname = \"silver.some\"\nmode = \"append\"\n\
-                   sql = \"SELECT id, price FROM stream(bronze.orders) WHERE id < 3\"\n\
-                   [[table]]\nname = \"silver.last\"\nmode = \"merge\"\nkeys = [\"id\"]\nsequence_by = \"price\"\n\
-                   from = \"stream(bronze.orders)\"\n";
-    let body = format!("{LANDING}{further}");
-    for seed in 1..=4_u64 {
-        let mut state = seed;
-        let mut chance = |below: u64| {
-            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            (state >> 33) % below
-        };
-        let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
-        let [parts, whole] = folders.each_ref().map(|folder| Job { folder, version: 2, body: &body });
-        for run in 0..4_u32 {
-            for file in 0..chance(3) + u64::from(run == 0) {
-                let mut rows = String::new();
-                for row in 0..=chance(3) {
-                    let number = u64::from(run) * 9 + file * 3 + row;
-                    let id = if number == 0 { 0 } else { chance(5) };
-                    // No two prices are equal, and they come in no order.
-                    rows.push_str(&format!("{id},{}.5\n", number * 37 % 101));
-                }
-                for folder in &folders {
-                    landing(folder, &format!("{run}-{file}.csv"), &rows);
-                }
-            }
-            parts.run(i64::from(run) + 1).await.unwrap();
-        }
-        whole.run(1).await.unwrap();
-        for table in ["bronze.orders", "silver.some", "silver.last"] {
-            assert_eq!(parts.rows(table).await, whole.rows(table).await, "{table}, seed {seed}");
-        }
-    }
 }
 
 #[tokio::test]

@@ -37,8 +37,14 @@ const LEAST_MEMORY: usize = 512 << 20;
 
 /// The columns that the script of a table gives: those that the table promises.
 pub(crate) fn columns(table: &Table) -> SchemaRef {
-    let field = |column: &ContractColumn| Field::new(&column.name, arrow_type(column.kind), true);
-    Arc::new(Schema::new(table.contract.iter().map(field).collect::<Vec<_>>()))
+    let field = |column: Column| Field::new(column.name, arrow_type(column.data_type), true);
+    Arc::new(Schema::new(declared(table).map(field).collect::<Vec<_>>()))
+}
+
+/// The same as a source declares them. A job with a script promises no nested types.
+fn declared(table: &Table) -> impl Iterator<Item = Column> {
+    let column = |column: &ContractColumn| Some(Column { name: column.name.clone(), data_type: column.kind.plain()? });
+    table.contract.iter().filter_map(column)
 }
 
 /// What a script makes of `rows`, for the table at `location`. The files with it are removed when nothing reads them any more.
@@ -71,9 +77,8 @@ pub(crate) async fn rows(
         let file = tokio::fs::read(folder.0.join(format!("{number:06}.parquet"))).await?;
         files.add("parquet", file).await?;
     }
-    let column = |column: &ContractColumn| Column { name: column.name.clone(), data_type: column.kind };
     let source = FilesSource {
-        schema: Some(table.contract.iter().map(column).collect()),
+        schema: Some(declared(table).collect()),
         ..FilesSource::new(FileFormat::Parquet, String::new(), ParseMode::FailFast)
     };
     let provider = provider_of(files.listing(), usize::MAX, &script.file, &source, None).await?;

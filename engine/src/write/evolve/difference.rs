@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use serde::Serialize;
+
 /// What is different about the columns of a table and a query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Difference {
@@ -11,15 +13,37 @@ pub(crate) enum Difference {
     Missing { column: String, is_kept: bool },
     /// The table loses it.
     Gone { column: String },
-    /// The table gets it in place of one with another type.
-    Retyped { column: String, was: String },
+    /// The table gets it in place of one with another type. It is the table's column `within`, or a field of that.
+    Retyped { column: String, was: String, within: String },
     /// The table is partitioned by other columns.
     Repartitioned { now: String, was: String },
+    /// Changes of these columns make versions, and others did so far.
+    Retracked { columns: String },
     /// One column is new and one of its type is missing.
     Renamed { new: String, old: String },
 }
 
+/// What those that read a column lose.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Loss {
+    Removed,
+    Retyped,
+    /// New rows have no value.
+    Unfilled,
+}
+
 impl Difference {
+    /// The column of the table that is not what it was, by its name.
+    pub(crate) fn loss(&self) -> Option<(&str, Loss)> {
+        match self {
+            Self::Gone { column } => Some((column, Loss::Removed)),
+            Self::Retyped { within, .. } => Some((within, Loss::Retyped)),
+            Self::Missing { column, .. } => Some((column, Loss::Unfilled)),
+            Self::New { .. } | Self::Repartitioned { .. } | Self::Retracked { .. } | Self::Renamed { .. } => None,
+        }
+    }
+
     /// Whether the table gets a column that it never had.
     pub(in crate::write) fn is_new(&self) -> bool {
         matches!(self, Self::New { .. })
@@ -48,8 +72,9 @@ impl fmt::Display for Difference {
                 write!(f, "the query gives no column {column}: NULL in new rows")
             }
             Self::Gone { column } => write!(f, "column {column} is removed"),
-            Self::Retyped { column, was } => write!(f, "column {column} was {was}"),
+            Self::Retyped { column, was, .. } => write!(f, "column {column} was {was}"),
             Self::Repartitioned { now, was } => write!(f, "partitioned by [{now}], before by [{was}]"),
+            Self::Retracked { columns } => write!(f, "'track' counts from this run on: {columns}"),
             Self::Renamed { new, old } => write!(
                 f,
                 "column {new} is new and {old} is missing, both of one type: if it was renamed, write {new} AS {old} to go on \

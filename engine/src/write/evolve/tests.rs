@@ -21,7 +21,7 @@ fn list(of: DataType) -> DataType {
 /// A table of these columns; `day` has to be given.
 fn before(columns: &Fields, rows: RowsBefore) -> Before<'_> {
     let demanded = vec![("day".to_owned(), "the table is partitioned by it")];
-    Before { columns, partition_by: &[], demanded, rows, may_widen: false }
+    Before { columns, partition_by: &[], demanded, rows, may_widen: false, has_query: true }
 }
 
 /// The columns after the step, as text, and what is said of them.

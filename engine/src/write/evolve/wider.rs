@@ -32,7 +32,8 @@ pub(in crate::write) fn wider(
                 let column = as_column(other, &path)?;
                 is_widening(kind, column.data_type()).then(|| {
                     let was = sql_type::sql_type(kind);
-                    found.push(Difference::Retyped { column: sql_type::column(&column), was });
+                    let within = above.split_once('.').map_or(known.name().as_str(), |(within, _)| within).to_owned();
+                    found.push(Difference::Retyped { column: sql_type::column(&column), was, within });
                     column.data_type().clone()
                 })
             }

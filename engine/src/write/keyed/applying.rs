@@ -25,7 +25,7 @@ use crate::delta::{
 };
 use crate::planning::physical_plan;
 use crate::write::staged::Staged;
-use crate::write::{Rows, Uncommitted, Writer};
+use crate::write::{Rows, Uncommitted, Writer, hiding};
 use crate::{EngineError, Result, session, spark_sql};
 
 /// The rows of a query that are being compared with those of the table.
@@ -51,6 +51,8 @@ struct Applied {
     reworked: Reworked,
     /// The transaction that names deletions of this run.
     deletions: Option<(String, i64)>,
+    /// As [`Uncommitted::hint`].
+    hint: Option<String>,
 }
 
 impl<R: Rule> Applying<'_, R> {
@@ -76,7 +78,7 @@ impl<R: Rule> Applying<'_, R> {
         } else {
             Box::pin(self.compare(&keys, &files, taken.output_rows, deletions, constraints)).await?
         };
-        let Applied { written, changes, reworked, deletions } = applied;
+        let Applied { written, changes, reworked, deletions, hint } = applied;
         let Reworked { copied, removed, returns, feed } = reworked;
         let mut states: Vec<(String, i64)> = deletions.into_iter().collect();
         if let Some(replaced) = self.replaced.filter(|_| states.is_empty()) {
@@ -93,7 +95,7 @@ impl<R: Rule> Applying<'_, R> {
         let output_bytes = written.output_bytes + copied.output_bytes;
         let adds = written.adds.into_iter().chain(copied.adds).collect();
         let written = Written { adds, output_bytes, output_rows, ..taken };
-        Ok(Uncommitted { changes: Some(changes), states, ..Uncommitted::new(written, change) })
+        Ok(Uncommitted { changes: Some(changes), states, hint, ..Uncommitted::new(written, change) })
     }
 
     /// Whether the input deletes keys.
@@ -112,7 +114,7 @@ impl<R: Rule> Applying<'_, R> {
         let plan = inserted(self.writer, self.deciding(&rows, &[]).await?)?;
         let written = self.writer.write(Rows { query: rows.logical_plan(), plan, checks: constraints }).await?;
         let changes = RowChanges { inserted: written.output_rows, ..RowChanges::default() };
-        Ok(Applied { written, changes, reworked: Reworked::default(), deletions: None })
+        Ok(Applied { written, changes, reworked: Reworked::default(), deletions: None, hint: None })
     }
 
     /// Compares the input, which has `input_rows`, with the rows of `files`, and writes what that changes.
@@ -144,7 +146,8 @@ impl<R: Rule> Applying<'_, R> {
             let touched = Touched::new(table, self.writer, &decided, files, &tally.files, identity);
             reworked = Box::pin(touched.rework()).await?;
         }
-        Ok(Applied { written, changes: tally.changes, reworked, deletions })
+        let hint = self.table.and_then(|table| hiding::hint(table, &self.writer.table, files, &tally.files));
+        Ok(Applied { written, changes: tally.changes, reworked, deletions, hint })
     }
 
     /// Whether a table is filled anew that has rows.

@@ -17,6 +17,7 @@ mod queries;
 mod tally;
 mod touched;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
@@ -25,7 +26,7 @@ use chrono::{DateTime, Utc};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, ident, lit};
 use datafusion::physical_plan::ExecutionPlan;
-use lake_job::{Condition, Keyed, Missing, Table, TableInput};
+use lake_job::{AUDIT, Condition, Keyed, Missing, RESCUED, Table, TableInput};
 use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
 
@@ -33,7 +34,7 @@ use self::applying::Applying;
 use super::expectations::{self, Conditions};
 use super::staged::Staged;
 use super::target::Target;
-use super::{Mode, Rows, Uncommitted, Writer};
+use super::{Mode, Rows, Uncommitted, Writer, scd2};
 use crate::delta::keyed::decision::{Outcome, Plan};
 use crate::delta::keyed::exec::Decisions;
 use crate::delta::{Change, Check, CheckKind, Snapshot, WriteSpec, Written, as_in_table};
@@ -104,7 +105,8 @@ impl<R: Rule> Mode for ByKeys<'_, R> {
     }
 
     fn properties(&self) -> Vec<(String, String)> {
-        vec![(KEYS.to_owned(), self.keyed.keys.join(","))]
+        let track = scd2::retracked(self.table, &BTreeMap::new()).map(|(property, _)| property);
+        std::iter::once((KEYS.to_owned(), self.keyed.keys.join(","))).chain(track).collect()
     }
 
     fn checked(&self, spec: &WriteSpec, query: &Schema) -> Result<SchemaRef> {
@@ -171,13 +173,29 @@ impl<R: Rule> Mode for ByKeys<'_, R> {
             Target::New(_) => (None, None),
         };
         let applying = Applying { mode: self, writer, input, checked, table, replaced };
-        applying.write(taken, constraints).await
+        let rows = applying.write(taken, constraints).await?;
+        Ok(if table.is_none() { Uncommitted { hint: self.uncompared(writer.spec.schema()), ..rows } } else { rows })
     }
 }
 
 impl<R: Rule> ByKeys<'_, R> {
     fn is_whole(&self) -> bool {
         self.rule.missing() != Missing::Keep
+    }
+
+    /// A hint for a new table whose input has columns that are not compared, where no `sequence_by` shows that a row has changed.
+    fn uncompared(&self, table: &Schema) -> Option<String> {
+        let is_ours = |name: &str| name == RESCUED || AUDIT.contains(&name);
+        let is_key = |name: &str| self.keyed.keys.iter().any(|key| key.eq_ignore_ascii_case(name));
+        let names = table.fields().iter().map(|field| field.name().as_str());
+        let names: Vec<&str> = names.filter(|name| name.starts_with('_') && !is_ours(name) && !is_key(name)).collect();
+        (self.keyed.sequence_by.is_empty() && !names.is_empty()).then(|| {
+            format!(
+                "a row that changes only in {} counts as unchanged, because names that begin with '_' are not compared; if \
+                 such a change matters, select the column under another name",
+                names.join(", ")
+            )
+        })
     }
 
     /// The error with the place of `keys`.

@@ -2,11 +2,13 @@
 //!
 //! What the versions of a key are is in `delta/keyed`. How rows come there and into the table is in `keyed`.
 
+use std::collections::BTreeMap;
+
 use arrow::datatypes::{DataType, Field, Schema, TimeUnit};
 use chrono::{DateTime, Utc};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{Expr, ident, lit};
-use lake_job::{Missing, Table};
+use lake_job::{Evolution, Late, Missing, Table, WriteMode};
 
 use super::keyed::{Rule, column};
 use crate::delta::Snapshot;
@@ -17,6 +19,24 @@ use crate::{EngineError, Result};
 
 const FROM: &str = "valid_from";
 const TO: &str = "valid_to";
+
+/// The table's property with the columns of `track`, and its value for the default. Tables that never had a list lack it.
+const TRACK: &str = "lake.track";
+const ALL: &str = "*";
+
+/// The property that the step gives a table whose `known` ones say another `track`, with the columns in words.
+pub(super) fn retracked(step: &Table, known: &BTreeMap<String, String>) -> Option<((String, String), String)> {
+    let WriteMode::Scd2(scd2) = &step.mode else { return None };
+    let (value, words) = match &scd2.track {
+        Some(names) => {
+            let mut folded: Vec<String> = names.iter().map(|name| name.to_lowercase()).collect();
+            folded.sort_unstable();
+            (folded.join(","), format!("[{}]", names.join(", ")))
+        }
+        None => (ALL.to_owned(), "all columns".to_owned()),
+    };
+    (known.get(TRACK).map_or(ALL, String::as_str) != value).then(|| ((TRACK.to_owned(), value), words))
+}
 
 /// The rule of a table that keeps all versions.
 pub(super) struct Scd2<'a> {
@@ -96,12 +116,17 @@ impl Rule for Scd2<'_> {
     ) -> Result<scd2::Plan> {
         let position = |name: &str| table.fields().iter().position(|field| field.name().eq_ignore_ascii_case(name));
         let added = |name| position(name).ok_or_else(|| EngineError::internal(format!("there is no column {name}")));
-        // An input that has all rows at each run has those without the column, too. They would make the version in the next one.
-        let has_rows_once = self.scd2.keyed.sequence_by.is_empty() || !self.table.streams.reads.is_empty();
+        let (from, to) = (added(FROM)?, added(TO)?);
+        let has_rows_again = !self.scd2.keyed.sequence_by.is_empty() && self.table.streams.reads.is_empty();
+        // Such an input has the rows without the column, too. The next run would make the versions from them all the same.
+        let is_rebuilt = has_rows_again && self.scd2.late == Late::Rebuild;
         let is_fresh = |column: &usize| {
-            let field = table.fields().get(*column).filter(|_| has_rows_once);
+            let field = table.fields().get(*column).filter(|_| !is_rebuilt);
             known.zip(field).is_some_and(|(known, field)| !known.has_had(field.name()))
         };
+        // A table is made with the times as its last columns, and gets new ones behind them.
+        let has_later = has_rows_again && !is_rebuilt && self.table.evolve == Evolution::AddColumns;
+        let is_later = |column: &usize| has_later && *column > from.max(to) && !is_fresh(column);
         // A column that comes or goes makes no version.
         let tracked: Vec<usize> = match &self.scd2.track {
             Some(names) => {
@@ -113,10 +138,11 @@ impl Rule for Scd2<'_> {
             }
         };
         Ok(scd2::Plan {
-            from: added(FROM)?,
-            to: added(TO)?,
+            from,
+            to,
             tracked: tracked.into_iter().filter(|column| !is_fresh(column)).collect(),
             fresh: common.compared.iter().copied().filter(is_fresh).collect(),
+            later: common.compared.iter().copied().filter(is_later).collect(),
             late: self.scd2.late,
             moment: moment.timestamp_micros(),
             common,

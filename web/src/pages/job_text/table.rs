@@ -7,7 +7,7 @@ use lake_job::{
     TableInput, Watermark, WriteMode, location_under,
 };
 
-use super::{block, key_of, list, one_line, pair, quoted, share, size, span, sql_type, word};
+use super::{block, key_of, list, one_line, pair, quoted, share, size, span, word, write_freshness};
 use crate::secret::without_password;
 
 const DEFAULT_FILE_SIZE: u64 = 128 << 20;
@@ -50,11 +50,7 @@ pub(super) fn write(text: &mut String, table: &Table, root: &str) {
     {
         pair(text, "quarantine", &quoted(&quarantine.name.to_string()));
     }
-    if let Some(limit) = &table.fresh_within {
-        let within = quoted(&span(limit.within_ms));
-        let limit = if limit.fails { format!("{{ within = {within}, action = \"fail\" }}") } else { within };
-        pair(text, "fresh_within", &limit);
-    }
+    write_freshness(text, table.fresh_within.as_ref());
     write_watermark(text, table);
     if !table.partition_by.is_empty() {
         pair(text, "partition_by", &list(&table.partition_by));
@@ -134,7 +130,7 @@ fn write_columns(text: &mut String, table: &Table) {
     if !table.contract.is_empty() {
         let column = |column: &ContractColumn| {
             let not_null = if column.nullable { "" } else { " not null" };
-            format!("{} = {}", key_of(&column.name), quoted(&(sql_type(column.kind) + not_null)))
+            format!("{} = {}", key_of(&column.name), quoted(&format!("{}{not_null}", column.kind)))
         };
         let columns: Vec<String> = table.contract.iter().map(column).collect();
         pair(text, "columns", &format!("{{ {} }}", columns.join(", ")));

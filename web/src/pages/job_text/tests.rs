@@ -199,8 +199,8 @@ fn a_merge_is_shown_with_its_keys() {
 #[test]
 fn what_becomes_of_columns_and_of_bad_rows_is_shown() {
     let keys = "mode = \"merge\"\nkeys = [\"id\"]\nomit = [\"price\"]\nevolve = \"add_columns\"\n\
-                columns = { id = \"bigint not null\" }\nquarantine = \"bad.orders\"\n\
-                fresh_within = { within = \"120m\", action = \"fail\" }\n\
+                columns = { id = \"bigint not null\", tags = \"array<string>\" }\nquarantine = \"bad.orders\"\n\
+                fresh_within = { within = \"120m\", column = \"at\", action = \"fail\" }\n\
                 watermark = { column = \"at\", delay = \"120m\", late = \"drop\" }\n";
     let expect = "  [[table.expect]]\n  name = \"few\"\n  check = \"price > 0\"\n  action = \"quarantine\"\n  \
                   at_most = \"1.50%\"\n";

@@ -3,7 +3,7 @@
 use lake_job::Late;
 use lake_proto::ErrorClass;
 
-use super::{FROM, Group, HistoryDecider, LAST, SETTLED, TO};
+use super::{FROM, Group, HistoryDecider, LAST, LATER, SETTLED, TO, TRACKED_EARLY};
 use crate::delta::keyed::batches::At;
 use crate::{EngineError, Result};
 
@@ -82,21 +82,32 @@ impl HistoryDecider {
             return Ok(Arrival::Late);
         }
         let is_current = self.is_current(version)?;
-        let continues = self.continues(version, event)?;
         if age.is_ne() {
             // Newer events have set the values that are not tracked.
-            return Ok(if at < last && continues { Arrival::Known } else { Arrival::Late });
+            let is_known = at < last && self.are_alike(TRACKED_EARLY, &self.plan.tracked, version, event)?;
+            return Ok(if is_known { Arrival::Known } else { Arrival::Late });
         }
         let is_same = if is_current {
             self.batches.content(version)? == self.batches.content(event)?
         } else {
-            self.batches.value(SETTLED, version)? == self.batches.value(SETTLED, event)?
+            self.are_alike(SETTLED, &self.plan.common.compared, version, event)?
         };
-        Ok(match (is_same, is_current && continues) {
+        Ok(match (is_same, is_current && self.continues(version, event)?) {
             (true, _) => Arrival::Known,
             (false, true) => Arrival::Tied,
             (false, false) => Arrival::Late,
         })
+    }
+
+    /// Whether two rows are equal in a list of columns, and in those of `columns` that came later where both have a value.
+    fn are_alike(&self, list: usize, columns: &[usize], one: At, other: At) -> Result<bool> {
+        for (own, column) in (LATER..).zip(&self.plan.later).filter(|(_, column)| columns.contains(column)) {
+            let has_values = !self.batches.is_null(*column, one)? && !self.batches.is_null(*column, other)?;
+            if has_values && self.batches.value(own, one)? != self.batches.value(own, other)? {
+                return Ok(false);
+            }
+        }
+        Ok(self.batches.value(list, one)? == self.batches.value(list, other)?)
     }
 
     /// Whether the event counts more than all that is known of its time, which is the newest one. The version before it may

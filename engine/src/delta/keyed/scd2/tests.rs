@@ -41,7 +41,7 @@ fn plan(late: Late) -> Plan {
         kept: vec![5, 6],
         is_whole: false,
     };
-    Plan { common, from: 5, to: 6, tracked: vec![3], fresh: Vec::new(), late, moment: 0 }
+    Plan { common, from: 5, to: 6, tracked: vec![3], fresh: Vec::new(), later: Vec::new(), late, moment: 0 }
 }
 
 fn event(id: i64, at: i64, rank: i64, tracked: &'static str, other: &'static str) -> Row {
