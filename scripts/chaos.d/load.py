@@ -1,12 +1,10 @@
 """Work of awkward shapes and sizes: one key with nearly all rows, very many small files, queued jobs or workers."""
 import json
-import os
 import resource
-import subprocess
 import time
 
 from figures import JOBS, Figures, digest, fired, numbers
-from processes import BIN, ROOT, Cluster, run, unit_tests
+from processes import BIN, ROOT, Cluster, run
 
 import workers
 
@@ -85,15 +83,4 @@ def swarm(scratch, workers, submissions, core=None):
     return figures
 
 
-def late_and_repeated(arguments, scratch):
-    """random changes of keys in any order, cut into runs anywhere: the table of one run over all, for merge and scd2"""
-    figures, started = Figures(), time.monotonic()
-    done = subprocess.run([unit_tests("lake_engine"), "delta::keyed::"], capture_output=True, text=True, cwd=ROOT / "engine",
-                          env={**os.environ, "LAKE_HISTORIES": str(arguments.seeds)})
-    figures.say((done.stdout.strip().splitlines() or ["no output"])[-1])
-    figures.say(f"{time.monotonic() - started:.0f} s")
-    figures.count("violations", int(done.returncode != 0), arguments.seeds)
-    return figures
-
-
-ROWS = {"47": skewed, "48": tiny_files, "49": queued, "50": thousand_workers, "56": late_and_repeated}
+ROWS = {"47": skewed, "48": tiny_files, "49": queued, "50": thousand_workers}

@@ -9,7 +9,7 @@ from decimal import Decimal
 import pyarrow as pa
 import pyarrow.dataset as ds
 import pyarrow.fs as fs
-from deltalake import DeltaTable, QueryBuilder
+from deltalake import DeltaTable, QueryBuilder, write_deltalake
 
 
 def options(url):
@@ -60,6 +60,15 @@ def vacuum(url: str) -> list[str]:
     table = DeltaTable(local(url))
     table.create_checkpoint()
     return table.vacuum(retention_hours=0, enforce_retention_duration=False, dry_run=False, full=True)
+
+
+def merge(url: str, changes: str) -> None:
+    """Merges rows of id, n and op into a table, which is made first. They are given as JSON, and each has another id."""
+    source = pa.table(dict(zip(["id", "n", "op"], map(list, zip(*json.loads(changes))))))
+    write_deltalake(local(url), source.select(["id", "n"]).slice(0, 0), mode="ignore")
+    merger = DeltaTable(local(url)).merge(source, "t.id = s.id", source_alias="s", target_alias="t")
+    merger = merger.when_matched_delete("s.op = 'd'").when_matched_update({"n": "s.n"})
+    merger.when_not_matched_insert({"id": "s.id", "n": "s.n"}, "s.op <> 'd'").execute()
 
 
 def load(what):
@@ -158,6 +167,9 @@ def main():
         answer = sorted(([text(value) for value in row] for row in feed(arguments[0], int(arguments[1]))), key=order)
     elif verb == "vacuum":
         answer = vacuum(*arguments)
+    elif verb == "merge":
+        merge(*arguments)
+        answer = None
     elif verb == "count":
         answer = delta(arguments[0]).num_rows
     elif verb == "log":

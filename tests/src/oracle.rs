@@ -74,6 +74,14 @@ impl Oracle {
         serde_json::from_value(self.ask(&["vacuum", table])?).context("not paths")
     }
 
+    /// Merges `changes`, rows of `id`, `n` and `op`, into a local Delta table by the MERGE of `deltalake`. An `op` of `d` deletes.
+    ///
+    /// # Errors
+    /// When the table cannot be written, or two changes have one id.
+    pub fn merge(&self, table: &str, changes: &Value) -> Result<()> {
+        self.ask(&["merge", table, &changes.to_string()]).map(drop)
+    }
+
     /// Number of rows of a Delta table, for those too large for [`Self::rows`].
     ///
     /// # Errors

@@ -165,3 +165,23 @@ fn what_a_merged_table_remembers_outlives_the_clean_up_of_others() -> Result<()>
     assert_eq!(oracle.rows(&url)?, [json!(["1", "1"])]);
     Ok(())
 }
+
+#[test]
+fn the_merge_of_another_program_gives_the_same_table() -> Result<()> {
+    let (workspace, oracle) = (Workspace::new()?, Oracle::new());
+    let (ours, theirs) = (workspace.table("silver.members"), workspace.table("silver.theirs"));
+    for run in 1..4_i64 {
+        let change = |id: i64| (id, id * run % 4, if (id + run) % 4 == 0 { "d" } else { "u" });
+        let changes: Vec<(i64, i64, &str)> = (run..run + 9).map(change).collect();
+        let values: Vec<String> = changes.iter().map(|(id, n, op)| format!("({id}, {n}, '{op}')")).collect();
+        let table = format!(
+            "[[table]]\nname = \"silver.members\"\nmode = \"merge\"\nkeys = [\"id\"]\ndelete_when = \"op = 'd'\"\n\
+             omit = [\"op\"]\nsql = \"SELECT * FROM (VALUES {}) AS t(id, n, op)\"\n",
+            values.join(", ")
+        );
+        Submit::local().arg(workspace.job("members", &table)?).run()?.succeeded()?;
+        oracle.merge(&theirs, &json!(changes))?;
+        assert_eq!(oracle.rows(&ours)?, oracle.rows(&theirs)?, "run {run}");
+    }
+    Ok(())
+}

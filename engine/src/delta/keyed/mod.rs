@@ -22,12 +22,23 @@ pub(crate) type MergeExec = DecideExec<decision::Plan>;
 pub(crate) type HistoryExec = DecideExec<scd2::Plan>;
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use proptest::prelude::ProptestConfig;
+    use proptest::test_runner::RngSeed;
+
+    /// The number in a variable of the environment, by which a long run asks for more cases or others.
+    pub(crate) fn asked(variable: &str) -> Option<u32> {
+        std::env::var(variable).ok().map(|number| number.parse().unwrap())
+    }
+
+    /// What chance begins with: `LAKE_SEED`, or 1.
+    pub(crate) fn seed() -> u64 {
+        asked("LAKE_SEED").unwrap_or(1).into()
+    }
 
     /// How many random histories a test goes through: `LAKE_HISTORIES`, or few.
     pub(super) fn histories() -> ProptestConfig {
-        let asked = std::env::var("LAKE_HISTORIES").ok().map(|count| count.parse().unwrap());
-        ProptestConfig::with_cases(asked.unwrap_or(2000))
+        let cases = asked("LAKE_HISTORIES").unwrap_or(2000);
+        ProptestConfig { rng_seed: RngSeed::Fixed(seed()), ..ProptestConfig::with_cases(cases) }
     }
 }

@@ -9,10 +9,10 @@ use super::*;
 use crate::driver::rounds;
 
 /// The masters of a driver: another run takes place when it first asks whether it may commit.
-struct Meanwhile(Mutex<Option<(Pipeline, i64)>>);
+pub(super) struct Meanwhile(Mutex<Option<(Pipeline, i64)>>);
 
 impl Meanwhile {
-    fn run(pipeline: Pipeline, run_number: i64) -> Arc<dyn Commits> {
+    pub(super) fn run(pipeline: Pipeline, run_number: i64) -> Arc<dyn Commits> {
         Arc::new(Self(Mutex::new(Some((pipeline, run_number)))))
     }
 }
