@@ -16,6 +16,7 @@ use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::optimizer::Analyzer;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::prelude::{SessionConfig, SessionContext};
+use lake_job::Language;
 use lake_proto::{QueryId, v1};
 
 use crate::cheap_conditions::CheapConditions;
@@ -27,6 +28,7 @@ use crate::plain_not_in::PlainNotIn;
 use crate::plain_text::PlainText;
 use crate::short_decimals::ShortDecimals;
 use crate::short_times::ShortTimes;
+use crate::spark::{CountedSets, MarkedRows};
 use crate::stores::Stores;
 use crate::switches::Switches;
 use crate::text_decimal::TextDecimals;
@@ -183,8 +185,11 @@ pub(crate) fn builder(
     let functions = builder.scalar_functions().get_or_insert_default();
     functions.extend(zoned_times::functions().into_iter().chain([models::unanswered()]));
     builder.aggregate_functions().get_or_insert_default().extend(models::drifts());
+    builder.relation_planners().get_or_insert_default().push(Arc::new(CountedSets(Language::DataFusion)));
     *builder.analyzer() = Some(analyzer);
-    *builder.optimizer() = Some(lossy_casts::optimizer());
+    let mut optimizer = lossy_casts::optimizer();
+    optimizer.rules.insert(0, Arc::new(MarkedRows(Language::DataFusion)));
+    *builder.optimizer() = Some(optimizer);
     builder
 }
 

@@ -24,6 +24,7 @@ use lake_job::{Language, strftime};
 
 use crate::missing_columns::{Missing, missing};
 use crate::session::session_at;
+use crate::spark::UsingJoins;
 use crate::stores::Stores;
 use crate::{new_rows, spark, titles};
 
@@ -80,10 +81,15 @@ pub(crate) async fn plan(state: &SessionState, query: Box<Query>) -> Result<Logi
 }
 
 async fn planned(state: &SessionState, statement: Statement) -> Result<LogicalPlan> {
-    let mut titled = statement.clone();
-    match Box::pin(planned_as_written(state, statement)).await {
-        Err(error) if parsed(&mut titled).is_some_and(|parsed| titles::give(parsed)) => {
-            match Box::pin(planned_as_written(state, titled)).await {
+    let mut parsed = match statement {
+        Statement::Statement(parsed) => parsed,
+        own => return only_reading(state.statement_to_plan(own).await?),
+    };
+    new_rows::rewrite(parsed.as_mut());
+    let mut joins = UsingJoins::new(Language::DataFusion);
+    match Box::pin(planned_with_joins(state, &mut parsed, &mut joins)).await {
+        Err(error) if titles::give(parsed.as_mut()) => {
+            match Box::pin(planned_with_joins(state, &mut parsed, &mut joins)).await {
                 Ok(plan) => titles::show(plan),
                 // It has other names in it than the text.
                 Err(_) => Err(error),
@@ -93,25 +99,27 @@ async fn planned(state: &SessionState, statement: Statement) -> Result<LogicalPl
     }
 }
 
-/// What the parser of SQL has made of it; `None` for statements of DataFusion's own.
-fn parsed(statement: &mut Statement) -> Option<&mut Parsed> {
-    if let Statement::Statement(parsed) = statement { Some(parsed.as_mut()) } else { None }
+/// The joins with USING stay written in `parsed`.
+async fn planned_with_joins(state: &SessionState, parsed: &mut Parsed, joins: &mut UsingJoins) -> Result<LogicalPlan> {
+    while let Some(question) = joins.question(parsed).map(Box::new) {
+        let Err(answer) = Box::pin(planned_as_written(state, question, joins)).await else { break };
+        joins.write(parsed, answer)?;
+    }
+    Box::pin(planned_as_written(state, Box::new(parsed.clone()), joins)).await
 }
 
-async fn planned_as_written(state: &SessionState, mut statement: Statement) -> Result<LogicalPlan> {
-    if let Some(parsed) = parsed(&mut statement) {
-        new_rows::rewrite(parsed);
-        use_strftime(parsed)?;
-    }
-    let plan = loop {
-        let error = match state.statement_to_plan(statement.clone()).await {
-            Ok(plan) => break plan,
-            Err(error) => error,
-        };
-        if !parsed(&mut statement).is_some_and(|parsed| respell(parsed, &error)) {
-            return Err(error);
+async fn planned_as_written(state: &SessionState, mut parsed: Box<Parsed>, joins: &UsingJoins) -> Result<LogicalPlan> {
+    use_strftime(parsed.as_mut())?;
+    spark::nest_counted_sets(parsed.as_mut())?;
+    loop {
+        match state.statement_to_plan(Statement::Statement(parsed.clone())).await {
+            Err(error) if respell(parsed.as_mut(), &error) || joins.resolve(parsed.as_mut(), &error) => {}
+            planned => return only_reading(planned?),
         }
-    };
+    }
+}
+
+fn only_reading(plan: LogicalPlan) -> Result<LogicalPlan> {
     let only_reads = SQLOptions::new().with_allow_ddl(false).with_allow_dml(false).with_allow_statements(false);
     only_reads.verify_plan(&plan)?;
     Ok(plan)

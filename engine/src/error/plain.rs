@@ -72,6 +72,9 @@ fn line(text: &str) -> String {
     }
     let text = unqualified(named(&without_dumps(rest)));
     let text = lower_first(text.trim_end_matches(['.', ' ']));
+    if let Some(said) = wrong_arguments(&text).or_else(|| unplanned_subquery(&text)) {
+        return said;
+    }
     match text.strip_prefix("cannot coerce arithmetic expression ") {
         Some(types) => {
             let types = types.strip_suffix(" to valid types").unwrap_or(types);
@@ -79,6 +82,20 @@ fn line(text: &str) -> String {
         }
         None => text,
     }
+}
+
+/// What a function says of the types that it is called with, after the call.
+fn wrong_arguments(text: &str) -> Option<String> {
+    let (_, reason) = text.strip_prefix("function '")?.split_once("' user-defined coercion failed with: ")?;
+    let (reason, call) = reason.split_once(". No function matches the given name and argument types ")?;
+    Some(format!("cannot call {call}: {reason}"))
+}
+
+fn unplanned_subquery(text: &str) -> Option<String> {
+    let kind = text.strip_prefix("physical plan does not support logical expression ")?;
+    let is_subquery = ["ScalarSubquery", "InSubquery", "Exists"].iter().any(|name| kind.starts_with(name));
+    is_subquery
+        .then(|| "a subquery in this place, or with such a condition on the query around it: write a JOIN".to_owned())
 }
 
 /// Without what SQL did not say of a name.
@@ -226,6 +243,7 @@ fn typed(word: &str, inside: Option<&str>) -> Option<String> {
         "UInt64" => "bigint unsigned",
         "Float16" | "Float32" => "float",
         "Float64" => "double",
+        "Decimal128" | "Decimal256" if inside.is_none() => "decimal",
         "Utf8" | "LargeUtf8" | "Utf8View" => "string",
         "Date32" | "Date64" => "date",
         "Binary" | "LargeBinary" | "BinaryView" => "binary",

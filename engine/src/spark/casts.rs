@@ -6,16 +6,19 @@
 use arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::Transformed;
-use datafusion::common::{DFSchema, plan_err};
+use datafusion::common::{DFSchema, ScalarValue, plan_err};
 use datafusion::error::Result;
-use datafusion::logical_expr::expr::{InList, ScalarFunction};
+use datafusion::logical_expr::expr::{InList, InSubquery, ScalarFunction, WindowFunction};
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
+use datafusion::logical_expr::expr_schema::cast_subquery;
 use datafusion::logical_expr::{
-    Between, BinaryExpr, Cast, Expr, ExprSchemable, Operator, ScalarUDF, TryCast, binary_expr, cast, lit,
+    Between, BinaryExpr, Cast, Expr, ExprSchemable, Operator, ScalarUDF, TryCast, WindowFrameBound, WindowFrameUnits,
+    binary_expr, cast, lit, try_cast,
 };
 
-use super::functions::{case, timestamp, variant_type, write_type};
+use super::functions::{case, common_type, is_converted, timestamp, variant_type, wall_clock, write_type};
 use super::known::Known;
+use crate::zone::MICROS_PER_SECOND;
 
 const COMPARISONS: [Operator; 8] = [
     Operator::Eq,
@@ -32,7 +35,7 @@ const COMPARISONS: [Operator; 8] = [
 const CHOOSING: [&str; 7] =
     ["spark_case", "spark_coalesce", "spark_equal_null", "spark_greatest", "spark_least", "spark_nvl", "spark_nvl2"];
 
-/// Rewrites casts before types are coerced: what is cast after that is the engine's business.
+/// Rewrites casts before types are coerced.
 #[derive(Debug)]
 pub(super) struct Casts {
     pub(super) functions: Known,
@@ -68,6 +71,15 @@ impl FunctionRewrite for Casts {
                 let values = self.aligned(&func, args, schema)?;
                 Ok(Transformed::yes(if func.name() == "spark_case" { case(values)? } else { func.call(values) }))
             }
+            Expr::ScalarFunction(ScalarFunction { func, args }) if is_of_seconds(&func, &args, schema) => {
+                self.functions.call("timestamp_seconds", args).map(Transformed::yes)
+            }
+            Expr::InSubquery(found) => with_one_type(found, schema).map(Transformed::yes),
+            Expr::WindowFunction(mut call) => {
+                count_days(&mut call, schema)?;
+                type_default(&mut call, schema);
+                Ok(Transformed::yes(Expr::WindowFunction(call)))
+            }
             // Days and numbers are texts to LIKE.
             Expr::Like(mut like) if like.expr.get_type(schema).is_ok_and(|kind| kind.is_primitive()) => {
                 like.expr = Box::new(cast(*like.expr, DataType::Utf8));
@@ -86,6 +98,16 @@ impl Casts {
     fn beside(&self, value: Expr, other: &Expr, schema: &DFSchema) -> Result<Expr> {
         match (other.get_type(schema), value.get_type(schema)) {
             (Ok(DataType::Timestamp(_, Some(_))), _) => {}
+            // The engine would count nanoseconds, which end in 2262.
+            (Ok(DataType::Timestamp(TimeUnit::Microsecond, None)), Ok(kind))
+                if kind.is_string() || kind == DataType::Date32 =>
+            {
+                return Ok(cast(value, wall_clock()));
+            }
+            (Ok(DataType::Interval(_)), Ok(DataType::Interval(_) | DataType::Duration(_)))
+            | (Ok(DataType::Duration(_)), Ok(DataType::Interval(_))) => {
+                return self.functions.call("in_days", vec![value]);
+            }
             (Ok(other), Ok(kind))
                 if other.is_floating() && (kind.is_decimal() || kind.is_string())
                     || other.is_decimal() && kind.is_string()
@@ -149,6 +171,13 @@ impl Casts {
                 cast(binary_expr(micros, Operator::Divide, lit(1e6)), to.clone())
             }
             (from, _) if is_moment && from.is_numeric() => call("timestamp_seconds")?,
+            (DataType::Duration(_), to) if to.is_integer() => {
+                let micros = cast(cast(value.clone(), DataType::Duration(TimeUnit::Microsecond)), DataType::Int64);
+                cast(binary_expr(micros, Operator::Divide, lit(MICROS_PER_SECOND)), to.clone())
+            }
+            (from, to) if is_try && from.is_string() && to.is_decimal() => {
+                try_cast(call("without_exponent")?, to.clone())
+            }
             (from, DataType::Boolean) if from.is_decimal() => binary_expr(value.clone(), Operator::NotEq, lit(0)),
             (DataType::Boolean, to) if to.is_decimal() => cast(cast(value.clone(), DataType::Int32), to.clone()),
             (DataType::Date32, to) if to.is_numeric() => {
@@ -160,5 +189,85 @@ impl Casts {
             _ => return Ok(Transformed::no(expression)),
         };
         Ok(Transformed::yes(found))
+    }
+}
+
+/// Whether it is `to_timestamp(1767225600)`.
+fn is_of_seconds(function: &ScalarUDF, values: &[Expr], schema: &DFSchema) -> bool {
+    matches!(function.name(), "spark_to_timestamp" | "spark_try_to_timestamp")
+        && matches!(values, [value] if value.get_type(schema).is_ok_and(|kind| kind.is_numeric()))
+}
+
+/// `day IN (SELECT moment …)` compares moments.
+fn with_one_type(mut found: InSubquery, schema: &DFSchema) -> Result<Expr> {
+    let key = found.subquery.subquery.schema().fields().first().map(|field| field.data_type().clone());
+    if let (Ok(kind), Some(key)) = (found.expr.get_type(schema), key)
+        && kind != key
+        && [&kind, &key].iter().any(|kind| matches!(kind, DataType::Timestamp(..)))
+        && let Ok(common) = common_type(&kind, &key)
+    {
+        found.subquery = cast_subquery(found.subquery, &common)?;
+        found.expr = Box::new(found.expr.cast_to(&common, schema)?);
+    }
+    Ok(Expr::InSubquery(found))
+}
+
+/// `ORDER BY day RANGE 6 PRECEDING` counts days. The engine would count months.
+fn count_days(call: &mut WindowFunction, schema: &DFSchema) -> Result<()> {
+    let frame = &mut call.params.window_frame;
+    let Some(Ok(kind)) = call.params.order_by.first().map(|key| key.expr.get_type(schema)) else { return Ok(()) };
+    if frame.units != WindowFrameUnits::Range || !kind.is_temporal() {
+        return Ok(());
+    }
+    for bound in [&mut frame.start_bound, &mut frame.end_bound] {
+        if let WindowFrameBound::Preceding(ScalarValue::Utf8(Some(count)))
+        | WindowFrameBound::Following(ScalarValue::Utf8(Some(count))) = bound
+            && count.parse::<f64>().is_ok()
+        {
+            if kind != DataType::Date32 {
+                return plan_err!("a RANGE of times has a unit: write INTERVAL {count} SECONDS");
+            }
+            count.push_str(" DAY");
+        }
+    }
+    Ok(())
+}
+
+/// `lead(moment, 1, '9999-12-31')`: the last argument is cast as others are, in the session's zone.
+fn type_default(call: &mut WindowFunction, schema: &DFSchema) {
+    if matches!(call.fun.name().trim_end_matches("_ignoring_nulls"), "lake_lag" | "lake_lead")
+        && let [value, _, default] = call.params.args.as_mut_slice()
+        && let Ok(kind @ (DataType::Date32 | DataType::Timestamp(..))) = value.get_type(schema)
+        && default.get_type(schema).is_ok_and(|given| given != kind)
+    {
+        *default = cast(std::mem::take(default), kind);
+    }
+}
+
+/// Rewrites the casts that are left when types have been coerced, and those that this has made: `array(day, moment)`.
+#[derive(Debug)]
+pub(super) struct Conversions {
+    pub(super) functions: Known,
+    /// Whether clocks of the session show UTC.
+    pub(super) is_utc: bool,
+}
+
+impl FunctionRewrite for Conversions {
+    fn name(&self) -> &str {
+        "spark_conversions"
+    }
+
+    fn rewrite(&self, expression: Expr, schema: &DFSchema, _: &ConfigOptions) -> Result<Transformed<Expr>> {
+        let (value, to, name) = match &expression {
+            Expr::Cast(Cast { expr, field }) => (expr, field.data_type(), "converted"),
+            Expr::TryCast(TryCast { expr, field }) => (expr, field.data_type(), "try_converted"),
+            _ => return Ok(Transformed::no(expression)),
+        };
+        let is_as_in_arrow = |from: &DataType| self.is_utc && from.is_temporal() && to.is_temporal();
+        if !value.get_type(schema).is_ok_and(|from| is_converted(&from, to) && !is_as_in_arrow(&from)) {
+            return Ok(Transformed::no(expression));
+        }
+        let arguments = vec![value.as_ref().clone(), lit(ScalarValue::try_from(to)?)];
+        self.functions.call(name, arguments).map(Transformed::yes)
     }
 }

@@ -8,13 +8,14 @@ use datafusion::sql::sqlparser::ast::{
 use super::expressions::{cast, name};
 
 /// Functions whose result has the type of their arguments, or hangs on it.
-const SAME_TYPE: [&str; 20] = [
+const SAME_TYPE: [&str; 29] = [
     "abs",
     "aggregate",
     "array",
     "array_append",
     "array_insert",
     "array_prepend",
+    "array_repeat",
     "coalesce",
     "greatest",
     "hash",
@@ -28,6 +29,14 @@ const SAME_TYPE: [&str; 20] = [
     "pmod",
     "reduce",
     "sequence",
+    "shiftleft",
+    "shiftright",
+    "shiftrightunsigned",
+    "try_add",
+    "try_mod",
+    "try_multiply",
+    "try_subtract",
+    "typeof",
     "xxhash64",
 ];
 

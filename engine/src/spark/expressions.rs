@@ -14,6 +14,7 @@ use super::lambdas;
 use super::parts::part;
 use super::spellings::{in_rows, respell};
 use super::syntax::refused;
+use super::unions;
 
 /// Rewrites the node itself.
 ///
@@ -23,23 +24,12 @@ pub(super) fn rewrite(node: &mut Sql) -> Result<()> {
     type_parts(node);
     let replacement = match node {
         Sql::RLike { negated, expr, pattern, .. } => {
-            let op = if *negated { BinaryOperator::PGRegexNotMatch } else { BinaryOperator::PGRegexMatch };
-            operation(*take(expr), op, *take(pattern))
+            let matches = call("rlike", vec![*take(expr), *take(pattern)]);
+            if *negated { Sql::UnaryOp { op: UnaryOperator::Not, expr: Box::new(matches) } } else { matches }
         }
-        Sql::Like { any: true, expr, pattern, negated, escape_char } => {
-            let (expr, escape_char, negated) = (take(expr), escape_char.take(), *negated);
-            let like = |pattern: Sql| {
-                let (expr, pattern) = (expr.clone(), Box::new(escaped(pattern, escape_char.as_ref())));
-                Sql::Like { negated, any: false, expr, pattern, escape_char: None }
-            };
-            let patterns = match *take(pattern) {
-                Sql::Tuple(patterns) => patterns,
-                Sql::Nested(pattern) => vec![*pattern],
-                other => vec![other],
-            };
-            let either = |left, right| operation(left, BinaryOperator::Or, right);
-            match patterns.into_iter().map(like).reduce(either) {
-                Some(any) => any,
+        Sql::Like { any, pattern, .. } | Sql::ILike { any, pattern, .. } if *any || is_all(pattern) => {
+            match each_pattern(node.clone()) {
+                Some(joined) => joined,
                 None => return Ok(()),
             }
         }
@@ -83,6 +73,7 @@ pub(super) fn rewrite(node: &mut Sql) -> Result<()> {
             let Sql::Tuple(values) = *take(expr) else { return Ok(()) };
             in_rows(&values, subquery)?
         }
+        Sql::InSubquery { subquery, .. } | Sql::Subquery(subquery) => return unions::nest_query(subquery),
         Sql::Interval(interval) => return intervals::respell(interval),
         Sql::CompoundFieldAccess { root, access_chain } => {
             let is_name = matches!(root.as_ref(), Sql::Identifier(_));
@@ -109,6 +100,32 @@ pub(super) fn rewrite(node: &mut Sql) -> Result<()> {
     *node = replacement;
     type_parts(node);
     Ok(())
+}
+
+/// The parser takes `ALL ('a%', '%b')` for a call.
+fn is_all(pattern: &Sql) -> bool {
+    matches!(pattern, Sql::Function(function) if name(function) == "all")
+}
+
+/// `LIKE ANY (…)` as conditions with OR between them, and `LIKE ALL (…)` with AND.
+fn each_pattern(mut like: Sql) -> Option<Sql> {
+    let (Sql::Like { any, pattern, escape_char, .. } | Sql::ILike { any, pattern, escape_char, .. }) = &mut like else {
+        return None;
+    };
+    let (escape, op) = (escape_char.take(), if std::mem::take(any) { BinaryOperator::Or } else { BinaryOperator::And });
+    let patterns = match *take(pattern) {
+        Sql::Function(all) if op == BinaryOperator::And => arguments(&all),
+        Sql::Tuple(patterns) => patterns,
+        other => vec![other],
+    };
+    let with = |wanted: Sql| {
+        let mut one = like.clone();
+        if let Sql::Like { pattern, .. } | Sql::ILike { pattern, .. } = &mut one {
+            **pattern = escaped(wanted, escape.as_ref());
+        }
+        one
+    };
+    patterns.into_iter().map(with).reduce(|left, right| operation(left, op.clone(), right))
 }
 
 /// The pattern of LIKE with backslashes for the character that escapes others in it.

@@ -4,6 +4,7 @@
 //! not. The left one stays beside it: conditions that files and joins know are those of a plain AND.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
@@ -12,13 +13,16 @@ use datafusion::common::{DFSchema, ScalarValue, TableReference};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
-use datafusion::logical_expr::utils::{conjunction, disjunction, split_binary};
-use datafusion::logical_expr::{BinaryExpr, Case, Cast, Expr, ExprSchemable, Operator, lit};
+use datafusion::logical_expr::utils::{conjunction, disjunction, split_binary, split_conjunction};
+use datafusion::logical_expr::{BinaryExpr, Case, Cast, Expr, ExprSchemable, Filter, LogicalPlan, Operator, lit};
+use datafusion::optimizer::push_down_filter::PushDownFilter;
+use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRule};
 
 use super::functions::is_time;
 
 /// Functions that fail for some values, by their names in plans.
-const FAILING: [&str; 10] = [
+const FAILING: [&str; 11] = [
+    "spark_converted",
     "spark_element_at",
     "spark_get_item",
     "spark_make_date",
@@ -53,6 +57,47 @@ pub(super) fn guarded(left: &Expr, op: Operator, right: &Expr, schema: &DFSchema
     };
     let when_then_expr = vec![(Box::new(is_open), Box::new(right.clone()))];
     Some(Expr::Case(Case { expr: operand(), when_then_expr, else_expr: Some(Box::new(lit(otherwise))) }))
+}
+
+/// Lets the optimizer guard conditions where it has made one WHERE of that of a subquery and that of the query around it.
+pub(super) fn add_after_filters(optimizer: &mut Optimizer) {
+    let joining = PushDownFilter::new();
+    let place = optimizer.rules.iter().position(|rule| rule.name() == joining.name());
+    optimizer.rules.insert(place.map_or(optimizer.rules.len(), |place| place + 1), Arc::new(JoinedFilters));
+}
+
+#[derive(Debug)]
+struct JoinedFilters;
+
+impl OptimizerRule for JoinedFilters {
+    fn name(&self) -> &str {
+        "spark_joined_filters"
+    }
+
+    fn apply_order(&self) -> Option<ApplyOrder> {
+        Some(ApplyOrder::TopDown)
+    }
+
+    fn rewrite(&self, plan: LogicalPlan, _: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
+        let LogicalPlan::Filter(filter) = &plan else { return Ok(Transformed::no(plan)) };
+        let mut is_changed = false;
+        let both = |before: Expr, condition: Expr| {
+            let is_guarded = matches!(condition, Expr::Case(_));
+            let safe =
+                if is_guarded { None } else { guarded(&before, Operator::And, &condition, filter.input.schema()) };
+            is_changed |= safe.is_some();
+            before.and(safe.unwrap_or(condition))
+        };
+        // The optimizer has changed their order, so all that cannot fail come first.
+        let mut conditions = split_conjunction(&filter.predicate);
+        conditions.sort_by_key(|condition| may_fail(condition, filter.input.schema()));
+        match conditions.into_iter().cloned().reduce(both) {
+            Some(all) if is_changed => {
+                Ok(Transformed::yes(LogicalPlan::Filter(Filter::try_new(all, filter.input.clone())?)))
+            }
+            _ => Ok(Transformed::no(plan)),
+        }
+    }
 }
 
 /// What makes a CASE one that the simplifier keeps: it makes AND and OR of those whose results are true and false.

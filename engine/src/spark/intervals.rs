@@ -141,6 +141,11 @@ fn to_text(value: &mut Sql) {
     }
 }
 
+/// Whether it is an interval whose units the text has.
+pub(super) fn is_written(value: &Sql) -> bool {
+    units(value).is_some()
+}
+
 fn units(value: &Sql) -> Option<Units> {
     match value {
         Sql::Nested(inner) | Sql::UnaryOp { op: UnaryOperator::Minus | UnaryOperator::Plus, expr: inner } => {

@@ -1,7 +1,8 @@
 //! Spark's SQL with Spark 4's meaning, for jobs with `[job] version = 2`: one way from a text and a session to a plan.
 //!
-//! `lake_job` reads the text. `syntax` writes its tree in the constructs that DataFusion plans, by way of `selects`,
-//! `views`, `unions`, `counted_sets`, `using_joins`, `cast_names`, `pivots`, `as_of_joins`, `expressions`, `spellings`,
+//! `lake_job` reads the text. `using_joins` writes joins with ON. `syntax` writes its tree in the constructs that
+//! DataFusion plans, by way of `selects`, `aliases`, `views`, `unions`, `counted_sets`, `cast_names`, `pivots`,
+//! `as_of_joins`, `expressions`, `spellings`,
 //! `lambdas`, `time_windows`, `intervals`, `seeds`, `parts`, `named_windows` and `constants`; `names` finds columns in
 //! any spelling, `stars` those of a `*`, and `calls` what does the work of a function that is not there, and which
 //! functions ask a clock. While DataFusion plans, it asks `operators` (with `binary`, `guard`, `numbers`) and `types`
@@ -10,10 +11,14 @@
 //! groups of `session_window`, and `sliding` those of windows that overlap. `lambda_places` mends what the optimizer
 //! does to lambda functions. `functions` has those that DataFusion lacks or has with another meaning, `known` finds
 //! them by name; `arithmetic` has those that no one calls by name. Where a query has no plan, `text_totals` lets its sums
-//! and averages read texts as numbers.
+//! and averages read texts as numbers. `subqueries` plans those that DataFusion does not, and `ordered_rows`
+//! gives `first` and `last` the order of one.
+//!
+//! Version 1 has `using_joins`, `counted_sets` and `subqueries` too, because DataFusion gives wrong rows without them.
 //!
 //! Never here: job.toml, stores, where a plan runs.
 
+mod aliases;
 mod arithmetic;
 mod as_of_joins;
 mod binary;
@@ -35,6 +40,7 @@ mod names;
 mod nested_texts;
 mod numbers;
 mod operators;
+mod ordered_rows;
 mod parts;
 mod pivots;
 mod seeds;
@@ -43,6 +49,7 @@ mod sessions;
 mod sliding;
 mod spellings;
 mod stars;
+mod subqueries;
 mod syntax;
 #[cfg(test)]
 mod tests;
@@ -65,14 +72,19 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::optimizer::OptimizerRule;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{ExprWithAlias, Query, Statement as Sql};
+use lake_job::Language;
 
+pub(crate) use self::counted_sets::{CountedSets, nest_all as nest_counted_sets};
 pub(crate) use self::sessions::FUNCTION as SESSION_WINDOW;
+pub(crate) use self::subqueries::MarkedRows;
 pub use self::texts::show_intervals;
 pub(crate) use self::time_windows::FUNCTION as WINDOW;
+pub(crate) use self::using_joins::UsingJoins;
 use crate::error::words::IN_BACKTICKS;
 use crate::missing_columns::missing;
 use crate::stores::Stores;
@@ -127,16 +139,25 @@ pub(crate) fn session_at(
         analyzer.add_function_rewrite(Arc::new(guard::Choices));
         analyzer.add_function_rewrite(Arc::new(texts::Texts));
         analyzer.add_function_rewrite(Arc::new(totals::Averages));
+        analyzer.rules.insert(0, Arc::new(subqueries::Lookups(known.clone())));
+        analyzer.rules.insert(0, Arc::new(ordered_rows::OrderedRows));
         analyzer.rules.insert(0, Arc::new(sessions::Sessions));
         analyzer.rules.insert(0, Arc::new(sliding::SlidingWindows));
-        // Again, for what became a text where types were coerced.
-        analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(texts::Texts)])));
+        // For what was cast where types were coerced.
+        let conversions = Arc::new(casts::Conversions { functions: known.clone(), is_utc });
+        analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(texts::Texts), conversions])));
     }
     let operators = operators::Operators { time_zone: Arc::from(time_zone), functions: known };
     builder.expr_planners().get_or_insert_default().insert(0, Arc::new(operators));
     builder.relation_planners().get_or_insert_default().insert(0, Arc::new(views::Views));
     builder.relation_planners().get_or_insert_default().insert(1, Arc::new(unions::Unions));
-    builder.relation_planners().get_or_insert_default().insert(2, Arc::new(counted_sets::CountedSets));
+    builder.relation_planners().get_or_insert_default().insert(2, Arc::new(CountedSets(Language::Spark)));
+    if let Some(optimizer) = builder.optimizer() {
+        let marking = MarkedRows(Language::Spark);
+        optimizer.rules.retain(|rule| rule.name() != marking.name());
+        optimizer.rules.insert(0, Arc::new(marking));
+        guard::add_after_filters(optimizer);
+    }
     *builder.type_planner() = Some(Arc::new(types::Types));
     functions.add_to(&mut builder);
     Ok(SessionContext::new_with_state(builder.build()))
@@ -167,16 +188,16 @@ pub(crate) async fn plan(state: &SessionState, text: &str) -> Result<LogicalPlan
 /// As [`plan`].
 pub(crate) async fn plan_query(state: &SessionState, mut query: Box<Query>) -> Result<LogicalPlan> {
     new_rows::rewrite(&mut *query);
-    let mut titled = query.clone();
-    let error = match Box::pin(planned_as_written(state, query)).await {
+    let mut joins = UsingJoins::new(Language::Spark);
+    let error = match Box::pin(planned_with_joins(state, &mut query, &mut joins)).await {
         Err(error) => error,
         planned => return planned,
     };
-    let has_titles = titles::give(&mut *titled);
-    let has_totals = text_totals::read(&mut *titled);
+    let has_titles = titles::give(&mut *query);
+    let has_totals = text_totals::read(&mut *query);
     if has_titles || has_totals {
         // An error of this one has other names in it than the text.
-        if let Ok(plan) = Box::pin(planned_as_written(state, titled)).await {
+        if let Ok(plan) = Box::pin(planned_with_joins(state, &mut query, &mut joins)).await {
             return titles::show(plan);
         }
     }
@@ -188,7 +209,16 @@ fn with_backticks(error: DataFusionError) -> DataFusionError {
     if missing(&error).is_empty() { error } else { error.context(IN_BACKTICKS) }
 }
 
-async fn planned_as_written(state: &SessionState, mut query: Box<Query>) -> Result<LogicalPlan> {
+/// The joins with USING stay written in `query`.
+async fn planned_with_joins(state: &SessionState, query: &mut Query, joins: &mut UsingJoins) -> Result<LogicalPlan> {
+    while let Some(question) = joins.question(query) {
+        let Err(answer) = Box::pin(planned_as_written(state, Box::new(question), joins)).await else { break };
+        joins.write(query, answer)?;
+    }
+    Box::pin(planned_as_written(state, Box::new(query.clone()), joins)).await
+}
+
+async fn planned_as_written(state: &SessionState, mut query: Box<Query>, joins: &UsingJoins) -> Result<LogicalPlan> {
     syntax::rewrite(&mut *query)?;
     calls::check(state, &*query)?;
     loop {
@@ -196,10 +226,18 @@ async fn planned_as_written(state: &SessionState, mut query: Box<Query>) -> Resu
         match state.statement_to_plan(statement).await {
             Err(error)
                 if names::resolve(&mut *query, &error)
+                    || joins.resolve(&mut *query, &error)
                     || stars::expand(&mut *query, &error)
                     || views::resolve(&mut *query, &error) => {}
+            Err(error) => {
+                let Some(outside) = names::outside_subquery(&query, &error) else { return Err(error) };
+                let answer = state.statement_to_plan(Statement::Statement(Box::new(Sql::Query(outside)))).await;
+                if !answer.is_err_and(|answer| names::resolve(&mut *query, &answer)) {
+                    return Err(error);
+                }
+            }
             // With the types of the table that is made of them.
-            planned => return planned.and_then(unions::typed),
+            Ok(planned) => return unions::typed(planned),
         }
     }
 }

@@ -8,10 +8,10 @@ use std::ops::ControlFlow;
 use datafusion::common::{Column, TableReference};
 use datafusion::error::DataFusionError;
 use datafusion::sql::sqlparser::ast::{
-    Expr as Sql, Ident, JoinConstraint, JoinOperator, ObjectName, ObjectNamePart, Select, SelectItem,
+    Expr as Sql, Ident, JoinConstraint, JoinOperator, ObjectName, ObjectNamePart, Query, Select, SelectItem,
     SelectItemQualifiedWildcardKind, VisitorMut, WildcardAdditionalOptions,
 };
-use lake_job::walk::{Tree, each_expression_mut, walk_mut};
+use lake_job::walk::{Tree, each_expression, each_expression_mut, walk_mut};
 
 use crate::missing_columns::{Missing, missing};
 
@@ -29,6 +29,33 @@ pub(super) fn resolve(sql: &mut dyn Tree, error: &DataFusionError) -> bool {
     let mut aliases = Aliases { missing: &missing, is_changed: false };
     let _ = walk_mut(sql, &mut aliases);
     aliases.is_changed
+}
+
+/// The query with a name that a subquery has no column for in the place of that subquery. The error of this one has the
+/// columns of the query around it, one of which may be spelt differently.
+pub(super) fn outside_subquery(query: &Query, error: &DataFusionError) -> Option<Box<Query>> {
+    let missing = missing(error);
+    let missing = missing.iter().find(|missing| missing.place.is_some())?;
+    let wanted = |node: &Sql| {
+        let names = match node {
+            Sql::Identifier(name) => std::slice::from_ref(name),
+            Sql::CompoundIdentifier(names) => names.as_slice(),
+            _ => &[],
+        };
+        let is_it = names.iter().any(|name| is_about(missing, name, names.first()));
+        if is_it { ControlFlow::Break(node.clone()) } else { ControlFlow::Continue(()) }
+    };
+    let mut outside = Box::new(query.clone());
+    let replaced = each_expression_mut(&mut *outside, |node| {
+        if let Sql::Subquery(subquery) | Sql::Exists { subquery, .. } | Sql::InSubquery { subquery, .. } = node
+            && let ControlFlow::Break(name) = each_expression(&**subquery, wanted)
+        {
+            *node = name;
+            return ControlFlow::Break(());
+        }
+        ControlFlow::Continue(())
+    });
+    replaced.is_break().then_some(outside)
 }
 
 /// Whether the error is about this name.

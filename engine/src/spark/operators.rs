@@ -9,18 +9,23 @@ use arrow::datatypes::{DataType, Field, Fields, IntervalMonthDayNano, TimeUnit};
 use datafusion::common::{Column, DFSchema, ScalarValue, TableReference, plan_err};
 use datafusion::error::Result;
 use datafusion::functions::core::expr_fn::get_field;
+use datafusion::functions_nested::map::map_udf;
 use datafusion::logical_expr::expr::{WindowFunction, WindowFunctionParams};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr, RawFieldAccessExpr, RawWindowExpr};
-use datafusion::logical_expr::{Expr, ExprSchemable, GetFieldAccess, Operator, binary_expr, cast, lit};
+use datafusion::logical_expr::{Expr, ExprSchemable, GetFieldAccess, Operator, binary_expr, cast, lit, try_cast};
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
 use super::binary::{Side, computed};
-use super::functions::timestamp;
+use super::functions::{timestamp, wall_clock};
 use super::guard;
 use super::intervals;
 use super::known::Known;
+use super::numbers::Digits;
 
 const NANOS_PER_DAY: i64 = 24 * 60 * 60 * 1_000_000_000;
+
+/// The operator that `try_divide` is written as, so that a quotient of decimals has the digits that it has of `/`.
+pub(super) const TRY_DIVIDE: &str = "try_divide";
 
 /// Window functions that number rows.
 const NUMBERING: [&str; 4] = ["dense_rank", "ntile", "rank", "row_number"];
@@ -44,6 +49,9 @@ impl ExprPlanner for Operators {
             BinaryOperator::Minus => Operator::Minus,
             BinaryOperator::Multiply => Operator::Multiply,
             BinaryOperator::Divide => Operator::Divide,
+            BinaryOperator::Custom(name) if name == TRY_DIVIDE => {
+                return self.try_divide(expr.left, expr.right, schema).map(PlannerResult::Planned);
+            }
             BinaryOperator::Modulo => Operator::Modulo,
             BinaryOperator::MyIntegerDivide => Operator::IntegerDivide,
             BinaryOperator::StringConcat => Operator::StringConcat,
@@ -65,6 +73,9 @@ impl ExprPlanner for Operators {
             // With a text on one side, the other one becomes one.
             Operator::StringConcat if left.kind.is_primitive() || left.kind == DataType::Boolean => {
                 PlannerResult::Planned(binary_expr(cast(left.value, DataType::Utf8), operator, right.value))
+            }
+            Operator::Multiply if is_scaled(&left, &right) || is_scaled(&right, &left) => {
+                PlannerResult::Planned(self.functions.call("try_multiply", vec![left.value, right.value])?)
             }
             Operator::Plus | Operator::Minus if left.kind.is_temporal() => self.moved(operator, left, right)?,
             _ => computed(operator, left, right),
@@ -130,6 +141,16 @@ impl ExprPlanner for Operators {
         Ok(PlannerResult::Planned(value.alias(name)))
     }
 
+    /// Keys and values by turns. Those of each side get the type that they get in an array.
+    fn plan_make_map(&self, arguments: Vec<Expr>) -> Result<PlannerResult<Vec<Expr>>> {
+        if !arguments.len().is_multiple_of(2) {
+            return Ok(PlannerResult::Original(arguments));
+        }
+        let side =
+            |first: usize| self.functions.call("array", arguments.iter().skip(first).step_by(2).cloned().collect());
+        Ok(PlannerResult::Planned(map_udf().call(vec![side(0)?, side(1)?])))
+    }
+
     /// Numbers of rows are an `int`, which a table can have; those of DataFusion have no sign. They are cast and not computed by
     /// functions of ours: the optimizer knows the first rows of each key by the names of its own.
     fn plan_window(&self, call: RawWindowExpr) -> Result<PlannerResult<RawWindowExpr>> {
@@ -153,6 +174,21 @@ impl ExprPlanner for Operators {
 }
 
 impl Operators {
+    fn try_divide(&self, left: Expr, right: Expr, schema: &DFSchema) -> Result<Expr> {
+        if let (Ok(one), Ok(other)) = (left.get_type(schema), right.get_type(schema))
+            && (one.is_decimal() || other.is_decimal())
+            && let Some(digits) = Digits::of(&right, &other)
+            && Digits::of(&left, &one).is_some()
+        {
+            let by = self.functions.call("nullifzero", vec![cast(right.clone(), digits.narrow())])?;
+            let (left, by) = (Side { value: left.clone(), kind: one }, Side { value: by, kind: digits.narrow() });
+            if let PlannerResult::Planned(Expr::Cast(quotient)) = computed(Operator::Divide, left, by) {
+                return Ok(try_cast(*quotient.expr, quotient.field.data_type().clone()));
+            }
+        }
+        self.functions.call("try_divide", vec![left, right])
+    }
+
     /// The field of a struct, those of the structs in an array, or the value of a map, with its type.
     fn field(&self, value: &Expr, kind: &DataType, name: &str) -> Result<Option<(Expr, DataType)>> {
         if let DataType::Map(entries, _) = kind
@@ -191,13 +227,20 @@ impl Operators {
             let (from, to) = (&right.value, &left.value);
             return plan_err!("a date minus a date is an interval in Spark's SQL: write datediff({to}, {from})");
         }
-        let has_hours = matches!(
-            &right.value,
-            Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(interval)), _) if interval.nanoseconds != 0
-        );
+        let is_time = |side: &Side| matches!(side.kind, DataType::Date32 | DataType::Timestamp(..));
+        let is_utc = self.time_zone.as_ref() == "UTC";
+        // What is between two times is counted on the clocks.
+        if operator == Operator::Minus && is_time(&left) && is_time(&right) && !(is_utc && left.kind == right.kind) {
+            let difference = binary_expr(cast(left.value, wall_clock()), operator, cast(right.value, wall_clock()));
+            return Ok(PlannerResult::Planned(difference));
+        }
+        let has_hours = match &right.value {
+            Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(interval)), _) => interval.nanoseconds != 0,
+            _ => is_of_days(&right),
+        };
         let is_moved = match (&left.kind, &right.kind) {
-            (DataType::Date32, DataType::Interval(_)) => has_hours,
-            (DataType::Timestamp(_, Some(_)), DataType::Interval(_)) => self.time_zone.as_ref() != "UTC",
+            (DataType::Date32, DataType::Interval(_) | DataType::Duration(_)) => has_hours,
+            (DataType::Timestamp(_, Some(_)), DataType::Interval(_) | DataType::Duration(_)) => !is_utc,
             _ => false,
         };
         if !is_moved {
@@ -205,9 +248,23 @@ impl Operators {
         }
         let local = DataType::Timestamp(TimeUnit::Microsecond, Some(self.time_zone.clone()));
         let moment = if left.kind == DataType::Date32 { cast(left.value, timestamp()) } else { left.value };
-        let span = in_days(right.value);
+        let span =
+            if is_of_days(&right) { self.functions.call("in_days", vec![right.value])? } else { in_days(right.value) };
         Ok(PlannerResult::Planned(cast(binary_expr(cast(moment, local), operator, span), timestamp())))
     }
+}
+
+/// Whether it is an interval times a number.
+fn is_scaled(interval: &Side, by: &Side) -> bool {
+    matches!(interval.kind, DataType::Interval(_)) && by.kind.is_numeric()
+}
+
+/// Whether a computed interval is one of days to seconds.
+fn is_of_days(span: &Side) -> bool {
+    let is_without_months = |value: &Expr| matches!(value, Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(interval)), _) if interval.months == 0);
+    matches!(span.kind, DataType::Duration(_))
+        || matches!(&span.value, Expr::ScalarFunction(call)
+            if call.name() == "spark_try_multiply" && call.args.iter().any(is_without_months))
 }
 
 /// 24 hours are a day to Spark, however long the clocks of a zone make it.

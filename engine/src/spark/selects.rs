@@ -6,7 +6,7 @@ use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::{
     DataType, ExactNumberInfo, Expr as Sql, Function, FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr,
     GroupByWithModifier, Ident, JoinOperator, ObjectNamePart, Select, SelectItem, SelectItemQualifiedWildcardKind,
-    Spanned, Value, Values,
+    Spanned, TimezoneInfo, TypedString, Value, Values,
 };
 use lake_job::walk::each_expression_mut;
 
@@ -16,6 +16,8 @@ use super::intervals;
 use super::seeds;
 use super::syntax::refused;
 use super::views::{self, STACK, stacked};
+
+const MOMENT: DataType = DataType::Timestamp(None, TimezoneInfo::None);
 
 /// Rewrites what belongs to the SELECT itself.
 ///
@@ -185,6 +187,10 @@ pub(super) fn rewrite_values(values: &mut Values) {
     let width = values.rows.iter().map(|row| row.content.len()).max().unwrap_or_default();
     for at in 0..width {
         intervals::mark_column(values.rows.iter_mut().filter_map(|row| row.content.get_mut(at)));
+        if values.rows.iter().filter_map(|row| row.content.get(at)).any(|value| is_typed(value, &MOMENT)) {
+            let column = values.rows.iter_mut().filter_map(|row| row.content.get_mut(at));
+            column.filter(|value| is_typed(value, &DataType::Date)).for_each(|day| *day = cast(day.clone(), MOMENT));
+        }
         if values.rows.iter().filter_map(|row| row.content.get(at)).any(is_double) {
             let column = values.rows.iter_mut().filter_map(|row| row.content.get_mut(at));
             column.filter(|value| is_decimal(value)).for_each(|value| {
@@ -193,6 +199,11 @@ pub(super) fn rewrite_values(values: &mut Values) {
             });
         }
     }
+}
+
+/// Whether a value is written with this type.
+fn is_typed(value: &Sql, kind: &DataType) -> bool {
+    matches!(value, Sql::TypedString(TypedString { data_type, .. }) | Sql::Cast { data_type, .. } if data_type == kind)
 }
 
 /// Whether a value is plainly a double. DataFusion would make a decimal of it beside one.

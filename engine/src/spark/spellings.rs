@@ -1,5 +1,7 @@
 //! Calls and comparisons that DataFusion has in another form. Pure.
 
+use std::ops::ControlFlow;
+
 use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
@@ -7,9 +9,12 @@ use datafusion::sql::sqlparser::ast::{
     FunctionArguments, Ident, NullTreatment, OrderByExpr, Query, SetExpr, Spanned, TableFactor, TimezoneInfo,
     UnaryOperator, Value,
 };
+use lake_job::walk::each_expression;
 
 use super::expressions::{arguments, call, cast, choice, escaped, expressions, name, number, operation, text};
 use super::functions;
+use super::intervals;
+use super::operators::TRY_DIVIDE;
 use super::seeds;
 use super::stars::mark_argument;
 use super::syntax::refused;
@@ -41,6 +46,18 @@ pub(super) fn respell(name: &str, function: &mut Function) -> Result<Option<Sql>
         ("any_value", [_]) => {
             function.name = Ident::with_span(place, "first_value").into();
             None
+        }
+        // DataFusion takes only a constant for the rows that have no such neighbour.
+        ("lag" | "lead", [_, _, otherwise]) if has_column(otherwise) && function.null_treatment.is_none() => {
+            list.args.truncate(2);
+            let mut neighbour = function.clone();
+            if let FunctionArguments::List(list) = &mut neighbour.args
+                && let Some(value) = list.args.first_mut()
+            {
+                *value = FunctionArg::Unnamed(FunctionArgExpr::Expr(text("there")));
+            }
+            let is_alone = Sql::IsNull(Box::new(Sql::Function(neighbour)));
+            Some(choice(is_alone, otherwise.clone(), Some(Sql::Function(function.clone()))))
         }
         // Of values that are there as often, it is the least one anyway.
         ("mode", [_, Sql::Value(_)]) => {
@@ -122,6 +139,9 @@ pub(super) fn respell(name: &str, function: &mut Function) -> Result<Option<Sql>
 fn composed(name: &str, arguments: &[Sql]) -> Option<Sql> {
     Some(match (name, arguments) {
         ("mod", [left, right]) => operation(left.clone(), BinaryOperator::Modulo, right.clone()),
+        ("try_divide", [left, right]) if !intervals::is_written(left) => {
+            operation(left.clone(), BinaryOperator::Custom(TRY_DIVIDE.to_owned()), right.clone())
+        }
         ("ceiling", [_, _]) => call("ceil_to", arguments.to_vec()),
         ("positive", [value]) => Sql::Nested(Box::new(value.clone())),
         ("like", [value, pattern]) => like(value.clone(), pattern.clone()),
@@ -214,6 +234,12 @@ fn schema_of(function: &Function) -> Option<String> {
         [Sql::Value(example)] => functions::schema_of(&name(function), &example.value.clone().into_string()?),
         _ => None,
     }
+}
+
+fn has_column(value: &Sql) -> bool {
+    let is_column = |node: &Sql| matches!(node, Sql::Identifier(_) | Sql::CompoundIdentifier(_));
+    each_expression(value, |node| if is_column(node) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        .is_break()
 }
 
 fn negative(digits: &str) -> Sql {

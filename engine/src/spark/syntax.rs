@@ -12,11 +12,12 @@ use datafusion::sql::sqlparser::ast::{
     TableAliasColumnDef, TableFactor, VisitorMut,
 };
 use datafusion::sql::sqlparser::tokenizer::Span as Place;
+use lake_job::Language;
 use lake_job::walk::{Tree, walk_mut};
 
 use super::{
-    as_of_joins, cast_names, counted_sets, expressions, intervals, named_windows, pivots, selects, stars, time_windows,
-    unions, using_joins,
+    aliases, as_of_joins, cast_names, counted_sets, expressions, intervals, named_windows, pivots, selects, stars,
+    time_windows, unions, views,
 };
 use crate::EngineError;
 
@@ -116,14 +117,11 @@ impl VisitorMut for Constructs<'_> {
             SetExpr::Values(values) => selects::rewrite_values(values),
             body => name_except(body),
         }
-        let joined = match query.body.as_mut() {
-            SetExpr::Select(select) => {
-                cast_names::write(select, &mut query.order_by);
-                using_joins::write(select, &mut query.order_by)
-            }
-            _ => Ok(()),
-        };
-        let written = joined.and_then(|()| named_windows::write_in_order(query));
+        if let SetExpr::Select(select) = query.body.as_mut() {
+            aliases::write_order(select, &mut query.order_by);
+            cast_names::write(select, &mut query.order_by);
+        }
+        let written = named_windows::write_in_order(query);
         going_on(written.and_then(|()| query.with.as_mut().map_or(Ok(()), unions::nest)))
     }
 
@@ -137,19 +135,19 @@ impl VisitorMut for Constructs<'_> {
             let message = "TABLESAMPLE is not supported: write WHERE random() < 0.1";
             return going_on(Err(refused(subquery.span(), message)));
         }
-        going_on(pivots::rewrite(factor))
+        going_on(views::write_alone(factor).and_then(|()| pivots::rewrite(factor)))
     }
 
     fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Self::Break> {
         time_windows::resolve_order(query);
-        going_on(counted_sets::nest(&mut query.body))
+        going_on(counted_sets::nest(&mut query.body, Language::Spark))
     }
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Self::Break> {
+        aliases::write_groups(select);
         selects::name_groups(select);
         cast_names::write(select, &mut None);
-        let joined = using_joins::write(select, &mut None).and_then(|()| as_of_joins::write(select));
-        going_on(joined.and_then(|()| named_windows::write(select)))
+        going_on(as_of_joins::write(select).and_then(|()| named_windows::write(select)))
     }
 
     fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<Self::Break> {

@@ -8,6 +8,7 @@ use tempfile::TempDir;
 
 use self::answers::{ANSWERS, Answers, REFUSED};
 use self::functions::FUNCTIONS;
+use self::recorded::RECORDED;
 use super::*;
 use crate::codec::{codec, decode_plan, encode_plan};
 use crate::spark_sql;
@@ -16,6 +17,7 @@ use crate::stores::Profiles;
 mod answers;
 mod as_of;
 mod functions;
+mod recorded;
 mod tpch;
 
 const TIME: &str = "%Y-%m-%d %H:%M:%S%.f";
@@ -88,7 +90,7 @@ fn full(sql: &str) -> String {
 #[tokio::test]
 async fn queries_have_the_answers_of_spark() {
     let mut wrong = Vec::new();
-    for Answers { time_zone, rows, .. } in ANSWERS.into_iter().chain(FUNCTIONS) {
+    for Answers { time_zone, rows, .. } in ANSWERS.into_iter().chain(FUNCTIONS).chain(RECORDED) {
         let spark = Spark::new(time_zone).await;
         for (sql, expected) in rows {
             let found = spark.answer(sql).await.unwrap_or_else(|error| format!("error: {error}"));
@@ -221,6 +223,12 @@ async fn a_name_of_an_inner_query_is_no_column_of_the_table_around_it() {
 }
 
 #[tokio::test]
+async fn a_time_without_a_known_name_is_an_error_of_the_letter_z() {
+    let error = Spark::new(Some("Asia/Kathmandu")).await.answer("date_format(ordered, 'z')").await.unwrap_err();
+    assert!(error.to_string().contains("write XXX or VV"), "{error}");
+}
+
+#[tokio::test]
 async fn a_job_has_one_zone_and_one_now() {
     let spark = Spark::new(Some("Europe/Berlin")).await;
     assert_eq!(spark.answer("CAST(now() AS STRING)").await.unwrap(), "2026-07-01 02:00:00");
@@ -275,7 +283,7 @@ fn examples() -> String {
         if text.contains('`') { format!("`` {text} ``") } else { format!("`{text}`") }
     };
     let mut page = String::new();
-    for Answers { about, rows, .. } in ANSWERS.into_iter().chain(FUNCTIONS) {
+    for Answers { about, rows, .. } in ANSWERS.into_iter().chain(FUNCTIONS).chain(RECORDED) {
         page.push_str(&format!("\n### {about}\n| written | gives |\n|---|---|\n"));
         for (sql, answer) in rows {
             page.push_str(&format!("| {} | {} |\n", cell(sql), cell(answer)));

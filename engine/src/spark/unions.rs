@@ -24,10 +24,17 @@ pub(super) fn nest(with: &mut With) -> Result<()> {
     if with.recursive {
         return Ok(());
     }
-    for Cte { query: named, .. } in with.cte_tables.iter_mut().filter(|table| is_union(&table.query)) {
-        let subquery = named.clone();
-        let mut table = TableFactor::Derived { lateral: false, subquery, alias: None, sample: None };
-        *named = query("SELECT * FROM t", &mut table, Vec::new(), Vec::new())?;
+    with.cte_tables.iter_mut().try_for_each(|Cte { query: named, .. }| nest_query(named))
+}
+
+/// The same of one query, such as that of an IN.
+///
+/// # Errors
+/// None that a text can cause.
+pub(super) fn nest_query(whole: &mut Box<Query>) -> Result<()> {
+    if is_union(whole) {
+        let mut table = TableFactor::Derived { lateral: false, subquery: whole.clone(), alias: None, sample: None };
+        *whole = query("SELECT * FROM t", &mut table, Vec::new(), Vec::new())?;
     }
     Ok(())
 }
@@ -99,13 +106,28 @@ fn aligned(union: Union) -> Result<Union> {
     Union::try_new_with_loose_types(inputs)
 }
 
-/// The type of a column that has floating numbers or instants beside others of their kind.
+/// The same of the sides of EXCEPT or INTERSECT.
+///
+/// # Errors
+/// None that a text can cause.
+pub(super) fn with_common_types(left: LogicalPlan, right: LogicalPlan) -> Result<(LogicalPlan, LogicalPlan)> {
+    let columns = left.schema().fields().len();
+    let sides = [Arc::new(left), Arc::new(right)];
+    let wanted: Vec<Option<DataType>> = (0..columns).map(|at| common_type_of(&sides, at)).collect();
+    let is_kept =
+        wanted.iter().all(Option::is_none) || sides.iter().any(|side| side.schema().fields().len() != columns);
+    let [left, right] = sides.map(|side| if is_kept { Ok(side) } else { cast_columns(side, &wanted) });
+    Ok((Arc::unwrap_or_clone(left?), Arc::unwrap_or_clone(right?)))
+}
+
+/// The type of a column that has several types of numbers, or times beside dates and texts.
 fn common_type_of(parts: &[Arc<LogicalPlan>], at: usize) -> Option<DataType> {
     let kinds = parts.iter().map(|part| part.schema().fields().get(at).map(|field| field.data_type()));
     let kinds: Vec<&DataType> = kinds.collect::<Option<_>>()?;
-    let is_instant = |kind: &&DataType| matches!(kind, DataType::Timestamp(_, Some(_)));
-    let are_numbers = kinds.iter().any(|kind| kind.is_floating()) && kinds.iter().all(|kind| kind.is_numeric());
-    let are_times = kinds.iter().any(is_instant) && kinds.iter().all(|kind| kind.is_temporal());
+    let is_time = |kind: &&DataType| matches!(kind, DataType::Timestamp(..));
+    let are_numbers = kinds.iter().all(|kind| kind.is_numeric());
+    let may_be_time = |kind: &&DataType| kind.is_temporal() || kind.is_string() || kind.is_null();
+    let are_times = kinds.iter().any(is_time) && kinds.iter().all(may_be_time);
     let (first, others) = kinds.split_first()?;
     if !(are_numbers || are_times) || others.iter().all(|kind| kind == first) {
         return None;

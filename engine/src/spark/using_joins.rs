@@ -1,299 +1,243 @@
-//! `a FULL JOIN b USING (id)`: `id` is that of either side, and that of the right one after RIGHT JOIN. Pure.
+//! Joins with USING, and NATURAL ones, written with ON, in the SQL of both versions. Pure.
 //!
-//! To DataFusion `id` is always that of the left side, which is NULL in rows that only the right side has. So all joins
-//! of a SELECT with such a one are written with ON, and `id` and `*` as what they stand for.
+//! After `a FULL JOIN b USING (id)`, `id` is that of either side, and after RIGHT JOIN that of the right one. To DataFusion
+//! it is always that of the left side, and in `*` that of the table whose name sorts first: NULL where that one has no row.
+//!
+//! The text does not say which columns a table has. So a copy of the query is planned in which each such SELECT asks for a
+//! column that is not there. The error names those that are, and with them that SELECT is written.
 
 use std::ops::ControlFlow;
 
-use datafusion::error::Result;
+use datafusion::common::{Column, Location};
+use datafusion::error::{DataFusionError, Result};
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, ExceptSelectItem, Expr as Sql, Ident, JoinConstraint, JoinOperator, ObjectName, OrderBy, Query,
-    Select, SelectItem, SelectItemQualifiedWildcardKind, Spanned, TableFactor, TableWithJoins, VisitorMut,
-    WildcardAdditionalOptions,
+    Expr as Sql, Ident, JoinConstraint, JoinOperator, Query, Select, SelectItem, SetExpr, TableAlias, TableFactor,
+    TableWithJoins, Value, VisitorMut,
 };
-use datafusion::sql::sqlparser::tokenizer::Span;
-use lake_job::walk::walk_mut;
+use lake_job::Language;
+use lake_job::walk::{Tree, each_expression_mut, walk_mut};
 
-use super::expressions::{call, operation};
-use super::syntax::{alias, refused};
+use self::meanings::{Inner, Meanings};
+use self::shown::{Kept, Shown, Tables, constraint, is_called, is_named};
+use crate::missing_columns::missing;
 
-/// Writes the joins of a SELECT, if one of them is such a join. `order` is that of its rows.
-///
-/// # Errors
-/// Where the text alone does not say which column is meant.
-pub(super) fn write(select: &mut Select, order: &mut Option<OrderBy>) -> Result<()> {
-    if !select.from.iter().any(has_key_of_right) {
-        return Ok(());
+mod meanings;
+mod shown;
+#[cfg(test)]
+mod tests;
+
+/// The column that a SELECT asks for, before its number. It begins with an invisible separator.
+const QUESTION: &str = "\u{2063}joined_";
+
+/// Writes the joins of one query.
+pub(crate) struct UsingJoins {
+    language: Language,
+    /// Names of keys inside subqueries, where they may mean a column of these. The innermost join's come last.
+    inner: Vec<Inner>,
+    /// How many tables have got a name here.
+    named: usize,
+}
+
+impl UsingJoins {
+    pub(crate) const fn new(language: Language) -> Self {
+        Self { language, inner: Vec::new(), named: 0 }
     }
-    // Names in joins are written already when the others are.
-    let mut from = std::mem::take(&mut select.from);
-    let mut tables = Tables::default();
-    for joined in &mut from {
-        tables.add(Tables::of(joined)?);
+
+    /// The copy to plan, whose error is for [`Self::write`]; `None` when all joins are written.
+    pub(crate) fn question<T: Tree + Clone>(&mut self, sql: &mut T) -> Option<T> {
+        let mut naming = Naming { joins: self, has_any: false };
+        let _ = walk_mut(sql, &mut naming);
+        let mut copy = naming.has_any.then(|| sql.clone())?;
+        let _ = walk_mut(&mut copy, &mut Asking { language: self.language, count: 0 });
+        Some(copy)
     }
-    let views = select.lateral_views.iter().map(|view| columns_of(&view.lateral_view_name, &[]));
-    let all: Vec<SelectItem> = tables.columns().chain(views).collect();
-    let mut items = Vec::with_capacity(select.projection.len());
-    for item in std::mem::take(&mut select.projection) {
-        match item {
-            SelectItem::Wildcard(options) if options == WildcardAdditionalOptions::default() => {
-                items.extend(all.iter().cloned());
-            }
-            SelectItem::Wildcard(options) => {
-                let message = "beside RIGHT or FULL JOIN with USING, * has no exceptions: write the columns";
-                return Err(refused(options.wildcard_token.0.span, message));
-            }
-            SelectItem::UnnamedExpr(Sql::Identifier(name)) if tables.key(&name).is_some() => {
-                items.push(SelectItem::ExprWithAlias { expr: Sql::Identifier(name.clone()), alias: name });
-            }
-            other => items.push(other),
+
+    /// Writes the SELECT that `answer`, the error of a question, has the columns of.
+    ///
+    /// # Errors
+    /// `answer`, if it is about something else; `invalid-job` for a key that a side does not have.
+    pub(crate) fn write(&mut self, sql: &mut dyn Tree, answer: DataFusionError) -> Result<()> {
+        let answered = missing(&answer).into_iter().find_map(|missing| {
+            let number: usize = missing.wanted.name.strip_prefix(QUESTION)?.parse().ok()?;
+            Some((number, missing.columns.to_vec()))
+        });
+        let Some((wanted, columns)) = answered else { return Err(answer) };
+        let mut writing = Writing { joins: self, columns: &columns, wanted, count: 0, depth: 0, for_order: None };
+        match walk_mut(sql, &mut writing) {
+            ControlFlow::Break(written) => written,
+            ControlFlow::Continue(()) if writing.count > wanted => Ok(()),
+            ControlFlow::Continue(()) => Err(answer),
         }
     }
-    // ORDER BY finds what the list shows by its name there.
-    let hidden = tables.keys.iter().filter(|key| !items.iter().any(|item| is_called(item, &key.name)));
-    let _ = walk_mut(order, &mut Meanings::of(&hidden.cloned().collect::<Vec<_>>()));
-    select.projection = items;
-    let _ = walk_mut(select, &mut Meanings::of(&tables.keys));
-    select.from = from;
-    Ok(())
-}
 
-/// Whether a join has a key that is not that of its left side alone.
-fn has_key_of_right(tables: &TableWithJoins) -> bool {
-    let in_parentheses = |factor: &TableFactor| match factor {
-        TableFactor::NestedJoin { table_with_joins, alias: None } => has_key_of_right(table_with_joins),
-        _ => false,
-    };
-    let is_one = |operator: &JoinOperator| {
-        matches!(
-            operator,
-            JoinOperator::Right(JoinConstraint::Using(_) | JoinConstraint::Natural)
-                | JoinOperator::RightOuter(JoinConstraint::Using(_) | JoinConstraint::Natural)
-                | JoinOperator::FullOuter(JoinConstraint::Using(_) | JoinConstraint::Natural)
-        )
-    };
-    in_parentheses(&tables.relation)
-        || tables.joins.iter().any(|join| is_one(&join.join_operator) || in_parentheses(&join.relation))
-}
-
-fn is_called(item: &SelectItem, name: &Ident) -> bool {
-    let found = match item {
-        SelectItem::ExprWithAlias { alias, .. } => Some(alias),
-        SelectItem::UnnamedExpr(Sql::CompoundIdentifier(names)) => names.last(),
-        _ => None,
-    };
-    found.is_some_and(|found| is_same(found, name))
-}
-
-fn is_same(one: &Ident, other: &Ident) -> bool {
-    one.value.eq_ignore_ascii_case(&other.value)
-}
-
-/// A column that USING names, with what it stands for.
-#[derive(Clone)]
-struct Key {
-    name: Ident,
-    value: Sql,
-}
-
-/// Which of its sides a join takes a key from.
-#[derive(Clone, Copy)]
-enum Kept {
-    Left,
-    Right,
-    Either,
-}
-
-/// Tables that are joined.
-#[derive(Default)]
-struct Tables {
-    keys: Vec<Key>,
-    /// Their names, with the columns of each that are keys.
-    names: Vec<(ObjectName, Vec<Ident>)>,
-}
-
-impl Tables {
-    /// Writes joins with ON.
-    fn of(joined: &mut TableWithJoins) -> Result<Self> {
-        let mut tables = Self::in_factor(&mut joined.relation)?;
-        for join in &mut joined.joins {
-            let place = join.relation.span();
-            let right = Self::in_factor(&mut join.relation)?;
-            match &mut join.join_operator {
-                JoinOperator::Join(constraint)
-                | JoinOperator::Inner(constraint)
-                | JoinOperator::Left(constraint)
-                | JoinOperator::LeftOuter(constraint) => tables.join(right, constraint, Kept::Left, place)?,
-                JoinOperator::Right(constraint) | JoinOperator::RightOuter(constraint) => {
-                    tables.join(right, constraint, Kept::Right, place)?;
-                }
-                JoinOperator::FullOuter(constraint) => tables.join(right, constraint, Kept::Either, place)?,
-                // The rows of the right side are not seen.
-                JoinOperator::Semi(constraint)
-                | JoinOperator::LeftSemi(constraint)
-                | JoinOperator::Anti(constraint)
-                | JoinOperator::LeftAnti(constraint) => {
-                    tables.on(&right, constraint, place)?;
-                }
-                _ => tables.add(right),
-            }
-        }
-        Ok(tables)
-    }
-
-    fn in_factor(factor: &mut TableFactor) -> Result<Self> {
-        let place = factor.span();
-        let name = match factor {
-            TableFactor::NestedJoin { table_with_joins, alias: None } => return Self::of(table_with_joins),
-            TableFactor::Table { name, alias: None, .. } => name.clone(),
-            other => {
-                let name = alias(other).map(|alias| ObjectName::from(alias.name.clone()));
-                let message = "a subquery beside RIGHT or FULL JOIN with USING needs a name: AS t";
-                name.ok_or_else(|| refused(place, message))?
-            }
+    /// Whether a name that a subquery has no column for means the key of a join around it now.
+    pub(crate) fn resolve(&self, sql: &mut dyn Tree, error: &DataFusionError) -> bool {
+        let missing = missing(error);
+        let is_missing = |name: &Ident| {
+            let place = Location::from(name.span.start);
+            missing.iter().any(|missing| is_called(name, &missing.wanted.name) && missing.place == Some(place))
         };
-        Ok(Self { keys: Vec::new(), names: vec![(name, Vec::new())] })
+        let resolved = each_expression_mut(sql, |node| {
+            if let Sql::Identifier(name) = node
+                && is_missing(name)
+                && let Some(inner) = self.inner.iter().rfind(|inner| inner.place == name.span)
+            {
+                *node = inner.value.clone();
+                return ControlFlow::Break(());
+            }
+            ControlFlow::Continue(())
+        });
+        resolved.is_break()
     }
+}
 
-    fn add(&mut self, mut others: Self) {
-        self.keys.append(&mut others.keys);
-        self.names.append(&mut others.names);
-    }
-
-    fn join(&mut self, mut right: Self, constraint: &mut JoinConstraint, kept: Kept, place: Span) -> Result<()> {
-        let mut keys = Vec::new();
-        for (name, ours, theirs) in self.on(&right, constraint, place)? {
-            self.leave_out(&name);
-            right.leave_out(&name);
-            let value = match kept {
-                Kept::Left => ours,
-                Kept::Right => theirs,
-                Kept::Either => call("coalesce", vec![ours, theirs]),
+/// Whether DataFusion may give the SELECT other keys than it has in the language, or in another order.
+fn is_to_write(select: &mut Select, language: Language) -> bool {
+    let has_star = select.projection.iter().any(|item| matches!(item, SelectItem::Wildcard(_)));
+    let mut found = false;
+    each_part(&mut select.from, &mut |_, operator| {
+        let Some((constraint, kept)) = operator.and_then(constraint) else { return };
+        found |= is_named(constraint)
+            && match kept {
+                Kept::Right | Kept::Either => true,
+                Kept::Left => has_star || language == Language::Spark,
+                Kept::Both | Kept::OnlyLeft => language == Language::Spark,
             };
-            keys.push(Key { name, value });
-        }
-        keys.append(&mut self.keys);
-        self.keys = keys;
-        self.add(right);
-        Ok(())
-    }
+    });
+    found
+}
 
-    /// Writes the constraint with ON. Gives the columns that USING has named, with those of both sides.
-    fn on(&self, right: &Self, constraint: &mut JoinConstraint, place: Span) -> Result<Vec<(Ident, Sql, Sql)>> {
-        let names = match constraint {
-            JoinConstraint::Using(names) => std::mem::take(names),
-            JoinConstraint::On(condition) => {
-                let keys: Vec<Key> = self.keys.iter().chain(&right.keys).cloned().collect();
-                let _ = walk_mut(condition, &mut Meanings::of(&keys));
-                return Ok(Vec::new());
+/// Shows each table of a FROM, with the operator that joins it.
+fn each_part(from: &mut [TableWithJoins], see: &mut dyn FnMut(&mut TableFactor, Option<&mut JoinOperator>)) {
+    for TableWithJoins { relation, joins } in from {
+        let joined = joins.iter_mut().map(|join| (&mut join.relation, Some(&mut join.join_operator)));
+        for (factor, operator) in std::iter::once((relation, None)).chain(joined) {
+            if let TableFactor::NestedJoin { table_with_joins, alias: None } = factor {
+                each_part(std::slice::from_mut(table_with_joins.as_mut()), see);
             }
-            JoinConstraint::Natural => {
-                return Err(refused(place, "beside RIGHT or FULL JOIN, NATURAL is not supported: write USING (id)"));
-            }
-            JoinConstraint::None => return Ok(Vec::new()),
-        };
-        let mut found = Vec::with_capacity(names.len());
-        for name in names.iter().filter_map(|name| name.0.last()?.as_ident()) {
-            let (Some(ours), Some(theirs)) = (self.column(name), right.column(name)) else {
-                let message = format!("{name} may be in one of several tables: write ON a.{name} = b.{name}");
-                return Err(refused(name.span, message));
-            };
-            found.push((name.clone(), ours, theirs));
-        }
-        let equal = |(_, ours, theirs): &(Ident, Sql, Sql)| operation(ours.clone(), BinaryOperator::Eq, theirs.clone());
-        let both = |one, other| operation(one, BinaryOperator::And, other);
-        *constraint = found.iter().map(equal).reduce(both).map_or(JoinConstraint::None, JoinConstraint::On);
-        Ok(found)
-    }
-
-    fn key(&self, name: &Ident) -> Option<&Key> {
-        self.keys.iter().find(|key| is_same(&key.name, name))
-    }
-
-    /// What the tables have under a name; `None` where the text does not say which of them has it.
-    fn column(&self, name: &Ident) -> Option<Sql> {
-        match (self.key(name), self.names.as_slice()) {
-            (Some(key), _) => Some(key.value.clone()),
-            (None, [(table, _)]) => {
-                // The place of the table tells its column from those of others.
-                let mut names: Vec<Ident> = table.0.iter().filter_map(|part| part.as_ident().cloned()).collect();
-                names.push(Ident::new(name.value.as_str()));
-                Some(Sql::CompoundIdentifier(names))
-            }
-            _ => None,
+            see(factor, operator);
         }
     }
-
-    /// Leaves a column out of those that the tables show, as a join shows it.
-    fn leave_out(&mut self, name: &Ident) {
-        if self.key(name).is_some() {
-            self.keys.retain(|key| !is_same(&key.name, name));
-        } else if let [(_, keys)] = self.names.as_mut_slice() {
-            keys.push(name.clone());
-        }
-    }
-
-    /// What `*` stands for: keys come first.
-    fn columns(&self) -> impl Iterator<Item = SelectItem> {
-        let key = |Key { name, value }: &Key| SelectItem::ExprWithAlias { expr: value.clone(), alias: name.clone() };
-        self.keys.iter().map(key).chain(self.names.iter().map(|(table, keys)| columns_of(table, keys)))
-    }
 }
 
-/// `table.* EXCEPT (…)`
-fn columns_of(table: &ObjectName, except: &[Ident]) -> SelectItem {
-    let opt_except = except
-        .split_first()
-        .map(|(first, others)| ExceptSelectItem { first_element: first.clone(), additional_elements: others.to_vec() });
-    let options = WildcardAdditionalOptions { opt_except, ..WildcardAdditionalOptions::default() };
-    SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(table.clone()), options)
+/// Names the tables of such SELECTs that have no name: their columns are told apart by it.
+struct Naming<'a> {
+    joins: &'a mut UsingJoins,
+    has_any: bool,
 }
 
-/// Puts what keys stand for in the place of their names. Queries and lambda functions inside have names of their own.
-struct Meanings<'a> {
-    keys: &'a [Key],
-    depth: usize,
-    /// Of the lambda functions around an expression.
-    parameters: Vec<Ident>,
-}
-
-impl<'a> Meanings<'a> {
-    const fn of(keys: &'a [Key]) -> Self {
-        Self { keys, depth: 0, parameters: Vec::new() }
-    }
-}
-
-impl VisitorMut for Meanings<'_> {
+impl VisitorMut for Naming<'_> {
     type Break = ();
 
-    fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<()> {
+    fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
+        if !is_to_write(select, self.joins.language) {
+            return ControlFlow::Continue(());
+        }
+        self.has_any = true;
+        each_part(&mut select.from, &mut |factor, _| {
+            if let TableFactor::Table { alias: alias @ None, args: Some(_), .. }
+            | TableFactor::Derived { alias: alias @ None, .. }
+            | TableFactor::Function { alias: alias @ None, .. }
+            | TableFactor::UNNEST { alias: alias @ None, .. }
+            | TableFactor::Pivot { alias: alias @ None, .. }
+            | TableFactor::Unpivot { alias: alias @ None, .. } = factor
+            {
+                self.joins.named += 1;
+                let name = Ident::new(format!("unnamed_{}", self.joins.named));
+                *alias = Some(TableAlias { explicit: true, name, columns: Vec::new(), at: None });
+            }
+        });
+        ControlFlow::Continue(())
+    }
+}
+
+/// Lets each such SELECT join all rows with all, and ask for the column with its number.
+struct Asking {
+    language: Language,
+    count: usize,
+}
+
+impl VisitorMut for Asking {
+    type Break = ();
+
+    fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
+        if !is_to_write(select, self.language) {
+            return ControlFlow::Continue(());
+        }
+        each_part(&mut select.from, &mut |_, operator| {
+            if let Some(operator) = operator
+                && constraint(operator).is_some()
+            {
+                *operator = JoinOperator::Inner(JoinConstraint::On(Sql::Value(Value::Boolean(true).with_empty_span())));
+            }
+        });
+        select.selection = Some(Sql::Identifier(Ident::new(format!("{QUESTION}{}", self.count))));
+        self.count += 1;
+        ControlFlow::Continue(())
+    }
+}
+
+/// Writes the SELECT with a number, and then the ORDER BY of its query.
+struct Writing<'a> {
+    joins: &'a mut UsingJoins,
+    columns: &'a [Column],
+    wanted: usize,
+    count: usize,
+    /// How many queries are around what is visited.
+    depth: usize,
+    /// The depth of the SELECT, and its keys that its list does not show.
+    for_order: Option<(usize, Vec<Shown>)>,
+}
+
+impl Writing<'_> {
+    /// Gives the keys that the list does not show: ORDER BY finds the others by their names there.
+    fn write(&mut self, select: &mut Select) -> Result<Vec<Shown>> {
+        let tables = Tables { language: self.joins.language, columns: self.columns };
+        // Names in joins are written already when the others are.
+        let mut from = std::mem::take(&mut select.from);
+        let mut all = Vec::new();
+        for joined in &mut from {
+            all.append(&mut tables.join_all(joined, &mut self.joins.inner)?);
+        }
+        let mut keys: Vec<Shown> = all.iter().filter(|column| column.is_key).cloned().collect();
+        shown::write_list(select, &all)?;
+        let _ = walk_mut(select, &mut Meanings::of(&keys, &mut self.joins.inner));
+        select.from = from;
+        keys.retain(|key| !select.projection.iter().any(|item| key.is_shown_by(item)));
+        Ok(keys)
+    }
+}
+
+impl VisitorMut for Writing<'_> {
+    type Break = Result<()>;
+
+    fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<Self::Break> {
         self.depth += 1;
         ControlFlow::Continue(())
     }
 
-    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<()> {
-        self.depth -= 1;
+    fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<Self::Break> {
+        if !is_to_write(select, self.joins.language) {
+            return ControlFlow::Continue(());
+        }
+        if self.count == self.wanted {
+            match self.write(select) {
+                Ok(keys) => self.for_order = Some((self.depth, keys)),
+                Err(error) => return ControlFlow::Break(Err(error)),
+            }
+        }
+        self.count += 1;
         ControlFlow::Continue(())
     }
 
-    fn pre_visit_expr(&mut self, node: &mut Sql) -> ControlFlow<()> {
-        if let Sql::Lambda(lambda) = node {
-            self.parameters.extend(lambda.params.iter().map(|parameter| parameter.name.clone()));
+    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Self::Break> {
+        let Some((_, keys)) = self.for_order.take_if(|(depth, _)| *depth == self.depth) else {
+            self.depth -= 1;
+            return ControlFlow::Continue(());
+        };
+        if matches!(query.body.as_ref(), SetExpr::Select(_)) {
+            let _ = walk_mut(&mut query.order_by, &mut Meanings::of(&keys, &mut self.joins.inner));
         }
-        ControlFlow::Continue(())
-    }
-
-    fn post_visit_expr(&mut self, node: &mut Sql) -> ControlFlow<()> {
-        if let Sql::Lambda(lambda) = node {
-            self.parameters.truncate(self.parameters.len().saturating_sub(lambda.params.len()));
-        }
-        if self.depth == 0
-            && let Sql::Identifier(name) = node
-            && !self.parameters.iter().any(|parameter| is_same(parameter, name))
-            && let Some(key) = self.keys.iter().find(|key| is_same(&key.name, name))
-        {
-            *node = key.value.clone();
-        }
-        ControlFlow::Continue(())
+        ControlFlow::Break(Ok(()))
     }
 }

@@ -14,8 +14,8 @@ use datafusion::logical_expr::planner::{PlannedRelation, RelationPlanner, Relati
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlanBuilder, cast, lit};
 use datafusion::sql::sqlparser::ast::{
     Expr as Sql, FunctionArg, FunctionArgExpr, GroupByExpr, Ident, Join, JoinConstraint, JoinOperator, LateralView,
-    ObjectName, Query, Select, SelectItem, SelectItemQualifiedWildcardKind, Spanned, TableAlias, TableAliasColumnDef,
-    TableFactor, TableWithJoins, Value, VisitorMut, WildcardAdditionalOptions,
+    ObjectName, Query, Select, SelectItem, SelectItemQualifiedWildcardKind, SetExpr, Spanned, TableAlias,
+    TableAliasColumnDef, TableFactor, TableWithJoins, Value, VisitorMut, WildcardAdditionalOptions,
 };
 use lake_job::MAKE_ROWS;
 use lake_job::walk::{Tree, each_expression, each_expression_mut, walk_mut};
@@ -35,6 +35,7 @@ const KNOWN: &str = "LATERAL VIEW takes explode, posexplode, inline, stack or js
 
 /// Writes `SELECT id, explode(items) FROM t` as a view: there the type of the items is known, which names the columns.
 pub(super) fn lift(select: &mut Select) {
+    lift_several(select);
     let is_star = |item: &SelectItem| matches!(item, SelectItem::Wildcard(_));
     let is_grouped = !matches!(&select.group_by, GroupByExpr::Expressions(keys, _) if keys.is_empty());
     let Some(place) = select.projection.iter().position(makes_rows) else { return };
@@ -58,6 +59,66 @@ pub(super) fn lift(select: &mut Select) {
         select.projection.insert(place, SelectItem::QualifiedWildcard(columns, WildcardAdditionalOptions::default()));
     }
     select.lateral_views.push(LateralView { lateral_view, lateral_view_name: view, lateral_col_alias, outer: false });
+}
+
+/// `SELECT explode(a), explode(b) FROM t` has each item of one beside each of the other. DataFusion would pair them.
+fn lift_several(select: &mut Select) {
+    let generator = |item: &SelectItem| {
+        let (expr, names) = match item {
+            SelectItem::UnnamedExpr(expr) => (expr, Vec::new()),
+            SelectItem::ExprWithAlias { expr, alias } => (expr, vec![alias.clone()]),
+            SelectItem::ExprWithAliases { expr, aliases } => (expr, aliases.clone()),
+            _ => return None,
+        };
+        matches!(expr, Sql::Function(function) if MAKE_ROWS.contains(&name(function).as_str()))
+            .then(|| (expr.clone(), names))
+    };
+    if select.projection.iter().filter_map(generator).count() < 2 {
+        return;
+    }
+    if select.from.is_empty()
+        && let Ok(subquery) = lake_job::spark_query("SELECT 1 AS only_row")
+    {
+        let relation = TableFactor::Derived { lateral: false, subquery, alias: None, sample: None };
+        select.from.push(TableWithJoins { relation, joins: Vec::new() });
+    }
+    // A star has the columns of the views, too.
+    let has_star = select.projection.iter().any(|item| matches!(item, SelectItem::Wildcard(_)));
+    for (at, item) in std::mem::take(&mut select.projection).into_iter().enumerate() {
+        let Some((lateral_view, lateral_col_alias)) = generator(&item) else {
+            select.projection.push(item);
+            continue;
+        };
+        let view = ObjectName::from(Ident::new(format!("{MADE}_{at}")));
+        if !has_star {
+            let columns = SelectItemQualifiedWildcardKind::ObjectName(view.clone());
+            select.projection.push(SelectItem::QualifiedWildcard(columns, WildcardAdditionalOptions::default()));
+        }
+        select.lateral_views.push(LateralView {
+            lateral_view,
+            lateral_view_name: view,
+            lateral_col_alias,
+            outer: false,
+        });
+    }
+}
+
+/// Writes `FROM explode(array(1, 2))` as a subquery.
+///
+/// # Errors
+/// None that a text can cause.
+pub(super) fn write_alone(factor: &mut TableFactor) -> Result<()> {
+    let TableFactor::Table { name, args: Some(given), alias, .. } = factor else { return Ok(()) };
+    let name = name.to_string();
+    if !MAKE_ROWS.contains(&name.as_str()) {
+        return Ok(());
+    }
+    let mut subquery = lake_job::spark_query("SELECT 1 FROM (SELECT 1 AS only_row)")?;
+    if let SetExpr::Select(select) = subquery.body.as_mut() {
+        select.projection = vec![SelectItem::UnnamedExpr(call(&name, expressions(&given.args)))];
+    }
+    *factor = TableFactor::Derived { lateral: false, subquery, alias: alias.take(), sample: None };
+    Ok(())
 }
 
 /// Whether the item is a function whose columns only a view can have. With names for its columns, `explode` needs none.
@@ -178,6 +239,18 @@ fn beside_view(select: &mut Select) -> Option<(&mut TableFactor, &str)> {
 /// For what is no function.
 pub(super) fn join(select: &mut Select) -> Result<()> {
     let mut views = Vec::new();
+    if let Some(mut last) = select.from.pop() {
+        // `FROM orders CROSS JOIN LATERAL explode(items) AS t(item)` is the same as with a comma.
+        let is_view = |join: &&Join| {
+            join.join_operator == JoinOperator::CrossJoin(JoinConstraint::None)
+                && matches!(join.relation, TableFactor::Function { lateral: true, alias: Some(_), .. })
+        };
+        let crossed = last.joins.split_off(last.joins.len() - last.joins.iter().rev().take_while(is_view).count());
+        select.from.push(last);
+        select
+            .from
+            .extend(crossed.into_iter().map(|join| TableWithJoins { relation: join.relation, joins: Vec::new() }));
+    }
     for TableWithJoins { relation, joins } in std::mem::take(&mut select.from) {
         match relation {
             // `FROM orders, LATERAL explode(items) AS t(item)`.

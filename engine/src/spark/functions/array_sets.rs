@@ -1,4 +1,4 @@
-//! What two arrays have in common, and what only one has. `array_union` is DataFusion's. Pure.
+//! What two arrays have in common, and what only one has. Pure.
 
 use std::collections::HashSet;
 use std::sync::Arc;

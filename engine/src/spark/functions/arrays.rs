@@ -1,4 +1,4 @@
-//! Functions of arrays. `array_distinct`, `array_union`, `array_join` and others are DataFusion's. Pure.
+//! Functions of arrays. `array_distinct`, `array_max` and others are DataFusion's. Pure.
 
 use std::sync::Arc;
 
@@ -10,16 +10,18 @@ use datafusion::common::cast::{as_map_array, as_struct_array};
 use datafusion::common::{Column, SchemaError, exec_err, internal_err, plan_err};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::functions_nested::make_array::make_array_udf;
+use datafusion::functions_nested::set_ops::array_union_udf;
+use datafusion::functions_nested::string::array_to_string_udf;
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use datafusion_spark::function::array;
 
 use super::arguments::{Kind, cast_type, takes, takes_many};
 use super::bytes;
 use super::call::{Call, OnError, range};
-use super::conditions::common_type;
+use super::conditions::{common_type, takes_alike};
 use super::function::{argument_type, function, gives, gives_type_of};
 use super::items::{comparable, lists, values};
-use super::renamed::{also, renamed};
+use super::renamed::{renamed, renamed_with};
 use super::texts;
 
 /// The column that an error names where all fields of a struct are wanted.
@@ -36,8 +38,10 @@ enum First {
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     let item = |names, first, missing| function(names, takes_place, gives_item, move |call| item(call, first, missing));
     vec![
-        also(&make_array_udf(), "array"),
-        renamed("array_contains", &array::spark_array_contains()),
+        renamed_with("array", takes_items, &make_array_udf()),
+        renamed_with("array_contains", takes_item, &array::spark_array_contains()),
+        renamed_with("array_union", takes_joined, &array_union_udf()),
+        renamed_with("array_join", takes_texts, &array_to_string_udf()),
         renamed("array_repeat", &array::array_repeat()),
         renamed("slice", &array::slice()),
         function("size cardinality array_size", takes(1, &[Kind::Any]), gives(DataType::Int32), |call| {
@@ -101,6 +105,26 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             _ => texts::join(call),
         }),
     ]
+}
+
+/// Values of one type.
+fn takes_items(types: &[DataType]) -> Result<Vec<DataType>> {
+    if types.is_empty() {
+        return Ok(Vec::new());
+    }
+    if types.iter().any(DataType::is_nested) {
+        return make_array_udf().coerce_types(types);
+    }
+    takes_alike(types)
+}
+
+/// An array of texts, what stands between them, and what stands for NULL.
+fn takes_texts(types: &[DataType]) -> Result<Vec<DataType>> {
+    let mut wanted = takes(2, &[Kind::List, Kind::Text, Kind::Text])(types)?;
+    if let Some(DataType::List(item)) = wanted.first_mut() {
+        *item = Arc::new(item.as_ref().clone().with_data_type(cast_type(item.data_type(), Kind::Text)?));
+    }
+    Ok(wanted)
 }
 
 /// An array and the number of an item, or a map and a key.

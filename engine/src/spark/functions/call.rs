@@ -119,10 +119,19 @@ impl<'a> Call<'a> {
 
     /// What a function of DataFusion gives, which takes a constant for a column of 1 row: it gets columns of all rows.
     pub(super) fn passed_to(&self, function: &ScalarUDF) -> Result<ArrayRef> {
+        self.passed_as(function, Ok)
+    }
+
+    /// The same with what `prepare` makes of each column.
+    pub(super) fn passed_as(
+        &self,
+        function: &ScalarUDF,
+        prepare: fn(ArrayRef) -> Result<ArrayRef>,
+    ) -> Result<ArrayRef> {
         let mut arguments = self.arguments.clone();
         arguments.number_rows = self.rows;
         for value in &mut arguments.args {
-            *value = ColumnarValue::Array(value.to_array(self.rows)?);
+            *value = ColumnarValue::Array(prepare(value.to_array(self.rows)?)?);
         }
         function.invoke_with_args(arguments)?.into_array(self.rows)
     }

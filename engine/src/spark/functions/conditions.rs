@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use arrow::array::BooleanArray;
 use arrow::compute::kernels::cmp::eq;
 use arrow::compute::kernels::zip::zip;
-use arrow::compute::{cast, is_null, nullif};
+use arrow::compute::{is_null, nullif};
 use arrow::datatypes::{DataType, Float64Type};
 use datafusion::common::{ScalarValue, exec_err, plan_err};
 use datafusion::error::Result;
@@ -13,8 +14,10 @@ use datafusion::logical_expr::binary::{BinaryTypeCoercer, type_union_resolution}
 use datafusion::logical_expr::{Case, Expr, Operator, ReturnFieldArgs, ScalarUDF, binary_expr, lit, when};
 
 use super::arguments::{Kind, cast_type, takes};
+use super::converted::convert;
 use super::function::{function, gives, gives_type_of, rewritten};
-use super::times::timestamp;
+use super::items::comparable;
+use super::times::{timestamp, wall_clock};
 use crate::sql_type::sql_type;
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
@@ -63,7 +66,13 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         function("nullif", takes(2, &[Kind::Any, Kind::Any]), gives_type_of(0), |call| {
             let (values, others) = (call.array(0)?, call.array(1)?);
             let (left, right) = compared(values.data_type(), others.data_type())?;
-            Ok(nullif(&values, &eq(&cast(&values, &left)?, &cast(&others, &right)?)?)?)
+            let (left, right) = (convert(call, &values, &left)?, convert(call, &others, &right)?);
+            if !left.data_type().is_nested() {
+                return Ok(nullif(&values, &eq(&left, &right)?)?);
+            }
+            let (left, right) = comparable(&left, &right)?;
+            let are_equal: BooleanArray = left.iter().zip(&right).map(|(one, other)| Some(one == other)).collect();
+            Ok(nullif(&values, &are_equal)?)
         }),
         function("isnan", takes(1, &[Kind::Double]), flag(), |call| {
             let numbers = call.numbers::<Float64Type>(0)?;
@@ -123,8 +132,10 @@ fn takes_results(types: &[DataType]) -> Result<Vec<DataType>> {
     let common = if is_mixed { None } else { takes_alike(&kinds).ok().and_then(|kinds| kinds.into_iter().next()) };
     let is_compared = |at| !is_result(at, types.len());
     let has_double = types.iter().enumerate().any(|(at, kind)| is_compared(at) && kind.is_floating());
+    let has_moment = types.iter().enumerate().any(|(at, kind)| is_compared(at) && *kind == timestamp());
     let taken = |(at, kind): (usize, &DataType)| match &common {
         Some(common) if !is_compared(at) => common.clone(),
+        _ if has_moment && is_compared(at) && (kind.is_temporal() || kind.is_string()) => timestamp(),
         _ if has_double && is_compared(at) && kind.is_decimal() => DataType::Float64,
         _ => kind.clone(),
     };
@@ -173,7 +184,7 @@ fn takes_pair(types: &[DataType]) -> Result<Vec<DataType>> {
 }
 
 /// Any number of values of one type.
-fn takes_alike(types: &[DataType]) -> Result<Vec<DataType>> {
+pub(super) fn takes_alike(types: &[DataType]) -> Result<Vec<DataType>> {
     let Some(first) = types.first() else { return plan_err!("number of arguments: expected at least 1, found 0") };
     let common = types.iter().skip(1).try_fold(first.clone(), |common, kind| common_type(&common, kind))?;
     Ok(vec![common; types.len()])
@@ -183,6 +194,9 @@ fn takes_alike(types: &[DataType]) -> Result<Vec<DataType>> {
 fn compared(left: &DataType, right: &DataType) -> Result<(DataType, DataType)> {
     if left.is_floating() && right.is_decimal() || left.is_decimal() && right.is_floating() {
         return Ok((DataType::Float64, DataType::Float64));
+    }
+    if left != right && [left, right].iter().any(|kind| matches!(kind, DataType::Timestamp(..))) {
+        return common_type(left, right).map(|common| (common.clone(), common));
     }
     BinaryTypeCoercer::new(left, &Operator::Eq, right).get_input_types()
 }
@@ -196,6 +210,13 @@ pub(in crate::spark) fn common_type(left: &DataType, right: &DataType) -> Result
     let beside = |kind: &DataType, other: &DataType| match (kind, other) {
         (DataType::Timestamp(_, Some(_)), DataType::Date32 | DataType::Timestamp(..)) => Some(timestamp()),
         (DataType::Timestamp(_, Some(_)), other) if other.is_string() => Some(timestamp()),
+        (DataType::Timestamp(_, None), other) if other.is_string() || *other == DataType::Date32 => Some(wall_clock()),
+        (DataType::Boolean, other) if other.is_string() => Some(DataType::Boolean),
+        (DataType::List(item), DataType::List(other)) if item.data_type() != other.data_type() => {
+            let is_plain = !item.data_type().is_nested() && !other.data_type().is_nested();
+            let common = common_type(item.data_type(), other.data_type()).ok().filter(|_| is_plain);
+            common.map(|common| DataType::new_list(common, true))
+        }
         (DataType::Date32, other) if other.is_string() => Some(DataType::Date32),
         (kind, other) if kind.is_floating() && other.is_decimal() => Some(DataType::Float64),
         // What a text says may have more digits than the number beside it.

@@ -16,6 +16,7 @@ use super::function::{function, gives, rising};
 use super::last::Last;
 use super::pattern::Pattern;
 use super::ranges;
+use super::times::takes_written;
 use super::written;
 use crate::zone::{MICROS_PER_SECOND, day_of, time_of};
 
@@ -57,10 +58,8 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             months_between,
         ),
         function("make_date", takes(3, &[Kind::Int, Kind::Int, Kind::Int]), date(), make_date),
-        rising("to_date", takes(1, &[Kind::Date, Kind::Text]), date(), ranges::day, |call| {
-            to_date(call, OnError::Fail)
-        }),
-        function("try_to_date", takes(1, &[Kind::Date, Kind::Text]), date(), |call| to_date(call, OnError::Null)),
+        rising("to_date", takes_day, date(), ranges::day, |call| to_date(call, OnError::Fail)),
+        function("try_to_date", takes_day, date(), |call| to_date(call, OnError::Null)),
         function("unix_date", takes(1, &[Kind::Date]), gives(DataType::Int32), |call| {
             Ok(Arc::new(call.each(call.dates(0)?).reinterpret_cast::<Int32Type>()))
         }),
@@ -68,6 +67,10 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             Ok(Arc::new(call.each(call.numbers::<Int32Type>(0)?).reinterpret_cast::<Date32Type>()))
         }),
     ]
+}
+
+fn takes_day(types: &[DataType]) -> Result<Vec<DataType>> {
+    if types.len() == 1 { takes(1, &[Kind::Date])(types) } else { takes_written(types) }
 }
 
 /// The short name of a month or day, by chrono's letter for it.

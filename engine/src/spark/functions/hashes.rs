@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef};
+use arrow::array::{Array, ArrayRef, BinaryArray, Int64Array};
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Int32Type, TimeUnit};
 use datafusion::common::cast::{
@@ -29,7 +29,9 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         renamed_with("crc32", takes(1, &[Kind::Binary]), &hash::crc32()),
         renamed_with("sha1 sha", takes(1, &[Kind::Binary]), &hash::sha1()),
         renamed_with("sha2", takes(2, &[Kind::Binary, Kind::Int]), &hash::sha2()),
-        function("xxhash64", takes_hashed, gives(DataType::Int64), |call| call.passed_to(&hash::xxhash64())),
+        function("xxhash64", takes_hashed, gives(DataType::Int64), |call| {
+            call.passed_as(&hash::xxhash64(), with_plain_decimals)
+        }),
         function("hash", takes_hashed, gives(DataType::Int32), |call| {
             let columns: Vec<ArrayRef> = (0..call.len()).map(|at| call.array(at)).collect::<Result<_>>()?;
             let hashers: Vec<Hasher> = columns.iter().map(|column| hasher(column)).collect::<Result<_>>()?;
@@ -49,6 +51,17 @@ fn takes_hashed(types: &[DataType]) -> Result<Vec<DataType>> {
         other => other.clone(),
     };
     Ok(types.iter().map(taken).collect())
+}
+
+/// Decimals as the numbers or bytes that Spark hashes for them.
+fn with_plain_decimals(values: ArrayRef) -> Result<ArrayRef> {
+    let DataType::Decimal128(precision, _) = values.data_type() else { return Ok(values) };
+    let decimals = as_decimal128_array(&values)?.iter();
+    Ok(if *precision <= DIGITS_OF_A_LONG {
+        Arc::new(decimals.map(|value| i64::try_from(value?).ok()).collect::<Int64Array>())
+    } else {
+        Arc::new(decimals.map(|value| Some(shortest(&value?.to_be_bytes()).to_vec())).collect::<BinaryArray>())
+    })
 }
 
 /// The hash of the value in a row, given that of what comes before it. NULL changes nothing.

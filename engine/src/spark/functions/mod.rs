@@ -24,6 +24,7 @@ mod bytes;
 mod call;
 mod ciphers;
 mod conditions;
+mod converted;
 mod csv;
 mod dates;
 mod day_times;
@@ -33,6 +34,7 @@ mod function;
 mod hashes;
 mod items;
 mod java_random;
+mod java_regex;
 mod json;
 mod lambdas;
 mod last;
@@ -42,6 +44,7 @@ mod number_format;
 mod numbers;
 mod parts;
 mod pattern;
+mod printed;
 mod ranges;
 mod regexes;
 mod renamed;
@@ -50,6 +53,7 @@ mod seeded;
 mod sequence;
 mod shuffle;
 mod similarity;
+mod spans;
 #[cfg(test)]
 mod tests;
 mod texts;
@@ -64,14 +68,16 @@ mod written;
 mod xml;
 mod xor_shift;
 mod xpath;
+mod zone_names;
 
 pub(super) use self::aggregates::{checked_sum, rounded_average};
 pub(super) use self::arrays::ALL_FIELDS;
 pub(super) use self::conditions::{case, common_type};
+pub(super) use self::converted::is_converted;
 pub(super) use self::ddl::{read as read_type, write as write_type};
 pub(crate) use self::time_windows::micros as length_of_time;
 pub(super) use self::time_windows::sliding_windows;
-pub(super) use self::times::timestamp;
+pub(super) use self::times::{timestamp, wall_clock};
 pub(super) use self::variant::variant_type;
 pub(super) use self::written::is_time;
 
@@ -114,6 +120,9 @@ pub(crate) fn all() -> Functions {
         units::all(),
         time_windows::all(),
         texts::all(),
+        printed::all(),
+        converted::all(),
+        spans::all(),
         bytes::all(),
         base32::all(),
         ciphers::all(),

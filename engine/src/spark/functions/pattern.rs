@@ -10,6 +10,7 @@ use datafusion::common::exec_datafusion_err;
 use datafusion::error::Result;
 
 use super::written::{fraction, number};
+use super::zone_names;
 use crate::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone, day_of, time_of};
 
 /// Letters of a short name.
@@ -37,7 +38,10 @@ enum Part {
     Fraction(usize),
     /// The letter, and how often it stands there.
     Offset(char, usize),
-    ZoneName,
+    ZoneId,
+    ZoneName {
+        is_short: bool,
+    },
     Literal(char),
     /// May be missing as a whole in what is read.
     Optional(Vec<Part>),
@@ -88,11 +92,16 @@ impl Pattern {
         Ok(Self { parts: parts.map_err(|problem| exec_datafusion_err!("the pattern '{pattern}': {problem}"))? })
     }
 
-    /// Writes what clocks of `zone` show at a moment. `None` when it is out of range.
+    /// Writes what clocks of `zone` show at a moment. `None` when it is out of range, or the zone's name is not known.
     pub(super) fn write(&self, instant: i64, zone: &Zone, text: &mut String) -> Option<()> {
         let local = zone.local(instant);
         let date = Date32Type::to_naive_date_opt(day_of(local))?;
         write_all(&self.parts, &Written { instant, zone, date, time: time_of(local) }, text)
+    }
+
+    /// Whether it has the letter `z`.
+    pub(super) fn has_zone_name(&self) -> bool {
+        self.parts.iter().any(|part| matches!(part, Part::ZoneName { .. }))
     }
 
     /// What a clock shows by `text`, and the zone that it names. `None` when it is not written so.
@@ -195,7 +204,11 @@ fn write_part(part: &Part, moment: &Written<'_>, text: &mut String) -> Option<()
             written
         }
         Part::Offset(letter, letters) => write_offset(*letter, *letters, moment.zone.offset(moment.instant), text),
-        Part::ZoneName => write!(text, "{}", moment.zone),
+        Part::ZoneId => write!(text, "{}", moment.zone),
+        Part::ZoneName { is_short } => {
+            let (short, long) = zone_names::names(moment.zone, moment.instant)?;
+            text.write_str(if *is_short { &short } else { &long })
+        }
         Part::Literal(character) => text.write_char(*character),
         Part::Optional(parts) => return write_all(parts, moment, text),
     };
@@ -269,11 +282,12 @@ fn read_part<'a>(part: &Part, is_divided: bool, text: &'a str, reading: &mut Rea
             (reading.micros, _) = fraction(digits)?;
             Some(rest)
         }
-        Part::Offset(..) | Part::ZoneName => {
+        Part::Offset(..) | Part::ZoneId | Part::ZoneName { .. } => {
             let is_part = |character: char| character.is_ascii_alphanumeric() || "+-:/_".contains(character);
             let length = text.find(|character: char| !is_part(character)).unwrap_or(text.len());
             let (name, rest) = text.split_at_checked(length)?;
-            reading.zone = Some(Zone::find(name)?);
+            let is_name = matches!(part, Part::ZoneName { .. });
+            reading.zone = Some(if is_name { zone_names::find(name)? } else { Zone::find(name)? });
             Some(rest)
         }
         Part::Literal(character) => text.strip_prefix(*character),
@@ -358,6 +372,7 @@ fn part(letter: char, count: usize) -> std::result::Result<Part, String> {
         ('M' | 'L', 3 | 4) => Ok(Part::MonthName { is_short: count == SHORT_NAME }),
         ('M' | 'L', _) => number(Field::Month, 2),
         ('E', 1..=4) => Ok(Part::DayName { is_short: count <= SHORT_NAME }),
+        ('Q' | 'q', 3) => Ok(Part::Optional(vec![Part::Literal('Q'), Part::Number(Field::Quarter, 1)])),
         ('Q' | 'q', _) => number(Field::Quarter, 2),
         ('d', _) => number(Field::Day, 2),
         ('D', _) => number(Field::DayOfYear, 3),
@@ -371,7 +386,8 @@ fn part(letter: char, count: usize) -> std::result::Result<Part, String> {
         ('a', 1) => Ok(Part::HalfDay),
         ('G', 1..=3) => Ok(Part::Era),
         ('X' | 'x' | 'Z', 1..=5) | ('O', 1 | 4) => Ok(Part::Offset(letter, count)),
-        ('V', 2) | ('z', 1..=4) => Ok(Part::ZoneName),
+        ('V', 2) => Ok(Part::ZoneId),
+        ('z', 1..=4) => Ok(Part::ZoneName { is_short: count <= SHORT_NAME }),
         ('Y' | 'w' | 'W' | 'u' | 'e' | 'c', _) => {
             Err(format!("'{letter}' counts weeks, which Spark does not support either; the year is yyyy"))
         }

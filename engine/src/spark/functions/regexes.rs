@@ -14,6 +14,7 @@ use regex::Regex;
 use super::arguments::{Kind, takes};
 use super::call::Call;
 use super::function::{function, gives};
+use super::java_regex;
 use super::last::Last;
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
@@ -53,7 +54,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             lists(call, |regex, row, from, found| {
                 let Some(group) = groups(row) else { return Ok(false) };
                 check_group(regex, group)?;
-                for captures in regex.captures_iter(from) {
+                for captures in java_regex::captures(regex, from) {
                     found.append_value(captures.get(group).map_or("", |part| part.as_str()));
                 }
                 Ok(true)
@@ -63,7 +64,9 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             each(call, |regex, _, from, text| Ok(regex.find(from).map(|found| text.push_str(found.as_str()))))
         }),
         function("regexp_replace", takes(3, &[Kind::Text, Kind::Text, Kind::Text, Kind::Int]), text(), replace),
-        function("regexp_count", pair(), int(), |call| count(call, |regex, text| regex.find_iter(text).count())),
+        function("regexp_count", pair(), int(), |call| {
+            count(call, |regex, text| java_regex::matches(regex, text).count())
+        }),
         function("regexp_instr", with_group(), int(), |call| {
             count(call, |regex, text| {
                 let found = regex.find(text).and_then(|found| text.get(..found.start()));
@@ -75,34 +78,11 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
 
 /// The expression that a pattern of Java means.
 pub(super) fn regex(pattern: &str) -> Result<Regex> {
-    Regex::new(&in_ascii(pattern)).map_err(|error| {
+    Regex::new(&java_regex::translated(pattern)).map_err(|error| {
         exec_datafusion_err!(
             "the pattern '{pattern}' is not understood (look-around and \\1 are not supported): {error}"
         )
     })
-}
-
-/// The classes of Java are of ASCII alone.
-fn in_ascii(pattern: &str) -> String {
-    let mut translated = String::with_capacity(pattern.len());
-    let mut characters = pattern.chars();
-    while let Some(character) = characters.next() {
-        let escaped = if character == '\\' { characters.next() } else { None };
-        match escaped {
-            None => translated.push(character),
-            Some('d') => translated.push_str("[0-9]"),
-            Some('D') => translated.push_str("[^0-9]"),
-            Some('w') => translated.push_str("[0-9A-Za-z_]"),
-            Some('W') => translated.push_str("[^0-9A-Za-z_]"),
-            Some('s') => translated.push_str("[ \\t-\\r]"),
-            Some('S') => translated.push_str("[^ \\t-\\r]"),
-            Some('Z') => translated.push_str("\\n?\\z"),
-            // Here they would be the ends of words.
-            Some(angle @ ('<' | '>')) => translated.push(angle),
-            Some(other) => translated.extend(['\\', other]),
-        }
-    }
-    translated
 }
 
 /// Writes a text for each row whose first argument and pattern are there.
@@ -168,7 +148,7 @@ fn split(call: &Call<'_>) -> Result<ArrayRef> {
         let most = usize::try_from(limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
         let is_by_character = regex.as_str().is_empty() && !text.is_empty();
         let (mut start, mut count) = (0, 1);
-        for found in regex.find_iter(text) {
+        for found in java_regex::matches(regex, text) {
             // Nothing is before a text, and nothing after its last character.
             let is_at_edge = found.end() == 0 || (is_by_character && found.start() == text.len());
             if is_at_edge {
@@ -218,13 +198,13 @@ fn write_replaced(regex: &Regex, from: &str, pieces: &[Piece], text: &mut String
     let mut end = 0;
     // Where groups are takes much longer to find than where a match is.
     if let [Piece::Text(other)] = pieces {
-        for found in regex.find_iter(from) {
+        for found in java_regex::matches(regex, from) {
             text.push_str(from.get(end..found.start()).unwrap_or(""));
             text.push_str(other);
             end = found.end();
         }
     } else {
-        for captures in regex.captures_iter(from) {
+        for captures in java_regex::captures(regex, from) {
             let found = captures.get(0).map_or(0..0, |found| found.range());
             text.push_str(from.get(end..found.start).unwrap_or(""));
             end = found.end;

@@ -173,39 +173,56 @@ pub(super) fn divide(value: i128, unit: Option<i128>, middle: Middle) -> i128 {
 }
 
 /// 2.675 is 2.68 with two places, though its binary value is a little less than 2.675.
-fn round_double(value: f64, places: i32, middle: Middle) -> f64 {
+pub(super) fn round_double(value: f64, places: i32, middle: Middle) -> f64 {
     if !value.is_finite() || value == 0.0 {
         return value;
     }
-    if let Some(rounded) = round_clear(value, places) {
-        return rounded;
+    match round_clear(value, places) {
+        // Both are exact, so that their quotient is the number nearest to the decimal.
+        Some(units) => units / 10_f64.powi(places),
+        None => round_written(value, places, middle).unwrap_or(value),
     }
-    round_written(value, places, middle).unwrap_or(value)
 }
 
-/// Most numbers are so far from a middle that their binary value decides.
+/// The digits of the decimal with so many places that a number is rounded to. `None` when there is no room for them.
+#[expect(clippy::cast_possible_truncation, reason = "it is whole and in range")]
+pub(super) fn unscaled(value: f64, places: i32) -> Option<i128> {
+    if let Some(units) = round_clear(value, places) {
+        return Some(units as i128);
+    }
+    let (digits, exponent) = digits(value)?;
+    let dropped = -exponent - places;
+    if dropped > 0 || digits == 0 {
+        return Some(divide(digits, power(dropped), Middle::AwayFromZero));
+    }
+    digits.checked_mul(power(dropped)?)
+}
+
+/// How many units of the last place a number has. Most are so far from a middle that their binary value decides.
 fn round_clear(value: f64, places: i32) -> Option<f64> {
     if !(0..=15).contains(&places) {
         return None;
     }
-    let unit = 10_f64.powi(places);
-    let scaled = value * unit;
+    let scaled = value * 10_f64.powi(places);
     let is_clear = scaled.abs() < 1e11 && (scaled.abs().fract() - 0.5).abs() > 1e-4;
-    // Both are exact, so that their quotient is the number nearest to the decimal.
-    is_clear.then(|| scaled.round() / unit)
+    is_clear.then(|| scaled.round())
 }
 
 fn round_written(value: f64, places: i32, middle: Middle) -> Option<f64> {
-    let written = format!("{value:e}");
-    let (digits, exponent) = written.split_once('e')?;
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
-    // The power of ten of the last digit.
-    let exponent = exponent.parse::<i32>().ok()? - i32::try_from(fraction.len()).ok()?;
+    let (digits, exponent) = digits(value)?;
     let dropped = -exponent - places;
     if dropped <= 0 {
         return Some(value);
     }
     let rounded = divide(digits, power(dropped), middle);
     format!("{rounded}e{}", -places).parse().ok()
+}
+
+/// The digits that a number is written with, and the power of ten of the last one.
+pub(super) fn digits(value: f64) -> Option<(i128, i32)> {
+    let written = format!("{value:e}");
+    let (digits, exponent) = written.split_once('e')?;
+    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    let exponent = exponent.parse::<i32>().ok()? - i32::try_from(fraction.len()).ok()?;
+    Some((format!("{whole}{fraction}").parse().ok()?, exponent))
 }

@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, ListBuilder, StringBuilder};
+use arrow::array::{Array, ArrayRef, AsArray, ListBuilder, StringBuilder};
+use arrow::compute::cast;
 use arrow::datatypes::{DataType, Int32Type, Int64Type};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use datafusion::error::Result;
 use datafusion::functions::string;
 use datafusion::logical_expr::ScalarUDF;
 use datafusion_spark::function::{string as spark, url};
 
-use super::arguments::{Kind, takes, takes_many};
+use super::arguments::{Kind, takes};
 use super::call::Call;
 use super::function::{function, gives};
 use super::renamed::{also, renamed, renamed_with};
@@ -26,7 +29,6 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         renamed_with("soundex", takes(1, &[Kind::Text]), &spark::soundex()),
         renamed_with("luhn_check", takes(1, &[Kind::Text]), &spark::luhn_check()),
         renamed_with("repeat", takes(2, &[Kind::Text, Kind::Long]), &string::repeat()),
-        renamed_with("format_string printf", takes_many(&[Kind::Text], Kind::Any), &spark::format_string()),
         function(
             "concat_ws",
             |types| spark::concat_ws().coerce_types(types),
@@ -35,7 +37,11 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         ),
         renamed("elt", &spark::elt()),
         renamed_with("quote", takes(1, &[Kind::Text]), &spark::quote()),
-        renamed("base64", &spark::base64()),
+        function("base64", takes(1, &[Kind::Binary]), text(), |call| {
+            let values = cast(&call.array(0)?, &DataType::BinaryView)?;
+            let values = values.as_binary_view();
+            call.write_texts(|row, text| Ok(values.is_valid(row).then(|| write_base64(values.value(row), text))))
+        }),
         renamed("unbase64", &spark::unbase64()),
         renamed("parse_url", &url::parse_url()),
         renamed("try_parse_url", &url::try_parse_url()),
@@ -138,6 +144,16 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     ]
 }
 
+/// In lines of 76 characters, as MIME has it.
+fn write_base64(bytes: &[u8], text: &mut String) {
+    for (at, line) in bytes.chunks(57).enumerate() {
+        if at > 0 {
+            text.push_str("\r\n");
+        }
+        STANDARD.encode_string(line, text);
+    }
+}
+
 fn sentences_type() -> DataType {
     DataType::new_list(DataType::new_list(DataType::Utf8, true), true)
 }
@@ -202,7 +218,9 @@ fn write_titles(from: &str, text: &mut String) {
     let mut is_start = true;
     for character in from.chars() {
         if is_start {
-            text.extend(character.to_uppercase());
+            let mut upper = character.to_uppercase();
+            text.extend(upper.next());
+            text.extend(upper.flat_map(char::to_lowercase));
         } else {
             text.extend(character.to_lowercase());
         }

@@ -37,13 +37,13 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let seconds = call.numbers::<Int64Type>(0)?;
             write_times(call, |row| seconds.get(row).map(|seconds| seconds.saturating_mul(MICROS_PER_SECOND)))
         }),
-        function("to_timestamp to_timestamp_ltz", takes(1, &[Kind::Time, Kind::Text]), time(), |call| {
-            read_times(call, OnError::Fail)
-        }),
-        function("try_to_timestamp", takes(1, &[Kind::Time, Kind::Text]), time(), |call| {
-            read_times(call, OnError::Null)
-        }),
+        function("to_timestamp to_timestamp_ltz", takes_written, time(), |call| read_times(call, OnError::Fail)),
+        function("try_to_timestamp", takes_written, time(), |call| read_times(call, OnError::Null)),
         function("unix_timestamp to_unix_timestamp", takes(1, &[Kind::Time, Kind::Text]), long(), |call| {
+            if *call.array(0)?.data_type() == wall_clock() {
+                let times = call.locals(0)?;
+                return Ok(call.find::<Int64Type>(|row| Some(times.get(row)? / MICROS_PER_SECOND)));
+            }
             let times = instants(call, OnError::Fail)?;
             call.compute::<Int64Type>(|row| Ok(times(row)?.map(|time| time / MICROS_PER_SECOND)))
         }),
@@ -79,7 +79,7 @@ pub(in crate::spark) fn timestamp() -> DataType {
 }
 
 /// The type of what clocks show, in no zone.
-pub(super) fn wall_clock() -> DataType {
+pub(in crate::spark) fn wall_clock() -> DataType {
     DataType::Timestamp(TimeUnit::Microsecond, None)
 }
 
@@ -94,11 +94,24 @@ pub(super) fn write_times(call: &Call<'_>, time: impl Fn(usize) -> Option<i64>) 
     let mut last = Last::new();
     call.write_texts(|row, text| {
         let (Some(time), Some(pattern)) = (time(row), patterns.get(row)) else { return Ok(None) };
-        match last.get(pattern, Pattern::new)?.write(time, &zone, text) {
+        let pattern = last.get(pattern, Pattern::new)?;
+        match pattern.write(time, &zone, text) {
             Some(()) => Ok(Some(())),
+            None if pattern.has_zone_name() => {
+                exec_err!("the pattern has 'z', and the time of {zone} has no name here: write XXX or VV")
+            }
             None => exec_err!("a timestamp is out of range: {time} microseconds since 1970"),
         }
     })
+}
+
+/// A time and its pattern. A number such as 20260105 is a text beside one. Alone it is seconds, and its call is replaced.
+pub(super) fn takes_written(types: &[DataType]) -> Result<Vec<DataType>> {
+    match types {
+        [number] if number.is_numeric() => Ok(types.to_vec()),
+        [number, _] if number.is_integer() => takes(2, &[Kind::Text, Kind::Text])(types),
+        _ => takes(1, &[Kind::Time, Kind::Text])(types),
+    }
 }
 
 /// Texts are read by their pattern, and without one as a cast reads them.

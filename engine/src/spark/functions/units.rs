@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Date32Type, Int64Type};
+use arrow::datatypes::{DataType, Date32Type, Int64Type, TimestampMicrosecondType};
 use chrono::{Datelike, NaiveDate};
 use datafusion::common::exec_datafusion_err;
 use datafusion::error::Result;
-use datafusion::logical_expr::ScalarUDF;
+use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 
 use super::arguments::{Kind, takes};
 use super::dates::add_months;
-use super::function::{function, gives};
-use super::times::{moments, timestamp};
-use crate::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, day_of, time_of};
+use super::function::{argument_type, function, gives};
+use super::times::{timestamp, wall_clock};
+use crate::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone, day_of, time_of};
 
 /// How long a unit is.
 #[derive(Debug, Clone, Copy)]
@@ -52,10 +52,14 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
                 }))
             })
         }),
-        function("timestampadd", takes(3, &[Kind::Text, Kind::Long, Kind::Time]), gives(timestamp()), |call| {
-            let (units, counts, times) = (call.texts(0)?, call.numbers::<Int64Type>(1)?, call.instants(2)?);
-            let zone = call.zone()?;
-            moments(call, |row| {
+        function("timestampadd", takes(3, &[Kind::Text, Kind::Long, Kind::Time]), gives_moved, |call| {
+            let (units, counts) = (call.texts(0)?, call.numbers::<Int64Type>(1)?);
+            let (times, zone) = if *call.gives() == wall_clock() {
+                (call.locals(2)?, Zone::UTC)
+            } else {
+                (call.instants(2)?, call.zone()?)
+            };
+            let moved = call.primitives::<TimestampMicrosecondType>(|row| {
                 let (Some(name), Some(count), Some(time)) = (units.get(row), counts.get(row), times.get(row)) else {
                     return Ok(None);
                 };
@@ -74,9 +78,15 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
                     }
                 };
                 moved.map(Some).ok_or_else(|| exec_datafusion_err!("a timestamp is out of range"))
-            })
+            })?;
+            Ok(Arc::new(moved.with_data_type(call.gives().clone())))
         }),
     ]
+}
+
+/// A wall-clock time stays one.
+fn gives_moved(arguments: &ReturnFieldArgs<'_>) -> Result<DataType> {
+    Ok(if *argument_type(arguments, 2)? == wall_clock() { wall_clock() } else { timestamp() })
 }
 
 /// The unit of a name, which each row may have.

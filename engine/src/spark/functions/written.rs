@@ -64,8 +64,11 @@ fn any_day(text: &str) -> Option<(i32, &str)> {
     let (year, mut rest) = number(text.strip_prefix(['+', '-']).unwrap_or(text), 4, 7)?;
     let mut parts = [1, 1];
     for part in &mut parts {
-        let Some(after) = rest.strip_prefix('-') else { break };
-        (*part, rest) = number(after, 1, 2)?;
+        // Only a whole day has a time after it.
+        if rest.is_empty() {
+            break;
+        }
+        (*part, rest) = number(rest.strip_prefix('-')?, 1, 2)?;
     }
     let year = i32::try_from(year).ok()?;
     let [month, day] = parts;

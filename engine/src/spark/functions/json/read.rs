@@ -27,13 +27,19 @@ use super::{BARE_NAMES, lenient};
 use crate::spark::functions::call::Call;
 use crate::spark::functions::formats::{Options, TimeReader};
 use crate::sql_type::sql_type;
+use crate::zone::MICROS_PER_SECOND;
 
 /// A text that is no JSON is a row of NULLs.
 pub(super) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
     let options = Options::of(call, 2, &[BARE_NAMES, "dateFormat", "timestampFormat"])?;
     let (texts, times) = (call.texts(0)?, TimeReader::new(call, &options)?);
     let has_bare_names = has_bare_names(&options);
-    let parse = |row| lenient::parse::<Box<RawValue>>(texts.get(row)?, has_bare_names).ok();
+    let is_of_structs = matches!(call.gives(), DataType::List(item) if matches!(item.data_type(), DataType::Struct(_)));
+    let parse = |row| {
+        let value = lenient::parse::<Box<RawValue>>(texts.get(row)?, has_bare_names).ok()?;
+        // One object is an array of one.
+        if is_of_structs && value.get().starts_with('{') { to_raw_value(&[value]).ok() } else { Some(value) }
+    };
     let parsed: Vec<Option<Box<RawValue>>> = (0..call.rows).map(parse).collect();
     let rows: Vec<Option<&RawValue>> = parsed.iter().map(Option::as_deref).collect();
     match call.gives() {
@@ -76,7 +82,12 @@ fn column(values: &[Option<&RawValue>], kind: &DataType, times: &TimeReader) -> 
         DataType::Decimal128(..) => cast(&there().map(|value| value.map(digits)).collect::<StringArray>(), kind)?,
         DataType::Date32 => Arc::new(there().map(|value| times.date(&string(value?)?)).collect::<Date32Array>()),
         DataType::Timestamp(TimeUnit::Microsecond, name) => {
-            let moments = there().map(|value| times.time(&string(value?)?));
+            // A number is seconds since 1970.
+            let moment = |value: &RawValue| match string(value) {
+                Some(text) => times.time(&text),
+                None => value.get().parse::<i64>().ok().filter(|_| name.is_some())?.checked_mul(MICROS_PER_SECOND),
+            };
+            let moments = there().map(|value| moment(value?));
             Arc::new(moments.collect::<TimestampMicrosecondArray>().with_timezone_opt(name.clone()))
         }
         DataType::Binary => {

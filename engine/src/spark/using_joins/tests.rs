@@ -1,0 +1,114 @@
+//! Joins with USING, sets that count their rows, and NOT IN, in both versions.
+
+use std::sync::Arc;
+
+use arrow::util::pretty::pretty_format_batches;
+use chrono::Utc;
+use lake_job::Language;
+
+use crate::stores::{Profiles, Stores};
+use crate::{session, spark_sql};
+
+/// The name of `sales` sorts after that of `buyers`.
+const TABLES: &str = "WITH sales AS (SELECT * FROM (VALUES ('x', 1), ('y', 2)) AS v(item, id)),
+                           buyers AS (SELECT * FROM (VALUES ('Ben', 2), ('Cy', 3)) AS v(name, id)) ";
+
+/// The names of the columns, and the rows. NULL is `-`.
+async fn answer(language: Language, query: &str) -> String {
+    let spill = tempfile::tempdir().unwrap();
+    let runtime = session::runtime(64 << 20, spill.path()).unwrap();
+    let stores = Arc::new(Stores::new(Profiles::default()));
+    let session = spark_sql::session_in(language, None, session::local_config(1), runtime, stores, Utc::now()).unwrap();
+    let rows = match spark_sql::query(&session, &format!("{TABLES}{query}")).await {
+        Ok(frame) => frame.collect().await.unwrap_or_else(|error| panic!("{query}: {error}")),
+        Err(error) => return error.to_string(),
+    };
+    let table = pretty_format_batches(&rows).unwrap().to_string();
+    let row = |line: &str| {
+        let cells = line.trim_matches('|').split('|').map(str::trim);
+        cells.map(|cell| if cell.is_empty() { "-" } else { cell }).collect::<Vec<_>>().join(" ")
+    };
+    table.lines().filter(|line| line.starts_with('|')).map(row).collect::<Vec<_>>().join(", ")
+}
+
+async fn check(language: Language, answers: &[(&str, &str)]) {
+    let mut wrong = Vec::new();
+    for (query, expected) in answers {
+        let found = answer(language, query).await;
+        if found != *expected {
+            wrong.push(format!("{query}\n  gives {found}\n  not   {expected}"));
+        }
+    }
+    assert!(wrong.is_empty(), "{language:?}: {}", wrong.join("\n"));
+}
+
+#[tokio::test]
+async fn a_key_is_that_of_the_side_that_has_the_row() {
+    let answers = [
+        ("SELECT id FROM sales RIGHT JOIN buyers USING (id) ORDER BY id", "id, 2, 3"),
+        ("SELECT id FROM sales FULL JOIN buyers USING (id) ORDER BY id", "id, 1, 2, 3"),
+        ("SELECT ID FROM sales NATURAL FULL JOIN buyers ORDER BY 1", "id, 1, 2, 3"),
+        ("SELECT name FROM sales FULL JOIN buyers USING (id) WHERE id > 1 ORDER BY id DESC", "name, Cy, Ben"),
+        ("SELECT id, buyers.id FROM sales FULL JOIN buyers USING (id) ORDER BY 1", "id id, 1 -, 2 2, 3 3"),
+        ("SELECT DISTINCT id FROM sales RIGHT JOIN buyers USING (id) ORDER BY id", "id, 2, 3"),
+        ("SELECT id FROM (SELECT 1 AS id) FULL JOIN (SELECT 2 AS id) USING (id) ORDER BY id", "id, 1, 2"),
+        ("SELECT id FROM (SELECT 7 AS n) s CROSS JOIN sales RIGHT JOIN buyers USING (id) ORDER BY id", "id, 2, 3"),
+        ("SELECT max(id) AS id FROM (SELECT * FROM sales FULL JOIN buyers USING (id)) j", "id, 3"),
+        ("SELECT * EXCEPT (item, name) FROM sales LEFT JOIN buyers USING (id) ORDER BY sales.id", "id, 1, 2"),
+    ];
+    check(Language::DataFusion, &answers).await;
+    check(Language::Spark, &answers).await;
+}
+
+#[tokio::test]
+async fn a_subquery_sees_the_key_unless_it_has_such_a_column() {
+    let joined = "SELECT id FROM sales FULL JOIN buyers USING (id) WHERE";
+    let outer = format!("{joined} EXISTS (SELECT 1 FROM (SELECT 3 AS n) t WHERE n = id)");
+    let own = format!("{joined} id IN (SELECT id - 1 FROM sales)");
+    for language in [Language::DataFusion, Language::Spark] {
+        check(language, &[(&outer, "id, 3"), (&own, "id, 1")]).await;
+    }
+}
+
+#[tokio::test]
+async fn a_star_has_the_key_where_its_version_has_it() {
+    let left = "SELECT * FROM sales LEFT JOIN buyers USING (id) ORDER BY item";
+    let full = "SELECT * FROM buyers FULL JOIN sales USING (id) ORDER BY id";
+    let inner = "SELECT * FROM buyers JOIN sales USING (id)";
+    let first = [
+        (left, "item name id, x - 1, y Ben 2"),
+        (full, "name id item, - 1 x, Ben 2 y, Cy 3 -"),
+        (inner, "name id item, Ben 2 y"),
+    ];
+    check(Language::DataFusion, &first).await;
+    let second = [
+        (left, "id item name, 1 x -, 2 y Ben"),
+        (full, "id name item, 1 - x, 2 Ben y, 3 Cy -"),
+        (inner, "id name item, 2 Ben y"),
+    ];
+    check(Language::Spark, &second).await;
+}
+
+#[tokio::test]
+async fn a_key_that_a_side_lacks_is_refused_with_its_columns() {
+    let error = answer(Language::Spark, "SELECT * FROM sales JOIN buyers USING (item)").await;
+    assert!(error.contains("the right side of the join has no column 'item': it has name, id"), "{error}");
+}
+
+#[tokio::test]
+async fn except_all_and_intersect_all_count_equal_rows() {
+    let twice = "(SELECT id FROM sales UNION ALL SELECT id FROM sales)";
+    let except = format!("{twice} EXCEPT ALL SELECT id FROM buyers ORDER BY id");
+    let intersect = format!("SELECT id FROM ({twice} INTERSECT ALL SELECT id FROM buyers) t");
+    for language in [Language::DataFusion, Language::Spark] {
+        check(language, &[(&except, "id, 1, 1, 2"), (&intersect, "id, 2")]).await;
+    }
+}
+
+#[tokio::test]
+async fn not_in_is_null_beside_a_null_also_inside_a_condition() {
+    let query = "SELECT id FROM sales WHERE id NOT IN (SELECT nullif(id, 3) FROM buyers) OR item = 'y'";
+    for language in [Language::DataFusion, Language::Spark] {
+        check(language, &[(query, "id, 2")]).await;
+    }
+}
