@@ -2,7 +2,7 @@
 from playwright.sync_api import expect
 
 import soundness
-from visitor import reached
+from visitor import LOOKS, Visitor, reached
 
 
 def front(visitor, master, name):
@@ -13,7 +13,9 @@ def front(visitor, master, name):
     expect(verdict).to_contain_text("1 job failed")
     job = page.locator("#attention tbody tr").filter(has=page.get_by_role("link", name=name, exact=True))
     expect(job).to_contain_text("FAILED")
+    expect(page.locator("#ended")).to_contain_text("no_such_column")
     soundness.assert_sound(page, "after a failure")
+    in_every_look(visitor, master, "1 job failed")
     reached("failed")
     expect(verdict).to_contain_text("All is well")
     expect(job).to_contain_text("RECOVERED")
@@ -22,4 +24,15 @@ def front(visitor, master, name):
     expect(workers).to_contain_text("STOPPED")
     expect(workers.locator(".bad")).to_have_count(0)
     soundness.assert_sound(page, "when all is well")
+    in_every_look(visitor, master, "All is well")
     window.close()
+
+
+def in_every_look(visitor: Visitor, master: str, answer: str) -> None:
+    """The answer is on the first screen."""
+    for look, options in LOOKS.items():
+        window = visitor.window(**options)
+        page = window.open(f"{master}/")
+        expect(page.locator("main p.verdict").filter(has_text=answer)).to_be_in_viewport()
+        soundness.assert_sound(page, look)
+        window.close()

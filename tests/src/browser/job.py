@@ -2,15 +2,9 @@
 from playwright.sync_api import expect
 
 import soundness
-from visitor import PHONE, WIDE
+from visitor import LOOKS as USUAL_LOOKS
 
-LOOKS = {
-    "light": {"viewport": WIDE},
-    "dark, without scripts": {"viewport": WIDE, "color_scheme": "dark", "java_script_enabled": False},
-    "phone": PHONE,
-}
-
-
+LOOKS = {**USUAL_LOOKS, "without scripts": {**USUAL_LOOKS["dark"], "java_script_enabled": False}}
 WIDTH = "() => { const { scrollWidth, clientWidth } = document.querySelector('#runs .scroll'); return scrollWidth - clientWidth; }"
 
 
@@ -34,9 +28,10 @@ def runs(visitor, master, name, earlier, later, removed, added):
         for run in (earlier, later):
             expect(rows.filter(has_text=run)).to_contain_text("FINISHED")
         expect(page.locator("main .tiles")).to_contain_text("usual duration")
+        expect(page.locator("#chart .bar.good")).to_have_count(2)
         if look == "light":
             ordered(page, rows, earlier, later)
-        if look == "phone":
+        if look.endswith("phone"):
             cell = rows.first.locator("td").first
             assert cell.get_attribute("data-column") == "State", cell.evaluate("cell => cell.outerHTML")
             assert page.evaluate(WIDTH) <= 0, "a card is wider than the phone"

@@ -26,6 +26,8 @@ def watch(visitor, master, app_id, held, waits):
     expect(state(page, waits)).to_have_text("PENDING")
     expect(page.locator("main h1 .badge")).to_have_text("RUNNING")
     soundness.assert_sound(page, "while it runs")
+    expect(page.locator("#steps .stages summary")).to_be_visible()
+    expect(page.locator("#steps .stage").first).to_be_hidden()
     expect(page.get_by_role("button", name="Kill")).to_be_visible()
     log = Log(window, f"{master}/applications/{app_id}/logs?stream=stderr")
     stays = settle(page, waits)
@@ -109,6 +111,11 @@ class Log:
         expect(self.page.locator("#follow")).to_be_checked()
         expect(self.text).not_to_have_text("")
         self.before = self.text.text_content()
+        ids = self.text.locator(".ids").first
+        expect(ids).to_be_hidden()
+        self.page.get_by_label("Show ids and modules").check()
+        expect(ids).to_be_visible()
+        self.page.get_by_label("Show ids and modules").uncheck()
         soundness.assert_sound(self.page, "while it runs")
 
     def assert_follows(self, table):

@@ -12,13 +12,14 @@ import invited
 import job
 import kill
 import live
+import questions
 import restart
 import sweep
 from visitor import Visitor
 
 SCENARIOS = {
     "watch": live.watch, "kill": kill.kill, "restart": restart.restart, "sweep": sweep.sweep, "front": front.front, "job": job.runs,
-    "invited": invited.invited,
+    "invited": invited.invited, "run": questions.run, "rows": questions.rows,
 }
 
 

@@ -3,7 +3,7 @@ from playwright.sync_api import expect
 
 from visitor import reached
 
-LOST = "No page comes from this address any more"
+LOST = "The server does not answer"
 
 
 def restart(visitor, master, app_id, operators):
@@ -20,7 +20,7 @@ def restart(visitor, master, app_id, operators):
     expect(silent).to_be_hidden()
     window.complaints = [complaint for complaint in window.complaints if "ERR_" not in complaint]
 
-    page.get_by_role("navigation", name="Pages").get_by_role("link", name="History").click()
+    page.get_by_role("navigation", name="Pages").get_by_role("link", name="Applications").click()
     page.get_by_role("searchbox", name="Name or id").fill(app_id)
     page.get_by_label("finished").check()
     page.get_by_role("button", name="Search").click()

@@ -27,7 +27,9 @@
   const behind = element => {
     const layers = [];
     for (let place = element; place; place = place.parentElement) layers.push(paint(getComputedStyle(place).backgroundColor));
-    const box = element.closest(".box")?.querySelector(".shape");
+    // A link at the foot of a box comes after the box.
+    const owner = element.matches("svg .footer") ? element.parentElement.previousElementSibling : element.closest(".box");
+    const box = owner?.querySelector(".shape");
     if (box && getComputedStyle(box).fill !== "none") layers.unshift(paint(getComputedStyle(box).fill));
     return layers.reverse().reduce((lower, upper) => over(upper, lower), [255, 255, 255]);
   };
@@ -61,7 +63,7 @@
     wrong.push(`it is ${document.documentElement.scrollWidth} wide where there is room for ${room}: ${wide.slice(-3).map(named)}`);
   }
 
-  for (const element of all("a[href], button, input:not([type=hidden]), summary, [tabindex]")) {
+  for (const element of all("a[href], button, input:not([type=hidden]), select, textarea, summary, [tabindex]")) {
     const name = words(element) || element.getAttribute("aria-label") || words(element.labels?.[0] ?? {});
     if (!name) wrong.push(`${named(element)} has no name`);
   }

@@ -1,11 +1,9 @@
-"""Every page in every way to look at it: light, dark, on a phone, by keys, without scripts; and text that would be markup."""
+"""Every page in every way to look at it: light and dark, wide and on a phone, by keys, read aloud, without scripts; and text that would be markup."""
 from playwright.sync_api import expect
 
 import places
 import soundness
-from visitor import PHONE, WIDE
-
-LOOKS = {"light": ("light", WIDE), "dark": ("dark", WIDE), "phone": ("light", PHONE["viewport"])}
+from visitor import LOOKS, PHONE, WIDE
 
 
 def sweep(visitor, master, app_id, failed_id, hostile):
@@ -29,10 +27,12 @@ def looked_at(visitor, found):
     headings = {}
     for name, url in found.items():
         window.go(page, url)
-        for look, (scheme, size) in LOOKS.items():
+        for look, options in LOOKS.items():
+            scheme = options["color_scheme"]
             page.emulate_media(color_scheme=scheme)
-            page.set_viewport_size(size)
+            page.set_viewport_size(options["viewport"])
             seen = soundness.assert_sound(page, look)
+            soundness.assert_readable_aloud(page, look)
             assert seen["isBright"] == (scheme == "light"), f"{url} in {look}"
             headings[name] = seen["headings"]
     window.close()
@@ -51,10 +51,10 @@ def without_scripts(visitor, found, headings):
     window.go(page, found["application"])
     page.locator("#job summary").click()
     expect(page.locator("#job pre")).to_be_visible()
-    page.get_by_role("navigation", name="Pages").get_by_role("link", name="History").click()
+    page.get_by_role("navigation", name="Pages").get_by_role("link", name="Applications").click()
     page.get_by_role("searchbox", name="Name or id").fill("no such application")
     page.get_by_role("button", name="Search").click()
-    expect(page.locator("#list")).to_contain_text("No application is like this.")
+    expect(page.locator("#list")).to_contain_text("No application matches.")
     page.get_by_role("link", name="Show all").click()
     expect(page.locator("#list tbody tr")).not_to_have_count(0)
     window.close()
@@ -68,6 +68,11 @@ def by_keys(visitor, found):
     for url in found.values():
         window.go(page, url)
         soundness.assert_reachable_by_keys(page)
+    # On a phone, scripts turn rows into cards.
+    phone = visitor.window(**LOOKS["dark-phone"])
+    for name in ("application", "query"):
+        soundness.assert_reachable_by_keys(phone.open(found[name]))
+    phone.close()
     window.go(page, found["application"])
     page.keyboard.press("Tab")
     expect(page.get_by_role("link", name="Skip to the content")).to_be_in_viewport()

@@ -6,13 +6,14 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use lake_tests::browser::Browser;
 use lake_tests::cluster::Cluster;
+use lake_tests::collector::Collector;
 use lake_tests::fixture::{NUMBERS, Workspace};
 use lake_tests::gated::{GATED, Gated, gated};
 use lake_tests::history::written;
 use lake_tests::http::request;
 use lake_tests::postgres::Postgres;
-use lake_tests::process::signal;
-use lake_tests::submit::app_id;
+use lake_tests::process::{binary, signal};
+use lake_tests::submit::{Submit, app_id};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
@@ -151,6 +152,60 @@ fn the_front_page_says_what_failed_and_that_all_is_well_again_and_a_stopped_work
     cluster.wait_finished(&driver)?;
     signal(cluster.worker(1)?.pid(), Signal::INT)?;
     browser.finish()
+}
+
+/// `bronze.numbers`, of which 100 rows violate an expectation and one column is sensitive.
+const SENSITIVE: &str = r#"
+[[source]]
+name = "numbers"
+format = "csv"
+path = "numbers.csv"
+
+[[table]]
+name = "bronze.numbers"
+from = "numbers"
+mode = "append"
+sensitive = ["amount"]
+expect = [{ name = "small", check = "id <= 900", action = "warn" }]
+"#;
+
+/// More tables than a graph shows one by one, in the reverse order of their names. One of them fails while it runs.
+fn many_tables() -> String {
+    let table = |number: u32| {
+        let column = if number == 7 { "CAST('x' || id AS int)" } else { "id" };
+        format!(
+            "[[table]]\nname = \"gold.t{number:02}\"\nmode = \"overwrite\"\n\
+             sql = \"SELECT {column} AS id FROM bronze.numbers\"\n"
+        )
+    };
+    std::iter::once(SENSITIVE.to_owned()).chain((0..42).rev().map(table)).collect()
+}
+
+#[test]
+fn pages_say_what_failed_what_waits_and_which_rows_are_bad_and_a_large_job_stays_short() -> Result<()> {
+    let (chat, workspace) = (Collector::start()?, Workspace::with_numbers(1_000)?);
+    let address = workspace.file("address", format!("{}/all\n", chat.url()))?.display().to_string();
+    let cluster = Cluster::builder().master_argument("--alert-url-file").master_argument(&address).start(2)?;
+    let (driver, large) = submitted(&cluster, &workspace.job("large", &many_tables())?)?;
+    cluster.wait_for_state(&driver, &["FAILED", "ERROR"])?;
+    let job = workspace.job("waiting", NUMBERS)?;
+    let driver = cluster.submit_detached(|submit| submit.args(["--driver-memory", "4000g"]).arg(&job))?;
+    let waiting = app_id(&cluster.status(&driver)?)?;
+    Browser::run("run", &json!({ "master": master(&cluster)?, "large": large, "waiting": waiting }))
+}
+
+#[test]
+fn a_gateway_shows_rows_and_profiles_at_any_version_and_no_sensitive_value() -> Result<()> {
+    let workspace = Workspace::with_numbers(1_000)?;
+    let job = workspace.job("numbers", SENSITIVE)?;
+    Submit::local().arg(&job).run()?.succeeded()?;
+    workspace.file("numbers.csv", "id,bucket,amount\n1001,1,250.25\n")?;
+    Submit::local().arg(&job).run()?.succeeded()?;
+    let ports = ["--port", "0", "--flight-port", "0", "--connect-port", "0", "--http-port", "0"];
+    let gateway = Submit::new().program(binary("lake")?).arg("gateway").args(ports).arg("--warehouse");
+    let gateway = gateway.arg(workspace.path().join("warehouse")).arg("--work-dir").arg(workspace.path().join("work"));
+    let mut gateway = gateway.start(workspace.path())?;
+    Browser::run("rows", &json!({ "gateway": format!("http://{}", gateway.listening("http")?) }))
 }
 
 #[test]
