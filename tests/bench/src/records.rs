@@ -6,7 +6,8 @@ use std::path::Path;
 use lake_record::history::name_of;
 use lake_record::{
     ApplicationRecord, ApplicationState, ApplicationSummary, AttemptRecord, AttemptState, AttemptTotals,
-    OperatorMetrics, OperatorRecord, QueryRecord, QueryState, StageRecord, StepRecord, StepState, file,
+    ExpectationResult, OperatorMetrics, OperatorRecord, QueryRecord, QueryState, ReadKind, ReadRecord, StageRecord,
+    StepRecord, StepState, file,
 };
 
 const MINUTE_MS: u64 = 60_000;
@@ -32,15 +33,34 @@ pub(crate) fn write(folder: &Path, applications: u32, tasks: u32) -> anyhow::Res
     }
     let large = record(applications, submitted(applications), tasks);
     keep(folder, &large)?;
-    let mut wide = record(applications + 1, submitted(applications + 1), 2);
-    wide.summary.job_name = "wide".to_owned();
-    if let Some(step) = wide.steps.pop() {
-        let table = |number: u32| format!("{}.table_{number}", LAYERS[usize::from(number >= TABLES / 2)]);
-        wide.steps = (0..TABLES).map(|number| StepRecord { table: table(number), ..step.clone() }).collect();
-    }
+    let wide = widened(record(applications + 1, submitted(applications + 1), 2));
     keep(folder, &wide)?;
     println!("{} {}", large.summary.app_id, wide.summary.app_id);
     Ok(())
+}
+
+/// The record with many tables, each with an input, an expectation and a query.
+fn widened(mut record: ApplicationRecord) -> ApplicationRecord {
+    record.summary.job_name = "wide".to_owned();
+    let (step, query) = (record.steps.pop().unwrap_or_default(), record.queries.pop().unwrap_or_default());
+    record.steps.clear();
+    let table = |number: u32| format!("{}.table_{number}", LAYERS[usize::from(number >= TABLES / 2)]);
+    for number in 0..TABLES {
+        let (name, kind) = match number.checked_sub(TABLES / 2) {
+            Some(input) => (table(input), ReadKind::Table),
+            None => (format!("files_{number}"), ReadKind::Source),
+        };
+        let expectation = ExpectationResult {
+            name: "has_id".to_owned(),
+            action: "drop".to_owned(),
+            violations: u64::from(number % 10 == 0),
+            checked: Some(step.rows_in),
+        };
+        let (reads, expectations) = (vec![ReadRecord { name, kind, ..ReadRecord::default() }], vec![expectation]);
+        record.steps.push(StepRecord { table: table(number), reads, expectations, ..step.clone() });
+        record.queries.push(QueryRecord { query_id: format!("q-{number}"), step: table(number), ..query.clone() });
+    }
+    record
 }
 
 fn keep(folder: &Path, record: &ApplicationRecord) -> anyhow::Result<()> {
