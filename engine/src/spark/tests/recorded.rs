@@ -68,8 +68,8 @@ pub(super) const RECORDED: [Answers; 4] = [
             ),
             ("typeof(map('a', ordered, 'b', TIMESTAMP '2026-01-01 12:00:00')['a'])", "timestamp"),
             (
-                "timestamp(ordered) IN (SELECT shipped FROM orders UNION ALL SELECT TIMESTAMP '2026-01-30 12:00:00')",
-                "false",
+                "SELECT count(*) AS n FROM orders WHERE timestamp(ordered) IN (SELECT shipped FROM orders UNION ALL SELECT TIMESTAMP '2026-01-30 12:00:00')",
+                "0",
             ),
             (
                 "string(coalesce(shipped, TIMESTAMP '2026-01-01 12:00:00'))",
