@@ -16,11 +16,6 @@ pub(crate) fn type_and_null(text: &str) -> Option<(ContractType, bool)> {
     }
 }
 
-/// Whether a name with this character needs no backticks.
-pub(crate) fn is_of_word(character: char) -> bool {
-    character.is_alphanumeric() || character == '_'
-}
-
 /// The type that the text begins with, and what follows it.
 fn take_type(text: &str, levels: usize) -> Option<(ContractType, &str)> {
     let (word, rest) = take_word(text)?;
@@ -67,7 +62,7 @@ fn take_fields(mut text: &str, levels: usize) -> Option<(ContractType, &str)> {
 
 fn take_word(text: &str) -> Option<(&str, &str)> {
     let text = text.trim_start();
-    let end = text.find(|character| !is_of_word(character)).unwrap_or(text.len());
+    let end = text.find(|character| !ContractType::is_of_word(character)).unwrap_or(text.len());
     (end > 0).then(|| text.split_at(end))
 }
 

@@ -13,7 +13,7 @@ use lake_job::{Evolution, Replaced, SENSITIVE, Table, TableInput};
 
 pub(crate) use self::difference::{Difference, Loss};
 pub(super) use self::wider::wider;
-use super::{Mode, scd2};
+use super::{Mode, track};
 use crate::delta::protocol::is_true;
 use crate::delta::widening::ENABLED as WIDENING;
 use crate::delta::{Shape, Snapshot, table_schema};
@@ -50,7 +50,7 @@ pub(super) fn evolved(step: &Table, mode: &dyn Mode, known: Snapshot, query: &Sc
     properties.retain(|(key, _)| step.full_refresh || !known.properties().contains_key(key));
     // What the job says today holds, whenever the table was made.
     properties.extend(step.properties.get(SENSITIVE).map(|names| (SENSITIVE.to_owned(), names.clone())));
-    if let Some((property, columns)) = scd2::retracked(step, known.properties()) {
+    if let Some((property, columns)) = track::retracked(step, known.properties()) {
         properties.push(property);
         differences.push(Difference::Retracked { columns });
     }

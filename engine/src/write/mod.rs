@@ -5,7 +5,7 @@
 //! `expectations` (what is demanded of rows) with `event_time` (which are late), `quarantine` (where rows go that are not good
 //! enough), `writer` (rows to data files) with `gathering` (whether they are brought together by partition), `staged` (rows that
 //! wait beside their table), `hiding` (rows that go while their files stay), `feed` (what becomes of each row, for programs that
-//! follow the table). Never here: what a step reads, and commits.
+//! follow the table), `track` (which columns make versions). Never here: what a step reads, and commits.
 
 mod contract;
 pub(crate) mod event_time;
@@ -22,6 +22,7 @@ mod replace_where;
 mod scd2;
 mod staged;
 pub(crate) mod target;
+mod track;
 mod writer;
 
 use std::sync::Arc;

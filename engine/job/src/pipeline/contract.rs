@@ -5,7 +5,6 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{ColumnType, Origin};
-use crate::nested_types::is_of_word;
 
 /// A column that the query must give.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +36,11 @@ pub enum ContractType {
 }
 
 impl ContractType {
+    /// Whether the name of a field with this character needs no backticks.
+    pub(crate) fn is_of_word(character: char) -> bool {
+        character.is_alphanumeric() || character == '_'
+    }
+
     /// The type when it has no parts.
     pub const fn plain(&self) -> Option<ColumnType> {
         match self {
@@ -52,7 +56,7 @@ impl fmt::Display for ContractType {
             Self::Array(element) => write!(f, "array<{element}>"),
             Self::Map(key, value) => write!(f, "map<{key}, {value}>"),
             Self::Struct(fields) => {
-                let field = |(name, kind): &(String, Self)| match name.chars().all(is_of_word) {
+                let field = |(name, kind): &(String, Self)| match name.chars().all(Self::is_of_word) {
                     true => format!("{name} {kind}"),
                     false => format!("`{name}` {kind}"),
                 };

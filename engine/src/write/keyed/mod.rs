@@ -34,7 +34,7 @@ use self::applying::Applying;
 use super::expectations::{self, Conditions};
 use super::staged::Staged;
 use super::target::Target;
-use super::{Mode, Rows, Uncommitted, Writer, scd2};
+use super::{Mode, Rows, Uncommitted, Writer, track};
 use crate::delta::keyed::decision::{Outcome, Plan};
 use crate::delta::keyed::exec::Decisions;
 use crate::delta::{Change, Check, CheckKind, Snapshot, WriteSpec, Written, as_in_table};
@@ -105,8 +105,8 @@ impl<R: Rule> Mode for ByKeys<'_, R> {
     }
 
     fn properties(&self) -> Vec<(String, String)> {
-        let track = scd2::retracked(self.table, &BTreeMap::new()).map(|(property, _)| property);
-        std::iter::once((KEYS.to_owned(), self.keyed.keys.join(","))).chain(track).collect()
+        let tracked = track::retracked(self.table, &BTreeMap::new()).map(|(property, _)| property);
+        std::iter::once((KEYS.to_owned(), self.keyed.keys.join(","))).chain(tracked).collect()
     }
 
     fn checked(&self, spec: &WriteSpec, query: &Schema) -> Result<SchemaRef> {

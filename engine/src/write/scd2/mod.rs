@@ -2,13 +2,11 @@
 //!
 //! What the versions of a key are is in `delta/keyed`. How rows come there and into the table is in `keyed`.
 
-use std::collections::BTreeMap;
-
 use arrow::datatypes::{DataType, Field, Schema, TimeUnit};
 use chrono::{DateTime, Utc};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{Expr, ident, lit};
-use lake_job::{Evolution, Late, Missing, Table, WriteMode};
+use lake_job::{Evolution, Late, Missing, Table};
 
 use super::keyed::{Rule, column};
 use crate::delta::Snapshot;
@@ -19,24 +17,6 @@ use crate::{EngineError, Result};
 
 const FROM: &str = "valid_from";
 const TO: &str = "valid_to";
-
-/// The table's property with the columns of `track`, and its value for the default. Tables that never had a list lack it.
-const TRACK: &str = "lake.track";
-const ALL: &str = "*";
-
-/// The property that the step gives a table whose `known` ones say another `track`, with the columns in words.
-pub(super) fn retracked(step: &Table, known: &BTreeMap<String, String>) -> Option<((String, String), String)> {
-    let WriteMode::Scd2(scd2) = &step.mode else { return None };
-    let (value, words) = match &scd2.track {
-        Some(names) => {
-            let mut folded: Vec<String> = names.iter().map(|name| name.to_lowercase()).collect();
-            folded.sort_unstable();
-            (folded.join(","), format!("[{}]", names.join(", ")))
-        }
-        None => (ALL.to_owned(), "all columns".to_owned()),
-    };
-    (known.get(TRACK).map_or(ALL, String::as_str) != value).then(|| ((TRACK.to_owned(), value), words))
-}
 
 /// The rule of a table that keeps all versions.
 pub(super) struct Scd2<'a> {
