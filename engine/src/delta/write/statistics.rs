@@ -87,7 +87,7 @@ impl Keep<'_> {
                 *value = to_raw_value(&inner)?;
                 !inner.is_empty()
             } else {
-                self.is_right(field.data_type()) && self.is_wanted(path)
+                self.is_right(field.data_type(), value.get()) && self.is_wanted(path)
             };
             path.pop();
             if !stays {
@@ -97,12 +97,13 @@ impl Keep<'_> {
         Ok(())
     }
 
-    fn is_right(&self, kind: &DataType) -> bool {
+    fn is_right(&self, kind: &DataType, bound: &str) -> bool {
         match (self.side, kind) {
             (Side::Nulls, _) => true,
             // Computed as a floating point number.
             (_, DataType::Decimal128(precision, _)) => *precision <= EXACT_DIGITS,
             (Side::Max, DataType::Float32 | DataType::Float64) => !self.has_nan,
+            (_, DataType::Date32 | DataType::Timestamp(..)) => has_usual_year(bound),
             _ => true,
         }
     }
@@ -112,12 +113,18 @@ impl Keep<'_> {
     }
 }
 
+/// Whether the year of a bound is from 1 to 9999. One mistyped year of five digits makes a table unreadable for Python's `deltalake`.
+fn has_usual_year(bound: &str) -> bool {
+    let year = bound.trim_start_matches('"').split('-').next().unwrap_or_default();
+    year.len() == 4 && year != "0000"
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
     use arrow::array::{ArrayRef, Float64Array, StructArray};
-    use arrow::datatypes::Field;
+    use arrow::datatypes::{Field, TimeUnit};
 
     use super::*;
 
@@ -147,6 +154,18 @@ mod tests {
             r#""nullCount":{"big":1,"d":0,"f":0,"s":{"big":0,"x":0}},"numRecords":3}"#
         );
         assert_eq!(trimmed(TEXT, &columns(), &NaNs::default(), None).unwrap(), expected);
+    }
+
+    #[test]
+    fn years_that_other_readers_do_not_parse_are_no_bounds() {
+        let time = DataType::Timestamp(TimeUnit::Microsecond, None);
+        let columns = Schema::new(vec![Field::new("d", DataType::Date32, true), Field::new("t", time, true)]);
+        let text = concat!(
+            r#"{"minValues":{"d":"0001-01-01","t":"-0043-03-15 00:00:00"},"#,
+            r#""maxValues":{"d":"+20260-01-01","t":"9999-12-31 23:59:59.999"}}"#
+        );
+        let expected = r#"{"maxValues":{"t":"9999-12-31 23:59:59.999"},"minValues":{"d":"0001-01-01"}}"#;
+        assert_eq!(trimmed(text, &columns, &NaNs::default(), None).unwrap(), expected);
     }
 
     #[test]
