@@ -104,7 +104,7 @@ fn a_bank_statement_is_read_below_its_titles_and_without_its_total() -> Result<(
     let rows_below = "01.12.2025;Ana;Miete;-1.250,00\r\n31.12.2025;Bo;Gehalt;3.210,99\r\nSumme;;;1.960,99\r\n";
     fs::write(folder.join("giro.csv"), format!("{titles}Buchungstag;Name;Zweck;Betrag\r\n{rows_below}"))?;
     next(&init(folder, &["giro.csv"])?.succeeded()?)?;
-    assert_eq!(rows(folder, "bronze.giro")?.len(), 3);
+    assert_eq!(rows(folder, "bronze.giro")?.len(), 2);
     assert_eq!(rows(folder, "gold.giro_summary")?, [json!(["2", "1960.99"])]);
     Ok(())
 }

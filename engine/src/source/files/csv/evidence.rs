@@ -438,8 +438,15 @@ pub(in crate::source::files) fn other_reading<'a>(texts: impl Iterator<Item = &'
         };
         return Some(format!("{} is {}", shown(evidence.time.as_deref()?), readings.join(" and ")));
     }
+    if let Some(amount) = evidence.amount() {
+        return Some(format!("its numbers have a unit, as in {}", shown(amount)));
+    }
     let number = evidence.number.as_deref().filter(|_| evidence.kind == Kind::Text && evidence.is_numeric())?;
-    (evidence.readings.decimal() == Some(',')).then(|| format!("{} is a number with a decimal comma", shown(number)))
+    let how = match evidence.readings.decimal() {
+        Some(',') => "a number with a decimal comma",
+        _ => "a number that was typed as text",
+    };
+    Some(format!("{} is {how}", shown(number)))
 }
 
 /// Whether the text is a date or time of the pattern that exists.

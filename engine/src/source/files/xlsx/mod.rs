@@ -49,9 +49,7 @@ pub(super) struct Found {
 /// `invalid-job` (code `source-excel`) for a sheet or range that is not there; `data-quality` (code `bad-file`) for what
 /// is no workbook, or too large; the store's class.
 pub(super) async fn columns_of(file: OpenFile, excel: ExcelOptions) -> Result<Found> {
-    let name = file.name.clone();
-    let (table, mut notes) = load(file, excel).await?;
-    notes.extend(table.total(&name));
+    let (table, notes) = load(file, excel).await?;
     Ok(Found { columns: table.schema(), doubts: table.doubts(), notes })
 }
 
@@ -88,7 +86,7 @@ pub(super) fn read(sheet: Sheet, batch_rows: usize, reading: Arc<Reading>) -> Bo
     stream::once(batches).try_flatten().boxed()
 }
 
-/// The sheet as a table, and what the author should know of other sheets and of merged cells.
+/// The sheet as a table, and what the author should know of other sheets, merged cells and a total.
 async fn load(file: OpenFile, excel: ExcelOptions) -> Result<(Table, Vec<String>)> {
     let size = file.file.size;
     if size == 0 {
@@ -114,8 +112,9 @@ async fn load(file: OpenFile, excel: ExcelOptions) -> Result<(Table, Vec<String>
         let (rows, merged) = sheet::rows(&workbook, &part, range).map_err(|problem| file.bad(problem))?;
         let begin = excel.range.is_some().then_some(range.columns.0);
         let others = other_sheets(&workbook, &excel, &file.name);
-        let table = Table::new(rows, workbook.texts, excel.header, begin);
-        let notes: Vec<String> = others.into_iter().chain(table.merged(&merged, &file.name)).collect();
+        let mut table = Table::new(rows, workbook.texts, excel.header, begin);
+        let total = table.settle_total(&file.name);
+        let notes: Vec<String> = others.into_iter().chain(table.merged(&merged, &file.name)).chain(total).collect();
         Ok((table, notes))
     });
     load.await.unwrap_or_else(|error| Err(EngineError::internal(format!("reading a workbook: {error}"))))

@@ -145,21 +145,25 @@ impl Table {
 
     /// Dates and numbers that somebody has typed as texts.
     fn other_reading(&self, column: &Column) -> Option<String> {
-        let at = column.at;
-        let cells = || self.rows.iter().filter_map(move |row| row.cells.get(at));
-        if !cells().all(|cell| matches!(cell, Cell::Empty | Cell::Error(_) | Cell::Text(_) | Cell::Shared(_))) {
-            return None;
-        }
-        let texts: Vec<String> = cells().filter_map(|cell| self.text(cell)).take(MOST_TEXTS).collect();
+        let cells = self.rows.iter().filter_map(|row| row.cells.get(column.at));
+        let typed = cells.filter(|cell| matches!(cell, Cell::Text(_) | Cell::Shared(_)));
+        let texts: Vec<String> = typed.filter_map(|cell| self.text(cell)).take(MOST_TEXTS).collect();
         let reading = evidence::other_reading(texts.iter().map(String::as_str))?;
         Some(format!("column '{}' stays text: {reading}; convert it in the query", column.name))
     }
 
-    /// What the author should know of a total in the last row.
-    pub(super) fn total(&self, file: &str) -> Option<String> {
-        let mut filled = self.rows.last()?.cells.iter().filter_map(|cell| self.text(cell));
-        let first = filled.next()?;
-        (is_total(&first) && filled.next().is_some()).then(|| totals::note(file, &first))
+    /// What the author should know of a total in the last row. It is left out where its word stands below numbers or dates,
+    /// because no other row can have it there.
+    pub(super) fn settle_total(&mut self, file: &str) -> Option<String> {
+        let (last, above) = self.rows.split_last()?;
+        let mut filled = last.cells.iter().enumerate().filter_map(|(at, cell)| Some((at, self.text(cell)?)));
+        let (at, word) = filled.next().filter(|(_, word)| is_total(word))?;
+        filled.next()?;
+        if matches!(kind_in(above, at), Kind::Null | Kind::Text) {
+            return Some(totals::note(file, &word));
+        }
+        self.rows.pop();
+        Some(format!("the last row of '{file}' is called {}, and is left out", shown(&word)))
     }
 
     /// What the author should know of cells that are merged over several rows: the value may hold for all, or count once.
@@ -182,9 +186,13 @@ impl Table {
     }
 
     fn kind(&self, at: usize) -> Kind {
-        let cells = self.rows.iter().filter_map(|row| row.cells.get(at));
-        cells.fold(Kind::Null, |kind, cell| kind.merge(kind_of(cell)))
+        kind_in(&self.rows, at)
     }
+}
+
+fn kind_in(rows: &[Row], at: usize) -> Kind {
+    let cells = rows.iter().filter_map(|row| row.cells.get(at));
+    cells.fold(Kind::Null, |kind, cell| kind.merge(kind_of(cell)))
 }
 
 fn kind_of(cell: &Cell) -> Kind {
@@ -274,8 +282,19 @@ mod tests {
         };
         let found = table("c").doubts();
         assert!(found.len() == 1 && found[0].contains("'sum' is text because of 1 of 3 cells, such as B3 \"n/a\""));
-        assert_eq!(table("c").total("f"), None);
-        assert!(table("Total").total("f").unwrap().contains("\"Total\""));
+        assert_eq!(table("c").settle_total("f"), None);
+        let mut named = table("Total");
+        assert!(named.settle_total("f").unwrap().contains("\"Total\": sums would count it again"));
+        assert_eq!(named.rows.len(), 3);
+    }
+
+    #[test]
+    fn a_total_whose_word_stands_below_dates_is_left_out() {
+        let cells = [[text("day"), text("n")], [Cell::Date(0), Cell::Integer(4)], [text("Total"), Cell::Integer(4)]];
+        let mut table = Table::new(rows(cells.map(Vec::from).into()), Vec::new(), true, None);
+        assert!(table.settle_total("f").unwrap().ends_with("is left out"));
+        assert_eq!(table.rows.len(), 1);
+        assert_eq!(columns(&table), ["day date", "n bigint"]);
     }
 
     #[test]
@@ -287,6 +306,10 @@ mod tests {
         assert!(doubts(["day", "31.12.2025", "01.02.2026"]).contains("\"31.12.2025\" is 2025-12-31 by \"d.M.yyyy\""));
         assert!(doubts(["day", "01/02/2026", "03/02/2026"]).contains("2026-02-01 by \"d/M/yyyy\" and 2026-01-02 by"));
         assert!(doubts(["sum", "1250,5", "-3,75"]).contains("with a decimal comma; convert it in the query"));
+        assert!(doubts(["sum", "1,234.56", "7"]).contains("\"1,234.56\" is a number that was typed as text"));
+        assert!(doubts(["sum", "$12.50", "$3"]).contains("have a unit"));
+        let mixed = [text("sum"), text("1250,5"), Cell::Integer(7), text("3,75")].map(|cell| vec![cell]);
+        assert!(Table::new(rows(mixed.into()), Vec::new(), true, None).doubts().join("").contains("decimal comma"));
         for cells in [["zip", "00123", "10115"], ["name", "Ana", "Bo"], ["day", "2025-12-31", "2026-01-02"]] {
             assert_eq!(doubts(cells), "");
         }
