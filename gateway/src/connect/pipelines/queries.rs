@@ -88,7 +88,7 @@ impl Queries<'_> {
         let within = |fault: Fault| fault.within(format!("'{target}' of the pipeline"));
         let mut queries: Vec<(String, SchemaRef)> = Vec::new();
         for flow in graph.flows_into(target) {
-            match self.text(flow).await.map_err(within)? {
+            match self.text(flow, target).await.map_err(within)? {
                 Placed::After(needed) => return Ok(Some(needed)),
                 Placed::Text(text) => {
                     let columns = self.columns(&text).await.map_err(within)?;
@@ -120,7 +120,7 @@ impl Queries<'_> {
         Ok(None)
     }
 
-    async fn text(&mut self, flow: &Flow) -> Result<Placed, Fault> {
+    async fn text(&mut self, flow: &Flow, target: &TableName) -> Result<Placed, Fault> {
         let relation = match flow {
             Flow::Text(text) => return self.placed(text).await,
             Flow::Frame(relation) => relation,
@@ -134,11 +134,11 @@ impl Queries<'_> {
                 return Err(unsupported("pivot() without values in a pipeline", instead));
             }
             let Some(wanted) = known.wanted() else {
-                let text = self.with_files(outcome?).await?;
+                let text = self.with_files(outcome?, target).await?;
                 return self.placed(&text).await;
             };
             let asked = wanted.text.clone();
-            let text = self.with_files(wanted).await?;
+            let text = self.with_files(wanted, target).await?;
             match self.placed(&text).await? {
                 Placed::After(needed) => return Ok(Placed::After(needed)),
                 Placed::Text(text) => {
@@ -155,7 +155,7 @@ impl Queries<'_> {
     }
 
     /// The text of a query, in which the files that it reads are sources of the job.
-    async fn with_files(&mut self, query: Query) -> Result<String, Fault> {
+    async fn with_files(&mut self, query: Query, target: &TableName) -> Result<String, Fault> {
         let mut text = query.text;
         // The last one first: the name of the first one may be a part of its name.
         for (lent, lendable) in query.lent.into_iter().rev() {
@@ -165,7 +165,7 @@ impl Queries<'_> {
             };
             let columns = columns_for(self.client, &reading).await?;
             let source = self.client.files.settled(*reading, columns.as_deref()).await?;
-            let name = self.name_of(&source);
+            let name = self.name_of(&source, target);
             if !self.sources.files.contains_key(&name) {
                 let table = self.client.files.table(source.clone()).await?;
                 self.lent.push(self.client.lend(&name, Arc::new(table))?);
@@ -177,10 +177,11 @@ impl Queries<'_> {
     }
 
     /// What the job calls files: the same in each run, because tables remember by this name which ones they have read.
-    fn name_of(&self, source: &FilesSource) -> String {
-        // A query that reads the same files whole must not take the name away.
+    fn name_of(&self, source: &FilesSource, target: &TableName) -> String {
+        // Neither another table nor a query that reads the same files whole must take the name away.
         let kind = if source.incremental { "new_files" } else { "files" };
-        let name = format!("{kind}_{}", job::name_of(&source.path)).replace('-', "_").to_lowercase();
+        let name =
+            format!("{kind}_{}", job::name_of(&format!("{}/{target}", source.path))).replace('-', "_").to_lowercase();
         let others = (2..).map(|number| format!("{name}_{number}"));
         let is_free = |name: &String| self.sources.files.get(name).is_none_or(|known| known == source);
         std::iter::once(name.clone()).chain(others).find(is_free).unwrap_or_default()

@@ -262,22 +262,25 @@ async fn a_stream_goes_through_a_view() {
 async fn each_file_of_a_folder_is_read_once() {
     let program = Program::begin().await;
     let landing = program.directory.path().join("landing");
-    let files = |path: &std::path::Path, is_streaming| {
+    let files_with = |columns: &str, path: &std::path::Path, is_streaming| {
         let source = DataSource {
             format: Some("json".to_owned()),
-            schema: Some("id bigint".to_owned()),
+            schema: Some(columns.to_owned()),
             paths: vec![path.display().to_string()],
             ..DataSource::default()
         };
         RelType::Read(Read { is_streaming, read_type: Some(ReadType::DataSource(source)) })
     };
+    let files = |path: &std::path::Path, is_streaming| files_with("id bigint", path, is_streaming);
     std::fs::write(landing.join("a.json"), "{\"id\": 1}\n").unwrap();
     program.defines("arrived", OutputType::Table, files(&landing, true)).await;
     program.runs(StartRun::default()).await.unwrap();
     program.defines("all_rows", OutputType::MaterializedView, files(&landing, false)).await;
+    // Its query is written before that of the first table, and reads the same folder in another way.
+    program.defines("added", OutputType::Table, files_with("id bigint, name string", &landing, true)).await;
     std::fs::write(landing.join("b.json"), "{\"id\": 2}\n{\"id\": 3}\n").unwrap();
     program.runs(StartRun::default()).await.unwrap();
-    for table in ["arrived", "all_rows"] {
+    for table in ["arrived", "all_rows", "added"] {
         assert_eq!(program.numbers(&format!("SELECT id FROM {table} ORDER BY id")).await, [1, 2, 3]);
     }
 
