@@ -7,10 +7,11 @@ use std::ops::ControlFlow;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::Volatility;
-use datafusion::sql::sqlparser::ast::{Expr as Sql, Function, FunctionArguments, Spanned};
+use datafusion::sql::sqlparser::ast::{Expr as Sql, Function, FunctionArguments, Spanned, Value};
 use lake_job::walk::{Tree, each_expression};
 
-use super::expressions::name;
+use super::expressions::{arguments, name};
+use super::functions::pattern_check;
 use super::syntax::refused;
 
 /// Names that people know from elsewhere, or that mean nothing here, each with what to write.
@@ -87,7 +88,15 @@ fn problem(state: &SessionState, function: &Function) -> Option<DataFusionError>
         let message = format!("{name} is a function of one row: leave out its OVER, FILTER, WITHIN GROUP or DISTINCT");
         return Some(refused(place, message));
     }
-    None
+    wrong_pattern(&name, function)
+}
+
+/// The refusal of a pattern that is a constant.
+fn wrong_pattern(name: &str, function: &Function) -> Option<DataFusionError> {
+    let check = pattern_check(name)?;
+    let Sql::Value(pattern) = arguments(function).into_iter().nth(1)? else { return None };
+    let (Value::SingleQuotedString(text) | Value::DoubleQuotedString(text)) = &pattern.value else { return None };
+    Some(refused(pattern.span, check(text).err()?.message()))
 }
 
 /// Whether the call says which rows it is about.

@@ -120,7 +120,7 @@ fn each_part(from: &mut [TableWithJoins], see: &mut dyn FnMut(&mut TableFactor, 
     }
 }
 
-/// Names the tables of such SELECTs that have no name: their columns are told apart by it.
+/// Names the tables of such SELECTs that have no name: their columns are distinguished by it.
 struct Naming<'a> {
     joins: &'a mut UsingJoins,
     has_any: bool,
@@ -201,7 +201,7 @@ impl Writing<'_> {
         }
         let mut keys: Vec<Shown> = all.iter().filter(|column| column.is_key).cloned().collect();
         shown::write_list(select, &all)?;
-        let _ = walk_mut(select, &mut Meanings::of(&keys, &mut self.joins.inner));
+        let _ = walk_mut(select, &mut Meanings::of(self.joins.language, &keys, &mut self.joins.inner));
         select.from = from;
         keys.retain(|key| !select.projection.iter().any(|item| key.is_shown_by(item)));
         Ok(keys)
@@ -236,7 +236,7 @@ impl VisitorMut for Writing<'_> {
             return ControlFlow::Continue(());
         };
         if matches!(query.body.as_ref(), SetExpr::Select(_)) {
-            let _ = walk_mut(&mut query.order_by, &mut Meanings::of(&keys, &mut self.joins.inner));
+            let _ = walk_mut(&mut query.order_by, &mut Meanings::of(self.joins.language, &keys, &mut self.joins.inner));
         }
         ControlFlow::Break(Ok(()))
     }

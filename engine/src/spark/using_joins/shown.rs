@@ -102,7 +102,7 @@ impl Tables<'_> {
             };
             if let JoinConstraint::On(condition) = constraint {
                 let both = [left.as_slice(), right.as_slice()].concat();
-                let _ = walk_mut(condition, &mut Meanings::of(&both, inner));
+                let _ = walk_mut(condition, &mut Meanings::of(self.language, &both, inner));
             }
             left = self.join(left, right, constraint, kept)?;
         }

@@ -61,6 +61,13 @@ async fn a_key_is_that_of_the_side_that_has_the_row() {
 }
 
 #[tokio::test]
+async fn fields_of_a_struct_have_the_names_that_they_have_without_such_a_join() {
+    let query = "SELECT struct(id, name) AS s FROM sales RIGHT JOIN buyers USING (id) WHERE id = 3";
+    check(Language::DataFusion, &[(query, "s, {c0: 3, c1: Cy}")]).await;
+    check(Language::Spark, &[(query, "s, {id: 3, name: Cy}")]).await;
+}
+
+#[tokio::test]
 async fn a_subquery_sees_the_key_unless_it_has_such_a_column() {
     let joined = "SELECT id FROM sales FULL JOIN buyers USING (id) WHERE";
     let outer = format!("{joined} EXISTS (SELECT 1 FROM (SELECT 3 AS n) t WHERE n = id)");
