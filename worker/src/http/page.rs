@@ -18,10 +18,14 @@ pub(super) fn render(view: &View) -> String {
     let running = view.tasks.running();
     let drivers = view.drivers.shown();
     let mut main = String::with_capacity(8 << 10);
+    let pages = match &*view.state.borrow() {
+        State::Registered { pages, .. } => pages.clone(),
+        State::Searching(_) => None,
+    };
     write_state(&mut main, &view.state.borrow(), view.draining.has_begun());
     write_summary(&mut main, view, &running, &drivers);
-    write_tasks(&mut main, &running);
-    write_drivers(&mut main, &drivers);
+    write_tasks(&mut main, &running, pages.as_deref());
+    write_drivers(&mut main, &drivers, pages.as_deref());
     let up = format!("up {}", duration(view.started.elapsed()));
     document(&view.offer, "lake worker", &up, &main)
 }
@@ -89,7 +93,7 @@ fn write_summary(html: &mut String, view: &View, running: &[Running], drivers: &
     html.push_str("</dl></section>");
 }
 
-fn write_tasks(html: &mut String, running: &[Running]) {
+fn write_tasks(html: &mut String, running: &[Running], pages: Option<&str>) {
     let stopping = running.iter().filter(|attempt| attempt.is_stopping).count();
     let _ = write!(html, "<section><h2>Running tasks ({})", running.len() - stopping);
     if stopping > 0 {
@@ -112,7 +116,7 @@ fn write_tasks(html: &mut String, running: &[Running]) {
             task.stage_id,
             task.task_index,
             escape(&task.query_id),
-            escape(&attempt.app_id),
+            application(&attempt.app_id, pages),
             task.attempt,
             attempt.cores,
             count(metrics.rows),
@@ -123,13 +127,13 @@ fn write_tasks(html: &mut String, running: &[Running]) {
     html.push_str("</tbody></table></div></section>");
 }
 
-fn write_drivers(html: &mut String, drivers: &[Shown]) {
+fn write_drivers(html: &mut String, drivers: &[Shown], pages: Option<&str>) {
     let _ = write!(html, "<section><h2>Drivers ({})</h2>", drivers.len());
     if drivers.is_empty() {
         html.push_str("<p class=\"empty\">None.</p></section>");
         return;
     }
-    let figures = ["Epoch", "Process", "Memory", "Since launch"];
+    let figures = ["Launch number", "Process", "Memory", "Since launch"];
     write_head(html, "Drivers", &["Driver", "Application", "State", "Logs"], &figures);
     let now = SystemTime::now();
     for driver in drivers {
@@ -141,7 +145,7 @@ fn write_drivers(html: &mut String, drivers: &[Shown]) {
              <td class=\"nowrap\"><a href=\"/logs/{id}/stdout\" aria-label=\"stdout of {id}\">stdout</a> \
              <a href=\"/logs/{id}/stderr\" aria-label=\"stderr of {id}\">stderr</a></td>\
              <td class=\"n\">{}</td><td class=\"n\">{}</td><td class=\"n nowrap\">{}</td><td class=\"n nowrap\">{}</td></tr>",
-            escape(&driver.app_id),
+            application(&driver.app_id, pages),
             escape(driver.end.as_deref().unwrap_or("running")),
             driver.epoch,
             driver.pid,
@@ -150,6 +154,15 @@ fn write_drivers(html: &mut String, drivers: &[Shown]) {
         );
     }
     html.push_str("</tbody></table></div></section>");
+}
+
+/// The id of an application, as a link where the address of the master's `pages` is known.
+fn application(id: &str, pages: Option<&str>) -> String {
+    let is_plain = id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+    match pages.filter(|_| is_plain) {
+        Some(pages) => format!("<a href=\"{}applications/{id}\">{id}</a>", escape(pages)),
+        None => escape(id),
+    }
 }
 
 /// A table up to its first row: columns of words, then of figures. Where it is wider than its page it scrolls, also by keys.
@@ -205,7 +218,7 @@ mod tests {
             end: Some(format!("exit code 2: {HOSTILE}")),
         };
         let mut html = String::new();
-        write_drivers(&mut html, &[shown]);
+        write_drivers(&mut html, &[shown], Some("http://m1:8080/"));
         assert_sound(&html);
         assert!(html.contains("href=\"/logs/driver-1/stderr\" aria-label=\"stderr of driver-1\""), "{html}");
         assert!(html.contains("Drivers (1)") && html.contains("<th scope=\"col\" class=\"\">Driver</th>"), "{html}");
@@ -217,7 +230,7 @@ mod tests {
         let metrics = TaskMetrics { rows: 12_345, bytes: 2_048, elapsed_ms: 4_250, ..TaskMetrics::default() };
         let mut html = String::new();
         let running = Running { task, app_id: HOSTILE.to_owned(), cores: 1, metrics, is_stopping: false };
-        write_tasks(&mut html, std::slice::from_ref(&running));
+        write_tasks(&mut html, std::slice::from_ref(&running), None);
         assert_sound(&html);
         for expected in ["Running tasks (1)", "stage 2, task 3", "12,345", "2.0 KiB", "4.2 s"] {
             assert!(html.contains(expected), "{expected} is not in {html}");
@@ -225,10 +238,16 @@ mod tests {
         assert!(!html.contains("stopping"), "{html}");
         let of_ended = Running { is_stopping: true, ..running.clone() };
         html.clear();
-        write_tasks(&mut html, &[running, of_ended]);
+        write_tasks(&mut html, &[running, of_ended], None);
         assert_sound(&html);
         assert!(html.contains("Running tasks (1)<small>1 stopping</small>"), "{html}");
         assert_eq!(html.matches("stopping: not needed any more").count(), 1, "{html}");
+    }
+
+    #[test]
+    fn an_application_links_to_its_page_at_the_master() {
+        let link = "<a href=\"http://m1:8080/applications/app-1\">app-1</a>";
+        assert_eq!([Some("http://m1:8080/"), None].map(|pages| application("app-1", pages)), [link, "app-1"]);
     }
 
     #[test]
