@@ -50,31 +50,31 @@ pub fn remedy(fault: &Fault) -> &'static str {
         "retention" => "keep the versions, or accept the loss that the message describes with --allow-loss",
         "no-warehouse" => "run it beside a job.toml, or add --job job.toml or --warehouse DIR",
         "delta-overtaken" => "do not run the same job from two places at once; submit it again",
-        "bad-file" => "do what the message says, or replace the file that it names; nothing was committed",
+        "bad-file" => "do what the message says, or replace the file that it names; this step committed nothing",
         "delta-log" => {
             "restore the file that the message names from a copy of the table; the table cannot be read without it"
         }
         "source-value" => {
-            "correct the data in the database, or read it with a `query` that casts it or leaves it out; nothing was \
-             committed"
+            "correct the data in the database, or read it with a `query` that casts it or leaves it out; this step \
+             committed nothing"
         }
         "source-table" | "source-column" => {
             "check the name against the database, and that the connection's user may see it there"
         }
         "source-topic" => "check the name of the topic, and that the connection's user may describe and read it",
         "source-incomplete" => {
-            "let the database log whole rows, and pass over the changes that are there already with mode = \"drop\"; nothing \
-             was committed"
+            "let the database log whole rows, and pass over the changes that are there already with mode = \"drop\"; this \
+             step committed nothing"
         }
         "source-resource" => "give the database more connections, memory or disk, or the source fewer `partitions`",
         "source-snapshot" => "submit the job again",
         "source-locked" => "submit the job again when the change of the table is done",
         "bad-record" => {
-            "correct the data, or read the source with mode = \"permissive\" or \"drop\"; nothing was committed"
+            "correct the data, or read the source with mode = \"permissive\" or \"drop\"; this step committed nothing"
         }
-        "csv-header" => "give the source the columns that the files have; nothing was committed",
+        "csv-header" => "give the source the columns that the files have; this step committed nothing",
         "malformed-records" => {
-            "compare format, schema and options of the source with the files, or set max_malformed; nothing was committed"
+            "compare format, schema and options of the source with the files, or set max_malformed; this step committed nothing"
         }
         "write-columns" => {
             "name the columns as the table has them, or let the table change with evolve = \"add_columns\" or \
@@ -99,16 +99,20 @@ pub fn remedy(fault: &Fault) -> &'static str {
         "columns-changed" if fault.class == ErrorClass::DataQuality => OPTIONS,
         "merge-null" => "correct the data, or leave such rows out as the message says",
         "merge-ambiguous" => {
-            "correct the data, or order the rows with another column in `sequence_by`; nothing was committed"
+            "correct the data, or order the rows with another column in `sequence_by`; this step committed nothing"
         }
         "merge-duplicate-target" | "scd2-overlap" => {
-            "correct the rows of the table that the message names; nothing was committed"
+            "correct the rows of the table that the message names; this step committed nothing"
         }
-        "empty-snapshot" => "find out whether the source was complete; nothing was committed",
-        "scd2-late" | "scd2-incomplete" => "set `late` as the message says, or correct the data; nothing was committed",
+        "empty-snapshot" => "find out whether the source was complete; this step committed nothing",
+        "scd2-late" | "scd2-incomplete" => {
+            "set `late` as the message says, or correct the data; this step committed nothing"
+        }
         "contract" => "correct the query or the data; or change `columns`, which readers of the table may rely on",
-        "stale" => "find out why no newer data has arrived, or raise fresh_within; nothing was committed",
-        "constraint" => "correct the data: the table's own constraint holds for every writer; nothing was committed",
+        "stale" => "find out why no newer data has arrived, or raise fresh_within; this step committed nothing",
+        "constraint" => {
+            "correct the data: the table's own constraint holds for every writer; this step committed nothing"
+        }
         "source-files" | "source-database" | "object-not-found" | "file-not-found" => {
             "check the path, the bucket or the database that job.toml names"
         }
@@ -141,7 +145,9 @@ const fn by_class(class: ErrorClass) -> &'static str {
         ErrorClass::Resource => "free or add memory, disk or cores, then submit the job again",
         ErrorClass::Unavailable => "check that the named service is running and reachable, then submit the job again",
         ErrorClass::Cancelled => "nothing to do: it was ended on request",
-        ErrorClass::DataQuality => "correct the data, or change the action of the expectation; nothing was committed",
+        ErrorClass::DataQuality => {
+            "correct the data, or change the action of the expectation; this step committed nothing"
+        }
         ErrorClass::Denied => "check the credentials and the rights of the user they belong to",
         ErrorClass::Internal => "this is a bug: report it with the output of lake-submit --logs",
     }

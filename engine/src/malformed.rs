@@ -90,7 +90,7 @@ impl Malformed {
         }
         let example = self.example.as_deref().map(|example| format!(", such as {example}")).unwrap_or_default();
         let message = format!(
-            "source '{}': {} of {} are malformed{example}; nothing was committed; {remedy}",
+            "source '{}': {} of {} are malformed{example}; this step committed nothing; {remedy}",
             self.source,
             count(malformed),
             counted(read, "record")

@@ -95,7 +95,7 @@ async fn look_at_ages(run: &Run, index: usize, table: &Table, target: &Snapshot)
     let needed = if has_column { inputs::Needed::Rows } else { inputs::Needed::Columns };
     let inputs = inputs::register(planning, table, &session, Some(target), needed).await?;
     let looking = freshness::Looking { run, runner: &*run.runner, table, target: Some(target), session: &session };
-    for text in &looking.check(&inputs).await?.warnings {
+    for text in &Box::pin(looking.check(&inputs)).await?.warnings {
         run.report(index, StepEvent::Noted { text, is_warning: true });
     }
     Ok(())

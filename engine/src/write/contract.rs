@@ -114,7 +114,7 @@ pub(super) fn enforce(table: &Table, written: &Written) -> Result<()> {
     let broken: Vec<String> = broken.collect();
     let Some(first) = table.contract.first().filter(|_| !broken.is_empty()) else { return Ok(()) };
     let message = format!(
-        "'columns' of table {} promises values that are NULL: {}; nothing was committed",
+        "'columns' of table {} promises values that are NULL: {}; this step committed nothing",
         table.name,
         broken.join(", ")
     );

@@ -229,7 +229,7 @@ pub(crate) fn enforce(table: &Table, written: &Written) -> Result<()> {
     if failed.is_empty() {
         return contract::enforce(table, written);
     }
-    let message = format!("{}; nothing was committed", failed.join("; "));
+    let message = format!("{}; this step committed nothing", failed.join("; "));
     Err(EngineError::new(ErrorClass::DataQuality, "expectation", message))
 }
 
@@ -444,7 +444,8 @@ mod tests {
             ExpectationCount { name, action, checked: 795_872, violations: 79_917, samples: Samples::default() };
         let written = Written { expectations: vec![count], ..Written::default() };
         let error = enforce(&table, &written).unwrap_err();
-        let expected = "expectation 'positive' (a > 0) is violated by 79,917 of 795,872 rows; nothing was committed";
+        let expected =
+            "expectation 'positive' (a > 0) is violated by 79,917 of 795,872 rows; this step committed nothing";
         assert_eq!(error.to_string(), expected);
     }
 
@@ -467,7 +468,7 @@ mod tests {
             for (at_most, violations, limit) in [(rows(7), 8, "7"), (share(250), 26, "2.5%"), (share(0), 1, "0%")] {
                 let expected = format!(
                     "expectation 'positive' (a > 0) is violated by {violations} of 1,000 rows, more than at_most = {limit} \
-                     allows; nothing was committed"
+                     allows; this step committed nothing"
                 );
                 assert_eq!(refused(action, at_most, violations), Some(expected));
             }

@@ -158,7 +158,7 @@ fn failed() -> ApplicationRecord {
     let fault = Fault::new(
         ErrorClass::DataQuality,
         "expectation",
-        "table silver.products: expectation has_category (category <> '') is violated by 12 of 412 rows; nothing was committed",
+        "table silver.products: expectation has_category (category <> '') is violated by 12 of 412 rows; this step committed nothing",
     );
     summary.failure = Some(fault.clone());
     let mut steps = steps(start_ms, 40, 3);

@@ -173,7 +173,8 @@ async fn each_row_is_in_the_table_or_its_quarantine_once_wherever_drivers_of_run
             let expected = runs.iter().flatten().filter(|(_, at, _)| (*at > 2) == is_good);
             let mut expected: Vec<String> = expected.map(|(id, at, _)| format!("{id}|{at}")).collect();
             expected.sort();
-            let found: Vec<String> = job.rows(table).await.iter().map(|row| row[..3].to_owned()).collect();
+            let found: Vec<String> =
+                job.rows(table).await.iter().map(|row| row.split('|').take(2).collect::<Vec<_>>().join("|")).collect();
             assert_eq!(found, expected, "{table}, seed {seed}");
         }
     }

@@ -66,7 +66,7 @@ async fn rows_without_a_promised_value_are_not_committed() {
     let holes = promised("SELECT nullif(id, 2) AS id, word FROM numbers", COLUMNS);
     let refused = run(&folder, &holes, 2).await.unwrap_err();
     assert_eq!((refused.class(), refused.code()), (ErrorClass::DataQuality, "contract"), "{refused}");
-    assert!(refused.to_string().contains("'id' in 1 of 3 rows; nothing was committed"), "{refused}");
+    assert!(refused.to_string().contains("'id' in 1 of 3 rows; this step committed nothing"), "{refused}");
     assert_eq!(rows(&folder).await.len(), 3);
     // An expectation may leave them out.
     let expect = "[[table.expect]]\nname = \"known\"\ncheck = \"id IS NOT NULL\"\naction = \"drop\"";

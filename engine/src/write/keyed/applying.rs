@@ -67,7 +67,7 @@ impl<R: Rule> Applying<'_, R> {
                 _ => "the expectations leave no row of the input",
             };
             let message = format!(
-                "{found}, and missing = \"{missing}\" would {effect} table {name}; nothing was committed; {remedy}"
+                "{found}, and missing = \"{missing}\" would {effect} table {name}; this step committed nothing; {remedy}"
             );
             return Err(self.mode.located(EngineError::new(ErrorClass::DataQuality, "empty-snapshot", message)));
         }

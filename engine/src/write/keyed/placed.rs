@@ -72,7 +72,7 @@ async fn check_once(decided: &Staged, writer: &Writer<'_>) -> Result<()> {
         return Ok(());
     }
     let message = format!(
-        "a row of table {} matches several rows that it is compared with: expected one at most; nothing was committed",
+        "a row of table {} matches several rows that it is compared with: expected one at most; this step committed nothing",
         writer.table
     );
     Err(EngineError::new(ErrorClass::DataQuality, "matched-twice", message))

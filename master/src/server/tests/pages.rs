@@ -41,8 +41,8 @@ async fn every_page_of_the_navigation_is_there_and_none_takes_what_it_cannot_mea
     let get = async |path: &str| http_get(cluster.http_address(), path).await;
     for (path, expected) in [
         ("/", "No worker is registered."),
-        ("/tables", "No step has written or read"),
-        ("/lineage", "No step has read or written"),
+        ("/tables", "No table matches."),
+        ("/lineage", "No table matches."),
         ("/history", "No application matches."),
         ("/environment", "master 1"),
     ] {

@@ -161,7 +161,7 @@ impl HistoryDecider {
         let (column, value) = (self.batches.name(*sequence), self.batches.shown(*sequence, event));
         let message = format!(
             "the input has a row for {key} with {column} = {value}, and table {} has others of this key that are as new or \
-             newer; nothing was committed; late = \"ignore\" leaves such rows out",
+             newer; this step committed nothing; late = \"ignore\" leaves such rows out",
             common.table
         );
         Err(EngineError::new(ErrorClass::DataQuality, "scd2-late", message))

@@ -77,7 +77,7 @@ pub(super) struct Found {
     /// The column of numbers or dates in which a word marks a record as a total, which is left out.
     #[serde(default)]
     totals: Option<String>,
-    /// Where the driver has not seen the headers of all files.
+    /// The header of the first file, when the driver has not seen those of all files.
     #[serde(default)]
     first_header: Option<FirstHeader>,
 }
@@ -191,7 +191,7 @@ fn settle(
     let is_found = declared_options.delimiter.is_none() && options.delimiter.is_some_and(|found| found != ',');
     let is_sampled = !(is_declared || are_all_files && samples.iter().all(|sample| sample.is_whole));
     let mut found = Found { trims: dialect.trims, is_sampled, ..Found::default() };
-    // Jobs over other files may leave the totals out themselves, by a column of texts that their tables have.
+    // Files with commas keep their totals, because jobs that exist leave them out by a column of texts.
     let mut cut = None;
     if is_found && !is_declared {
         (cut, found.totals) = footer::without_totals(samples, &CsvFormat::new(&options, &found, false)?)?.unzip();
