@@ -118,8 +118,11 @@ async fn small_files_are_merged_beside_the_rounds() {
     let body = SHOP.split("[[table]]").take(2).collect::<Vec<_>>().join("[[table]]");
     let job = Job { folder: &folder, version: 2, body: &body };
     let log = folder.path().join("lake/bronze/orders/_delta_log");
+    // Without a file the job fails at its start.
+    arrives(&folder, "1.csv", "1,1.5\n");
     while_it_runs(&job, async |mut shown: Shown| {
-        for file in 1..=20 {
+        shown.has_written("bronze.orders", 1).await;
+        for file in 2..=20 {
             arrives(&folder, &format!("{file}.csv"), &format!("{file},1.5\n"));
             shown.has_written("bronze.orders", file).await;
         }
