@@ -308,6 +308,6 @@ mod tests {
         let error = source("a", &[("f", 9, 10)]).within(None).unwrap_err();
         assert_eq!((error.class(), error.code()), (ErrorClass::DataQuality, "malformed-records"));
         let text = error.to_string();
-        assert!(text.starts_with("source 'a': 9 of 10 records are malformed, such as f is wrong; nothing"), "{text}");
+        assert!(text.starts_with("source 'a': 9 of 10 records are malformed, such as f is wrong; this step"), "{text}");
     }
 }
