@@ -105,7 +105,8 @@ fn a_bank_statement_is_read_below_its_titles_and_without_its_total() -> Result<(
     fs::write(folder.join("giro.csv"), format!("{titles}Buchungstag;Name;Zweck;Betrag\r\n{rows_below}"))?;
     next(&init(folder, &["giro.csv"])?.succeeded()?)?;
     assert_eq!(rows(folder, "bronze.giro")?.len(), 2);
-    assert_eq!(rows(folder, "gold.giro_summary")?, [json!(["2", "1960.99"])]);
+    let gold = rows(folder, "gold.giro_by_day")?;
+    assert_eq!(gold, [json!(["2025-12-01", "1", "-1250"]), json!(["2025-12-31", "1", "3210.99"])]);
     Ok(())
 }
 
