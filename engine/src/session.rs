@@ -28,7 +28,7 @@ use crate::plain_not_in::PlainNotIn;
 use crate::plain_text::PlainText;
 use crate::short_decimals::ShortDecimals;
 use crate::short_times::ShortTimes;
-use crate::spark::{CountedSets, MarkedRows};
+use crate::spark::{self, CountedSets, MarkedRows};
 use crate::stores::Stores;
 use crate::switches::Switches;
 use crate::text_decimal::TextDecimals;
@@ -155,6 +155,20 @@ pub fn session_at(
     moment: DateTime<Utc>,
 ) -> SessionContext {
     SessionContext::new_with_state(builder(config, runtime, stores, moment).build())
+}
+
+/// A session as [`session_at`] has it, but its SQL is Spark's, and times without a zone are in `time_zone`.
+///
+/// # Errors
+/// `invalid-job` when there is no such zone.
+pub(crate) fn spark_at(
+    config: SessionConfig,
+    runtime: Arc<RuntimeEnv>,
+    stores: Arc<Stores>,
+    moment: DateTime<Utc>,
+    time_zone: Option<&str>,
+) -> crate::Result<SessionContext> {
+    spark::session_of(config, time_zone, |config| builder(config, runtime, stores, moment))
 }
 
 /// What a session of [`session_at`] is made of, for those that have more.

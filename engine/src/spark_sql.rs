@@ -23,7 +23,7 @@ use lake_job::walk::{Tree, each_expression_mut};
 use lake_job::{Language, strftime};
 
 use crate::missing_columns::{Missing, missing};
-use crate::session::session_at;
+use crate::session::{session_at, spark_at};
 use crate::spark::UsingJoins;
 use crate::stores::Stores;
 use crate::{new_rows, spark, titles};
@@ -50,7 +50,7 @@ pub(crate) fn session_in(
 ) -> crate::Result<SessionContext> {
     match language {
         Language::DataFusion => Ok(session_at(config, runtime, stores, moment)),
-        Language::Spark => spark::session_at(config, runtime, stores, moment, time_zone),
+        Language::Spark => spark_at(config, runtime, stores, moment, time_zone),
     }
 }
 

@@ -145,7 +145,7 @@ mod tests {
     use super::*;
     use crate::codec::{codec, decode_plan, encode_plan};
     use crate::stores::{Profiles, Stores};
-    use crate::{session, spark, spark_sql};
+    use crate::{session, spark_sql};
 
     /// Calls with their values for the rows of `t`, over `ORDER BY id` and over `ORDER BY id DESC`.
     const CALLS: [(&str, &str, &str); 14] = [
@@ -171,7 +171,7 @@ mod tests {
         let stores = Arc::new(Stores::new(Profiles::default()));
         let moment = DateTime::UNIX_EPOCH;
         let first = session::session_at(config.clone(), runtime.clone(), stores.clone(), moment);
-        let second = spark::session_at(config.clone(), runtime, stores, moment, None).unwrap();
+        let second = session::spark_at(config.clone(), runtime, stores, moment, None).unwrap();
         let columns: [(&str, ArrayRef); 2] = [
             ("id", Arc::new(Int64Array::from(vec![1, 2, 3, 4]))),
             ("x", Arc::new(Int64Array::from(vec![Some(1), None, Some(3), None]))),

@@ -21,9 +21,9 @@ use super::share::Share;
 use super::{AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, WarehouseOptions, with_definition};
 use crate::catalog::{Found, Grants, Right, Scope, Stored, Tables, User};
 use crate::delta::Snapshot;
-use crate::session::{local_config, runtime, session_at};
+use crate::session::{local_config, runtime, session_at, spark_at};
 use crate::stores::{Profiles, RetryLimit, Stores, parse_url};
-use crate::{EngineError, Result, spark};
+use crate::{EngineError, Result};
 
 /// How long names and columns are taken from memory.
 const FRESH: Duration = Duration::from_secs(1);
@@ -243,7 +243,7 @@ impl Warehouse {
             Language::Spark => {
                 // Each step of a data frame is a query over the one below, and keeps the order of its rows.
                 let config = config.set_bool("datafusion.optimizer.enable_round_robin_repartition", false);
-                spark::session_at(config, runtime, stores, Utc::now(), time_zone)
+                spark_at(config, runtime, stores, Utc::now(), time_zone)
             }
         }
     }

@@ -25,9 +25,9 @@ use crate::delta::ledger::describe;
 use crate::delta::replace::gives_other_answers;
 use crate::delta::{DeltaTableProvider, Snapshot, Wanted, as_it_was, readable_since, version_of};
 use crate::missing_columns::missing;
-use crate::session::local_config;
+use crate::session::{local_config, spark_at};
 use crate::sql_type::sql_type;
-use crate::{EngineError, Result, spark, spark_sql};
+use crate::{EngineError, Result, spark_sql};
 
 /// What the rows of a version are asked for.
 const QUERY: &str = "SELECT 1 FROM this";
@@ -188,7 +188,7 @@ impl<'a> Trial<'a> {
 
     async fn ask(&self, was: Snapshot) -> Result<Answer> {
         let (config, version) = (local_config(self.wanted.limits.cores()), was.version());
-        let session = spark::session_at(config, self.runtime.clone(), was.stores().clone(), self.moment, None)?;
+        let session = spark_at(config, self.runtime.clone(), was.stores().clone(), self.moment, None)?;
         session.register_table(TABLE, Arc::new(DeltaTableProvider::new(was)))?;
         let plan = match Box::pin(spark_sql::plan(&session.state(), self.query.clone())).await {
             Ok(plan) => plan,

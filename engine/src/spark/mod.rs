@@ -65,12 +65,10 @@ mod views;
 use std::sync::Arc;
 
 use arrow::array::timezone::Tz;
-use chrono::{DateTime, Utc};
 use datafusion::common::DFSchema;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::error::{DataFusionError, Result};
-use datafusion::execution::runtime_env::RuntimeEnv;
-use datafusion::execution::session_state::SessionState;
+use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::optimizer::OptimizerRule;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
@@ -87,8 +85,7 @@ pub(crate) use self::time_windows::FUNCTION as WINDOW;
 pub(crate) use self::using_joins::UsingJoins;
 use crate::error::words::IN_BACKTICKS;
 use crate::missing_columns::missing;
-use crate::stores::Stores;
-use crate::{EngineError, new_rows, session, titles};
+use crate::{EngineError, new_rows, titles};
 
 /// The zone of jobs that name none.
 const DEFAULT_ZONE: &str = "UTC";
@@ -102,16 +99,14 @@ pub(crate) fn is_spoken(state: &SessionState) -> bool {
     state.config().get_extension::<Spoken>().is_some()
 }
 
-/// A session as [`session::session_at`] has it, but its SQL is Spark's, and times without a zone are in `time_zone`.
+/// The session that `builder` begins with this configuration, but its SQL is Spark's, and times without a zone are in `time_zone`.
 ///
 /// # Errors
 /// `invalid-job` when there is no such zone.
-pub(crate) fn session_at(
+pub(crate) fn session_of(
     config: SessionConfig,
-    runtime: Arc<RuntimeEnv>,
-    stores: Arc<Stores>,
-    moment: DateTime<Utc>,
     time_zone: Option<&str>,
+    builder: impl FnOnce(SessionConfig) -> SessionStateBuilder,
 ) -> crate::Result<SessionContext> {
     let time_zone = time_zone.unwrap_or(DEFAULT_ZONE);
     if time_zone.parse::<Tz>().is_err() {
@@ -128,7 +123,7 @@ pub(crate) fn session_at(
         // A LIMIT over an ordered subquery takes its first rows.
         .set_bool("datafusion.sql_parser.enable_subquery_sort_elimination", false)
         .with_extension(Arc::new(Spoken));
-    let mut builder = session::builder(config, runtime, stores, moment)
+    let mut builder = builder(config)
         .with_optimizer_rule(Arc::new(totals::Sums))
         .with_physical_optimizer_rule(Arc::new(lambda_places::LambdaPlaces));
     let functions = functions::all();

@@ -2,6 +2,7 @@
 
 use arrow::array::RecordBatch;
 use arrow::util::display::{ArrayFormatter, FormatOptions};
+use chrono::DateTime;
 use datafusion::datasource::MemTable;
 use datafusion::physical_plan::collect;
 use tempfile::TempDir;
@@ -11,8 +12,8 @@ use self::functions::FUNCTIONS;
 use self::recorded::RECORDED;
 use super::*;
 use crate::codec::{codec, decode_plan, encode_plan};
-use crate::spark_sql;
-use crate::stores::Profiles;
+use crate::stores::{Profiles, Stores};
+use crate::{session, spark_sql};
 
 mod answers;
 mod as_of;
@@ -33,7 +34,7 @@ impl Spark {
         let runtime = session::runtime(64 << 20, spill.path()).unwrap();
         let stores = Arc::new(Stores::new(Profiles::default()));
         let moment = "2026-07-01T00:00:00Z".parse().unwrap();
-        let session = session_at(session::local_config(1), runtime, stores, moment, time_zone).unwrap();
+        let session = session::spark_at(session::local_config(1), runtime, stores, moment, time_zone).unwrap();
         let spark = Self { session, _spill: spill };
         let orders = "SELECT CAST(order_id AS INT) AS order_id, customer, ordered, shipped, items,
                              CAST(total AS DECIMAL(10,2)) AS total, note AS Note
@@ -234,7 +235,7 @@ async fn a_time_without_a_known_name_is_an_error_of_the_letter_z() {
 async fn a_job_has_one_zone_and_one_now() {
     let spark = Spark::new(Some("Europe/Berlin")).await;
     assert_eq!(spark.answer("CAST(now() AS STRING)").await.unwrap(), "2026-07-01 02:00:00");
-    let other = session_at(
+    let other = session::spark_at(
         session::local_config(1),
         spark.session.runtime_env(),
         Arc::new(Stores::new(Profiles::default())),

@@ -9,6 +9,7 @@ pub(crate) mod runs;
 pub(crate) mod strip;
 pub(crate) mod tracks;
 
+pub(crate) use crate::pages::html::cut;
 use crate::pages::html::{Html, element, text};
 use crate::pages::layout::{Point, Size};
 
@@ -63,16 +64,6 @@ pub(crate) fn line(class: &str, from: Point, to: Point) -> Html {
 
 pub(crate) fn hint_of(hint: &str) -> Vec<Html> {
     if hint.is_empty() { Vec::new() } else { vec![element("title", &[], &[text(hint)])] }
-}
-
-/// At most so many characters; an ellipsis stands for what is cut off.
-pub(crate) fn cut(content: &str, most: usize) -> String {
-    if content.chars().count() <= most {
-        return content.to_owned();
-    }
-    let mut short: String = content.chars().take(most.saturating_sub(1)).collect();
-    short.push('…');
-    short
 }
 
 #[cfg(test)]

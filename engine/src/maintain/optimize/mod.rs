@@ -47,7 +47,7 @@ use crate::planning::estimated_scan_bytes;
 use crate::runner::local::LocalRunner;
 use crate::runner::{Query, QueryRunner, fresh_query_id};
 use crate::session::{self, Resources};
-use crate::{EngineError, Result, spark};
+use crate::{EngineError, Result};
 
 /// Bytes that are written between two commits: what a conflict costs at most.
 const COMMIT_BYTES: u64 = 4 << 30;
@@ -122,7 +122,7 @@ async fn optimize_by(
     let condition = match &options.condition {
         Some(text) => {
             let now = Utc::now();
-            let session = spark::session_at(session::local_config(1), runtime.clone(), stores.clone(), now, None)?;
+            let session = session::spark_at(session::local_config(1), runtime.clone(), stores.clone(), now, None)?;
             let state = session::state_at(&session, now);
             let predicate = parse_predicate(&state, &table, text)?;
             let schema = DFSchema::try_from(table.scan_schema().as_ref().clone()).map_err(EngineError::from)?;

@@ -109,7 +109,7 @@ async fn the_queries_of_tpch_have_the_same_operators_in_both_versions() {
     let stores = Arc::new(Stores::new(Profiles::default()));
     let (config, moment) = (|| session::cluster_config(4), DateTime::UNIX_EPOCH);
     let first = session::session_at(config(), runtime.clone(), stores.clone(), moment);
-    let second = session_at(config(), runtime, stores, moment, None).unwrap();
+    let second = session::spark_at(config(), runtime, stores, moment, None).unwrap();
     for (name, rows, columns) in TABLES {
         let table = table(rows, columns);
         first.register_table(name, table.clone()).unwrap();

@@ -4,11 +4,20 @@ use lake_proto::{ErrorClass, Fault, quantity};
 
 use super::{Html, element, text, under};
 use crate::findings::duration;
-use crate::pages::draw::cut;
 use crate::pages::state::Mark;
 
 /// Letters of a message in a list.
 const MOST_LETTERS: usize = 200;
+
+/// At most so many characters; an ellipsis stands for what is cut off.
+pub(crate) fn cut(content: &str, most: usize) -> String {
+    if content.chars().count() <= most {
+        return content.to_owned();
+    }
+    let mut short: String = content.chars().take(most.saturating_sub(1)).collect();
+    short.push('…');
+    short
+}
 
 /// The name of a state as a coloured badge. The colour repeats what the word says.
 pub(crate) fn badge(state: &str, (colour, _): Mark) -> Html {
