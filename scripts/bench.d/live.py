@@ -40,8 +40,8 @@ UPDATE events SET n = nextval('changes'), at = clock_timestamp() WHERE id = :id;
 Figures = dict[str, Any]
 
 
-def live(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
-    """Latency at a fixed rate, then what was changed and sent before the job began."""
+def live(arguments: argparse.Namespace, scratch: pathlib.Path, debezium: pathlib.Path | None) -> Figures:
+    """Latency at a fixed rate, then what was changed and sent before the job began. `debezium` is a Python that has its engine."""
     appended = followed(scratch / "append", "append", INSERT, 1, arguments.minutes)
     # Each round of a merge writes files again: an hour of it would fill a disk.
     merged = followed(scratch / "merge", "merge", UPDATE, KEYS, 1)
@@ -51,12 +51,10 @@ def live(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
            for part, value in zip(("p50", "p99"), found["all"])},
         # Less than the rate, where this host is busy with other things.
         "changes_made_per_s": appended["changes"] / (60 * arguments.minutes), **long_run(appended)}
-    rates = {**changes_a_second(arguments, scratch / "changes"), "records_per_s": records_a_second(arguments, scratch / "topic")}
+    rates = changes_a_second(arguments, scratch / "changes", debezium)
+    rates["records_per_s"] = records_a_second(arguments, scratch / "topic")
     medians = {name: statistics.median(values) for name, values in rates.items()}
     return {**figures, **medians, "runs": {"append": appended, "merge": merged, **rates}}
-
-
-SECTIONS = {"live": live}
 
 
 def followed(folder: pathlib.Path, mode: str, change: str, rows: int, minutes: int) -> Figures:
@@ -101,18 +99,21 @@ def long_run(found: Figures) -> Figures:
             "memory_growth": figures["last_mb"] / figures["early_mb"]}
 
 
-def changes_a_second(arguments: argparse.Namespace, folder: pathlib.Path) -> dict[str, list[float]]:
-    """A run that finds many changes, beside pg_recvlogical, which only takes them."""
+def changes_a_second(arguments: argparse.Namespace, folder: pathlib.Path, debezium: pathlib.Path | None) -> dict[str, list[float]]:
+    """A run that finds many changes, beside pg_recvlogical and Debezium's engine, which only take them."""
     count = arguments.rows // 10
     lake: list[float] = []
     limit: list[float] = []
+    peer: list[float] = []
     with server(folder, 1) as postgres, Cluster(folder / "cluster") as cluster:
         postgres.sql("CREATE PUBLICATION bench FOR TABLE events")
         command = [postgres.bin / "pg_recvlogical", "--dbname", postgres.url, "--slot", "bench"]
         run([*command, "--create-slot", "--plugin", "pgoutput"])
         options = ["--trigger", "once", "--conf", f"warehouse.root={folder / 'warehouse'}"]
         cluster.submit(JOBS / "live-append.toml", *options)
-        for _ in range(arguments.runs):
+        for number in range(arguments.runs):
+            if debezium:
+                postgres.sql(f"SELECT pg_create_logical_replication_slot('debezium_{number}', 'pgoutput')")
             postgres.sql(f"INSERT INTO events SELECT n, n, clock_timestamp(), 'note number ' || n "
                          f"FROM (SELECT nextval('changes') AS n FROM generate_series(1, {count})) AS numbers")
             lake.append(count / cluster.submit(JOBS / "live-append.toml", *options))
@@ -123,7 +124,11 @@ def changes_a_second(arguments: argparse.Namespace, folder: pathlib.Path) -> dic
             run([*command, "--start", "--endpos", end, "--file", "/dev/null", "--option", "proto_version=1",
                  "--option", "publication_names=bench"])
             limit.append(count / (time.monotonic() - started))
-    return {"changes_per_s": lake, "pg_recvlogical_per_s": limit}
+            if debezium:
+                done = run([debezium, JOBS / "debezium_engine.py", postgres.port, f"debezium_{number}", "bench", count],
+                           capture_output=True, cwd=folder)
+                peer.append(float(done.stderr.split()[-1]))
+    return {"changes_per_s": lake, "pg_recvlogical_per_s": limit, **({"debezium_per_s": peer} if peer else {})}
 
 
 def records_a_second(arguments: argparse.Namespace, folder: pathlib.Path) -> list[float]:
