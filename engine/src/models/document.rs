@@ -8,13 +8,12 @@ use lake_job::ModelKind;
 use serde::{Deserialize, Serialize};
 
 use super::clusters::{Space, nearest};
+use super::forest::{Forest, Tree};
 use super::spread::Spread;
 use crate::EngineError;
 
 /// The newest format that is understood here.
 const FORMAT: u32 = 1;
-/// Rows that walk over a tree side by side.
-const ROWS: usize = 8;
 
 /// What was learned. A score is `base`, a part for each weight, and the value of one leaf of each tree. With groups it is the
 /// number of one of them.
@@ -59,116 +58,16 @@ pub(super) struct Feature {
     pub(super) spread: Option<Spread>,
 }
 
-/// Nodes by their number, from the root on. A node goes on at `left` for a missing value and for one up to `limit`, otherwise at
-/// the node after that. Where `left` is 0 the walk ends, and `value` counts.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct Tree {
-    feature: Vec<u16>,
-    /// `None`: only missing values go left.
-    limit: Vec<Option<f64>>,
-    left: Vec<u16>,
-    value: Vec<f64>,
-}
-
 /// `1 / (1 + e^-score)`.
 pub(super) fn logistic(score: f64) -> f64 {
     1.0 / (1.0 + (-score).exp())
-}
-
-impl Tree {
-    pub(super) fn add_leaf(&mut self) {
-        self.feature.push(0);
-        self.limit.push(None);
-        self.left.push(0);
-        self.value.push(0.0);
-    }
-
-    pub(super) fn set_value(&mut self, node: usize, value: f64) {
-        self.value.get_mut(node).into_iter().for_each(|old| *old = value);
-    }
-
-    /// Makes a condition of a leaf, with two new leaves; the number of the left one.
-    pub(super) fn divide(&mut self, node: usize, feature: usize, limit: Option<f64>) -> usize {
-        let left = self.left.len();
-        let number = |number: usize| u16::try_from(number).unwrap_or(u16::MAX);
-        self.feature.get_mut(node).into_iter().for_each(|old| *old = number(feature));
-        self.limit.get_mut(node).into_iter().for_each(|old| *old = limit);
-        self.left.get_mut(node).into_iter().for_each(|old| *old = number(left));
-        self.add_leaf();
-        self.add_leaf();
-        left
-    }
-
-    /// The tree as scoring walks over it. `None` when a walk would leave the tree, or never end.
-    fn walk(&self, features: usize) -> Option<Walk> {
-        let count = self.left.len();
-        if count == 0 || [self.feature.len(), self.limit.len(), self.value.len()] != [count; 3] {
-            return None;
-        }
-        let mut steps = Vec::with_capacity(count);
-        // How many steps lead to each node. Those of a node come after it.
-        let mut ways = vec![0_usize; count];
-        let conditions = self.feature.iter().copied().zip(self.limit.iter().copied());
-        for (node, ((feature, limit), left)) in conditions.zip(self.left.iter().copied()).enumerate() {
-            let next = usize::from(left);
-            if next == 0 {
-                steps.push(Step { limit: f64::INFINITY, feature: 0, left: u16::try_from(node).ok()? });
-                continue;
-            }
-            if next <= node || next + 1 >= count || usize::from(feature) >= features {
-                return None;
-            }
-            let way = ways.get(node)? + 1;
-            ways.get_mut(next..next + 2)?.iter_mut().for_each(|known| *known = way.max(*known));
-            steps.push(Step { limit: limit.unwrap_or(f64::NEG_INFINITY), feature, left });
-        }
-        Some(Walk { steps, values: self.value.clone(), length: ways.into_iter().max()? })
-    }
-}
-
-/// A tree that is asked about several rows at once. All of them take as many steps as the longest way has, and nothing is greater
-/// than the limit of a leaf, so that a row stays there. So the processor has no branch to guess, and need not wait for one row to
-/// go on with the next.
-#[derive(Debug)]
-struct Walk {
-    steps: Vec<Step>,
-    /// Of leaves.
-    values: Vec<f64>,
-    length: usize,
-}
-
-impl Walk {
-    /// Adds what the tree says of each row from `first` on, at most [`ROWS`] of them.
-    fn add_to(&self, scores: &mut [f64], first: usize, columns: &[&[f64]]) {
-        let mut nodes = [0_usize; ROWS];
-        for _ in 0..self.length {
-            for (row, node) in (first..).zip(&mut nodes) {
-                let Some(step) = self.steps.get(*node) else { continue };
-                let value = columns.get(usize::from(step.feature)).and_then(|column| column.get(row));
-                // A missing value is greater than nothing.
-                *node = usize::from(step.left) + usize::from(value.is_some_and(|value| *value > step.limit));
-            }
-        }
-        for (score, node) in scores.iter_mut().zip(&nodes) {
-            *score += self.values.get(*node).copied().unwrap_or_default();
-        }
-    }
-}
-
-/// A node, small enough for a tree to stay near the processor.
-#[derive(Debug, Clone, Copy)]
-struct Step {
-    limit: f64,
-    feature: u16,
-    /// That of a leaf is the leaf itself.
-    left: u16,
 }
 
 /// A model that can be asked.
 #[derive(Debug)]
 pub(super) struct Scorer {
     pub(super) document: Document,
-    trees: Vec<Walk>,
+    trees: Forest,
     /// Mean and deviation of each feature, for groups.
     scales: Vec<(f64, f64)>,
 }
@@ -219,7 +118,7 @@ impl Scorer {
     /// `invalid-job` when the document contradicts itself.
     pub(super) fn new(document: Document) -> Result<Self> {
         let features = document.features.len();
-        let trees: Option<Vec<Walk>> = document.trees.iter().map(|tree| tree.walk(features)).collect();
+        let trees = Forest::of(&document.trees, features);
         let trees = trees.filter(|_| [0, features].contains(&document.weights.len()));
         let scale = |feature: &Feature| Some((feature.mean?, feature.deviation.filter(|deviation| *deviation > 0.0)?));
         let scales: Option<Vec<(f64, f64)>> = match document.centers.is_empty() {
@@ -255,11 +154,7 @@ impl Scorer {
                 *score += weight * if value.is_nan() { missing } else { *value };
             }
         }
-        for tree in &self.trees {
-            for (scores, first) in scores.chunks_mut(ROWS).zip((0..).step_by(ROWS)) {
-                tree.add_to(scores, first, columns);
-            }
-        }
+        self.trees.add_to(&mut scores, columns);
         if *is_logistic {
             scores.iter_mut().for_each(|score| *score = logistic(*score));
         }

@@ -1,9 +1,9 @@
 //! Models of `[[model]]`: they learn from the rows of a step and are asked by `predict('name', …)`. Pure.
 //!
 //! `plans` puts both into queries, as functions that tasks run: `train` learns, `predict` asks. `learn` goes from rows
-//! (`examples`, whose `values` are numbers) to a `document` with what `measures` say of it. `trees` grow from `bins`, `weights`
-//! are solved for, `clusters` are moved to the middle of their rows; `chance` is the same in each run. `spread` says how rows lie,
-//! and `drift` how far others are from that.
+//! (`examples`, whose `values` are numbers) to a `document` with what `measures` say of it. `trees` grow from `bins` and are
+//! asked as a `forest`, `weights` are solved for, `clusters` are moved to the middle of their rows; `chance` is the same in each
+//! run. `spread` says how rows lie, and `drift` how far others are from that.
 //!
 //! Never here: tables and stores; which version of a model counts.
 
@@ -13,6 +13,7 @@ mod clusters;
 mod document;
 mod drift;
 mod examples;
+mod forest;
 mod learn;
 mod measures;
 mod plans;

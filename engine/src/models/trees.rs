@@ -7,7 +7,8 @@ use std::ops::Range;
 
 use super::bins::Binned;
 use super::chance::Chance;
-use super::document::{Tree, logistic};
+use super::document::logistic;
+use super::forest::Tree;
 
 /// How much of its error each tree of a boosting corrects.
 const RATE: f64 = 0.1;
