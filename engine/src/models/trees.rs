@@ -86,7 +86,7 @@ impl Ground<'_> {
         let growth = Growth {
             features: self.features,
             depth: self.depth,
-            tried: if self.is_classes { count.isqrt() } else { count / 3 }.max(1),
+            tried: self.tried(count),
             least_rows: 5,
             penalty: 0.0,
             rate: 1.0 / f64::from(self.trees.max(1)),
@@ -109,6 +109,13 @@ impl Ground<'_> {
             trees.push(growth.grow(&mut rows, &sums, &mut chance, &mut gains, |_, _| {}));
         }
         Grown { base: 0.0, trees, gains }
+    }
+
+    /// How many of the features a forest looks at for each condition. The square root, which is usual for classes, suits trees
+    /// without a limit of depth. Ours would spend most of their levels on features that say nothing.
+    fn tried(&self, features: usize) -> usize {
+        let least = if self.is_classes { features.isqrt() } else { 0 };
+        (features / 3).max(least).max(1)
     }
 
     /// Trees that each correct those before them.
@@ -237,4 +244,16 @@ fn divide(rows: &mut [u32], is_left: impl Fn(u32) -> bool) -> usize {
         }
     }
     left
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_forest_looks_at_a_third_of_many_features() {
+        let ground = |is_classes: bool| Ground { features: &[], target: &[], is_classes, trees: 1, depth: 1, seed: 0 };
+        assert_eq!([1, 5, 11, 20, 100].map(|features| ground(true).tried(features)), [1, 2, 3, 6, 33]);
+        assert_eq!([1, 5, 11, 20, 100].map(|features| ground(false).tried(features)), [1, 1, 3, 6, 33]);
+    }
 }
