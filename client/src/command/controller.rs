@@ -64,7 +64,7 @@ pub(crate) async fn run(options: &ControllerOptions) -> u8 {
 async fn look_after(options: &ControllerOptions) -> Result<(), Fault> {
     let api = Api::new(&options.api, options.namespace.as_deref())?;
     let options = submit_options(options)?;
-    let controller = Controller { masters: client(&options)?, api, options };
+    let mut controller = Controller { masters: client(&options)?, api, options };
     let mut signals = Signals::default();
     signals.catch()?;
     let mut last = String::new();
@@ -73,6 +73,12 @@ async fn look_after(options: &ControllerOptions) -> Result<(), Fault> {
         let problem = controller.look().await.err().map(|fault| lines(&headline(&fault))).unwrap_or_default();
         if problem != last && !problem.is_empty() {
             say(&problem);
+        }
+        // The file may have another token by now.
+        if !problem.is_empty()
+            && let Ok(masters) = client(&controller.options)
+        {
+            controller.masters = masters;
         }
         last = problem;
         tokio::select! {
@@ -143,10 +149,7 @@ impl Controller {
         }
         match Box::pin(self.begin(object, id)).await {
             Ok(state) => Ok(state),
-            // No change of the object helps: it is tried again with the next look.
-            Err(failed) if matches!(failed.first().class, ErrorClass::Unavailable | ErrorClass::Resource) => {
-                Err(failed.first().clone())
-            }
+            Err(failed) if is_tried_again(failed.first()) => Err(failed.first().clone()),
             Err(failed) => Ok(object.refused(failed.first())),
         }
     }
@@ -177,10 +180,37 @@ impl Controller {
     }
 }
 
+/// Whether the fault is one of the cluster or of the controller's token. No change of the object helps then, so the next look
+/// tries again.
+fn is_tried_again(fault: &Fault) -> bool {
+    let is_about_token = fault.code.starts_with("token-") || fault.code == "role";
+    is_about_token || matches!(fault.class, ErrorClass::Unavailable | ErrorClass::Resource)
+}
+
 /// Nothing is wrong when there is nothing to end any more.
 fn is_gone<T>(answer: Result<T, Fault>) -> Result<(), Fault> {
     match answer {
         Err(fault) if fault.class != ErrorClass::NotFound => Err(fault),
         _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_object_does_not_fail_because_of_the_token_of_the_controller() {
+        for (class, code, expected) in [
+            (ErrorClass::Denied, "token-unknown", true),
+            (ErrorClass::Denied, "token-expired", true),
+            (ErrorClass::Denied, "role", true),
+            (ErrorClass::InvalidJob, "token-file", true),
+            (ErrorClass::Unavailable, "no-master", true),
+            (ErrorClass::Denied, "grant", false),
+            (ErrorClass::InvalidJob, "missing-key", false),
+        ] {
+            assert_eq!(is_tried_again(&Fault::new(class, code, "refused")), expected, "{code}");
+        }
     }
 }
