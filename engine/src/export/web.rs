@@ -84,6 +84,24 @@ mod tests {
     use crate::stores::Profiles;
 
     #[test]
+    fn a_refusal_is_shown_unless_it_may_repeat_a_name_or_a_password() {
+        let shown = |header: &'static str, answer: &str| {
+            let mut value = reqwest::header::HeaderValue::from_static(header);
+            value.set_sensitive(true);
+            let mut sent = HeaderMap::new();
+            sent.insert(reqwest::header::AUTHORIZATION, value);
+            said(&sent, answer.as_bytes())
+        };
+        // The name is ann, and the password open&sesame.
+        let login = "Basic YW5uOm9wZW4mc2VzYW1l";
+        assert_eq!(shown(login, "row 2 has no email"), " and said: row 2 has no email");
+        for answer in ["wrong: open&sesame", "wrong: open%26sesame", "ann is not known", login] {
+            assert_eq!(shown(login, answer), "", "{answer}");
+        }
+        assert_eq!(shown("Basic not base64", "row 2 has no email"), "");
+    }
+
+    #[test]
     fn an_address_that_is_none_of_the_web_is_refused_in_words_about_the_export() {
         let error = Server::new(&Stores::new(Profiles::default()), "clickhouse://ch.example:9000", &[]).err().unwrap();
         assert_eq!((error.class(), error.code()), (ErrorClass::InvalidJob, "http-refused"));

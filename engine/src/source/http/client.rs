@@ -6,6 +6,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use chrono::Utc;
 use lake_job::{HttpSource, Setting};
 use lake_proto::visible;
@@ -114,8 +116,10 @@ pub(crate) fn said(sent: &HeaderMap, body: &[u8]) -> String {
     let mut text = String::from_utf8_lossy(body).into_owned();
     for value in sent.values().filter(|value| value.is_sensitive() && !value.is_empty()) {
         let value = String::from_utf8_lossy(value.as_bytes()).into_owned();
-        if value.get(..6).is_some_and(|kind| kind.eq_ignore_ascii_case("basic ")) {
-            // It has a password that may come back in another form.
+        if let Some((kind, login)) = value.split_once(' ')
+            && kind.eq_ignore_ascii_case("basic")
+            && may_repeat(&text, login.trim())
+        {
             return String::new();
         }
         text = text.replace(&value, "…");
@@ -129,6 +133,22 @@ pub(crate) fn said(sent: &HeaderMap, body: &[u8]) -> String {
         return String::new();
     }
     format!(" and said: {}", visible::one_line(&text))
+}
+
+/// Whether the text may have a part of a `login` of the scheme Basic. Some servers take their key as the name. Both parts may come
+/// back escaped, so what is looked for is their longest run of letters and digits, which no escape changes.
+fn may_repeat(text: &str, login: &str) -> bool {
+    let Ok(bytes) = STANDARD.decode(login) else { return true };
+    let plain = String::from_utf8_lossy(&bytes);
+    let parts = plain.splitn(2, ':').chain([login]);
+    for part in parts.filter(|part| !part.is_empty()) {
+        let runs = part.split(|letter: char| !letter.is_ascii_alphanumeric());
+        let longest: &str = runs.max_by_key(|run| run.len()).unwrap_or_default();
+        if text.contains(longest) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Why a request has no answer: a fault that may pass, or the refusal of an address.
