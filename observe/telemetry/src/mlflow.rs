@@ -1,5 +1,6 @@
 //! Models that runs have trained, for a tracking server of MLflow (REST API 2.0). Edge: sends them.
 
+use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use reqwest::{Method, Url};
 use serde_json::{Value, json};
 
 use crate::config::{self, below};
-use crate::post::{self, Address, Habits, Http, Post, Receipt, Slot};
+use crate::post::{self, Address, Found, Habits, Http, Post, Receipt, Slot};
 
 /// A server writes each part of a version into its database, and the last step of a run may be the one that trains.
 const HABITS: Habits = Habits {
@@ -101,7 +102,7 @@ impl Server {
             "start_time": trained.trained_at_ms,
             "tags": [tag("lake.run_id", &trained.run_id), tag("lake.table", &trained.table)],
         });
-        let run = self.call("runs/create", &run).await?;
+        let run = self.create("runs/create", &run, || self.find_run(&experiment, trained)).await?;
         let (run_id, artifacts) = (text(&run, "/run/info/run_id")?, text(&run, "/run/info/artifact_uri")?);
         let at = trained.trained_at_ms;
         let measure = |(key, value): &(String, f64)| json!({"key": key, "value": value, "timestamp": at, "step": 0});
@@ -121,7 +122,27 @@ impl Server {
         // Refused from the second version on. What else may be wrong is wrong with the version, too.
         let _ = self.call("registered-models/create", &json!({"name": trained.model})).await;
         let version = json!({"name": trained.model, "source": source, "run_id": run_id});
-        self.call("model-versions/create", &version).await.map(drop)
+        self.create("model-versions/create", &version, || self.find_version(&run_id)).await.map(drop)
+    }
+
+    /// The run of this version, if the server has it.
+    async fn find_run(&self, experiment: &str, trained: &Trained) -> Found {
+        let Trained { run_id, model, trained_at_ms, .. } = trained;
+        let filter = format!(
+            "tags.`lake.run_id` = '{run_id}' AND attributes.run_name = '{model}' AND attributes.start_time = {trained_at_ms}"
+        );
+        let wanted = json!({"experiment_ids": [experiment], "filter": filter, "max_results": 1});
+        let found = self.call("runs/search", &wanted).await?;
+        Ok(found.pointer("/runs/0").map(|run| json!({"run": run}).to_string().into_bytes()))
+    }
+
+    /// The registered version of this run of MLflow, if the server has it.
+    async fn find_version(&self, run_id: &str) -> Found {
+        let path = "model-versions/search";
+        let mut url = self.url_of(path);
+        url.query_pairs_mut().append_pair("filter", &format!("run_id = '{run_id}'"));
+        let found = parsed(path, self.http.send(Method::GET, url, Vec::new()).await)?;
+        Ok(found.pointer("/model_versions/0").map(|version| json!({"model_version": version}).to_string().into_bytes()))
     }
 
     /// The id of the experiment with this name, which is made when it is not there.
@@ -146,11 +167,29 @@ impl Server {
     }
 
     async fn call(&self, path: &str, document: &Value) -> Result<Value, String> {
-        let url = below(self.url.clone(), &format!("api/2.0/mlflow/{path}"));
-        let answer = self.http.send(Method::POST, url, document.to_string().into_bytes()).await;
-        let answer = answer.map_err(|why| format!("{path}: {why}"))?;
-        serde_json::from_slice(&answer).map_err(|error| format!("{path}: {error}"))
+        let body = document.to_string().into_bytes();
+        parsed(path, self.http.send(Method::POST, self.url_of(path), body).await)
     }
+
+    /// A call that makes something new each time. It is repeated only when `find` does not find that.
+    async fn create<F: Future<Output = Found>>(
+        &self,
+        path: &str,
+        document: &Value,
+        find: impl Fn() -> F,
+    ) -> Result<Value, String> {
+        let body = document.to_string().into_bytes();
+        parsed(path, Box::pin(self.http.send_unless(Method::POST, self.url_of(path), body, find)).await)
+    }
+
+    fn url_of(&self, path: &str) -> Url {
+        below(self.url.clone(), &format!("api/2.0/mlflow/{path}"))
+    }
+}
+
+fn parsed(path: &str, answer: Result<Vec<u8>, String>) -> Result<Value, String> {
+    let answer = answer.map_err(|why| format!("{path}: {why}"))?;
+    serde_json::from_slice(&answer).map_err(|error| format!("{path}: {error}"))
 }
 
 fn text(answer: &Value, pointer: &str) -> Result<String, String> {
@@ -187,7 +226,9 @@ mod tests {
             let request = mock.next();
             let (head, body) = request.split_once("\r\n\r\n").unwrap();
             let line = head.lines().next().unwrap().trim_end_matches(" HTTP/1.1").to_owned();
-            (line, serde_json::from_str(body).unwrap())
+            let document: Value =
+                if line.starts_with("GET ") { Value::Null } else { serde_json::from_str(body).unwrap() };
+            (line, document)
         };
         (0..requests).map(request).collect()
     }
@@ -216,6 +257,29 @@ mod tests {
         assert_eq!(found[4].1, json!({"format": 1}));
         let version = json!({"name": "churn", "source": "mlflow-artifacts:/7/r/artifacts/model", "run_id": "r"});
         assert_eq!(found[7].1, version);
+    }
+
+    #[test]
+    fn what_was_made_before_its_answer_was_lost_is_not_made_again() {
+        let experiments = (200, r#"{"experiments":[{"experiment_id":"7"}]}"#);
+        let runs = (200, r#"{"runs":[{"info":{"run_id":"r","artifact_uri":"s3://ml/7/r"}}]}"#);
+        let (done, lost) = ((200, "{}"), (504, "{}"));
+        // The run was made. The version was not: it is not found, and is asked for again.
+        let found = logged(&[experiments, lost, runs, done, done, done, lost, done, done], 9);
+        let lines: Vec<String> = found.iter().map(|(line, _)| line.replace("/ml/api/2.0/mlflow/", "")).collect();
+        let expected = [
+            "POST experiments/search",
+            "POST runs/create",
+            "POST runs/search",
+            "POST runs/log-batch",
+            "POST runs/update",
+            "POST registered-models/create",
+            "POST model-versions/create",
+            "GET model-versions/search?filter=run_id+%3D+%27r%27",
+            "POST model-versions/create",
+        ];
+        assert_eq!(lines, expected);
+        assert_eq!(found[3].1.pointer("/run_id"), Some(&json!("r")));
     }
 
     #[test]

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use self::http::{Address, Http};
+pub(crate) use self::http::{Address, Found, Http};
 
 /// How long the end of a program usually may wait for what is under way.
 pub(crate) const LAST_TIME_LIMIT: Duration = Duration::from_secs(2);

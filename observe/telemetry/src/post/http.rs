@@ -1,6 +1,7 @@
 //! Documents posted over HTTP. Edge.
 
 use std::fmt;
+use std::future::{Future, Ready, ready};
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -13,6 +14,9 @@ use url::Host;
 const PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
 /// What a receiver may ask for. Meanwhile the queue fills, and what does not fit is dropped.
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+
+/// What a request has made, if anything, as the server would have answered it.
+pub(crate) type Found = Result<Option<Vec<u8>>, String>;
 
 /// Where something is posted to.
 #[derive(Clone, PartialEq, Eq)]
@@ -73,6 +77,21 @@ impl Http {
     /// # Errors
     /// As [`Self::post`].
     pub(crate) async fn send(&self, method: Method, url: Url, body: Vec<u8>) -> Result<Vec<u8>, String> {
+        self.send_unless(method, url, body, nothing_found).await
+    }
+
+    /// The same for a request that must not count twice. Before each further try, `find` looks whether only the answer was lost.
+    /// What it finds stands for that answer.
+    ///
+    /// # Errors
+    /// As [`Self::post`], and those of `find`.
+    pub(crate) async fn send_unless<F: Future<Output = Found>>(
+        &self,
+        method: Method,
+        url: Url,
+        body: Vec<u8>,
+        find: impl Fn() -> F,
+    ) -> Result<Vec<u8>, String> {
         let client = self.client()?;
         let mut pauses = PAUSES.into_iter();
         loop {
@@ -85,6 +104,9 @@ impl Http {
                 return Err(why);
             };
             tokio::time::sleep(pause.max(asked)).await;
+            if let Some(answer) = find().await? {
+                return Ok(answer);
+            }
         }
     }
 
@@ -117,6 +139,10 @@ impl Http {
         let asked = answer.headers().get(RETRY_AFTER).and_then(|value| pause_asked(value.to_str().ok()?, Utc::now()));
         Err((why, is_passing.then(|| asked.unwrap_or_default())))
     }
+}
+
+fn nothing_found() -> Ready<Found> {
+    ready(Ok(None))
 }
 
 fn client_of(address: &Address) -> Result<Client, String> {

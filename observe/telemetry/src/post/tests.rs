@@ -53,6 +53,7 @@ fn answer(mut stream: TcpStream, status: u16, document: &str) -> String {
             .to_ascii_lowercase()
             .lines()
             .find_map(|line| line.strip_prefix("content-length: ")?.parse::<usize>().ok());
+        let length = length.or(text.starts_with("GET ").then_some(0));
         if let (Some((_, body)), Some(length)) = (text.split_once("\r\n\r\n"), length)
             && body.len() >= length
         {
