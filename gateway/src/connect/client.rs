@@ -14,7 +14,7 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchReceiverStreamBuilder;
 use futures::StreamExt as _;
 use lake_engine::EngineError;
-use lake_engine::interactive::{Answer, Session, User, Warehouse};
+use lake_engine::interactive::{Answer, Prepared, Session, User, Warehouse};
 use lake_job::{Language, TableName};
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
@@ -27,7 +27,7 @@ use super::files::Files;
 use super::operation::Operation;
 use super::pipelines::{Graph, Stream};
 use super::settings::{Settings, TIME_ZONE};
-use super::statement::{DEFAULT, root_schema};
+use super::statement::{DEFAULT, begins_query, root_schema};
 use super::tables::{foreign, renamed};
 use crate::apart;
 use crate::catalog::PUBLIC;
@@ -49,6 +49,8 @@ pub(super) struct Client {
     /// What `spark.read` may open.
     pub(super) files: Arc<Files>,
     session: Held<Session>,
+    /// `spark.sql(…)` has a query checked, and the next call asks for its rows.
+    checked: Mutex<Option<Checked>>,
     settings: Mutex<Settings>,
     kept: Mutex<BTreeMap<String, Bytes>>,
     /// Temporary views, with the rows of the client that they read.
@@ -64,6 +66,14 @@ pub(super) struct Client {
     used: Mutex<Instant>,
     /// When the session ends.
     pub(super) ending: CancellationToken,
+}
+
+/// The last query whose columns were asked for.
+struct Checked {
+    text: String,
+    /// Of names without one.
+    schema: String,
+    query: Held<Prepared>,
 }
 
 impl Client {
@@ -82,6 +92,7 @@ impl Client {
             warehouse: warehouse.clone(),
             files: files.clone(),
             session: Held::new(warehouse.session_of(user, Language::Spark)?),
+            checked: Mutex::default(),
             settings: Mutex::default(),
             kept: Mutex::default(),
             views: Mutex::default(),
@@ -143,7 +154,13 @@ impl Client {
     /// What is wrong with the statement.
     pub(super) async fn columns(&self, text: &str) -> Result<SchemaRef, Fault> {
         let text = self.named(text).await?;
-        Ok(apart::prepare(&self.session, &text).await?.columns().clone())
+        let schema = self.schema();
+        let query = apart::prepare(&self.session, &text).await?;
+        let columns = query.columns().clone();
+        if !columns.fields().is_empty() && begins_query(&text) {
+            *self.checked.lock() = Some(Checked { text: text.into_owned(), schema, query });
+        }
+        Ok(columns)
     }
 
     /// A text with names of tables that the engine has.
@@ -166,11 +183,28 @@ impl Client {
     /// What is wrong with the statement. What a query meets on its way is in its rows.
     pub(super) async fn run(&self, text: &str) -> Result<Answer, Fault> {
         let text = self.named(text).await?;
-        let prepared = apart::prepare(&self.session, &text).await?;
-        Ok(match apart::run(&self.session, &prepared, Vec::new()).await? {
+        Ok(match Box::pin(self.start(&text)).await? {
             Answer::Rows(rows) if self.files.python.is_some() => Answer::Rows(in_own_task(rows)),
             answer => answer,
         })
+    }
+
+    /// A query that was just checked is not checked again. It reads the tables as they are now, as any other.
+    async fn start(&self, text: &str) -> Result<Answer, EngineError> {
+        if let Some(query) = self.take_checked(text) {
+            match apart::run(&self.session, &query, Vec::new()).await {
+                Err(error) if error.code() == "columns-changed" => {}
+                outcome => return outcome,
+            }
+        }
+        let prepared = apart::prepare(&self.session, text).await?;
+        apart::run(&self.session, &prepared, Vec::new()).await
+    }
+
+    fn take_checked(&self, text: &str) -> Option<Held<Prepared>> {
+        let schema = self.schema();
+        let checked = self.checked.lock().take_if(|checked| checked.text == text && checked.schema == schema);
+        checked.map(|checked| checked.query)
     }
 
     /// The rows of a query as a table, which runs it for each scan.

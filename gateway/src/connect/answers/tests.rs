@@ -141,6 +141,21 @@ async fn a_query_comes_back_unless_it_is_wrong_and_a_command_has_run() {
     assert!(text.contains("Comment: one\n") && text.contains("Type: MANAGED\n"), "{text}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_query_that_was_checked_reads_its_table_as_it_is_when_it_runs() {
+    let (_directory, client) = client().await;
+    run(&client, "CREATE TABLE gold.t AS SELECT 1L AS a").await.unwrap();
+    let query = "SELECT * FROM gold.t";
+    for (rows, expected) in [("2L AS a", 2), ("3L AS b, 4L AS c", 3)] {
+        sql(&client, query).await.1.unwrap();
+        run(&client, &format!("CREATE OR REPLACE TABLE gold.t AS SELECT {rows}")).await.unwrap();
+        assert_eq!(numbers(&client, query).await, [expected], "{rows}");
+    }
+    // Only a query that was kept from its check can find other columns.
+    let faults = client.warehouse.journal().all().into_iter().filter_map(|recorded| recorded.fault);
+    assert_eq!(faults.filter(|fault| fault.code == "columns-changed").count(), 1);
+}
+
 /// The first value in the second column of what a statement gives.
 async fn second(client: &Client, text: &str) -> String {
     let found = Box::pin(statement(client, text)).await.unwrap();
