@@ -1,13 +1,14 @@
 //! `spark-pipelines`: a program describes tables and the queries that fill them, and a run of it is a run of a job. Edge.
 //!
 //! Rooms: `graph` (what the program has said) with `elements` (its SQL files), `job` (the same as a job.toml), `queries` (their
-//! names and columns), `run` (where it runs, and what the program hears of it), `streams` (queries of `df.writeStream`, each a
-//! pipeline with one table).
+//! names and columns), `run` (where it runs, and what the program hears of it), `owner` (whose its new tables are), `streams`
+//! (queries of `df.writeStream`, each a pipeline with one table).
 //! Never here: how tables are filled, which is the engine's (`lake_engine::driver`).
 
 mod elements;
 mod graph;
 mod job;
+mod owner;
 mod queries;
 mod run;
 mod streams;

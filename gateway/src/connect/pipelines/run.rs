@@ -8,7 +8,7 @@ use chrono::Utc;
 use lake_engine::driver::{self, Resources, Stop};
 use lake_engine::interactive::{Masters, Right, Scope, User};
 use lake_engine::stores::Guard;
-use lake_job::{Language, LoadOptions, Pipeline, Read, SourceInput, Table, TableName};
+use lake_job::{LoadOptions, Pipeline, Read, SourceInput, Table, TableName};
 use lake_proto::masters::is_passing;
 use lake_proto::v1::submissions_client::SubmissionsClient;
 use lake_proto::v1::{ApplicationStatus, StatusRequest, StepProgress, SubmitOptions, SubmitRequest, SubmitResponse};
@@ -21,9 +21,11 @@ use lake_spark_proto::{ExecutePlanResponse, PipelineEvent, PipelineEventResult};
 use prost::Message as _;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::sleep;
+use tokio_util::task::TaskTracker;
 
 use super::graph::Graph;
 use super::job::{Job, name_of};
+use super::owner::{Handover, NewTables};
 use super::queries::written;
 use crate::apart::{self, apart};
 use crate::config::Config;
@@ -31,7 +33,6 @@ use crate::connect::client::Client;
 use crate::connect::operation::Operation;
 use crate::connect::tables::whole_name;
 use crate::connect::words::literal;
-use crate::held::Held;
 
 /// Before masters are asked again.
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
@@ -43,6 +44,8 @@ pub(crate) struct Place {
     /// And what of this host, besides the warehouse.
     guard: Guard,
     turn: Semaphore,
+    /// They wait for runs whose programs were stopped, and end with the gateway.
+    handovers: TaskTracker,
     /// Those of a cluster, which runs them if there is one.
     pub(super) masters: Option<Masters>,
 }
@@ -70,7 +73,13 @@ impl Place {
 
     /// This process.
     pub(super) fn here(resources: Resources) -> Self {
-        Self { resources, guard: Guard::default(), turn: Semaphore::new(1), masters: None }
+        Self {
+            resources,
+            guard: Guard::default(),
+            turn: Semaphore::new(1),
+            handovers: TaskTracker::new(),
+            masters: None,
+        }
     }
 }
 
@@ -118,13 +127,25 @@ pub(super) async fn fill(
     said: &mut Said,
 ) -> Result<(), Fault> {
     let Some(place) = &client.files.jobs else { return Err(Fault::internal("this gateway runs no pipelines")) };
-    let new = permitted(client, &pipeline).await?;
-    let outcome = match &place.masters {
-        Some(masters) => Box::pin(on_cluster(masters, &pipeline, operation, said)).await,
-        None => Box::pin(here(place, pipeline, operation, said)).await,
+    let names = permitted(client, &pipeline).await?;
+    let new = NewTables { warehouse: client.warehouse.clone(), user: client.user(), names };
+    let (handover, outcome) = match &place.masters {
+        Some(masters) => {
+            let submitted = Box::pin(submit(masters, &pipeline)).await?;
+            let end = Box::pin(end_of(masters.clone(), submitted.driver_id.clone()));
+            let handover = Handover::new(new, &place.handovers, end);
+            (handover, Box::pin(on_cluster(masters, &submitted, operation, said)).await)
+        }
+        None => {
+            let turn = place.turn.acquire().await;
+            let _turn = turn.map_err(|_| Fault::internal("pipelines do not run any more"))?;
+            // Here a run ends with its program.
+            let handover = Handover::new(new, &place.handovers, Box::pin(std::future::ready(())));
+            (handover, Box::pin(here(place, pipeline, operation, said)).await)
+        }
     };
     // Also those of a run that has failed later.
-    own(client, &new).await;
+    handover.finish().await;
     outcome
 }
 
@@ -190,25 +211,6 @@ fn read_besides(pipeline: &Pipeline) -> BTreeSet<TableName> {
     pipeline.tables.iter().flat_map(|table| &table.reads).filter_map(table).collect()
 }
 
-/// Gives new tables to the client, so that it can fill them again. A job makes them for the administrators.
-async fn own(client: &Client, new: &[TableName]) {
-    let User::Named(user) = client.user() else { return };
-    for table in new {
-        let given = async {
-            let session = Held::new(client.warehouse.session(Language::DataFusion)?);
-            let text = format!("ALTER TABLE {} OWNER TO \"{}\"", whole_name(table), user.replace('"', "\"\""));
-            let statement = apart::prepare(&session, &text).await?;
-            apart::run(&session, &statement, Vec::new()).await.map(drop)
-        };
-        match given.await {
-            Ok(()) => {}
-            // The run has failed before it.
-            Err(error) if error.class() == ErrorClass::NotFound => {}
-            Err(error) => tracing::warn!(%table, user, "a table of a pipeline belongs to the administrators: {error}"),
-        }
-    }
-}
-
 /// Gives the tables that were filled the comments that the pipeline has for them.
 async fn comment(client: &Client, graph: &Graph, filled: &BTreeSet<TableName>) -> Result<(), Fault> {
     let entries = apart::entries(&client.warehouse).await?;
@@ -223,8 +225,6 @@ async fn comment(client: &Client, graph: &Graph, filled: &BTreeSet<TableName>) -
 }
 
 async fn here(place: &Place, pipeline: Pipeline, operation: &Operation, said: &mut Said) -> Result<(), Fault> {
-    let turn = place.turn.acquire().await;
-    let _turn = turn.map_err(|_| Fault::internal("pipelines do not run any more"))?;
     let (sender, mut steps) = watch::channel(Vec::new());
     let (resources, guard) = (place.resources.clone(), place.guard.clone());
     let mut running = Box::pin(apart(move || async move {
@@ -246,11 +246,10 @@ async fn here(place: &Place, pipeline: Pipeline, operation: &Operation, said: &m
 
 async fn on_cluster(
     masters: &Masters,
-    pipeline: &Pipeline,
+    submitted: &SubmitResponse,
     operation: &Operation,
     said: &mut Said,
 ) -> Result<(), Fault> {
-    let submitted = submit(masters, pipeline).await?;
     say(operation, format!("The run is the application {}.", submitted.app_id)).await;
     loop {
         let updates = masters.call(|channel| {
@@ -270,6 +269,26 @@ async fn on_cluster(
                 }
                 Err(status) if !is_passing(&status) => return Err(status.into()),
                 // The leader has changed, or is away.
+                Ok(None) | Err(_) => break,
+            }
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+/// Until an application is over, or its masters cannot say.
+async fn end_of(masters: Masters, driver_id: String) {
+    loop {
+        let updates = masters.call(|channel| {
+            let request = StatusRequest { id: driver_id.clone() };
+            async move { SubmissionsClient::new(channel).watch(request).await }
+        });
+        let Ok(mut updates) = updates.await else { return };
+        loop {
+            match updates.message().await {
+                Ok(Some(update)) if update.status.as_ref().and_then(ended).is_some() => return,
+                Ok(Some(_)) => {}
+                Err(status) if !is_passing(&status) => return,
                 Ok(None) | Err(_) => break,
             }
         }

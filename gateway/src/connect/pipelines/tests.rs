@@ -8,6 +8,7 @@ use arrow::datatypes::Int64Type;
 use futures::{StreamExt as _, TryStreamExt as _};
 use lake_engine::driver::Resources;
 use lake_engine::interactive::{Answer, User, Warehouse, WarehouseOptions};
+use lake_job::TableName;
 use lake_spark_proto::command::CommandType as StreamCommand;
 use lake_spark_proto::pipeline_command::define_flow::{Details, WriteRelationFlowDetails};
 use lake_spark_proto::pipeline_command::{
@@ -24,7 +25,9 @@ use lake_spark_proto::{
 };
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 
+use super::owner::{Handover, NewTables};
 use super::*;
 use crate::connect::answers::{columns, is_streaming};
 use crate::connect::depth::closed;
@@ -240,6 +243,28 @@ async fn what_a_run_reads_takes_the_right_to_it() {
     let fault = program.runs(copy).await.unwrap_err();
     assert!(fault.code == "no-right" && fault.message.contains("to read 'landing.secret'"), "{fault}");
     assert!(!program.directory.path().join("lake/gold/copy").exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_tables_go_to_the_user_of_a_program_that_was_stopped() {
+    let program = Program::begin().await;
+    for statement in
+        ["CREATE SCHEMA gold", "GRANT CREATE ON SCHEMA gold TO ann", "CREATE TABLE gold.made AS SELECT 1L AS id"]
+    {
+        program.client.run(statement).await.unwrap();
+    }
+    let program = program.of("ann").await;
+    let query = "SELECT id FROM gold.made";
+    assert_eq!(program.client.run(query).await.err().unwrap().code, "no-right");
+
+    let name = |table: &str| TableName { schema: "gold".to_owned(), table: table.to_owned() };
+    let (warehouse, user) = (program.client.warehouse.clone(), program.client.user());
+    let new = NewTables { warehouse, user, names: vec![name("never_made"), name("made")] };
+    let tasks = TaskTracker::new();
+    drop(Handover::new(new, &tasks, Box::pin(std::future::ready(()))));
+    tasks.close();
+    tasks.wait().await;
+    assert_eq!(program.numbers(query).await, [1]);
 }
 
 /// `spark.sql("SELECT * FROM STREAM landing.orders;")` as a view, of which a table reads what is new
