@@ -1,6 +1,7 @@
 //! Clients of PostgreSQL, Arrow Flight SQL and Spark Connect read the tables that a job has written: psql, a driver, a client
 //! of columns, what PySpark sends, and people with a browser.
 
+use std::fs;
 use std::io::{Cursor, Write as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -30,13 +31,15 @@ use lake_spark_proto::{
     ReattachOptions, Relation, Sample, ShowString, Sql, SqlCommand, StatApproxQuantile, StatCrosstab, StatFreqItems,
     Transpose, Unpivot, WriteOperation, command,
 };
+use lake_tests::cluster::Cluster;
 use lake_tests::fixture::{NUMBERS, Workspace};
 use lake_tests::http::{Answer, get, request, request_over_tls, wait_for_words};
-use lake_tests::process::{Process, binary};
+use lake_tests::process::{Process, binary, signal};
 use lake_tests::submit::Submit;
 use lake_tests::{DEADLINE, wait_for};
 use prost::Message as _;
 use prost::bytes::Bytes;
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
@@ -722,6 +725,46 @@ fn a_client_that_reads_nothing_for_long_loses_its_answer() -> Result<()> {
         assert_eq!(error.code(), Some(&SqlState::QUERY_CANCELED), "{error:?}");
         Ok(())
     })
+}
+
+#[test]
+fn the_query_of_a_client_that_goes_away_ends() -> Result<()> {
+    let mut gateway = Gateway::start(&[])?;
+    let http = gateway.process.listening("http")?;
+    let endless = ["select sum(value % 7) from bronze.numbers, generate_series(1, 1000000000000)"];
+    let mut psql = gateway.psql_command("ann", "", &endless).spawn()?;
+    let began = wait_for_words(&http, "/metrics", &["lake_gateway_running_queries 1\n"]);
+    psql.kill()?;
+    psql.wait()?;
+    began?;
+    wait_for_words(&http, "/metrics", &["lake_gateway_running_queries 0\n"])?;
+    Ok(())
+}
+
+#[test]
+fn psql_notices_nothing_when_the_leader_is_killed_under_its_query() -> Result<()> {
+    // The worker stands still with the query's task until the leader is gone.
+    let workspace = Workspace::with_numbers(1)?;
+    let fired = workspace.path().join("fired");
+    fs::create_dir(&fired)?;
+    let builder = Cluster::builder().masters(3).env("LAKE_FAULT_POINTS", "task-before-rows=stop");
+    let mut cluster = builder.env("LAKE_FAULT_DIR", &fired.display().to_string()).start(1)?;
+    let url = cluster.master_url();
+    let gateway = Gateway::start(&["--master", &url, "--cluster-above", "1"])?;
+    let query = ["select count(*), sum(id) from bronze.numbers where id > 0"];
+    let asked = gateway.psql_command("ann", "", &query).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+    let worker = wait_for("the worker to stand still", DEADLINE, || {
+        let pid: u32 = fs::read_to_string(fired.join("task-before-rows.1")).ok()?.parse().ok()?;
+        let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+        status.contains("State:\tT").then_some(pid)
+    })?;
+    let leader = cluster.masters.leader()?;
+    cluster.masters.kill(leader)?;
+    signal(worker, Signal::CONT)?;
+    let output = asked.wait_with_output()?;
+    let (rows, messages) = (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
+    assert_eq!((rows.as_str(), messages.as_str()), ("1000|500500\n", ""));
+    Ok(())
 }
 
 #[test]
