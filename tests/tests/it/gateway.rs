@@ -532,9 +532,9 @@ fn data_frames_replace_partitions_and_rows_and_are_written_at_paths() -> Result<
         assert!(error.to_string().contains("--allow-write"), "{error}");
         anyhow::Ok(())
     })?;
-    let files: Vec<_> = std::fs::read_dir(&folder)?.collect::<Result<_, _>>()?;
+    let files: Vec<_> = fs::read_dir(&folder)?.collect::<Result<_, _>>()?;
     let [file] = files.as_slice() else { anyhow::bail!("{files:?}") };
-    assert_eq!(std::fs::read_to_string(file.path())?, "{\"n\":1}\n");
+    assert_eq!(fs::read_to_string(file.path())?, "{\"n\":1}\n");
     Ok(())
 }
 
@@ -731,7 +731,7 @@ fn a_client_that_reads_nothing_for_long_loses_its_answer() -> Result<()> {
 fn the_query_of_a_client_that_goes_away_ends() -> Result<()> {
     let mut gateway = Gateway::start(&[])?;
     let http = gateway.process.listening("http")?;
-    let endless = ["select sum(value % 7) from bronze.numbers, generate_series(1, 1000000000000)"];
+    let endless = ["select sum(value % 7) from generate_series(1, 1000000000000)"];
     let mut psql = gateway.psql_command("ann", "", &endless).spawn()?;
     let began = wait_for_words(&http, "/metrics", &["lake_gateway_running_queries 1\n"]);
     psql.kill()?;
