@@ -14,11 +14,11 @@ use deltalake_core::kernel::scalars::ScalarExt;
 use object_store::ObjectStore;
 use object_store::path::Path;
 use parquet::basic::{Compression, GzipLevel, ZstdLevel};
-use parquet::file::properties::WriterProperties;
+use parquet::file::properties::{WriterProperties, WriterPropertiesBuilder};
 
 use super::partitions::Partitions;
 use super::statistics::{NaNs, trimmed};
-use super::{Codec, PREFIX_LENGTH, Target};
+use super::{Codec, PREFIX_LENGTH, Target, dictionaries};
 use crate::delta::rename::retype;
 use crate::{EngineError, Result};
 
@@ -44,7 +44,7 @@ pub(super) struct Layout {
     file: SchemaRef,
     file_columns: Vec<usize>,
     partition_columns: Vec<usize>,
-    properties: WriterProperties,
+    properties: WriterPropertiesBuilder,
     /// A row group ends at this size.
     pub(super) row_group_bytes: usize,
 }
@@ -68,8 +68,7 @@ impl Layout {
             // that they cannot parse.
             .set_created_by(concat!("lake version ", env!("CARGO_PKG_VERSION"), " (build release)").to_owned())
             .set_compression(compression(target.compression)?)
-            .set_max_row_group_bytes(Some(row_group_bytes))
-            .build();
+            .set_max_row_group_bytes(Some(row_group_bytes));
         Ok(Self { target, file, file_columns, partition_columns, properties, row_group_bytes })
     }
 
@@ -110,7 +109,7 @@ impl Layout {
         Ok(values)
     }
 
-    /// A new file of the partition with these values; nothing is stored before its first rows.
+    /// A new file of the partition with these values; nothing is stored yet of its first rows, `rows`.
     ///
     /// # Errors
     /// `invalid-job` (code `object-path`) when a value cannot be part of a path.
@@ -118,6 +117,7 @@ impl Layout {
         &self,
         store: Arc<dyn ObjectStore>,
         values: Vec<(String, Scalar)>,
+        rows: &RecordBatch,
     ) -> Result<PartitionWriter> {
         let folders = hive_path(&values);
         let prefix = match self.target.prefix_length {
@@ -131,10 +131,14 @@ impl Layout {
         let prefix = Path::parse(&prefix).map_err(|error| {
             EngineError::invalid("object-path", format!("'{prefix}' is not an object path: {error}"))
         })?;
+        let mut properties = self.properties.clone();
+        for name in dictionaries::useless(rows)? {
+            properties = properties.set_column_dictionary_enabled(name.into(), false);
+        }
         let config = PartitionWriterConfig::try_new(
             self.file.clone(),
             values.into_iter().collect(),
-            Some(self.properties.clone()),
+            Some(properties.build()),
             Some(self.target.file_bytes),
             Some(ROWS_AT_ONCE),
             Some(UPLOADS_PER_FILE),

@@ -4,10 +4,12 @@
 //! `align` turns a query's columns into the table's, `checks` evaluates expectations and constraints, `samples` keeps some
 //! rows that violate them, `layout` says how rows lie in files, `partitions` tells rows of different partitions apart, `sink`
 //! owns the open files of one task, `uploads` their way to the store and `statistics` what the log says of them,
-//! `quarantine` writes rows that are not good enough for the table, `outcome` is what a task answers.
+//! `dictionaries` says which columns have none, `quarantine` writes rows that are not good enough for the table, `outcome` is
+//! what a task answers.
 
 mod align;
 mod checks;
+mod dictionaries;
 mod exec;
 mod layout;
 mod outcome;

@@ -113,12 +113,12 @@ impl Sink {
                 let oldest = self.open.iter().min_by_key(|(_, file)| file.used).map(|(partition, _)| *partition);
                 self.close_file(oldest).await?;
             }
-            self.open_file(partition, keys, first)?;
+            self.open_file(partition, keys, first, rows)?;
         }
         self.reserve(partition, rows.get_array_memory_size()).await?;
         if !self.open.contains_key(&partition) {
             // Its own file had to go to make room.
-            self.open_file(partition, keys, first)?;
+            self.open_file(partition, keys, first, rows)?;
         }
         let file = self.open.get_mut(&partition).ok_or_else(|| EngineError::internal("an open data file was lost"))?;
         file.used = self.clock;
@@ -128,8 +128,8 @@ impl Sink {
         written.map_err(|error| write_error(error, &self.layout.target))
     }
 
-    fn open_file(&mut self, partition: usize, keys: &[ArrayRef], first: usize) -> Result<()> {
-        let writer = self.layout.open_file(self.store.clone(), self.layout.values(keys, first)?)?;
+    fn open_file(&mut self, partition: usize, keys: &[ArrayRef], first: usize, rows: &RecordBatch) -> Result<()> {
+        let writer = self.layout.open_file(self.store.clone(), self.layout.values(keys, first)?, rows)?;
         self.open.insert(partition, OpenFile { writer, held: 0, used: self.clock, nans: NaNs::default() });
         Ok(())
     }
