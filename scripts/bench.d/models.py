@@ -22,6 +22,8 @@ root = "warehouse"
 [[table]]
 name = "bench.examples"
 mode = "overwrite"
+# Several files, so that all cores score.
+target_file_size = "8MiB"
 sql = "SELECT *, chance < 1 / (1 + exp(-(SCORE))) AS target FROM (SELECT DRAWN FROM (SELECT explode(sequence(1, ROWS)) AS id) AS made) AS drawn"
 
 [[model]]
@@ -34,7 +36,7 @@ features = LIST
 [[table]]
 name = "bench.scores"
 mode = "overwrite"
-sql = "SELECT count(*) AS n, avg(predict('forest', FEATURES)) AS mean FROM bench.examples CROSS JOIN (SELECT explode(sequence(1, 10)) AS copy) AS copies"
+sql = "SELECT count(*) AS n, avg(predict('forest', FEATURES)) AS mean FROM (SELECT explode(sequence(1, 10)) AS copy) AS copies CROSS JOIN bench.examples"
 
 [[export]]
 name = "auc"

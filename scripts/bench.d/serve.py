@@ -47,13 +47,20 @@ class Place(NamedTuple):
     def table(self) -> pathlib.Path:
         return self.warehouse / "silver/orders"
 
+    @property
+    def foreign(self) -> pathlib.Path:
+        """A warehouse with the same rows, as `deltalake` writes them."""
+        return self.scratch / "foreign"
+
 
 def serve(arguments: argparse.Namespace, scratch: pathlib.Path, peer: Peer, tpch: pathlib.Path) -> Figures:
     """`tpch` has the tables of TPC-H as Delta tables."""
     python_with(PYTHON, MODULES, PACKAGES)
     place = Place(arguments, scratch, scratch / "warehouse", peer, {})
     # The section merge has the same table.
-    copy(tables(arguments, arguments.rows, 1, 100, 1000), place.warehouse)
+    copy(tables(arguments, arguments.rows, 1, 100, 1000), place.foreign)
+    run([processes.BIN / "lake-submit", "--deploy-mode", "local", "--param", f"from={place.foreign / 'silver/orders'}",
+         "--conf", f"warehouse.root={place.warehouse}", JOBS / "rewrite.toml"], capture_output=True)
     figures: Figures = {"what": f"a gateway over {arguments.rows:,} rows, and over TPC-H SF{arguments.scale:g}"}
     for measure in (looked_up, of_spark, fetched, read_slowly, beside_a_job):
         figures |= measure(place)
@@ -73,6 +80,8 @@ def looked_up(place: Place) -> Figures:
     with Gateway(place.scratch / "lookups", place.warehouse, "--result-cache", 0, "--endpoints", JOBS / "lookup.toml") as lake:
         measure("", PYTHON, "lake", lake.ports["postgres"])
         measure("endpoint_", PYTHON, "endpoint", lake.ports["http"])
+    with Gateway(place.scratch / "foreign-lookups", place.foreign, "--result-cache", 0) as lake:
+        measure("foreign_", PYTHON, "lake", lake.ports["postgres"])
     if "duckdb" in place.arguments.peers:
         measure("duckdb_", place.peer("duckdb"), "duckdb", place.table)
     if "sail" in place.arguments.peers:
@@ -118,19 +127,26 @@ def read_slowly(place: Place) -> Figures:
 
 
 def beside_a_job(place: Place) -> Figures:
-    """A short query by itself, and while a job uses all cores of the cluster."""
-    with (Cluster(place.scratch / "busy") as cluster,
-          Gateway(place.scratch / "beside", place.warehouse, "--result-cache", 0, "--master", cluster.url) as lake):
+    """A short query by itself, and while a job uses all cores of the cluster: with the usual settings, and on a worker that keeps
+    one of its two cores for queries."""
+    with Cluster(place.scratch / "busy") as cluster:
+        figures = short_query(place, "short_query", cluster, 0)
+    with Cluster(place.scratch / "kept", workers=1, cores=2, master_options=["--interactive-cores", "1"]) as cluster:
+        return figures | short_query(place, "kept_core_query", cluster, 1, "--cluster-above", 1)
+
+
+def short_query(place: Place, name: str, cluster: Cluster, kept: int, *options: object) -> Figures:
+    with Gateway(place.scratch / name, place.warehouse, "--result-cache", 0, "--master", cluster.url, *options) as lake:
         def measure(name: str, keys: int, seconds: float) -> float:
             place.runs[name] = client("sums", lake.ports["postgres"], keys, seconds)["seconds"]
             return statistics.median(place.runs[name]) * 1000
         keys = place.arguments.rows // 1000
-        while keys < place.arguments.rows and measure("short_query", keys, 1) < QUERY_MS:
+        while keys < place.arguments.rows and measure(name, keys, 1) < QUERY_MS:
             keys = min(2 * keys, place.arguments.rows)
-        alone = measure("short_query", keys, SECONDS)
-        with job_after_job(cluster, place.warehouse):
-            beside = measure("short_query_beside_job", keys, SECONDS)
-    return {"short_query_ms": alone, "short_query_beside_job_ms": beside}
+        alone = measure(name, keys, SECONDS)
+        with job_after_job(cluster, place.warehouse, kept):
+            beside = measure(f"{name}_beside_job", keys, SECONDS)
+    return {f"{name}_ms": alone, f"{name}_beside_job_ms": beside}
 
 
 def queried(place: Place, tpch: pathlib.Path) -> Figures:
@@ -165,8 +181,8 @@ def peak_mb(daemon: Daemon) -> float:
 
 
 @contextlib.contextmanager
-def job_after_job(cluster: Cluster, warehouse: pathlib.Path) -> Iterator[None]:
-    """The cluster runs one job after the other from when it has no free core until the end of the block."""
+def job_after_job(cluster: Cluster, warehouse: pathlib.Path, kept: int) -> Iterator[None]:
+    """The cluster runs one job after the other until the end of the block, which begins when only the `kept` cores are free."""
     is_over = threading.Event()
     failures: list[str] = []
 
@@ -179,7 +195,7 @@ def job_after_job(cluster: Cluster, warehouse: pathlib.Path) -> Iterator[None]:
     jobs = threading.Thread(target=submit)
     jobs.start()
     try:
-        wait_for("a job on all cores", lambda: failures or not cluster.daemons[0].metric("lake_master_cores_free"))
+        wait_for("a job on all cores", lambda: failures or cluster.daemons[0].metric("lake_master_cores_free") <= kept)
         yield
     finally:
         is_over.set()
