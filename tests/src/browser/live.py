@@ -24,6 +24,7 @@ def watch(visitor, master, app_id, held, waits):
     page.evaluate("window.isFirstLoad = true")
     expect(state(page, held)).to_have_text("RUNNING")
     expect(state(page, waits)).to_have_text("PENDING")
+    expect(page.locator("#steps .awaited")).to_contain_text(["running for up to", f"waits for {held}"])
     expect(page.locator("main h1 .badge")).to_have_text("RUNNING")
     soundness.assert_sound(page, "while it runs")
     expect(page.locator("#steps .stages summary")).to_be_visible()

@@ -26,6 +26,7 @@ def run(visitor: Visitor, master: str, large: str, waiting: str) -> None:
         window.go(page, f"{master}/applications/{waiting}")
         expect(page.locator("main p.verdict")).to_contain_text("It waits for")
         expect(page.locator("#time .legend")).to_contain_text("waited for a driver")
+        expect(page.locator("#steps .awaited").first).to_contain_text("waits for")
         window.go(page, f"{master}/")
         expect(page.locator("#running h2")).to_contain_text("0 running · 1 waiting")
         expect(page.locator("#alerts")).to_contain_text("has failed")

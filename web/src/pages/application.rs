@@ -10,6 +10,7 @@ mod pipeline;
 mod quality;
 mod steps;
 mod time;
+mod waiting;
 
 use lake_proto::quantity::{bytes, count};
 use lake_record::table_history::Runs;

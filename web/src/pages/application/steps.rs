@@ -4,7 +4,7 @@ use lake_proto::quantity::{counted, noun};
 use lake_record::{ApplicationRecord, QueryRecord, QueryState, StageRecord, StepRecord, StepRounds, StepState};
 
 use super::failed::cause_within;
-use super::{Application, quality, step_id};
+use super::{Application, quality, step_id, waiting};
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{
     Cell, Html, ago, badge, count, dash, elapsed, element, instant, link, meter, nowrap, number, optional,
@@ -77,6 +77,9 @@ fn row(application: &Application<'_>, index: usize, step: &StepRecord) -> Vec<Ce
     }
     if let Some(rounds) = &step.rounds {
         cell.push(under("soft small", text(words(rounds, application.now_ms))));
+    }
+    if let Some(awaited) = waiting::words(application.record, step, application.now_ms) {
+        cell.push(under("awaited small wrap", text(awaited)));
     }
     let queries = application.record.queries_of(&step.table);
     for query in queries.filter(|query| query.state == QueryState::Running) {
