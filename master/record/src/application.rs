@@ -119,6 +119,7 @@ impl ApplicationRecord {
             let Some(time) = StepTime::of(queries.iter().copied(), now_ms) else { continue };
             let last_ms = queries.iter().map(|query| query.ended_at_ms).max().unwrap_or(0);
             let committed_ms = match step.commit_ms {
+                _ if step.state == StepState::Committing && last_ms > 0 => now_ms.saturating_sub(last_ms),
                 _ if step.state != StepState::Committed || last_ms == 0 => 0,
                 // Its driver did not report it. Upkeep of the table is a part of this time.
                 0 => step.ended_at_ms.saturating_sub(last_ms),
@@ -139,6 +140,7 @@ mod tests {
         for (state, commit_ms, expected) in [
             (StepState::Committed, 40, 40),
             (StepState::Committed, 0, 600),
+            (StepState::Committing, 0, 1_100),
             (StepState::Failed, 40, 0),
             (StepState::Failed, 0, 0),
         ] {

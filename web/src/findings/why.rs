@@ -35,6 +35,7 @@ pub fn why(record: &ApplicationRecord, earlier: &Runs, now_ms: u64) -> Vec<Strin
         format!("The run waited {} for a worker with memory for its driver.", duration(time.driver_ms))
     });
     restarts(record, &mut reasons);
+    in_the_driver(record, &time, &mut reasons);
     let mut steps = decisive(&record.steps, now_ms);
     steps.sort_by_key(|step| std::cmp::Reverse(step.elapsed_ms(now_ms)));
     for step in steps.into_iter().take(STEPS) {
@@ -72,6 +73,22 @@ fn restarts(record: &ApplicationRecord, reasons: &mut Reasons) {
     });
 }
 
+/// What no task does. It grows with the number of steps, and more workers do not shorten it.
+fn in_the_driver(record: &ApplicationRecord, time: &RunTime, reasons: &mut Reasons) {
+    let steps = counted(record.steps.len(), "step");
+    reasons.add(time.planned_ms, || {
+        format!("The driver took {} to start and to plan {steps} before the first one ran.", duration(time.planned_ms))
+    });
+    reasons.add(time.opened_ms, || {
+        let took = duration(time.opened_ms);
+        format!("Steps spent {took} in the driver, which opens their tables and plans their queries.")
+    });
+    reasons.add(time.recorded_ms, || {
+        let took = duration(time.recorded_ms);
+        format!("After their commits, steps waited {took} for upkeep of their tables and to be recorded, one after the other.")
+    });
+}
+
 fn of_step(record: &ApplicationRecord, step: &StepRecord, now_ms: u64, reasons: &mut Reasons) {
     let table = &step.table;
     let step_ms = step.elapsed_ms(now_ms);
@@ -84,7 +101,8 @@ fn of_step(record: &ApplicationRecord, step: &StepRecord, now_ms: u64, reasons: 
             duration(committed_ms)
         )
     });
-    let worked_ms = step_ms.saturating_sub(waited_ms).saturating_sub(committed_ms);
+    let opened_ms = RunTime::of_step(step, now_ms).opened_ms;
+    let worked_ms = step_ms.saturating_sub(waited_ms).saturating_sub(committed_ms).saturating_sub(opened_ms);
     let stages = || record.queries_of(table).flat_map(|query| &query.stages);
     if let Some((operator, part)) = main_operator(stages()) {
         let words = work(&operator.name);

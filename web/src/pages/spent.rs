@@ -1,7 +1,7 @@
 //! Where the time of a run or step went, as a bar and in words. Pure.
 
 use lake_proto::quantity::{bytes, counted};
-use lake_record::{ApplicationSummary, StageRecord, StepTime};
+use lake_record::{ApplicationSummary, StageRecord, StepRecord};
 
 use crate::findings::{RunTime, left_ms};
 use crate::pages::draw::strip;
@@ -12,16 +12,20 @@ use crate::pages::layout::Size;
 const LEAST_MS: u64 = 1_000;
 
 /// Each part with its colour and its words, in the order of a run.
-const fn parts(time: &RunTime) -> [(&'static str, &'static str, u64); 8] {
+const fn parts(time: &RunTime) -> [(&'static str, &'static str, u64); 12] {
     [
         ("w0", "waited for an earlier run", time.earlier_run_ms),
         ("w1", "waited for a driver", time.driver_ms),
         ("w2", "waited for cores", time.cores_ms),
+        ("c2", "planned the run", time.planned_ms),
+        ("c5", "opened tables and planned steps", time.opened_ms),
+        ("c8", "ran tasks", time.tasks_ms),
         ("c0", "read", time.read_ms),
         ("c4", "computed", time.computed_ms),
         ("c6", "wrote", time.wrote_ms),
         ("c3", "committed", time.committed_ms),
-        ("c1", "planned and did other work", time.other_ms),
+        ("c1", "recorded steps and maintained tables", time.recorded_ms),
+        ("c7", "not measured", time.other_ms),
     ]
 }
 
@@ -42,15 +46,9 @@ pub(crate) fn words(time: &RunTime) -> String {
 }
 
 /// A step: a small bar, and below it its parts in words.
-pub(crate) fn of_step(step: &StepTime) -> Html {
-    let time = RunTime {
-        cores_ms: step.waited_ms,
-        read_ms: step.read_ms,
-        computed_ms: step.computed_ms,
-        wrote_ms: step.wrote_ms,
-        committed_ms: step.committed_ms,
-        ..RunTime::default()
-    };
+pub(crate) fn of_step(step: &StepRecord, now_ms: u64) -> Html {
+    // The duration of a step ends with its commit.
+    let time = RunTime { recorded_ms: 0, ..RunTime::of_step(step, now_ms) };
     let words = words(&time);
     if words.is_empty() {
         return Html::default();
@@ -99,7 +97,7 @@ pub(crate) fn whole(time: &RunTime) -> Html {
 
 #[cfg(test)]
 mod tests {
-    use lake_record::{AttemptRecord, AttemptState, AttemptTotals};
+    use lake_record::{AttemptRecord, AttemptState, AttemptTotals, StepTime};
 
     use super::*;
 
@@ -117,9 +115,10 @@ mod tests {
     #[test]
     fn a_step_names_its_parts_and_a_quick_one_has_none() {
         let slow = StepTime { waited_ms: 7_100, read_ms: 20, wrote_ms: 2_000, ..StepTime::default() };
-        let drawn = of_step(&slow).into_string();
+        let shown = |time| of_step(&StepRecord { time: Some(time), ..StepRecord::default() }, 0).into_string();
+        let drawn = shown(slow);
         assert!(drawn.contains(">waited for cores 7.1 s, wrote 2.0 s<"), "{drawn}");
-        assert_eq!(of_step(&StepTime { read_ms: 20, ..StepTime::default() }).into_string(), "");
+        assert_eq!(shown(StepTime { read_ms: 20, ..StepTime::default() }), "");
     }
 
     #[test]

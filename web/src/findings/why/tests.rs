@@ -104,3 +104,18 @@ fn a_quick_run_needs_no_reason_and_small_causes_are_left_out() {
     let found = why(&record, &[], 999 * SECOND);
     assert!(!found.iter().any(|words| words.contains("waited")), "{found:?}");
 }
+
+#[test]
+fn the_time_of_the_driver_is_named_before_within_and_after_a_step() {
+    let mut record = record(stage(60, &[1], AttemptState::Success));
+    record.steps[0].started_at_ms = 40 * SECOND + 2;
+    record.steps[0].took_ms = 21 * SECOND;
+    record.steps[0].ended_at_ms = 91 * SECOND + 2;
+    record.steps[0].time = Some(StepTime { computed_ms: SECOND, ..StepTime::default() });
+    let expected = [
+        "The driver took 40.0 s to start and to plan 1 step before the first one ran.",
+        "After their commits, steps waited 30.0 s for upkeep of their tables and to be recorded, one after the other.",
+        "Steps spent 20.0 s in the driver, which opens their tables and plans their queries.",
+    ];
+    assert_eq!(why(&record, &[], 999 * SECOND), expected);
+}

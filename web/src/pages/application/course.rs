@@ -18,12 +18,13 @@ const MOST_STEPS: usize = 20;
 const MOST_LANES: usize = 150;
 /// Of the width of the drawing, the part that a wait must fill to be seen.
 const LEAST_PART: u64 = 300;
+const PALE: &str = "pale parts waited for cores, or after the commit to be recorded";
 
 pub(super) fn timeline(application: &Application<'_>) -> Html {
     let record = application.record;
     let begins = record.steps.iter().map(|step| step.started_at_ms).filter(|at_ms| *at_ms > 0);
     let from_ms = begins.chain((record.summary.started_at_ms > 0).then_some(record.summary.started_at_ms)).min();
-    let mut remark = "steps since the start; the pale parts waited for cores".to_owned();
+    let mut remark = format!("steps since the start; {PALE}");
     let Some(from_ms) = from_ms else {
         return section("timeline", "Timeline", remark, &[empty("Nothing has started yet.")]);
     };
@@ -35,7 +36,7 @@ pub(super) fn timeline(application: &Application<'_>) -> Html {
     let begun = record.steps.iter().filter(|step| step.started_at_ms > 0).count();
     let steps = longest(&record.steps, to_ms);
     if steps.len() < begun {
-        remark = format!("the {} longest of {begun} steps; the pale parts waited for cores", steps.len());
+        remark = format!("the {} longest of {begun} steps; {PALE}", steps.len());
     }
     let lanes: Vec<Lane> = steps.iter().map(|step| step_lane(application, step, from_ms, to_ms)).collect();
     let mut body = vec![scroll("Timeline", bars("What ran when", &lanes, from_ms, to_ms))];
@@ -65,8 +66,16 @@ fn step_lane(application: &Application<'_>, step: &StepRecord, from_ms: u64, now
     let bar = |start_ms, end_ms, class: String, hint: String| Bar { start_ms, end_ms, class, hint };
     let end_ms = if step.ended_at_ms > 0 { step.ended_at_ms } else { now_ms };
     let class = format!("bar {}", step.state.mark().0);
-    let mut bars = vec![bar(step.started_at_ms, end_ms, class, format!("{}: {}, {took}", step.table, step.state))];
+    let done_ms = step.started_at_ms.saturating_add(step.elapsed_ms(now_ms)).min(end_ms);
+    let mut bars = vec![bar(step.started_at_ms, done_ms, class, format!("{}: {}, {took}", step.table, step.state))];
     let least_ms = now_ms.saturating_sub(from_ms) / LEAST_PART;
+    let mut remark = format!("{took} {}", step.state.mark().1);
+    if step.ended_at_ms.saturating_sub(done_ms) > least_ms {
+        let after = duration(end_ms - done_ms);
+        let hint = format!("{} waited {after} for upkeep and to be recorded", step.table);
+        bars.push(bar(done_ms, end_ms, "bar waits".to_owned(), hint));
+        remark = format!("{took} + {after} {}", step.state.mark().1);
+    }
     for query in record.queries_of(&step.table).filter(|query| !query.is_attached) {
         for (start_ms, end_ms) in waits(query, now_ms).into_iter().filter(|(start, end)| end - start > least_ms) {
             let hint = format!("{} waited {} for cores", step.table, duration(end_ms - start_ms));
@@ -78,7 +87,7 @@ fn step_lane(application: &Application<'_>, step: &StepRecord, from_ms: u64, now
         href: anchor(&record.steps, &step.table).map(|id| format!("#{id}")),
         is_part: false,
         bars,
-        remark: format!("{took} {}", step.state.mark().1),
+        remark,
     }
 }
 

@@ -90,7 +90,7 @@ fn row(application: &Application<'_>, index: usize, step: &StepRecord) -> Vec<Ce
         cell.push(cause_within(&application.record.summary, fault));
     }
     let mut took = elapsed(step.elapsed_ms(application.now_ms));
-    took.push(&step.time.as_ref().map(spent::of_step).unwrap_or_default());
+    took.push(&spent::of_step(step, application.now_ms));
     let [checked, written, size, files] = figures(step);
     vec![
         (Text("Table"), cell.into_iter().collect()),

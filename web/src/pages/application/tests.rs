@@ -282,3 +282,14 @@ fn an_ended_run_is_started_again_from_its_page() {
     assert!(page.contains(">Run again<") && !page.contains("from the failed step"), "{page}");
     assert!(!drawn(&record, None).contains("/again\""));
 }
+
+#[test]
+fn a_bar_of_the_timeline_is_as_long_as_its_label_says() {
+    let mut record = record();
+    record.steps[0].took_ms = 12_000;
+    let page = drawn(&record, None);
+    assert!(
+        page.contains(">12.0 s + 30.0 s ✓<") && page.contains("waited 30.0 s for upkeep and to be recorded"),
+        "{page}"
+    );
+}

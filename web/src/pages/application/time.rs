@@ -28,9 +28,7 @@ pub(super) fn section_of(application: &Application<'_>) -> Html {
 fn without_reason(time: &RunTime) -> &'static str {
     match time.total_ms() {
         ..QUICK_MS => "It was quick: nothing stands out.",
-        all_ms if time.other_ms >= all_ms / 2 => {
-            "Most of the time went into the driver's own work, such as planning steps. No single step stands out."
-        }
+        all_ms if time.other_ms >= all_ms / 2 => "What most of the time went into is not on record.",
         _ => "No single step or cause stands out.",
     }
 }
@@ -43,7 +41,7 @@ mod tests {
     fn a_long_run_without_one_cause_is_not_called_quick() {
         let said = |computed_ms, other_ms| without_reason(&RunTime { computed_ms, other_ms, ..RunTime::default() });
         assert!(said(100, 900).contains("quick"));
-        assert!(said(3_000, 27_000).contains("the driver's own work"));
+        assert!(said(3_000, 27_000).contains("not on record"));
         assert_eq!(said(27_000, 3_000), "No single step or cause stands out.");
     }
 }
