@@ -15,7 +15,6 @@ mod engine;
 pub mod options;
 mod order;
 pub mod program;
-pub mod remedy;
 pub mod report;
 mod signals;
 pub mod spark;
@@ -25,3 +24,4 @@ pub use client::Client;
 pub use command::run;
 #[cfg(feature = "local")]
 pub use command::{ControllerOptions, InitOptions, SqlOptions, TableOptions, in_shell};
+pub use lake_proto::remedy;

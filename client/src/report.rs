@@ -7,13 +7,12 @@ use std::io;
 
 use chrono::{DateTime, SecondsFormat};
 use lake_proto::quantity::counted;
+use lake_proto::remedy::remedy;
 use lake_proto::v1::{ApplicationStatus, ExpectationResult, StepProgress, StepRecord, StepRounds};
 use lake_proto::visible::{is_obeyed, lines};
 use lake_proto::{ApplicationState, ErrorClass, Fault};
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
-
-use crate::remedy::remedy;
 
 /// Why a verb failed: at least one fault, the first decides the exit code.
 #[derive(Debug, Clone, PartialEq, Eq)]

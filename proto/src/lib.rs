@@ -1,5 +1,5 @@
 //! What crosses between processes: messages, ids, error classes, the one way to open a channel; and what more than one
-//! of our programs must say in the same words: quantities, pages, defaults, how long silence is borne.
+//! of our programs must say in the same words: quantities, remedies, pages, defaults, how long silence is borne.
 //!
 //! Never here: decisions. Pure, except for [`channel`], [`host`], [`last_word`], [`masters`], [`point`] and
 //! [`program`].
@@ -19,6 +19,7 @@ pub mod places;
 pub mod point;
 pub mod program;
 pub mod quantity;
+pub mod remedy;
 pub mod schedule;
 pub mod state;
 pub mod visible;

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use lake_proto::quantity::{bytes, count, counted, duration, noun};
+use lake_proto::remedy::remedy;
 use lake_proto::v1::{ExpectationResult, RowChanges, StageProgress, StepProgress, StepRecord};
 use lake_proto::{ErrorClass, Fault, StepState, visible};
 
-use crate::remedy::remedy;
 use crate::report::headline;
 
 /// Whether a step in this state changes no more in this attempt of the driver.

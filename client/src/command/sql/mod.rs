@@ -24,6 +24,7 @@ use lake_engine::interactive::{
 };
 use lake_job::{Language, StorageProfile};
 use lake_proto::quantity::{count, counted, duration};
+use lake_proto::remedy::remedy;
 use lake_proto::visible::lines;
 use lake_proto::{ErrorClass, Fault, MASTER_SEARCH};
 use lake_security::{bundle, source};
@@ -40,7 +41,6 @@ use super::{note, report_failure, say};
 use crate::directory::Directory;
 use crate::engine::local_memory;
 use crate::options::Output;
-use crate::remedy::remedy;
 use crate::report::{Failed, headline};
 use crate::signals::Signals;
 

@@ -1,6 +1,6 @@
 //! Why a run failed, said once, and what to do next. Pure.
 
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, Fault, remedy};
 use lake_record::ApplicationSummary;
 
 use crate::pages::html::{Html, cause, class_and_code, element, failure, is_on_request, link, text, under};
@@ -19,7 +19,7 @@ pub(super) fn notice(summary: &ApplicationSummary) -> Html {
     parts.push(failure(fault));
     if summary.is_over() {
         let label = element("strong", &[], &[text("What to do: ")]);
-        parts.push(element("p", &[("class", "next")], &[label, text(next_step(fault.class))]));
+        parts.push(element("p", &[("class", "next")], &[label, text(advice(fault))]));
     }
     element("div", &[("id", "failure")], &parts)
 }
@@ -34,6 +34,14 @@ pub(super) fn cause_within(summary: &ApplicationSummary, fault: &Fault) -> Html 
         return cause(fault);
     }
     under("small", link("#failure", class_and_code(fault)))
+}
+
+/// What the command line says for the code, as a sentence. For a class it would name flags, so pages have their own words.
+fn advice(fault: &Fault) -> String {
+    let Some(words) = remedy::by_code(fault) else { return next_step(fault.class).to_owned() };
+    let mut letters = words.chars();
+    let first: String = letters.next().into_iter().flat_map(char::to_uppercase).collect();
+    format!("{first}{}.", letters.as_str())
 }
 
 const fn next_step(class: ErrorClass) -> &'static str {

@@ -293,3 +293,14 @@ fn a_bar_of_the_timeline_is_as_long_as_its_label_says() {
         "{page}"
     );
 }
+
+#[test]
+fn what_to_do_follows_the_code_of_the_failure() {
+    let fault = Fault::new(ErrorClass::Resource, "memory", "no room for a sort");
+    let summary = ApplicationSummary { failure: Some(fault), ..summary("FAILED") };
+    let page = drawn(&ApplicationRecord { summary, ..record() }, None);
+    assert!(
+        page.contains("What to do: </strong>Give the workers more memory") && page.contains("(--driver-memory).<"),
+        "{page}"
+    );
+}

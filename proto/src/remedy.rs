@@ -1,6 +1,6 @@
 //! The next thing to do after a failure. Pure.
 
-use lake_proto::{ErrorClass, Fault, codes};
+use crate::{ErrorClass, Fault, codes};
 
 /// For inputs that cannot be read on from where they were read up to.
 const OPTIONS: &str =
@@ -8,7 +8,12 @@ const OPTIONS: &str =
 
 /// What the reader of this fault should do next; one sentence.
 pub fn remedy(fault: &Fault) -> &'static str {
-    match fault.code.as_str() {
+    by_code(fault).unwrap_or_else(|| by_class(fault.class))
+}
+
+/// The same, where the code says more than the class. It begins in lower case and has no full stop.
+pub fn by_code(fault: &Fault) -> Option<&'static str> {
+    let words = match fault.code.as_str() {
         "no-master" => "check that a lake-master is running there and that --master (LAKE_MASTER) names it",
         "master-url" => "give --master as lake://host:port[,host:port...]",
         "job-file" => "check the path of job.toml",
@@ -133,8 +138,9 @@ pub fn remedy(fault: &Fault) -> &'static str {
         "output-file" => "name a file in a folder that is there and can be written",
         "sql-script" => "check the path, and that the file is text in UTF-8",
         "no-engine" => "use --deploy-mode cluster, or a lake-submit built with its default features",
-        _ => by_class(fault.class),
-    }
+        _ => return None,
+    };
+    Some(words)
 }
 
 const fn by_class(class: ErrorClass) -> &'static str {
