@@ -5,13 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use lake_proto::AppId;
-use lake_record::Pipeline;
+use lake_proto::written::Written;
+use lake_record::{Pipeline, written_in};
 use parking_lot::Mutex;
 
 /// Parsed pipelines by application.
 #[derive(Default)]
 pub(crate) struct Pipelines {
     parsed: Mutex<BTreeMap<AppId, Arc<Pipeline>>>,
+    written: Mutex<BTreeMap<AppId, Written>>,
 }
 
 impl Pipelines {
@@ -22,6 +24,9 @@ impl Pipelines {
         }
         match Pipeline::from_json(text.as_bytes()) {
             Ok(pipeline) => {
+                if let Some(written) = written_in(text) {
+                    self.written.lock().insert(app.clone(), written);
+                }
                 let mut parsed = self.parsed.lock();
                 parsed.insert(app.clone(), Arc::new(pipeline));
             }
@@ -34,8 +39,14 @@ impl Pipelines {
         self.parsed.lock().get(app).cloned()
     }
 
+    /// Its job before the parameters were filled in, where that was submitted.
+    pub(crate) fn written(&self, app: &AppId) -> Option<Written> {
+        self.written.lock().get(app).cloned()
+    }
+
     /// The application's record is complete.
     pub(crate) fn forget(&self, app: &AppId) {
         self.parsed.lock().remove(app);
+        self.written.lock().remove(app);
     }
 }

@@ -216,6 +216,7 @@ fn assembled(
         let pipeline = application.and_then(|application| application.pipeline.clone());
         Some(Seen { view: view::application(state, app)?, launches: view::launches(state, app), pipeline })
     })?;
+    let written = leadership.pipelines.written(app).or_else(|| pipeline.as_deref().and_then(lake_record::written_in));
     let pipeline = known.or_else(|| pipeline.and_then(|text| Pipeline::from_json(text.as_bytes()).ok()).map(Arc::new));
     let summary = summary(view.summary, &launches);
     let recorded: Vec<v1::StepRecord> = view.steps.into_iter().map(Into::into).collect();
@@ -236,6 +237,7 @@ fn assembled(
         steps,
         queries: queries.into_iter().map(Arc::unwrap_or_clone).collect(),
         violating,
+        written,
     };
     record.time_steps(now_ms());
     Some(record)

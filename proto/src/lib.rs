@@ -23,6 +23,7 @@ pub mod remedy;
 pub mod schedule;
 pub mod state;
 pub mod visible;
+pub mod written;
 
 /// Generated messages and services (`proto/*.proto`).
 #[allow(

@@ -1,12 +1,15 @@
 //! job.toml, with what the command line says about it, as a pipeline or as tests. Edge.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use chrono::NaiveDate;
 use lake_job::{Errors, LoadOptions, Pipeline, Start, Test};
+use lake_proto::written::Written;
 use lake_proto::{ErrorClass, Fault};
 
-use crate::options::{Options, StartAt};
+use crate::options::{DeployMode, Options, StartAt};
 use crate::report::Failed;
 
 /// The pipeline of `options.job`, or everything that is wrong with it.
@@ -28,6 +31,38 @@ pub(super) fn pipeline_on(options: &Options, today: NaiveDate) -> Result<Pipelin
     // With another one the same submission would be refused as a different one.
     pipeline.parent_run = options.parent_run.clone().filter(|_| options.submission_id.is_none());
     Ok(pipeline)
+}
+
+/// The job of `pipeline` as it is written, so that its page can run it with other parameters; `None` where that cannot be.
+pub(super) fn written(options: &Options, pipeline: &Pipeline) -> Option<Written> {
+    // A repeat of a submission id must have the same content, also after a comment was changed.
+    let is_single = options.submission_id.is_none() && options.replay.is_none() && options.start_at.is_none();
+    let is_wanted = options.deploy_mode == DeployMode::Cluster && !pipeline.params.is_empty();
+    if !is_single || !is_wanted || options.text.is_some() {
+        return None;
+    }
+    let load = load_options(options).ok()?;
+    let (file, text) = (path(options).display().to_string(), text_of(path(options))?);
+    let files = RefCell::new(BTreeMap::new());
+    let keep = |named: &Path| -> Result<String, String> {
+        let content = text_of(named).ok_or_else(String::new)?;
+        files.borrow_mut().insert(named.display().to_string(), content.clone());
+        Ok(content)
+    };
+    let mut again = lake_job::parse(&file, &text, &load, &keep).ok()?;
+    again.parent_run.clone_from(&pipeline.parent_run);
+    // A file may have changed since it was read first.
+    if again != *pipeline {
+        return None;
+    }
+    let LoadOptions { overrides, only, from, full_refresh, working_directory, .. } = load;
+    let directory = working_directory.to_str()?.to_owned();
+    Some(Written { file, directory, text, files: files.take(), overrides, only, from, full_refresh })
+}
+
+/// A pipe cannot be read a second time.
+fn text_of(file: &Path) -> Option<String> {
+    if file.is_file() { std::fs::read_to_string(file).ok() } else { None }
 }
 
 /// The tests of `options.job`, or everything that is wrong with it.

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 
 use lake_job::{Language, Pipeline, SourceInput, TableInput};
 use lake_proto::v1::{ApplicationStatus, StepProgress, SubmitOptions, SubmitRequest, SubmitResponse};
+use lake_proto::written::attached;
 use lake_proto::{ApplicationState, DEFAULT_DRIVER_MEMORY_BYTES, ErrorClass, Fault, StepState, app_name};
 use lake_telemetry::trace;
 use tracing::field::Empty;
@@ -265,7 +266,11 @@ impl Run<'_> {
         let id = options.submission_id.unwrap_or_else(Uuid::now_v7).to_string();
         self.outcome.submission_id = Some(id.clone());
         let client = client(options)?;
-        let answer = client.submit(request(options, pipeline, id)?).await?;
+        let mut submission = request(options, pipeline, id)?;
+        if let Some(json) = load::written(options, pipeline).and_then(|job| serde_json::to_vec(&job).ok()) {
+            submission.pipeline = attached(&submission.pipeline, &json).into();
+        }
+        let answer = client.submit(submission).await?;
         self.outcome.submitted(&answer);
         Ok((client, answer))
     }

@@ -3,6 +3,7 @@
 use lake_job::Pipeline;
 use lake_master_core::Launch;
 use lake_master_core::view::ApplicationSummary;
+use lake_proto::written::Written;
 use lake_proto::{Fault, StepState};
 use serde::{Deserialize, Serialize};
 
@@ -65,6 +66,18 @@ pub struct ApplicationRecord {
     pub queries: Vec<QueryRecord>,
     /// Some of the rows that violate expectations.
     pub violating: Vec<ViolatingRows>,
+    /// The job before its parameters were filled in, where its client has sent that. Only history files have it, no answer.
+    #[serde(skip)]
+    pub written: Option<Written>,
+}
+
+/// The job as it is written, from the JSON of a submitted pipeline.
+pub fn written_in(pipeline: &str) -> Option<Written> {
+    #[derive(Deserialize)]
+    struct Submitted {
+        written: Option<Written>,
+    }
+    serde_json::from_str::<Submitted>(pipeline).ok()?.written
 }
 
 /// Some of the rows that violate one expectation, without columns that a job calls sensitive.

@@ -7,6 +7,7 @@
 use std::io::{BufRead, BufReader, Read, Write};
 
 use lake_job::Pipeline;
+use lake_proto::written::Written;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -74,6 +75,7 @@ enum Line<'a> {
     Query(QueryRecord),
     Stage(&'a StageRecord),
     Violating(&'a ViolatingRows),
+    Written(&'a Written),
     End(u64),
 }
 
@@ -102,6 +104,7 @@ pub fn encode(record: &ApplicationRecord) -> std::io::Result<Vec<u8>> {
         query.stages.iter().try_for_each(|stage| put(Line::Stage(stage)))?;
     }
     record.violating.iter().try_for_each(|rows| put(Line::Violating(rows)))?;
+    record.written.iter().try_for_each(|written| put(Line::Written(written)))?;
     put(Line::End(0))?;
     out.finish()
 }
@@ -176,6 +179,7 @@ fn take(record: &mut ApplicationRecord, kind: &str, content: &str) -> serde_json
         "pipeline" => record.pipeline = Some(Pipeline::from_json(content.as_bytes())?),
         "query" => record.queries.push(serde_json::from_str(content)?),
         "violating" => record.violating.push(serde_json::from_str(content)?),
+        "written" => record.written = Some(serde_json::from_str(content)?),
         "stage" => {
             let stage = serde_json::from_str(content)?;
             if let Some(query) = record.queries.last_mut() {

@@ -37,7 +37,7 @@ pub use lake_master_core::view::{ApplicationSummary, ApplicationView, WorkerView
 pub use lake_proto::v1::{ExpectationResult, RowChanges, StepRounds, TableColumn};
 pub use lake_proto::{ApplicationState, AttemptState, QueryState, StepState};
 
-pub use application::{ApplicationRecord, DriverAttempt, Origin, ViolatingRows};
+pub use application::{ApplicationRecord, DriverAttempt, Origin, ViolatingRows, written_in};
 pub use quantile::{Distribution, at_quantile, distribution};
 pub use query::{AttemptRecord, AttemptTotals, OperatorMetrics, OperatorRecord, QueryRecord, StageRecord};
 pub use step::{ReadKind, ReadRecord, StepRecord};

@@ -11,7 +11,7 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use lake_http::status_of;
 use lake_proto::{ErrorClass, Fault};
 use lake_web::api::csrf;
-use lake_web::api::submission::{Steps, again};
+use lake_web::api::submission::{Steps, again, params_of_form, with_params};
 use lake_web::pages::{TOKEN_FIELD, refused};
 use uuid::Uuid;
 
@@ -39,7 +39,7 @@ pub(super) async fn by_form(
 }
 
 /// # Errors
-/// As [`admitted`]; `invalid-job` for a run that cannot be repeated; as a submission by a client.
+/// As [`admitted`]; `invalid-job` for a run that cannot be repeated, and for wrong parameters; as a submission by a client.
 async fn submit(
     master: &Arc<Master>,
     id: &str,
@@ -48,6 +48,15 @@ async fn submit(
     by: Option<&Admitted>,
 ) -> Result<String, Fault> {
     let record = admitted(master, id, headers, csrf::token_of_form(body, TOKEN_FIELD).as_deref()).await?;
+    let params = params_of_form(body);
+    if !params.is_empty() {
+        let today = chrono::Utc::now().date_naive();
+        // Reading a job parses all its SQL.
+        let read = move || with_params(&record, params, today, Uuid::now_v7().to_string());
+        let read = tokio::task::spawn_blocking(read).await;
+        let request = read.map_err(|error| Fault::internal(format!("the job was not read: {error}")))??;
+        return Ok(at_leader::submit(master, request, by).await?.app_id);
+    }
     let steps = csrf::token_of_form(body, "steps").and_then(|steps| Steps::named(&steps));
     let steps =
         steps.ok_or_else(|| Fault::new(ErrorClass::InvalidJob, "request", "expected steps=all or steps=left"))?;

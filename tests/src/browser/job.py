@@ -41,3 +41,21 @@ def runs(visitor, master, name, earlier, later, removed, added):
         expect(page.locator("#changes ins")).to_contain_text(added)
         soundness.assert_sound(page, f"{look}, compared", is_local=options.get("java_script_enabled", True))
         window.close()
+
+
+def params(visitor, master, app_id, hostile):
+    """The run has written 1,000 rows, with the parameters `least` = 0 and `note` = `hostile`."""
+    window = visitor.window()
+    page = window.open(f"{master}/applications/{app_id}")
+    page.on("dialog", lambda dialog: dialog.accept())
+    form = page.locator("#again")
+    expect(form.get_by_label("note")).to_have_value(hostile)
+    soundness.assert_sound(page, "with a form for parameters")
+    form.get_by_label("least").fill("990")
+    form.get_by_role("button", name="Run with these parameters").click()
+    expect(page.locator("#summary")).not_to_contain_text(app_id)
+    expect(page.locator("main h1 .badge")).to_have_text("FINISHED")
+    expect(page.locator("#steps tbody tr").filter(has_text="gold.picked").locator("td").nth(2)).to_have_text("10")
+    expect(form.get_by_label("least")).to_have_value("990")
+    expect(form.get_by_label("note")).to_have_value(hostile)
+    window.close()

@@ -19,7 +19,7 @@ from visitor import Visitor
 
 SCENARIOS = {
     "watch": live.watch, "kill": kill.kill, "restart": restart.restart, "sweep": sweep.sweep, "front": front.front, "job": job.runs,
-    "invited": invited.invited, "run": questions.run, "rows": questions.rows,
+    "invited": invited.invited, "run": questions.run, "rows": questions.rows, "params": job.params,
 }
 
 

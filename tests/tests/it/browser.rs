@@ -139,6 +139,20 @@ fn the_page_of_a_job_shows_its_runs_and_the_lines_that_changed_between_two_also_
 }
 
 #[test]
+fn a_run_is_started_again_with_other_parameters_whose_text_stays_text() -> Result<()> {
+    let cluster = Cluster::start()?;
+    let workspace = Workspace::with_numbers(1_000)?;
+    let params = "[params]\nleast = { type = \"int\", default = 0 }\nnote = { type = \"string\" }\n";
+    let tables = picked("SELECT id FROM numbers WHERE id > ${least}");
+    let job = workspace.job("picking", &format!("{params}{tables}"))?;
+    let note = format!("note={HOSTILE}");
+    let driver = cluster.submit_detached(|submit| submit.args(["--param", note.as_str()]).arg(&job))?;
+    cluster.wait_finished(&driver)?;
+    let app = app_id(&cluster.status(&driver)?)?;
+    Browser::run("params", &json!({ "master": master(&cluster)?, "app_id": app, "hostile": HOSTILE }))
+}
+
+#[test]
 fn the_front_page_says_what_failed_and_that_all_is_well_again_and_a_stopped_worker_is_no_alarm() -> Result<()> {
     let mut cluster = Cluster::start()?;
     let workspace = Workspace::with_numbers(1_000)?;

@@ -182,8 +182,10 @@ function show(fresh) {
   if (again && again !== document.activeElement) again.focus({ preventScroll: true });
 }
 
+const isEdited = () => all("main .params input").some(field => field.value !== field.defaultValue);
 const isBusy = () =>
-  document.hidden || String(getSelection()) !== "" || (document.activeElement?.matches("main input, main select") ?? false);
+  document.hidden || String(getSelection()) !== "" || isEdited() ||
+  (document.activeElement?.matches("main input, main select") ?? false);
 
 let isFetching = false;
 let isWanted = false;

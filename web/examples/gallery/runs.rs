@@ -149,6 +149,7 @@ fn running(chance: &mut Chance) -> ApplicationRecord {
         steps,
         queries,
         violating: Vec::new(),
+        written: None,
     }
 }
 
@@ -187,6 +188,7 @@ fn failed() -> ApplicationRecord {
         steps,
         queries: Vec::new(),
         violating: vec![without_category()],
+        written: None,
     }
 }
 

@@ -102,6 +102,7 @@ pub fn archive(record: &ApplicationRecord, logs: Vec<Log>) -> Vec<u8> {
         queries: Vec::new(),
         // Rows stay here, because the file may go to others.
         violating: Vec::new(),
+        written: None,
     };
     let content = match serde_json::to_vec_pretty(&head) {
         Ok(content) => content,

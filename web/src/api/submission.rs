@@ -12,7 +12,8 @@ use lake_proto::{Fault, v1};
 use lake_record::ApplicationSummary;
 use serde::Serialize;
 
-pub use self::again::{Steps, again};
+pub(crate) use self::again::PARAM_FIELD;
+pub use self::again::{Steps, again, params_of_form, with_params};
 pub use self::create::{Created, create};
 use crate::api::SPARK_VERSION;
 use crate::start_of;

@@ -83,7 +83,7 @@ pub fn application(application: &Application<'_>) -> Page {
         course::queries(application),
         attempts::attempts(application),
         application.facts(),
-        job::job(record),
+        job::job(record, application.kill_token),
     ];
     page(record, body)
 }

@@ -42,6 +42,7 @@ fn record(attempts: u32) -> ApplicationRecord {
         steps: vec![StepRecord { table: "gold.a".to_owned(), version: Some(0), ..StepRecord::default() }],
         queries: vec![query("q1"), query("q2")],
         violating: Vec::new(),
+        written: None,
     }
 }
 
@@ -166,4 +167,12 @@ proptest! {
             }
         }
     }
+}
+
+#[test]
+fn the_job_as_it_is_written_is_in_the_file_and_in_no_other_form_of_the_record() {
+    let written = Written { text: "# a comment".to_owned(), ..Written::default() };
+    let record = ApplicationRecord { written: Some(written), ..record(1) };
+    assert_eq!(decode(&encode(&record).unwrap()).unwrap(), record);
+    assert!(!serde_json::to_string(&record).unwrap().contains("a comment"));
 }

@@ -1,10 +1,16 @@
-//! A run once more, from what is on record of it: the same job with the same parameters. Pure.
+//! A run once more, from what is on record of it: the same job with the same parameters, or with others. Pure.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
-use lake_job::{Pipeline, TableName, keep_steps};
+use chrono::NaiveDate;
+use lake_job::{LoadOptions, Pipeline, TableName, keep_steps};
+use lake_proto::written::{Written, attached};
 use lake_proto::{ErrorClass, Fault, StepState, v1};
-use lake_record::ApplicationRecord;
+use lake_record::{ApplicationRecord, ApplicationSummary};
+
+/// What stands before the name of a parameter in the name of its field.
+pub(crate) const PARAM_FIELD: &str = "param.";
 
 /// Which steps run again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,29 +38,89 @@ impl Steps {
 /// `invalid-job` when the run cannot be repeated: it goes on, belonged to a client, left nothing to do, or its job was not kept.
 pub fn again(record: &ApplicationRecord, steps: Steps, submission_id: String) -> Result<v1::SubmitRequest, Fault> {
     let summary = &record.summary;
-    let refused = |why: &str| {
-        Fault::new(ErrorClass::InvalidJob, "request", format!("{} cannot run again from here: {why}", summary.app_id))
-    };
-    if !summary.is_over() {
-        return Err(refused("it has not ended"));
-    }
-    if summary.is_session() || summary.deploy_mode == "client" {
-        return Err(refused("its driver was a process of its client; submit it there"));
-    }
-    let pipeline = record.pipeline.clone().ok_or_else(|| refused("its job.toml was not kept; submit the file"))?;
-    let mut pipeline = match steps {
-        Steps::All => pipeline,
+    let pipeline = repeatable(record)?.clone();
+    match steps {
+        Steps::All => request(summary, pipeline, record.written.as_ref(), submission_id),
         Steps::Left => {
             let left = left(record, &pipeline);
             if left.is_empty() {
-                return Err(refused("it has done all of its steps; run all of them"));
+                return Err(refused(summary, "it has done all of its steps; run all of them"));
             }
-            keep_steps(pipeline, &left)
+            // The text of the job stands for all steps.
+            request(summary, keep_steps(pipeline, &left), None, submission_id)
         }
+    }
+}
+
+/// The parameters in the body of a form, with their values.
+pub fn params_of_form(body: &[u8]) -> Vec<(String, String)> {
+    let fields = url::form_urlencoded::parse(body);
+    fields.filter_map(|(name, value)| Some((name.strip_prefix(PARAM_FIELD)?.to_owned(), value.into_owned()))).collect()
+}
+
+/// What is to be submitted so that the job of the run is run with these parameters. The others stay as they were.
+///
+/// # Errors
+/// As [`again`]; `invalid-job` when the text of the job was not kept, and for all that `--param` would be refused for.
+pub fn with_params(
+    record: &ApplicationRecord,
+    params: Vec<(String, String)>,
+    today: NaiveDate,
+    submission_id: String,
+) -> Result<v1::SubmitRequest, Fault> {
+    let summary = &record.summary;
+    let before = repeatable(record)?;
+    let Some(written) = &record.written else {
+        return Err(refused(summary, "the text of its job.toml was not kept; submit the file with --param"));
     };
+    let options = LoadOptions {
+        params: before.params.clone().into_iter().chain(params).collect(),
+        overrides: written.overrides.clone(),
+        only: written.only.clone(),
+        from: written.from.clone(),
+        full_refresh: written.full_refresh,
+        ..LoadOptions::new(today, written.directory.as_str())
+    };
+    let kept = |file: &Path| -> Result<String, String> {
+        let text = written.files.get(&file.display().to_string()).cloned();
+        text.ok_or_else(|| "the run did not use this file; submit the job with --param".to_owned())
+    };
+    let pipeline = lake_job::parse(&written.file, &written.text, &options, &kept)?;
+    // A parameter may be a part of the job's name.
+    let job_name = if pipeline.name == before.name { summary.job_name.clone() } else { pipeline.name.clone() };
+    let name = if summary.name == summary.job_name { job_name.clone() } else { summary.name.clone() };
+    request(&ApplicationSummary { name, job_name, ..summary.clone() }, pipeline, Some(written), submission_id)
+}
+
+/// The pipeline of a run that can be repeated.
+fn repeatable(record: &ApplicationRecord) -> Result<&Pipeline, Fault> {
+    let summary = &record.summary;
+    if !summary.is_over() {
+        return Err(refused(summary, "it has not ended"));
+    }
+    if summary.is_session() || summary.deploy_mode == "client" {
+        return Err(refused(summary, "its driver was a process of its client; submit it there"));
+    }
+    record.pipeline.as_ref().ok_or_else(|| refused(summary, "its job.toml was not kept; submit the file"))
+}
+
+fn refused(summary: &ApplicationSummary, why: &str) -> Fault {
+    Fault::new(ErrorClass::InvalidJob, "request", format!("{} cannot run again from here: {why}", summary.app_id))
+}
+
+/// The submission of a pipeline with the options of an earlier run.
+fn request(
+    summary: &ApplicationSummary,
+    mut pipeline: Pipeline,
+    written: Option<&Written>,
+    submission_id: String,
+) -> Result<v1::SubmitRequest, Fault> {
     // The scheduler that started the run does not know of this one.
     pipeline.parent_run = None;
-    let json = pipeline.to_json()?;
+    let mut json = pipeline.to_json()?;
+    if let Some(text) = written.and_then(|written| serde_json::to_vec(written).ok()) {
+        json = attached(&json, &text);
+    }
     let options = v1::SubmitOptions {
         name: summary.name.clone(),
         job_name: summary.job_name.clone(),
@@ -79,8 +145,8 @@ fn left(record: &ApplicationRecord, pipeline: &Pipeline) -> BTreeSet<TableName> 
 
 #[cfg(test)]
 mod tests {
-    use lake_job::{LoadOptions, Read, parse};
-    use lake_record::{ApplicationState, ApplicationSummary, StepRecord};
+    use lake_job::{Read, parse};
+    use lake_record::{ApplicationState, StepRecord, written_in};
 
     use super::*;
 
@@ -139,6 +205,40 @@ mod tests {
             (changed(|record| record.summary.ended_at_ms = 0), Steps::All, "has not ended"),
         ] {
             let fault = again(&record, steps, "s-2".to_owned()).unwrap_err();
+            assert!(fault.message.contains(expected), "{fault}");
+        }
+    }
+
+    #[test]
+    fn a_job_is_read_again_with_the_parameters_of_a_form() {
+        let text = "[job]\nname = \"shop\"\n[warehouse]\nroot = \"tables\"\n\
+            [params]\nn = { type = \"int\" }\nword = { type = \"string\" }\n\
+            [[table]]\nname = \"a.one\"\nsql_file = \"one.sql\"\nmode = \"append\"\n";
+        let sql = "SELECT ${n} AS n, '${word}' AS word";
+        let today = NaiveDate::from_ymd_opt(2026, 1, 2).unwrap();
+        let read = |n: &str| {
+            let params = vec![("n".to_owned(), n.to_owned()), ("word".to_owned(), "old".to_owned())];
+            let options = LoadOptions { params, ..LoadOptions::new(today, "/jobs") };
+            parse("job.toml", text, &options, &|_| Ok(sql.to_owned())).unwrap()
+        };
+        let mut run = record([StepState::Committed, StepState::Committed, StepState::Committed]);
+        run.pipeline = Some(read("1"));
+        let sent = |run: &ApplicationRecord, form: &str| {
+            with_params(run, params_of_form(form.as_bytes()), today, "s-2".to_owned())
+        };
+        assert!(sent(&run, "param.n=2").unwrap_err().message.contains("was not kept"));
+        run.written = Some(Written {
+            file: "job.toml".to_owned(),
+            directory: "/jobs".to_owned(),
+            text: text.to_owned(),
+            files: [("/jobs/one.sql".to_owned(), sql.to_owned())].into(),
+            ..Written::default()
+        });
+        let submission = sent(&run, "csrf=t&param.n=2").unwrap();
+        assert_eq!(Pipeline::from_json(&submission.pipeline).unwrap(), read("2"));
+        assert_eq!(written_in(std::str::from_utf8(&submission.pipeline).unwrap()), run.written);
+        for (form, expected) in [("param.n=1%3B", "found '1;'"), ("param.other=1", "no parameter 'other'")] {
+            let fault = sent(&run, form).unwrap_err();
             assert!(fault.message.contains(expected), "{fault}");
         }
     }

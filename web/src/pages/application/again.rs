@@ -1,16 +1,17 @@
-//! Running an ended application once more: from the page, or by a command with other parameters. Pure.
+//! Running an ended application once more: as it was, or with other parameters. Pure.
 
-use lake_record::{ApplicationRecord, StepRecord, StepState};
+use lake_proto::visible::is_obeyed;
+use lake_record::{ApplicationRecord, ApplicationSummary, StepRecord, StepState};
 
 use super::{TOKEN_FIELD, is_settled, shown_name};
+use crate::api::submission::PARAM_FIELD;
 use crate::pages::html::{Html, element, link, text, void};
 use crate::pages::link as to;
 
 /// Nothing for a run that goes on, was that of a client, or whose job was not kept. `token` is what the form must carry.
 pub(crate) fn form(record: &ApplicationRecord, token: Option<&str>) -> Html {
     let summary = &record.summary;
-    let can_run = summary.is_over() && !summary.is_session() && summary.deploy_mode != "client";
-    let Some(token) = token.filter(|_| can_run && record.pipeline.is_some()) else { return Html::default() };
+    let Some(token) = token.filter(|_| can_run(summary) && record.pipeline.is_some()) else { return Html::default() };
     let button = |steps: &str, label: &str| element("button", &[("name", "steps"), ("value", steps)], &[text(label)]);
     let mut parts = vec![void("input", &[("type", "hidden"), ("name", TOKEN_FIELD), ("value", token)])];
     let has_failed = record.steps.iter().any(|step| step.state == StepState::Failed);
@@ -29,6 +30,34 @@ pub(crate) fn form(record: &ApplicationRecord, token: Option<&str>) -> Html {
     );
     let action = to::again(&summary.app_id);
     element("form", &[("method", "post"), ("action", &action), ("class", "again"), ("data-confirm", &question)], &parts)
+}
+
+fn can_run(summary: &ApplicationSummary) -> bool {
+    summary.is_over() && !summary.is_session() && summary.deploy_mode != "client"
+}
+
+/// A field for each parameter; `None` where the masters cannot fill in others.
+pub(super) fn params_form(record: &ApplicationRecord, token: Option<&str>) -> Option<Html> {
+    let summary = &record.summary;
+    let token = token.filter(|_| can_run(summary) && record.written.is_some())?;
+    let params = &record.pipeline.as_ref()?.params;
+    // A field would not send such a value back as it is.
+    if params.is_empty() || params.values().any(|value| value.chars().any(is_obeyed)) {
+        return None;
+    }
+    let mut parts = vec![void("input", &[("type", "hidden"), ("name", TOKEN_FIELD), ("value", token)])];
+    for (name, value) in params {
+        let key = format!("{PARAM_FIELD}{name}");
+        let field = void("input", &[("type", "text"), ("name", key.as_str()), ("value", value.as_str())]);
+        parts.push(element("label", &[], &[text(name), field]));
+    }
+    parts.push(element("button", &[], &[text("Run with these parameters")]));
+    let question =
+        format!("Run {} with these parameters? Steps with mode append add their rows once more.", shown_name(summary));
+    let action = to::again(&summary.app_id);
+    let attributes =
+        [("method", "post"), ("action", action.as_str()), ("class", "params"), ("data-confirm", question.as_str())];
+    Some(element("form", &attributes, &parts))
 }
 
 /// The command that submits the job with other parameters, for a shell; `None` for a job without parameters.

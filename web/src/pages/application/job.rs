@@ -6,7 +6,7 @@ use super::again;
 use crate::pages::html::{Html, element, empty, section, text};
 use crate::pages::job_text;
 
-pub(super) fn job(record: &ApplicationRecord) -> Html {
+pub(super) fn job(record: &ApplicationRecord, token: Option<&str>) -> Html {
     let body = match &record.pipeline {
         Some(pipeline) => {
             let summary = element("summary", &[], &[text("Show the resolved job.toml")]);
@@ -20,5 +20,6 @@ pub(super) fn job(record: &ApplicationRecord) -> Html {
         let code = element("pre", &[("class", "code"), ("tabindex", "0")], &[text(command)]);
         element("div", &[("id", "again")], &[element("p", &[("class", "more")], &[words]), code])
     });
-    section("job", "Job", "parameters filled in, secrets hidden", &[body, command.unwrap_or_default()])
+    let form = again::params_form(record, token).map(|form| element("div", &[("id", "again")], &[form]));
+    section("job", "Job", "parameters filled in, secrets hidden", &[body, form.or(command).unwrap_or_default()])
 }

@@ -277,6 +277,11 @@ fn an_ended_run_is_started_again_from_its_page() {
     assert!(page.contains("/again\"") && page.contains("Run again from the failed step"), "{page}");
     assert!(page.contains("#again\">With other parameters<") && page.contains("id=\"again\""), "{page}");
     assert!(page.contains("--param &#39;day=it&#39;\\&#39;&#39;s&#39;"), "{page}");
+    record.written = Some(lake_proto::written::Written::default());
+    record.pipeline.as_mut().unwrap().params.insert("day".to_owned(), HOSTILE.to_owned());
+    let page = drawn(&record, Some("token-1"));
+    assert!(page.contains(&format!("name=\"param.day\" value=\"{ESCAPED}")) && !page.contains("--param"), "{page}");
+    assert_eq!(page.matches("name=\"csrf\" value=\"token-1\"").count(), 2, "{page}");
     record.steps[1].state = StepState::Committed;
     let page = drawn(&record, Some("token-1"));
     assert!(page.contains(">Run again<") && !page.contains("from the failed step"), "{page}");
