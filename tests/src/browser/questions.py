@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 from playwright.sync_api import Page, expect
 
 import soundness
-from visitor import LOOKS, Visitor
+from visitor import LOOKS, ZONE_OFFSET, Visitor
 
 # The page of a large job is at most so many screens long, however many tables it has.
 MOST_SCREENS = 7
@@ -129,9 +129,10 @@ def layers(page: Page) -> None:
 
 def days(page: Page, app_id: str) -> None:
     for ago, times in ((0, 1), (2, 0)):
-        page.get_by_label("until").fill(f"{datetime.now(UTC) - timedelta(days=ago):%Y-%m-%d}")
+        page.get_by_label("until").fill(f"{datetime.now(UTC) + timedelta(**ZONE_OFFSET) - timedelta(days=ago):%Y-%m-%d}")
         page.get_by_role("button", name="Search").click()
         expect(page.locator("#list h2")).to_contain_text("Matching")
+        expect(page).to_have_url(re.compile("until_zone=345"))
         expect(page.locator("#list tbody tr").filter(has_text=app_id)).to_have_count(times)
 
 

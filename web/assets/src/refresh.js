@@ -249,7 +249,19 @@ document.addEventListener("click", ({ target }) => {
   sort(table, head.cellIndex, isDescending);
 });
 
+// Days are those of the reader. Clocks may have been changed between the beginning of the first and the end of the last one.
+function sendZones({ elements }) {
+  for (const [name, daysLater] of [["from", 0], ["until", 1]]) {
+    const field = elements[`${name}_zone`];
+    if (!field) continue;
+    const midnight = new Date(`${elements[name].value}T00:00`);
+    midnight.setDate(midnight.getDate() + daysLater);
+    field.value = isNaN(midnight) ? "" : -Math.round(midnight.getTimezoneOffset());
+  }
+}
+
 document.addEventListener("submit", event => {
+  sendZones(event.target);
   const question = event.target.dataset.confirm;
   if (question && !confirm(question)) event.preventDefault();
 });

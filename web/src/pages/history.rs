@@ -11,7 +11,7 @@ use crate::pages::asked::{Asked, Bad};
 use crate::pages::frame::{Page, Place};
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{
-    Cell, Html, elapsed, element, heading, instant, reason, search_with, section, span, table, text, void,
+    Cell, Html, elapsed, element, heading, instant, reason, search_with, section, span, table, text, void, zone,
 };
 use crate::pages::link::{linked_job, route};
 use crate::pages::spent;
@@ -19,6 +19,8 @@ use crate::pages::spent;
 const LIMIT: usize = 100;
 const MOST: usize = 1_000;
 const DAY_MS: u64 = 86_400_000;
+/// No zone is further from UTC.
+const MOST_MINUTES: i64 = 18 * 60;
 const STATES: &[ApplicationState] = &[
     ApplicationState::Running,
     ApplicationState::Submitted,
@@ -38,15 +40,17 @@ pub struct Wanted {
     pub window: Window,
     /// The first and the last day, as the form has them; empty = any.
     days: [String; 2],
+    /// Minutes by which the reader is ahead of UTC where the first day begins and where the last one ends; empty = 0.
+    zones: [String; 2],
 }
 
 impl Wanted {
-    /// As asked by `state`, which may be there several times, `text`, `from`, `until`, `offset` and `limit`.
+    /// As asked by `state`, which may be there several times, `text`, `from`, `until`, `from_zone`, `until_zone`, `offset` and `limit`.
     ///
     /// # Errors
     /// When one of them is not valid, or something else is asked for.
     pub fn of(asked: &Asked) -> Result<Self, Bad> {
-        asked.only(&["state", "text", "from", "until", "offset", "limit"])?;
+        asked.only(&["state", "text", "from", "until", "from_zone", "until_zone", "offset", "limit"])?;
         let mut states = Vec::new();
         for state in asked.all("state") {
             let known = STATES.iter().find(|known| known.name().eq_ignore_ascii_case(state));
@@ -60,21 +64,24 @@ impl Wanted {
             }
         }
         let (from, until) = (day(asked, "from")?, day(asked, "until")?);
+        let (from_shift, until_shift) = (shift_ms(asked, "from_zone")?, shift_ms(asked, "until_zone")?);
         let filter = SummaryFilter {
             states,
             text: asked.text("text")?,
-            from_ms: from.unwrap_or(0),
-            until_ms: until.map(|day_ms| day_ms.saturating_add(DAY_MS)),
+            from_ms: from.map_or(0, |day_ms| day_ms.saturating_add_signed(from_shift)),
+            until_ms: until.map(|day_ms| day_ms.saturating_add(DAY_MS).saturating_add_signed(until_shift)),
         };
         let days = [asked.text("from")?, asked.text("until")?];
-        Ok(Self { filter, window: Window::of(asked, LIMIT, MOST)?, days })
+        let zones = [asked.text("from_zone")?, asked.text("until_zone")?];
+        Ok(Self { filter, window: Window::of(asked, LIMIT, MOST)?, days, zones })
     }
 
     fn kept(&self) -> Vec<(&'static str, String)> {
         let mut kept: Vec<_> = self.filter.states.iter().map(|state| ("state", state.to_string())).collect();
         kept.push(("text", self.filter.text.clone()));
         let [from, until] = self.days.clone();
-        kept.extend([("from", from), ("until", until)]);
+        let [from_zone, until_zone] = self.zones.clone();
+        kept.extend([("from", from), ("until", until), ("from_zone", from_zone), ("until_zone", until_zone)]);
         kept.push(("limit", if self.window.limit == LIMIT { String::new() } else { self.window.limit.to_string() }));
         kept
     }
@@ -90,6 +97,18 @@ fn day(asked: &Asked, key: &'static str) -> Result<Option<u64>, Bad> {
     let begins_ms = day.and_then(|day| u64::try_from(day.and_time(NaiveTime::MIN).and_utc().timestamp_millis()).ok());
     let shown = crate::pages::draw::cut(&written, 100);
     begins_ms.map(Some).ok_or_else(|| Bad(format!("'{key}' is '{shown}': expected a day such as 2026-01-31")))
+}
+
+/// From midnight in UTC to midnight in the zone that is asked for.
+fn shift_ms(asked: &Asked, key: &'static str) -> Result<i64, Bad> {
+    let written = asked.text(key)?;
+    if written.is_empty() {
+        return Ok(0);
+    }
+    let minutes = written.parse::<i64>().ok().filter(|minutes| (-MOST_MINUTES..=MOST_MINUTES).contains(minutes));
+    let shown = crate::pages::draw::cut(&written, 100);
+    let wrong = || Bad(format!("'{key}' is '{shown}': expected minutes ahead of UTC, such as 60 or -300"));
+    minutes.map(|minutes| -minutes * 60_000).ok_or_else(wrong)
 }
 
 /// What the page of the history shows.
@@ -125,11 +144,13 @@ impl History<'_> {
             let name = text(format!(" {}", state.name().to_lowercase()));
             boxes.push(element("label", &[], &[void("input", &attributes), name]));
         }
-        let mut days = vec![element("legend", &[], &[text("Days in UTC")])];
+        let mut days = vec![element("legend", &[], &[text("Days in "), zone()])];
         for ((name, label), day) in [("from", "from "), ("until", "until ")].into_iter().zip(&self.wanted.days) {
             let field = void("input", &[("type", "date"), ("name", name), ("value", day)]);
             days.push(element("label", &[], &[text(label), field]));
         }
+        // The script fills them in.
+        days.extend(["from_zone", "until_zone"].map(|name| void("input", &[("type", "hidden"), ("name", name)])));
         let is_narrowed = *wanted != SummaryFilter::default();
         let more = [element("fieldset", &[], &boxes), element("fieldset", &[], &days)].into_iter().collect();
         search_with(route::HISTORY, "Name or id", &wanted.text, more, is_narrowed)

@@ -9,7 +9,7 @@ use lake_assets::escape;
 pub(crate) use self::table::{Cell, Column, Order, long_table, table};
 pub(crate) use self::words::{
     ago, badge, cause, class_and_code, count, cut, dash, elapsed, failure, instant, is_on_request, moment, nowrap,
-    number, optional, quantity_of_bytes, reason, share, verdict,
+    number, optional, quantity_of_bytes, reason, share, verdict, zone,
 };
 pub(crate) use crate::findings::duration;
 

@@ -62,3 +62,15 @@ fn days_are_chosen_and_stay_when_the_list_is_turned() {
         assert!(asked(&[("from", wrong)]).is_err(), "{wrong}");
     }
 }
+
+#[test]
+fn days_begin_and_end_in_the_zone_of_the_reader() {
+    let pairs = [("from", "2026-01-30"), ("until", "2026-01-31"), ("from_zone", "60"), ("until_zone", "-120")];
+    let wanted = asked(&pairs).unwrap();
+    let (from_ms, until_ms) = (1_769_731_200_000 - 3_600_000, 1_769_904_000_000 + 7_200_000);
+    assert_eq!((wanted.filter.from_ms, wanted.filter.until_ms), (from_ms, Some(until_ms)));
+    assert!(wanted.kept().contains(&("until_zone", "-120".to_owned())));
+    for wrong in ["CET", "1.5", "9999", "-9223372036854775808"] {
+        assert!(asked(&[("from_zone", wrong)]).is_err(), "{wrong}");
+    }
+}

@@ -1,7 +1,6 @@
 //! Tables: the first column names the rows, numbers stand at the right. Pure.
 
-use super::words::zone;
-use super::{Html, count, element, empty, folded, scroll, text};
+use super::{Html, count, element, empty, folded, scroll, text, zone};
 
 /// A longer list is closed.
 const MOST_OPEN: usize = 15;

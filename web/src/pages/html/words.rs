@@ -93,7 +93,7 @@ pub(crate) fn moment(at_ms: u64) -> Html {
 }
 
 /// The zone of instants. The script puts the browser's in its place.
-pub(super) fn zone() -> Html {
+pub(crate) fn zone() -> Html {
     element("small", &[("class", "zone")], &[text("UTC")])
 }
 
