@@ -121,7 +121,8 @@ impl Job<'_> {
                 words.push_str(&format!("; {parts}"));
             }
             let state = summary.state.mark();
-            columns.push(Drawn { took_ms: took, waited_ms: time.waited_ms(), rows, state, hint: words });
+            let age_ms = self.now_ms.saturating_sub(summary.submitted_at_ms);
+            columns.push(Drawn { took_ms: took, waited_ms: time.waited_ms(), rows, age_ms, state, hint: words });
         }
         columns.reverse();
         let label = format!("Duration and rows of the last {}", counted(columns.len(), "run"));
