@@ -20,6 +20,7 @@ def front(visitor, master, name):
     expect(verdict).to_contain_text("All is well")
     expect(job).to_contain_text("RECOVERED")
     expect(page.locator("#freshness")).to_contain_text("gold.picked")
+    expect(page.locator("#running ~ #freshness")).to_have_count(1)
     workers = page.locator("#workers")
     expect(workers).to_contain_text("STOPPED")
     expect(workers.locator(".bad")).to_have_count(0)
