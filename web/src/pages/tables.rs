@@ -102,19 +102,31 @@ fn row(table_history: &TableHistory<'_>, all: &[TableHistory<'_>]) -> Vec<Cell> 
     let last = table_history.last();
     let newest = table_history.begun().next();
     let committed = table_history.begun().find(|write| write.step.state == StepState::Committed);
+    let [files, size] = extent(table_history);
     let outside = || if table_history.writes.is_empty() { span("soft", "written outside Lake") } else { dash() };
     vec![
         (Text("Table"), name),
         (Text("Layer"), text(Shape::of_table(table_history.name).name())),
         (Number("Version"), optional(table_history.version(), |version| text(version.to_string()))),
         (Number("Rows"), optional(last.and_then(|table| table.rows), number)),
-        (Number("Files"), optional(last, |table| number(table.files))),
-        (Number("Size"), optional(last, |table| quantity_of_bytes(table.bytes))),
+        (Number("Files"), files),
+        (Number("Size"), size),
         (Instant("Last written"), instant(committed.map_or(0, |write| write.at_ms()))),
         (Text("By job"), committed.or(newest).map_or_else(outside, |write| linked_job(&write.run.job_name))),
         (Text("Last checks"), optional(newest, |write| checks(write.step))),
         (Number("Read by steps"), number(table_history.readers().len())),
     ]
+}
+
+/// Files and their bytes. Of a table that no step has left, a reader has counted them; that may have read only what was new.
+fn extent(table_history: &TableHistory<'_>) -> [Html; 2] {
+    if let Some(table) = table_history.last() {
+        return [number(table.files), quantity_of_bytes(table.bytes)];
+    }
+    let counted = table_history.reads.iter().find_map(|reading| reading.read.files.zip(reading.read.bytes));
+    let Some((files, size)) = counted else { return [dash(), dash()] };
+    let remark = under("soft small nowrap", text("in the last read"));
+    [number(files), [quantity_of_bytes(size), remark].into_iter().collect()]
 }
 
 /// How many expectations held, and how many did not.

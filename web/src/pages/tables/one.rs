@@ -104,14 +104,15 @@ fn summary(table_history: &TableHistory<'_>) -> Html {
         let known = table.partitions.map(|some| format!(" ({})", counted(some, "partition"))).unwrap_or_default();
         text(format!("{}{known}", table.partition_by.join(", ")))
     });
+    let [files, size] = super::extent(table_history);
     let list = facts(vec![
         ("Location", span("mono wrap", table_history.location)),
         ("Version", optional(table_history.version(), |version| text(version.to_string()))),
         ("Committed", optional(last.map(|table| table.committed_at_ms), moment)),
         ("Last operation", optional(last, |table| text(&table.operation))),
         ("Rows", optional(last.and_then(|table| table.rows), number)),
-        ("Data files", optional(last, |table| number(table.files))),
-        ("Size", optional(last, |table| text(bytes(table.bytes)))),
+        ("Data files", files),
+        ("Size", size),
         ("Average file size", optional(last, |table| text(bytes(table.bytes / table.files.max(1))))),
         ("Partitioned by", optional(partitions, |words| words)),
     ]);

@@ -243,3 +243,12 @@ fn hostile_names_are_escaped_everywhere() {
         assert!(page.contains(ESCAPED), "{page}");
     }
 }
+
+#[test]
+fn a_table_that_is_only_read_has_the_size_that_its_last_reader_found() {
+    let runs: Vec<(Arc<ApplicationSummary>, Arc<[StepRecord]>)> =
+        vec![(Arc::new(summary("FINISHED")), Arc::from([step("gold.days")]))];
+    for page in [list(&runs, &[]), one(&runs, "bronze.orders", &[]).unwrap()] {
+        assert!(page.contains(">3.0 MiB<") && page.contains(">in the last read<"), "{page}");
+    }
+}
