@@ -143,10 +143,11 @@ fn write_drivers(html: &mut String, drivers: &[Shown], pages: Option<&str>) {
             html,
             "<tr><th scope=\"row\" class=\"mono\">{id}</th><td class=\"mono\">{}</td><td>{}</td>\
              <td class=\"nowrap\"><a href=\"/logs/{id}/stdout\" aria-label=\"stdout of {id}\">stdout</a> \
-             <a href=\"/logs/{id}/stderr\" aria-label=\"stderr of {id}\">stderr</a></td>\
+             <a href=\"/logs/{id}/stderr\" aria-label=\"stderr of {id}\">stderr</a>{}</td>\
              <td class=\"n\">{}</td><td class=\"n\">{}</td><td class=\"n nowrap\">{}</td><td class=\"n nowrap\">{}</td></tr>",
             application(&driver.app_id, pages),
             escape(driver.end.as_deref().unwrap_or("running")),
+            followed(&driver.app_id, pages),
             driver.epoch,
             driver.pid,
             bytes(driver.memory_bytes),
@@ -156,10 +157,22 @@ fn write_drivers(html: &mut String, drivers: &[Shown], pages: Option<&str>) {
     html.push_str("</tbody></table></div></section>");
 }
 
+/// A link to the page of the masters that follows the log of an application; nothing where their address is not known.
+fn followed(id: &str, pages: Option<&str>) -> String {
+    let Some(pages) = pages.filter(|_| is_plain(id)) else { return String::new() };
+    format!(
+        " · <a href=\"{}applications/{id}/logs?stream=stderr\" aria-label=\"follow the log of {id}\">follow</a>",
+        escape(pages)
+    )
+}
+
+fn is_plain(id: &str) -> bool {
+    id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+}
+
 /// The id of an application, as a link where the address of the master's `pages` is known.
 fn application(id: &str, pages: Option<&str>) -> String {
-    let is_plain = id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
-    match pages.filter(|_| is_plain) {
+    match pages.filter(|_| is_plain(id)) {
         Some(pages) => format!("<a href=\"{}applications/{id}\">{id}</a>", escape(pages)),
         None => escape(id),
     }
@@ -222,6 +235,13 @@ mod tests {
         assert_sound(&html);
         assert!(html.contains("href=\"/logs/driver-1/stderr\" aria-label=\"stderr of driver-1\""), "{html}");
         assert!(html.contains("Drivers (1)") && html.contains("<th scope=\"col\" class=\"\">Driver</th>"), "{html}");
+    }
+
+    #[test]
+    fn a_log_leads_to_its_page_at_the_masters() {
+        let link = followed("app-1", Some("http://m1:8080/"));
+        assert!(link.contains("href=\"http://m1:8080/applications/app-1/logs?stream=stderr\""), "{link}");
+        assert_eq!([followed("app-1", None), followed(HOSTILE, Some("http://m1:8080/"))], ["", ""]);
     }
 
     #[test]
