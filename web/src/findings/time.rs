@@ -23,7 +23,7 @@ pub struct RunTime {
     pub cores_ms: u64,
     /// From the start of the driver to the first step: it looks which steps are needed, and plans each of them.
     pub planned_ms: u64,
-    /// In the driver, around the queries of steps: opening tables, listing files and planning.
+    /// In the driver, around the queries of steps: opening tables, listing files, planning, scripts and exports.
     pub opened_ms: u64,
     /// Tasks of steps that still run, failed or were killed. Only tasks that have succeeded report what they did.
     pub tasks_ms: u64,
@@ -132,8 +132,9 @@ impl RunTime {
 
 /// From the start of the driver to that of the first step; 0 where steps may have run whose start is not on record.
 fn planned_ms(summary: &ApplicationSummary, steps: &[StepRecord], now_ms: u64) -> u64 {
-    let is_untimed =
-        |step: &StepRecord| step.started_at_ms == 0 && step.has_begun() && step.state != StepState::Unchanged;
+    // These may have ended while the run was planned.
+    let is_early = |step: &StepRecord| matches!(step.state, StepState::Unchanged | StepState::Failed);
+    let is_untimed = |step: &StepRecord| step.started_at_ms == 0 && step.has_begun() && !is_early(step);
     let is_known = summary.attempt <= 1 && !steps.is_empty() && !keeps_running(steps) && !steps.iter().any(is_untimed);
     if summary.started_at_ms == 0 || !is_known {
         return 0;

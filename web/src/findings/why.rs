@@ -35,7 +35,7 @@ pub fn why(record: &ApplicationRecord, earlier: &Runs, now_ms: u64) -> Vec<Strin
         format!("The run waited {} for a worker with memory for its driver.", duration(time.driver_ms))
     });
     restarts(record, &mut reasons);
-    in_the_driver(record, &time, &mut reasons);
+    in_the_driver(record, &time, now_ms, &mut reasons);
     let mut steps = decisive(&record.steps, now_ms);
     steps.sort_by_key(|step| std::cmp::Reverse(step.elapsed_ms(now_ms)));
     for step in steps.into_iter().take(STEPS) {
@@ -74,14 +74,17 @@ fn restarts(record: &ApplicationRecord, reasons: &mut Reasons) {
 }
 
 /// What no task does. It grows with the number of steps, and more workers do not shorten it.
-fn in_the_driver(record: &ApplicationRecord, time: &RunTime, reasons: &mut Reasons) {
+fn in_the_driver(record: &ApplicationRecord, time: &RunTime, now_ms: u64, reasons: &mut Reasons) {
     let steps = counted(record.steps.len(), "step");
     reasons.add(time.planned_ms, || {
         format!("The driver took {} to start and to plan {steps} before the first one ran.", duration(time.planned_ms))
     });
     reasons.add(time.opened_ms, || {
         let took = duration(time.opened_ms);
-        format!("Steps spent {took} in the driver, which opens their tables and plans their queries.")
+        let chain = decisive(&record.steps, now_ms);
+        let most = chain.iter().max_by_key(|step| RunTime::of_step(step, now_ms).opened_ms);
+        let table = most.map_or("", |step| step.table.as_str());
+        format!("Steps, above all {table}, spent {took} in the driver, which opens tables, plans and runs scripts.")
     });
     reasons.add(time.recorded_ms, || {
         let took = duration(time.recorded_ms);

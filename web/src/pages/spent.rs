@@ -18,7 +18,7 @@ const fn parts(time: &RunTime) -> [(&'static str, &'static str, u64); 12] {
         ("w1", "waited for a driver", time.driver_ms),
         ("w2", "waited for cores", time.cores_ms),
         ("c2", "planned the run", time.planned_ms),
-        ("c5", "opened tables and planned steps", time.opened_ms),
+        ("c5", "worked on steps in the driver", time.opened_ms),
         ("c8", "ran tasks", time.tasks_ms),
         ("c0", "read", time.read_ms),
         ("c4", "computed", time.computed_ms),

@@ -115,7 +115,7 @@ fn the_time_of_the_driver_is_named_before_within_and_after_a_step() {
     let expected = [
         "The driver took 40.0 s to start and to plan 1 step before the first one ran.",
         "After their commits, steps waited 30.0 s for upkeep of their tables and to be recorded, one after the other.",
-        "Steps spent 20.0 s in the driver, which opens their tables and plans their queries.",
+        "Steps, above all a.b, spent 20.0 s in the driver, which opens tables, plans and runs scripts.",
     ];
     assert_eq!(why(&record, &[], 999 * SECOND), expected);
 }
