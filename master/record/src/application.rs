@@ -3,6 +3,7 @@
 use lake_job::Pipeline;
 use lake_master_core::Launch;
 use lake_master_core::view::ApplicationSummary;
+use lake_proto::written::Written;
 use lake_proto::{Fault, StepState};
 use serde::{Deserialize, Serialize};
 
@@ -65,6 +66,18 @@ pub struct ApplicationRecord {
     pub queries: Vec<QueryRecord>,
     /// Some of the rows that violate expectations.
     pub violating: Vec<ViolatingRows>,
+    /// The job before its parameters were filled in, where its client has sent that. Only history files have it, no answer.
+    #[serde(skip)]
+    pub written: Option<Written>,
+}
+
+/// The job as it is written, from the JSON of a submitted pipeline.
+pub fn written_in(pipeline: &str) -> Option<Written> {
+    #[derive(Deserialize)]
+    struct Submitted {
+        written: Option<Written>,
+    }
+    serde_json::from_str::<Submitted>(pipeline).ok()?.written
 }
 
 /// Some of the rows that violate one expectation, without columns that a job calls sensitive.
@@ -119,6 +132,7 @@ impl ApplicationRecord {
             let Some(time) = StepTime::of(queries.iter().copied(), now_ms) else { continue };
             let last_ms = queries.iter().map(|query| query.ended_at_ms).max().unwrap_or(0);
             let committed_ms = match step.commit_ms {
+                _ if step.state == StepState::Committing && last_ms > 0 => now_ms.saturating_sub(last_ms),
                 _ if step.state != StepState::Committed || last_ms == 0 => 0,
                 // Its driver did not report it. Upkeep of the table is a part of this time.
                 0 => step.ended_at_ms.saturating_sub(last_ms),
@@ -139,6 +153,7 @@ mod tests {
         for (state, commit_ms, expected) in [
             (StepState::Committed, 40, 40),
             (StepState::Committed, 0, 600),
+            (StepState::Committing, 0, 1_100),
             (StepState::Failed, 40, 0),
             (StepState::Failed, 0, 0),
         ] {

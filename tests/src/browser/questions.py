@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 from playwright.sync_api import Page, expect
 
 import soundness
-from visitor import LOOKS, Visitor
+from visitor import LOOKS, ZONE_OFFSET, Visitor
 
 # The page of a large job is at most so many screens long, however many tables it has.
 MOST_SCREENS = 7
@@ -26,6 +26,7 @@ def run(visitor: Visitor, master: str, large: str, waiting: str) -> None:
         window.go(page, f"{master}/applications/{waiting}")
         expect(page.locator("main p.verdict")).to_contain_text("It waits for")
         expect(page.locator("#time .legend")).to_contain_text("waited for a driver")
+        expect(page.locator("#steps .awaited").first).to_contain_text("waits for")
         window.go(page, f"{master}/")
         expect(page.locator("#running h2")).to_contain_text("0 running · 1 waiting")
         expect(page.locator("#alerts")).to_contain_text("has failed")
@@ -128,9 +129,10 @@ def layers(page: Page) -> None:
 
 def days(page: Page, app_id: str) -> None:
     for ago, times in ((0, 1), (2, 0)):
-        page.get_by_label("until").fill(f"{datetime.now(UTC) - timedelta(days=ago):%Y-%m-%d}")
+        page.get_by_label("until").fill(f"{datetime.now(UTC) + timedelta(**ZONE_OFFSET) - timedelta(days=ago):%Y-%m-%d}")
         page.get_by_role("button", name="Search").click()
         expect(page.locator("#list h2")).to_contain_text("Matching")
+        expect(page).to_have_url(re.compile("until_zone=345"))
         expect(page.locator("#list tbody tr").filter(has_text=app_id)).to_have_count(times)
 
 

@@ -10,6 +10,7 @@ mod pipeline;
 mod quality;
 mod steps;
 mod time;
+mod waiting;
 
 use lake_proto::quantity::{bytes, count};
 use lake_record::table_history::Runs;
@@ -82,7 +83,7 @@ pub fn application(application: &Application<'_>) -> Page {
         course::queries(application),
         attempts::attempts(application),
         application.facts(),
-        job::job(record),
+        job::job(record, application.kill_token),
     ];
     page(record, body)
 }

@@ -4,7 +4,7 @@ use lake_proto::quantity::{counted, noun};
 use lake_record::{ApplicationRecord, QueryRecord, QueryState, StageRecord, StepRecord, StepRounds, StepState};
 
 use super::failed::cause_within;
-use super::{Application, quality, step_id};
+use super::{Application, quality, step_id, waiting};
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{
     Cell, Html, ago, badge, count, dash, elapsed, element, instant, link, meter, nowrap, number, optional,
@@ -78,6 +78,9 @@ fn row(application: &Application<'_>, index: usize, step: &StepRecord) -> Vec<Ce
     if let Some(rounds) = &step.rounds {
         cell.push(under("soft small", text(words(rounds, application.now_ms))));
     }
+    if let Some(awaited) = waiting::words(application.record, step, application.now_ms) {
+        cell.push(under("awaited small wrap", text(awaited)));
+    }
     let queries = application.record.queries_of(&step.table);
     for query in queries.filter(|query| query.state == QueryState::Running) {
         let href = to::query(&application.record.summary.app_id, &query.query_id);
@@ -87,7 +90,7 @@ fn row(application: &Application<'_>, index: usize, step: &StepRecord) -> Vec<Ce
         cell.push(cause_within(&application.record.summary, fault));
     }
     let mut took = elapsed(step.elapsed_ms(application.now_ms));
-    took.push(&step.time.as_ref().map(spent::of_step).unwrap_or_default());
+    took.push(&spent::of_step(step, application.now_ms));
     let [checked, written, size, files] = figures(step);
     vec![
         (Text("Table"), cell.into_iter().collect()),

@@ -277,8 +277,35 @@ fn an_ended_run_is_started_again_from_its_page() {
     assert!(page.contains("/again\"") && page.contains("Run again from the failed step"), "{page}");
     assert!(page.contains("#again\">With other parameters<") && page.contains("id=\"again\""), "{page}");
     assert!(page.contains("--param &#39;day=it&#39;\\&#39;&#39;s&#39;"), "{page}");
+    record.written = Some(lake_proto::written::Written::default());
+    record.pipeline.as_mut().unwrap().params.insert("day".to_owned(), HOSTILE.to_owned());
+    let page = drawn(&record, Some("token-1"));
+    assert!(page.contains(&format!("name=\"param.day\" value=\"{ESCAPED}")) && !page.contains("--param"), "{page}");
+    assert_eq!(page.matches("name=\"csrf\" value=\"token-1\"").count(), 2, "{page}");
     record.steps[1].state = StepState::Committed;
     let page = drawn(&record, Some("token-1"));
     assert!(page.contains(">Run again<") && !page.contains("from the failed step"), "{page}");
     assert!(!drawn(&record, None).contains("/again\""));
+}
+
+#[test]
+fn a_bar_of_the_timeline_is_as_long_as_its_label_says() {
+    let mut record = record();
+    record.steps[0].took_ms = 12_000;
+    let page = drawn(&record, None);
+    assert!(
+        page.contains(">12.0 s + 30.0 s ✓<") && page.contains("waited 30.0 s for upkeep and to be recorded"),
+        "{page}"
+    );
+}
+
+#[test]
+fn what_to_do_follows_the_code_of_the_failure() {
+    let fault = Fault::new(ErrorClass::Resource, "memory", "no room for a sort");
+    let summary = ApplicationSummary { failure: Some(fault), ..summary("FAILED") };
+    let page = drawn(&ApplicationRecord { summary, ..record() }, None);
+    assert!(
+        page.contains("What to do: </strong>Give the workers more memory") && page.contains("(--driver-memory).<"),
+        "{page}"
+    );
 }
