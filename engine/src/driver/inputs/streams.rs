@@ -69,7 +69,9 @@ impl Opening<'_> {
     }
 
     async fn files(&self, source: &Source, files: &FilesSource, pinned: &mut Pinned) -> Result<Opened> {
-        let (opened, cursor) = stream::new_files(files, &source.name, self.stores, &self.reader).await?;
+        // A job that keeps running waits for the first file, if it knows the columns without one.
+        let awaited = files.schema.as_deref().filter(|_| self.pipeline.trigger.keeps_running());
+        let (opened, cursor) = stream::new_files(files, &source.name, self.stores, &self.reader, awaited).await?;
         pinned.cursors.push(cursor);
         Ok(as_taken(self.table, self.reader.table, opened))
     }

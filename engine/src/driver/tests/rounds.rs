@@ -94,6 +94,21 @@ async fn files_that_arrive_get_into_all_tables_once_and_the_next_driver_goes_on(
 }
 
 #[tokio::test]
+async fn a_job_with_declared_columns_waits_for_its_first_file_and_a_single_run_does_not() {
+    let folder = tempfile::tempdir().unwrap();
+    let job = Job { folder: &folder, version: 2, body: SHOP };
+    assert_eq!(job.run(1).await.unwrap_err().code(), "source-files");
+    while_it_runs(&job, async |mut shown: Shown| {
+        shown.has_written("gold.count", 1).await;
+        arrives(&folder, "a.csv", "1,1.5\n2,2.5\n");
+        shown.has_written("gold.count", 2).await;
+    })
+    .await;
+    assert_eq!(job.rows("bronze.orders").await.len(), 2);
+    assert_eq!(job.rows("gold.count").await, ["2"]);
+}
+
+#[tokio::test]
 async fn rows_that_another_job_adds_to_a_table_are_read_once() {
     let folder = tempfile::tempdir().unwrap();
     let adds = "[[table]]\nname = \"raw.words\"\nmode = \"append\"\nsql = \"SELECT 'a' AS word\"\n";
@@ -118,7 +133,7 @@ async fn small_files_are_merged_beside_the_rounds() {
     let body = SHOP.split("[[table]]").take(2).collect::<Vec<_>>().join("[[table]]");
     let job = Job { folder: &folder, version: 2, body: &body };
     let log = folder.path().join("lake/bronze/orders/_delta_log");
-    // Without a file the job fails at its start.
+    // So the first commit has a file, too.
     arrives(&folder, "1.csv", "1,1.5\n");
     while_it_runs(&job, async |mut shown: Shown| {
         shown.has_written("bronze.orders", 1).await;

@@ -126,6 +126,16 @@ pub(in crate::source) async fn provider_of(
     Ok(FilesProvider { spec, table, absent, listing, row_groups, stores: None, _temporary: None })
 }
 
+/// The columns of a source before its first file is there: the `declared` ones, and `_rescued` where files would give it.
+///
+/// # Errors
+/// `invalid-job` (code `source-schema`) for columns that a source cannot have.
+pub(in crate::source) fn columns_without_files(source: &FilesSource, declared: &[lake_job::Column]) -> Result<Schema> {
+    let table = schema::declared(declared)?;
+    let is_text = matches!(source.format, FileFormat::Csv | FileFormat::Json);
+    if is_text && source.mode == ParseMode::Permissive { schema::with_rescued(&table) } else { Ok(table) }
+}
+
 /// The columns of files together with those that earlier files of their source had, and the names of the ones that only
 /// those had.
 fn with_earlier(table: &Schema, earlier: &Schema, spec: &ScanSpec) -> (Schema, Vec<String>) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arrow::datatypes::Schema;
 use chrono::Utc;
 use datafusion::datasource::empty::EmptyTable;
-use lake_job::{FilesSource, Start};
+use lake_job::{Column, FilesSource, Start};
 use lake_proto::ErrorClass;
 use lake_proto::v1::StepRead;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,8 @@ use super::known::{Files, Mark, Packed};
 use super::{Begin, Cursor, Reader};
 use crate::delta::Memory;
 use crate::source::files::{
-    Listing, SourceFile, base_of, display_name, list, opened, provider_of, refuse_partition, sampled,
+    Listing, SourceFile, base_of, columns_without_files, display_name, list, opened, provider_of, refuse_partition,
+    sampled,
 };
 use crate::source::{Opened, Shown};
 use crate::stores::{Purpose, Stores};
@@ -77,7 +78,8 @@ pub(crate) struct FilesRead {
     newest_ms: Option<i64>,
 }
 
-/// The files of a source that the reader has not read.
+/// The files of a source that the reader has not read. With `awaited` columns, a source that has never had a file has no rows
+/// and these columns.
 ///
 /// # Errors
 /// As [`crate::source::Source::open`]; `data-quality` (code `file-rewritten`) when a file was written again after it was read;
@@ -87,11 +89,18 @@ pub(crate) async fn new_files(
     name: &str,
     stores: &Arc<Stores>,
     reader: &Reader<'_>,
+    awaited: Option<&[Column]>,
 ) -> Result<(Opened, Cursor)> {
-    open(source, name, stores, reader).await.map_err(|error| error.within(format!("source '{name}'")))
+    open(source, name, stores, reader, awaited).await.map_err(|error| error.within(format!("source '{name}'")))
 }
 
-async fn open(source: &FilesSource, name: &str, stores: &Arc<Stores>, reader: &Reader<'_>) -> Result<(Opened, Cursor)> {
+async fn open(
+    source: &FilesSource,
+    name: &str,
+    stores: &Arc<Stores>,
+    reader: &Reader<'_>,
+    awaited: Option<&[Column]>,
+) -> Result<(Opened, Cursor)> {
     refuse_partition(&source.path, stores).await?;
     let memory = memory(reader, name);
     let known = match reader.streams.start {
@@ -102,6 +111,11 @@ async fn open(source: &FilesSource, name: &str, stores: &Arc<Stores>, reader: &R
     let listing = match list(stores, &source.path).await {
         // What was read may have been moved away since.
         Err(error) if is_nothing_there(&error) && known.named.is_some() => None,
+        Err(error) if is_nothing_there(&error) && awaited.is_some() => {
+            // It refuses a table with rows of unknown origin, as it would with files.
+            reader.begin(name).await?;
+            None
+        }
         listed => Some(listed?),
     };
     let sifted = match &listing {
@@ -122,7 +136,10 @@ async fn open(source: &FilesSource, name: &str, stores: &Arc<Stores>, reader: &R
         }
         (_, Some(columns)) => nothing(source, columns),
         (Some(listing), None) => opened(provider_of(listing, 0, name, source, None).await?),
-        (None, None) => return Err(EngineError::internal("files were read and nothing is known of them")),
+        (None, None) => {
+            let unknown = || EngineError::internal("files were read and nothing is known of them");
+            nothing(source, &columns_without_files(source, awaited.ok_or_else(unknown)?)?)
+        }
     };
     opened.shown.newest_file_ms = newest_ms;
     let columns = opened.provider.schema().as_ref().clone();
