@@ -7,6 +7,8 @@ use crate::delta::{LiveFile, stats};
 
 /// A file with this share of deleted rows is written again, whatever its size is: one in twenty, as in Spark.
 const MOST_DELETED: u64 = 20;
+/// A smaller file is written again in no time.
+const HEAVY_BYTES: u64 = 256 << 10;
 /// Tags of our own say what the rows of a file have in common: they would be lost.
 pub(super) const OWN_TAGS: &str = "lake.";
 
@@ -39,6 +41,22 @@ pub(super) fn bins(files: Vec<LiveFile>, target_bytes: u64) -> Vec<Vec<LiveFile>
     }
     bins.retain(|bin| bin.len() > 1 || bin.iter().any(is_worn));
     bins
+}
+
+/// The bin without files that outweigh all smaller ones together. So a row of a table that gets small files all the time is
+/// written again a few times, and not with each merge.
+pub(super) fn without_heavy(mut bin: Vec<LiveFile>) -> Vec<LiveFile> {
+    let mut sizes: Vec<u64> = bin.iter().map(|file| file.size).collect();
+    sizes.sort_unstable();
+    let (mut bytes, mut largest) = (0_u64, 0_u64);
+    for size in sizes {
+        if size < HEAVY_BYTES || size <= bytes {
+            largest = size;
+        }
+        bytes = bytes.saturating_add(size);
+    }
+    bin.retain(|file| file.size <= largest || is_worn(file));
+    bin
 }
 
 /// Groups with `most_bytes` each, if no file has more. Files that came after each other stay together, so that statistics of
@@ -103,6 +121,19 @@ mod tests {
             LiveFile { tags, ..file(0, 1, "a", deleted) }
         };
         assert!(!is_wanted(&clustered(0), 100) && is_wanted(&clustered(5), 100));
+    }
+
+    #[test]
+    fn a_heavy_file_stays_until_the_smaller_ones_weigh_as_much() {
+        let merged = |kilobytes: &[u64], deleted: i64| -> Vec<u64> {
+            let bin = kilobytes.iter().enumerate().map(|(number, size)| file(number, *size << 10, "a", deleted));
+            without_heavy(bin.collect()).iter().map(|file| file.size >> 10).collect()
+        };
+        assert_eq!(merged(&[9_000, 1_000, 5, 5], 0), [5, 5]);
+        assert_eq!(merged(&[9_000, 1_000, 995, 5], 0), [1_000, 995, 5]);
+        assert_eq!(merged(&[1_000, 1_000, 1_000], 0), [1_000, 1_000, 1_000]);
+        assert_eq!(merged(&[200, 5, 5], 0), [200, 5, 5]);
+        assert_eq!(merged(&[9_000, 5], 50), [9_000, 5], "many of its rows are deleted");
     }
 
     proptest! {

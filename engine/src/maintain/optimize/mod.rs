@@ -30,7 +30,7 @@ use object_store::path::Path;
 use tokio::sync::watch;
 
 pub use self::answer::Optimized;
-use self::bins::{bins, is_wanted};
+use self::bins::{bins, is_wanted, without_heavy};
 use self::clusters::{ClusterBy, clusters, is_free, run_bytes, size};
 pub use self::on_cluster::{Cluster, optimize_on};
 use super::{TRANSACTION, Warehouse, next_number};
@@ -144,7 +144,7 @@ pub(crate) struct Wanted {
     pub(crate) condition: Option<Arc<dyn PhysicalExpr>>,
     pub(crate) target_bytes: u64,
     pub(crate) cluster_by: Vec<String>,
-    /// Fewer files are not worth a new one.
+    /// Fewer files are not worth a new one. Above 1, a file that outweighs the smaller ones is not worth it either.
     pub(crate) least_files: usize,
     /// Bytes that are written again at most.
     pub(crate) most_bytes: u64,
@@ -177,6 +177,7 @@ pub(crate) async fn compact(table: Snapshot, wanted: &Wanted, place: &Place<'_>)
     let sorted_bytes = run_bytes(wanted.target_bytes).min(wanted.most_bytes);
     let mut open = match &by {
         Some(by) => clusters(files, by, wanted.target_bytes, sorted_bytes),
+        None if wanted.least_files > 1 => bins(files, wanted.target_bytes).into_iter().map(without_heavy).collect(),
         None => bins(files, wanted.target_bytes),
     };
     let mut total = 0_u64;
