@@ -13,6 +13,7 @@ mod guard;
 mod holders;
 mod keys;
 mod local;
+mod long_logs;
 mod probe;
 mod retry_limit;
 mod s3;

@@ -14,8 +14,8 @@ use deltalake_core::kernel::Snapshot as LogSnapshot;
 use deltalake_core::logstore::{LogStoreRef, StorageConfig, default_logstore};
 use futures::StreamExt;
 use lake_proto::ErrorClass;
-use object_store::ObjectStore;
 use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt};
 use tokio::sync::OnceCell;
 use url::Url;
 
@@ -100,7 +100,8 @@ impl DeltaTable {
     pub async fn open(stores: &Arc<Stores>, location: &Url) -> Result<Option<Snapshot>> {
         let location = normal(location);
         let root = stores.rooted(&location)?;
-        if !has_log(root.as_ref()).await.map_err(|error| error.within(format!("cannot open table '{location}'")))? {
+        let is_there = has_log(root.as_ref(), &location).await;
+        if !is_there.map_err(|error| error.within(format!("cannot open table '{location}'")))? {
             return Ok(None);
         }
         let log = default_logstore(root.clone(), stores.store(&location)?, &location, &StorageConfig::default());
@@ -118,7 +119,7 @@ impl DeltaTable {
     /// When the store cannot be asked now.
     pub(crate) async fn is_at(stores: &Stores, location: &Url) -> Result<bool> {
         let found = match stores.rooted(&normal(location)) {
-            Ok(root) => has_log(root.as_ref()).await,
+            Ok(root) => has_log(root.as_ref(), location).await,
             Err(error) => Err(error),
         };
         found.or_else(|error| if error.is_transient() { Err(error) } else { Ok(false) })
@@ -141,7 +142,11 @@ fn normal(location: &Url) -> Url {
     Url::parse(&text).unwrap_or_else(|_| location.clone())
 }
 
-async fn has_log(root: &dyn ObjectStore) -> Result<bool> {
+async fn has_log(root: &dyn ObjectStore, location: &Url) -> Result<bool> {
+    // A local listing looks at a thousand files before it gives the first one.
+    if location.scheme() == "file" && root.head(&Path::from("_delta_log/_last_checkpoint")).await.is_ok() {
+        return Ok(true);
+    }
     Ok(root.list(Some(&Path::from("_delta_log"))).next().await.transpose()?.is_some())
 }
 

@@ -26,6 +26,7 @@ use tokio::runtime::Handle;
 
 use super::access::Access;
 use super::guard::Purpose;
+use super::long_logs::{LongLogs, first_version};
 use crate::EngineError;
 use crate::error::io_below;
 
@@ -34,11 +35,12 @@ use crate::error::io_below;
 pub(super) struct SyncedFiles {
     inner: Arc<LocalFileSystem>,
     access: Access,
+    logs: Arc<LongLogs>,
 }
 
 impl SyncedFiles {
     pub(super) fn new(access: Access) -> Self {
-        Self { inner: Arc::new(LocalFileSystem::new()), access }
+        Self { inner: Arc::new(LocalFileSystem::new()), access, logs: Arc::default() }
     }
 
     /// Whether jobs may use a file or folder. Asked before anything there is touched.
@@ -166,7 +168,16 @@ impl ObjectStore for SyncedFiles {
     }
 
     fn list_with_offset(&self, prefix: Option<&Path>, offset: &Path) -> BoxStream<'static, Result<ObjectMeta>> {
-        let listed = self.inner.list_with_offset(prefix, offset);
+        let long_log = prefix.and_then(|folder| Some((folder.clone(), first_version(folder, offset)?)));
+        let listed: BoxStream<'static, Result<ObjectMeta>> = match long_log {
+            Some((folder, first)) => {
+                let (logs, files) = (self.logs.clone(), self.inner.clone());
+                let found = async move { logs.since(&files, &folder, first).await };
+                let each = |found: Vec<ObjectMeta>| futures::stream::iter(found).map(Ok::<_, object_store::Error>);
+                found.map_ok(each).try_flatten_stream().boxed()
+            }
+            None => self.inner.list_with_offset(prefix, offset),
+        };
         let admitted = self.clone().admitted(prefix.cloned().unwrap_or_default());
         admitted.map_ok(move |()| listed).try_flatten_stream().boxed()
     }
