@@ -71,6 +71,8 @@ pub struct Stores {
     places: Places,
     open: Mutex<BTreeMap<String, Arc<dyn ObjectStore>>>,
     clean_ups: TaskTracker,
+    /// Held by the work that runs [`Self::beside`] its caller.
+    turn: Arc<tokio::sync::Mutex<()>>,
     holders: Holders,
 }
 
@@ -265,7 +267,16 @@ impl Stores {
         self.clean_ups.spawn_on(limited, &runtime);
     }
 
-    /// Waits until nothing is being taken back any more: for a process that is about to end.
+    /// Begins work that the caller does not wait for, as soon as the last such work has ended. [`Self::cleaned_up`] waits for it.
+    pub(crate) async fn beside(&self, work: impl Future<Output = ()> + Send + 'static) {
+        let turn = self.turn.clone().lock_owned().await;
+        self.clean_ups.spawn(async move {
+            work.await;
+            drop(turn);
+        });
+    }
+
+    /// Waits until nothing is being taken back or written any more: for a process that is about to end.
     pub(crate) async fn cleaned_up(&self) {
         self.clean_ups.close();
         self.clean_ups.wait().await;

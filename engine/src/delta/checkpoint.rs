@@ -14,9 +14,7 @@ const DEFAULT_INTERVAL: i64 = 10;
 /// has expired of the log then. A checkpoint is only a shortcut: failures are logged and nothing else. Returns whether one was
 /// written.
 pub async fn checkpoint_if_due(snapshot: &Snapshot, version: i64) -> bool {
-    let interval = snapshot.properties().get("delta.checkpointInterval").and_then(|text| text.parse().ok());
-    let interval = interval.filter(|interval| *interval > 0).unwrap_or(DEFAULT_INTERVAL);
-    if version == 0 || version % interval != 0 {
+    if !wants_checkpoint(snapshot, version) {
         return false;
     }
     if let Err(error) = write(snapshot, version).await {
@@ -24,7 +22,7 @@ pub async fn checkpoint_if_due(snapshot: &Snapshot, version: i64) -> bool {
         return false;
     }
     let cleaning = async {
-        let is_due = is_due(snapshot, version, interval).await?;
+        let is_due = is_due(snapshot, version, interval(snapshot)).await?;
         if is_due { remove_expired(snapshot).await } else { Ok(0) }
     };
     match Box::pin(cleaning).await {
@@ -33,6 +31,18 @@ pub async fn checkpoint_if_due(snapshot: &Snapshot, version: i64) -> bool {
         Err(error) => tracing::warn!(table = %snapshot.location(), %error, "the log was not cleaned up"),
     }
     true
+}
+
+/// Whether [`checkpoint_if_due`] has something to do.
+pub(crate) fn wants_checkpoint(snapshot: &Snapshot, version: i64) -> bool {
+    version != 0 && version % interval(snapshot) == 0
+}
+
+/// Versions from one checkpoint to the next.
+fn interval(snapshot: &Snapshot) -> i64 {
+    let interval: Option<i64> =
+        snapshot.properties().get("delta.checkpointInterval").and_then(|text| text.parse().ok());
+    interval.filter(|interval| *interval > 0).unwrap_or(DEFAULT_INTERVAL)
 }
 
 async fn write(snapshot: &Snapshot, version: i64) -> Result<()> {

@@ -70,6 +70,7 @@ pub(crate) use back::{Back, difference, written_since};
 pub use change::{Change, Reads, Removes};
 pub(crate) use changed::{changed_at_ms, last_change};
 pub use checkpoint::checkpoint_if_due;
+pub(crate) use checkpoint::wants_checkpoint;
 pub use columns::Columns;
 pub(crate) use commit::{CONFLICT, commit_while};
 pub use commit::{CommitOutcome, CommitRequest, commit};

@@ -14,9 +14,7 @@ use super::made_from::MadeFrom;
 use super::report::StepEvent;
 use super::run::{Run, transaction};
 use super::{export, inputs, quarantine, query, record, spans, trained, upkeep};
-use crate::delta::{
-    CONFLICT, CommitOutcome, CommitRequest, DIFFERENT, DeltaTable, Snapshot, checkpoint_if_due, commit_while, committed,
-};
+use crate::delta::{CONFLICT, CommitOutcome, CommitRequest, DIFFERENT, DeltaTable, Snapshot, commit_while, committed};
 use crate::stores::parse_url;
 use crate::write::quarantine::Quarantine;
 use crate::write::target::Target;
@@ -210,7 +208,7 @@ impl Step<'_> {
         let outcome = commit_while(stores, &base, request, &|| commits.check()).await?;
         point::reached("driver-after-commit");
         if let CommitOutcome::Committed(version) = outcome {
-            checkpoint_if_due(&base, version).await;
+            upkeep::checkpoint(self.run, &base, version).await;
         }
         Ok((base, outcome))
     }

@@ -16,7 +16,7 @@ use url::Url;
 
 use super::run::Run;
 use crate::delta::ledger::describe;
-use crate::delta::{DeltaTable, Snapshot};
+use crate::delta::{DeltaTable, Snapshot, checkpoint_if_due, wants_checkpoint};
 use crate::maintain::{self, Place, VacuumOptions, Wanted, Warehouse, compact, newest};
 use crate::{Result, session};
 
@@ -44,6 +44,22 @@ impl Beside {
         if under_way.is_empty() {
             under_way.spawn(work);
         }
+    }
+}
+
+/// Writes the checkpoint of `version`, if the table wants one. Rounds do not wait for it, and leave it out while the last one is
+/// being written.
+pub(super) async fn checkpoint(run: &Run, table: &Snapshot, version: i64) {
+    if !wants_checkpoint(table, version) {
+        return;
+    }
+    let (name, table) = (format!("log of {}", table.location()), table.clone());
+    let work = async move {
+        Box::pin(checkpoint_if_due(&table, version)).await;
+    };
+    match &run.beside {
+        Some(beside) => beside.begin(&name, work),
+        None => work.await,
     }
 }
 

@@ -134,7 +134,7 @@ impl Warehouse {
     }
 
     /// To be called before the process ends. Says to the cluster, if there is one, that no query comes any more, so that those
-    /// which run there end, and waits until files are gone that only sessions needed which have ended.
+    /// which run there end. Waits until checkpoints are written, and files are gone that only sessions needed which have ended.
     pub async fn close(&self) {
         if let Some(cluster) = self.cluster.get() {
             cluster.close().await;

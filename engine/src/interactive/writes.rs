@@ -21,7 +21,7 @@ use crate::catalog::{Edit, Otherwise, name_taken};
 use crate::delta::constraints::CONSTRAINT;
 use crate::delta::{
     CONFLICT, Change, CommitRequest, DeltaTable, LiveFile, NewTable, Reads, Removes, Shape, Snapshot, WriteSpec,
-    Written, checkpoint_if_due, commit, table_schema, without_null,
+    Written, checkpoint_if_due, commit, table_schema, wants_checkpoint, without_null,
 };
 use crate::planning::{self, physical_plan};
 use crate::runner::local::LocalRunner;
@@ -348,7 +348,14 @@ pub(super) async fn commit_rows(stores: &Arc<Stores>, mut base: Snapshot, rows: 
         };
         match commit(stores, &base, request).await {
             Ok(outcome) => {
-                checkpoint_if_due(&base, outcome.version()).await;
+                let version = outcome.version();
+                if wants_checkpoint(&base, version) {
+                    // It takes longer with each file of the table, and the client has no need to wait.
+                    let checkpoint = async move {
+                        Box::pin(checkpoint_if_due(&base, version)).await;
+                    };
+                    stores.beside(checkpoint).await;
+                }
                 return Ok(());
             }
             Err(error) if error.code() == CONFLICT && is_added && attempt < ATTEMPTS => {

@@ -142,7 +142,8 @@ async fn small_files_are_merged_beside_the_rounds() {
             shown.has_written("bronze.orders", file).await;
         }
         let entry = log.join(format!("{:020}.json", 21));
-        while !entry.exists() {
+        let checkpoint = log.join(format!("{:020}.checkpoint.parquet", 10));
+        while !entry.exists() || !checkpoint.exists() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         arrives(&folder, "last.csv", "21,1.5\n");

@@ -77,6 +77,18 @@ async fn only_owners_run_statements_that_keep_a_table_in_order_and_readers_see_i
     assert_eq!(run(&bob, history).await.unwrap_err().code(), "no-right");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_checkpoint_of_a_statement_is_there_when_the_warehouse_is_closed() {
+    let client = client(Language::Spark).await;
+    client.run("CREATE TABLE gold.ticks (n INT)").await;
+    for n in 0..10 {
+        client.run(&format!("INSERT INTO gold.ticks VALUES ({n})")).await;
+    }
+    client.warehouse.close().await;
+    let checkpoint = format!("lake/gold/ticks/_delta_log/{:020}.checkpoint.parquet", 10);
+    assert!(client.directory.path().join(checkpoint).exists());
+}
+
 #[tokio::test]
 async fn a_schema_may_be_called_history() {
     for language in BOTH {
