@@ -15,7 +15,7 @@ use url::Url;
 
 use super::after::history;
 use super::files::{FileKey, LiveFile};
-use super::ledger::{log_of, objects};
+use super::ledger::{describe, log_of, objects};
 use super::log_files::Log;
 use super::protocol::is_true;
 use super::table::Snapshot;
@@ -114,6 +114,10 @@ pub(crate) async fn readable_since(table: &Snapshot) -> Result<i64> {
     let (mut first, mut readable) = (oldest(table, &log_of(table).await?), table.version());
     if first == readable {
         return Ok(readable);
+    }
+    // A table that was made empty and filled once has lost no file. It may have a million of them.
+    if (first, readable) == (0, 1) && describe(table, 0).await?.is_some_and(|made| made.files == Some((0, 0))) {
+        return Ok(first);
     }
     let now = live_keys(table).await?;
     // It begins at the newest versions: a table that was restored may have the files of a very old one.
