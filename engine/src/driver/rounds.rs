@@ -97,6 +97,8 @@ struct Rounds {
     lost_races: u32,
     began: Instant,
     shortest_pause: Duration,
+    /// When the last round with a commit ended; only in a job that follows the log of a database.
+    changed: Option<Instant>,
     /// How long the last look for news took.
     look: Duration,
     /// What there was at this moment counts as read after the next round.
@@ -124,6 +126,7 @@ impl Rounds {
             ended: 0,
             lost_races: 0,
             began: Instant::now(),
+            changed: None,
             look: Duration::ZERO,
             looked_at_ms: now_ms(),
             shown: Instant::now(),
@@ -168,6 +171,7 @@ impl Rounds {
             let rows: u64 = committed.iter().map(|step| step.rows_out).sum();
             let elapsed_ms = elapsed_ms(started);
             tracing::info!(round = self.ended, tables = committed.len(), rows, elapsed_ms, "round committed");
+            self.changed = self.news.has_logs().then(Instant::now);
         } else if is_further {
             // It was one more look, such as that into the log of a busy database.
             self.look = started.elapsed();
@@ -186,8 +190,12 @@ impl Rounds {
     /// Waits until an input may have something new, or others have kept the last round from committing.
     async fn wait_for_news(&mut self) {
         loop {
+            let shortest = match self.changed {
+                Some(changed) => pace::after_changes(self.shortest_pause, changed.elapsed()),
+                None => self.shortest_pause,
+            };
             let pause = match self.lost_races {
-                0 => pace::pause(self.run.pipeline.trigger, self.shortest_pause, self.began.elapsed(), self.look),
+                0 => pace::pause(self.run.pipeline.trigger, shortest, self.began.elapsed(), self.look),
                 // It is done again at once: the next beat may be hours away.
                 races => self.shortest_pause * races,
             };

@@ -42,6 +42,7 @@ enum Input {
         connection: String,
         /// Where it ended.
         end: Option<String>,
+        watch: Box<wal::Watch>,
     },
     Topic {
         source: Box<KafkaSource>,
@@ -82,7 +83,8 @@ impl News {
                         SourceInput::Delta(delta) => (name, Input::Table(Box::new(Known::at(parse_url(&delta.path)?)))),
                         // All tables of a connection are in one log.
                         SourceInput::Postgres(PostgresSource { connection, changes: Some(_), .. }) => {
-                            (format!("log of {connection}"), Input::Log { connection: connection.clone(), end: None })
+                            let log = Input::Log { connection: connection.clone(), end: None, watch: Box::default() };
+                            (format!("log of {connection}"), log)
                         }
                         SourceInput::Kafka(topic) => (name, Input::Topic { source: topic.clone(), watch: None }),
                         SourceInput::Postgres(_) | SourceInput::Http(_) => (name, Input::Database { read_at: None }),
@@ -120,6 +122,11 @@ impl News {
         }
     }
 
+    /// Whether the log of a database is among the inputs.
+    pub(super) fn has_logs(&self) -> bool {
+        self.inputs.values().any(|input| matches!(input, Input::Log { .. }))
+    }
+
     /// Names of the databases, which are read whole in each round.
     pub(super) fn databases(&self) -> impl Iterator<Item = &str> {
         let databases = self.inputs.iter().filter(|(_, input)| matches!(input, Input::Database { .. }));
@@ -147,8 +154,8 @@ impl Input {
                 }
                 Ok(is_due)
             }
-            Self::Log { connection, end: known } => {
-                let found = Some(Box::pin(wal::end(stores, connection)).await?);
+            Self::Log { connection, end: known, watch } => {
+                let found = Some(Box::pin(watch.end(stores, connection)).await?);
                 Ok(std::mem::replace(known, found.clone()) != found)
             }
             Self::Topic { source, watch } => {

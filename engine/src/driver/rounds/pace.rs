@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use lake_job::{Pipeline, SourceInput, Trigger};
+use lake_job::{Pipeline, PostgresSource, SourceInput, Trigger};
 
+/// Right after a round with changes of a database. Rounds stay further apart than a millisecond.
+const BUSY: Duration = Duration::from_millis(5);
 /// Between looks at inputs and tables that are all on this host.
 const LOCAL: Duration = Duration::from_millis(200);
 /// Between looks where an object store is involved: each costs requests, and each commit an object in the log.
@@ -13,11 +15,19 @@ const SHARE: u32 = 10;
 
 /// The pause between looks of `continuous`.
 pub(super) fn shortest(pipeline: &Pipeline) -> Duration {
-    // Brokers are made for such looks.
-    let sources = pipeline.sources.iter().filter(|source| !matches!(source.input, SourceInput::Kafka(_)));
+    // Brokers are made for such looks, and a database says at once where its log ends.
+    let is_asked = |input: &SourceInput| {
+        matches!(input, SourceInput::Kafka(_) | SourceInput::Postgres(PostgresSource { changes: Some(_), .. }))
+    };
+    let sources = pipeline.sources.iter().filter(|source| !is_asked(&source.input));
     let sources = sources.map(|source| source.input.location());
     let mut places = pipeline.tables.iter().map(|table| table.location.clone()).chain(sources);
     if places.all(|place| place.starts_with("file:")) { LOCAL } else { REMOTE }
+}
+
+/// The same for a job that follows a database, and has committed nothing since `quiet`. Changes seldom come alone.
+pub(super) fn after_changes(shortest: Duration, quiet: Duration) -> Duration {
+    if shortest > LOCAL { shortest } else { quiet.clamp(BUSY, LOCAL) }
 }
 
 /// The time until the next look, when the job keeps running since `age` and the last look took `look`.
@@ -35,6 +45,14 @@ pub(super) fn pause(trigger: Trigger, shortest: Duration, age: Duration, look: D
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_busy_database_is_asked_again_at_once_unless_an_object_store_is_involved() {
+        let ms = Duration::from_millis;
+        for (shortest, quiet, expected) in [(LOCAL, 0, 5), (LOCAL, 40, 40), (LOCAL, 9_000, 200), (REMOTE, 0, 1_000)] {
+            assert_eq!(after_changes(shortest, ms(quiet)), ms(expected), "{quiet}");
+        }
+    }
 
     #[test]
     fn rounds_keep_their_beat_and_looks_do_not_load_the_store() {

@@ -41,7 +41,7 @@ use crate::{EngineError, Result};
 
 /// The first version that knows all options with which the log is asked for.
 const OLDEST_SERVER: u32 = 14;
-/// A slot that takes longer is worth a word.
+/// A slot that takes longer is worth a word, and a session that is silent for longer is given up.
 const LONG_WAIT: Duration = Duration::from_secs(10);
 /// How often a copy begins anew because its table was written anew meanwhile.
 const COPIES: usize = 10;
@@ -215,15 +215,30 @@ impl Following<'_> {
     }
 }
 
-/// Where the log ends now, as the server writes it: another text as soon as something was logged.
-///
-/// # Errors
-/// The server's class.
-pub(crate) async fn end(stores: &Stores, connection: &str) -> Result<String> {
-    let session = connect::open(&stores.connection(connection)?, connection).await?;
-    let end = session.value("SELECT pg_current_wal_flush_lsn()").await;
-    session.close().await;
-    end
+/// Asks a server again and again where its log ends, in one session.
+#[derive(Default)]
+pub(crate) struct Watch {
+    /// `None` before the first answer, and after a failure.
+    session: Option<Session>,
+}
+
+impl Watch {
+    /// Where the log ends now, as the server writes it: another text as soon as something was logged.
+    ///
+    /// # Errors
+    /// The server's class.
+    pub(crate) async fn end(&mut self, stores: &Stores, connection: &str) -> Result<String> {
+        let session = match self.session.take() {
+            Some(session) => session,
+            None => connect::open(&stores.connection(connection)?, connection).await?,
+        };
+        let answer = tokio::time::timeout(LONG_WAIT, session.value("SELECT pg_current_wal_flush_lsn()")).await;
+        let silent =
+            |_| EngineError::unavailable(super::errors::UNAVAILABLE, "the database does not say where its log ends");
+        let end = answer.map_err(silent)??;
+        self.session = Some(session);
+        Ok(end)
+    }
 }
 
 /// Lets the server forget what all tables of a job have that follow changes over this connection. Without a `position` none has
