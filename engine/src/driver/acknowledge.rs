@@ -6,8 +6,6 @@
 use std::collections::BTreeMap;
 
 use lake_job::{Follower, PostgresSource, SourceInput};
-use lake_proto::StepState;
-use lake_proto::v1::StepRecord;
 
 use super::inputs::slot_name;
 use super::run::Run;
@@ -17,13 +15,8 @@ use crate::source::stream::position_id;
 use crate::stores::parse_url;
 use crate::{EngineError, Result};
 
-/// For each connection over which the job follows changes. `ended` are the steps of the run, and `failure` is why there are no
-/// more.
-pub(super) async fn acknowledge(run: &Run, ended: &[StepRecord], failure: Option<&EngineError>) {
-    // Most rounds of a job that keeps running find nothing, and then the tables are where they were.
-    if run.is_further && !ended.iter().any(|step| step.outcome == StepState::Committed.name()) {
-        return;
-    }
+/// For each connection over which the job follows changes. `failure` is why the run has ended early.
+pub(super) async fn acknowledge(run: &Run, failure: Option<&EngineError>) {
     let mut connections: BTreeMap<&str, &[Follower]> = BTreeMap::new();
     for source in &run.pipeline.sources {
         if let SourceInput::Postgres(PostgresSource { connection, changes: Some(followers), .. }) = &source.input {

@@ -18,6 +18,7 @@ use lake_proto::v1::{StepRecord, StepRounds};
 
 use self::ledger::Ledger;
 use self::news::News;
+use super::acknowledge::acknowledge;
 use super::record::elapsed_ms;
 use super::run::{Identity, Run, transaction};
 use super::stop::Stop;
@@ -31,6 +32,8 @@ const LAST_ROUND: Duration = Duration::from_secs(5);
 const LAST_RECORDS: Duration = Duration::from_secs(3);
 /// Rounds in a row that others keep from committing.
 const LOST_RACES: u32 = 10;
+/// A database reads its log once more to move a slot, so that is not done after each round.
+const ACKNOWLEDGE_EVERY: Duration = Duration::from_secs(5);
 /// While nothing arrives, it is shown this often that the tables have everything.
 const SHOW_EVERY: Duration = Duration::from_secs(5);
 
@@ -99,6 +102,10 @@ struct Rounds {
     shortest_pause: Duration,
     /// When the last round with a commit ended; only in a job that follows the log of a database.
     changed: Option<Instant>,
+    /// Tables have changes that their databases still keep.
+    owes_acknowledgement: bool,
+    /// When that was settled last. The first round settles it by itself, which does not count.
+    acknowledged: Option<Instant>,
     /// How long the last look for news took.
     look: Duration,
     /// What there was at this moment counts as read after the next round.
@@ -127,6 +134,8 @@ impl Rounds {
             lost_races: 0,
             began: Instant::now(),
             changed: None,
+            owes_acknowledgement: false,
+            acknowledged: None,
             look: Duration::ZERO,
             looked_at_ms: now_ms(),
             shown: Instant::now(),
@@ -172,12 +181,31 @@ impl Rounds {
             let elapsed_ms = elapsed_ms(started);
             tracing::info!(round = self.ended, tables = committed.len(), rows, elapsed_ms, "round committed");
             self.changed = self.news.has_logs().then(Instant::now);
+            self.owes_acknowledgement |= is_further && self.news.has_logs();
         } else if is_further {
             // It was one more look, such as that into the log of a busy database.
             self.look = started.elapsed();
         }
+        Box::pin(self.acknowledge_if_due()).await;
         self.show();
         Ok(())
+    }
+
+    /// Lets databases forget what the tables have got, unless that was done a moment ago.
+    async fn acknowledge_if_due(&mut self) {
+        let is_early = self.acknowledged.is_some_and(|last| last.elapsed() < ACKNOWLEDGE_EVERY);
+        if !self.owes_acknowledgement || is_early {
+            return;
+        }
+        self.acknowledged = Some(Instant::now());
+        let run = self.run.round(self.run.identity.clone(), self.ledger.clone(), true);
+        match Box::pin(run.placed()).await {
+            Ok(run) => {
+                Box::pin(acknowledge(&run, None)).await;
+                self.owes_acknowledgement = false;
+            }
+            Err(error) => tracing::warn!(error.code = error.code(), "databases keep their logs for now: {error}"),
+        }
     }
 
     /// Whether the round failed only because a table was written meanwhile: by other writers, or by an earlier driver of the
@@ -203,6 +231,7 @@ impl Rounds {
             if self.has_news().await || self.lost_races > 0 {
                 return;
             }
+            Box::pin(self.acknowledge_if_due()).await;
             if self.shown.elapsed() >= SHOW_EVERY {
                 self.show();
             }

@@ -289,7 +289,10 @@ impl Run {
             }
         }
         run.progress.settled().await;
-        Box::pin(acknowledge::acknowledge(&run, &finished, failure.as_ref())).await;
+        // A job that keeps running does it for several rounds at once.
+        if !run.is_further {
+            Box::pin(acknowledge::acknowledge(&run, failure.as_ref())).await;
+        }
         match failure {
             Some(error) => Err(error),
             None => Ok(finished),

@@ -178,9 +178,16 @@ async fn a_job_that_keeps_running_commits_once_for_each_change_and_moves_the_slo
         let copied = slot(&server, "confirmed_flush_lsn");
         server.psql(DATABASE, "INSERT INTO orders VALUES (2, 'Ulm')");
         shown.has_written("bronze.orders", 2).await;
+        let inserted = slot(&server, "confirmed_flush_lsn");
         server.psql(DATABASE, "UPDATE orders SET city = 'Bonn' WHERE id = 1");
         shown.has_written("bronze.orders", 3).await;
         assert_eq!(slot(&server, &format!("confirmed_flush_lsn > '{copied}'")), "t");
+        // It follows the last change within a few seconds, though no round comes after it.
+        let begun = std::time::Instant::now();
+        while slot(&server, &format!("confirmed_flush_lsn > '{inserted}'")) != "t" {
+            assert!(begun.elapsed().as_secs() < 60, "the slot stays at {inserted}");
+            tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+        }
     })
     .await;
     assert_eq!(job.rows("bronze.orders").await, ["1|Bonn|update", "1|Rom|insert", "2|Ulm|insert"]);
