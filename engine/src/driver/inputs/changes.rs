@@ -34,20 +34,27 @@ impl Opening<'_> {
             return Ok(opened(no_rows(columns), "planned".to_owned()));
         }
         let slot = slot_name(self.pipeline, &postgres.connection);
-        let found = stream::new_changes(postgres, &source.name, self.stores, &self.reader, &slot);
-        let (schema, mut log, place, warning) = match Box::pin(found).await? {
-            NewChanges::Begun(begun) => return Ok(first(begun, &slot, pinned)),
-            NewChanges::Logged { schema, log, place, warning } => (schema, log, place, warning),
-        };
-        let logged = Box::pin(self.logged(&mut log, &source.name)).await;
-        let staged = match logged {
-            Ok(staged) => staged,
-            Err(error) if self.passes_over(&error) => {
-                drop(log);
-                let begun = stream::begin_again(postgres, &source.name, self.stores, &self.reader, &slot);
-                return Ok(first(Box::pin(begun).await?, &slot, pinned));
+        let (schema, log, place, warning, staged) = loop {
+            let found = stream::new_changes(postgres, &source.name, self.stores, &self.reader, &slot);
+            let (schema, mut log, place, warning) = match Box::pin(found).await? {
+                NewChanges::Begun(begun) => return Ok(first(begun, &slot, pinned)),
+                NewChanges::Logged { schema, log, place, warning } => (schema, log, place, warning),
+            };
+            let logged = Box::pin(self.logged(&mut log, &source.name)).await;
+            let staged = match logged {
+                Ok(staged) => staged,
+                Err(error) if self.passes_over(&error) => {
+                    drop(log);
+                    let begun = stream::begin_again(postgres, &source.name, self.stores, &self.reader, &slot);
+                    return Ok(first(Box::pin(begun).await?, &slot, pinned));
+                }
+                Err(error) => return Err(error),
+            };
+            if staged.is_none() || !Box::pin(log.has_new_columns()).await? {
+                break (schema, log, place, warning, staged);
             }
-            Err(error) => return Err(error),
+            tracing::info!(source = %source.name, "the table has got a column: its changes are read again");
+            Box::pin(log.close()).await;
         };
         let end = Box::pin(log.close()).await;
         pinned.idle += usize::from(end.is_idle);

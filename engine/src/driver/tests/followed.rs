@@ -6,6 +6,7 @@ use super::rounds::{Shown, version, while_it_runs};
 use super::streams::{Job, committed, unchanged};
 use super::*;
 use crate::source::postgres::tests::server::{PASSWORD, Server};
+use crate::source::postgres::wal;
 
 const DATABASE: &str = "postgres";
 /// Rows of `orders`, by their keys.
@@ -192,6 +193,39 @@ async fn a_job_that_keeps_running_commits_once_for_each_change_and_moves_the_slo
     .await;
     assert_eq!(job.rows("bronze.orders").await, ["1|Bonn|update", "1|Rom|insert", "2|Ulm|insert"]);
     assert_eq!(version(&folder, "bronze/orders"), 3, "the table was made, and got a copy and two changes");
+}
+
+#[tokio::test]
+async fn a_column_that_is_added_while_the_log_is_read_is_noticed() {
+    let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text)");
+    let folder = tempfile::tempdir().unwrap();
+    let job = Job { folder: &folder, version: 2, body: &body(&folder, &server, &["orders"], SILVER) };
+    let pipeline = job.pipeline(|_| {});
+    let stores = Arc::new(Stores::new(profiles(&pipeline)));
+    let lake_job::SourceInput::Postgres(source) = &pipeline.sources[0].input else { panic!("no table of PostgreSQL") };
+    let following = Box::pin(wal::follow(source, "orders_wal", &stores, "")).await.unwrap();
+    // Nothing is behind this position, so that no slot is needed.
+    let mut log = Box::pin(following.log(u64::MAX, wal::Clock::default(), true)).await.unwrap();
+    assert!(!log.has_new_columns().await.unwrap());
+    server.psql(DATABASE, "ALTER TABLE orders ADD note text");
+    assert!(log.has_new_columns().await.unwrap());
+}
+
+#[tokio::test]
+async fn a_job_that_keeps_running_takes_a_new_column_with_its_values() {
+    let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text); INSERT INTO orders VALUES (1, 'Rom')");
+    let folder = tempfile::tempdir().unwrap();
+    let silver = format!("{SILVER}evolve = \"add_columns\"\n");
+    let job = Job { folder: &folder, version: 2, body: &body(&folder, &server, &["orders"], &silver) };
+    while_it_runs(&job, async |mut shown: Shown| {
+        shown.has_written("silver.orders", 1).await;
+        server.psql(DATABASE, "ALTER TABLE orders ADD note text");
+        server.psql(DATABASE, "INSERT INTO orders VALUES (2, 'Ulm', 'by phone')");
+        shown.has_written("silver.orders", 2).await;
+    })
+    .await;
+    let rows = job.rows("silver.orders").await;
+    assert!(rows.len() == 2 && rows[1].starts_with("2|Ulm|") && rows[1].contains("by phone"), "{rows:?}");
 }
 
 #[tokio::test]

@@ -39,6 +39,8 @@ pub(crate) struct Log {
     slot: String,
     /// FROM item of the table, with alias `src`.
     from: String,
+    /// As [`columns_ever`] said when the columns of the changes were looked at.
+    columns_ever: String,
     changes: Changes,
     began: u64,
     until: u64,
@@ -66,6 +68,7 @@ impl Log {
         Route { config, tunnel }: Route,
         slot: String,
         from: String,
+        columns_ever: String,
         changes: Changes,
         began: u64,
     ) -> Result<Self> {
@@ -74,7 +77,19 @@ impl Log {
             true => Some(Box::pin(start(&session, &config.with_start_lsn(Lsn::from_u64(began)), &slot)).await?),
             false => None,
         };
-        Ok(Self { session, client, _tunnel: tunnel, slot, from, changes, began, until, reached: began, rows: 0 })
+        Ok(Self {
+            session,
+            client,
+            _tunnel: tunnel,
+            slot,
+            from,
+            columns_ever,
+            changes,
+            began,
+            until,
+            reached: began,
+            rows: 0,
+        })
     }
 
     /// The next changes, as many as fit into memory; `None` after the last ones.
@@ -105,6 +120,15 @@ impl Log {
         let rows = self.changes.batch()?;
         self.rows += rows.num_rows();
         Ok(Some(rows))
+    }
+
+    /// Whether the table has got a column since its columns were looked at. The changes that were read lack its values.
+    ///
+    /// # Errors
+    /// The server's class.
+    pub(crate) async fn has_new_columns(&mut self) -> Result<bool> {
+        let now = columns_ever(&self.session, self.changes.table.id).await?;
+        Ok(now != self.columns_ever)
     }
 
     /// Ends the sessions, after the last changes.
@@ -144,6 +168,14 @@ impl Log {
         }
         Ok(())
     }
+}
+
+/// How many columns a table has, with those that were dropped: another text after each new one.
+///
+/// # Errors
+/// The server's class.
+pub(super) async fn columns_ever(session: &Session, table: u32) -> Result<String> {
+    session.value(&format!("SELECT relnatts FROM pg_class WHERE oid = {table}")).await
 }
 
 /// Takes the slot as soon as nobody else has it.

@@ -58,6 +58,8 @@ pub(crate) struct Following<'a> {
     table: Table,
     /// FROM item, with alias `src`.
     from: String,
+    /// As [`log::columns_ever`] said when the columns were looked at.
+    columns_ever: String,
     slot_name: &'a str,
     slot: Option<Slot>,
     is_published: bool,
@@ -89,11 +91,23 @@ pub(crate) async fn follow<'a>(
     let connection = stores.connection(&source.connection)?;
     let session = connect::open(&connection, &source.connection).await?;
     check_server(&session).await?;
-    let (table, from) = Box::pin(look(&session, source, stores)).await?;
+    let (table, from, columns_ever) = Box::pin(look(&session, source, stores)).await?;
     let slot = slot::find(&session, slot_name).await?;
     let is_published = slot::is_published(&session, slot_name, table.id).await?;
     let system = session.value("SELECT system_identifier FROM pg_control_system()").await?;
-    Ok(Following { stores, source_name, source, session, table, from, slot_name, slot, is_published, system })
+    Ok(Following {
+        stores,
+        source_name,
+        source,
+        session,
+        table,
+        from,
+        columns_ever,
+        slot_name,
+        slot,
+        is_published,
+        system,
+    })
 }
 
 impl Following<'_> {
@@ -192,7 +206,7 @@ impl Following<'_> {
         let connection = self.stores.connection(&self.source.connection)?;
         let route = client::route(&self.session, &connection, &self.source.connection, self.slot_name).await?;
         let changes = Changes::new(self.table, clock, are_applied);
-        Log::open(self.session, route, self.slot_name.to_owned(), self.from, changes, position).await
+        Log::open(self.session, route, self.slot_name.to_owned(), self.from, self.columns_ever, changes, position).await
     }
 
     /// Makes the server keep the table's changes, and says how its log is read. That comes first: a slot that cannot be read
@@ -314,8 +328,8 @@ async fn check_server(session: &Session) -> Result<()> {
     Ok(())
 }
 
-/// The table as it is now, with its FROM item.
-async fn look(session: &Session, source: &PostgresSource, stores: &Stores) -> Result<(Table, String)> {
+/// The table as it is now, with its FROM item and [`log::columns_ever`].
+async fn look(session: &Session, source: &PostgresSource, stores: &Stores) -> Result<(Table, String, String)> {
     let name = match &source.relation {
         Relation::Table(name) => name.clone(),
         Relation::Query(_) => return Err(EngineError::invalid("source-table", "a query has no changes: name a table")),
@@ -361,6 +375,7 @@ async fn look(session: &Session, source: &PostgresSource, stores: &Stores) -> Re
         columns.push(types::Column { nullable: true, ..column.clone() });
         type_ids.push(type_id);
     }
+    let columns_ever = log::columns_ever(session, id).await?;
     session.run("COMMIT").await?;
-    Ok((Table { name, id, columns, types: type_ids }, relation.from))
+    Ok((Table { name, id, columns, types: type_ids }, relation.from, columns_ever))
 }
