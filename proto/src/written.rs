@@ -18,7 +18,7 @@ pub struct Written {
     pub file: String,
     /// Absolute: what that path is relative to. Nothing is read there.
     pub directory: String,
-    /// The text of job.toml.
+    /// The text of job.toml, without comments.
     pub text: String,
     /// The texts of its SQL files and scripts, by absolute path.
     pub files: BTreeMap<String, String>,

@@ -42,7 +42,7 @@ pub(super) fn written(options: &Options, pipeline: &Pipeline) -> Option<Written>
         return None;
     }
     let load = load_options(options).ok()?;
-    let (file, text) = (path(options).display().to_string(), text_of(path(options))?);
+    let (file, text) = (path(options).display().to_string(), lake_job::without_comments(&text_of(path(options))?));
     let files = RefCell::new(BTreeMap::new());
     let keep = |named: &Path| -> Result<String, String> {
         let content = text_of(named).ok_or_else(String::new)?;

@@ -21,6 +21,7 @@ use chrono::NaiveDate;
 mod as_of;
 mod assemble;
 mod check;
+mod comments;
 mod decode;
 mod document;
 pub mod errors;
@@ -43,6 +44,7 @@ mod units;
 mod version;
 
 pub use as_of::AsOf;
+pub use comments::without_comments;
 pub use errors::{Code, Error, Errors, Position};
 pub use location::{resolve as resolve_location, split_wildcards};
 pub use lower::properties::{STATS_COLUMNS, check_property, column_names};
