@@ -331,6 +331,9 @@ fn problem(table: &Table, other: Option<&Table>, parameter: &str) -> Option<Stri
 
 /// Why rows cannot be exported value by value; `other` is the same export with another value.
 fn export_problem(export: &Export, other: Option<&Export>, parameter: &str) -> Option<String> {
+    if !export.step.streams.reads.is_empty() {
+        return Some("sends only what is new, whatever the value is: leave it out with --only".to_owned());
+    }
     if other.is_none_or(|other| other.target != export.target) {
         return None;
     }
@@ -418,6 +421,9 @@ mod tests {
         let exported = |path: &str| format!("{REPLACED}[[export]]\nname = \"e\"\nfrom = \"a.b\"\npath = \"{path}\"\n");
         assert_eq!(refusal(&exported("${ds}.csv"), ""), "");
         assert!(refusal(&exported("all.csv"), "").contains("step export.e writes the same files for each value"));
+        let new = "[[export]]\nname = \"e\"\nfrom = \"stream(a.b)\"\nconnection = \"crm\"\ntable = \"b\"\nmode = \"append\"\n\
+                   [connection.crm]\nkind = \"postgres\"\nurl = \"postgres://ann@db/crm\"\n";
+        assert!(refusal(&format!("{REPLACED}{new}"), "").contains("step export.e sends only what is new"));
         for line in ["--deploy-mode client", "--deploy-mode local --parallel 2"] {
             assert!(refusal(REPLACED, line).starts_with("error[invalid-job/usage]: "), "{line}");
         }

@@ -52,7 +52,7 @@ pub(crate) fn resolve(
         }
         draft.table.reads = reads;
         match draft.is_export {
-            true => exports::refuse_streams(draft, sources, lowering),
+            true => exports::resolve_streams(draft, sources, lowering),
             false => streams::resolve(draft, sources, lowering),
         }
         models::refuse_streams(draft, lowering);

@@ -128,6 +128,17 @@ impl Pinned {
         Ok(states)
     }
 
+    /// The same of tables alone, which need no document beside the target.
+    pub(super) fn table_positions(&self) -> BTreeMap<String, i64> {
+        let mut positions = BTreeMap::new();
+        for cursor in &self.cursors {
+            if let Cursor::Table(transactions) = cursor {
+                positions.extend(transactions.iter().cloned());
+            }
+        }
+        positions
+    }
+
     /// What is read, as far as it is known now: the files of a table are counted when it is planned.
     pub(super) fn reads(&self) -> Vec<StepRead> {
         let read = |Shown { read, table, .. }: &Shown| {
@@ -195,14 +206,25 @@ pub(super) fn profiles(pipeline: &Pipeline) -> Profiles {
 /// Registers everything `table` reads, tables at their newest version, and says what that is. `target`, the step's table, says
 /// what was read before of inputs that are read only once.
 pub(super) async fn register(
-    Planning { pipeline, stores, planned, .. }: Planning<'_>,
+    planning: Planning<'_>,
     table: &Table,
     session: &SessionContext,
     target: Option<&Snapshot>,
     needed: Needed,
 ) -> Result<Pinned> {
+    Box::pin(register_for(planning, table, session, reader(planning.pipeline, table, target), needed)).await
+}
+
+/// As [`register`], behind what this reader has read.
+pub(super) async fn register_for(
+    Planning { pipeline, stores, planned, .. }: Planning<'_>,
+    table: &Table,
+    session: &SessionContext,
+    reader: Reader<'_>,
+    needed: Needed,
+) -> Result<Pinned> {
     let mut pinned = Pinned::default();
-    let reader = reader(pipeline, table, target);
+    let target = reader.table;
     let opening = streams::Opening { pipeline, table, stores, session, planned, reader, needed };
     for read in table.reads.iter().filter(|read| !is_only_older(table, read)) {
         if let Some(found) = streamed(table, read) {
@@ -230,7 +252,7 @@ pub(super) fn reader<'a>(pipeline: &Pipeline, table: &'a Table, target: Option<&
     let (id, _) = transaction(pipeline, table, 0);
     let is_whole = matches!(table.input, TableInput::From(_));
     let keeps_values = is_whole && table.mode.keyed().is_some() && table.evolve == Evolution::AddColumns;
-    Reader { id, table: target, streams: &table.streams, keeps_values }
+    Reader { id, table: target, elsewhere: None, streams: &table.streams, keeps_values }
 }
 
 fn reference(name: &TableName) -> TableReference {

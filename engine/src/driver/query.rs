@@ -172,7 +172,7 @@ pub(super) async fn plan(planning: Planning<'_>, table: &Table, session: &Sessio
 }
 
 /// The query over new rows and what they need of the others, where they need any.
-fn completed(
+pub(super) fn completed(
     table: &Table,
     frame: &DataFrame,
     inputs: &Pinned,

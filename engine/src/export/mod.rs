@@ -3,7 +3,7 @@
 //! over HTTP. Edge.
 //!
 //! But on web servers, nobody sees a part of them. All work is done aside; then the run's permission is waited for; then one step
-//! shows all rows. A repeat of the run leaves its rows there once.
+//! shows all rows. A repeat of the run leaves its rows there once. PostgreSQL also remembers how far streams were read.
 //!
 //! Never here: which rows, and when; a driver decides that.
 
@@ -14,16 +14,21 @@ mod http;
 mod postgres;
 mod web;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::datatypes::Schema;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::future::BoxFuture;
-use lake_job::{Export, ExportTarget, Pipeline};
+use lake_job::{Export, ExportTarget, OnChange, Pipeline, Start};
 
 pub use self::folder::{Found, save};
+use crate::source::stream::Positions;
 use crate::stores::Stores;
 use crate::{EngineError, Result};
+
+/// Code of new rows of which another run has sent some meanwhile. None of them is sent.
+pub(crate) const RACED: &str = "export-raced";
 
 /// Gives the right to show the rows, or says why there is none. It is waited for once, as late as possible.
 pub(crate) type Permission<'a> = BoxFuture<'a, Result<()>>;
@@ -45,6 +50,32 @@ impl Run {
     /// This run of an export of the job.
     pub(crate) fn of(pipeline: &Pipeline, export: &Export, number: i64, id: &str) -> Self {
         Self { job: pipeline.name.clone(), export: export.name().to_owned(), number, id: id.to_owned() }
+    }
+}
+
+/// What a target remembers of an export that reads streams.
+#[derive(Debug, Default)]
+pub(crate) struct Known {
+    pub(crate) positions: Positions,
+    /// The run that has left its positions last.
+    pub(crate) run_number: Option<i64>,
+}
+
+/// How far a run of an export that reads streams gets with them.
+#[derive(Debug)]
+pub(crate) struct Advance {
+    /// The rows are those behind the positions of this run.
+    after_run: Option<i64>,
+    /// Up to where they were read.
+    positions: BTreeMap<String, i64>,
+    /// The rows are changes. Their last two columns are `_op` and `_sequence`, which the target does not get.
+    has_changes: bool,
+}
+
+impl Advance {
+    /// From what is `known` to these positions.
+    pub(crate) fn of(export: &Export, known: &Known, positions: BTreeMap<String, i64>) -> Self {
+        Self { after_run: known.run_number, positions, has_changes: export.step.streams.on_change == OnChange::Apply }
     }
 }
 
@@ -70,13 +101,43 @@ pub(crate) fn order(export: &Export, columns: &Schema) -> Result<Vec<String>> {
     }
 }
 
+/// How far the streams of the export were sent; `None` when it reads none.
+///
+/// # Errors
+/// `invalid-job` (code `export-refresh`) when everything is to be sent anew to a table that has rows; the target's class.
+pub(crate) async fn recall(stores: &Arc<Stores>, export: &Export, run: &Run) -> Result<Option<Known>> {
+    let streams = &export.step.streams;
+    if streams.reads.is_empty() {
+        return Ok(None);
+    }
+    let ExportTarget::Postgres(target) = &export.target else {
+        return Err(EngineError::internal("only exports to PostgreSQL read streams"));
+    };
+    let known = Box::pin(postgres::recall(stores, target, run)).await?;
+    if streams.start == Start::Anew && known.positions.has_rows && known.run_number != Some(run.number) {
+        let message = format!(
+            "--full-refresh would send all rows again, and table {} has rows, which may be those of others: empty it first, \
+             or leave the export out with --only",
+            export.step.location
+        );
+        return Err(EngineError::invalid("export-refresh", message));
+    }
+    Ok(Some(known))
+}
+
 /// Looks whether the target would take rows with these columns. Nothing of it changes.
 ///
 /// # Errors
 /// What [`send`] would fail with before its first row; `unavailable` when the target cannot be reached.
-pub(crate) async fn check(stores: &Arc<Stores>, export: &Export, run: &Run, columns: &Schema) -> Result<()> {
+pub(crate) async fn check(
+    stores: &Arc<Stores>,
+    export: &Export,
+    run: &Run,
+    advance: Option<&Advance>,
+    columns: &Schema,
+) -> Result<()> {
     match &export.target {
-        ExportTarget::Postgres(target) => Box::pin(postgres::check(stores, target, run, columns)).await,
+        ExportTarget::Postgres(target) => Box::pin(postgres::check(stores, target, run, advance, columns)).await,
         ExportTarget::Files(target) => files::check(stores, target, columns),
         ExportTarget::Clickhouse(target) => Box::pin(clickhouse::check(stores, target, run, columns)).await,
         ExportTarget::Http(target) => http::check(stores, target),
@@ -88,16 +149,20 @@ pub(crate) async fn check(stores: &Arc<Stores>, export: &Export, run: &Run, colu
 ///
 /// # Errors
 /// `invalid-job` for columns that do not fit, or a target that others fill; `data-quality` for rows that the target refuses;
-/// `conflict` when a later run has sent its rows; otherwise the class of the rows' query, the target or the permission.
+/// `conflict` when a later run has sent its rows, or (code [`RACED`]) another one has moved the positions that `advance` begins
+/// at; otherwise the class of the rows' query, the target or the permission.
 pub(crate) async fn send(
     stores: &Arc<Stores>,
     export: &Export,
     run: &Run,
+    advance: Option<&Advance>,
     rows: SendableRecordBatchStream,
     permission: Permission<'_>,
 ) -> Result<Sent> {
     match &export.target {
-        ExportTarget::Postgres(target) => Box::pin(postgres::send(stores, target, run, rows, permission)).await,
+        ExportTarget::Postgres(target) => {
+            Box::pin(postgres::send(stores, target, run, advance, rows, permission)).await
+        }
         ExportTarget::Files(target) => Box::pin(files::send(stores, target, run, rows, permission)).await,
         ExportTarget::Clickhouse(target) => Box::pin(clickhouse::send(stores, target, run, rows, permission)).await,
         ExportTarget::Http(target) => Box::pin(http::send(stores, target, run, rows, permission)).await,

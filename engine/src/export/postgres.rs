@@ -2,15 +2,19 @@
 //!
 //! One transaction of one session does it. Its rows come by binary COPY into a table that only the session sees. Then the run
 //! leaves its mark (`marks`), by which a repeat finds out that its rows are there, and the target gets them. Until the commit,
-//! readers see the target as it was. A server removes all that a lost session had.
+//! readers see the target as it was. A server removes all that a lost session had. How far streams were read is in the same
+//! transaction (`positions`; docs/adr/0038-an-export-is-one-transaction.md).
 //!
-//! Rooms: `target` and `marks` (edge: they talk to the server); `columns`, `types`, `encode`, `insert`, `errors` (pure).
+//! Rooms: `target`, `marks` and `positions` (edge: they talk to the server); `columns`, `types`, `encode`, `insert`, `changes`,
+//! `errors` (pure).
 
+mod changes;
 mod columns;
 mod encode;
 mod errors;
 mod insert;
 mod marks;
+mod positions;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -25,13 +29,15 @@ use futures::{SinkExt, StreamExt};
 use lake_job::{ExportMode, PostgresTarget};
 use lake_proto::{ErrorClass, point};
 
+use self::changes::Changes;
 use self::columns::Assigned;
 use self::errors::REFUSED_VALUE;
 use self::insert::STAGED;
 use self::marks::{Claim, Marks};
+use self::positions::Kept;
 use self::target::Target;
 use self::types::Wire;
-use super::{Permission, Run, Sent};
+use super::{Advance, Known, Permission, Run, Sent};
 use crate::source::postgres::{Session, connected};
 use crate::stores::Stores;
 use crate::{EngineError, Result};
@@ -51,12 +57,18 @@ const MESSAGE_BYTES: usize = 1 << 20;
 ///
 /// # Errors
 /// As [`send`], before its first row.
-pub(super) async fn check(stores: &Stores, to: &PostgresTarget, run: &Run, columns: &Schema) -> Result<()> {
+pub(super) async fn check(
+    stores: &Stores,
+    to: &PostgresTarget,
+    run: &Run,
+    advance: Option<&Advance>,
+    columns: &Schema,
+) -> Result<()> {
     let session = connected(stores, &to.connection).await?;
-    let transfer = Transfer { session: &session, to, run };
+    let transfer = Transfer { session: &session, to, run, advance };
     transfer.begin().await?;
     let prepared = transfer.prepare(columns).await?;
-    Marks::beside(&prepared.target, &session, run).make().await?;
+    transfer.make_beside(&prepared.target).await?;
     transfer.make_target(&prepared).await?;
     transfer.run("ROLLBACK").await?;
     session.close().await;
@@ -71,11 +83,12 @@ pub(super) async fn send(
     stores: &Stores,
     to: &PostgresTarget,
     run: &Run,
+    advance: Option<&Advance>,
     rows: SendableRecordBatchStream,
     permission: Permission<'_>,
 ) -> Result<Sent> {
     let session = connected(stores, &to.connection).await?;
-    let transfer = Transfer { session: &session, to, run };
+    let transfer = Transfer { session: &session, to, run, advance };
     transfer.make_marks().await?;
     transfer.begin().await?;
     // On an error the session ends, and with it the transaction.
@@ -95,13 +108,29 @@ pub(super) async fn send(
     Ok(sent)
 }
 
+/// How far the streams of the export were sent.
+///
+/// # Errors
+/// The server's class.
+pub(super) async fn recall(stores: &Stores, to: &PostgresTarget, run: &Run) -> Result<Known> {
+    let session = connected(stores, &to.connection).await?;
+    let transfer = Transfer { session: &session, to, run, advance: None };
+    transfer.begin().await?;
+    let target = target::find(&session, to).await?;
+    let last = Marks::beside(&target, &session, run).last().await?;
+    let known = Kept::beside(&target, &session, run).recall(last).await?;
+    transfer.run("ROLLBACK").await?;
+    session.close().await;
+    Ok(known)
+}
+
 /// Whether this run has sent its rows; when it has not, it never will.
 ///
 /// # Errors
 /// The server's class.
 pub(super) async fn settle(stores: &Stores, to: &PostgresTarget, run: &Run) -> Result<bool> {
     let session = connected(stores, &to.connection).await?;
-    let transfer = Transfer { session: &session, to, run };
+    let transfer = Transfer { session: &session, to, run, advance: None };
     transfer.make_marks().await?;
     transfer.begin().await?;
     let target = target::find(&session, to).await?;
@@ -122,7 +151,7 @@ pub(super) async fn is_done(stores: &Stores, to: &PostgresTarget, run: &Run) -> 
 /// The number of the last run of the export, if it has sent its rows.
 async fn last_run(stores: &Stores, to: &PostgresTarget, run: &Run) -> Result<Option<i64>> {
     let session = connected(stores, &to.connection).await?;
-    let transfer = Transfer { session: &session, to, run };
+    let transfer = Transfer { session: &session, to, run, advance: None };
     transfer.begin().await?;
     let target = target::find(&session, to).await?;
     let last = Marks::beside(&target, &session, run).last().await?;
@@ -136,6 +165,8 @@ struct Transfer<'a> {
     session: &'a Session,
     to: &'a PostgresTarget,
     run: &'a Run,
+    /// `None` when the export reads no stream.
+    advance: Option<&'a Advance>,
 }
 
 /// A target that takes the rows.
@@ -145,6 +176,8 @@ struct Prepared {
     /// Names of the target's columns that identify a row.
     keys: Vec<String>,
     insert: String,
+    /// `None` when the rows are no changes.
+    changes: Option<Changes>,
 }
 
 impl Transfer<'_> {
@@ -162,20 +195,32 @@ impl Transfer<'_> {
     async fn make_marks(&self) -> Result<()> {
         self.begin().await?;
         let target = target::find(self.session, self.to).await?;
-        Marks::beside(&target, self.session, self.run).make().await?;
+        self.make_beside(&target).await?;
         self.run("COMMIT").await
+    }
+
+    /// Makes the tables that remember the export, where they are missing.
+    async fn make_beside(&self, target: &Target) -> Result<()> {
+        Marks::beside(target, self.session, self.run).make().await?;
+        if self.advance.is_some() {
+            Kept::beside(target, self.session, self.run).make().await?;
+        }
+        Ok(())
     }
 
     /// Makes the table for the rows on their way. The server plans the statements that will bring them into a target that is
     /// there, so that types, keys and rights are looked at before the first row.
     async fn prepare(&self, rows: &Schema) -> Result<Prepared> {
         let target = target::find(self.session, self.to).await?;
+        let has_changes = self.advance.is_some_and(|advance| advance.has_changes);
+        let rows = if has_changes { changes::own_columns(rows) } else { rows.clone() };
         let assigned = match &target.columns {
-            Some(columns) => columns::assign(rows, &target.shown, columns)?,
-            None => columns::of_new_table(rows)?,
+            Some(columns) => columns::assign(&rows, &target.shown, columns)?,
+            None => columns::of_new_table(&rows)?,
         };
         let keys = columns::keys(&assigned, &self.to.keys)?;
-        let staged = insert::staged(&assigned);
+        let changes = has_changes.then(|| Changes::of(&target.name, &assigned, &keys));
+        let staged = changes.as_ref().map_or_else(|| insert::staged(&assigned), |changes| changes.staged.clone());
         self.run(&format!("CREATE TEMPORARY TABLE lake_rows ({staged}) ON COMMIT DROP")).await?;
         let insert = insert::insert(&target.name, &assigned, &keys);
         if target.columns.is_some() {
@@ -187,9 +232,12 @@ impl Transfer<'_> {
             if self.to.mode == ExportMode::Replace {
                 self.run(&format!("EXPLAIN DELETE FROM {}", target.name)).await?;
             }
+            if let Some(changes) = &changes {
+                self.run(&format!("EXPLAIN {}", changes.delete)).await?;
+            }
             self.run("ROLLBACK TO SAVEPOINT look; RELEASE SAVEPOINT look").await?;
         }
-        Ok(Prepared { target, assigned, keys, insert })
+        Ok(Prepared { target, assigned, keys, insert, changes })
     }
 
     /// Makes the target where it is missing. It comes late, because others wait for its name.
@@ -209,7 +257,10 @@ impl Transfer<'_> {
             return Ok(repeat);
         }
         let prepared = self.prepare(&rows.schema()).await?;
-        let sent = Box::pin(self.stage(&prepared.assigned, rows)).await?;
+        let sent = Box::pin(self.stage(&prepared, rows)).await?;
+        if let Some(changes) = &prepared.changes {
+            self.run(&changes.keep_latest).await?;
+        }
         permission.await?;
         let target = &prepared.target;
         // From here on others may wait for this session: the server ends it when this process hangs.
@@ -225,7 +276,14 @@ impl Transfer<'_> {
                 return Err(EngineError::new(ErrorClass::Conflict, "export-overtaken", message));
             }
         }
+        // The mark is locked now, so no other run moves the positions.
+        if let Some(advance) = self.advance {
+            Kept::beside(target, self.session, self.run).advance(advance).await?;
+        }
         self.make_target(&prepared).await?;
+        if let Some(changes) = &prepared.changes {
+            self.run(&changes.delete).await?;
+        }
         if self.to.mode == ExportMode::Replace {
             // Readers go on, and writers wait. TRUNCATE would make readers wait, and show some of them an empty table.
             let name = &target.name;
@@ -236,9 +294,12 @@ impl Transfer<'_> {
     }
 
     /// Brings the rows to the server, where only this session sees them.
-    async fn stage(&self, assigned: &[Assigned], mut rows: SendableRecordBatchStream) -> Result<Sent> {
+    async fn stage(&self, prepared: &Prepared, mut rows: SendableRecordBatchStream) -> Result<Sent> {
         let failed = |error: tokio_postgres::Error| errors::of(self.session, &error);
-        let wires: Vec<Wire> = assigned.iter().map(|given| given.wire.clone()).collect();
+        let mut wires: Vec<Wire> = prepared.assigned.iter().map(|given| given.wire.clone()).collect();
+        if prepared.changes.is_some() {
+            wires.extend(changes::WIRES);
+        }
         let copy = format!("COPY {STAGED} FROM STDIN (FORMAT binary)");
         let sink = self.session.client().copy_in::<str, Bytes>(&copy).await.map_err(failed)?;
         let mut sink = pin!(sink);

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::sources::Draft as Source;
-use super::tables::{self, Draft, InputKeys};
-use super::{Lowering, character, has_pattern, http, origin};
+use super::tables::{self, Draft, InputKeys, Reference};
+use super::{Lowering, character, has_pattern, http, origin, streams};
 use crate::document::{Node, Place};
 use crate::errors::Code;
 use crate::pipeline::{
     ClickhouseTarget, Evolution, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget, Keyed, Merge,
-    Missing, PostgresTarget, SourceInput, Streams, Table, WriteMode,
+    Missing, OnChange, PostgresTarget, SourceInput, Start, Streams, Table, WriteMode, change,
 };
 use crate::{Export, names, spec};
 
@@ -56,6 +56,7 @@ pub(crate) fn draft(written: &spec::Export, node: &Node, lowering: &mut Lowering
         }
     };
     let ((input, references), found) = (input?, found?);
+    let streams = written_streams(written, node, &references, &found.target, lowering);
     let table = Table {
         name: Export::step_name(&written.name),
         location: found.location,
@@ -74,7 +75,7 @@ pub(crate) fn draft(written: &spec::Export, node: &Node, lowering: &mut Lowering
         quarantine: None,
         contract: Vec::new(),
         fresh_within: None,
-        streams: Streams::default(),
+        streams,
         older: Vec::new(),
         cluster_by: Vec::new(),
         watermark: None,
@@ -93,27 +94,68 @@ pub(crate) fn draft(written: &spec::Export, node: &Node, lowering: &mut Lowering
     Some((draft, found.target))
 }
 
-/// Refuses inputs that a step reads only once: what was read of them is remembered in the table that it fills. The answers of
-/// a web server are kept beside that, too, while they are read.
-pub(crate) fn refuse_streams(draft: &Draft, sources: &[Source], lowering: &mut Lowering<'_>) {
+/// What the keys of the export and the command line say of its streams. Refuses them where the target cannot have them.
+/// [`resolve_streams`] adds which ones there are.
+fn written_streams(
+    written: &spec::Export,
+    node: &Node,
+    references: &[Reference],
+    target: &ExportTarget,
+    lowering: &mut Lowering<'_>,
+) -> Streams {
+    // Of an older version nothing is new, which `older` says.
+    let Some(reference) = references.iter().find(|reference| reference.is_stream && reference.as_of.is_none()) else {
+        let message = "'on_change' goes with stream(…), which reads the new rows of a table";
+        lowering.refuse("on_change", node, "export", message);
+        return Streams::default();
+    };
+    let on_change = written.on_change.unwrap_or_default();
+    if let Some(why) = unfit(target) {
+        let message = format!(
+            "only the new rows of '{}' are asked for, and {why}: export all rows, or send the new ones to PostgreSQL with \
+             mode = \"append\" or \"upsert\"",
+            reference.parts.join(".")
+        );
+        lowering.error(&reference.place, Code::NotSupported, reference.key, message);
+    } else if on_change == OnChange::Apply && written.mode != Some(ExportMode::Upsert) {
+        let message = "on_change = \"apply\" finds rows by their 'keys': expected mode = \"upsert\"";
+        lowering.error(node.place_of("on_change"), Code::KeyCombination, "export.on_change", message);
+    }
+    let start = if lowering.options.full_refresh { Start::Anew } else { lowering.options.start_at };
+    Streams { reads: Vec::new(), on_change, start }
+}
+
+/// Why the target cannot get each new row once.
+fn unfit(target: &ExportTarget) -> Option<&'static str> {
+    match target {
+        ExportTarget::Postgres(table) if table.mode != ExportMode::Replace => None,
+        ExportTarget::Postgres(_) | ExportTarget::Clickhouse(_) => {
+            Some("mode = \"replace\" would put them in the place of earlier rows")
+        }
+        ExportTarget::Files(_) => Some("each run writes the files anew, without earlier rows"),
+        ExportTarget::Http(_) => Some("a web server does not remember how far they were sent"),
+    }
+}
+
+/// Finds the streams among what the export reads. Refuses sources that a step reads only once: what was read of them is
+/// remembered in the table that it fills. The answers of a web server are kept beside that, too, while they are read.
+pub(crate) fn resolve_streams(draft: &mut Draft, sources: &[Source], lowering: &mut Lowering<'_>) {
+    let before = lowering.report.count();
     // Of an older version nothing is new, which `older` says.
     for reference in draft.references.iter().filter(|reference| reference.as_of.is_none()) {
         let name = reference.parts.join(".");
         let source = sources.iter().find(|source| source.source.name.eq_ignore_ascii_case(&name));
-        if source.is_some_and(|source| matches!(source.source.input, SourceInput::Http(_))) {
-            let message =
-                format!("an export does not read from a web server: fill a table from '{name}', and export that");
-            lowering.error(&reference.place, Code::NotSupported, reference.key, message);
-            continue;
-        }
-        let is_read_once = source.is_some_and(|source| source.source.input.is_read_once());
-        if reference.is_stream || is_read_once {
-            let message = format!(
-                "an export reads all rows, and only the new ones of '{name}' are asked for: export a table with the rows \
-                 that are to be sent; with mode = \"upsert\" they may be sent again"
-            );
-            lowering.error(&reference.place, Code::NotSupported, reference.key, message);
-        }
+        let what = match source.map(|source| &source.source.input) {
+            Some(SourceInput::Http(_)) => "from a web server",
+            Some(input) if input.is_read_once() => "a source that gives each row once",
+            _ => continue,
+        };
+        let message = format!("an export does not read {what}: fill a table from '{name}', and export that");
+        lowering.error(&reference.place, Code::NotSupported, reference.key, message);
+    }
+    // Streams into a target whose rows are replaced are refused already.
+    if lowering.report.count() == before && draft.table.mode != WriteMode::Overwrite {
+        streams::resolve(draft, sources, lowering);
     }
 }
 
@@ -188,8 +230,9 @@ fn postgres(written: &spec::Export, connection: &str, node: &Node, lowering: &mu
         ExportMode::Replace => WriteMode::Overwrite,
         ExportMode::Upsert => {
             let origin = origin(node.place_of("keys"));
-            let keyed =
-                Keyed { keys: keys.clone(), sequence_by: Vec::new(), delete_when: None, late_within_ms: 0, origin };
+            let applies = written.on_change == Some(OnChange::Apply);
+            let sequence_by = if applies { vec![change::SEQUENCE.to_owned()] } else { Vec::new() };
+            let keyed = Keyed { keys: keys.clone(), sequence_by, delete_when: None, late_within_ms: 0, origin };
             WriteMode::Merge(Merge { keyed, missing: Missing::Keep })
         }
     };

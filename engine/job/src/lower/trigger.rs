@@ -46,9 +46,12 @@ pub(crate) fn check(pipeline: &Pipeline, modes: &BTreeMap<TableName, Place>, roo
         return;
     }
     if let Some(export) = pipeline.exports.first() {
+        let why = match export.step.streams.reads.is_empty() {
+            true => "would send all its rows again in each round",
+            false => "cannot be a step",
+        };
         let message = format!(
-            "{} would send all its rows again in each round of a job with a trigger: export in a job of its own, which runs \
-             once for each submission",
+            "{} {why} of a job with a trigger: export in a job of its own, which runs once for each submission",
             export.step.name
         );
         lowering.error(&place(root), Code::NotSupported, "job.trigger", message);

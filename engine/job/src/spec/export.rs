@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::Value;
-use crate::pipeline::ExportMode;
+use crate::pipeline::{ExportMode, OnChange};
 
 /// Rows that are sent to where they are used, after the tables that they are read from.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -28,6 +28,9 @@ pub struct Export {
     pub mode: Option<ExportMode>,
     /// postgres, mode upsert: columns that identify a row. Required.
     pub keys: Option<Vec<String>>,
+    /// postgres: what happens when a table that is read by `stream(…)` has changed or deleted rows. `apply` needs mode upsert.
+    #[schemars(extend("default" = "fail"))]
+    pub on_change: Option<OnChange>,
     /// files: the file, or with `partition_by` the folder. A URL or a path relative to the folder of job.toml.
     pub path: Option<String>,
     /// files: the format. Default: by the ending of `path`.

@@ -69,6 +69,21 @@ fn the_format_follows_from_the_name_of_the_file() {
 }
 
 #[test]
+fn postgresql_gets_the_new_rows_or_the_changes_of_a_table() {
+    let streams = |from: &str, keys: &str, full_refresh: bool| {
+        let text = export(&format!("from = \"{from}\"\nconnection = \"crm\"\ntable = \"sales\"\n{keys}"));
+        let mut options = options();
+        options.full_refresh = full_refresh;
+        read_with(&text, &options).unwrap_or_else(|errors| panic!("{errors}")).exports.remove(0).step.streams
+    };
+    let added = streams("stream(gold.sales)", "mode = \"append\"", false);
+    assert_eq!((added.reads.len(), added.on_change, added.start), (1, OnChange::Fail, Start::Last));
+    let changed = streams("stream(gold.sales)", "mode = \"upsert\"\nkeys = [\"id\"]\non_change = \"apply\"", true);
+    assert_eq!((changed.reads.len(), changed.on_change, changed.start), (1, OnChange::Apply, Start::Anew));
+    assert_eq!(streams("gold.sales", "mode = \"replace\"", true), Streams::default());
+}
+
+#[test]
 fn a_job_that_keeps_running_exports_nothing() {
     let text =
         export("from = \"gold.sales\"\npath = \"sales.csv\"").replacen("\"j\"\n", "\"j\"\ntrigger = \"5s\"\n", 1);
@@ -79,6 +94,7 @@ fn a_job_that_keeps_running_exports_nothing() {
 fn what_cannot_be_exported_is_refused_at_its_place() {
     let from = "from = \"gold.sales\"\n";
     let crm = "from = \"gold.sales\"\nconnection = \"crm\"\ntable = \"public.sales\"\n";
+    let new = crm.replace("gold.sales", "stream(gold.sales)");
     for (keys, beginning, words) in [
         (from.to_owned(), "job.toml:17:1: error[key-combination]: export", "found none"),
         (
@@ -109,12 +125,37 @@ fn what_cannot_be_exported_is_refused_at_its_place() {
         (
             "from = \"stream(gold.sales)\"\npath = \"a.csv\"".to_owned(),
             "job.toml:19:8: error[not-supported]: export.from",
-            "an export reads all rows",
+            "each run writes the files anew",
         ),
         (
             "from = \"rows\"\npath = \"a.csv\"".to_owned(),
             "job.toml:19:8: error[not-supported]",
-            "an export reads all rows",
+            "does not read a source that gives each row once",
+        ),
+        (
+            format!("{new}mode = \"replace\""),
+            "job.toml:19:8: error[not-supported]: export.from",
+            "in the place of earlier rows",
+        ),
+        (
+            "from = \"stream(gold.sales)\"\nurl = \"https://crm.example/api\"".to_owned(),
+            "job.toml:19:8: error[not-supported]: export.from",
+            "a web server does not remember",
+        ),
+        (
+            format!("{new}mode = \"append\"").replace("stream(gold.sales)", "rows"),
+            "job.toml:19:8: error[not-supported]: export.from",
+            "does not read a source that gives each row once",
+        ),
+        (
+            format!("{new}mode = \"append\"\non_change = \"apply\""),
+            "job.toml:23:13: error[key-combination]: export.on_change",
+            "expected mode = \"upsert\"",
+        ),
+        (
+            format!("{crm}mode = \"append\"\non_change = \"skip\""),
+            "job.toml:23:1: error[key-combination]: export.on_change",
+            "goes with stream(…)",
         ),
         (
             format!("{crm}mode = \"append\"\n[[export]]\nname = \"more\"\n{crm}mode = \"append\""),

@@ -22,9 +22,9 @@ fn refused(sqlstate: &str, found: EngineError) -> EngineError {
     let message = &found.0.message;
     match (sqlstate, sqlstate.get(..2).unwrap_or_default()) {
         ("42501", _) => {
-            let remedy = "the user of the connection needs INSERT in the table, DELETE to replace its rows, UPDATE and \
-                          SELECT to upsert, CREATE in its schema for lake_exports and new tables, and TEMPORARY in the \
-                          database";
+            let remedy = "the user of the connection needs INSERT in the table, DELETE to replace its rows or to apply \
+                          changes, UPDATE and SELECT to upsert, SELECT to send only new rows, CREATE in its schema for \
+                          lake_exports and new tables, and TEMPORARY in the database";
             EngineError::new(ErrorClass::Denied, "export-denied", format!("{message}; {remedy}"))
         }
         ("42P10", _) => {

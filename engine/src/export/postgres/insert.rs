@@ -14,11 +14,7 @@ pub(super) fn staged(assigned: &[Assigned]) -> String {
 
 /// Inserts the staged rows; those whose `keys` are there update the rows that have them.
 pub(super) fn insert(target: &str, assigned: &[Assigned], keys: &[String]) -> String {
-    let value = |(index, given): (usize, &Assigned)| match &given.read_as {
-        Some(type_name) => format!("c{index}::{type_name}"),
-        None => format!("c{index}"),
-    };
-    let values: Vec<String> = assigned.iter().enumerate().map(value).collect();
+    let values: Vec<String> = assigned.iter().enumerate().map(|(index, given)| value(index, given)).collect();
     let columns = list(assigned.iter().map(|given| &given.column));
     let mut statement = format!("INSERT INTO {target} ({columns}) SELECT {} FROM {STAGED}", values.join(", "));
     if keys.is_empty() {
@@ -37,6 +33,14 @@ pub(super) fn insert(target: &str, assigned: &[Assigned], keys: &[String]) -> St
         false => statement.push_str(&format!("UPDATE SET {}", changes.join(", "))),
     }
     statement
+}
+
+/// The column of [`STAGED`] at this position, as the target reads it.
+pub(super) fn value(index: usize, given: &Assigned) -> String {
+    match &given.read_as {
+        Some(type_name) => format!("c{index}::{type_name}"),
+        None => format!("c{index}"),
+    }
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ const TABLE: &str = "lake_exports";
 /// Rows of a run that was lost before it has sent them: it never will.
 const FENCED: i64 = -1;
 /// Keeps sessions from making the table at once. The number means nothing.
-const MAKING: &str = "SELECT pg_advisory_xact_lock(7301957134)";
+pub(super) const MAKING: &str = "SELECT pg_advisory_xact_lock(7301957134)";
 
 /// The table of marks beside a target.
 pub(super) struct Marks<'a> {

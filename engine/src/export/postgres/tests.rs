@@ -1,5 +1,6 @@
 //! Exports into a real server, read back by SQL.
 
+mod positions;
 mod values;
 
 use std::collections::BTreeMap;
@@ -58,7 +59,7 @@ impl Database {
     ) -> Result<Sent> {
         let columns = rows.schema();
         let rows = Box::pin(MemoryStream::try_new(vec![rows], columns, None)?);
-        Box::pin(send(&self.stores, to, &run("daily", number), rows, permission)).await
+        Box::pin(send(&self.stores, to, &run("daily", number), None, rows, permission)).await
     }
 }
 
@@ -171,13 +172,13 @@ async fn what_does_not_fit_is_refused_before_the_first_row_and_changes_nothing()
     ] {
         let never: Permission<'_> = Box::pin(async { Err(EngineError::internal("a permission is wanted")) });
         let sending = database.send_when(&to, 1, words(&[(1, "a")]), never).await;
-        let checking = Box::pin(check(&database.stores, &to, &run("daily", 1), &columns)).await;
+        let checking = Box::pin(check(&database.stores, &to, &run("daily", 1), None, &columns)).await;
         for error in [sending.unwrap_err(), checking.unwrap_err()] {
             assert!(error.code() == code && error.to_string().contains(expected), "{error}");
         }
     }
     assert_eq!(database.rows("theirs"), "(1,kept)");
-    Box::pin(check(&database.stores, &at("fresh"), &run("daily", 1), &columns)).await.unwrap();
+    Box::pin(check(&database.stores, &at("fresh"), &run("daily", 1), None, &columns)).await.unwrap();
     let made = "SELECT count(*) FROM pg_tables WHERE tablename = 'fresh'";
     assert_eq!(database.server.value(&database.name, made), "0", "a check makes no table");
 }

@@ -345,7 +345,13 @@ mod tests {
     /// The table after run `run_number` has read these files, too.
     async fn after(table: &Snapshot, read: Files, run_number: i64) -> Snapshot {
         let streams = Streams::default();
-        let reader = Reader { id: "lake/j/t".to_owned(), table: Some(table), streams: &streams, keeps_values: false };
+        let reader = Reader {
+            id: "lake/j/t".to_owned(),
+            table: Some(table),
+            elsewhere: None,
+            streams: &streams,
+            keeps_values: false,
+        };
         let memory = memory(&reader, "landing");
         let known = Known::recall(&memory, &reader).await.unwrap().unwrap_or_default();
         let path = "s3://b/".to_owned();
@@ -382,7 +388,13 @@ mod tests {
         assert!(sizes.len() == 3 && sizes[2] > 100 * sizes[1], "{sizes:?}");
 
         let streams = Streams::default();
-        let reader = Reader { id: "lake/j/t".to_owned(), table: Some(&table), streams: &streams, keeps_values: false };
+        let reader = Reader {
+            id: "lake/j/t".to_owned(),
+            table: Some(&table),
+            elsewhere: None,
+            streams: &streams,
+            keeps_values: false,
+        };
         let known = Known::recall(&memory(&reader, "landing"), &reader).await.unwrap().unwrap();
         assert_eq!((known.old.len(), known.recent.len()), (20_000, 10));
         assert!(known.get("s3://b/20009").is_some() && known.get("s3://b/20010").is_none());

@@ -14,6 +14,8 @@ mod query;
 mod tables;
 mod topics;
 
+use std::collections::BTreeMap;
+
 use lake_job::{Start, Streams};
 use url::Url;
 
@@ -33,9 +35,20 @@ pub(crate) struct Reader<'a> {
     pub(crate) id: String,
     /// `None` = it is not there yet.
     pub(crate) table: Option<&'a Snapshot>,
+    /// Stands in for the table where the rows go into none of Delta Lake.
+    pub(crate) elsewhere: Option<&'a Positions>,
     pub(crate) streams: &'a Streams,
     /// Rows that are updated keep their values in columns that the new input lacks, so it must not get them from earlier input.
     pub(crate) keeps_values: bool,
+}
+
+/// What a target outside the warehouse says of the tables that were read for it.
+#[derive(Debug, Default)]
+pub(crate) struct Positions {
+    /// What [`Cursor::Table`] had the last time.
+    pub(crate) by_id: BTreeMap<String, i64>,
+    /// The target has rows, from wherever they are.
+    pub(crate) has_rows: bool,
 }
 
 /// Where a step begins with an input of which its position is not known.
@@ -52,7 +65,7 @@ impl Reader<'_> {
     async fn position(&self, id: &str) -> Result<Option<i64>> {
         match self.table {
             Some(table) => table.txn_version(id).await,
-            None => Ok(None),
+            None => Ok(self.elsewhere.and_then(|known| known.by_id.get(id).copied())),
         }
     }
 
@@ -64,7 +77,7 @@ impl Reader<'_> {
         }
         let has_rows = match self.table {
             Some(table) => !table.live_files().await?.is_empty(),
-            None => false,
+            None => self.elsewhere.is_some_and(|known| known.has_rows),
         };
         if !has_rows {
             return Ok(Begin::All);

@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 
 use lake_job::{
-    ClickhouseTarget, Export, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget, PostgresTarget,
+    ClickhouseTarget, Export, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget, OnChange, PostgresTarget,
 };
 
 use super::http::write_headers;
 use super::table::write_input;
-use super::{list, one_line, pair, quoted};
+use super::{list, one_line, pair, quoted, word};
 use crate::secret::without_password;
 
 /// Writes the export.
@@ -16,6 +16,9 @@ pub(super) fn write(text: &mut String, export: &Export) {
     let _ = writeln!(text, "\n[[export]] # {}", one_line(&export.step.origin.to_string()));
     pair(text, "name", &quoted(export.name()));
     write_input(text, &export.step.input);
+    if export.step.streams.on_change != OnChange::default() {
+        pair(text, "on_change", &quoted(&word(&export.step.streams.on_change)));
+    }
     match &export.target {
         ExportTarget::Postgres(target) => write_postgres(text, target),
         ExportTarget::Files(target) => write_files(text, target),
