@@ -24,6 +24,14 @@ pub(super) struct Tree {
     value: Vec<f64>,
 }
 
+/// One item of each list of a [`Tree`].
+pub(super) struct Node {
+    pub(super) feature: u16,
+    pub(super) limit: Option<f64>,
+    pub(super) left: u16,
+    pub(super) value: f64,
+}
+
 impl Tree {
     pub(super) fn add_leaf(&mut self) {
         self.feature.push(0);
@@ -46,6 +54,12 @@ impl Tree {
         self.add_leaf();
         self.add_leaf();
         left
+    }
+
+    /// The nodes, in the order of their numbers.
+    pub(super) fn listed(&self) -> impl Iterator<Item = Node> {
+        let parts = self.feature.iter().zip(&self.limit).zip(&self.left).zip(&self.value);
+        parts.map(|(((&feature, &limit), &left), &value)| Node { feature, limit, left, value })
     }
 
     /// Feature, [`ordered`] limit and `left` of each node.

@@ -3,7 +3,7 @@
 //! `plans` puts both into queries, as functions that tasks run: `train` learns, `predict` asks. `learn` goes from rows
 //! (`examples`, whose `values` are numbers) to a `document` with what `measures` say of it. `trees` grow from `bins` and are
 //! asked as a `forest`, `weights` are solved for, `clusters` are moved to the middle of their rows; `chance` is the same in each
-//! run. `spread` says how rows lie, and `drift` how far others are from that.
+//! run. `spread` says how rows lie, and `drift` how far others are from that. `onnx` writes a document for other programs.
 //!
 //! Never here: tables and stores; which version of a model counts.
 
@@ -16,6 +16,7 @@ mod examples;
 mod forest;
 mod learn;
 mod measures;
+mod onnx;
 mod plans;
 mod predict;
 mod spread;
@@ -35,3 +36,5 @@ pub(crate) use self::train::function as train;
 pub(crate) const TRAINED_AT: &str = "trained_at";
 /// The column with the model itself.
 pub(crate) const MODEL: &str = "model";
+/// The column with the model as a file of ONNX. It is NULL in versions of releases that had no such column.
+pub(crate) const ONNX: &str = "onnx";

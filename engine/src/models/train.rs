@@ -21,6 +21,7 @@ use lake_proto::quantity::bytes;
 use super::examples::Rows;
 use super::learn::{Learned, learn};
 use super::values::{Kind, Texts, numbers, numbers_of_texts};
+use super::{ONNX, onnx};
 use crate::EngineError;
 
 /// Numbers of all rows together: 256 MiB. What a task has gathered is one row of its shuffle, and a message takes no more.
@@ -43,7 +44,7 @@ pub(super) fn columns() -> Fields {
     let counts = ["learned_rows", "held_out_rows"].map(|name| (name, DataType::Int64));
     let measures = Model::MEASURES.map(|name| (name, DataType::Float64));
     let texts = ["importance", "model"].map(|name| (name, DataType::Utf8));
-    let columns = counts.into_iter().chain(measures).chain(texts);
+    let columns = counts.into_iter().chain(measures).chain(texts).chain([(ONNX, DataType::Binary)]);
     columns.map(|(name, kind)| Field::new(name, kind, true)).collect()
 }
 
@@ -184,12 +185,13 @@ impl Accumulator for Gathered {
         let importance: serde_json::Map<String, serde_json::Value> =
             self.model.features.iter().cloned().zip(importance.into_iter().map(Into::into)).collect();
         let importance = serde_json::to_string(&importance).map_err(internal)?;
-        let document = checked(serde_json::to_string(&document).map_err(internal)?)?;
+        let text = checked(serde_json::to_string(&document).map_err(internal)?)?;
+        let file = ScalarValue::Binary(Some(onnx::file(&document)));
         let count = |rows: usize| ScalarValue::Int64(i64::try_from(rows).ok());
         let counts = [count(learned_rows), count(held_out_rows)];
         let measures = Model::MEASURES.map(|name| ScalarValue::Float64(measures.get(name).copied()));
-        let texts = [importance, document].map(|text| ScalarValue::Utf8(Some(text)));
-        let values = counts.into_iter().chain(measures).chain(texts);
+        let texts = [importance, text].map(|text| ScalarValue::Utf8(Some(text)));
+        let values = counts.into_iter().chain(measures).chain(texts).chain([file]);
         let pairs = columns().iter().cloned().zip(values).collect::<Vec<_>>();
         let row =
             pairs.into_iter().fold(ScalarStructBuilder::new(), |row, (field, value)| row.with_scalar(field, value));

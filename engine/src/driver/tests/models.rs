@@ -74,6 +74,19 @@ async fn a_job_asks_the_model_that_it_has_trained_and_the_same_rows_give_the_sam
 }
 
 #[tokio::test]
+async fn a_table_of_versions_without_onnx_gets_it_with_the_next_one() {
+    let folder = with_customers();
+    let first = CHURN.replace("name = \"churn\"", "name = \"trained\"");
+    let earlier = "[[table]]\nname = \"earlier\"\npath = \"lake/models/churn\"\nmode = \"append\"\n\
+                   sql = \"SELECT trained_at, run_id, kind, target, learned_rows, held_out_rows, auc, accuracy, log_loss, \
+                   calibration_error, rmse, r2, importance, model FROM models.trained\"\n";
+    run_steps(&folder, &format!("{first}{earlier}"), 1).await.unwrap();
+    let counts = "SELECT count(*) AS versions, count(onnx) AS files, count(DISTINCT model) AS models FROM models.churn";
+    run_steps(&folder, &format!("{CHURN}{}", exported("versions", counts)), 2).await.unwrap();
+    assert_eq!(read(&folder, "versions"), "versions,files,models\n2,1,1\n");
+}
+
+#[tokio::test]
 async fn rows_are_compared_with_those_that_a_model_has_learned_from() {
     let folder = with_customers();
     let scored = "[[model]]\nname = \"scored\"\nkind = \"linear\"\ntarget = \"churned\"\nfeatures = [\"score\"]\n\
