@@ -21,8 +21,10 @@ pub struct Posted {
     pub path: String,
     /// Lines of the head, names in lower case.
     pub headers: Vec<String>,
-    /// What was posted.
+    /// What was posted; null for a file of ONNX.
     pub document: Value,
+    /// The same as it came.
+    pub body: Vec<u8>,
 }
 
 /// The server. Its thread ends with the process.
@@ -93,9 +95,9 @@ fn take(stream: TcpStream) -> Result<Posted> {
     anyhow::ensure!(length <= MAX_DOCUMENT_BYTES, "a document of {length} bytes");
     let mut body = vec![0; length];
     reader.read_exact(&mut body)?;
-    let document = serde_json::from_slice(&body)?;
+    let document = if path.ends_with(".onnx") { Value::Null } else { serde_json::from_slice(&body)? };
     let head = "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nConnection: close";
     let answer = format!("{head}\r\nContent-Length: {}\r\n\r\n{ANSWER}", ANSWER.len());
     reader.into_inner().write_all(answer.as_bytes())?;
-    Ok(Posted { path, headers, document })
+    Ok(Posted { path, headers, document, body })
 }

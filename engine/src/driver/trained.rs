@@ -7,7 +7,7 @@ use std::sync::Arc;
 use arrow::array::RecordBatch;
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
-use datafusion::common::cast::{as_float64_array, as_string_array};
+use datafusion::common::cast::{as_binary_array, as_float64_array, as_string_array};
 use datafusion::logical_expr::{ident, lit};
 use lake_job::{Model, Table};
 use lake_telemetry::mlflow::Trained;
@@ -16,7 +16,7 @@ use url::Url;
 
 use super::run::Run;
 use crate::delta::{DeltaTable, DeltaTableProvider};
-use crate::models::MODEL;
+use crate::models::{MODEL, ONNX};
 use crate::session::{local_config, session};
 use crate::{EngineError, Result};
 
@@ -49,6 +49,7 @@ async fn trained(run: &Run, table: &Table, model: &Model, location: &Url) -> Res
         parameters: parameters(model),
         measures,
         document: text(version, MODEL)?.ok_or_else(missing)?,
+        onnx: binary(version, ONNX)?.ok_or_else(missing)?,
     })
 }
 
@@ -73,4 +74,10 @@ fn text(rows: &RecordBatch, name: &str) -> Result<Option<String>> {
     let Some(column) = rows.column_by_name(name) else { return Ok(None) };
     let texts = cast(column, &DataType::Utf8)?;
     Ok(as_string_array(&texts)?.iter().next().flatten().map(str::to_owned))
+}
+
+fn binary(rows: &RecordBatch, name: &str) -> Result<Option<Vec<u8>>> {
+    let Some(column) = rows.column_by_name(name) else { return Ok(None) };
+    let values = cast(column, &DataType::Binary)?;
+    Ok(as_binary_array(&values)?.iter().next().flatten().map(<[u8]>::to_vec))
 }

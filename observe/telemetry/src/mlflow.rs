@@ -42,6 +42,8 @@ pub struct Trained {
     pub measures: Vec<(String, f64)>,
     /// The model itself, as JSON.
     pub document: String,
+    /// The same as a file of ONNX.
+    pub onnx: Vec<u8>,
 }
 
 /// The server that gets them.
@@ -160,9 +162,11 @@ impl Server {
         let Some(place) = Url::parse(artifacts).ok().filter(|place| place.scheme() == "mlflow-artifacts") else {
             return Ok(trained.table.clone());
         };
-        let path = format!("api/2.0/mlflow-artifacts/artifacts{}/model/model.json", place.path());
-        let sent = self.http.send(Method::PUT, below(self.url.clone(), &path), trained.document.clone().into_bytes());
-        sent.await.map_err(|why| format!("the model itself: {why}"))?;
+        for (name, content) in [("model.json", trained.document.as_bytes()), ("model.onnx", trained.onnx.as_slice())] {
+            let path = format!("api/2.0/mlflow-artifacts/artifacts{}/model/{name}", place.path());
+            let sent = self.http.send(Method::PUT, below(self.url.clone(), &path), content.to_vec());
+            sent.await.map_err(|why| format!("{name}: {why}"))?;
+        }
         Ok(format!("{artifacts}/model"))
     }
 
@@ -212,6 +216,8 @@ mod tests {
             parameters: vec![("kind".to_owned(), "linear".to_owned()), ("features".to_owned(), "x".repeat(600))],
             measures: vec![("r2".to_owned(), 0.75)],
             document: "{\"format\":1}".to_owned(),
+            // Any bytes will do, and the server of these tests reads JSON.
+            onnx: b"[8]".to_vec(),
         }
     }
 
@@ -238,7 +244,7 @@ mod tests {
         let run = r#"{"run":{"info":{"run_id":"r","artifact_uri":"mlflow-artifacts:/7/r/artifacts"}}}"#;
         let made = r#"{"experiment_id":"7"}"#;
         let done = (200, "{}");
-        let found = logged(&[done, (200, made), (200, run), done, done, done, (400, "{}"), done], 8);
+        let found = logged(&[done, (200, made), (200, run), done, done, done, done, (400, "{}"), done], 9);
         let lines: Vec<&str> = found.iter().map(|(line, _)| line.as_str()).collect();
         let expected = [
             "POST /ml/api/2.0/mlflow/experiments/search",
@@ -246,6 +252,7 @@ mod tests {
             "POST /ml/api/2.0/mlflow/runs/create",
             "POST /ml/api/2.0/mlflow/runs/log-batch",
             "PUT /ml/api/2.0/mlflow-artifacts/artifacts/7/r/artifacts/model/model.json",
+            "PUT /ml/api/2.0/mlflow-artifacts/artifacts/7/r/artifacts/model/model.onnx",
             "POST /ml/api/2.0/mlflow/runs/update",
             "POST /ml/api/2.0/mlflow/registered-models/create",
             "POST /ml/api/2.0/mlflow/model-versions/create",
@@ -255,8 +262,9 @@ mod tests {
         assert_eq!(known.pointer("/metrics/0/value"), Some(&json!(0.75)));
         assert_eq!(known.pointer("/params/1/value").and_then(Value::as_str).map(str::len), Some(MOST_CHARACTERS));
         assert_eq!(found[4].1, json!({"format": 1}));
+        assert_eq!(found[5].1, json!([8]));
         let version = json!({"name": "churn", "source": "mlflow-artifacts:/7/r/artifacts/model", "run_id": "r"});
-        assert_eq!(found[7].1, version);
+        assert_eq!(found[8].1, version);
     }
 
     #[test]

@@ -328,6 +328,9 @@ fn a_trained_model_is_logged_with_its_measures() -> Result<()> {
     assert_eq!(text(&model, "/features/0/name"), Some("x"));
     let version = posted("/api/2.0/mlflow/model-versions/create")?;
     assert_eq!((text(&version, "/name"), text(&version, "/run_id")), (Some("line"), Some("r1")));
+    let files = server.posted("/api/2.0/mlflow-artifacts/artifacts/7/r1/artifacts/model/model.onnx");
+    // The version of the format, and the name of the program that has written it.
+    assert!(files.first().is_some_and(|file| file.body.starts_with(b"\x08\x08\x12\x04lake")), "{files:?}");
     Ok(())
 }
 
