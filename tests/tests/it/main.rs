@@ -50,4 +50,5 @@ mod telemetry;
 mod tokens;
 mod topics;
 mod upgrade;
+mod verify;
 mod workspace;
