@@ -19,6 +19,7 @@ use super::conflict::{Conflict, Intent, Winner, check};
 use super::create::warn_of_names;
 use super::files::LiveFile;
 use super::log::{COMMIT_ID, Draft, Entry, Put, Removal, put, read};
+use super::newest::outdated;
 use super::stats;
 use super::table::Snapshot;
 use crate::stores::Stores;
@@ -99,6 +100,11 @@ pub(crate) async fn commit_while(
     may_write: MayWrite<'_>,
 ) -> Result<CommitOutcome> {
     snapshot.check_writable()?;
+    if let Some(what) = Box::pin(outdated(snapshot)).await? {
+        let (location, version) = (snapshot.location(), snapshot.version());
+        let message = format!("table '{location}' {what} after version {version} was read; run the step again");
+        return Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message));
+    }
     if snapshot.has_committed(&request.txn).await? {
         return Ok(CommitOutcome::AlreadyCommitted(snapshot.version()));
     }

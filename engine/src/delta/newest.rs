@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 use object_store::{ObjectStore, ObjectStoreExt};
 
 use super::log::entry_path;
-use super::table::Snapshot;
+use super::table::{DeltaTable, Snapshot};
 use crate::Result;
 use crate::stores::if_there;
 
@@ -39,7 +39,31 @@ pub(crate) async fn is_newest(snapshot: &Snapshot, mark: &Mark) -> Result<bool> 
     Ok(last?.as_ref() == Some(mark) && next?.is_none())
 }
 
-async fn find(root: &dyn ObjectStore, version: i64) -> Result<Option<Mark>> {
+/// Why no entry can follow the snapshot any more; `None` when one can. The next number may be free all the same, and an entry
+/// under it would be lost, or damage another table.
+///
+/// # Errors
+/// As [`DeltaTable::open`].
+pub(super) async fn outdated(snapshot: &Snapshot) -> Result<Option<&'static str>> {
+    let found = mark(snapshot).await?;
+    // Object stores list milliseconds, and give whole seconds for one object.
+    let unit_ms = if snapshot.location().scheme() == "file" { 1 } else { 1000 };
+    if let (Some(now), Some(then)) = (&found, snapshot.last_entry())
+        && now.size == then.size
+        && now.written.timestamp_millis() / unit_ms == then.last_modified / unit_ms
+    {
+        return Ok(None);
+    }
+    Ok(match Box::pin(DeltaTable::open(snapshot.stores(), snapshot.location())).await? {
+        None => Some("was removed"),
+        Some(newest) if newest.id() != snapshot.id() => Some("was made anew"),
+        Some(newest) if newest.version() < snapshot.version() => Some("has lost the end of its log"),
+        Some(newest) if newest.version() > snapshot.version() && found.is_none() => Some("had its log cleaned up"),
+        Some(_) => None,
+    })
+}
+
+pub(super) async fn find(root: &dyn ObjectStore, version: i64) -> Result<Option<Mark>> {
     let found = if_there(root.head(&entry_path(version)).await)?;
     Ok(found.map(|found| Mark { written: found.last_modified, size: found.size, tag: found.e_tag }))
 }

@@ -34,6 +34,7 @@ mod features;
 mod live;
 mod past;
 mod reshaped;
+mod segment;
 
 /// The code of a run whose job has written the table with a later number.
 pub(crate) const OVERTAKEN: &str = "delta-overtaken";

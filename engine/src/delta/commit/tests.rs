@@ -230,6 +230,40 @@ async fn every_tenth_version_gets_a_checkpoint_that_readers_use() {
 }
 
 #[tokio::test]
+async fn nothing_is_committed_to_a_table_that_was_removed_or_made_anew() {
+    let lake = lake(1);
+    lake.create("t", &COLUMNS, &[]).await;
+    let old = lake.append("t", 1, &rows("a", 1, 10)).await;
+    std::fs::remove_dir_all(lake.path("t")).unwrap();
+    let error = commit(&lake.stores, &old, of_other(Change::append(), Vec::new(), "late")).await.unwrap_err();
+    assert!(error.code() == CONFLICT && error.to_string().contains("was removed"), "{error}");
+    assert!(!lake.path("t").exists());
+
+    lake.create("t", &COLUMNS, &[]).await;
+    lake.append("t", 1, &rows("another", 1, 3)).await;
+    let error = commit(&lake.stores, &old, of_other(Change::append(), Vec::new(), "late")).await.unwrap_err();
+    assert!(error.code() == CONFLICT && error.to_string().contains("was made anew"), "{error}");
+    assert_eq!(lake.open("t").await.version(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_commit_takes_the_number_of_an_entry_that_was_cleaned_up() {
+    let lake = lake(1);
+    let old = lake.create("t", &COLUMNS, &[]).await;
+    for run in 1..=10 {
+        lake.append("t", run, &rows("a", run, run)).await;
+    }
+    assert!(checkpoint_if_due(&old, 10).await);
+    let entry = |version: i64| lake.path("t").join(format!("_delta_log/{version:020}.json"));
+    for version in 0..10 {
+        std::fs::remove_file(entry(version)).unwrap();
+    }
+    let error = commit(&lake.stores, &old, of_other(Change::append(), Vec::new(), "late")).await.unwrap_err();
+    assert!(error.code() == CONFLICT && error.to_string().contains("cleaned up"), "{error}");
+    assert!(!entry(1).exists());
+}
+
+#[tokio::test]
 async fn the_history_tells_what_happened() {
     let lake = lake(1);
     let base = lake.create("t", &COLUMNS, &["p"]).await;

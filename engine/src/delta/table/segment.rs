@@ -1,0 +1,15 @@
+//! The files of the log that a snapshot was made of, as they were when it was opened. Pure.
+
+use delta_kernel::FileMeta;
+
+use super::Snapshot;
+
+impl Snapshot {
+    /// The entry that it ends with; `None` when the log had only a checkpoint of its version.
+    pub(in crate::delta) fn last_entry(&self) -> Option<FileMeta> {
+        let scan = self.inner.kernel.scan_builder().build().ok()?;
+        let segment = scan.snapshot().log_segment();
+        let entry = segment.listed.latest_commit_file.as_ref()?;
+        (entry.version == segment.end_version).then(|| entry.location.clone())
+    }
+}
