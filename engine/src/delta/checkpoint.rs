@@ -3,8 +3,11 @@
 use delta_kernel::checkpoint::{CheckpointSpec, V2CheckpointConfig};
 use delta_kernel::table_features::TableFeature;
 use delta_kernel::table_properties::CheckpointPolicy;
+use object_store::ObjectStore;
+use object_store::path::Path;
 
-use super::expire::{is_due, remove_expired};
+use super::expire::{is_due, remove_expired, remove_objects};
+use super::newest::{Mark, find};
 use super::table::Snapshot;
 use crate::{EngineError, Result};
 
@@ -17,7 +20,7 @@ pub async fn checkpoint_if_due(snapshot: &Snapshot, version: i64) -> bool {
     if !wants_checkpoint(snapshot, version) {
         return false;
     }
-    if let Err(error) = write(snapshot, version).await {
+    if let Err(error) = Box::pin(write_checked(snapshot, version)).await {
         tracing::warn!(table = %snapshot.location(), version, %error, "checkpoint was not written");
         return false;
     }
@@ -43,6 +46,26 @@ fn interval(snapshot: &Snapshot) -> i64 {
     let interval: Option<i64> =
         snapshot.properties().get("delta.checkpointInterval").and_then(|text| text.parse().ok());
     interval.filter(|interval| *interval > 0).unwrap_or(DEFAULT_INTERVAL)
+}
+
+/// The writer of the version may have gone on long ago, and have removed the table since.
+async fn write_checked(snapshot: &Snapshot, version: i64) -> Result<()> {
+    let root = snapshot.stores().rooted(snapshot.location())?;
+    let entry = find(root.as_ref(), version).await?;
+    write(snapshot, version).await?;
+    keep_if_same(root.as_ref(), version, entry).await
+}
+
+/// Takes back the checkpoint of `version` unless that still has this entry: a new table in the folder would be read as the old one.
+async fn keep_if_same(root: &dyn ObjectStore, version: i64, entry: Option<Mark>) -> Result<()> {
+    if entry.is_none() || find(root, version).await? == entry {
+        return Ok(());
+    }
+    // Readers fail on a hint whose checkpoint is gone.
+    for name in ["_last_checkpoint".to_owned(), format!("{version:020}.checkpoint.parquet")] {
+        remove_objects(root, vec![Path::from(format!("_delta_log/{name}"))]).await?;
+    }
+    Err(EngineError::not_found("table", "the table was removed meanwhile"))
 }
 
 async fn write(snapshot: &Snapshot, version: i64) -> Result<()> {
@@ -78,6 +101,24 @@ mod tests {
     use super::super::tests::lake;
     use super::super::{Change, DeltaTable, NewTable};
     use super::*;
+
+    #[tokio::test]
+    async fn a_late_checkpoint_does_not_stay_in_a_table_that_was_made_anew() {
+        let (lake, columns) = (lake(1), [("n", DataType::Int64)]);
+        lake.create("t", &columns, &[]).await;
+        let old = lake.append("t", 1, "SELECT CAST(1 AS BIGINT) AS n").await;
+        let root = lake.stores.rooted(old.location()).unwrap();
+        let entry = find(root.as_ref(), 1).await.unwrap();
+        write_checked(&old, 1).await.unwrap();
+        fs::rename(lake.path("t"), lake.path("old")).unwrap();
+        let new = lake.create("t", &columns, &[]).await;
+        for name in ["_last_checkpoint", "00000000000000000001.checkpoint.parquet"] {
+            fs::copy(lake.path("old/_delta_log").join(name), lake.path("t/_delta_log").join(name)).unwrap();
+        }
+        assert!(keep_if_same(root.as_ref(), 1, entry).await.is_err());
+        let found = lake.open("t").await;
+        assert_eq!((found.id(), found.version()), (new.id(), 0));
+    }
 
     #[tokio::test]
     async fn data_files_are_named_beside_the_checkpoint_where_the_table_wants_that() {
