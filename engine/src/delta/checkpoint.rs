@@ -12,20 +12,22 @@ use super::table::Snapshot;
 use crate::{EngineError, Result};
 
 const DEFAULT_INTERVAL: i64 = 10;
+/// A checkpoint names all files. Each commit pays for so many of them.
+const FILES_OF_A_COMMIT: i64 = 2_000;
+/// Readers go through so many entries after a checkpoint at most.
+const LONGEST_INTERVAL: i64 = 500;
 
-/// Writes a checkpoint of `version` when one is due by the table's `delta.checkpointInterval` (10 when unset), and removes what
-/// has expired of the log then. A checkpoint is only a shortcut: failures are logged and nothing else. Returns whether one was
-/// written.
+/// Writes a checkpoint of `version` when one is due by the table's `delta.checkpointInterval`, or by its number of files without
+/// that, and removes what has expired of the log then. A checkpoint is only a shortcut: failures are logged and nothing else.
+/// Returns whether one was written.
 pub async fn checkpoint_if_due(snapshot: &Snapshot, version: i64) -> bool {
-    if !wants_checkpoint(snapshot, version) {
-        return false;
-    }
+    let Some(interval) = due_after(snapshot, version) else { return false };
     if let Err(error) = Box::pin(write_checked(snapshot, version)).await {
         tracing::warn!(table = %snapshot.location(), version, %error, "checkpoint was not written");
         return false;
     }
     let cleaning = async {
-        let is_due = is_due(snapshot, version, interval(snapshot)).await?;
+        let is_due = is_due(snapshot, version, interval).await?;
         if is_due { remove_expired(snapshot).await } else { Ok(0) }
     };
     match Box::pin(cleaning).await {
@@ -38,14 +40,28 @@ pub async fn checkpoint_if_due(snapshot: &Snapshot, version: i64) -> bool {
 
 /// Whether [`checkpoint_if_due`] has something to do.
 pub(crate) fn wants_checkpoint(snapshot: &Snapshot, version: i64) -> bool {
-    version != 0 && version % interval(snapshot) == 0
+    due_after(snapshot, version).is_some()
 }
 
-/// Versions from one checkpoint to the next.
-fn interval(snapshot: &Snapshot) -> i64 {
-    let interval: Option<i64> =
-        snapshot.properties().get("delta.checkpointInterval").and_then(|text| text.parse().ok());
-    interval.filter(|interval| *interval > 0).unwrap_or(DEFAULT_INTERVAL)
+/// The versions since the last checkpoint, if `version` gets one.
+fn due_after(snapshot: &Snapshot, version: i64) -> Option<i64> {
+    let named: Option<i64> = snapshot.properties().get("delta.checkpointInterval").and_then(|text| text.parse().ok());
+    let named = named.filter(|interval| *interval > 0);
+    if version == 0 || version % named.unwrap_or(DEFAULT_INTERVAL) != 0 {
+        return None;
+    }
+    named.or_else(|| due_by_size(version, snapshot.last_checkpoint()))
+}
+
+/// The same for a tenth version of a table that names no interval. `last` is the version of its last checkpoint, and the files in
+/// that. A large table that has missed a checkpoint gets one ten versions later.
+fn due_by_size(version: i64, last: Option<(i64, i64)>) -> Option<i64> {
+    let Some((last, files)) = last else { return Some(DEFAULT_INTERVAL) };
+    let interval = (files / FILES_OF_A_COMMIT).min(LONGEST_INTERVAL);
+    if interval <= DEFAULT_INTERVAL {
+        return Some(DEFAULT_INTERVAL);
+    }
+    Some(version.saturating_sub(last)).filter(|since| *since >= interval)
 }
 
 /// The writer of the version may have gone on long ago, and have removed the table since.
@@ -101,6 +117,33 @@ mod tests {
     use super::super::tests::lake;
     use super::super::{Change, DeltaTable, NewTable};
     use super::*;
+
+    #[test]
+    fn checkpoints_are_further_apart_with_more_files() {
+        let next = |files: i64| {
+            (101..).map(|tenth| tenth * 10).find(|version| due_by_size(*version, Some((1_000, files))).is_some())
+        };
+        for (files, expected) in [(-1, 1_010), (20_000, 1_010), (50_000, 1_030), (1_000_000, 1_500), (i64::MAX, 1_500)]
+        {
+            assert_eq!(next(files), Some(expected), "{files}");
+        }
+        assert_eq!(due_by_size(1_510, Some((1_000, 1_000_000))), Some(510), "one was missed");
+        assert_eq!(due_by_size(10, None), Some(10));
+    }
+
+    #[tokio::test]
+    async fn the_last_checkpoint_says_how_large_a_table_is() {
+        let lake = lake(1);
+        lake.create("t", &[("n", DataType::Int64)], &[]).await;
+        let table = lake.append("t", 1, "SELECT CAST(1 AS BIGINT) AS n").await;
+        assert_eq!(table.last_checkpoint(), None);
+        write(&table, 1).await.unwrap();
+        let small = lake.open("t").await;
+        assert!(matches!(small.last_checkpoint(), Some((1, 1..10))) && wants_checkpoint(&small, 10));
+        fs::write(lake.path("t/_delta_log/_last_checkpoint"), r#"{"version":1,"size":100000}"#).unwrap();
+        let large = lake.open("t").await;
+        assert_eq!([10, 50, 55, 60].map(|version| wants_checkpoint(&large, version)), [false, false, false, true]);
+    }
 
     #[tokio::test]
     async fn a_late_checkpoint_does_not_stay_in_a_table_that_was_made_anew() {

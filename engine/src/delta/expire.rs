@@ -45,7 +45,7 @@ const LOOK_EVERY: i64 = 50;
 /// The store's class.
 pub(super) async fn is_due(table: &Snapshot, version: i64, interval: i64) -> Result<bool> {
     let Some(kept) = table.keeps_log() else { return Ok(false) };
-    if version % interval.saturating_mul(LOOK_EVERY) == 0 {
+    if version % interval.saturating_mul(LOOK_EVERY) < interval {
         return Ok(true);
     }
     let root = table.stores().rooted(table.location())?;

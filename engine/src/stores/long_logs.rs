@@ -15,8 +15,8 @@ use parking_lot::Mutex;
 
 /// The folder of a log with fewer versions is read in no time.
 const LONG: u64 = 100;
-/// With more entries behind a checkpoint, reading the folder is as quick.
-const MOST_ENTRIES: u64 = 200;
+/// The largest tables have fewer entries behind a checkpoint, also while the next one is being written.
+const MOST_ENTRIES: u64 = 1000;
 /// A folder is read again after this time.
 const READ_EVERY: Duration = Duration::from_secs(60);
 const ENTRY: &str = ".json";
@@ -65,6 +65,8 @@ impl LongLogs {
 /// The entries that follow each other from `first` on, with their checkpoints. `None` when that version has no checkpoint in
 /// one file, when they are many, or when a file cannot be looked at.
 async fn by_names(files: &LocalFileSystem, folder: &Path, first: u64) -> Option<Vec<ObjectMeta>> {
+    // The search for an older version begins at any number.
+    files.head(&path(folder, first, CHECKPOINT)).await.ok()?;
     let mut found = Vec::new();
     for version in first..first.saturating_add(MOST_ENTRIES) {
         match files.head(&path(folder, version, ENTRY)).await {

@@ -12,4 +12,13 @@ impl Snapshot {
         let entry = segment.listed.latest_commit_file.as_ref()?;
         (entry.version == segment.end_version).then(|| entry.location.clone())
     }
+
+    /// The version of the checkpoint that it begins with, and the number of actions in that: mostly files, live and removed ones.
+    /// `None` without a checkpoint, and when `_last_checkpoint` describes another one.
+    pub(in crate::delta) fn last_checkpoint(&self) -> Option<(i64, i64)> {
+        let scan = self.inner.kernel.scan_builder().build().ok()?;
+        // The kernel keeps the size to itself.
+        let hint = serde_json::to_value(scan.snapshot().log_segment().checkpoint_hint()?).ok()?;
+        Some((hint.get("version")?.as_i64()?, hint.get("size")?.as_i64()?))
+    }
 }
