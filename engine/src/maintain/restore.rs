@@ -234,6 +234,47 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_table_with_a_newer_protocol_does_not_go_back() {
+        for (protocol, words) in [
+            (json!({"minReaderVersion": 1, "minWriterVersion": 7, "writerFeatures": ["later"]}), "feature 'later'"),
+            (json!({"minReaderVersion": 1, "minWriterVersion": 8}), "writer version 8"),
+        ] {
+            let lake = lake(1);
+            lake.create("t", &COLUMNS, &[]).await;
+            lake.append("t", 1, &rows(10)).await;
+            lake.append("t", 2, &rows(5)).await;
+            let entry = |version: i64| lake.path("t").join(format!("_delta_log/{version:020}.json"));
+            std::fs::write(entry(3), json!({ "protocol": protocol }).to_string()).unwrap();
+            let warehouse = Warehouse::at(lake.location("").as_str()).unwrap();
+            for dry_run in [true, false] {
+                let error = restore(&warehouse, "t", AsOf::Version(1), dry_run).await.unwrap_err();
+                assert!(error.code == "delta-protocol" && error.message.contains(words), "{error}");
+            }
+            assert!(!entry(4).exists());
+        }
+    }
+
+    #[tokio::test]
+    async fn a_version_that_the_log_has_lost_is_refused_with_those_that_are_there() {
+        let lake = lake(1);
+        lake.create("t", &COLUMNS, &[]).await;
+        for run in 1..=11 {
+            checkpoint_if_due(&lake.append("t", run, &rows(1)).await, run).await;
+        }
+        for version in 0..10 {
+            std::fs::remove_file(lake.path("t").join(format!("_delta_log/{version:020}.json"))).unwrap();
+        }
+        let warehouse = Warehouse::at(lake.location("").as_str()).unwrap();
+        for dry_run in [true, false] {
+            let error = restore(&warehouse, "t", AsOf::Version(9), dry_run).await.unwrap_err();
+            let words = "has no version 9: expected one from 10 to 11";
+            assert!(error.code == "table-version" && error.message.contains(words), "{error}");
+        }
+        let done = restore(&warehouse, "t", AsOf::Version(10), false).await.unwrap();
+        assert_eq!((done.version, count(&lake).await.as_str()), (Some(12), "10"));
+    }
+
+    #[tokio::test]
     async fn columns_and_what_steps_remember_go_back_with_the_rows() {
         let lake = lake(1);
         let table = lake.create("t", &COLUMNS, &[]).await;
