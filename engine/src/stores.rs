@@ -71,8 +71,6 @@ pub struct Stores {
     places: Places,
     open: Mutex<BTreeMap<String, Arc<dyn ObjectStore>>>,
     clean_ups: TaskTracker,
-    /// Held by the work that runs [`Self::beside`] its caller.
-    turn: Arc<tokio::sync::Mutex<()>>,
     holders: Holders,
 }
 
@@ -267,13 +265,9 @@ impl Stores {
         self.clean_ups.spawn_on(limited, &runtime);
     }
 
-    /// Begins work that the caller does not wait for, as soon as the last such work has ended. [`Self::cleaned_up`] waits for it.
-    pub(crate) async fn beside(&self, work: impl Future<Output = ()> + Send + 'static) {
-        let turn = self.turn.clone().lock_owned().await;
-        self.clean_ups.spawn(async move {
-            work.await;
-            drop(turn);
-        });
+    /// Begins work that the caller does not wait for. [`Self::cleaned_up`] waits for it.
+    pub(crate) fn beside(&self, work: impl Future<Output = ()> + Send + 'static) {
+        self.clean_ups.spawn(work);
     }
 
     /// Waits until nothing is being taken back or written any more: for a process that is about to end.

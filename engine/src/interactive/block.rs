@@ -25,18 +25,23 @@ impl Session {
     /// `conflict` when others have changed the same meanwhile. Then nothing of it is there, unless they took a name between the
     /// two commits.
     pub async fn commit(&self) -> Result<()> {
-        let Some(transaction) = self.transaction().take() else { return Ok(()) };
+        let Some(mut transaction) = self.transaction().take() else { return Ok(()) };
+        let holds = std::mem::take(&mut transaction.holds);
         let (rows, mut edits) = transaction.into_parts();
         if !edits.is_empty() {
             // What cannot be named is not to be written either.
             self.warehouse.stored.objects().await?.after_all(&edits)?;
         }
         if let Some((table, rows)) = rows {
-            Box::pin(writes::commit_rows(&self.warehouse.stores, table, &rows)).await?;
+            Box::pin(writes::commit_rows(&self.warehouse, table, &rows)).await?;
         }
+        drop(holds);
         for edit in &mut edits {
             // What was written by now goes with the table. Its folder would count as one in use otherwise.
-            if let Edit::DropTable { at_ms, .. } = edit {
+            if let Edit::DropTable { path, at_ms, .. } = edit {
+                if let Some(location) = self.warehouse.tables.at(path) {
+                    self.warehouse.beside.wait(&location).await;
+                }
                 *at_ms = Utc::now().timestamp_millis();
             }
         }

@@ -131,9 +131,13 @@ impl Session {
             return if otherwise == Otherwise::Leave { Ok(done("DROP TABLE")) } else { Err(self.no_table(name).await) };
         }
         let path = tables.path(&sight.objects, name).ok_or_else(|| is_of_job(name))?;
+        let is_in_transaction = self.transaction().is_some();
+        if let Some(location) = tables.at(&path).filter(|_| !is_in_transaction) {
+            // A folder that is written after its table was dropped counts as one in use, and stays for ever.
+            self.warehouse.beside.wait(&location).await;
+        }
         let edit = Edit::DropTable { name: name.clone(), path, at_ms: Utc::now().timestamp_millis() };
         let answer = self.change(&edit, "DROP TABLE").await?;
-        let is_in_transaction = self.transaction().is_some();
         if !is_in_transaction {
             Box::pin(self.remove_dropped()).await;
         }

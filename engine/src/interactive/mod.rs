@@ -9,10 +9,12 @@
 //! explains what went wrong, at its place. `cluster` has large queries run on workers, `journal` knows what runs and has run,
 //! `queue` lets so many run at once, and `share` gives each its part of the memory. `rows` is how a query gets its rows, for
 //! which `remembered` has answers that would be the same again, and `parts` divides them among readers. `unread` ends those that
-//! their clients have left open. `upkeep` keeps tables in order for those who own them.
+//! their clients have left open. `upkeep` keeps tables in order for those who own them, and `beside`
+//! does so by itself after commits.
 //!
 //! The types of `$1` and so on are in `parameters`. Never here: protocols of clients, how an answer is printed.
 
+mod beside;
 mod block;
 mod changes;
 mod changing;

@@ -13,6 +13,7 @@ use super::transaction::Sight;
 use super::{Answer, writes};
 use crate::delta::constraints::{self, CONSTRAINT};
 use crate::delta::{CONFLICT, Shape, Snapshot};
+use crate::maintain::AUTO_COMPACT;
 use crate::{EngineError, Result};
 
 impl Session {
@@ -61,6 +62,10 @@ fn check(key: &str, value: &str) -> Result<(), String> {
     let lower = key.to_ascii_lowercase();
     if lower.starts_with("lake.") {
         return Err(format!("'{key}' is kept by Lake itself: leave it out"));
+    }
+    if key == AUTO_COMPACT {
+        let is_valid = matches!(value, "true" | "false");
+        return if is_valid { Ok(()) } else { Err(format!("'{key}' takes true or false, found '{value}'")) };
     }
     if lower.starts_with("delta.") { check_property(key, value) } else { Ok(()) }
 }

@@ -252,6 +252,7 @@ impl Session {
         if prepared.asked.is_work() {
             self.take_place(watch, self.shared_place.get()).await?;
         }
+        let _held = Box::pin(self.hold(&prepared.asked)).await?;
         if let Asked::Rework(change) = prepared.asked.as_ref() {
             return Box::pin(self.rework(change, &parameters)).await;
         }

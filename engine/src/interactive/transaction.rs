@@ -10,6 +10,7 @@ use std::sync::Arc;
 use deltalake_core::kernel::{Add, AddCDCFile};
 use lake_job::TableName;
 use lake_proto::v1::RowChanges;
+use tokio::sync::OwnedRwLockReadGuard;
 
 use crate::catalog::{Edit, Objects, Tables};
 use crate::delta::files::FileKey;
@@ -70,6 +71,8 @@ pub(super) struct Transaction {
     /// Places of tables that it has made, each with the number of savepoints at that time.
     made: BTreeMap<String, usize>,
     pending: Option<Pending>,
+    /// They keep merges of small files out of the tables that it writes, by their places.
+    pub(super) holds: BTreeMap<String, Arc<OwnedRwLockReadGuard<()>>>,
     /// What it was at each savepoint.
     saved: Vec<(String, Transaction)>,
 }

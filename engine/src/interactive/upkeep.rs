@@ -17,6 +17,7 @@ use super::warehouse::Warehouse;
 use super::{Answer, Prepared, shown, writes};
 use crate::catalog::{Right, Scope, User, named};
 use crate::maintain::{self, BisectOptions, History, Limits, OptimizeOptions, UndoOptions, VacuumOptions};
+use crate::stores::parse_url;
 use crate::zone::Zone;
 use crate::{EngineError, Result};
 
@@ -123,6 +124,8 @@ impl Warehouse {
         let may_change = |table: TableName| objects.grants.check(user, Right::Own, &Scope::Table(table));
         may_change(table.clone())?;
         let (tables, place) = (maintain::Warehouse::over(self.tables.clone()), self.place(table)?);
+        let location = parse_url(&place)?;
+        let _held = self.beside.hold(&location).await;
         Ok(match work {
             Work::Optimize { condition, cluster_by } => {
                 let (condition, cluster_by) = (condition.clone(), cluster_by.clone());

@@ -12,6 +12,7 @@ use lake_job::{Language, Pipeline, SENSITIVE, TableName};
 use tokio::sync::Mutex;
 use url::Url;
 
+use super::beside::Beside;
 use super::cluster::Cluster;
 use super::journal::Journal;
 use super::queue::Queue;
@@ -40,6 +41,7 @@ pub struct Warehouse {
     limits: OnceLock<Limits>,
     answers: OnceLock<Arc<Answers>>,
     pub(super) journal: Journal,
+    pub(super) beside: Beside,
     listed: Mutex<Option<Listed>>,
 }
 
@@ -99,8 +101,8 @@ impl Warehouse {
         let stored = Stored::new(runtime.clone(), tables.clone());
         let listed = Mutex::new(None);
         let (cluster, limits, answers) = (OnceLock::new(), OnceLock::new(), OnceLock::new());
-        let (cores, journal) = (cores.max(1), Journal::default());
-        Ok(Arc::new(Self { stores, runtime, cores, tables, stored, cluster, limits, answers, journal, listed }))
+        let (cores, journal, beside) = (cores.max(1), Journal::default(), Beside::default());
+        Ok(Arc::new(Self { stores, runtime, cores, tables, stored, cluster, limits, answers, journal, beside, listed }))
     }
 
     /// Has the large queries of sessions that are made from now on run on a cluster, which is asked when the first of them comes.
@@ -134,7 +136,7 @@ impl Warehouse {
     }
 
     /// To be called before the process ends. Says to the cluster, if there is one, that no query comes any more, so that those
-    /// which run there end. Waits until checkpoints are written, and files are gone that only sessions needed which have ended.
+    /// which run there end. Waits for checkpoints and merges, and until files are gone that only ended sessions needed.
     pub async fn close(&self) {
         if let Some(cluster) = self.cluster.get() {
             cluster.close().await;

@@ -3,7 +3,6 @@
 //! Columns are taken by their place in the query, as SQL has it, and get the names that a mode looks for.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
 use datafusion::logical_expr::LogicalPlan;
@@ -21,11 +20,10 @@ use crate::catalog::{Edit, Otherwise, name_taken};
 use crate::delta::constraints::CONSTRAINT;
 use crate::delta::{
     CONFLICT, Change, CommitRequest, DeltaTable, LiveFile, NewTable, Reads, Removes, Shape, Snapshot, WriteSpec,
-    Written, checkpoint_if_due, commit, table_schema, wants_checkpoint, without_null,
+    Written, commit, table_schema, without_null,
 };
 use crate::planning::{self, physical_plan};
 use crate::runner::local::LocalRunner;
-use crate::stores::Stores;
 use crate::write::target::{self, Destination, Target};
 use crate::write::{self, Placed, Rows, Staged, Uncommitted, Writer};
 use crate::{EngineError, Result};
@@ -214,7 +212,7 @@ impl Writing<'_> {
     async fn finish(&self, base: Snapshot, rows: &Uncommitted) -> Result<()> {
         let is_kept = self.session.transaction().as_ref().is_some_and(|transaction| !transaction.has_made(&base));
         if !is_kept {
-            return Box::pin(commit_rows(&self.session.warehouse.stores, base, rows)).await;
+            return Box::pin(commit_rows(&self.session.warehouse, base, rows)).await;
         }
         let live = base.live_files().await?;
         match self.session.transaction().as_mut() {
@@ -331,8 +329,8 @@ impl Writing<'_> {
 ///
 /// # Errors
 /// As [`commit`].
-pub(super) async fn commit_rows(stores: &Arc<Stores>, mut base: Snapshot, rows: &Uncommitted) -> Result<()> {
-    let columns = base.schema().clone();
+pub(super) async fn commit_rows(warehouse: &Warehouse, mut base: Snapshot, rows: &Uncommitted) -> Result<()> {
+    let (stores, columns) = (&warehouse.stores, base.schema().clone());
     // A newer version of the table would not have its new shape.
     let is_added = matches!(rows.change.removes, Removes::Nothing) && !base.is_reshaped();
     for attempt in 1.. {
@@ -348,14 +346,7 @@ pub(super) async fn commit_rows(stores: &Arc<Stores>, mut base: Snapshot, rows: 
         };
         match commit(stores, &base, request).await {
             Ok(outcome) => {
-                let version = outcome.version();
-                if wants_checkpoint(&base, version) {
-                    // It takes longer with each file of the table, and the client has no need to wait.
-                    let checkpoint = async move {
-                        Box::pin(checkpoint_if_due(&base, version)).await;
-                    };
-                    stores.beside(checkpoint).await;
-                }
+                warehouse.after_commit(&base, outcome.version());
                 return Ok(());
             }
             Err(error) if error.code() == CONFLICT && is_added && attempt < ATTEMPTS => {

@@ -89,6 +89,67 @@ async fn the_checkpoint_of_a_statement_is_there_when_the_warehouse_is_closed() {
     assert!(client.directory.path().join(checkpoint).exists());
 }
 
+/// Makes the table, and gives it a row with each version up to 19: the next commit begins a merge.
+async fn ticks(client: &Client, is_merged: bool) {
+    client.run("CREATE TABLE gold.ticks (n INT)").await;
+    client
+        .run(&format!("ALTER TABLE gold.ticks SET TBLPROPERTIES ('delta.autoOptimize.autoCompact' = '{is_merged}')"))
+        .await;
+    while newest_ticks(client).await.version() < 19 {
+        client.run("INSERT INTO gold.ticks VALUES (1)").await;
+    }
+    client.warehouse.beside.wait(newest_ticks(client).await.location()).await;
+}
+
+async fn newest_ticks(client: &Client) -> crate::delta::Snapshot {
+    client.warehouse.tables.open(&crate::catalog::named("gold.ticks")).await.unwrap().unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn small_files_of_statements_are_merged_unless_the_table_says_no() {
+    for is_merged in [true, false] {
+        let client = client(Language::Spark).await;
+        ticks(&client, is_merged).await;
+        client.run("INSERT INTO gold.ticks VALUES (2)").await;
+        let sum = "SELECT count(*) AS c, sum(n) AS s FROM gold.ticks";
+        let before = client.run(sum).await;
+        client.warehouse.close().await;
+        let table = newest_ticks(&client).await;
+        let files = table.live_files().await.unwrap().len();
+        assert_eq!((table.version(), files == 1), (if is_merged { 21 } else { 20 }, is_merged));
+        assert_eq!(client.run(sum).await, before);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_merge_gives_way_to_a_transaction() {
+    let client = client(Language::Spark).await;
+    ticks(&client, true).await;
+    let location = newest_ticks(&client).await.location().clone();
+    // Until the transaction holds the table itself.
+    let held = client.warehouse.beside.hold(&location).await;
+    client.run("INSERT INTO gold.ticks VALUES (2)").await;
+    client.session.begin();
+    client.run("DELETE FROM gold.ticks WHERE n = 1").await;
+    drop(held);
+    client.warehouse.beside.wait(&location).await;
+    assert_eq!(newest_ticks(&client).await.version(), 20);
+    client.session.commit().await.unwrap();
+    assert_eq!(client.run("SELECT n FROM gold.ticks").await, ["2"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_written_into_the_folder_of_a_table_after_it_was_dropped() {
+    let client = client(Language::Spark).await;
+    ticks(&client, true).await;
+    client.run("INSERT INTO gold.ticks VALUES (2)").await;
+    client.run("DROP TABLE gold.ticks").await;
+    let log = client.directory.path().join("lake/gold/ticks/_delta_log");
+    for name in [format!("{:020}.checkpoint.parquet", 20), format!("{:020}.json", 21)] {
+        assert!(log.join(&name).exists(), "{name}");
+    }
+}
+
 #[tokio::test]
 async fn a_schema_may_be_called_history() {
     for language in BOTH {

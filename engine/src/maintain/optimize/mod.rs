@@ -4,13 +4,14 @@
 //! `answer` is what becomes known of it, and `on_cluster` has workers do it on request. Each group of bins is one plan of our
 //! scan and write nodes, a partition for each bin, so that it runs wherever queries run; and one commit. The table has the same
 //! rows after it. A commit that others have overtaken is given up, with its files: a writer never waits for this one, and no
-//! deleted row comes back.
+//! deleted row comes back. `unasked` merges files after statements.
 
 mod answer;
 mod bins;
 mod clusters;
 mod on_cluster;
 mod sorted;
+mod unasked;
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -33,6 +34,7 @@ pub use self::answer::Optimized;
 use self::bins::{bins, is_wanted, without_heavy};
 use self::clusters::{ClusterBy, clusters, is_free, run_bytes, size};
 pub use self::on_cluster::{Cluster, optimize_on};
+pub(crate) use self::unasked::{AUTO_COMPACT, merge_unasked, wants_merge};
 use super::{TRANSACTION, Warehouse, next_number};
 use crate::delta::change::COMPACTION;
 use crate::delta::clustered::positions;
@@ -172,22 +174,7 @@ pub(crate) async fn compact(table: Snapshot, wanted: &Wanted, place: &Place<'_>)
     table.check_writable()?;
     let by = cluster_by(&table, &wanted.cluster_by)?;
     let mut done = Optimized::new(&table, wanted.dry_run, by.as_ref());
-    let files = candidates(&table, wanted, by.as_ref()).await?;
-    // A task sorts one of them.
-    let sorted_bytes = run_bytes(wanted.target_bytes).min(wanted.most_bytes);
-    let mut open = match &by {
-        Some(by) => clusters(files, by, wanted.target_bytes, sorted_bytes),
-        None if wanted.least_files > 1 => bins(files, wanted.target_bytes).into_iter().map(without_heavy).collect(),
-        None => bins(files, wanted.target_bytes),
-    };
-    let mut total = 0_u64;
-    open.retain(|bin| {
-        let bytes = size(bin);
-        let is_much = by.is_some() && bytes / LEAST_FULL_FILES >= wanted.target_bytes;
-        let is_taken = (bin.len() >= wanted.least_files || is_much) && total.saturating_add(bytes) <= wanted.most_bytes;
-        total += if is_taken { bytes } else { 0 };
-        is_taken
-    });
+    let mut open = Box::pin(chosen(&table, wanted, by.as_ref())).await?;
     if wanted.dry_run {
         done.files_added = match &by {
             Some(_) => open.iter().map(|bin| size(bin).div_ceil(wanted.target_bytes.max(1))).sum(),
@@ -199,7 +186,7 @@ pub(crate) async fn compact(table: Snapshot, wanted: &Wanted, place: &Place<'_>)
     done.bytes_added = Some(0);
     // All cores sort at once, and each of them once for a commit.
     let commit_bytes = match &by {
-        Some(_) => sorted_bytes.saturating_mul(place.runner.cores().max(1) as u64),
+        Some(_) => sorted_bytes(wanted).saturating_mul(place.runner.cores().max(1) as u64),
         None => COMMIT_BYTES,
     };
     let commit_bytes = commit_bytes.min(wanted.most_bytes / LEAST_COMMITS).max(1);
@@ -234,6 +221,30 @@ pub(crate) async fn compact(table: Snapshot, wanted: &Wanted, place: &Place<'_>)
         }
     }
     Ok(done)
+}
+
+/// The files that are written again, in bins.
+async fn chosen(table: &Snapshot, wanted: &Wanted, by: Option<&ClusterBy>) -> Result<Vec<Vec<LiveFile>>> {
+    let files = candidates(table, wanted, by).await?;
+    let mut open = match by {
+        Some(by) => clusters(files, by, wanted.target_bytes, sorted_bytes(wanted)),
+        None if wanted.least_files > 1 => bins(files, wanted.target_bytes).into_iter().map(without_heavy).collect(),
+        None => bins(files, wanted.target_bytes),
+    };
+    let mut total = 0_u64;
+    open.retain(|bin| {
+        let bytes = size(bin);
+        let is_much = by.is_some() && bytes / LEAST_FULL_FILES >= wanted.target_bytes;
+        let is_taken = (bin.len() >= wanted.least_files || is_much) && total.saturating_add(bytes) <= wanted.most_bytes;
+        total += if is_taken { bytes } else { 0 };
+        is_taken
+    });
+    Ok(open)
+}
+
+/// What one task sorts.
+fn sorted_bytes(wanted: &Wanted) -> u64 {
+    run_bytes(wanted.target_bytes).min(wanted.most_bytes)
 }
 
 /// What the table is to be clustered by; `None` when its files are only merged.
