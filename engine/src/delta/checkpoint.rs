@@ -121,7 +121,7 @@ mod tests {
     #[test]
     fn checkpoints_are_further_apart_with_more_files() {
         let next = |files: i64| {
-            (101..).map(|tenth| tenth * 10).find(|version| due_by_size(*version, Some((1_000, files))).is_some())
+            (101_i64..).map(|tenth| tenth * 10).find(|version| due_by_size(*version, Some((1_000, files))).is_some())
         };
         for (files, expected) in [(-1, 1_010), (20_000, 1_010), (50_000, 1_030), (1_000_000, 1_500), (i64::MAX, 1_500)]
         {

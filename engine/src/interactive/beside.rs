@@ -1,7 +1,7 @@
 //! What is done for a table beside the statement that has committed to it: its checkpoint, and a merge of small files. Edge.
 //!
-//! No statement waits for that work or fails with it. One that would conflict with a merge holds its table, and no merge commits
-//! meanwhile.
+//! No statement fails with that work, and only DROP TABLE waits for its end. One that would conflict with a merge holds its table,
+//! and no merge commits meanwhile.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
