@@ -15,7 +15,7 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use lake_engine::EngineError;
 use lake_engine::interactive::{Answer, show_intervals};
-use lake_proto::Fault;
+use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::config_request::Set;
 use lake_spark_proto::config_request::operation::OpType;
 use lake_spark_proto::execute_plan_response::{ArrowBatch, ResponseType, SqlCommandResult};
@@ -32,11 +32,12 @@ use super::plan::{self, Form, Frame, Print, Source, Work};
 use super::printed::Printed;
 use super::problem::unsupported;
 use super::python::Function;
+use super::record::View;
 use super::relations::Writer;
 use super::rows::{Rows, messages};
 use super::saved::{INSERT_OVERWRITE, Save, Target};
 use super::shown::{rows, texts};
-use super::statement::{Statement, columns_of, dropped_view, read, temporary_view};
+use super::statement::{Statement, begins_query, columns_of, dropped, dropped_view, read, temporary, temporary_view};
 use super::words::{joined, name};
 use super::{catalog, known, observed, python, shown, writing};
 
@@ -64,6 +65,11 @@ impl From<Rows> for Found {
 /// What is wrong with the plan; what the query meets on its way.
 pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<Bytes>) -> Result<(), Fault> {
     let work = understood(client, plan::work, plan.as_ref()).await?;
+    if client.is_in_doubt(&operation.id) && is_change(&work) {
+        let message = "the gateway went away while this change was on its way, and may have made it: look at the table, and run \
+                       it again if it is not there";
+        return Err(Fault::new(ErrorClass::Unavailable, "spark-in-doubt", message));
+    }
     match work {
         Work::Frame(frame) => {
             let observations = match &frame.source {
@@ -87,11 +93,11 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
             Ok(())
         }
         Work::View { name: view, is_global, replaces, query } => {
-            let schema = if is_global { format!("{GLOBAL}.") } else { String::new() };
-            let (called, known) = (format!("{schema}{}", name(&view)), format!("{schema}{view}"));
-            Box::pin(create_view(client, (&called, &known), replaces, query)).await
+            Box::pin(view_of_plan(client, (&view, is_global), replaces, query, plan.unwrap_or_default())).await
         }
         Work::Save(save) => {
+            // A checkpoint is removed in this way.
+            client.tables().remove(&save.table);
             // Afterwards the rows may be others: the table that is written may be one that they come from.
             let found = Box::pin(Observations::of(&save.query).found(client)).await?;
             Box::pin(writing::write(client, save)).await?;
@@ -104,6 +110,7 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
             // What is written in SQL may have columns without names.
             let text = format!("CREATE TEMPORARY TABLE public.{relation_id} AS SELECT * FROM ({}\n) AS t", query.text);
             run(client, &text).await?;
+            client.tables().insert(format!("public.{}", name(&relation_id)), "the rows of checkpoints".to_owned());
             let relation = Some(CachedRemoteRelation { relation_id });
             let response_type = Some(ResponseType::CheckpointCommandResult(CheckpointCommandResult { relation }));
             operation.send(ExecutePlanResponse { response_type, ..Default::default() }).await;
@@ -127,6 +134,43 @@ pub(super) async fn note(client: &Client, operation: &Operation, plan: Option<By
             Ok(())
         }
         None => Box::pin(answer(client, operation, plan)).await,
+    }
+}
+
+/// Makes a temporary view as the record of a session has it. Nothing else in a record is ever run.
+///
+/// # Errors
+/// What is wrong with the view by now.
+pub(super) async fn make_again(client: &Client, view: &View) -> Result<(), Fault> {
+    if temporary_view(&view.statement).is_some() {
+        return Box::pin(statement(client, &view.statement)).await.map(drop);
+    }
+    match Box::pin(understood(client, plan::work, Some(&view.plan))).await? {
+        Work::View { name: called, is_global, replaces, query } if is_plain(&query) => {
+            Box::pin(view_of_plan(client, (&called, is_global), replaces, query, view.plan.clone())).await
+        }
+        _ => Err(Fault::internal(format!("the record of the view {} has another plan", view.name))),
+    }
+}
+
+/// Whether the plan of a query may be written down: it has no code and no password.
+fn is_plain(query: &Query) -> bool {
+    query.lent.iter().all(|(_, lent)| matches!(lent, Lendable::Rows(_) | Lendable::Files(_) | Lendable::Known(_)))
+}
+
+/// Whether it may change what others see, so that it must not be done twice.
+fn is_change(work: &Work) -> bool {
+    match work {
+        Work::Save(_) | Work::Frame(Frame { source: Source::Change(_), .. }) => true,
+        Work::Sql { text, .. }
+        | Work::Frame(Frame { source: Source::Statement(text) | Source::Query(Query { text, .. }), .. }) => {
+            match read(text) {
+                Statement::Overwrite { .. } => true,
+                Statement::Other { text, .. } => !begins_query(&text) && temporary_view(&text).is_none(),
+                Statement::Shown(_) | Statement::Set(_) | Statement::Schema(_) => false,
+            }
+        }
+        _ => false,
     }
 }
 
@@ -428,19 +472,31 @@ async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
             Box::pin(writing::write(client, Save::new(Query::new(query), table, target))).await?;
             Ok(Rows::none())
         }
-        Statement::Other { text, then } => {
+        Statement::Other { text: written, then } => {
             // What the engine refuses is refused before anything is done.
             for comment in &then {
                 client.columns(comment).await?;
             }
-            let rows = Box::pin(writing::run_with(client, &text, &then)).await?;
-            if let Some(view) = temporary_view(&text) {
-                client.add_view(&view, Vec::new());
-            } else if let Some(view) = dropped_view(&text) {
-                client.forget_view(&view);
-            }
+            let rows = Box::pin(writing::run_with(client, &written, &then)).await?;
+            note_temporary(client, &written);
             Ok(rows)
         }
+    }
+}
+
+/// Notes the temporary view or table that a statement has made or dropped.
+fn note_temporary(client: &Client, text: &str) {
+    if let Some((view, stays)) = temporary(text, "view") {
+        if !stays || !client.views().contains(&view.to_lowercase()) {
+            client.add_view(&view, Vec::new());
+            client.add_source(&view, text.to_owned(), Bytes::new());
+        }
+    } else if let Some(view) = dropped_view(text) {
+        client.forget_view(&view);
+    } else if let Some((table, _)) = temporary(text, "table") {
+        client.tables().insert(table.to_lowercase(), format!("the temporary table {table}"));
+    } else if let Some(table) = dropped(text, "table") {
+        client.tables().remove(&table.to_lowercase());
     }
 }
 
@@ -457,6 +513,24 @@ pub(super) async fn run(client: &Client, text: &str) -> Result<Rows, Fault> {
         }
         Answer::Done { .. } => Ok(Rows::none()),
     }
+}
+
+/// `df.createTempView(…)` and its like, whose plan the record of the session gets.
+async fn view_of_plan(
+    client: &Client,
+    (view, is_global): (&str, bool),
+    replaces: bool,
+    query: Query,
+    plan: Bytes,
+) -> Result<(), Fault> {
+    let schema = if is_global { format!("{GLOBAL}.") } else { String::new() };
+    let (called, known) = (format!("{schema}{}", name(view)), format!("{schema}{view}"));
+    let is_recorded = is_plain(&query);
+    Box::pin(create_view(client, (&called, &known), replaces, query)).await?;
+    if is_recorded {
+        client.add_source(&known, String::new(), plan);
+    }
+    Ok(())
 }
 
 /// Makes a temporary view by its name in SQL, and by the one that the session has for it.

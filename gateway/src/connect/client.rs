@@ -20,12 +20,15 @@ use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::operation::OpType;
 use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::files::Files;
 use super::operation::Operation;
 use super::pipelines::{Graph, Stream};
+use super::record::{Record, View, has_room, view_words, without_secrets};
+use super::records::Stored;
 use super::settings::{Settings, TIME_ZONE};
 use super::statement::{DEFAULT, begins_query, root_schema};
 use super::tables::{foreign, renamed};
@@ -35,8 +38,12 @@ use crate::held::Held;
 
 /// What a client may keep here for its data frames.
 const MOST_KEPT_BYTES: usize = 1 << 30;
-/// A notebook may be left alone for so long.
-const IDLE: Duration = Duration::from_secs(3_600);
+/// A session without calls stays in memory for so long. Afterwards there is its record.
+pub(super) const IDLE: Duration = Duration::from_secs(3_600);
+/// The same for one that has more than its record.
+const LONG_IDLE: Duration = Duration::from_secs(8 * 3_600);
+/// Operations that are remembered as in doubt. Clients send them again at once.
+const MOST_IN_DOUBT: usize = 1_000;
 
 /// The schema of global temporary views. Only their session sees them.
 pub(super) const GLOBAL: &str = "global_temp";
@@ -45,6 +52,10 @@ pub(super) const GLOBAL: &str = "global_temp";
 pub(super) struct Client {
     /// By which the client knows that it is still the same session.
     pub(super) id: String,
+    /// How often it was restored.
+    pub(super) generation: u32,
+    /// Locked while its record is read or written.
+    pub(super) stored: AsyncMutex<Stored>,
     pub(super) warehouse: Held<Arc<Warehouse>>,
     /// What `spark.read` may open.
     pub(super) files: Arc<Files>,
@@ -55,6 +66,14 @@ pub(super) struct Client {
     kept: Mutex<BTreeMap<String, Bytes>>,
     /// Temporary views, with the rows of the client that they read.
     views: Mutex<BTreeMap<String, Vec<Lent>>>,
+    /// How those of them were made that its record has, the oldest first.
+    sources: Mutex<Vec<View>>,
+    /// Temporary tables and checkpoints by their names in SQL, with what their user calls them.
+    tables: Mutex<BTreeMap<String, String>>,
+    /// What was not restored, until the client has learnt it.
+    lost: Mutex<Vec<String>>,
+    /// Operations that the session may have run before it was restored.
+    in_doubt: Mutex<BTreeSet<String>>,
     named_functions: Mutex<BTreeMap<String, Lent>>,
     /// Tables that programs want to be kept in memory.
     cached: Mutex<BTreeSet<String>>,
@@ -89,6 +108,8 @@ impl Client {
     ) -> Result<Self, EngineError> {
         Ok(Self {
             id: uuid::Uuid::new_v4().to_string(),
+            generation: 0,
+            stored: AsyncMutex::default(),
             warehouse: warehouse.clone(),
             files: files.clone(),
             session: Held::new(warehouse.session_of(user, Language::Spark)?),
@@ -96,6 +117,10 @@ impl Client {
             settings: Mutex::default(),
             kept: Mutex::default(),
             views: Mutex::default(),
+            sources: Mutex::default(),
+            tables: Mutex::default(),
+            lost: Mutex::default(),
+            in_doubt: Mutex::default(),
             named_functions: Mutex::default(),
             cached: Mutex::default(),
             pipeline: Mutex::default(),
@@ -132,6 +157,24 @@ impl Client {
 
     pub(super) fn time_zone(&self) -> String {
         self.settings().get(TIME_ZONE).unwrap_or("UTC").to_owned()
+    }
+
+    /// The time zone that the engine goes by.
+    fn engine_zone(&self) -> String {
+        let state = self.session.context().state_ref();
+        let zone = state.read().config_options().execution.time_zone.clone();
+        zone.unwrap_or_else(|| self.time_zone())
+    }
+
+    /// As `SET TIME ZONE` does it.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `time-zone`) when there is no such time zone.
+    pub(super) fn set_engine_zone(&self, zone: &str) -> Result<(), Fault> {
+        if zone != self.engine_zone() {
+            self.session.set_time_zone(zone)?;
+        }
+        Ok(())
     }
 
     /// The schema of names without one, as Spark calls it.
@@ -276,17 +319,35 @@ impl Client {
 
     /// There is a temporary view now, which reads these rows for as long as it is there.
     pub(super) fn add_view(&self, view: &str, lent: Vec<Lent>) {
-        self.views.lock().insert(view.to_lowercase(), lent);
+        let view = view.to_lowercase();
+        self.sources.lock().retain(|source| source.name != view);
+        self.views.lock().insert(view, lent);
+    }
+
+    /// The view that was just added was made by this statement or plan. The record has it, if there is room.
+    pub(super) fn add_source(&self, view: &str, statement: String, plan: Bytes) {
+        let source =
+            View { name: view.to_lowercase(), schema: self.schema(), time_zone: self.time_zone(), statement, plan };
+        let mut sources = self.sources.lock();
+        if has_room(&sources, &source) {
+            sources.push(source);
+        }
     }
 
     /// Whether there was this temporary view; its rows are gone now.
     pub(super) fn forget_view(&self, view: &str) -> bool {
-        self.views.lock().remove(&view.to_lowercase()).is_some()
+        let view = view.to_lowercase();
+        self.sources.lock().retain(|source| source.name != view);
+        self.views.lock().remove(&view).is_some()
     }
 
     /// The names of the temporary views, without the global ones.
     pub(super) fn views(&self) -> Vec<String> {
         self.views.lock().keys().filter(|view| !is_global(view)).cloned().collect()
+    }
+
+    pub(super) fn tables(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
+        self.tables.lock()
     }
 
     pub(super) fn cached(&self) -> MutexGuard<'_, BTreeSet<String>> {
@@ -318,18 +379,75 @@ impl Client {
         *self.used.lock() = Instant::now();
     }
 
-    /// Ends what lost clients have left, and says whether the session is over.
+    /// For how long it has not been used. A query that runs is a use.
+    pub(super) fn silence(&self) -> Duration {
+        let is_used = self.operations().values().any(|operation| operation.is_running());
+        if is_used { Duration::ZERO } else { self.used.lock().elapsed() }
+    }
+
+    /// What is written down of it.
+    pub(super) fn record(&self) -> Record {
+        let views = self.sources.lock().clone();
+        let mut left_out = self.lost.lock().clone();
+        let is_left_out = |view: &&String| views.iter().all(|source| source.name != **view);
+        left_out.extend(self.views.lock().keys().filter(is_left_out).map(|view| view_words(view)));
+        left_out.extend(self.named_functions().keys().map(|function| format!("the function {function}")));
+        left_out.extend(self.tables().values().cloned());
+        left_out.extend(self.streams().keys().map(|run| format!("the handle of the stream {run} (which goes on)")));
+        left_out.sort();
+        left_out.dedup();
+        let settings = without_secrets(self.settings().own());
+        let (schema, time_zone) = (self.schema(), self.engine_zone());
+        Record { id: self.id.clone(), generation: self.generation, settings, schema, time_zone, views, left_out }
+    }
+
+    /// These things were not restored.
+    pub(super) fn lose(&self, lost: Vec<String>) {
+        *self.lost.lock() = lost;
+    }
+
+    /// What was not restored, once. A query must not run without it: the name of a lost view may be that of a table, too.
+    pub(super) fn take_loss(&self) -> Option<Fault> {
+        let lost = std::mem::take(&mut *self.lost.lock());
+        if lost.is_empty() {
+            return None;
+        }
+        let message = format!(
+            "the session goes on after a restart of the gateway or a long pause, but without {}: make again what you need, and \
+             repeat this call",
+            lost.join(", ")
+        );
+        Some(Fault::new(ErrorClass::Unavailable, "spark-lost", message))
+    }
+
+    /// The client has asked for an operation that is not here, and will send it again.
+    pub(super) fn miss(&self, operation: &str) {
+        if self.generation == 0 {
+            return;
+        }
+        let mut in_doubt = self.in_doubt.lock();
+        if in_doubt.len() >= MOST_IN_DOUBT {
+            in_doubt.pop_first();
+        }
+        in_doubt.insert(operation.to_owned());
+    }
+
+    /// Whether the session may have run this operation before it was restored.
+    pub(super) fn is_in_doubt(&self, operation: &str) -> bool {
+        self.in_doubt.lock().contains(operation)
+    }
+
+    /// Ends what lost clients have left, and says whether the session can leave the memory.
     pub(super) fn sweep(&self) -> bool {
-        let mut operations = self.operations();
-        operations.retain(|_, operation| {
+        self.operations().retain(|_, operation| {
             let is_abandoned = operation.is_abandoned();
             if is_abandoned {
                 operation.stopped.cancel();
             }
             !is_abandoned
         });
-        let is_used = operations.values().any(|operation| operation.is_running());
-        !is_used && self.used.lock().elapsed() > IDLE
+        let silence = self.silence();
+        silence > LONG_IDLE || (silence > IDLE && self.record().left_out.is_empty() && self.kept().is_empty())
     }
 }
 

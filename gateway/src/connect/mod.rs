@@ -11,7 +11,8 @@
 //! `statement` (with `comments`, `reader` and `words`) knows what Spark has and our parser lacks, `shown` and `catalog` answer
 //! that, and `analysis` says what a plan would give. `rows`, `columns` and `printed` are the forms of rows and types, `settings`
 //! the keys that clients ask for, `parcels` rows that are sent ahead, `problem` the exceptions of Spark. `python` runs functions that
-//! programs send along, `pipelines` makes jobs of pipelines.
+//! programs send along, `pipelines` makes jobs of pipelines. `record` is what is written down of a session, `records` keeps that
+//! in the warehouse, and `restore` makes a session of it again.
 //!
 //! Never here: how a query is planned and run, which is the engine's (`lake_engine::interactive`).
 
@@ -44,8 +45,11 @@ mod printed;
 mod problem;
 mod python;
 mod reader;
+mod record;
+mod records;
 mod relations;
 mod reshaped;
+mod restore;
 mod rows;
 mod saved;
 mod service;

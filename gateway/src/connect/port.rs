@@ -21,6 +21,8 @@ use crate::wire::Users;
 const MOST_SOCKETS: usize = 2_000;
 /// Between two looks for sessions that are not used any more.
 const SWEEP: Duration = Duration::from_secs(30);
+/// The same for their records.
+const SWEEP_RECORDS: Duration = Duration::from_secs(3_600);
 
 /// Serves clients until the gateway stops and their answers have ended. Programs may read `files` besides the warehouse.
 ///
@@ -29,7 +31,7 @@ const SWEEP: Duration = Duration::from_secs(30);
 pub(crate) async fn serve(listener: TcpListener, settings: Settings, files: Arc<Files>) -> Result<(), Fault> {
     let Settings { warehouse, users, tls, statement_timeout, stopping, .. } = settings;
     let ending = stopping.child_token();
-    let sessions = Arc::new(Sessions::new(warehouse, files, users.map(Users::of), ending.clone()));
+    let sessions = Arc::new(Sessions::new(warehouse, files, users.map(Users::of), ending.clone())?);
     let tasks = TaskTracker::new();
     let service = Service { sessions: sessions.clone(), tasks: tasks.clone(), statement_timeout };
     let service = SparkConnectServiceServer::new(service)
@@ -38,11 +40,22 @@ pub(crate) async fn serve(listener: TcpListener, settings: Settings, files: Arc<
     let served = tokio::select! {
         served = Box::pin(grpc::serve(listener, tls, MOST_SOCKETS, stopping, Routes::new(service), || ())) => served,
         () = sweep(&sessions) => Ok(()),
+        () = Box::pin(sweep_records(&sessions)) => Ok(()),
     };
     ending.cancel();
     tasks.close();
     tasks.wait().await;
     served
+}
+
+/// Removes old records of sessions, again and again.
+async fn sweep_records(sessions: &Sessions) {
+    let mut ticks = interval(SWEEP_RECORDS);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        ticks.tick().await;
+        sessions.sweep_records().await;
+    }
 }
 
 /// Ends what lost clients have left, again and again.

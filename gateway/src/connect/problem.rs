@@ -104,6 +104,8 @@ fn thrown(fault: &Fault) -> Thrown {
         (ErrorClass::DataQuality, _) => (RUNTIME, "CONSTRAINT_VIOLATION", "23514"),
         (ErrorClass::Denied, _) => (SPARK, "INSUFFICIENT_PERMISSIONS", "42501"),
         (ErrorClass::Resource, _) => (SPARK, "RESOURCE_EXHAUSTED", "53000"),
+        (ErrorClass::Unavailable, "spark-lost") => (SPARK, "SESSION_STATE_LOST", "08003"),
+        (ErrorClass::Unavailable, "spark-in-doubt") => (SPARK, "OUTCOME_UNKNOWN", "08007"),
         (ErrorClass::Unavailable, _) => (SPARK, "STORE_UNAVAILABLE", "08006"),
         (ErrorClass::Internal, _) => (SPARK, "INTERNAL_ERROR", "XX000"),
     }

@@ -55,7 +55,7 @@ impl Service {
         observed: Option<&str>,
     ) -> Result<Arc<Client>, Status> {
         let user = self.sessions.user(metadata, user.unwrap_or_default().user_id).await?;
-        self.sessions.client(user, session.to_owned(), observed)
+        Box::pin(self.sessions.client(user, session.to_owned(), observed)).await
     }
 }
 
@@ -82,7 +82,8 @@ impl SparkConnectService for Service {
                 let stopped = client.ending.child_token();
                 let operation = Operation::new(id, request.tags, ids, is_reattachable, stopped);
                 let plan = (request.plan, is_pipeline);
-                self.tasks.spawn(run(client.clone(), operation.clone(), plan, self.statement_timeout));
+                let sessions = self.sessions.clone();
+                self.tasks.spawn(run(sessions, client.clone(), operation.clone(), plan, self.statement_timeout));
                 place.insert(operation).clone()
             }
         };
@@ -96,6 +97,7 @@ impl SparkConnectService for Service {
         let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
         let operation = client.operations().get(&request.operation_id).cloned();
         let operation = operation.ok_or_else(|| {
+            client.miss(&request.operation_id);
             let message = format!("there is no operation {}: send the plan again", request.operation_id);
             unknown_handle("INVALID_HANDLE.OPERATION_NOT_FOUND", &message)
         })?;
@@ -127,7 +129,11 @@ impl SparkConnectService for Service {
         let (metadata, _, request) = request.into_parts();
         let observed = request.client_observed_server_side_session_id.as_deref();
         let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        if let Some(loss) = client.take_loss() {
+            return Err(refusal(&loss));
+        }
         let result = Box::pin(analysis::answer(&client, request.analyze)).await.map_err(|fault| refusal(&fault))?;
+        Box::pin(self.sessions.write_down(&client)).await;
         Ok(Response::new(AnalyzePlanResponse {
             session_id: request.session_id,
             server_side_session_id: client.id.clone(),
@@ -143,6 +149,7 @@ impl SparkConnectService for Service {
             Some(operation) => client.configure(operation),
             None => Ok(Vec::new()),
         };
+        Box::pin(self.sessions.write_down(&client)).await;
         Ok(Response::new(ConfigResponse {
             session_id: request.session_id,
             server_side_session_id: client.id.clone(),
@@ -224,7 +231,7 @@ impl SparkConnectService for Service {
     async fn release_session(&self, request: Request<ReleaseSessionRequest>) -> Answer<ReleaseSessionResponse> {
         let (metadata, _, request) = request.into_parts();
         let (name, _) = self.sessions.user(&metadata, request.user_context.unwrap_or_default().user_id).await?;
-        let released = self.sessions.release(name, request.session_id.clone());
+        let released = Box::pin(self.sessions.release(name, request.session_id.clone())).await;
         Ok(Response::new(ReleaseSessionResponse {
             session_id: request.session_id,
             server_side_session_id: released.unwrap_or_default(),
@@ -257,12 +264,16 @@ impl SparkConnectService for Service {
 
 /// Runs one plan to its end, or until it is stopped. `is_pipeline`: it stands in a file of a pipeline.
 async fn run(
+    sessions: Arc<Sessions>,
     client: Arc<Client>,
     operation: Arc<Operation>,
     (plan, is_pipeline): (Option<Bytes>, bool),
     limit: Duration,
 ) {
     let answer = async {
+        if let Some(loss) = client.take_loss() {
+            return Err(loss);
+        }
         match is_pipeline {
             true => Box::pin(answers::note(&client, &operation, plan)).await,
             false => Box::pin(answers::answer(&client, &operation, plan)).await,
@@ -279,6 +290,8 @@ async fn run(
         }
         outcome = answer => outcome,
     };
+    // Before the client learns of the end, so that what it has seen done outlives the gateway.
+    Box::pin(sessions.write_down(&client)).await;
     client.touch();
     operation.end(outcome.map_err(|fault| refusal(&fault)));
 }

@@ -57,6 +57,11 @@ impl Settings {
         self.0.get(key).map(String::as_str).or_else(default)
     }
 
+    /// Those that the client has set.
+    pub(super) fn own(&self) -> &BTreeMap<String, String> {
+        &self.0
+    }
+
     /// All of them, in order of their keys.
     pub(super) fn all(&self) -> BTreeMap<&str, &str> {
         let own = self.0.iter().map(|(key, value)| (key.as_str(), value.as_str()));

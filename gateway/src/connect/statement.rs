@@ -98,19 +98,27 @@ fn other(text: &str) -> Statement {
 
 /// The name of the temporary view that `text` makes, if it makes one.
 pub(super) fn temporary_view(text: &str) -> Option<String> {
+    temporary(text, "view").map(|(view, _)| view)
+}
+
+/// The name of the temporary `view` or `table` that `text` makes, and whether one that is there stays as it is.
+pub(super) fn temporary(text: &str, kind: &str) -> Option<(String, bool)> {
     let mut statement = Reader::of(text);
     let is_made = statement.takes("create") && (!statement.takes("or") || statement.takes("replace"));
-    let is_made = is_made && (statement.takes("temporary") || statement.takes("temp")) && statement.takes("view");
-    if is_made && statement.takes("if") {
-        let _ = statement.takes("not") && statement.takes("exists");
-    }
-    statement.name().filter(|_| is_made)?.pop()
+    let is_made = is_made && (statement.takes("temporary") || statement.takes("temp")) && statement.takes(kind);
+    let stays = is_made && statement.takes("if") && statement.takes("not") && statement.takes("exists");
+    Some((statement.name().filter(|_| is_made)?.pop()?, stays))
 }
 
 /// The view that `text` drops, if it drops one by its name alone.
 pub(super) fn dropped_view(text: &str) -> Option<String> {
+    dropped(text, "view")
+}
+
+/// The same for a `view` or a `table`.
+pub(super) fn dropped(text: &str, kind: &str) -> Option<String> {
     let mut statement = Reader::of(text);
-    let is_dropped = statement.takes("drop") && statement.takes("view");
+    let is_dropped = statement.takes("drop") && statement.takes(kind);
     if is_dropped && statement.takes("if") {
         statement.takes("exists");
     }
@@ -390,6 +398,7 @@ mod tests {
             assert_eq!(temporary_view(text).as_deref(), Some("t__dbt_tmp"), "{text}");
         }
         assert_eq!(temporary_view("create view v as select 1"), None);
+        assert_eq!(temporary("create temp table if not exists t as select 1", "table"), Some(("t".to_owned(), true)));
         assert_eq!(dropped_view("drop view if exists v").as_deref(), Some("v"));
         assert_eq!((dropped_view("drop view gold.v"), dropped_view("drop table v")), (None, None));
     }

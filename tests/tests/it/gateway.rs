@@ -61,6 +61,11 @@ impl Gateway {
         let workspace = Workspace::with_numbers(1000)?;
         let job = workspace.job("numbers", NUMBERS)?;
         Submit::local().arg(job).run()?.succeeded()?;
+        Self::over(workspace, options)
+    }
+
+    /// One over the warehouse that a workspace has.
+    fn over(workspace: Workspace, options: &[&str]) -> Result<Self> {
         let ports = ["--port", "0", "--flight-port", "0", "--connect-port", "0", "--http-port", "0"];
         let gateway = Submit::new().program(binary("lake")?).arg("gateway").args(ports).arg("--warehouse");
         let gateway =
@@ -497,6 +502,27 @@ fn a_client_of_spark_connect_runs_sql_and_goes_on_after_its_connection_broke() -
     })?;
     assert!(gateway.process.terminate()?.success());
     Ok(())
+}
+
+#[test]
+fn a_session_of_spark_connect_goes_on_after_its_gateway_was_killed() -> Result<()> {
+    let runtime = Runtime::new()?;
+    let mut old = Gateway::start(&[])?;
+    let address = old.process.listening("connect")?;
+    runtime.block_on(async {
+        let mut spark = Spark(SparkConnectServiceClient::connect(format!("http://{address}")).await?);
+        spark.sql("view", "create temporary view few as select bucket from gold.buckets where bucket < 3").await?;
+        anyhow::Ok(())
+    })?;
+    old.process.kill()?;
+
+    let mut new = Gateway::over(old.workspace, &[])?;
+    let address = new.process.listening("connect")?;
+    runtime.block_on(async {
+        let mut spark = Spark(SparkConnectServiceClient::connect(format!("http://{address}")).await?);
+        assert_eq!(spark.shown("select count(*) as n from few").await?, "+---+\n|n  |\n+---+\n|3  |\n+---+\n");
+        anyhow::Ok(())
+    })
 }
 
 #[test]
