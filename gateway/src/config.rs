@@ -195,6 +195,9 @@ struct Flags {
     /// Masters of a cluster whose workers run large queries: lake://host:port[,host:port...] [default: all run here]
     #[arg(long, env = "LAKE_GATEWAY_MASTER", value_name = "URL")]
     master: Option<String>,
+    /// Run all queries here, without a cluster, as without --master
+    #[arg(long, env = "LAKE_GATEWAY_LOCAL", action = ArgAction::SetTrue)]
+    local: Option<bool>,
     /// A query that reads more of the tables than this runs on the cluster [default: 64m]
     #[arg(long, env = "LAKE_GATEWAY_CLUSTER_ABOVE", value_name = "SIZE")]
     cluster_above: Option<String>,
@@ -283,6 +286,9 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
     let max_rows = settings.pick("max_rows", |keys| &keys.max_rows, 0);
     let result_cache = settings.pick("result_cache", |keys| &keys.result_cache, "64m".to_owned());
     let master = settings.pick("master", |keys| &keys.master, String::new());
+    if settings.pick("local", |keys| &keys.local, false) && !master.is_empty() {
+        return Err(invalid("--local is without a cluster, and --master names one: leave out one of them"));
+    }
     let above = settings.pick("cluster_above", |keys| &keys.cluster_above, "64m".to_owned());
     let cores = settings.pick("cores", |keys| &keys.cores, cores);
     let memory = settings.pick("memory", |keys| &keys.memory, here.to_string());
@@ -370,6 +376,8 @@ mod tests {
         assert_eq!((&config.python, config.python_memory_bytes), (&None, 1 << 30));
         assert_eq!((config.query_memory_bytes, config.result_cache_bytes), (config.memory_bytes, 64 << 20));
         assert_eq!((config.master, config.cluster_above_bytes), (None, 64 << 20));
+        let Request::Run(local) = parse(&["--warehouse", "w", "--local"]).unwrap() else { panic!("expected a run") };
+        assert_eq!(local.master, None);
         assert!(parse(&[]).unwrap_err().message.contains("--warehouse"));
     }
 
@@ -401,6 +409,7 @@ mod tests {
             &["--warehouse", "w", "--result-cache", "off"],
             &["--warehouse", "w", "--statement-timeout", "soon"],
             &["--warehouse", "w", "--cluster-above", "much"],
+            &["--warehouse", "w", "--local", "--master", "lake://h1:7077"],
         ] {
             assert_eq!(parse(arguments).unwrap_err().code, "config", "{arguments:?}");
         }
