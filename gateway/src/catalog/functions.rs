@@ -24,14 +24,22 @@ use crate::types::json;
 use crate::variables::VERSION;
 
 /// Everything is visible, whatever its schema: the search path is for names in statements.
-const TRUE: [&str; 8] = [
+const TRUE: [&str; 16] = [
     "has_function_privilege",
     "has_sequence_privilege",
     "pg_collation_is_visible",
+    "pg_conversion_is_visible",
     "pg_function_is_visible",
     "pg_has_role",
+    "pg_opclass_is_visible",
     "pg_operator_is_visible",
+    "pg_opfamily_is_visible",
+    "pg_statistics_obj_is_visible",
     "pg_table_is_visible",
+    "pg_ts_config_is_visible",
+    "pg_ts_dict_is_visible",
+    "pg_ts_parser_is_visible",
+    "pg_ts_template_is_visible",
     "pg_type_is_visible",
 ];
 const FALSE: [&str; 3] = ["pg_is_in_recovery", "pg_is_other_temp_schema", "pg_relation_is_publishable"];
@@ -56,8 +64,14 @@ const NO_TEXT: [&str; 17] = [
     "shobj_description",
 ];
 /// Sizes would have to be read from the store.
-const NO_NUMBER: [&str; 5] =
-    ["pg_database_size", "pg_indexes_size", "pg_relation_size", "pg_table_size", "pg_total_relation_size"];
+const NO_NUMBER: [&str; 6] = [
+    "pg_database_size",
+    "pg_indexes_size",
+    "pg_relation_size",
+    "pg_table_size",
+    "pg_tablespace_size",
+    "pg_total_relation_size",
+];
 
 /// A function that takes any arguments. `body` gets them as columns, and the number of rows.
 pub(super) fn function(
@@ -114,7 +128,9 @@ pub(super) fn all(facts: &Arc<Facts>) -> Vec<ScalarUDF> {
     functions.extend(FALSE.iter().map(constant(ScalarValue::from(false))));
     functions.extend(NO_TEXT.iter().map(constant(ScalarValue::Utf8(None))));
     functions.extend(NO_NUMBER.iter().map(constant(ScalarValue::Int64(None))));
-    functions.extend([("pg_my_temp_schema", 0), ("pg_backend_pid", facts.identity.process)].map(|(name, value)| {
+    // 6 is UTF8, the only encoding.
+    let numbers = [("pg_my_temp_schema", 0), ("pg_backend_pid", facts.identity.process), ("pg_char_to_encoding", 6)];
+    functions.extend(numbers.map(|(name, value)| {
         function(name, DataType::Int32, move |_, rows| ScalarValue::from(value).to_array_of_size(rows))
     }));
     functions.extend(of_connection(facts));
@@ -130,6 +146,7 @@ fn of_connection(facts: &Arc<Facts>) -> Vec<ScalarUDF> {
         ("session_user", facts.identity.user.clone()),
         ("user", facts.identity.user.clone()),
         ("pg_encoding_to_char", "UTF8".to_owned()),
+        ("getdatabaseencoding", "UTF8".to_owned()),
     ];
     let texts = texts.map(|(name, text)| function(name, DataType::Utf8, move |_, rows| Ok(same(&text, rows))));
     let mut functions = Vec::from(texts);

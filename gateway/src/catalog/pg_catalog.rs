@@ -25,8 +25,8 @@ pub(super) const PG_CLASS_ID: i32 = 1_259;
 pub(super) const OWNER: &str = "lake";
 const HEAP: i32 = 2;
 
-// In these definitions 10 is [`OWNER_ID`], and 6 the number of the encoding UTF8. The number of rows of a table, reltuples, is not
-// known without reading it.
+// In these definitions 10 is [`OWNER_ID`], 6 the number of the encoding UTF8, 11 the schema pg_catalog and 1663 the tablespace
+// pg_default. The number of rows of a table, reltuples, is not known without reading it.
 const PG_CLASS: &str = "oid:oid relname:name relnamespace:oid reltype:oid reloftype:oid relowner:oid=10 relam:oid \
     relfilenode:oid reltablespace:oid relpages:int4 reltuples:float4=-1 relallvisible:int4 reltoastrelid:oid relhasindex:bool \
     relisshared:bool relpersistence:char=p relkind:char relnatts:int2 relchecks:int2 relhasrules:bool relhastriggers:bool \
@@ -39,8 +39,11 @@ const PG_ATTRIBUTE: &str = "attrelid:oid attname:name atttypid:oid attstattarget
     attcollation:oid attacl:_aclitem attoptions:_text attfdwoptions:_text attmissingval:anyarray";
 const PG_NAMESPACE: &str = "oid:oid nspname:name nspowner:oid=10 nspacl:_aclitem";
 const PG_DATABASE: &str = "oid:oid=5 datname:name datdba:oid=10 encoding:int4=6 datlocprovider:char=c datistemplate:bool \
-    datallowconn:bool=true datconnlimit:int4=-1 datfrozenxid:xid datminmxid:xid dattablespace:oid datcollate:text=C \
+    datallowconn:bool=true datconnlimit:int4=-1 datfrozenxid:xid datminmxid:xid dattablespace:oid=1663 datcollate:text=C \
     datctype:text=C daticulocale:text datcollversion:text datacl:_aclitem";
+const PG_COLLATION: &str = "oid:oid collname:name collnamespace:oid=11 collowner:oid=10 collprovider:char=c \
+    collisdeterministic:bool=true collencoding:int4=-1 collcollate:text=C collctype:text=C colliculocale:text colllocale:text \
+    collicurules:text collversion:text";
 const PG_ROLES: &str = "rolname:name rolsuper:bool rolinherit:bool=true rolcreaterole:bool rolcreatedb:bool rolcanlogin:bool \
     rolreplication:bool rolconnlimit:int4=-1 rolpassword:text rolvaliduntil:timestamptz rolbypassrls:bool rolconfig:_text \
     oid:oid";
@@ -54,7 +57,7 @@ const PG_SETTINGS: &str = "name:text setting:text unit:text category:text short_
     vartype:text source:text min_val:text max_val:text enumvals:_text boot_val:text reset_val:text sourcefile:text \
     sourceline:int4 pending_restart:bool";
 /// Relations that are always empty here, with the types that statements of clients need.
-const EMPTY: [(&str, &str); 4] = [
+const EMPTY: [(&str, &str); 5] = [
     (
         "pg_constraint",
         "oid:oid conname:name connamespace:oid contype:char condeferrable:bool condeferred:bool convalidated:bool \
@@ -75,6 +78,7 @@ const EMPTY: [(&str, &str); 4] = [
         "schemaname:name sequencename:name sequenceowner:name data_type:regtype start_value:int8 min_value:int8 \
          max_value:int8 increment_by:int8 cycle:bool cache_size:int8 last_value:int8",
     ),
+    ("pg_user_mappings", "umid:oid srvid:oid srvname:name umuser:oid usename:name umoptions:_text"),
 ];
 
 /// The relations of `datafusion-pg-catalog`. Those that it fills from a catalogue are all ours, so it has an empty one.
@@ -118,6 +122,11 @@ fn own(name: &str, listing: &Listing, facts: &Facts) -> Option<Result<Arc<dyn Ta
             relation(PG_NAMESPACE, true, vec![("oid", ids), ("nspname", names), ("nspacl", rights)])
         }
         "pg_database" => relation(PG_DATABASE, true, vec![("datname", texts([&facts.identity.database]))]),
+        // Texts are compared by their bytes, as these three do it.
+        "pg_collation" => {
+            let given = vec![("oid", numbers([100, 950, 951])), ("collname", texts(["default", "C", "POSIX"]))];
+            relation(PG_COLLATION, true, given)
+        }
         "pg_roles" => pg_roles(&roles(facts)),
         "pg_user" => {
             let users = roles(facts).into_iter().filter(|(_, _, can_login)| *can_login).collect::<Vec<_>>();

@@ -8,8 +8,8 @@ use std::ops::ControlFlow;
 use std::sync::LazyLock;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Query, SelectItem, SetExpr, Statement,
-    TableFactor, TableWithJoins, UnaryOperator, Value, Visitor, VisitorMut,
+    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Query, SelectItem, SetExpr,
+    Statement, TableFactor, TableWithJoins, UnaryOperator, Value, Visitor, VisitorMut,
 };
 use datafusion::sql::sqlparser::dialect::PostgreSqlDialect;
 use datafusion::sql::sqlparser::parser::Parser;
@@ -30,6 +30,11 @@ const WITHOUT_ROWS: [&str; 7] =
     ["pg_attrdef", "pg_collation", "pg_constraint", "pg_index", "pg_inherits", "pg_sequence", "pg_trigger"];
 /// Relations that psql reads with statements which `datafusion-pg-catalog` knows as a whole.
 const AS_A_WHOLE: [&str; 3] = ["pg_policy", "pg_statistic_ext", "pg_publication"];
+/// Lists that `datafusion-pg-catalog` has as texts.
+const LISTS_AS_TEXT: [&str; 10] =
+    ["defaclacl", "fdwacl", "lanacl", "lomacl", "paracl", "proacl", "setconfig", "spcacl", "srvacl", "typacl"];
+/// The id of `pg_class`. Only its rows have comments, and their ids are those of nothing else.
+const COMMENTED: &str = "1259";
 const AGGREGATES: [&str; 9] = ["count", "max", "min", "sum", "array_agg", "string_agg", "bool_and", "bool_or", "every"];
 
 /// What asyncpg calls the types that it asks for, and those that they are made of, in a query that names itself.
@@ -152,6 +157,14 @@ impl VisitorMut for Subqueries {
                 Some(in_search_path(expr, *negated))
             }
             Expr::Function(function) if is_array_of_options(function) => Some(call("make_array", Vec::new())),
+            Expr::Function(function) => joined_already(function),
+            // No relation has the column `tableoid`, by which psql looks for comments.
+            Expr::BinaryOp { left, op: BinaryOperator::Eq, right }
+                if column(left) == Some("classoid") && column(right) == Some("tableoid") =>
+            {
+                let id = Box::new(Expr::Value(Value::Number(COMMENTED.to_owned(), false).with_empty_span()));
+                Some(Expr::BinaryOp { left: left.clone(), op: BinaryOperator::Eq, right: id })
+            }
             _ => None,
         };
         if let Some(changed) = changed {
@@ -159,6 +172,23 @@ impl VisitorMut for Subqueries {
         }
         ControlFlow::Continue(())
     }
+}
+
+/// The name of a column, without its table.
+fn column(expr: &Expr) -> Option<&str> {
+    match expr {
+        Expr::Identifier(name) => Some(name.value.as_str()),
+        Expr::CompoundIdentifier(parts) => parts.last().map(|name| name.value.as_str()),
+        _ => None,
+    }
+}
+
+/// `array_to_string(t.typacl, …)` of a list that is a text here.
+fn joined_already(function: &Function) -> Option<Expr> {
+    let FunctionArguments::List(arguments) = &function.args else { return None };
+    let list = plain(arguments.args.first()?)?;
+    let is_text = column(&list).is_some_and(|name| LISTS_AS_TEXT.contains(&name));
+    (is_text && function_name(function) == "array_to_string").then_some(list)
 }
 
 /// Whether a query takes apart the setting `search_path`, as Grafana does to find out which tables need no schema before their
@@ -201,13 +231,13 @@ fn is_array_of_policies(function: &Function) -> bool {
     function_name(function) == "array" && (is_of_policies() || query.to_string().contains("attacl"))
 }
 
-/// `array(select … from unnest(c.reloptions) x)`: no relation has options.
+/// `array(select … from unnest(c.reloptions) x)`: no relation has options. There are no event triggers with tags either.
 fn is_array_of_options(function: &Function) -> bool {
     let FunctionArguments::Subquery(query) = &function.args else { return false };
     let SetExpr::Select(select) = &*query.body else { return false };
     let is_of_options = |from: &TableWithJoins| {
         let TableFactor::UNNEST { array_exprs, .. } = &from.relation else { return false };
-        array_exprs.iter().all(|array| array.to_string().ends_with("options"))
+        array_exprs.iter().all(|array| array.to_string().ends_with("options") || column(array) == Some("evttags"))
     };
     function_name(function) == "array" && !select.from.is_empty() && select.from.iter().all(is_of_options)
 }
@@ -255,6 +285,27 @@ mod tests {
         }
         let others = tables("table_schema IN (SELECT nspname FROM pg_catalog.pg_namespace)");
         assert_eq!(rewrite(&others, parsed(&others)).to_string(), others);
+    }
+
+    #[test]
+    fn psql_finds_lists_and_comments_of_what_is_no_table() {
+        for (text, expected) in [
+            (
+                "SELECT pg_catalog.array_to_string(t.typacl, ',') AS a FROM pg_type t",
+                "SELECT t.typacl AS a FROM pg_type t",
+            ),
+            ("SELECT array_to_string(relacl, ',') FROM pg_class", "SELECT array_to_string(relacl, ',') FROM pg_class"),
+            (
+                "SELECT 1 FROM pg_type t, pg_description d WHERE d.classoid = t.tableoid",
+                "SELECT 1 FROM pg_type t, pg_description d WHERE d.classoid = 1259",
+            ),
+            (
+                "SELECT array(SELECT x FROM pg_catalog.unnest(evttags) AS t(x)) FROM pg_event_trigger",
+                "SELECT make_array() FROM pg_event_trigger",
+            ),
+        ] {
+            assert_eq!(rewrite(text, parsed(text)).to_string(), expected);
+        }
     }
 
     #[test]
