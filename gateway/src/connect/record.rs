@@ -9,7 +9,7 @@ use prost::Message;
 
 /// Of all temporary views of a session, with the rows in them. Each change of the session writes them again.
 const MOST_VIEW_BYTES: usize = 4 << 20;
-/// A setting with one of these in its key or value may have a secret.
+/// A setting may have a secret when one of these is in its key, or is a parameter in its value.
 const SECRETS: [&str; 6] = ["secret", "password", "token", "credential", "access.key", "account.key"];
 
 /// A session.
@@ -66,8 +66,9 @@ pub(super) fn has_room(views: &[View], view: &View) -> bool {
 pub(super) fn without_secrets(settings: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let mut plain = settings.clone();
     plain.retain(|key, value| {
-        let text = format!("{key}={value}").to_lowercase();
-        !SECRETS.iter().any(|word| text.contains(*word))
+        let (key, value) = (key.to_lowercase(), value.to_lowercase());
+        let has_login = value.contains("://") && value.contains('@');
+        !has_login && !SECRETS.iter().any(|word| key.contains(*word) || value.contains(&format!("{word}=")))
     });
     plain
 }
@@ -106,9 +107,14 @@ mod tests {
 
     #[test]
     fn secrets_and_large_views_are_left_out() {
-        let settings = [("fs.s3a.Secret.key", "1"), ("my.url", "sc://h/;token=ann:1"), ("my.day", "monday")];
+        let settings = [
+            ("fs.s3a.Secret.key", "1"),
+            ("my.url", "sc://h/;token=ann:1"),
+            ("my.db", "postgres://ann:1@h"),
+            ("my.table", "tokens"),
+        ];
         let settings = BTreeMap::from(settings.map(|(key, value)| (key.to_owned(), value.to_owned())));
-        assert_eq!(without_secrets(&settings).into_keys().collect::<Vec<_>>(), ["my.day"]);
+        assert_eq!(without_secrets(&settings).into_keys().collect::<Vec<_>>(), ["my.table"]);
 
         let half = View { plan: Bytes::from(vec![0_u8; MOST_VIEW_BYTES / 2]), ..View::default() };
         assert!(has_room(&[], &half));

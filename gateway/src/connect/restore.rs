@@ -23,7 +23,8 @@ pub(super) async fn restore(client: &Client, record: &Record) -> Result<(), Faul
     loop {
         let (count, mut failed) = (waiting.len(), Vec::new());
         for view in waiting {
-            match Box::pin(make(client, &view)).await {
+            let made = Box::pin(make(client, &view)).await;
+            match made {
                 Ok(()) => {}
                 Err(fault) if fault.class == ErrorClass::Unavailable => return Err(fault),
                 Err(_) => failed.push(view),
