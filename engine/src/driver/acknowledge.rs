@@ -50,5 +50,9 @@ async fn of_connection(run: &Run, connection: &str, followers: &[Follower], is_s
     if position.is_none() && !is_settled {
         return Ok(());
     }
-    wal::acknowledge(&run.stores, connection, &slot_name(&run.pipeline, connection), position).await
+    let slot = slot_name(&run.pipeline, connection);
+    if run.logs.as_ref().is_some_and(|logs| logs.acknowledge(&slot, position)) {
+        return Ok(());
+    }
+    wal::acknowledge(&run.stores, connection, &slot, position).await
 }

@@ -29,6 +29,7 @@ pub(super) use self::streams::{has_news, streamed};
 use super::run::transaction;
 use crate::catalog;
 use crate::delta::{Snapshot, Written, table_schema};
+use crate::source::postgres::wal;
 use crate::source::stream::{Cursor, Reader, Whole};
 use crate::source::{self, Opened, Shown};
 use crate::stores::{Profiles, Stores, parse_url};
@@ -49,6 +50,8 @@ pub(super) struct Planning<'a> {
     pub(super) moment: DateTime<Utc>,
     /// Stands in for tables that do not exist yet, or will have other columns.
     pub(super) planned: &'a Planned,
+    /// Connections to the logs of databases that go from round to round.
+    pub(super) logs: Option<&'a wal::Kept>,
 }
 
 impl Planning<'_> {
@@ -217,7 +220,7 @@ pub(super) async fn register(
 
 /// As [`register`], behind what this reader has read.
 pub(super) async fn register_for(
-    Planning { pipeline, stores, planned, .. }: Planning<'_>,
+    Planning { pipeline, stores, planned, logs, .. }: Planning<'_>,
     table: &Table,
     session: &SessionContext,
     reader: Reader<'_>,
@@ -225,7 +228,7 @@ pub(super) async fn register_for(
 ) -> Result<Pinned> {
     let mut pinned = Pinned::default();
     let target = reader.table;
-    let opening = streams::Opening { pipeline, table, stores, session, planned, reader, needed };
+    let opening = streams::Opening { pipeline, table, stores, session, planned, logs, reader, needed };
     for read in table.reads.iter().filter(|read| !is_only_older(table, read)) {
         if let Some(found) = streamed(table, read) {
             Box::pin(opening.register(read, found, &mut pinned)).await?;

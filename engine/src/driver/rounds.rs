@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use chrono::Utc;
+use lake_job::Trigger;
 use lake_proto::StepState;
 use lake_proto::host::now_ms;
 use lake_proto::v1::{StepRecord, StepRounds};
@@ -34,6 +35,8 @@ const LAST_RECORDS: Duration = Duration::from_secs(3);
 const LOST_RACES: u32 = 10;
 /// A database reads its log once more to move a slot, so that is not done after each round.
 const ACKNOWLEDGE_EVERY: Duration = Duration::from_secs(5);
+/// Connections to logs are closed after so long without a round.
+const KEEP_LOGS_FOR: Duration = Duration::from_secs(10);
 /// While nothing arrives, it is shown this often that the tables have everything.
 const SHOW_EVERY: Duration = Duration::from_secs(5);
 
@@ -65,6 +68,7 @@ async fn go_on(mut rounds: Rounds, stop: &Stop) -> EngineError {
             biased;
             () = stop.asked() => return stop.reason(),
             () = stop.resumed() => {}
+            () = Box::pin(rounds.stand_still()) => {}
         }
         tokio::select! {
             outcome = Box::pin(rounds.round()) => {
@@ -117,6 +121,9 @@ impl Rounds {
     async fn begin(run: Run, ledger: Arc<Ledger>) -> Result<Self> {
         let mut run = Box::pin(run.placed()).await?;
         run.beside = Some(Arc::default());
+        if matches!(run.pipeline.trigger, Trigger::Continuous) {
+            run.logs = Some(Arc::default());
+        }
         let news = News::of(&run.pipeline)?;
         for source in news.databases() {
             tracing::warn!(
@@ -208,6 +215,23 @@ impl Rounds {
         }
     }
 
+    /// Frees the slots that rounds have kept.
+    async fn close_logs(&mut self) {
+        let Some(logs) = self.run.logs.clone() else { return };
+        if logs.close().await {
+            // The last acknowledgement may not have been sent yet.
+            self.owes_acknowledgement = true;
+            self.acknowledged = None;
+        }
+    }
+
+    /// What a paused job does. It never ends.
+    async fn stand_still(&mut self) {
+        self.close_logs().await;
+        Box::pin(self.acknowledge_if_due()).await;
+        std::future::pending::<()>().await;
+    }
+
     /// Whether the round failed only because a table was written meanwhile: by other writers, or by an earlier driver of the
     /// run whose commit was still on its way. Two runs of a job at once would go on like that for ever, so one of them ends.
     fn is_lost_race(&self, error: &EngineError) -> bool {
@@ -217,6 +241,7 @@ impl Rounds {
 
     /// Waits until an input may have something new, or others have kept the last round from committing.
     async fn wait_for_news(&mut self) {
+        let waiting = Instant::now();
         loop {
             let shortest = match self.changed {
                 Some(changed) => pace::after_changes(self.shortest_pause, changed.elapsed()),
@@ -230,6 +255,9 @@ impl Rounds {
             tokio::time::sleep(pause).await;
             if self.has_news().await || self.lost_races > 0 {
                 return;
+            }
+            if waiting.elapsed() >= KEEP_LOGS_FOR {
+                self.close_logs().await;
             }
             Box::pin(self.acknowledge_if_due()).await;
             if self.shown.elapsed() >= SHOW_EVERY {

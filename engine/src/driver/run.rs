@@ -24,6 +24,7 @@ use super::{acknowledge, export, query, spans, step, unchanged};
 use crate::catalog;
 use crate::runner::QueryRunner;
 use crate::session::local_config;
+use crate::source::postgres::wal;
 use crate::source::script::Python;
 use crate::stores::{Stores, parse_url};
 use crate::{EngineError, Result};
@@ -61,6 +62,8 @@ pub(super) struct Run {
     pub(super) is_further: bool,
     /// Where work for tables goes that no round waits for, in a job that keeps running.
     pub(super) beside: Option<Arc<Beside>>,
+    /// Connections to the logs of databases that further rounds leave to each other.
+    pub(super) logs: Option<Arc<wal::Kept>>,
 }
 
 /// Who is asked before a step commits, and gets its record after.
@@ -134,6 +137,7 @@ impl Run {
             python: Python::Own,
             is_further: false,
             beside: None,
+            logs: None,
         }
     }
 
@@ -158,6 +162,7 @@ impl Run {
             identity,
             is_further,
             beside: self.beside.clone(),
+            logs: self.logs.clone().filter(|_| is_further),
         }
     }
 
@@ -184,7 +189,7 @@ impl Run {
     /// Its steps as they are planned, with the columns of tables that others will change.
     pub(super) fn planning<'a>(&'a self, planned: &'a Planned) -> Planning<'a> {
         let Self { pipeline, stores, runtime, identity, .. } = self;
-        Planning { pipeline, stores, runtime, moment: identity.moment, planned }
+        Planning { pipeline, stores, runtime, moment: identity.moment, planned, logs: self.logs.as_deref() }
     }
 
     /// Runs every step that is not in `recorded`; each result is recorded before steps that read it start.

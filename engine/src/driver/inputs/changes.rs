@@ -34,8 +34,10 @@ impl Opening<'_> {
             return Ok(opened(no_rows(columns), "planned".to_owned()));
         }
         let slot = slot_name(self.pipeline, &postgres.connection);
+        // Several tables take turns at the slot, so none may hold it.
+        let kept = self.logs.filter(|_| postgres.changes.as_ref().is_some_and(|followers| followers.len() == 1));
         let (schema, log, place, warning, staged) = loop {
-            let found = stream::new_changes(postgres, &source.name, self.stores, &self.reader, &slot);
+            let found = stream::new_changes(postgres, &source.name, self.stores, &self.reader, &slot, kept);
             let (schema, mut log, place, warning) = match Box::pin(found).await? {
                 NewChanges::Begun(begun) => return Ok(first(begun, &slot, pinned)),
                 NewChanges::Logged { schema, log, place, warning } => (schema, log, place, warning),
@@ -56,7 +58,10 @@ impl Opening<'_> {
             tracing::info!(source = %source.name, "the table has got a column: its changes are read again");
             Box::pin(log.close()).await;
         };
-        let end = Box::pin(log.close()).await;
+        let end = match kept {
+            Some(kept) => Box::pin(log.keep(kept)).await,
+            None => Box::pin(log.close()).await,
+        };
         pinned.idle += usize::from(end.is_idle);
         pinned.cursors.push(place.cursor(end.position, end.clock));
         let rows: Arc<dyn TableProvider> = match &staged {

@@ -13,6 +13,7 @@ use super::kept::as_taken;
 use super::{Needed, Pinned, Planned, open_source, open_table, reference};
 use crate::delta::DeltaTable;
 use crate::source::Opened;
+use crate::source::postgres::wal;
 use crate::source::stream::{self, NewRows, Reader, Whole};
 use crate::stores::{Stores, parse_url};
 use crate::{Result, new_rows};
@@ -33,6 +34,7 @@ pub(super) struct Opening<'a> {
     pub(super) stores: &'a Arc<Stores>,
     pub(super) session: &'a SessionContext,
     pub(super) planned: &'a Planned,
+    pub(super) logs: Option<&'a wal::Kept>,
     pub(super) reader: Reader<'a>,
     pub(super) needed: Needed,
 }

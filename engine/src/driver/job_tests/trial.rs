@@ -194,7 +194,7 @@ impl Trial<'_> {
 
     async fn plan(&self, job: &Pipeline, table: &Table, planned: &Planned) -> Result<PlannedStep> {
         let Self { stores, runtime, moment, .. } = self;
-        let planning = Planning { pipeline: job, stores, runtime, moment: *moment, planned };
+        let planning = Planning { pipeline: job, stores, runtime, moment: *moment, planned, logs: None };
         query::plan(planning, table, &planning.session(local_config(1))?).await
     }
 

@@ -54,6 +54,15 @@ fn slot(server: &Server, column: &str) -> String {
     server.value(DATABASE, &format!("SELECT {column} FROM pg_replication_slots"))
 }
 
+/// Waits until a condition holds for that slot.
+async fn slot_gets(server: &Server, condition: &str) {
+    let begun = std::time::Instant::now();
+    while slot(server, condition) != "t" {
+        assert!(begun.elapsed().as_secs() < 60, "the slot does not get {condition}");
+        tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+    }
+}
+
 #[tokio::test]
 async fn a_table_is_copied_once_and_then_has_every_change() {
     for identity in ["DEFAULT", "FULL"] {
@@ -179,20 +188,66 @@ async fn a_job_that_keeps_running_commits_once_for_each_change_and_moves_the_slo
         let copied = slot(&server, "confirmed_flush_lsn");
         server.psql(DATABASE, "INSERT INTO orders VALUES (2, 'Ulm')");
         shown.has_written("bronze.orders", 2).await;
-        let inserted = slot(&server, "confirmed_flush_lsn");
+        let inserted = server.value(DATABASE, "SELECT pg_current_wal_lsn()");
         server.psql(DATABASE, "UPDATE orders SET city = 'Bonn' WHERE id = 1");
         shown.has_written("bronze.orders", 3).await;
-        assert_eq!(slot(&server, &format!("confirmed_flush_lsn > '{copied}'")), "t");
         // It follows the last change within a few seconds, though no round comes after it.
-        let begun = std::time::Instant::now();
-        while slot(&server, &format!("confirmed_flush_lsn > '{inserted}'")) != "t" {
-            assert!(begun.elapsed().as_secs() < 60, "the slot stays at {inserted}");
-            tokio::time::sleep(std::time::Duration::from_millis(200)).await;
-        }
+        slot_gets(&server, &format!("confirmed_flush_lsn > '{inserted}'")).await;
+        assert_eq!(slot(&server, &format!("confirmed_flush_lsn > '{copied}'")), "t");
     })
     .await;
     assert_eq!(job.rows("bronze.orders").await, ["1|Bonn|update", "1|Rom|insert", "2|Ulm|insert"]);
     assert_eq!(version(&folder, "bronze/orders"), 3, "the table was made, and got a copy and two changes");
+}
+
+#[tokio::test]
+async fn rounds_share_a_connection_to_the_log_and_replace_one_that_is_lost() {
+    let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text); INSERT INTO orders VALUES (1, 'Rom')");
+    let folder = tempfile::tempdir().unwrap();
+    let job = Job { folder: &folder, version: 2, body: &body(&folder, &server, &["orders"], SILVER) };
+    while_it_runs(&job, async |mut shown: Shown| {
+        shown.has_written("silver.orders", 1).await;
+        let mut readers = Vec::new();
+        for id in 2..=4_u64 {
+            server.psql(DATABASE, &format!("INSERT INTO orders VALUES ({id}, 'Ulm')"));
+            shown.has_written("silver.orders", id).await;
+            slot_gets(&server, "active").await;
+            readers.push(slot(&server, "active_pid"));
+            if id == 3 {
+                assert_eq!(slot(&server, "pg_terminate_backend(active_pid, 10000)"), "t");
+            }
+        }
+        assert!(readers[0] == readers[1] && readers[1] != readers[2], "{readers:?}");
+    })
+    .await;
+    slot_gets(&server, "NOT active").await;
+    assert_eq!(rows(&job, "silver.orders").await, there(&server, "*", "orders"));
+}
+
+#[tokio::test]
+async fn changes_that_were_not_committed_come_again_though_their_connection_was_kept() {
+    let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text)");
+    let folder = tempfile::tempdir().unwrap();
+    let job = Job { folder: &folder, version: 2, body: &body(&folder, &server, &["orders"], SILVER) };
+    let pipeline = job.pipeline(|_| {});
+    let stores = Arc::new(Stores::new(profiles(&pipeline)));
+    let lake_job::SourceInput::Postgres(source) = &pipeline.sources[0].input else { panic!("no table of PostgreSQL") };
+    let following = Box::pin(wal::follow(source, "orders_wal", &stores, "kept", None)).await.unwrap();
+    let mut position = Box::pin(following.now()).await.unwrap();
+    let kept = wal::Kept::default();
+    for (id, is_committed, expected) in [(1, false, 1), (2, true, 2), (3, true, 1)] {
+        server.psql(DATABASE, &format!("INSERT INTO orders VALUES ({id}, 'Ulm')"));
+        let following = Box::pin(wal::follow(source, "orders_wal", &stores, "kept", Some(&kept))).await.unwrap();
+        let mut log = Box::pin(following.log(position, wal::Clock::default(), true)).await.unwrap();
+        assert_eq!(Box::pin(log.next()).await.unwrap().unwrap().num_rows(), expected, "{id}");
+        let end = Box::pin(log.keep(&kept)).await;
+        if is_committed {
+            position = end.position;
+        }
+    }
+    assert!(kept.acknowledge("kept", Some(position)));
+    assert!(!kept.acknowledge("kept", Some(position + 1)), "it has not read so far");
+    slot_gets(&server, "NOT active").await;
 }
 
 #[tokio::test]
@@ -203,7 +258,7 @@ async fn a_column_that_is_added_while_the_log_is_read_is_noticed() {
     let pipeline = job.pipeline(|_| {});
     let stores = Arc::new(Stores::new(profiles(&pipeline)));
     let lake_job::SourceInput::Postgres(source) = &pipeline.sources[0].input else { panic!("no table of PostgreSQL") };
-    let following = Box::pin(wal::follow(source, "orders_wal", &stores, "")).await.unwrap();
+    let following = Box::pin(wal::follow(source, "orders_wal", &stores, "", None)).await.unwrap();
     // Nothing is behind this position, so that no slot is needed.
     let mut log = Box::pin(following.log(u64::MAX, wal::Clock::default(), true)).await.unwrap();
     assert!(!log.has_new_columns().await.unwrap());

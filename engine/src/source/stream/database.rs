@@ -77,7 +77,7 @@ pub(crate) fn position_id(reader: &str, source: &str) -> String {
 /// As [`wal::follow`].
 pub(crate) async fn columns_of_changes(source: &PostgresSource, name: &str, stores: &Arc<Stores>) -> Result<SchemaRef> {
     let within = |error: EngineError| error.within(format!("source '{name}'"));
-    let following = Box::pin(wal::follow(source, name, stores, "")).await.map_err(within)?;
+    let following = Box::pin(wal::follow(source, name, stores, "", None)).await.map_err(within)?;
     let schema = following.schema();
     following.close().await;
     Ok(schema)
@@ -95,9 +95,10 @@ pub(crate) async fn new_changes(
     stores: &Arc<Stores>,
     reader: &Reader<'_>,
     slot: &str,
+    kept: Option<&wal::Kept>,
 ) -> Result<NewChanges> {
     let found = async {
-        let following = Box::pin(wal::follow(source, name, stores, slot)).await?;
+        let following = Box::pin(wal::follow(source, name, stores, slot, kept)).await?;
         let place = Place::new(&reader.id, name, &following.system);
         let start = reader.streams.start;
         let known = match start {
@@ -142,7 +143,7 @@ pub(crate) async fn begin_again(
     slot: &str,
 ) -> Result<Begun> {
     let begun = async {
-        let following = Box::pin(wal::follow(source, name, stores, slot)).await?;
+        let following = Box::pin(wal::follow(source, name, stores, slot, None)).await?;
         let place = Place::new(&reader.id, name, &following.system);
         let clock = clock(reader, &place).await?;
         Box::pin(begin(following, &place, clock, reader, name)).await

@@ -115,7 +115,7 @@ async fn certificates_of_the_web_and_self_signed_ones_are_verified() {
 }
 
 async fn following<'a>(source: &'a PostgresSource, stores: &'a Arc<Stores>) -> Following<'a> {
-    wal::follow(source, "orders", stores, "lake_x").await.unwrap()
+    wal::follow(source, "orders", stores, "lake_x", None).await.unwrap()
 }
 
 #[tokio::test]

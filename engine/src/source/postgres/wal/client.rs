@@ -1,5 +1,5 @@
 //! Replication connections: how they are entered, what their errors mean, and a moment of the log with its snapshot. Edge.
-//! What their crate is called is known here, in `log`, and nowhere outside of this folder.
+//! What their crate is called is known here, in `log` and `kept`, and nowhere outside of this folder.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -34,7 +34,7 @@ pub(super) struct Route {
 }
 
 /// How the server of `session` is entered once more, to read its log through `slot`, which has a publication of its name.
-/// Nothing that is read there moves the slot. The way is encrypted where the session is.
+/// Reading there does not move the slot. The way is encrypted where the session is.
 ///
 /// # Errors
 /// `invalid-job` (code `source-tls`) for demands on TLS that these connections do not fulfil; `resource` when there is no place

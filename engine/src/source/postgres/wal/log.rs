@@ -10,6 +10,7 @@ use pgwire_replication::{Lsn, ReplicationClient, ReplicationConfig, ReplicationE
 use tokio_postgres::SimpleQueryMessage;
 
 use super::client::{Route, explain, is_taken, position};
+use super::kept::{Kept, Stream};
 use super::pgoutput::{self, Value};
 use super::rows::{Changes, Clock, Holes};
 use super::slot;
@@ -35,7 +36,7 @@ pub(crate) struct Log {
     session: Session,
     /// `None` = there is nothing new.
     client: Option<ReplicationClient>,
-    _tunnel: Option<Arc<Tunnel>>,
+    tunnel: Option<Arc<Tunnel>>,
     slot: String,
     /// FROM item of the table, with alias `src`.
     from: String,
@@ -47,6 +48,13 @@ pub(crate) struct Log {
     /// Every transaction that ends before it was read.
     reached: u64,
     rows: usize,
+}
+
+/// The connection over which a log is read.
+pub(super) enum Entry {
+    New(Box<Route>),
+    /// It [goes on](Stream::goes_on_at) where the reader is.
+    Kept(Box<Stream>),
 }
 
 /// What was read of a log.
@@ -65,7 +73,7 @@ impl Log {
     /// `unavailable` while another session reads the slot, or when the server is away.
     pub(super) async fn open(
         session: Session,
-        Route { config, tunnel }: Route,
+        entry: Entry,
         slot: String,
         from: String,
         columns_ever: String,
@@ -73,23 +81,19 @@ impl Log {
         began: u64,
     ) -> Result<Self> {
         let until = position(&session.value("SELECT pg_current_wal_flush_lsn()").await?)?;
-        let client = match until > began {
-            true => Some(Box::pin(start(&session, &config.with_start_lsn(Lsn::from_u64(began)), &slot)).await?),
-            false => None,
+        let (client, tunnel, changes, reached) = match entry {
+            Entry::Kept(stream) => {
+                let Stream { client, tunnel, changes: earlier, reached, .. } = *stream;
+                (Some(client), tunnel, changes.after(earlier), reached)
+            }
+            Entry::New(route) if until > began => {
+                let Route { config, tunnel } = *route;
+                let client = Box::pin(start(&session, &config.with_start_lsn(Lsn::from_u64(began)), &slot)).await?;
+                (Some(client), tunnel, changes, began)
+            }
+            Entry::New(_) => (None, None, changes, began),
         };
-        Ok(Self {
-            session,
-            client,
-            _tunnel: tunnel,
-            slot,
-            from,
-            columns_ever,
-            changes,
-            began,
-            until,
-            reached: began,
-            rows: 0,
-        })
+        Ok(Self { session, client, tunnel, slot, from, columns_ever, changes, began, until, reached, rows: 0 })
     }
 
     /// The next changes, as many as fit into memory; `None` after the last ones.
@@ -133,12 +137,30 @@ impl Log {
 
     /// Ends the sessions, after the last changes.
     pub(crate) async fn close(self) -> End {
+        let end = self.end();
         if let Some(mut client) = self.client
             && let Err(error) = client.shutdown().await
         {
             tracing::debug!("the log was not closed in order: {error}");
         }
         self.session.close().await;
+        end
+    }
+
+    /// Leaves the sessions to the next round, after the last changes.
+    pub(crate) async fn keep(mut self, kept: &Kept) -> End {
+        // Such a server takes any connection that acknowledges for a standby, and lets its commits wait for it.
+        let standbys = self.session.value("SHOW synchronous_standby_names").await;
+        let is_harmless = standbys.is_ok_and(|names| !names.contains('*'));
+        let Some(client) = self.client.take_if(|_| is_harmless) else { return Box::pin(self.close()).await };
+        let end = self.end();
+        let quiet_since = if self.rows == 0 { self.began } else { self.reached };
+        let stream = Stream { client, tunnel: self.tunnel, changes: self.changes, quiet_since, reached: self.reached };
+        kept.put(self.slot, self.session, Box::new(stream));
+        end
+    }
+
+    fn end(&self) -> End {
         let is_idle = self.rows == 0 && self.reached - self.began < IDLE_BYTES;
         End { position: self.reached, clock: self.changes.clock, is_idle }
     }

@@ -4,12 +4,13 @@
 //! only after that the server may forget them: so each change comes once, wherever a run is cut.
 //!
 //! Rooms: `slot` (what the server keeps for a job), `client` (replication connections) with `tunnel` (their encryption), `copy`
-//! (the first rows), `log` (reading what came after); `pgoutput` (messages of the log), `text` (its values), `rows` (what they
-//! make of a table) are pure.
+//! (the first rows), `log` (reading what came after) with `kept` (its connections between rounds); `pgoutput` (messages of the
+//! log), `text` (its values), `rows` (what they make of a table) are pure.
 //! Never here: what a table of ours remembers, and when.
 
 mod client;
 mod copy;
+mod kept;
 mod log;
 mod pgoutput;
 mod rows;
@@ -26,6 +27,9 @@ use lake_job::{PostgresSource, Relation, change};
 
 use self::client::Route;
 use self::copy::CopyProvider;
+pub(crate) use self::kept::Kept;
+use self::kept::Stream;
+use self::log::Entry;
 pub(crate) use self::log::Log;
 use self::rows::{Changes, Table, with_changes};
 pub(crate) use self::rows::{Clock, NOT_APPLIED};
@@ -55,6 +59,8 @@ pub(crate) struct Following<'a> {
     source_name: &'a str,
     source: &'a PostgresSource,
     session: Session,
+    /// The connection that the last round has read from.
+    stream: Option<Box<Stream>>,
     table: Table,
     /// FROM item, with alias `src`.
     from: String,
@@ -77,7 +83,7 @@ pub(crate) struct Copied {
     pub(crate) clock: Clock,
 }
 
-/// Looks at a table that is to be followed, and changes nothing.
+/// Looks at a table that is to be followed, and changes nothing. What is `kept` for the slot is taken over.
 ///
 /// # Errors
 /// `invalid-job`: the server does not log what followers need (code `source-wal-level`), nothing identifies the table's rows
@@ -87,10 +93,10 @@ pub(crate) async fn follow<'a>(
     source_name: &'a str,
     stores: &'a Arc<Stores>,
     slot_name: &'a str,
+    kept: Option<&Kept>,
 ) -> Result<Following<'a>> {
-    let connection = stores.connection(&source.connection)?;
-    let session = connect::open(&connection, &source.connection).await?;
-    check_server(&session).await?;
+    let earlier = kept.and_then(|kept| kept.take(slot_name));
+    let (session, stream) = Box::pin(enter(stores, &source.connection, earlier)).await?;
     let (table, from, columns_ever) = Box::pin(look(&session, source, stores)).await?;
     let slot = slot::find(&session, slot_name).await?;
     let is_published = slot::is_published(&session, slot_name, table.id).await?;
@@ -100,6 +106,7 @@ pub(crate) async fn follow<'a>(
         source_name,
         source,
         session,
+        stream,
         table,
         from,
         columns_ever,
@@ -203,10 +210,20 @@ impl Following<'_> {
     /// # Errors
     /// As [`Log::open`] and [`client::route`].
     pub(crate) async fn log(self, position: u64, clock: Clock, are_applied: bool) -> Result<Log> {
-        let connection = self.stores.connection(&self.source.connection)?;
-        let route = client::route(&self.session, &connection, &self.source.connection, self.slot_name).await?;
         let changes = Changes::new(self.table, clock, are_applied);
-        Log::open(self.session, route, self.slot_name.to_owned(), self.from, self.columns_ever, changes, position).await
+        // The server may have ended the connection before this process has found that out.
+        let is_active = self.slot.is_some_and(|slot| slot.is_active);
+        let stream =
+            self.stream.filter(|last| is_active && last.goes_on_at(position) && changes.is_like(&last.changes));
+        let entry = match stream {
+            Some(stream) => Entry::Kept(stream),
+            None => {
+                let connection = self.stores.connection(&self.source.connection)?;
+                let route = client::route(&self.session, &connection, &self.source.connection, self.slot_name).await?;
+                Entry::New(Box::new(route))
+            }
+        };
+        Log::open(self.session, entry, self.slot_name.to_owned(), self.from, self.columns_ever, changes, position).await
     }
 
     /// Makes the server keep the table's changes, and says how its log is read. That comes first: a slot that cannot be read
@@ -303,6 +320,23 @@ fn lost_slot(name: &str) -> EngineError {
          says: raise that or run the job more often, and now {REMEDY}"
     );
     EngineError::not_found("source-slot-lost", message)
+}
+
+/// A session at a server whose log can be followed: the `earlier` one with its stream, as long as it answers so.
+async fn enter(
+    stores: &Stores,
+    connection: &str,
+    earlier: Option<(Session, Box<Stream>)>,
+) -> Result<(Session, Option<Box<Stream>>)> {
+    if let Some((session, stream)) = earlier {
+        let answer = tokio::time::timeout(LONG_WAIT, check_server(&session)).await;
+        if matches!(answer, Ok(Ok(()))) {
+            return Ok((session, Some(stream)));
+        }
+    }
+    let session = connect::open(&stores.connection(connection)?, connection).await?;
+    check_server(&session).await?;
+    Ok((session, None))
 }
 
 async fn check_server(session: &Session) -> Result<()> {

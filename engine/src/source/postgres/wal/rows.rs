@@ -151,6 +151,18 @@ impl Changes {
         Self { table, are_applied, layout, clock, transaction, waiting, bytes: 0 }
     }
 
+    /// Whether both are about the same table with the same columns.
+    pub(super) fn is_like(&self, other: &Self) -> bool {
+        let (one, other) = (&self.table, &other.table);
+        let are_named_alike = one.columns.iter().zip(&other.columns).all(|(one, other)| one.name == other.name);
+        one.id == other.id && one.types == other.types && are_named_alike
+    }
+
+    /// For the connection that has sent the `earlier` changes, which are [like](Self::is_like) these.
+    pub(super) fn after(self, earlier: Self) -> Self {
+        Self { layout: earlier.layout, ..self }
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }

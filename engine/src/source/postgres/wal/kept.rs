@@ -1,0 +1,71 @@
+//! Connections to logs that stay open between the rounds of a driver (docs/adr/0042-logs-stay-open.md). Edge.
+//!
+//! For each new connection the server decodes its log again, from long before the position that is asked for. Nothing depends on
+//! a kept one: it is dropped at any doubt.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use pgwire_replication::{Lsn, ReplicationClient};
+
+use super::rows::Changes;
+use super::tunnel::Tunnel;
+use crate::source::postgres::session::Session;
+
+/// What the last round has left open, by the names of slots. A slot that is in here is in use for everybody else.
+#[derive(Default)]
+pub(crate) struct Kept {
+    slots: Mutex<BTreeMap<String, (Session, Box<Stream>)>>,
+}
+
+/// A replication connection between two transactions. Dropping it frees its slot.
+pub(super) struct Stream {
+    pub(super) client: ReplicationClient,
+    pub(super) tunnel: Option<Arc<Tunnel>>,
+    /// Those of the last round. They know the columns, which a connection sends only once.
+    pub(super) changes: Changes,
+    /// From here to `reached` the log has no change of the table.
+    pub(super) quiet_since: u64,
+    /// Every transaction that ends before it was read.
+    pub(super) reached: u64,
+}
+
+impl Stream {
+    /// Whether it will send exactly the changes behind `position`. After a round that was not committed it will not.
+    pub(super) fn goes_on_at(&self, position: u64) -> bool {
+        self.client.is_running() && (self.quiet_since..=self.reached).contains(&position)
+    }
+}
+
+impl Kept {
+    /// Closes all connections. Whether there were any.
+    pub(crate) async fn close(&self) -> bool {
+        let slots = std::mem::take(&mut *self.slots.lock());
+        let had_any = !slots.is_empty();
+        for (session, stream) in slots.into_values() {
+            drop(stream);
+            session.close().await;
+        }
+        had_any
+    }
+
+    /// Lets the server forget its log up to `position` within a few seconds, over the connection that has the slot. False when
+    /// there is none that can do so: then the slot is left free.
+    pub(crate) fn acknowledge(&self, slot: &str, position: Option<u64>) -> bool {
+        let Some((session, stream)) = self.take(slot) else { return false };
+        let is_possible = |position: &u64| stream.client.is_running() && *position <= stream.reached;
+        let Some(position) = position.filter(is_possible) else { return false };
+        stream.client.update_applied_lsn(Lsn::from_u64(position));
+        self.put(slot.to_owned(), session, stream);
+        true
+    }
+
+    pub(super) fn take(&self, slot: &str) -> Option<(Session, Box<Stream>)> {
+        self.slots.lock().remove(slot)
+    }
+
+    pub(super) fn put(&self, slot: String, session: Session, stream: Box<Stream>) {
+        self.slots.lock().insert(slot, (session, stream));
+    }
+}
