@@ -82,6 +82,19 @@ impl Progress {
         picture.into_iter().flat_map(|picture| &picture.steps).map(|step| step.reported.clone()).collect()
     }
 
+    /// Applications that keep running, with the moment up to which all their tables have everything.
+    pub(crate) fn caught_up_at_ms(&self) -> Vec<(AppId, u64)> {
+        let pictures = self.pictures.lock();
+        let mut found = Vec::new();
+        for (app, picture) in &pictures.of {
+            let rounds = picture.steps.iter().filter_map(|step| step.reported.rounds.as_ref());
+            if let Some(at_ms) = rounds.map(|rounds| rounds.caught_up_at_ms).filter(|at_ms| *at_ms > 0).min() {
+                found.push((app.clone(), at_ms));
+            }
+        }
+        found
+    }
+
     /// The application has ended: its last picture makes room when many have ended after it.
     pub(crate) fn ended(&self, app: &AppId) {
         let mut pictures = self.pictures.lock();
@@ -148,6 +161,19 @@ mod tests {
     fn with_details(started_at_ms: u64, step: v1::StepProgress) -> v1::StepProgress {
         let details = v1::StepDetails { started_at_ms, ..v1::StepDetails::default() };
         v1::StepProgress { details: Some(details), ..step }
+    }
+
+    #[test]
+    fn a_job_has_caught_up_as_far_as_its_slowest_step() {
+        let progress = Progress::new();
+        let (endless, single): (AppId, AppId) = ("app-1".parse().unwrap(), "app-2".parse().unwrap());
+        let at = |table: &str, caught_up_at_ms: u64| {
+            let rounds = v1::StepRounds { caught_up_at_ms, ..v1::StepRounds::default() };
+            v1::StepProgress { rounds: Some(rounds), ..step(table, "RUNNING") }
+        };
+        progress.report(&endless, vec![at("a", 9), at("b", 7)], true);
+        progress.report(&single, vec![step("a", "RUNNING")], true);
+        assert_eq!(progress.caught_up_at_ms(), [(endless, 7)]);
     }
 
     #[test]

@@ -69,7 +69,23 @@ async fn figures(master: &Master) -> metrics::Figures {
         queries: queries.len(),
         tasks_running,
         tasks_waiting,
+        lags: lags(master),
     }
+}
+
+/// Only the leader hears from drivers.
+fn lags(master: &Master) -> Vec<(String, Duration)> {
+    let caught_up = master.leadership().progress.caught_up_at_ms();
+    let now_ms = lake_proto::host::now_ms();
+    master.raft.read(|state| {
+        let mut lags = Vec::new();
+        for (app, at_ms) in &caught_up {
+            if let Some(application) = state.application(app).filter(|application| !view::is_over(application)) {
+                lags.push((application.options.job_name.clone(), Duration::from_millis(now_ms.saturating_sub(*at_ms))));
+            }
+        }
+        lags
+    })
 }
 
 /// Only the leader knows how far the others are.

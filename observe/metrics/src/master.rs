@@ -1,5 +1,6 @@
 //! Every metric of a master, and its page. Pure.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use lake_proto::{ApplicationState, Role, WorkerState, v1};
 use crate::declared::metrics;
 use crate::moves::{LAST_STATES, Moves};
 use crate::page::Page;
-use crate::steps::StepTotals;
+use crate::steps::{MOST_JOBS, OTHER, StepTotals};
 use crate::tally::{STEP_OUTCOMES, Tally};
 
 metrics! {
@@ -67,6 +68,7 @@ metrics! {
     STEP_CHANGES = Counter "lake_step_compared_rows_total" ["job_name", "table", "change"] "Rows of steps by what became of them: updated, inserted, deleted, unchanged, late, unmatched (deletes of keys that are not there) or quarantined; of many jobs some are added up as other";
     STEP_TIME = Counter "lake_step_elapsed_seconds_total" ["job_name", "table"] "Time of committed steps; of many jobs some are added up as other";
     STEP_COMMITTED = Gauge "lake_step_committed_timestamp_seconds" ["job_name", "table"] "When a step last committed to the table, in seconds since 1970; of many jobs some are taken together as other";
+    JOB_LAG = Gauge "lake_job_lag_seconds" ["job_name"] "Time since a job that keeps running last had all of its inputs in its tables; reported by the leader; of many jobs the least late are taken together as other";
 }
 
 /// One master of the group, as the leader sees it.
@@ -117,6 +119,8 @@ pub struct Figures {
     pub tasks_running: u64,
     /// Tasks of them that are neither done nor running.
     pub tasks_waiting: u64,
+    /// Jobs that keep running, each with its name and how far its tables are behind its inputs. Names may repeat.
+    pub lags: Vec<(String, Duration)>,
 }
 
 impl Figures {
@@ -133,6 +137,7 @@ pub fn write(page: &mut Page, figures: &Figures, moves: &Moves, tally: &Tally) {
     write_workers(page, figures, moves);
     write_queries(page, figures, tally);
     write_steps(page, tally);
+    write_lags(page, figures);
 }
 
 fn write_group(page: &mut Page, figures: &Figures, moves: &Moves) {
@@ -231,4 +236,16 @@ fn write_steps(page: &mut Page, tally: &Tally) {
     for total in &totals {
         commits.value(&[&total.job, &total.table], Duration::from_millis(total.sums.committed_at_ms).as_secs_f64());
     }
+}
+
+/// The jobs that are furthest behind have labels of their own. Each label has the greatest lag of its jobs.
+fn write_lags(page: &mut Page, figures: &Figures) {
+    let mut lags: Vec<&(String, Duration)> = figures.lags.iter().collect();
+    lags.sort_by_key(|(_, lag)| Reverse(*lag));
+    let mut labelled: BTreeMap<&str, f64> = BTreeMap::new();
+    for (job, lag) in lags {
+        let has_label = labelled.len() < MOST_JOBS || labelled.contains_key(job.as_str());
+        labelled.entry(if has_label { job.as_str() } else { OTHER }).or_insert(lag.as_secs_f64());
+    }
+    page.values(&JOB_LAG, labelled);
 }

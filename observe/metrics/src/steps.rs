@@ -6,9 +6,9 @@ use lake_proto::v1::RowChanges;
 use parking_lot::Mutex;
 
 /// What stands for all jobs and tables beyond the bounds.
-const OTHER: &str = "other";
+pub(crate) const OTHER: &str = "other";
 /// Jobs that have a label of their own.
-const MOST_JOBS: usize = 200;
+pub(crate) const MOST_JOBS: usize = 200;
 /// Pairs of a job and a table that have labels of their own.
 const MOST_TABLES: usize = 1_000;
 

@@ -144,6 +144,18 @@ fn a_masters_page_tells_what_it_was_given() {
 }
 
 #[test]
+fn the_jobs_that_are_furthest_behind_have_a_lag_of_their_own() {
+    let mut lags: Vec<(String, Duration)> =
+        (1..=300).map(|seconds| (format!("job-{seconds}"), Duration::from_secs(seconds))).collect();
+    lags.push(("job-300".to_owned(), Duration::ZERO));
+    let figures = master::Figures { lags, ..leader() };
+    let page = master_page(&figures, &Moves::default(), &Tally::default());
+    let lag = |job: &str| page.samples.get(&format!("lake_job_lag_seconds{{job_name=\"{job}\"}}")).copied();
+    assert_eq!(["job-300", "job-101", "job-100", "other"].map(lag), [Some(300.0), Some(101.0), None, Some(100.0)]);
+    assert_eq!(page.samples.keys().filter(|series| series.starts_with("lake_job_lag_seconds")).count(), 201);
+}
+
+#[test]
 fn a_workers_page_has_every_metric_and_counts_attempts_by_their_statuses() {
     let tally = worker::Tally::default();
     assert_complete(&worker_page(&worker::Figures::default(), &tally), &[worker::ALL, process::ALL]);
