@@ -98,10 +98,12 @@ services:
       LAKE_WORKER_MEMORY: ${LAKE_WORKER_MEMORY:-2g}
       LAKE_WORKER_DRAIN_TIMEOUT: ${LAKE_WORKER_DRAIN_TIMEOUT:-60s}
       LAKE_WORKER_ALLOW_LOCAL: ${LAKE_WORKER_ALLOW_LOCAL:-/jobs}
-      LAKE_WORKER_ALLOW_SECRET: ${LAKE_WORKER_ALLOW_SECRET:-AWS_*,CRM_URL}
+      LAKE_WORKER_ALLOW_SECRET: ${LAKE_WORKER_ALLOW_SECRET:-AWS_*,CRM_URL,SHOP_URL}
       LAKE_LOG_FORMAT: ${LAKE_LOG_FORMAT:-text}
       LAKE_WORKER_WEBUI_ALLOWED_HOSTS: worker,${LAKE_UI_HOSTS:-}
       CRM_URL: &crm-url postgres://${CRM_USER:-lake}:${CRM_PASSWORD:?set CRM_PASSWORD to the password of the sample database, for example CRM_PASSWORD=lake-local-password}@${CRM_HOST:-postgres}:${CRM_PORT:-5432}/${CRM_DATABASE:-crm}
+      # Of examples/live, whose shop is in the same database.
+      SHOP_URL: *crm-url
     secrets: [lake-worker]
     volumes:
       # The workers of a host share it, and read each other's files without a connection.
@@ -127,6 +129,7 @@ services:
       LAKE_TOKEN_FILE: &submitting /run/secrets/lake-submit
       LAKE_CONF: warehouse.root=s3://lakehouse
       CRM_URL: *crm-url
+      SHOP_URL: *crm-url
     secrets: [lake-submit]
     volumes: ["../examples:/jobs:ro"]
     depends_on:
@@ -162,6 +165,8 @@ services:
     image: ${POSTGRES_IMAGE:-postgres:17.5-bookworm}
     restart: ${LAKE_RESTART:-on-failure:5}
     logging: *logging
+    # So that jobs can follow its tables.
+    command: [postgres, -c, wal_level=logical]
     shm_size: 128m
     environment:
       POSTGRES_USER: ${CRM_USER:-lake}
@@ -172,6 +177,7 @@ services:
       - ../examples/customers/setup.sql:/docker-entrypoint-initdb.d/10-customers.sql:ro
       - ../examples/shop/setup.sql:/docker-entrypoint-initdb.d/20-shop.sql:ro
       - ./postgres/airflow.sql:/docker-entrypoint-initdb.d/30-airflow.sql:ro
+      - ../examples/live/setup.sql:/docker-entrypoint-initdb.d/40-live.sql:ro
     ports: ["${LAKE_BIND:-127.0.0.1}:${CRM_PUBLISHED_PORT:-5432}:5432"]
     healthcheck:
       # Over TCP: while the first start fills the database it listens on its socket only.
