@@ -1,5 +1,7 @@
 //! What a plan gives: rows as a stream, and the effects of commands. Edge.
 
+mod views;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -21,7 +23,9 @@ use lake_spark_proto::config_request::operation::OpType;
 use lake_spark_proto::execute_plan_response::{ArrowBatch, ResponseType, SqlCommandResult};
 use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePlanResponse, KeyValue};
 
-use super::client::{Client, GLOBAL, Lent};
+pub(super) use self::views::make_again;
+use self::views::{note_temporary, view_of_plan};
+use super::client::{Client, Lent};
 use super::columns::{described, of_row, plain_columns, unreadable};
 use super::files::Reading;
 use super::observed::Observations;
@@ -32,12 +36,11 @@ use super::plan::{self, Form, Frame, Print, Source, Work};
 use super::printed::Printed;
 use super::problem::unsupported;
 use super::python::Function;
-use super::record::View;
 use super::relations::Writer;
 use super::rows::{Rows, messages};
 use super::saved::{INSERT_OVERWRITE, Save, Target};
 use super::shown::{rows, texts};
-use super::statement::{Statement, begins_query, columns_of, dropped, dropped_view, read, temporary, temporary_view};
+use super::statement::{Statement, begins_query, columns_of, read, temporary_view};
 use super::words::{joined, name};
 use super::{catalog, known, observed, python, shown, writing};
 
@@ -135,27 +138,6 @@ pub(super) async fn note(client: &Client, operation: &Operation, plan: Option<By
         }
         None => Box::pin(answer(client, operation, plan)).await,
     }
-}
-
-/// Makes a temporary view as the record of a session has it. Nothing else in a record is ever run.
-///
-/// # Errors
-/// What is wrong with the view by now.
-pub(super) async fn make_again(client: &Client, view: &View) -> Result<(), Fault> {
-    if temporary_view(&view.statement).is_some() {
-        return Box::pin(statement(client, &view.statement)).await.map(drop);
-    }
-    match Box::pin(understood(client, plan::work, Some(&view.plan))).await? {
-        Work::View { name: called, is_global, replaces, query } if is_plain(&query) => {
-            Box::pin(view_of_plan(client, (&called, is_global), replaces, query, view.plan.clone())).await
-        }
-        _ => Err(Fault::internal(format!("the record of the view {} has another plan", view.name))),
-    }
-}
-
-/// Whether the plan of a query may be written down: it has no code and no password.
-fn is_plain(query: &Query) -> bool {
-    query.lent.iter().all(|(_, lent)| matches!(lent, Lendable::Rows(_) | Lendable::Files(_) | Lendable::Known(_)))
 }
 
 /// Whether it may change what others see, so that it must not be done twice.
@@ -484,22 +466,6 @@ async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
     }
 }
 
-/// Notes the temporary view or table that a statement has made or dropped.
-fn note_temporary(client: &Client, text: &str) {
-    if let Some((view, stays)) = temporary(text, "view") {
-        if !stays || !client.views().contains(&view.to_lowercase()) {
-            client.add_view(&view, Vec::new());
-            client.add_source(&view, text.to_owned(), Bytes::new());
-        }
-    } else if let Some(view) = dropped_view(text) {
-        client.forget_view(&view);
-    } else if let Some((table, _)) = temporary(text, "table") {
-        client.tables().insert(table.to_lowercase(), format!("the temporary table {table}"));
-    } else if let Some(table) = dropped(text, "table") {
-        client.tables().remove(&table.to_lowercase());
-    }
-}
-
 /// Runs a statement of the engine to its end.
 ///
 /// # Errors
@@ -513,33 +479,6 @@ pub(super) async fn run(client: &Client, text: &str) -> Result<Rows, Fault> {
         }
         Answer::Done { .. } => Ok(Rows::none()),
     }
-}
-
-/// `df.createTempView(…)` and its like, whose plan the record of the session gets.
-async fn view_of_plan(
-    client: &Client,
-    (view, is_global): (&str, bool),
-    replaces: bool,
-    query: Query,
-    plan: Bytes,
-) -> Result<(), Fault> {
-    let schema = if is_global { format!("{GLOBAL}.") } else { String::new() };
-    let (called, known) = (format!("{schema}{}", name(view)), format!("{schema}{view}"));
-    let is_recorded = is_plain(&query);
-    Box::pin(create_view(client, (&called, &known), replaces, query)).await?;
-    if is_recorded {
-        client.add_source(&known, String::new(), plan);
-    }
-    Ok(())
-}
-
-/// Makes a temporary view by its name in SQL, and by the one that the session has for it.
-async fn create_view(client: &Client, (called, view): (&str, &str), replaces: bool, query: Query) -> Result<(), Fault> {
-    let lent = lend(client, query.lent).await?;
-    let replace = if replaces { "OR REPLACE " } else { "" };
-    run(client, &format!("CREATE {replace}TEMPORARY VIEW {called} AS {}", query.text)).await?;
-    client.add_view(view, lent);
-    Ok(())
 }
 
 #[cfg(test)]

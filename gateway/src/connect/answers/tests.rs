@@ -20,6 +20,7 @@ use prost::Message as _;
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
+use super::views::create_view;
 use super::*;
 use crate::connect::depth::closed;
 use crate::connect::problem::refusal;
