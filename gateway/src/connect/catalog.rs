@@ -13,7 +13,7 @@ use lake_spark_proto::data_type::Kind;
 use lake_spark_proto::{CreateTable, DataType};
 
 use super::answers::run;
-use super::client::{Client, GLOBAL};
+use super::client::Client;
 use super::columns::plain;
 use super::depth::Depth;
 use super::expressions::{dotted, type_of};
@@ -22,7 +22,7 @@ use super::problem::{no_schema, unsupported};
 use super::rows::Rows;
 use super::shown;
 use super::shown::{CATALOG, Listed, columns, comment, entry, flags, opened, rows, schemas, texts, visible};
-use super::statement::{DEFAULT, Shown, Within, fits, parts, root_schema, table};
+use super::statement::{DEFAULT, GLOBAL, Shown, Within, fits, parts, root_schema, table};
 use super::words::{literal, name};
 
 /// What one question gives.

@@ -30,7 +30,7 @@ use super::pipelines::{Graph, Stream};
 use super::record::{Record, View, has_room, view_words, without_secrets};
 use super::records::Stored;
 use super::settings::{Settings, TIME_ZONE};
-use super::statement::{DEFAULT, begins_query, root_schema};
+use super::statement::{DEFAULT, GLOBAL, begins_query, root_schema};
 use super::tables::{foreign, renamed};
 use crate::apart;
 use crate::catalog::PUBLIC;
@@ -44,9 +44,6 @@ pub(super) const IDLE: Duration = Duration::from_secs(3_600);
 const LONG_IDLE: Duration = Duration::from_secs(8 * 3_600);
 /// Operations that are remembered as in doubt. Clients send them again at once.
 const MOST_IN_DOUBT: usize = 1_000;
-
-/// The schema of global temporary views. Only their session sees them.
-pub(super) const GLOBAL: &str = "global_temp";
 
 /// One client's.
 pub(super) struct Client {
@@ -339,6 +336,11 @@ impl Client {
         let view = view.to_lowercase();
         self.sources.lock().retain(|source| source.name != view);
         self.views.lock().remove(&view).is_some()
+    }
+
+    /// Whether there is this temporary view; a global one is named with its schema.
+    pub(super) fn has_view(&self, view: &str) -> bool {
+        self.views.lock().contains_key(&view.to_lowercase())
     }
 
     /// The names of the temporary views, without the global ones.

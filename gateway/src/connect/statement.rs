@@ -10,6 +10,8 @@ use crate::catalog::PUBLIC;
 
 /// What Spark calls the schema of tables without one.
 pub(super) const DEFAULT: &str = "default";
+/// The schema of global temporary views. Only their session sees them.
+pub(super) const GLOBAL: &str = "global_temp";
 
 /// What one statement is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -107,10 +109,11 @@ pub(super) fn temporary(text: &str, kind: &str) -> Option<(String, bool)> {
     let is_made = statement.takes("create") && (!statement.takes("or") || statement.takes("replace"));
     let is_made = is_made && (statement.takes("temporary") || statement.takes("temp")) && statement.takes(kind);
     let stays = is_made && statement.takes("if") && statement.takes("not") && statement.takes("exists");
-    Some((statement.name().filter(|_| is_made)?.pop()?, stays))
+    let mut parts = statement.name().filter(|_| is_made)?;
+    Some((global(&parts).or_else(|| parts.pop())?, stays))
 }
 
-/// The view that `text` drops, if it drops one by its name alone.
+/// The view that `text` drops, if it drops one by its name alone, or a global one.
 pub(super) fn dropped_view(text: &str) -> Option<String> {
     dropped(text, "view")
 }
@@ -122,7 +125,14 @@ pub(super) fn dropped(text: &str, kind: &str) -> Option<String> {
     if is_dropped && statement.takes("if") {
         statement.takes("exists");
     }
-    statement.name().filter(|parts| is_dropped && parts.len() == 1)?.pop()
+    let mut parts = statement.name().filter(|_| is_dropped)?;
+    if parts.len() == 1 { parts.pop() } else { global(&parts) }
+}
+
+/// What a session calls a global temporary view, if these parts name one.
+fn global(parts: &[String]) -> Option<String> {
+    let [.., schema, view] = parts else { return None };
+    schema.eq_ignore_ascii_case(GLOBAL).then(|| format!("{GLOBAL}.{view}"))
 }
 
 /// A table by the parts of its name, for a session whose schema is `schema`.
@@ -400,6 +410,8 @@ mod tests {
         assert_eq!(temporary_view("create view v as select 1"), None);
         assert_eq!(temporary("create temp table if not exists t as select 1", "table"), Some(("t".to_owned(), true)));
         assert_eq!(dropped_view("drop view if exists v").as_deref(), Some("v"));
+        assert_eq!(dropped_view("drop view Global_Temp.`v`").as_deref(), Some("global_temp.v"));
+        assert_eq!(temporary_view("create temp view global_temp.v as select 1").as_deref(), Some("global_temp.v"));
         assert_eq!((dropped_view("drop view gold.v"), dropped_view("drop table v")), (None, None));
     }
 

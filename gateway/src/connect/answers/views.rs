@@ -4,11 +4,11 @@ use bytes::Bytes;
 use lake_proto::Fault;
 
 use super::{lend, run, statement, understood};
-use crate::connect::client::{Client, GLOBAL};
+use crate::connect::client::Client;
 use crate::connect::part::{Lendable, Query};
 use crate::connect::plan::{self, Work};
 use crate::connect::record::View;
-use crate::connect::statement::{dropped, dropped_view, temporary, temporary_view};
+use crate::connect::statement::{GLOBAL, dropped, dropped_view, temporary, temporary_view};
 use crate::connect::words::name;
 
 /// Makes a temporary view as the record of a session has it. Nothing else in a record is ever run.
@@ -30,7 +30,7 @@ pub(in crate::connect) async fn make_again(client: &Client, view: &View) -> Resu
 /// Notes the temporary view or table that a statement has made or dropped.
 pub(super) fn note_temporary(client: &Client, text: &str) {
     if let Some((view, stays)) = temporary(text, "view") {
-        if !stays || !client.views().contains(&view.to_lowercase()) {
+        if !stays || !client.has_view(&view) {
             client.add_view(&view, Vec::new());
             client.add_source(&view, text.to_owned(), Bytes::new());
         }

@@ -106,6 +106,28 @@ async fn the_next_gateway_goes_on_with_settings_schema_and_views_for_their_user_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_global_view_that_was_dropped_with_sql_does_not_come_back() {
+    let directory = tempfile::tempdir().unwrap();
+    let old = gateway(&directory).await;
+    let first = session(&old, "ann", "1", None).await.unwrap();
+    let ids: ArrayRef = Arc::new(Int64Array::from(vec![1]));
+    let rows = Rows::of(RecordBatch::try_from_iter([("id", ids)]).unwrap());
+    for name in ["stays", "goes"] {
+        let input = Some(plan::relation_of(rows.encoded().unwrap()));
+        let view = CreateDataFrameViewCommand { input, name: name.to_owned(), is_global: true, replace: false };
+        command(&first, CommandType::CreateDataframeView(view)).await.unwrap();
+    }
+    sql(&first, "DROP VIEW global_temp.goes").await.unwrap();
+    old.write_down(&first).await;
+
+    let new = gateway(&directory).await;
+    let second = session(&new, "ann", "1", Some(first.id.as_str())).await.unwrap();
+    assert_eq!(second.take_loss(), None);
+    assert!(second.has_view("global_temp.stays"));
+    assert!(!second.has_view("global_temp.goes"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn what_is_not_restored_is_named_once() {
     let directory = tempfile::tempdir().unwrap();
     let old = gateway(&directory).await;
