@@ -10,7 +10,21 @@ use prost::Message;
 /// Of all temporary views of a session, with the rows in them. Each change of the session writes them again.
 const MOST_VIEW_BYTES: usize = 4 << 20;
 /// A setting may have a secret when one of these is in its key, or is a parameter in its value.
-const SECRETS: [&str; 6] = ["secret", "password", "token", "credential", "access.key", "account.key"];
+const SECRETS: [&str; 11] = [
+    "secret",
+    "password",
+    "passwd",
+    "pwd",
+    "passphrase",
+    "token",
+    "credential",
+    "accesskey",
+    "accountkey",
+    "apikey",
+    "privatekey",
+];
+/// They do not count, so that `api.key`, `api_key` and `apiKey` are the same.
+const SEPARATORS: [char; 3] = ['.', '_', '-'];
 
 /// A session.
 #[derive(Clone, PartialEq, Message)]
@@ -66,7 +80,7 @@ pub(super) fn has_room(views: &[View], view: &View) -> bool {
 pub(super) fn without_secrets(settings: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let mut plain = settings.clone();
     plain.retain(|key, value| {
-        let (key, value) = (key.to_lowercase(), value.to_lowercase());
+        let (key, value) = (key.to_lowercase().replace(SEPARATORS, ""), value.to_lowercase().replace(SEPARATORS, ""));
         let has_login = value.contains("://") && value.contains('@');
         !has_login && !SECRETS.iter().any(|word| key.contains(*word) || value.contains(&format!("{word}=")))
     });
@@ -111,6 +125,10 @@ mod tests {
             ("fs.s3a.Secret.key", "1"),
             ("my.url", "sc://h/;token=ann:1"),
             ("my.db", "postgres://ann:1@h"),
+            ("fs.s3a.access.key", "1"),
+            ("my.API_KEY", "1"),
+            ("my.blob", "AccountName=a;AccountKey=1"),
+            ("my.odbc", "Uid=ann;Pwd=1"),
             ("my.table", "tokens"),
         ];
         let settings = BTreeMap::from(settings.map(|(key, value)| (key.to_owned(), value.to_owned())));
