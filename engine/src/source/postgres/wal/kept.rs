@@ -11,6 +11,7 @@ use pgwire_replication::{Lsn, ReplicationClient};
 
 use super::rows::Changes;
 use super::tunnel::Tunnel;
+use crate::Result;
 use crate::source::postgres::session::Session;
 
 /// What the last round has left open, by the names of slots. A slot that is in here is in use for everybody else.
@@ -67,5 +68,40 @@ impl Kept {
 
     pub(super) fn put(&self, slot: String, session: Session, stream: Box<Stream>) {
         self.slots.lock().insert(slot, (session, stream));
+    }
+}
+
+/// Whether the server would take a connection that acknowledges for a synchronous standby, and let its commits wait for it.
+/// A replication connection has the application name of its session.
+///
+/// # Errors
+/// The server's class.
+pub(super) async fn passes_for_standby(session: &Session) -> Result<bool> {
+    let standbys = session.value("SHOW synchronous_standby_names").await?;
+    if standbys.is_empty() {
+        return Ok(false);
+    }
+    let application = session.value("SHOW application_name").await?;
+    Ok(is_among(&application, &standbys))
+}
+
+/// `standbys` is a list such as `ANY 1 (a, "b c")`.
+fn is_among(application: &str, standbys: &str) -> bool {
+    let mut names = standbys.split([',', '(', ')', '"']).map(str::trim);
+    names.any(|name| name == "*" || name.eq_ignore_ascii_case(application))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_connection_is_a_standby_by_its_name_or_by_a_star() {
+        for standbys in ["*", "ANY 1 (*)", "lake", "a, LAKE", "FIRST 2 (a, \"lake\")"] {
+            assert!(is_among("lake", standbys), "{standbys}");
+        }
+        for standbys in ["a", "ANY 1 (lake_2, \"lake b\")"] {
+            assert!(!is_among("lake", standbys), "{standbys}");
+        }
     }
 }

@@ -10,7 +10,7 @@ use pgwire_replication::{Lsn, ReplicationClient, ReplicationConfig, ReplicationE
 use tokio_postgres::SimpleQueryMessage;
 
 use super::client::{Route, explain, is_taken, position};
-use super::kept::{Kept, Stream};
+use super::kept::{Kept, Stream, passes_for_standby};
 use super::pgoutput::{self, Value};
 use super::rows::{Changes, Clock, Holes};
 use super::slot;
@@ -149,9 +149,7 @@ impl Log {
 
     /// Leaves the sessions to the next round, after the last changes.
     pub(crate) async fn keep(mut self, kept: &Kept) -> End {
-        // Such a server takes any connection that acknowledges for a standby, and lets its commits wait for it.
-        let standbys = self.session.value("SHOW synchronous_standby_names").await;
-        let is_harmless = standbys.is_ok_and(|names| !names.contains('*'));
+        let is_harmless = matches!(passes_for_standby(&self.session).await, Ok(false));
         let Some(client) = self.client.take_if(|_| is_harmless) else { return Box::pin(self.close()).await };
         let end = self.end();
         let quiet_since = if self.rows == 0 { self.began } else { self.reached };
