@@ -1,6 +1,7 @@
 //! What is written down of a session, so that any gateway can go on with it. Pure.
 //!
-//! Others who read the warehouse see these bytes, so they never have passwords or code. Fields are added, never renumbered.
+//! Others who read the warehouse see these bytes, so they have no code and no setting that looks like a secret. Fields are added,
+//! never renumbered.
 
 use std::collections::BTreeMap;
 
