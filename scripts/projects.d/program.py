@@ -1,5 +1,6 @@
 """A short program that every client of Spark from 3.5 on can run. It writes the table that its argument names."""
 import sys
+from typing import Any
 
 from pyspark.errors import AnalysisException
 from pyspark.sql import SparkSession
@@ -18,7 +19,8 @@ def main() -> None:
     totals.write.mode("overwrite").saveAsTable(sys.argv[1])
     written = spark.table(sys.argv[1]).where(F.col("amount") > 0).orderBy("name")
     assert written.columns == ["name", "amount"], written.columns
-    assert written.toPandas().values.tolist() == [["Ana", 15], ["Bo", 7]]
+    frame: Any = written.toPandas()
+    assert frame.values.tolist() == [["Ana", 15], ["Bo", 7]]
     written.show()
     assert spark.catalog.tableExists(sys.argv[1])
     try:
