@@ -17,6 +17,9 @@
 //! node of a plan has its columns).
 //! Never here: HTTP, raft.
 
+// The future of a step holds those of all kinds of sources, and the compiler follows each to see that it is `Send`.
+#![recursion_limit = "256"]
+
 mod catalog;
 mod cheap_conditions;
 pub mod codec;
