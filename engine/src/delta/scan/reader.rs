@@ -47,7 +47,7 @@ pub(super) struct Reader {
     pub(super) layout: Arc<Layout>,
     /// Over the layout's source schema; used for pruning, never for correctness.
     pub(super) predicate: Option<Arc<dyn PhysicalExpr>>,
-    /// It is expected to be true for few rows.
+    /// It is expected to be true for few rows, and other columns are decoded for these alone.
     pub(super) leaves_few: bool,
     /// Rows wanted at most.
     pub(super) limit: Option<usize>,
@@ -160,8 +160,8 @@ impl Reader {
             let switches = Switches::of(context.session_config().options());
             // The numbers of rows are not in the file, so they cannot be looked at while it is decoded.
             let is_numbered = self.layout.row_number.is_some();
-            let leaves_few = switches.late_columns && self.leaves_few;
-            source = match !is_numbered && (leaves_few || switches.pushdown_join_filters && is_dynamic(&predicate)) {
+            source = match !is_numbered && (self.leaves_few || switches.pushdown_join_filters && is_dynamic(&predicate))
+            {
                 true => source.with_predicate(dynamic_first(&predicate)).with_pushdown_filters(true),
                 false => source.with_predicate(predicate),
             };

@@ -9,6 +9,17 @@ use datafusion::logical_expr::{BinaryExpr, Expr, Operator};
 
 /// For fewer rows than this share, columns are better decoded row by row than whole.
 const FEW: f64 = 0.1;
+/// Whole numbers that lie so far apart are taken for keys.
+const WIDTH_OF_KEYS: f64 = 10_000.0;
+
+/// Whether a condition asks for one key. `statistics` are those of the columns in `schema`.
+pub(super) fn is_lookup(conditions: &[Expr], schema: &Schema, statistics: &Statistics) -> bool {
+    let comparisons = conditions.iter().flat_map(split_conjunction).filter_map(comparison);
+    comparisons.filter(|(_, operator, _)| *operator == Operator::Eq).any(|(column, _, _)| {
+        let is_whole = schema.field_with_name(column).is_ok_and(|field| field.data_type().is_integer());
+        is_whole && bounds(column, schema, statistics).is_some_and(|(least, most)| most - least >= WIDTH_OF_KEYS)
+    })
+}
 
 /// Whether few rows are expected to be left. `statistics` are those of the columns in `schema`. What is no comparison of
 /// a column with a constant may be true for all rows.
@@ -16,18 +27,21 @@ pub(super) fn is_small(conditions: &[Expr], schema: &Schema, statistics: &Statis
     let mut ranges: BTreeMap<&str, Range> = BTreeMap::new();
     for condition in conditions.iter().flat_map(split_conjunction) {
         let Some((column, operator, constant)) = comparison(condition) else { continue };
-        let found = schema.index_of(column).ok().and_then(|index| statistics.column_statistics.get(index));
-        let bounds = found.and_then(|found| Some((found.min_value.get_value()?, found.max_value.get_value()?)));
-        let Some((Some(least), Some(most))) = bounds.map(|(least, most)| (number(least), number(most))) else {
-            continue;
-        };
+        let Some((least, most)) = bounds(column, schema, statistics) else { continue };
         let range = ranges.entry(column).or_insert(Range { width: most - least, from: least, to: most });
         match operator {
             Operator::Gt | Operator::GtEq => range.from = range.from.max(constant),
-            _ => range.to = range.to.min(constant),
+            Operator::Lt | Operator::LtEq => range.to = range.to.min(constant),
+            _ => {}
         }
     }
     ranges.values().map(Range::share).product::<f64>() < FEW
+}
+
+/// The least and the greatest value of a column.
+fn bounds(column: &str, schema: &Schema, statistics: &Statistics) -> Option<(f64, f64)> {
+    let found = statistics.column_statistics.get(schema.index_of(column).ok()?)?;
+    Some((number(found.min_value.get_value()?)?, number(found.max_value.get_value()?)?))
 }
 
 /// What is left of the values of a column.
@@ -47,7 +61,7 @@ impl Range {
 /// The column on the left, and the constant on the right.
 fn comparison(condition: &Expr) -> Option<(&str, Operator, f64)> {
     let Expr::BinaryExpr(BinaryExpr { left, op, right }) = condition else { return None };
-    if !matches!(op, Operator::Lt | Operator::LtEq | Operator::Gt | Operator::GtEq) {
+    if !matches!(op, Operator::Eq | Operator::Lt | Operator::LtEq | Operator::Gt | Operator::GtEq) {
         return None;
     }
     match (column(left), column(right)) {
@@ -89,6 +103,27 @@ mod tests {
     use datafusion::logical_expr::{col, lit};
 
     use super::*;
+
+    #[test]
+    fn only_one_of_many_whole_numbers_is_a_key() {
+        let schema = Schema::new(["id", "size"].map(|name| Field::new(name, DataType::Int64, true)).to_vec());
+        let up_to = |most| ColumnStatistics {
+            min_value: Precision::Inexact(ScalarValue::Int64(Some(1))),
+            max_value: Precision::Inexact(ScalarValue::Int64(Some(most))),
+            ..ColumnStatistics::new_unknown()
+        };
+        let statistics =
+            Statistics { column_statistics: vec![up_to(1_000_000), up_to(50)], ..Statistics::new_unknown(&schema) };
+        for (condition, expected) in [
+            (col("id").eq(lit(7_i64)), true),
+            (col("size").gt(lit(3_i64)).and(lit(7_i64).eq(col("id"))), true),
+            (col("size").eq(lit(7_i64)), false),
+            (col("id").gt(lit(7_i64)), false),
+            (col("id").eq(lit(7_i64)).or(col("size").eq(lit(7_i64))), false),
+        ] {
+            assert_eq!(is_lookup(std::slice::from_ref(&condition), &schema, &statistics), expected, "{condition}");
+        }
+    }
 
     #[test]
     fn ranges_of_several_columns_leave_few_rows_together() {

@@ -139,6 +139,15 @@ async fn few_rows_are_the_same_when_other_columns_are_decoded_for_them_alone() {
 }
 
 #[tokio::test]
+async fn a_key_is_looked_up_among_many_pages() {
+    let lake = lake(1);
+    lake.create("t", &[("n", DataType::Int64), ("s", DataType::Utf8)], &[]).await;
+    let snapshot = lake.append("t", 1, "SELECT value AS n, 'row ' || value AS s FROM generate_series(1, 60000)").await;
+    assert_eq!(lake.query(&snapshot, "SELECT s FROM t WHERE n = 43210").await, ["row 43210"]);
+    assert!(lake.query(&snapshot, "SELECT s FROM t WHERE n = 43210 AND s = 'row 1'").await.is_empty());
+}
+
+#[tokio::test]
 async fn a_limit_reads_no_more_files_than_it_needs() {
     let lake = lake(4);
     let snapshot = numbers(&lake).await;

@@ -30,6 +30,8 @@ const PARTITIONED_ROW_GROUP_BYTES: usize = 32 << 20;
 const LEAST_ROW_GROUP_BYTES: usize = 8 << 20;
 /// The part of the memory pool that one row group may have: other tasks and what feeds this one need the rest.
 const POOL_PER_ROW_GROUP: usize = 16;
+/// A page of a column without a dictionary ends at this size: a reader unpacks all of it for one row.
+const PLAIN_PAGE_BYTES: usize = 128 << 10;
 /// Parts of one file on their way to the store at once.
 const UPLOADS_PER_FILE: usize = 4;
 /// Rows encoded between two looks at the size of a file.
@@ -133,7 +135,8 @@ impl Layout {
         })?;
         let mut properties = self.properties.clone();
         for name in dictionaries::useless(rows)? {
-            properties = properties.set_column_dictionary_enabled(name.into(), false);
+            properties = properties.set_column_dictionary_enabled(name.as_str().into(), false);
+            properties = properties.set_column_data_page_size_limit(name.into(), PLAIN_PAGE_BYTES);
         }
         let config = PartitionWriterConfig::try_new(
             self.file.clone(),
