@@ -47,7 +47,9 @@ def need_programs(folder: pathlib.Path, names: list[str]) -> None:
 
 
 def has_modules(python: pathlib.Path, modules: list[str]) -> bool:
-    return python.exists() and subprocess.run([python, "-c", f"import {', '.join(modules)}"], capture_output=True).returncode == 0
+    # pyspark-client takes a program without a file for one of its own tests, and then looks for SPARK_HOME.
+    program = f"__file__ = 'modules'; import {', '.join(modules)}"
+    return python.exists() and subprocess.run([python, "-c", program], capture_output=True).returncode == 0
 
 
 def python_with(python: pathlib.Path, modules: list[str], packages: list[str]) -> None:
