@@ -6,6 +6,7 @@
     python readers.py clickhouse TABLE
 """
 import json
+import os
 import sys
 from collections.abc import Callable
 from typing import Any
@@ -75,7 +76,8 @@ CLIENTS: dict[str, Callable[[str], Any]] = {"flight": flight, "iceberg": iceberg
 def main() -> None:
     name, place = sys.argv[1:]
     CLIENTS[name](place)
-    print(json.dumps({}))
+    print(json.dumps({}), flush=True)
+    os._exit(0)  # the threads of deltalake may abort an orderly end
 
 
 if __name__ == "__main__":
