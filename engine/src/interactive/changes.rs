@@ -14,7 +14,7 @@ use lake_job::{EVERY_COLUMN, TableName};
 use lake_proto::quantity::counted;
 
 use super::statement::{PUBLIC, Reading, refused};
-use super::trees::{both, chosen, expression, given, named, of, spelled, template};
+use super::trees::{both, chosen, expression, given, named, of, qualify, spelled, template};
 use crate::catalog::Right;
 use crate::delta::keyed::decision::{OUTCOME, Outcome};
 use crate::delta::{FILE, ROW_NUMBER};
@@ -170,6 +170,31 @@ impl RowChange {
             _ => None,
         });
         updates.flatten().map(|(column, value)| (column.as_str(), value))
+    }
+
+    /// A clause of MERGE for rows without a partner has the columns of one side only. This is the statement with that side
+    /// before the names that the table has; `None` where none of them stands alone.
+    pub(super) fn qualified(&self, columns: &[Column<'_>]) -> Option<Self> {
+        let With::Source { alias: source, .. } = &self.with else { return None };
+        let names: Vec<&str> = columns.iter().map(|column| column.name).collect();
+        let mut change = self.clone();
+        let mut has_changed = false;
+        for clause in &mut change.clauses {
+            let side = match clause.kind {
+                Some(MergeClauseKind::NotMatched | MergeClauseKind::NotMatchedByTarget) => source,
+                Some(MergeClauseKind::NotMatchedBySource) => &self.alias,
+                Some(MergeClauseKind::Matched) | None => continue,
+            };
+            let values: Vec<&mut Expr> = match &mut clause.deed {
+                Deed::Update(assigned) => assigned.iter_mut().map(|(_, value)| value).collect(),
+                Deed::Insert(_, values) => values.iter_mut().collect(),
+                Deed::Delete | Deed::UpdateAll | Deed::InsertAll => Vec::new(),
+            };
+            for value in values.into_iter().chain(clause.condition.as_mut()) {
+                has_changed |= qualify(value, side, &names);
+            }
+        }
+        has_changed.then_some(change)
     }
 
     /// The query that finds the rows of a table with these columns. It gives what becomes of a row, then its new values where

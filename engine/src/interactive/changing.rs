@@ -47,7 +47,13 @@ impl Found {
         let column = |name| changes::Column { name, is_computed: computed.contains(&name) };
         let columns: Vec<_> = table.schema().fields().iter().map(|field| column(field.name().as_str())).collect();
         let query = change.query(&columns)?;
-        let planned = Box::pin(plan(context, names, &query)).await?;
+        let qualified = change.qualified(&columns).map(|change| change.query(&columns)).transpose()?;
+        let planned = Box::pin(plan(context.clone(), names, qualified.as_ref().unwrap_or(&query))).await;
+        let planned = match planned {
+            // A name may also be a unit of time, or a column that only the other side has, which is NULL.
+            Err(error) if qualified.is_some() => Box::pin(plan(context, names, &query)).await.map_err(|_| error)?,
+            planned => planned?,
+        };
         Ok(Self { planned, table, files, sight: names.sight.clone() })
     }
 

@@ -403,6 +403,27 @@ async fn a_merge_updates_inserts_and_deletes_in_one_commit() {
 }
 
 #[tokio::test]
+async fn a_row_without_a_partner_has_the_columns_of_its_own_side() {
+    for language in BOTH {
+        let client = client(language).await.with_sales().await;
+        let news = "SELECT 2 AS id, 'Bea' AS customer UNION ALL SELECT 3, 'Cy' UNION ALL SELECT 4, 'Di'";
+        client.run(&format!("CREATE TABLE gold.news AS {news}")).await;
+        let merge = |clauses: &str| format!("MERGE INTO gold.sales AS t USING gold.news AS s ON t.id = s.id {clauses}");
+        let alone = merge(
+            "WHEN NOT MATCHED AND id < 4 THEN INSERT (id, customer) VALUES (id + (SELECT max(id) FROM gold.news), customer) \
+             WHEN NOT MATCHED BY SOURCE AND id = 1 THEN UPDATE SET customer = upper(customer)",
+        );
+        assert_eq!(client.run(&alone).await, ["MERGE 2"], "{language:?}");
+        let rows = client.run("SELECT id, customer FROM gold.sales ORDER BY id").await;
+        assert_eq!(rows, ["1|ANA", "2|Bo", "7|Cy"], "{language:?}");
+        let of_table = merge("WHEN NOT MATCHED THEN INSERT (id, amount) VALUES (s.id, amount)");
+        assert_eq!(client.run(&of_table).await, ["MERGE 2"], "{language:?}");
+        let error = client.error(&merge("WHEN MATCHED THEN UPDATE SET id = id")).await;
+        assert!(error.to_string().contains("one of several tables"), "{error}");
+    }
+}
+
+#[tokio::test]
 async fn statements_at_once_that_change_one_table_all_count() {
     let client = client(Language::DataFusion).await.with_sales().await;
     let other = open(client.directory.path()).await.unwrap().session(Language::DataFusion).unwrap();

@@ -1,12 +1,15 @@
 //! Parts of SQL as the parser has them, for queries that no client has written. Pure.
 
+use std::ops::ControlFlow;
+
 use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, CaseWhen, Expr, Ident, Query, Select, SelectItem, SetExpr, Statement, TableAlias, TableFactor,
-    TableWithJoins,
+    TableWithJoins, VisitorMut,
 };
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
+use lake_job::walk::walk_mut;
 
 use crate::{EngineError, Result};
 
@@ -41,6 +44,53 @@ pub(super) fn spelled(alias: &Ident, column: &str) -> Expr {
     let is_plain = column.chars().all(is_word) && !column.starts_with(|first: char| first.is_ascii_digit());
     let column = if is_plain { Ident::new(column) } else { Ident::with_quote('"', column) };
     Expr::CompoundIdentifier(vec![alias.clone(), column])
+}
+
+/// Writes `alias` before each of these columns that stands alone; whether there was one. Subqueries and lambdas have names of
+/// their own, and stay as they are.
+pub(super) fn qualify(value: &mut Expr, alias: &Ident, columns: &[&str]) -> bool {
+    let mut visitor = Qualified { alias, columns, depth: 0, has_changed: false };
+    let _ = walk_mut(value, &mut visitor);
+    visitor.has_changed
+}
+
+struct Qualified<'a> {
+    alias: &'a Ident,
+    columns: &'a [&'a str],
+    /// The subqueries and lambdas around what is visited.
+    depth: usize,
+    has_changed: bool,
+}
+
+impl VisitorMut for Qualified<'_> {
+    type Break = ();
+
+    fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<()> {
+        self.depth += 1;
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<()> {
+        self.depth -= 1;
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_expr(&mut self, node: &mut Expr) -> ControlFlow<()> {
+        self.depth += usize::from(matches!(node, Expr::Lambda(_)));
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_expr(&mut self, node: &mut Expr) -> ControlFlow<()> {
+        self.depth -= usize::from(matches!(node, Expr::Lambda(_)));
+        if let Expr::Identifier(name) = node
+            && self.depth == 0
+            && self.columns.iter().any(|column| column.eq_ignore_ascii_case(&name.value))
+        {
+            *node = Expr::CompoundIdentifier(vec![self.alias.clone(), name.clone()]);
+            self.has_changed = true;
+        }
+        ControlFlow::Continue(())
+    }
 }
 
 /// A column of a SELECT list.
