@@ -20,7 +20,7 @@ use datafusion_pg_catalog::sql::rules::{
 };
 use lake_job::walk::{Tree, each_expression_mut, each_relation, walk, walk_mut};
 
-use super::rewrite::{call, function_name, plain_select};
+use super::rewrite::{call, function_name, plain_select, type_name};
 
 const SCHEMAS: [&str; 2] = ["pg_catalog", "information_schema"];
 /// What stands in a FROM and reads no table.
@@ -33,6 +33,9 @@ const AS_A_WHOLE: [&str; 3] = ["pg_policy", "pg_statistic_ext", "pg_publication"
 /// Lists that `datafusion-pg-catalog` has as texts.
 const LISTS_AS_TEXT: [&str; 10] =
     ["defaclacl", "fdwacl", "lanacl", "lomacl", "paracl", "proacl", "setconfig", "spcacl", "srvacl", "typacl"];
+/// Columns of `pg_type` that stand for a function. PostgreSQL shows its name and compares its id; here they have the name.
+const OF_FUNCTIONS: [&str; 8] =
+    ["typanalyze", "typinput", "typmodin", "typmodout", "typoutput", "typreceive", "typsend", "typsubscript"];
 /// The id of `pg_class`. Only its rows have comments, and their ids are those of nothing else.
 const COMMENTED: &str = "1259";
 const AGGREGATES: [&str; 9] = ["count", "max", "min", "sum", "array_agg", "string_agg", "bool_and", "bool_or", "every"];
@@ -165,6 +168,11 @@ impl VisitorMut for Subqueries {
                 let id = Box::new(Expr::Value(Value::Number(COMMENTED.to_owned(), false).with_empty_span()));
                 Some(Expr::BinaryOp { left: left.clone(), op: BinaryOperator::Eq, right: id })
             }
+            Expr::BinaryOp { left, op: BinaryOperator::Eq | BinaryOperator::NotEq, right } => {
+                by_id(left, right);
+                by_id(right, left);
+                None
+            }
             _ => None,
         };
         if let Some(changed) = changed {
@@ -180,6 +188,19 @@ fn column(expr: &Expr) -> Option<&str> {
         Expr::Identifier(name) => Some(name.value.as_str()),
         Expr::CompoundIdentifier(parts) => parts.last().map(|name| name.value.as_str()),
         _ => None,
+    }
+}
+
+/// `typreceive != 0` and `t.typreceive = p.oid`: the id of the function takes the place of its name. Without one it is 0.
+fn by_id(function: &mut Expr, other: &Expr) {
+    let is_id = match other {
+        Expr::Value(value) => matches!(value.value, Value::Number(..)),
+        Expr::Cast { data_type, .. } => matches!(type_name(data_type).as_str(), "oid" | "regproc"),
+        _ => column(other) == Some("oid"),
+    };
+    if is_id && column(function).is_some_and(|name| OF_FUNCTIONS.contains(&name)) {
+        let none = Expr::Value(Value::Number("0".to_owned(), false).with_empty_span());
+        *function = call("coalesce", vec![call("to_regproc", vec![function.clone()]), none]);
     }
 }
 
@@ -305,6 +326,22 @@ mod tests {
             ),
         ] {
             assert_eq!(rewrite(text, parsed(text)).to_string(), expected);
+        }
+    }
+
+    #[test]
+    fn the_function_of_a_type_is_compared_with_an_id_by_its_own() {
+        let types = |condition: &str| format!("SELECT 1 FROM pg_type t, pg_proc p WHERE {condition}");
+        for (condition, expected) in [
+            ("t.typreceive != 0", "coalesce(to_regproc(t.typreceive), 0) <> 0"),
+            ("p.oid = t.typreceive", "p.oid = coalesce(to_regproc(t.typreceive), 0)"),
+            ("t.typinput = 'array_in'::regproc", "coalesce(to_regproc(t.typinput), 0) = 'array_in'::regproc"),
+            ("t.typreceive::TEXT <> 'array_recv'", "t.typreceive::TEXT <> 'array_recv'"),
+            ("t.typsend = p.proname", "t.typsend = p.proname"),
+            ("t.typelem = 0", "t.typelem = 0"),
+        ] {
+            let text = types(condition);
+            assert_eq!(rewrite(&text, parsed(&text)).to_string(), types(expected));
         }
     }
 

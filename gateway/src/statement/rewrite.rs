@@ -223,7 +223,8 @@ fn of_named(expr: &Expr, data_type: &DataType) -> Option<Expr> {
     TEXTS.contains(&target.as_str()).then(|| call(write, vec![inner.as_ref().clone()]))
 }
 
-fn type_name(data_type: &DataType) -> String {
+/// In lower case, and without `pg_catalog`.
+pub(super) fn type_name(data_type: &DataType) -> String {
     let name = data_type.to_string().to_lowercase();
     name.strip_prefix("pg_catalog.").map(str::to_owned).unwrap_or(name)
 }
