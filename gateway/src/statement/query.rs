@@ -174,6 +174,14 @@ mod tests {
     }
 
     #[test]
+    fn an_empty_comment_is_none() {
+        for empty in ["''", "$a$$a$"] {
+            let text = format!("COMMENT ON COLUMN gold.t.id IS {empty}");
+            assert_eq!(rewritten(&text), "COMMENT ON COLUMN gold.t.id IS NULL");
+        }
+    }
+
+    #[test]
     fn parameters_have_the_types_that_were_declared() {
         let text = "SELECT $1 AS a, $2 AS b, $3 AS c FROM t WHERE a = ANY($4)";
         let types = [Some(Type::INT8), None, Some(Type::TEXT), Some(Type::INT4_ARRAY)];

@@ -61,6 +61,10 @@ pub(crate) fn with_rules(statement: Statement) -> Statement {
 
 /// Our own.
 pub(crate) fn rewrite(statement: &mut Statement) {
+    // To PostgreSQL an empty comment is none.
+    if let Statement::Comment { comment, .. } = statement {
+        *comment = comment.take().filter(|text| !text.is_empty());
+    }
     let _ = walk_mut(statement, &mut Rewriter);
 }
 
