@@ -3,12 +3,13 @@
 //! Rooms: [`pieces`] (the statements of a message), [`place`] (where in the text something stands), [`words`] (tokens one by
 //! one), [`commands`] (what concerns the connection alone, such as SET and BEGIN), [`cursors`], [`copy`], [`query`] (SQL as
 //! the engine takes it), [`rewrite`] and [`catalog_rules`] (what PostgreSQL writes otherwise), [`naming`] (columns without a
-//! name).
+//! name), [`integers`] (the types of whole numbers in an answer).
 
 pub(crate) mod catalog_rules;
 pub(crate) mod commands;
 pub(crate) mod copy;
 pub(crate) mod cursors;
+pub(crate) mod integers;
 pub(crate) mod naming;
 pub(crate) mod pieces;
 pub(crate) mod place;

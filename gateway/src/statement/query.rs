@@ -9,7 +9,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use lake_job::walk::each_expression;
 use pgwire::api::Type;
 
-use super::{catalog_rules, naming, place, rewrite};
+use super::{catalog_rules, integers, naming, place, rewrite};
 use crate::problem::Problem;
 
 /// Functions that look into the list of tables and schemas, or into rights to them.
@@ -62,6 +62,7 @@ pub(crate) fn sql(text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]
     let mut statement = if is_of_catalog { catalog_rules::rewrite(text, statement) } else { statement };
     rewrite::rewrite(&mut statement);
     rewrite::with_types(&mut statement, types);
+    integers::cast(&mut statement);
     let needs_listing = !is_of_catalog && looks_into_listing(&statement);
     Ok(Sql { statement: rewrite::with_rules(statement), names, types: parameters, needs_listing })
 }
@@ -171,6 +172,11 @@ mod tests {
         ] {
             assert_eq!(rewritten(text), expected);
         }
+    }
+
+    #[test]
+    fn a_number_keeps_its_name_when_it_gets_its_type() {
+        assert_eq!(rewritten("SELECT 1"), "SELECT CAST(1 AS INTEGER) AS \"?column?\"");
     }
 
     #[test]
