@@ -61,6 +61,10 @@ pub(crate) fn with_rules(statement: Statement) -> Statement {
 
 /// Our own.
 pub(crate) fn rewrite(statement: &mut Statement) {
+    // To PostgreSQL an empty comment is none.
+    if let Statement::Comment { comment, .. } = statement {
+        *comment = comment.take().filter(|text| !text.is_empty());
+    }
     let _ = walk_mut(statement, &mut Rewriter);
 }
 
@@ -223,7 +227,8 @@ fn of_named(expr: &Expr, data_type: &DataType) -> Option<Expr> {
     TEXTS.contains(&target.as_str()).then(|| call(write, vec![inner.as_ref().clone()]))
 }
 
-fn type_name(data_type: &DataType) -> String {
+/// In lower case, and without `pg_catalog`.
+pub(super) fn type_name(data_type: &DataType) -> String {
     let name = data_type.to_string().to_lowercase();
     name.strip_prefix("pg_catalog.").map(str::to_owned).unwrap_or(name)
 }
