@@ -35,14 +35,17 @@ pub(super) async fn create(stores: &Arc<Stores>, location: &Url, table: &NewTabl
     if let Some(existing) = DeltaTable::open(stores, location).await? {
         return agreeing(existing, &schema, table);
     }
-    let body = draft(&schema, table)?.encode()?;
+    let id = uuid::Uuid::new_v4().to_string();
+    let body = draft(&id, &schema, table)?.encode()?;
     let root = stores.rooted(location)?;
     warn_of_names(&schema, &table.name);
     for attempt in 0..ATTEMPTS {
         let answer = put(root.as_ref(), 0, body.clone()).await;
         // Whatever was said: what is there counts.
         if let Some(created) = DeltaTable::open(stores, location).await? {
-            return agreeing(created, &schema, table);
+            // Others may have been first, or have committed since.
+            let is_our_entry = created.version() == 0 && created.id() == id.as_str();
+            return agreeing(if is_our_entry { created.blank() } else { created }, &schema, table);
         }
         match answer {
             Put::Doubtful(error) if !error.is_transient() || attempt + 1 == ATTEMPTS => {
@@ -122,12 +125,12 @@ pub(super) fn check_layout(schema: &SchemaRef, table: &NewTable) -> Result<()> {
     }
 }
 
-fn draft(schema: &SchemaRef, table: &NewTable) -> Result<Draft> {
+fn draft(id: &str, schema: &SchemaRef, table: &NewTable) -> Result<Draft> {
     let protocol = Protocol::for_new(schema, &table.properties);
     let kernel: StructType = schema.as_ref().try_into_kernel()?;
     let wrong = |error: serde_json::Error| EngineError::internal(error.to_string());
     let metadata = json!({
-        "id": uuid::Uuid::new_v4().to_string(),
+        "id": id,
         "name": table.name,
         "format": { "provider": "parquet", "options": {} },
         "schemaString": serde_json::to_string(&kernel).map_err(wrong)?,

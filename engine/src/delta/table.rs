@@ -82,6 +82,8 @@ struct Inner {
     partition_by: Vec<String>,
     /// What the next commit has to say so that the table is as it is here; `None` when the log says it.
     reshaping: Option<Reshaping>,
+    /// Its log is known to have no files and no transactions, so that it is not read for them.
+    is_blank: bool,
     files: OnceCell<Arc<[LiveFile]>>,
     /// Of these files.
     statistics: KnownStatistics,
@@ -213,10 +215,16 @@ impl Snapshot {
             properties,
             partition_by,
             reshaping: None,
+            is_blank: false,
             files: OnceCell::new(),
             statistics: KnownStatistics::default(),
         };
         Ok(Self { inner: Arc::new(inner) })
+    }
+
+    /// The same for the writer of its only entry, which has neither files nor transactions.
+    pub(super) fn blank(self) -> Self {
+        Self { inner: Arc::new(Inner { is_blank: true, ..Arc::unwrap_or_clone(self.inner) }) }
     }
 
     /// What the next commit has to say so that the table is as it is here; `None` when the log says it.
@@ -333,6 +341,9 @@ impl Snapshot {
     /// # Errors
     /// The store's class.
     pub async fn txn_version(&self, app_id: &str) -> Result<Option<i64>> {
+        if self.inner.is_blank {
+            return Ok(None);
+        }
         let app_id = app_id.to_owned();
         let last = self.ask(move |kernel, engine| kernel.get_app_id_version(&app_id, engine)).await?;
         Ok(last.filter(|version| *version >= 0))

@@ -55,6 +55,9 @@ impl Snapshot {
     /// What the kernel's replay of the log gives, a row for each live file. It is not asked for partition columns: their
     /// values would be parsed, and those from before a type was widened do not parse.
     fn replayed(&self) -> Result<BoxStream<'static, DeltaResult<RecordBatch>>> {
+        if self.inner.is_blank {
+            return Ok(futures::stream::empty::<DeltaResult<RecordBatch>>().boxed());
+        }
         let (schema, partition_by) = (self.inner.kernel.schema(), self.inner.kernel.metadata().partition_columns());
         let in_files = schema.fields().map(|field| field.name()).filter(|name| !partition_by.contains(name));
         let in_files = schema.project(&in_files.collect::<Vec<_>>()).map_err(DeltaTableError::from)?;

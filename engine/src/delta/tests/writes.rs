@@ -263,6 +263,23 @@ async fn creating_twice_is_one_table_and_a_different_one_conflicts() {
 }
 
 #[tokio::test]
+async fn the_maker_of_a_table_does_not_read_its_log_to_find_it_empty() {
+    let lake = lake(1);
+    let columns = [("id", DataType::Int64)];
+    let made = lake.create("t", &columns, &[]).await;
+    let opened = lake.open("t").await;
+    std::fs::remove_dir_all(lake.path("t")).unwrap();
+    assert!(opened.live_files().await.is_err());
+    assert!(made.live_files().await.unwrap().is_empty());
+    assert_eq!(made.txn_version("lake/job/t").await.unwrap(), None);
+
+    lake.create("u", &columns, &[]).await;
+    lake.append("u", 1, "SELECT CAST(7 AS BIGINT) AS id").await;
+    let made_again = lake.create("u", &columns, &[]).await;
+    assert_eq!(made_again.live_files().await.unwrap().len(), 1);
+}
+
+#[tokio::test]
 async fn columns_with_statistics_must_be_columns_of_the_table() {
     let lake = lake(1);
     let inner = DataType::Struct(vec![Field::new("city", DataType::Utf8, true)].into());
