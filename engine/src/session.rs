@@ -147,6 +147,12 @@ pub fn session(config: SessionConfig, runtime: Arc<RuntimeEnv>, stores: Arc<Stor
     session_at(config, runtime, stores, Utc::now())
 }
 
+/// Builds a session and drops it. The first one of a process makes the functions that all share and brings their code into
+/// memory, which a process that is waiting for something else can have done by then. Blocks its thread.
+pub fn warm_up() {
+    drop(session(cluster_config(1), Arc::new(RuntimeEnv::default()), Arc::new(Stores::default())));
+}
+
 /// A session for planning and, in local mode, running, in which `now()` and its like give `moment` in every query.
 pub fn session_at(
     config: SessionConfig,

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use lake_engine::driver::{DriverArgs, Python, Stop, run_attached};
+use lake_engine::session;
 use lake_engine::stores::Guard;
 use lake_proto::host::allow_huge_pages;
 use lake_proto::v1::LaunchDriver;
@@ -126,6 +127,8 @@ pub fn read(arguments: Vec<String>) -> Command {
 /// # Errors
 /// What the driver ended with; `cancelled` after SIGTERM or SIGINT, `unavailable` when the worker is gone.
 pub async fn run(command: Command) -> Result<(), Fault> {
+    // Beside the handshake and the first call. Nothing waits for it, and nothing depends on it.
+    drop(tokio::task::spawn_blocking(session::warm_up));
     let failed = |error: std::io::Error| {
         Fault::new(ErrorClass::Internal, "signals", format!("cannot listen for signals: {error}"))
     };
