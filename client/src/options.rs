@@ -261,6 +261,13 @@ impl Options {
     pub fn log_filter(&self) -> &str {
         self.log_level.as_deref().unwrap_or(if self.verbose { LOG_FILTER } else { QUIET_LOG_FILTER })
     }
+
+    /// Whether this process may plan queries or read rows itself.
+    pub(crate) fn runs_engine(&self) -> bool {
+        let looks_at_job = self.dry_run || self.upgrade || self.verify || self.test;
+        let looks_at_tables = self.backfill.is_some() || !self.show.is_empty();
+        self.job.is_some() && (self.deploy_mode != DeployMode::Cluster || looks_at_job || looks_at_tables)
+    }
 }
 
 /// What standard error can show.
@@ -380,6 +387,27 @@ mod tests {
     #[test]
     fn the_definition_is_consistent() {
         <Options as clap::CommandFactory>::command().debug_assert();
+    }
+
+    #[test]
+    fn the_engine_runs_here_unless_all_is_left_to_the_cluster() {
+        for (line, expected) in [
+            ("job.toml", false),
+            ("job.toml --no-wait", false),
+            ("job.toml --schedule", false),
+            ("--list --deploy-mode local", false),
+            ("job.toml --deploy-mode local", true),
+            ("job.toml --deploy-mode client", true),
+            ("job.toml --dry-run", true),
+            ("job.toml --upgrade", true),
+            ("job.toml --verify", true),
+            ("job.toml --test", true),
+            ("job.toml --backfill day=1,2", true),
+            ("job.toml --show a.b", true),
+        ] {
+            let words: Vec<&str> = line.split_whitespace().collect();
+            assert_eq!(parse(&words).unwrap().runs_engine(), expected, "{line}");
+        }
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::Parser;
+use lake_proto::host::{allow_huge_pages, refuse_huge_pages};
 use lake_proto::program::STACK_BYTES;
 use lake_proto::{ERROR_LOG_FILTER, ErrorClass, Fault};
 use lake_telemetry::{LogFormat, Settings};
@@ -13,6 +14,9 @@ use crate::command::{ControllerOptions, InitOptions, SqlOptions, TableOptions, i
 use crate::command::{TokenOptions, report_failure, say};
 use crate::options::{Options, Output};
 use crate::spark;
+
+/// Beside the main one, in a process that only speaks to masters.
+const CONNECTION_THREADS: usize = 1;
 
 /// Runs the program with these arguments, the first of which is its name.
 pub fn main(arguments: Vec<OsString>) -> ExitCode {
@@ -24,6 +28,8 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
     {
         return init("lake-submit init", options, &in_shell(program));
     }
+    // Before it is known whether the engine runs here: reading the command line takes memory, too.
+    refuse_huge_pages();
     if let [program, verb, options @ ..] = arguments.as_slice()
         && !spark::is_spark(program)
         && is_verb("token", verb)
@@ -45,7 +51,13 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
     }
     let options = Options::parse_from(arguments);
     let log_filter = options.log_filter().to_owned();
-    run(&log_filter, || crate::run(options))
+    let threads = if options.runs_engine() {
+        allow_huge_pages();
+        None
+    } else {
+        Some(CONNECTION_THREADS)
+    };
+    run_on(threads, &log_filter, || crate::run(options))
 }
 
 /// Writes a first job: `lake init`. `name` is what help calls it, `submit` the command that submits a job, as a shell takes
@@ -85,14 +97,26 @@ fn is_verb(verb: &str, word: &str) -> bool {
 
 /// Does the work on a runtime that is made for it and gives its exit code.
 fn run<F: Future<Output = u8>>(log_filter: &str, work: impl FnOnce() -> F + Send + 'static) -> ExitCode {
+    run_on(None, log_filter, work)
+}
+
+/// As [`run`], with so many threads for tasks; `None` is one for each core.
+fn run_on<F: Future<Output = u8>>(
+    threads: Option<usize>,
+    log_filter: &str,
+    work: impl FnOnce() -> F + Send + 'static,
+) -> ExitCode {
     let settings = Settings { service: "lake-submit", format: LogFormat::Text, filter: log_filter };
     let _telemetry = match lake_telemetry::start(&settings) {
         Ok(telemetry) => telemetry,
         Err(fault) => return refused(fault),
     };
     let main = std::thread::Builder::new().name("main".to_owned()).stack_size(STACK_BYTES).spawn(move || {
-        let runtime =
-            tokio::runtime::Builder::new_multi_thread().enable_all().thread_stack_size(STACK_BYTES).build()?;
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        if let Some(threads) = threads {
+            builder.worker_threads(threads);
+        }
+        let runtime = builder.enable_all().thread_stack_size(STACK_BYTES).build()?;
         let code = runtime.block_on(work());
         // A cancelled query may still hold threads; the process does not wait for them. Nor does it detach them, as a
         // shutdown in the background does: glibc 2.36 touches the stack of a thread that ends meanwhile, and a stack of
