@@ -43,6 +43,14 @@ impl Client {
         Self { masters: self.masters.by(way), ..self }
     }
 
+    /// Opens the connection that the next call would open.
+    ///
+    /// # Errors
+    /// `unavailable` when no master answers in time; `denied` when it is not the expected cluster.
+    pub(crate) async fn connect(&self) -> Result<(), Fault> {
+        self.masters.reach().await.map(drop)
+    }
+
     /// Sends a submission. A repeat with the same id and content is answered with the same driver.
     ///
     /// # Errors

@@ -3,6 +3,7 @@
 //! Standard output gets data only: the driver's id with `--no-wait`, tables with `--show`, the document with
 //! `--output json`. Everything else goes to standard error.
 
+mod connecting;
 mod here;
 mod last_word;
 mod upgrade;
@@ -19,8 +20,9 @@ use tracing::field::Empty;
 use tracing::{Instrument, Span};
 use uuid::Uuid;
 
+use self::connecting::Connecting;
 use self::last_word::LastWord;
-use super::{client, load, print, print_either, say};
+use super::{load, print, print_either, say};
 use crate::client::Client;
 use crate::engine;
 use crate::options::{DeployMode, Options, Output, Terminal};
@@ -38,6 +40,7 @@ pub(super) async fn run(options: &Options) -> u8 {
     let mut run = Run {
         options,
         last_word,
+        connecting: None,
         signals: Signals::default(),
         outcome: Outcome::before(options),
         order: Order::default(),
@@ -55,6 +58,8 @@ type Reports = BTreeMap<String, StepProgress>;
 struct Run<'a> {
     options: &'a Options,
     last_word: LastWord,
+    /// Until the job is submitted.
+    connecting: Option<Connecting>,
     /// Caught when the job begins.
     signals: Signals,
     outcome: Outcome,
@@ -130,6 +135,12 @@ fn check_usage(options: &Options) -> Result<(), Fault> {
     }
 }
 
+/// Whether the job is submitted once it has been read.
+fn is_for_masters(options: &Options) -> bool {
+    let is_only_looked_at = options.upgrade || options.verify || options.dry_run;
+    options.deploy_mode != DeployMode::Local && !is_only_looked_at
+}
+
 /// What goes with a job that keeps running. What is read again and again is named.
 fn check_rounds(options: &Options, pipeline: &Pipeline) -> Result<(), Fault> {
     if !options.show.is_empty() {
@@ -176,6 +187,7 @@ impl Run<'_> {
     async fn job(&mut self) -> Result<(), Failed> {
         let options = self.options;
         check_usage(options)?;
+        self.connecting = is_for_masters(options).then(|| Connecting::begin(options));
         let pipeline = load::pipeline(options)?;
         for table in &options.show {
             check_table(&pipeline, table)?;
@@ -265,11 +277,12 @@ impl Run<'_> {
         let options = self.options;
         let id = options.submission_id.unwrap_or_else(Uuid::now_v7).to_string();
         self.outcome.submission_id = Some(id.clone());
-        let client = client(options)?;
+        let connecting = self.connecting.take().unwrap_or_else(|| Connecting::begin(options));
         let mut submission = request(options, pipeline, id)?;
         if let Some(json) = load::written(options, pipeline).and_then(|job| serde_json::to_vec(&job).ok()) {
             submission.pipeline = attached(&submission.pipeline, &json).into();
         }
+        let client = connecting.client().await?;
         let answer = client.submit(submission).await?;
         self.outcome.submitted(&answer);
         Ok((client, answer))
@@ -384,6 +397,16 @@ mod tests {
             has_older_language(&lake_job::parse("job.toml", &text, &options, &|_| Err(String::new())).unwrap())
         };
         assert_eq!(["", "version = 1", "version = 2"].map(is_named), [true, true, false]);
+    }
+
+    #[test]
+    fn masters_are_left_alone_when_nothing_is_submitted() {
+        let connects = |line: &str| {
+            let words = ["lake-submit", "job.toml"].into_iter().chain(line.split_whitespace());
+            is_for_masters(&<Options as clap::Parser>::try_parse_from(words).unwrap())
+        };
+        assert_eq!(["", "--no-wait", "--deploy-mode client"].map(connects), [true; 3]);
+        assert_eq!(["--deploy-mode local", "--dry-run", "--upgrade", "--verify"].map(connects), [false; 4]);
     }
 
     #[test]

@@ -1,0 +1,65 @@
+//! The connection to the masters, which is opened on another thread while the job is read. Edge.
+//!
+//! Its failure is reported only when the job is submitted: what is wrong with the job comes first, and at once.
+
+use lake_proto::Fault;
+use tokio::task::JoinSet;
+
+use crate::client::Client;
+use crate::command::client;
+use crate::options::Options;
+
+/// A client that is on its way to a master. It gives up when it is dropped.
+pub(super) struct Connecting(JoinSet<Result<Client, Fault>>);
+
+impl Connecting {
+    /// Begins at once. No call is made.
+    pub(super) fn begin(options: &Options) -> Self {
+        let mut task = JoinSet::new();
+        task.spawn(connected(options.clone()));
+        Self(task)
+    }
+
+    /// Waits until the connection is open.
+    ///
+    /// # Errors
+    /// Those of the masters' URL and of the token; as [`Client::connect`].
+    pub(super) async fn client(mut self) -> Result<Client, Fault> {
+        let ended = self.0.join_next().await.and_then(Result::ok);
+        ended.unwrap_or_else(|| Err(Fault::internal("the search for a master has ended without an answer")))
+    }
+}
+
+async fn connected(options: Options) -> Result<Client, Fault> {
+    let masters = client(&options)?;
+    masters.connect().await?;
+    Ok(masters)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use clap::Parser;
+    use tokio::net::TcpListener;
+    use tokio::time::timeout;
+
+    use super::*;
+
+    fn options(master: &str) -> Options {
+        Options::try_parse_from(["lake-submit", "job.toml", "--master", master]).unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_master_is_reached_before_its_client_is_asked_for() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let _connecting = Connecting::begin(&options(&format!("lake://{}", listener.local_addr().unwrap())));
+        timeout(Duration::from_secs(30), listener.accept()).await.unwrap().unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_failure_is_kept_until_the_client_is_asked_for() {
+        let failure = Connecting::begin(&options("no-url")).client().await.err();
+        assert_eq!(failure.unwrap().code, "master-url");
+    }
+}
