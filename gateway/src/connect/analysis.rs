@@ -16,6 +16,7 @@ use lake_spark_proto::analyze_plan_response::{
 use super::answers::{columns, explanation, is_streaming, written};
 use super::client::Client;
 use super::columns::{of_row, of_value, tree, unreadable};
+use super::plan::{is_local, number_of};
 use super::problem::unsupported;
 use super::rows::Rows;
 use super::statement::columns_of;
@@ -26,6 +27,10 @@ const VERSION: &str = "4.0.0";
 const SAME: &str = "SAME TEXT AS ABOVE";
 /// A `StorageLevel` of Spark that keeps nothing, and has one replica.
 const NOT_STORED: &[u8] = &[0x28, 1];
+/// No `StorageLevel` is longer.
+const MOST_LEVEL_BYTES: usize = 32;
+/// Data frames of a session whose levels are remembered.
+const MOST_PERSISTED: usize = 10_000;
 
 /// What one request gives.
 ///
@@ -44,27 +49,31 @@ pub(super) async fn answer(client: &Client, asked: Option<Analyze>) -> Result<An
             Analysis::TreeString(TreeString { tree_string: cut(&tree(&columns), depth) })
         }
         Some(Analyze::Explain(asked)) => {
-            let is_whole = matches!(
-                ExplainMode::try_from(asked.explain_mode),
-                Ok(ExplainMode::Extended | ExplainMode::Codegen | ExplainMode::Cost)
-            );
+            let mode = ExplainMode::try_from(asked.explain_mode).unwrap_or(ExplainMode::Simple);
             let plans = explained(&Box::pin(explanation(client, asked.plan)).await?)?;
-            let text = sections(&plans, is_whole);
+            let text = sections(&plans, mode);
             Analysis::Explain(Explain { explain_string: text })
         }
         Some(Analyze::DdlParse(asked)) => {
             Analysis::DdlParse(DdlParse { parsed: Some(parsed(client, &asked.ddl_string).await?) })
         }
-        Some(Analyze::IsLocal(_)) => Analysis::IsLocal(IsLocal { is_local: false }),
+        Some(Analyze::IsLocal(asked)) => Analysis::IsLocal(IsLocal { is_local: is_local(asked.plan.as_ref())? }),
         Some(Analyze::IsStreaming(asked)) => {
             let is_streaming = Box::pin(is_streaming(client, asked.plan)).await?;
             Analysis::IsStreaming(IsStreaming { is_streaming })
         }
-        // Each query reads its tables anew, which is right, if not faster.
-        Some(Analyze::Persist(_)) => Analysis::Persist(Persist {}),
-        Some(Analyze::Unpersist(_)) => Analysis::Unpersist(Unpersist {}),
-        Some(Analyze::GetStorageLevel(_)) => {
-            Analysis::GetStorageLevel(GetStorageLevel { storage_level: Some(Bytes::from_static(NOT_STORED)) })
+        Some(Analyze::Persist(asked)) => {
+            note_level(client, asked.relation.as_ref(), asked.storage_level.as_deref())?;
+            Analysis::Persist(Persist {})
+        }
+        Some(Analyze::Unpersist(asked)) => {
+            note_level(client, asked.relation.as_ref(), None)?;
+            Analysis::Unpersist(Unpersist {})
+        }
+        Some(Analyze::GetStorageLevel(asked)) => {
+            let level = number_of(asked.relation.as_ref())?.and_then(|number| client.persisted().get(&number).cloned());
+            let storage_level = level.or(Some(Bytes::from_static(NOT_STORED)));
+            Analysis::GetStorageLevel(GetStorageLevel { storage_level })
         }
         Some(Analyze::InputFiles(_)) => Analysis::InputFiles(InputFiles { files: Vec::new() }),
         Some(Analyze::SameSemantics(asked)) => {
@@ -79,6 +88,22 @@ pub(super) async fn answer(client: &Client, asked: Option<Analyze>) -> Result<An
         }
         _ => return Err(unsupported("this question about a data frame", "look at it with spark.sql(…)")),
     })
+}
+
+/// Notes the level that a program wants for a data frame, or that it wants none. Programs ask for it, as in `df.is_cached`. No
+/// rows are kept: each query reads its tables anew, which is right, if not faster.
+fn note_level(client: &Client, relation: Option<&Bytes>, level: Option<&[u8]>) -> Result<(), Fault> {
+    let Some(number) = number_of(relation)? else { return Ok(()) };
+    let mut persisted = client.persisted();
+    persisted.remove(&number);
+    if let Some(level) = level.filter(|level| level.len() <= MOST_LEVEL_BYTES) {
+        if persisted.len() >= MOST_PERSISTED {
+            persisted.pop_first();
+        }
+        // A part of the request would keep all of it in memory.
+        persisted.insert(number, Bytes::copy_from_slice(level));
+    }
+    Ok(())
 }
 
 /// The kinds of the plans of a query, and the plans.
@@ -99,16 +124,21 @@ fn explained(rows: &Rows) -> Result<Vec<(String, String)>, EngineError> {
     Ok(plans)
 }
 
-/// The plans below the titles that Spark gives them; all of them, or what runs.
-fn sections(plans: &[(String, String)], is_whole: bool) -> String {
-    let titles = [
-        ("initial_logical_plan", "Parsed Logical Plan"),
-        ("analyzed_logical_plan", "Analyzed Logical Plan"),
-        ("logical_plan", "Optimized Logical Plan"),
-        ("physical_plan", "Physical Plan"),
-    ];
+/// The plans below the titles that Spark gives them, as far as the mode has them.
+fn sections(plans: &[(String, String)], mode: ExplainMode) -> String {
+    let (optimized, physical) = (("logical_plan", "Optimized Logical Plan"), ("physical_plan", "Physical Plan"));
+    let titles = match mode {
+        ExplainMode::Extended | ExplainMode::Codegen => vec![
+            ("initial_logical_plan", "Parsed Logical Plan"),
+            ("analyzed_logical_plan", "Analyzed Logical Plan"),
+            optimized,
+            physical,
+        ],
+        ExplainMode::Cost => vec![optimized, physical, ("physical_plan_with_stats", "Statistics")],
+        _ => vec![physical],
+    };
     let mut text = String::new();
-    for (kind, title) in titles.into_iter().filter(|(kind, _)| is_whole || *kind == "physical_plan") {
+    for (kind, title) in titles {
         if let Some((_, plan)) = plans.iter().rev().find(|(other, _)| other == kind) {
             text.push_str(&format!("== {title} ==\n{plan}\n\n"));
         }
@@ -142,9 +172,12 @@ mod tests {
     fn plans_have_the_titles_of_spark() {
         let plan = |kind: &str, text: &str| (kind.to_owned(), text.to_owned());
         let plans = [plan("initial_logical_plan", "a"), plan("logical_plan", "b"), plan("physical_plan", "c")];
-        assert_eq!(sections(&plans, false), "== Physical Plan ==\nc\n\n");
+        assert_eq!(sections(&plans, ExplainMode::Simple), "== Physical Plan ==\nc\n\n");
         let expected = "== Parsed Logical Plan ==\na\n\n== Optimized Logical Plan ==\nb\n\n== Physical Plan ==\nc\n\n";
-        assert_eq!(sections(&plans, true), expected);
+        assert_eq!(sections(&plans, ExplainMode::Extended), expected);
+        let plans =
+            [plan("initial_logical_plan", "a"), plan("logical_plan", "b"), plan("physical_plan_with_stats", "d")];
+        assert_eq!(sections(&plans, ExplainMode::Cost), "== Optimized Logical Plan ==\nb\n\n== Statistics ==\nd\n\n");
     }
 
     #[test]

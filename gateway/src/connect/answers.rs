@@ -26,7 +26,7 @@ use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePla
 pub(super) use self::views::make_again;
 use self::views::{note_temporary, view_of_plan};
 use super::client::{Client, Lent};
-use super::columns::{described, of_row, plain_columns, unreadable};
+use super::columns::{described, of_row, plain_columns, unreadable, with_metadata};
 use super::files::Reading;
 use super::observed::Observations;
 use super::operation::Operation;
@@ -381,7 +381,8 @@ pub(super) async fn columns(client: &Client, plan: Option<Bytes>) -> Result<Sche
     };
     // The rows of the client have to be there until it is planned.
     let _lent = lend(client, query.lent).await?;
-    client.columns(&query.text).await
+    let columns = client.columns(&query.text).await?;
+    Ok(with_metadata(&columns, &query.metadata))
 }
 
 /// Whether a data frame gives only what is new.
@@ -481,5 +482,7 @@ pub(super) async fn run(client: &Client, text: &str) -> Result<Rows, Fault> {
     }
 }
 
+#[cfg(test)]
+mod frame_tests;
 #[cfg(test)]
 mod tests;

@@ -140,6 +140,7 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         }
         CatType::ClearCache(_) => {
             client.cached().clear();
+            client.persisted().clear();
             Ok(Rows::none())
         }
         CatType::RefreshTable(_)

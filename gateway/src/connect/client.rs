@@ -74,6 +74,8 @@ pub(super) struct Client {
     named_functions: Mutex<BTreeMap<String, Lent>>,
     /// Tables that programs want to be kept in memory.
     cached: Mutex<BTreeSet<String>>,
+    /// The same of data frames, by the numbers that the client has for them, each with Spark's `StorageLevel`.
+    persisted: Mutex<BTreeMap<i64, Bytes>>,
     /// What the program has said of its pipeline.
     pipeline: Mutex<Option<Graph>>,
     /// Queries of the program that go on, by the ids of their runs.
@@ -120,6 +122,7 @@ impl Client {
             in_doubt: Mutex::default(),
             named_functions: Mutex::default(),
             cached: Mutex::default(),
+            persisted: Mutex::default(),
             pipeline: Mutex::default(),
             streams: Mutex::default(),
             operations: Mutex::default(),
@@ -354,6 +357,10 @@ impl Client {
 
     pub(super) fn cached(&self) -> MutexGuard<'_, BTreeSet<String>> {
         self.cached.lock()
+    }
+
+    pub(super) fn persisted(&self) -> MutexGuard<'_, BTreeMap<i64, Bytes>> {
+        self.persisted.lock()
     }
 
     /// The names of all functions.

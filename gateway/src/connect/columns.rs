@@ -12,6 +12,9 @@ use serde_json::Value;
 
 use super::depth::closed;
 
+/// The key under which a field of Arrow has the metadata of Spark's column.
+const METADATA: &str = "lake.spark.metadata";
+
 /// What Spark has as the type of a column: others become the one that holds all their values.
 pub(super) fn plain(kind: &DataType) -> DataType {
     match kind {
@@ -52,7 +55,30 @@ pub(super) fn plain_columns(columns: &Schema) -> SchemaRef {
 
 /// Columns as Spark's type of a row, in the bytes of its message.
 pub(super) fn of_row(columns: &Schema) -> Bytes {
-    of_value(&DataType::Struct(columns.fields().clone()))
+    closed(&SparkType { kind: Some(of_fields(columns.fields())) })
+}
+
+/// The same columns with the metadata that a program has given them, by their places.
+pub(super) fn with_metadata(columns: &Schema, metadata: &[Option<String>]) -> SchemaRef {
+    let mut fields: Vec<FieldRef> = columns.fields().iter().cloned().collect();
+    for (field, json) in fields.iter_mut().zip(metadata) {
+        if let Some(json) = json {
+            let mut all = field.metadata().clone();
+            all.insert(METADATA.to_owned(), json.clone());
+            *field = Arc::new(Field::clone(field).with_metadata(all));
+        }
+    }
+    Arc::new(Schema::new(fields))
+}
+
+fn of_fields(fields: &Fields) -> Kind {
+    let field = |field: &FieldRef| kinds::StructField {
+        name: field.name().clone(),
+        data_type: Some(of_value(field.data_type())),
+        nullable: field.is_nullable(),
+        metadata: field.metadata().get(METADATA).cloned(),
+    };
+    Kind::Struct(kinds::Struct { fields: fields.iter().map(field).collect(), ..kinds::Struct::default() })
 }
 
 /// One type as Spark's message.
@@ -93,15 +119,7 @@ pub(super) fn of_value(kind: &DataType) -> Bytes {
             contains_null: item.is_nullable(),
             ..kinds::Array::default()
         }),
-        DataType::Struct(fields) => {
-            let field = |field: &FieldRef| kinds::StructField {
-                name: field.name().clone(),
-                data_type: Some(of_value(field.data_type())),
-                nullable: field.is_nullable(),
-                metadata: None,
-            };
-            Kind::Struct(kinds::Struct { fields: fields.iter().map(field).collect(), ..kinds::Struct::default() })
-        }
+        DataType::Struct(fields) => of_fields(&fields),
         DataType::Map(entries, _) => match entries.data_type() {
             DataType::Struct(pair) => {
                 let side = |at: usize| pair.get(at).map(|side| of_value(side.data_type()));

@@ -9,7 +9,7 @@ use lake_spark_proto::expression::literal::specialized_array::ValueType;
 use lake_spark_proto::expression::sort_order::{NullOrdering, SortDirection};
 use lake_spark_proto::expression::window::window_frame::frame_boundary::Boundary;
 use lake_spark_proto::expression::window::window_frame::{FrameBoundary, FrameType};
-use lake_spark_proto::expression::{ExprType, Literal, SortOrder, UnresolvedFunction, Window};
+use lake_spark_proto::expression::{ExprType, Literal, SortOrder, UnresolvedFunction, UpdateFields, Window};
 use lake_spark_proto::subquery_expression::SubqueryType;
 use lake_spark_proto::{DataType, Expression};
 use serde_json::Value;
@@ -86,9 +86,7 @@ pub(super) fn sql(expression: &Bytes, scope: Scope<'_>) -> Result<String, Fault>
         }
         ExprType::CommonInlineUserDefinedFunction(function) => python::call(function, scope)?,
         ExprType::UnresolvedRegex(_) => return Err(unsupported("colRegex()", "choose out of df.columns")),
-        ExprType::UpdateFields(_) => {
-            return Err(unsupported("withField() and dropFields()", "make the struct anew, with struct(…)"));
-        }
+        ExprType::UpdateFields(update) => updated(update, scope)?,
         _ => return Err(unsupported("this expression of a data frame", INSTEAD)),
     })
 }
@@ -144,6 +142,16 @@ pub(super) fn dotted(text: &str) -> String {
         // A column may have any name.
         None => name(text),
     }
+}
+
+/// `withField(…)`, and without a value `dropFields(…)`.
+fn updated(update: &UpdateFields, scope: Scope<'_>) -> Result<String, Fault> {
+    let function = if update.value_expression.is_some() { "with_field" } else { "drop_field" };
+    let values: Vec<Bytes> = update.struct_expression.iter().chain(&update.value_expression).cloned().collect();
+    let mut arguments = unnamed(&values, scope)?;
+    let path = parts(&update.field_name).unwrap_or_else(|| vec![update.field_name.clone()]);
+    arguments.extend(path.iter().map(|field| literal(field)));
+    Ok(format!("{function}({})", arguments.join(", ")))
 }
 
 /// A function over a window.
@@ -275,7 +283,8 @@ fn call(function: &UnresolvedFunction, scope: Scope<'_>) -> Result<String, Fault
         }
         // Python sends a seed also where a program has none. These functions take none here.
         ("rand" | "randn" | "uuid", [_]) => format!("{lower}()"),
-        ("distributed_sequence_id" | "monotonically_increasing_id", []) => {
+        // The argument says whether Spark should keep the rows for a second pass.
+        ("distributed_sequence_id", [] | [_]) | ("monotonically_increasing_id", []) => {
             "CAST(row_number() OVER () - 1 AS BIGINT)".to_owned()
         }
         // How rows are spread is the engine's to decide: here they are all in one place.

@@ -42,7 +42,7 @@ pub(super) fn items(expressions: &[Bytes], input: &Part, depth: Depth) -> Result
                 let Some(value) = &alias.expr else { return Err(unsupported("an alias of nothing", "name a column")) };
                 let value = sql(value, below)?;
                 match alias.name.as_slice() {
-                    [one] => items.add(&value, Column::new(one)),
+                    [one] => items.add(&value, Column::of_alias(one, alias)),
                     several => {
                         let names: Vec<String> = several.iter().map(|one| name(one)).collect();
                         items.texts.push(format!("{value} AS ({})", names.join(", ")));

@@ -67,7 +67,7 @@ impl Writer<'_> {
     /// A query for each row of the left side, whose columns it may name.
     pub(super) fn joined_for_each(&mut self, join: &LateralJoin, depth: Depth) -> Result<Part, Fault> {
         let left = self.part(join.left.as_ref(), depth)?;
-        let right = self.part(join.right.as_ref(), depth)?;
+        let right = self.inner_part(join.right.as_ref(), depth)?;
         let word = match JoinType::try_from(join.join_type) {
             Ok(JoinType::LeftOuter) => "LEFT JOIN",
             Ok(JoinType::Unspecified | JoinType::Inner | JoinType::Cross) => "JOIN",

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use lake_proto::{ErrorClass, Fault};
-use lake_spark_proto::expression::UnresolvedAttribute;
+use lake_spark_proto::expression::{Alias, UnresolvedAttribute};
 use prost::Message;
 
 use super::depth::Depth;
@@ -24,12 +24,19 @@ pub(super) struct Column {
     pub(super) through: Vec<(i64, String)>,
     /// The alias of its data frame.
     pub(super) of: Option<String>,
+    /// What the program has noted about it, as JSON.
+    pub(super) metadata: Option<String>,
 }
 
 impl Column {
     /// One that is in no other data frame.
     pub(super) fn new(name: &str) -> Self {
         Self { name: name.to_owned(), ..Self::default() }
+    }
+
+    /// One that an alias makes.
+    pub(super) fn of_alias(name: &str, alias: &Alias) -> Self {
+        Self { metadata: alias.metadata.clone().filter(|json| !json.is_empty()), ..Self::new(name) }
     }
 
     /// It is in a data frame that the client knows by this number.
@@ -207,6 +214,7 @@ mod tests {
             sql: sql.to_owned(),
             through: through.iter().map(|plan| (*plan, "id".to_owned())).collect(),
             of: Some(of.to_owned()),
+            metadata: None,
         };
         vec![
             column("`id`", "a", &[1]),

@@ -22,6 +22,8 @@ pub(super) struct Query {
     /// What it reads besides the tables of the warehouse, by the names that it has for them.
     pub(super) lent: Vec<(String, Lendable)>,
     pub(super) observed: Vec<Observed>,
+    /// That of each column, as JSON; empty when only the engine knows the columns.
+    pub(super) metadata: Vec<Option<String>>,
 }
 
 impl Query {

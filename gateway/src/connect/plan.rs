@@ -140,6 +140,26 @@ pub(super) fn is_streaming(writer: Writer<'_>, plan: Option<&Bytes>) -> Result<b
     })
 }
 
+/// Whether a data frame has its rows in itself, as those of `createDataFrame` and the answers of commands do.
+///
+/// # Errors
+/// `invalid-job` for what cannot be read.
+pub(super) fn is_local(plan: Option<&Bytes>) -> Result<bool, Fault> {
+    let Some(OpType::Root(relation)) = kind(plan)? else { return Ok(false) };
+    let (relation, _) = Depth::default().open::<Relation>(&relation)?;
+    Ok(matches!(relation.rel_type, Some(RelType::LocalRelation(_))))
+}
+
+/// The number that the client has for a data frame.
+///
+/// # Errors
+/// `invalid-job` for what cannot be read.
+pub(super) fn number_of(relation: Option<&Bytes>) -> Result<Option<i64>, Fault> {
+    let Some(relation) = relation else { return Ok(None) };
+    let (relation, _) = Depth::default().open::<Relation>(relation)?;
+    Ok(relation.common.and_then(|common| common.plan_id))
+}
+
 /// The data frame of a plan as a query, whatever it is.
 ///
 /// # Errors

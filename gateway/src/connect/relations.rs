@@ -3,6 +3,7 @@
 //! Rows that a client sends become tables (`lent`), which the caller lends to the query. Where the columns of a part have to be
 //! known, the caller asks the engine for them, and the data frame is written again.
 
+mod fields;
 mod lent;
 mod mapped;
 
@@ -15,7 +16,7 @@ use lake_spark_proto::aggregate::{GroupType, GroupingSets};
 use lake_spark_proto::expression::{ExprType, SortOrder};
 use lake_spark_proto::read::{NamedTable, ReadType};
 use lake_spark_proto::relation::RelType;
-use lake_spark_proto::{Aggregate, CallFunction, Expression, Relation, Sort, ToDf, WithRelations};
+use lake_spark_proto::{Aggregate, CallFunction, Expression, Project, Relation, Sort, ToDf, WithRelations};
 
 use super::delta::{Extension, extension};
 use super::depth::{Depth, closed};
@@ -48,6 +49,8 @@ pub(super) struct Writer<'a> {
     streams: Streams,
     /// Whether `spark.readStream` is in the data frame.
     is_streaming: bool,
+    /// Whether the part that is being written may name columns of a query around it.
+    is_inner: bool,
 }
 
 /// What `spark.readStream` gives.
@@ -63,7 +66,17 @@ enum Streams {
 impl<'a> Writer<'a> {
     pub(super) fn new(kept: &'a BTreeMap<String, Bytes>, zone: &'a str, known: &'a mut Known) -> Self {
         let (lent, observed, subqueries) = (Vec::new(), Vec::new(), BTreeMap::new());
-        Self { kept, zone, known, lent, observed, subqueries, streams: Streams::Nothing, is_streaming: false }
+        Self {
+            kept,
+            zone,
+            known,
+            lent,
+            observed,
+            subqueries,
+            streams: Streams::Nothing,
+            is_streaming: false,
+            is_inner: false,
+        }
     }
 
     /// For queries that can read only what is new: `spark.readStream` gives them that.
@@ -89,6 +102,7 @@ impl<'a> Writer<'a> {
     /// `invalid-job` for what is not supported, and for rows that cannot be read. Any while a part is [`Known::wanted`].
     pub(super) fn written(mut self, relation: &Bytes, depth: Depth) -> Result<Query, Fault> {
         let part = self.part(Some(relation), depth)?;
+        let metadata = part.columns().iter().map(|column| column.metadata.clone()).collect();
         let text = if part.columns().iter().all(Column::is_as_named) {
             part.text
         } else {
@@ -96,7 +110,7 @@ impl<'a> Writer<'a> {
             let columns: Vec<String> = part.columns().iter().map(shown).collect();
             format!("SELECT {} FROM {}", columns.join(", "), part.below())
         };
-        Ok(self.query(text))
+        Ok(Query { metadata, ..self.query(text) })
     }
 
     /// A text of its own with what this has written for it.
@@ -108,7 +122,7 @@ impl<'a> Writer<'a> {
             observed.text = text;
             self.lent.extend(functions);
         }
-        Query { text, lent: self.lent, observed: self.observed }
+        Query { text, lent: self.lent, observed: self.observed, metadata: Vec::new() }
     }
 
     /// A query whose answer is needed before the whole text can be written.
@@ -216,17 +230,7 @@ impl<'a> Writer<'a> {
             RelType::Limit(limit) => self.over(limit.input.as_ref(), depth, &format!("LIMIT {}", limit.limit))?,
             RelType::Offset(offset) => self.over(offset.input.as_ref(), depth, &format!("OFFSET {}", offset.offset))?,
             RelType::ToDf(named) => self.renamed(named, depth)?,
-            RelType::Project(project) => {
-                let input = match &project.input {
-                    Some(input) => Some(self.part(Some(input), depth)?),
-                    None => None,
-                };
-                let from = input.as_ref().map_or_else(String::new, |input| format!(" FROM {}", input.below()));
-                let input = input.unwrap_or_default();
-                let items = items(&project.expressions, &input, depth)?;
-                let text = format!("SELECT {}{from}", items.text());
-                input.giving(items, text)
-            }
+            RelType::Project(project) => self.projected(project, depth)?,
             RelType::Filter(filter) => {
                 let input = self.part(filter.input.as_ref(), depth)?;
                 let condition = match &filter.condition {
@@ -345,7 +349,7 @@ impl<'a> Writer<'a> {
         if !is_text {
             for reference in &query.references {
                 let plan = depth.open::<Relation>(reference)?.0.common.and_then(|common| common.plan_id);
-                let text = self.part(Some(reference), depth)?.text;
+                let text = self.inner_part(Some(reference), depth)?.text;
                 self.subqueries.extend(plan.map(|plan| (plan, text)));
             }
             let part = self.part(query.root.as_ref(), depth)?;
@@ -366,6 +370,19 @@ impl<'a> Writer<'a> {
         let input = self.part(input, depth)?;
         let text = format!("SELECT * FROM {} {clause}", input.below());
         Ok(input.with(text))
+    }
+
+    fn projected(&mut self, project: &Project, depth: Depth) -> Result<Part, Fault> {
+        let Some(input) = &project.input else {
+            let items = items(&project.expressions, &Part::default(), depth)?;
+            let text = format!("SELECT {}", items.text());
+            return Ok(Part::default().giving(items, text));
+        };
+        let input = self.part(Some(input), depth)?;
+        let expressions = self.with_field_names(&project.expressions, &input, depth)?;
+        let items = items(&expressions, &input, depth)?;
+        let text = format!("SELECT {} FROM {}", items.text(), input.below());
+        Ok(input.giving(items, text))
     }
 
     fn renamed(&mut self, named: &ToDf, depth: Depth) -> Result<Part, Fault> {
@@ -493,7 +510,7 @@ mod tests {
     use lake_spark_proto::plan::OpType;
     use lake_spark_proto::subquery_expression::SubqueryType;
     use lake_spark_proto::{
-        ExecutePlanRequest, Filter, Join, Plan, Project, RelationCommon, Sql, SubqueryAlias, SubqueryExpression,
+        ExecutePlanRequest, Filter, Join, Plan, RelationCommon, Sql, SubqueryAlias, SubqueryExpression,
     };
     use prost::Message as _;
 

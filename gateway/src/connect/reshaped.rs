@@ -113,7 +113,10 @@ impl Writer<'_> {
         let mut items = Items::default();
         let key = format!("coalesce(CAST({first} AS STRING), 'null')");
         items.add(&key, Column::new(&format!("{}_{}", asked.col1, asked.col2)));
-        for value in self.values(&second, &input)? {
+        // Spark sorts these columns by their names, also where those are numbers.
+        let mut values = self.values(&second, &input)?;
+        values.sort_by(|one, other| one.as_deref().unwrap_or("null").cmp(other.as_deref().unwrap_or("null")));
+        for value in values {
             let text = format!("count(CASE WHEN {} THEN 1 END)", is(&second, value.as_deref()));
             items.add(&text, Column::new(value.as_deref().unwrap_or("null")));
         }
@@ -282,11 +285,12 @@ mod tests {
         let mut known = Known::new();
         assert!(written(asked(), &mut known).is_err());
         let query = known.wanted_values().unwrap().text;
-        known.learn_values(query, vec![None, Some("1".to_owned())]);
+        known.learn_values(query, vec![None, Some("8".to_owned()), Some("10".to_owned())]);
         let found = written(asked(), &mut known).unwrap();
         let key = "coalesce(CAST(`k` AS STRING), 'null')";
-        let counts = "count(CASE WHEN `a` IS NULL THEN 1 END) AS `null`, \
-                      count(CASE WHEN CAST(`a` AS STRING) = '1' THEN 1 END) AS `1`";
+        let counts = "count(CASE WHEN CAST(`a` AS STRING) = '10' THEN 1 END) AS `10`, \
+                      count(CASE WHEN CAST(`a` AS STRING) = '8' THEN 1 END) AS `8`, \
+                      count(CASE WHEN `a` IS NULL THEN 1 END) AS `null`";
         assert_eq!(found, format!("SELECT {key} AS `k_a`, {counts} FROM ({ROWS}\n) AS t GROUP BY {key}"));
     }
 

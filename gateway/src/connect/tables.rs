@@ -44,7 +44,8 @@ pub(super) fn foreign(text: &str) -> Vec<Foreign> {
         }
         // Behind a catalogue stands a schema; behind anything else that is a name of its own, a column or a field.
         let above = at.checked_sub(2).and_then(|above| words.get(above..at));
-        let is_below = matches!(above, Some([above, dot]) if dot.is(".") && !above.is("spark_catalog"));
+        let is_catalog = |word: &Word<'_>| unquoted(word.text).eq_ignore_ascii_case("spark_catalog");
+        let is_below = matches!(above, Some([above, dot]) if dot.is(".") && !is_catalog(above));
         let (schema, table) = (unquoted(first.text), unquoted(second.text));
         if is_below {
             continue;
@@ -135,6 +136,7 @@ mod tests {
                 "select 'default.t' from spark_catalog.default.t, `default`.u",
                 "select 'default.t' from spark_catalog.public.t, public.u",
             ),
+            ("select * from `spark_catalog`.`default`.`t`", "select * from `spark_catalog`.public.`t`"),
             ("select delta.a from delta", "select delta.a from delta"),
         ] {
             assert_eq!(written(text).unwrap(), expected);

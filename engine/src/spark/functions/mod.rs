@@ -55,6 +55,7 @@ mod sequence;
 mod shuffle;
 mod similarity;
 mod spans;
+mod structs;
 #[cfg(test)]
 mod tests;
 mod texts;
@@ -143,6 +144,7 @@ pub(crate) fn all() -> Functions {
         seeded::all(),
         sequence::all(),
         maps::all(),
+        structs::all(),
         json::all(),
         csv::all(),
         xpath::all(),

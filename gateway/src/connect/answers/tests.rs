@@ -26,7 +26,7 @@ use crate::connect::depth::closed;
 use crate::connect::problem::refusal;
 use crate::held::Held;
 
-async fn client() -> (TempDir, Client) {
+pub(super) async fn client() -> (TempDir, Client) {
     let directory = tempfile::tempdir().unwrap();
     let options = WarehouseOptions {
         root: directory.path().display().to_string(),
@@ -64,13 +64,13 @@ async fn numbers(client: &Client, query: &str) -> Vec<i64> {
 }
 
 /// `spark.createDataFrame(…)` with these numbers
-fn sent(ids: &[i64]) -> Bytes {
+pub(super) fn sent(ids: &[i64]) -> Bytes {
     let ids: ArrayRef = Arc::new(Int64Array::from(ids.to_vec()));
     plan::relation_of(Rows::of(RecordBatch::try_from_iter([("id", ids)]).unwrap()).encoded().unwrap())
 }
 
 /// `spark.sql(text)` as a part of other plans.
-fn rows(text: &str) -> Bytes {
+pub(super) fn rows(text: &str) -> Bytes {
     let query = Sql { query: text.to_owned(), ..Sql::default() };
     closed(&Relation { rel_type: Some(RelType::Sql(query)), ..Relation::default() })
 }

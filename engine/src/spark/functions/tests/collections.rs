@@ -169,3 +169,27 @@ async fn lambda_functions_see_each_item() {
         assert_eq!(answer(&session, query).await, expected, "{query}");
     }
 }
+
+#[tokio::test]
+async fn fields_of_a_struct_are_added_replaced_and_dropped() {
+    let row = "named_struct('a', 1, 'e', named_struct('f', 2, 'g', 3))";
+    let session = session("UTC");
+    for (call, expected) in [
+        ("with_field(s, 'x', 'a')", "{a: x, e: {f: 2, g: 3}}"),
+        ("with_field(s, i, 'e', 'h')", "{a: 1, e: {f: 2, g: 3, h: 1}}"),
+        ("drop_field(s, 'E')", "{a: 1}"),
+        ("drop_field(s, 'e', 'f')", "{a: 1, e: {g: 3}}"),
+        ("drop_field(s, 'nope')", "{a: 1, e: {f: 2, g: 3}}"),
+        ("get_field(with_field(s, 4, 'b'), 'b')", "4"),
+    ] {
+        let rows = format!("SELECT i, CASE WHEN i = 1 THEN {row} END AS s FROM (VALUES (1), (2)) AS r(i)");
+        let query = format!("SELECT {call} AS v FROM ({rows}) ORDER BY i");
+        assert_eq!(answer(&session, &query).await, format!("{expected}\nNULL"), "{call}");
+    }
+    check_errors(&[
+        ("with_field(1, 2, 'a')", "only a struct has fields"),
+        ("with_field(named_struct('a', 1), 2, 'b', 'c')", "has no field 'b'"),
+        ("drop_field(named_struct('a', 1), 'a')", "the last field"),
+    ])
+    .await;
+}

@@ -1,0 +1,143 @@
+//! What data frames give and say about themselves, over a warehouse on disk.
+
+use lake_spark_proto::analyze_plan_request::{self as asks, Analyze};
+use lake_spark_proto::analyze_plan_response::Result as Analysis;
+use lake_spark_proto::data_type::Kind;
+use lake_spark_proto::expression::literal::LiteralType;
+use lake_spark_proto::expression::{
+    Alias, ExprType, Literal, UnresolvedAttribute, UnresolvedExtractValue, UnresolvedFunction, UpdateFields,
+};
+use lake_spark_proto::plan::OpType as PlanType;
+use lake_spark_proto::relation::RelType;
+use lake_spark_proto::{Expression, Plan, Project, Relation, RelationCommon, WithColumns};
+use prost::Message as _;
+
+use super::tests::{client, rows as query, sent};
+use super::*;
+use crate::connect::analysis;
+use crate::connect::depth::closed;
+
+const NESTED: &str = "SELECT named_struct('b', 1, 'e', named_struct('f', 2, 'g', 3)) AS r, map('b', 4) AS m";
+
+fn expression(kind: ExprType) -> Bytes {
+    closed(&Expression { expr_type: Some(kind), ..Expression::default() })
+}
+
+fn column(called: &str) -> Bytes {
+    let column = UnresolvedAttribute { unparsed_identifier: called.to_owned(), ..UnresolvedAttribute::default() };
+    expression(ExprType::UnresolvedAttribute(column))
+}
+
+fn value(kind: LiteralType) -> Bytes {
+    expression(ExprType::Literal(closed(&Literal { literal_type: Some(kind), data_type: None })))
+}
+
+fn select(input: Bytes, expressions: Vec<Bytes>) -> Bytes {
+    let project = Project { input: Some(input), expressions };
+    closed(&Relation { rel_type: Some(RelType::Project(project)), ..Relation::default() })
+}
+
+fn root(relation: Bytes) -> Bytes {
+    closed(&Plan { op_type: Some(PlanType::Root(relation)) })
+}
+
+/// What `df.show()` prints, without blanks.
+async fn shown_by(client: &Client, relation: Bytes) -> String {
+    let mut frame = Box::pin(understood(client, plan::frame_of, Some(&root(relation)))).await.unwrap();
+    frame.print = Some(Print { form: Form::Table, rows: 20, truncate: 0 });
+    let batch = Box::pin(find(client, frame)).await.unwrap().rows.next().await.unwrap().unwrap();
+    batch.column(0).as_string::<i32>().value(0).replace(' ', "")
+}
+
+async fn ask(client: &Client, asked: Analyze) -> Analysis {
+    Box::pin(analysis::answer(client, Some(asked))).await.unwrap()
+}
+
+/// `df.select(df.r.b, df.r.e.f, df.m.b)`
+#[tokio::test(flavor = "multi_thread")]
+async fn a_field_is_named_with_a_point_and_a_value_of_a_map_with_brackets() {
+    let (_directory, client) = client().await;
+    let get = |child: Bytes, key: &str| {
+        let extraction = Some(value(LiteralType::String(key.to_owned())));
+        expression(ExprType::UnresolvedExtractValue(UnresolvedExtractValue { child: Some(child), extraction }))
+    };
+    let parts = vec![get(column("r"), "b"), get(get(column("r"), "e"), "f"), get(column("m"), "b")];
+    let found = shown_by(&client, select(query(NESTED), parts)).await;
+    assert!(found.contains("|r.b|r.e.f|m[b]|") && found.contains("|1|2|4|"), "{found}");
+}
+
+/// `df.select(df.r.withField("d", lit(5)).dropFields("e.g"))`
+#[tokio::test(flavor = "multi_thread")]
+async fn a_struct_gets_a_field_and_loses_one() {
+    let (_directory, client) = client().await;
+    let update = |of: Bytes, field: &str, value_expression: Option<Bytes>| {
+        let update = UpdateFields { struct_expression: Some(of), field_name: field.to_owned(), value_expression };
+        expression(ExprType::UpdateFields(update))
+    };
+    let updated = update(update(column("r"), "d", Some(value(LiteralType::Integer(5)))), "e.g", None);
+    let found = shown_by(&client, select(query(NESTED), vec![updated])).await;
+    assert!(found.contains("|{1,{2},5}|"), "{found}");
+}
+
+/// `df.pandas_api()`
+#[tokio::test(flavor = "multi_thread")]
+async fn rows_are_numbered_for_pandas() {
+    let (_directory, client) = client().await;
+    let (function_name, arguments) = ("distributed_sequence_id".to_owned(), vec![value(LiteralType::Boolean(true))]);
+    let call = UnresolvedFunction { function_name, arguments, ..UnresolvedFunction::default() };
+    let numbered = select(sent(&[7, 8]), vec![expression(ExprType::UnresolvedFunction(call)), column("id")]);
+    let found = shown_by(&client, numbered).await;
+    assert!(found.contains("|0|7|\n|1|8|"), "{found}");
+}
+
+/// `df.select(df.id.alias("a", metadata=…), df.id).withMetadata("id", …).select("id", "a", lit(1)).schema`
+#[tokio::test(flavor = "multi_thread")]
+async fn a_column_keeps_its_metadata() {
+    let (_directory, client) = client().await;
+    let alias = |called: &str, metadata: &str| Alias {
+        expr: Some(column("id")),
+        name: vec![called.to_owned()],
+        metadata: Some(metadata.to_owned()),
+    };
+    let (first, second) = (r#"{"max": 99}"#, r#"{"unit": "m"}"#);
+    let input = select(sent(&[1]), vec![expression(ExprType::Alias(alias("a", first))), column("id")]);
+    let changed = WithColumns { input: Some(input), aliases: vec![alias("id", second)] };
+    let changed = closed(&Relation { rel_type: Some(RelType::WithColumns(changed)), ..Relation::default() });
+    let plan = Some(root(select(changed, vec![column("id"), column("a"), value(LiteralType::Integer(1))])));
+    let Analysis::Schema(found) = ask(&client, Analyze::Schema(asks::Schema { plan })).await else {
+        panic!("no schema")
+    };
+    let kind = lake_spark_proto::DataType::decode(found.schema.unwrap()).unwrap().kind;
+    let Some(Kind::Struct(row)) = kind else { panic!("no row") };
+    let found: Vec<Option<&str>> = row.fields.iter().map(|field| field.metadata.as_deref()).collect();
+    assert_eq!(found, [Some(second), Some(first), None]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_rows_of_the_client_are_local() {
+    let (_directory, client) = client().await;
+    for (relation, expected) in [(sent(&[1]), true), (query("SELECT 1"), false)] {
+        let asked = Analyze::IsLocal(asks::IsLocal { plan: Some(root(relation)) });
+        let Analysis::IsLocal(found) = ask(&client, asked).await else { panic!("another answer") };
+        assert_eq!(found.is_local, expected);
+    }
+}
+
+/// `df.persist(StorageLevel.DISK_ONLY).storageLevel`
+#[tokio::test(flavor = "multi_thread")]
+async fn a_data_frame_has_its_storage_level_until_it_is_unpersisted() {
+    let (_directory, client) = client().await;
+    let frame = |plan_id: i64| {
+        let common = Some(RelationCommon { plan_id: Some(plan_id), ..RelationCommon::default() });
+        Some(closed(&Relation { common, rel_type: None }))
+    };
+    let disk = Some(Bytes::from_static(&[0x08, 1, 0x28, 1]));
+    let persist = Analyze::Persist(asks::Persist { relation: frame(1), storage_level: disk.clone() });
+    let unpersist = Analyze::Unpersist(asks::Unpersist { relation: frame(1), blocking: None });
+    for (change, plan_id, is_on_disk) in [(persist.clone(), 1, true), (persist, 2, false), (unpersist, 1, false)] {
+        ask(&client, change).await;
+        let asked = Analyze::GetStorageLevel(asks::GetStorageLevel { relation: frame(plan_id) });
+        let Analysis::GetStorageLevel(found) = ask(&client, asked).await else { panic!("another answer") };
+        assert_eq!(found.storage_level == disk, is_on_disk, "{plan_id}");
+    }
+}

@@ -1,0 +1,93 @@
+//! Names of columns that are fields of structs. Clients send `df.r.b` and `df.m["b"]` alike, and Spark calls the first `r.b` and
+//! the second `m[b]`, so the types have to be known. Pure.
+
+use arrow::datatypes::{DataType, Schema};
+use bytes::Bytes;
+use lake_proto::Fault;
+use lake_spark_proto::Expression;
+use lake_spark_proto::expression::literal::LiteralType;
+use lake_spark_proto::expression::{Alias, ExprType, Literal};
+
+use super::Writer;
+use crate::connect::depth::{Depth, closed};
+use crate::connect::names::{Scope, same};
+use crate::connect::part::Part;
+use crate::connect::titles::title;
+use crate::connect::words::name;
+
+impl Writer<'_> {
+    /// The same expressions, with aliases for those that are fields of columns of `input`.
+    pub(super) fn with_field_names(
+        &mut self,
+        expressions: &[Bytes],
+        input: &Part,
+        depth: Depth,
+    ) -> Result<Vec<Bytes>, Fault> {
+        let (scope, mut named) = (input.scope(depth), expressions.to_vec());
+        // The engine cannot be asked about a query that may name columns of the one around it.
+        if self.is_inner {
+            return Ok(named);
+        }
+        for expression in &mut named {
+            let Some(path) = Path::of(expression, scope)?.filter(|path| !path.keys.is_empty()) else { continue };
+            let schema = self.schema(input)?;
+            if path.is_through_structs(&schema) {
+                let called = format!("{}.{}", path.title, path.keys.join("."));
+                let alias = Alias { expr: Some(expression.clone()), name: vec![called], metadata: None };
+                *expression = closed(&Expression { expr_type: Some(ExprType::Alias(alias)), ..Expression::default() });
+            }
+        }
+        Ok(named)
+    }
+
+    /// A part that may name columns of the query around it.
+    pub(in crate::connect) fn inner_part(&mut self, relation: Option<&Bytes>, depth: Depth) -> Result<Part, Fault> {
+        let was_inner = std::mem::replace(&mut self.is_inner, true);
+        let part = self.part(relation, depth);
+        self.is_inner = was_inner;
+        part
+    }
+}
+
+/// A column, and the texts by which values are taken out of it.
+struct Path {
+    /// The column as the query has it.
+    sql: String,
+    /// The column as Spark names it.
+    title: String,
+    keys: Vec<String>,
+}
+
+impl Path {
+    /// Nothing for other expressions.
+    fn of(expression: &Bytes, scope: Scope<'_>) -> Result<Option<Self>, Fault> {
+        let (opened, below) = scope.open::<Expression>(expression)?;
+        match opened.expr_type {
+            Some(ExprType::UnresolvedAttribute(column)) => {
+                Ok(Some(Self { sql: below.sql(&column)?, title: title(expression, scope)?, keys: Vec::new() }))
+            }
+            Some(ExprType::UnresolvedExtractValue(value)) => {
+                let (Some(child), Some(key)) = (&value.child, &value.extraction) else { return Ok(None) };
+                let Some(ExprType::Literal(key)) = below.open::<Expression>(key)?.0.expr_type else { return Ok(None) };
+                let Some(LiteralType::String(key)) = below.open::<Literal>(&key)?.0.literal_type else {
+                    return Ok(None);
+                };
+                let Some(mut path) = Self::of(child, below)? else { return Ok(None) };
+                path.keys.push(key);
+                Ok(Some(path))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Whether each key is the name of a field.
+    fn is_through_structs(&self, columns: &Schema) -> bool {
+        let column = columns.fields().iter().find(|field| same(&name(field.name()), &self.sql));
+        let mut kind = column.map(|field| field.data_type());
+        for key in &self.keys {
+            let Some(DataType::Struct(fields)) = kind else { return false };
+            kind = fields.iter().find(|field| same(field.name(), key)).map(|field| field.data_type());
+        }
+        kind.is_some()
+    }
+}
