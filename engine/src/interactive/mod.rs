@@ -12,7 +12,8 @@
 //! their clients have left open. `upkeep` keeps tables in order for those who own them, and `beside`
 //! does so by itself after commits.
 //!
-//! The types of `$1` and so on are in `parameters`. Never here: protocols of clients, how an answer is printed.
+//! The types of `$1` and so on are in `parameters`, and `dropping` takes tables and schemas away. Never here: protocols of
+//! clients, how an answer is printed.
 
 mod beside;
 mod block;
@@ -22,6 +23,7 @@ mod cluster;
 mod commands;
 mod definitions;
 mod delta_lake;
+mod dropping;
 mod grants;
 mod journal;
 mod mistakes;
