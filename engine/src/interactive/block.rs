@@ -145,11 +145,19 @@ impl Session {
     /// # Errors
     /// As [`crate::catalog::Stored::change`].
     pub(super) async fn edit(&self, edit: Edit) -> Result<()> {
+        self.edit_all(vec![edit]).await
+    }
+
+    /// The same for several changes, of which all are made or none.
+    ///
+    /// # Errors
+    /// As [`Self::edit`].
+    pub(super) async fn edit_all(&self, edits: Vec<Edit>) -> Result<()> {
         if let Some(transaction) = self.transaction().as_mut() {
-            transaction.edits.push(edit);
+            transaction.edits.extend(edits);
             return Ok(());
         }
-        self.warehouse.stored.change(&edit).await
+        self.warehouse.stored.change_all(&edits).await
     }
 
     /// The warehouse with what this client has changed in its transaction.

@@ -8,8 +8,9 @@ use lake_job::TableName;
 use super::commands::{done, is_of_job, no_schema};
 use super::session::Session;
 use super::statement::refused;
-use super::{Answer, Entry, EntryKind};
-use crate::catalog::{self, Edit, Otherwise};
+use super::transaction::Sight;
+use super::{Answer, EntryKind};
+use crate::catalog::{self, Edit, Otherwise, Right, Scope};
 use crate::{EngineError, Result};
 
 /// A statement does not wait longer for files of others.
@@ -29,14 +30,9 @@ impl Session {
             }
             return if otherwise == Otherwise::Leave { Ok(done("DROP TABLE")) } else { Err(self.no_table(name).await) };
         }
-        let path = tables.path(&sight.objects, name).ok_or_else(|| is_of_job(name))?;
-        let is_in_transaction = self.transaction().is_some();
-        if let Some(location) = tables.at(&path).filter(|_| !is_in_transaction) {
-            // A folder that is written after its table was dropped counts as one in use, and stays for ever.
-            self.warehouse.beside.wait(&location).await;
-        }
-        let edit = Edit::DropTable { name: name.clone(), path, at_ms: Utc::now().timestamp_millis() };
+        let edit = self.dropped(&sight, name).await?;
         let answer = self.change(&edit, "DROP TABLE").await?;
+        let is_in_transaction = self.transaction().is_some();
         if !is_in_transaction {
             Box::pin(self.remove_dropped()).await;
         }
@@ -53,21 +49,64 @@ impl Session {
         }
     }
 
-    /// Tables are left alone: a schema with some stays.
+    /// With `cascade` its tables and views go with it, all in one commit of the catalogue.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `schema-filled`) without `cascade` when it has some; `denied` (code `no-right`) for a table of another
+    /// user.
     pub(super) async fn drop_schema(&self, name: &str, otherwise: Otherwise, cascade: bool) -> Result<Answer> {
         self.warehouse.forget_names().await;
-        if !self.has_schema(&self.sight().await?, name).await? {
+        let sight = self.sight().await?;
+        if !self.has_schema(&sight, name).await? {
             return if otherwise == Otherwise::Fail { Err(no_schema(name)) } else { Ok(done("DROP SCHEMA")) };
         }
-        let entries = self.entries().await?;
-        // Temporary tables have no place.
-        let is_table = |entry: &Entry| entry.kind == EntryKind::Table && !entry.location.is_empty();
-        let is_inside = |entry: &&Entry| is_table(entry) && entry.name.schema == name;
-        if let Some(table) = entries.iter().find(is_inside) {
-            let message =
-                format!("schema {name} has the table {}: DROP TABLE drops it, and then the schema can go", table.name);
+        let tables = self.tables_in(&sight, name).await?;
+        if let Some(table) = tables.first().filter(|_| !cascade) {
+            let message = format!("schema {name} has the table {table}: DROP SCHEMA {name} CASCADE drops it, too");
             return Err(EngineError::invalid("schema-filled", message));
         }
-        self.change(&Edit::DropSchema { name: name.to_owned(), cascade }, "DROP SCHEMA").await
+        let mut edits = Vec::with_capacity(tables.len() + 1);
+        for table in &tables {
+            // Only the list of the store says which tables there are, so their rights are not among those of the statement.
+            sight.objects.grants.check(&self.user, Right::Own, &Scope::Table(table.clone()))?;
+            edits.push(self.dropped(&sight, table).await?);
+        }
+        edits.push(Edit::DropSchema { name: name.to_owned(), cascade });
+        // In a transaction a mistake is found now, and not at its end.
+        sight.objects.after_all(&edits)?;
+        Box::pin(self.edit_all(edits)).await?;
+        self.warehouse.forget_names().await;
+        let is_in_transaction = self.transaction().is_some();
+        if !is_in_transaction && !tables.is_empty() {
+            Box::pin(self.remove_dropped()).await;
+        }
+        Ok(done("DROP SCHEMA"))
+    }
+
+    /// The tables of the warehouse in a schema.
+    async fn tables_in(&self, sight: &Sight, schema: &str) -> Result<Vec<TableName>> {
+        let (entries, mut tables) = (self.entries().await?, Vec::new());
+        for entry in entries.iter() {
+            if entry.kind != EntryKind::Table || entry.name.schema != schema {
+                continue;
+            }
+            // A temporary table has no place, and may hide one that has.
+            if !entry.location.is_empty() || sight.open(&self.warehouse.tables, &entry.name).await?.is_some() {
+                tables.push(entry.name.clone());
+            }
+        }
+        Ok(tables)
+    }
+
+    /// The change that takes the name from a table.
+    async fn dropped(&self, sight: &Sight, name: &TableName) -> Result<Edit> {
+        let tables = &self.warehouse.tables;
+        let path = tables.path(&sight.objects, name).ok_or_else(|| is_of_job(name))?;
+        let is_in_transaction = self.transaction().is_some();
+        if let Some(location) = tables.at(&path).filter(|_| !is_in_transaction) {
+            // A folder that is written after its table was dropped counts as one in use, and stays for ever.
+            self.warehouse.beside.wait(&location).await;
+        }
+        Ok(Edit::DropTable { name: name.clone(), path, at_ms: Utc::now().timestamp_millis() })
     }
 }

@@ -340,7 +340,7 @@ impl Session {
             Asked::Grant { grant, within } => return Box::pin(self.grant(grant, within)).await,
             Asked::Change { edit, command } => return self.change(edit, command).await,
             Asked::NoSchema { name, otherwise, is_cascade } => {
-                return self.drop_schema(name, *otherwise, *is_cascade).await;
+                return Box::pin(self.drop_schema(name, *otherwise, *is_cascade)).await;
             }
             Asked::Schema(name) => {
                 self.set_schema(name)?;

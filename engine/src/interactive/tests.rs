@@ -1,6 +1,7 @@
 //! Statements over small tables on disk, as a client sends them.
 
 mod parts;
+mod schemas;
 mod upkeep;
 
 use std::path::Path;
@@ -659,7 +660,7 @@ async fn schemas_without_tables_stay_until_they_are_dropped() {
     assert_eq!(client.run("SHOW SCHEMAS").await, ["empty", "gold"]);
     for (text, code) in [
         ("CREATE SCHEMA gold", "schema-exists"),
-        ("DROP SCHEMA gold CASCADE", "schema-filled"),
+        ("DROP SCHEMA gold", "schema-filled"),
         ("DROP SCHEMA nope", "schema"),
         ("COMMENT ON SCHEMA nope IS 'x'", "schema"),
     ] {
