@@ -168,7 +168,18 @@ impl Reading<'_> {
             Statement::CreateView(view) => self.view(view, text)?,
             Statement::CreateTable(table) => self.new_table(table)?,
             Statement::Insert(insert) => self.more_rows(insert)?,
-            Statement::CreateSchema { schema_name: SchemaName::Simple(name), if_not_exists, .. } => {
+            Statement::CreateDatabase { .. } if self.language != Language::Spark => {
+                return Err(refused("the warehouse is the only database: write CREATE SCHEMA"));
+            }
+            Statement::CreateSchema { schema_name: SchemaName::Simple(name), if_not_exists, .. }
+            | Statement::CreateDatabase {
+                db_name: name,
+                if_not_exists,
+                location: None,
+                managed_location: None,
+                clone: None,
+                ..
+            } => {
                 let (name, otherwise) = (self.one(&name)?, unless(if_not_exists));
                 Asked::Change { edit: Edit::CreateSchema { name, otherwise }, command: "CREATE SCHEMA" }
             }
@@ -465,6 +476,7 @@ mod tests {
             ("GRANT SELECT ON t TO ann WITH GRANT OPTION", "owners"),
             ("REVOKE USAGE ON SCHEMA gold FROM ann", "REVOKE ALL"),
             ("CREATE ROLE staff", "GRANT ROLE"),
+            ("CREATE DATABASE shop", "CREATE SCHEMA"),
             ("CREATE MATERIALIZED VIEW v AS SELECT 1 AS a", "job.toml"),
         ] {
             let error = asked(Language::DataFusion, text).unwrap_err();

@@ -45,3 +45,16 @@ async fn a_schema_stays_whole_while_it_has_a_table_of_another_user() {
     run(&ann, "DROP SCHEMA gold CASCADE").await.unwrap();
     assert!(client.warehouse.entries().await.unwrap().is_empty());
 }
+
+#[tokio::test]
+async fn a_database_of_spark_is_a_schema() {
+    let client = client(Language::Spark).await;
+    client.run("CREATE DATABASE Shop").await;
+    client.run("CREATE DATABASE IF NOT EXISTS shop").await;
+    assert_eq!(client.error("CREATE DATABASE shop").await.code(), "schema-exists");
+    assert_eq!(client.error("CREATE DATABASE far LOCATION 'elsewhere'").await.code(), "sql-unsupported");
+    client.run("CREATE TABLE shop.orders AS SELECT 1 AS n").await;
+    client.run("CREATE DATABASE kept").await;
+    client.run("DROP DATABASE shop CASCADE").await;
+    assert_eq!(client.run("SHOW DATABASES").await, ["kept"]);
+}
