@@ -134,19 +134,26 @@ fn as_type(value: Expr, kind: &DataType) -> Expr {
     }
 }
 
-/// The plan with the columns of the table, each with the value that stands in its place; NULL where there is none.
+/// The plan with the columns of the table, each with the value that stands in its place; NULL where there is none. The columns
+/// of `fixed` have one value in all rows, and no place in the plan.
 ///
 /// # Errors
 /// `invalid-job` (code `write-columns`) when there are more or fewer values, or a column that is not there.
-pub(super) fn placed(plan: LogicalPlan, table: &Snapshot, into: &[String]) -> Result<LogicalPlan> {
+pub(super) fn placed(
+    plan: LogicalPlan,
+    table: &Snapshot,
+    into: &[String],
+    fixed: &[(String, Expr)],
+) -> Result<LogicalPlan> {
     let fields = table.schema().fields();
+    let fixed_at = |name: &str| fixed.iter().position(|(column, _)| column.eq_ignore_ascii_case(name));
     let into: Vec<&str> = match into {
-        [] => fields.iter().map(|field| field.name().as_str()).collect(),
+        [] => fields.iter().map(|field| field.name().as_str()).filter(|name| fixed_at(name).is_none()).collect(),
         names => names.iter().map(String::as_str).collect(),
     };
     for (at, name) in into.iter().enumerate() {
         let is_there = fields.iter().any(|field| field.name().eq_ignore_ascii_case(name));
-        let is_twice = into.iter().take(at).any(|other| other.eq_ignore_ascii_case(name));
+        let is_twice = fixed_at(name).is_some() || into.iter().take(at).any(|other| other.eq_ignore_ascii_case(name));
         if !is_there || is_twice {
             let names: Vec<&str> = fields.iter().map(|field| field.name().as_str()).collect();
             let problem = if is_twice { "is named twice" } else { "is not there" };
@@ -159,7 +166,8 @@ pub(super) fn placed(plan: LogicalPlan, table: &Snapshot, into: &[String]) -> Re
         let message = format!("the query gives {} for {}", counted(given, "value"), counted(into.len(), "column"));
         return Err(EngineError::invalid("write-columns", message));
     }
-    if let Some(name) = table.computed_columns().find(|name| !into.iter().any(|into| into.eq_ignore_ascii_case(name))) {
+    let has_value = |name: &str| fixed_at(name).is_some() || into.iter().any(|into| into.eq_ignore_ascii_case(name));
+    if let Some(name) = table.computed_columns().find(|name| !has_value(name)) {
         let message =
             format!("column '{name}' has a default or a formula, which is not computed here: give it a value");
         return Err(EngineError::invalid("write-columns", message));
@@ -176,7 +184,10 @@ pub(super) fn placed(plan: LogicalPlan, table: &Snapshot, into: &[String]) -> Re
                     cast(column, field.data_type().clone())
                 }
             }
-            None => lit(ScalarValue::try_from(field.data_type())?),
+            None => match fixed_at(field.name()).and_then(|at| fixed.get(at)) {
+                Some((_, value)) => cast(value.clone(), field.data_type().clone()),
+                None => lit(ScalarValue::try_from(field.data_type())?),
+            },
         };
         columns.push(value.alias(field.name()));
     }

@@ -10,6 +10,7 @@ use lake_proto::ErrorClass;
 
 use super::changes::RowChange;
 use super::changing::Found;
+use super::inserts::Partition;
 use super::session::Session;
 use super::statement::refused;
 use super::transaction::Sight;
@@ -68,12 +69,13 @@ impl Session {
         name: &TableName,
         planned: Planned,
         columns: &[String],
+        partition: Option<&Partition>,
         is_overwrite: bool,
     ) -> Result<Answer> {
         self.check_not_own(name)?;
         let sight = self.sight().await?;
         let writing = self.writing(name, &planned.context, &sight);
-        Box::pin(writing.insert(planned.plan, columns, is_overwrite)).await
+        Box::pin(writing.insert(planned.plan, columns, partition, is_overwrite)).await
     }
 
     /// Changes rows that are there. When others have written the table meanwhile, it is done again on what they have left.

@@ -12,8 +12,8 @@
 //! their clients have left open. `upkeep` keeps tables in order for those who own them, and `beside`
 //! does so by itself after commits.
 //!
-//! The types of `$1` and so on are in `parameters`, and `dropping` takes tables and schemas away. Never here: protocols of
-//! clients, how an answer is printed.
+//! The types of `$1` and so on are in `parameters`, `inserts` reads an INSERT, and `dropping` takes tables and schemas away.
+//! Never here: protocols of clients, how an answer is printed.
 
 mod beside;
 mod block;
@@ -25,6 +25,7 @@ mod definitions;
 mod delta_lake;
 mod dropping;
 mod grants;
+mod inserts;
 mod journal;
 mod mistakes;
 mod names;

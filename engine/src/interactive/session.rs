@@ -204,7 +204,7 @@ impl Session {
         };
         let mut parameters =
             planned.as_ref().map_or_else(|| Ok(Vec::new()), |planned| parameters::types(&planned.plan))?;
-        if let Asked::MoreRows { name, query, columns, .. } = &asked
+        if let Asked::MoreRows { name, query, columns, partition: None, .. } = &asked
             && parameters.contains(&None)
             && let Some(table) = self.sight().await?.open(&self.warehouse.tables, name).await?
         {
@@ -306,8 +306,8 @@ impl Session {
                 }
             }
             Asked::MoreColumns { name, .. } => self.add_columns(name, planned).await,
-            Asked::MoreRows { name, columns, is_overwrite, .. } => {
-                self.insert(name, planned, columns, *is_overwrite).await
+            Asked::MoreRows { name, columns, partition, is_overwrite, .. } => {
+                self.insert(name, planned, columns, partition.as_ref(), *is_overwrite).await
             }
             _ => Err(EngineError::internal("a command was planned")),
         }

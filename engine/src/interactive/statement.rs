@@ -2,13 +2,14 @@
 //! Pure.
 
 use datafusion::sql::sqlparser::ast::{
-    CommentObject, CreateTable, CreateTableOptions, CreateView, Expr, HiveDistributionStyle, Ident, Insert, ObjectName,
-    ObjectType, Query, SchemaName, Set, ShowStatementIn, ShowStatementOptions, Statement, TableObject, Truncate, Use,
-    Value, ValueWithSpan,
+    CommentObject, CreateTable, CreateTableOptions, CreateView, Expr, HiveDistributionStyle, Ident, ObjectName,
+    ObjectType, Query, SchemaName, Set, ShowStatementIn, ShowStatementOptions, Statement, Truncate, Use, Value,
+    ValueWithSpan,
 };
 use lake_job::{Language, TableName, older};
 
 use super::changes::RowChange;
+use super::inserts::Partition;
 use super::{Upkeep, definitions};
 use crate::catalog::{Edit, Grant, Otherwise};
 use crate::{EngineError, Result};
@@ -84,6 +85,7 @@ pub(super) enum Asked {
         name: TableName,
         query: Box<Query>,
         columns: Vec<String>,
+        partition: Option<Partition>,
         is_overwrite: bool,
     },
     /// Rows that are there change.
@@ -351,28 +353,8 @@ impl Reading<'_> {
         }
     }
 
-    fn more_rows(self, insert: Insert) -> Result<Asked> {
-        let Insert { or, ignore, table, columns, overwrite, source, partitioned, on, returning, replace_into, .. } =
-            insert;
-        let (TableObject::TableName(name), Some(query)) = (table, source) else {
-            return Err(refused("INSERT INTO takes a table, and VALUES or a SELECT"));
-        };
-        if or.is_some() || ignore || partitioned.is_some() || on.is_some() || returning.is_some() || replace_into {
-            let what = "INSERT INTO only adds rows: MERGE INTO changes those with a key that is there";
-            return Err(refused(what));
-        }
-        let mut into = Vec::with_capacity(columns.len());
-        for column in &columns {
-            match column.0.as_slice() {
-                [part] if part.as_ident().is_some() => into.extend(part.as_ident().map(|name| self.named(name))),
-                _ => return Err(refused(&format!("'{column}' is no column to insert into"))),
-            }
-        }
-        Ok(Asked::MoreRows { name: self.table(&name)?, query, columns: into, is_overwrite: overwrite })
-    }
-
     /// The name of a column that is made: Spark keeps its spelling.
-    fn named(self, name: &Ident) -> String {
+    pub(super) fn named(self, name: &Ident) -> String {
         match self.language {
             Language::DataFusion => self.folded(name),
             Language::Spark => name.value.clone(),
@@ -465,6 +447,7 @@ mod tests {
             ("DELETE FROM t WHERE a = 1 RETURNING a", "USING and WHERE"),
             ("UPDATE t SET (a, b) = (1, 2)", "one column at a time"),
             ("TRUNCATE TABLE t, u", "one table"),
+            ("INSERT INTO t PARTITION (a = 1) VALUES (2)", "Spark's SQL"),
             ("CREATE TABLE t (a INT PRIMARY KEY)", "a name, a type and NOT NULL"),
             ("CREATE OR REPLACE TABLE t (a INT NOT NULL)", "DROP TABLE first"),
             ("ALTER TABLE t ADD COLUMN a INT NOT NULL", "rows that are there"),

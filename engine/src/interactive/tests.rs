@@ -1,5 +1,6 @@
 //! Statements over small tables on disk, as a client sends them.
 
+mod partitions;
 mod parts;
 mod schemas;
 mod upkeep;

@@ -12,7 +12,9 @@ use lake_job::{Evolution, Language, Origin, Streams, Table, TableInput, TableNam
 use url::Url;
 
 use super::changing::placed;
+use super::inserts::Partition;
 use super::session::Session;
+use super::statement::refused;
 use super::transaction::Sight;
 use super::warehouse::Warehouse;
 use super::{Answer, mistakes};
@@ -142,15 +144,32 @@ impl Writing<'_> {
         Ok(Some(rows))
     }
 
-    /// Adds the rows that `plan` gives, or puts them in the place of all others.
+    /// Adds the rows that `plan` gives, or puts them in the place of all others, or of those of `partition`.
     ///
     /// # Errors
     /// `not-found` when there is no such table; as a step of a job that appends to its table.
-    pub(super) async fn insert(&self, plan: LogicalPlan, columns: &[String], is_overwrite: bool) -> Result<Answer> {
+    pub(super) async fn insert(
+        &self,
+        plan: LogicalPlan,
+        columns: &[String],
+        partition: Option<&Partition>,
+        is_overwrite: bool,
+    ) -> Result<Answer> {
         let found = open(&self.session.warehouse, self.sight, self.name).await?;
         let location = found.location().clone();
-        let plan = placed(plan, &found, columns)?;
-        let mode = if is_overwrite { WriteMode::Overwrite } else { WriteMode::Append };
+        let is_in_transaction = self.session.transaction().is_some();
+        let mode = match partition {
+            _ if !is_overwrite => WriteMode::Append,
+            // The mode looks into the log, which lacks the files of the transaction.
+            Some(_) if is_in_transaction => return Err(refused("a transaction replaces no partition: COMMIT first")),
+            Some(partition) => partition.replacing(&found)?,
+            None => WriteMode::Overwrite,
+        };
+        let fixed = match partition {
+            Some(partition) => partition.values(&found, &self.context.state())?,
+            None => Vec::new(),
+        };
+        let plan = placed(plan, &found, columns, &fixed)?;
         let step = self.step(&location, mode, Evolution::None);
         let rows = self.write(&step, &location, Some(found), &plan, &[]).await?;
         Ok(Answer::Done { command: "INSERT 0".to_owned(), rows: Some(rows) })

@@ -256,7 +256,7 @@ fn describe(statement: &mut Reader<'_>) -> Option<Shown> {
     Some(Shown::Table { table: statement.name()?, is_extended })
 }
 
-/// `INSERT OVERWRITE t PARTITION (d) SELECT …`. Values for partitions are the engine's to refuse.
+/// `INSERT OVERWRITE t PARTITION (d) SELECT …`. A statement with values for partitions is for the engine.
 fn overwritten(text: &str, statement: &mut Reader<'_>) -> Option<Statement> {
     if !statement.takes("overwrite") {
         return None;
