@@ -23,4 +23,5 @@ SELECT id FROM gold.sales WHERE id IN (1, 3) AND id BETWEEN 1 AND 2;
 SELECT id FROM gold.sales UNION SELECT 9 ORDER BY id;
 SELECT DISTINCT paid IS NULL AS unknown FROM gold.sales ORDER BY unknown;
 SELECT id, amount FROM gold.paid;
+SELECT pg_typeof(small)::text AS a, pg_typeof(amount)::text AS b, pg_typeof(seen)::text AS c FROM gold.sales;
 SELECT 1 AS "Quoted", 'x' AS text, true, NULL AS nothing;

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use arrow::array::{AsArray, BooleanArray, Int32Array, StringArray};
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Int32Type};
+use datafusion::common::exec_err;
 use datafusion::logical_expr::ScalarUDF;
 use datafusion_pg_catalog::pg_catalog::{ArrowTable, PgCatalogStaticTables};
 use lake_engine::interactive::{Right, Scope};
 use pgwire::api::Type;
 
+use super::columns::same;
 use super::facts::Facts;
 use super::functions::{function, number, text};
 use super::listing::{Listing, PUBLIC, Relation, schema_scope};
@@ -131,6 +133,14 @@ pub(super) fn all(known: &Arc<Known>, facts: &Arc<Facts>) -> Vec<ScalarUDF> {
         writes("regtype_text", |_, _, id| Type::from_oid(u32::try_from(id).ok()?).map(|wire| sql_name(&wire))),
         writes("regproc_text", |known, _, id| {
             known.functions.iter().find(|(_, known)| **known == id).map(|(name, _)| name.clone())
+        }),
+        // The name and not the id, because a client shows the one and we have no column of the type `regtype`.
+        function("pg_typeof", DataType::Utf8, |arguments, rows| {
+            let [value] = arguments else { return exec_err!("pg_typeof takes one value") };
+            Ok(match value.data_type() {
+                DataType::Null => same("unknown", rows),
+                kind => same(&sql_name(&kinds::of(kind).wire), rows),
+            })
         }),
         function("obj_description", DataType::Utf8, move |arguments, rows| {
             let listing = of_objects.last_listing();

@@ -137,6 +137,10 @@ fn psql_lists_describes_and_reads_the_tables() -> Result<()> {
         ("select bucket::text from gold.buckets order by bucket + 0 limit 2", "0\n1\n"),
         ("select max, null, null from (select max(id) from bronze.numbers) as t fetch first row only", "1000||\n"),
         ("select every(id > 0), mod(7, 4) from bronze.numbers where id = any('{1,2}')", "t|3\n"),
+        (
+            "select pg_typeof(bucket), pg_typeof(0.5::float8), pg_typeof(array['a']), pg_typeof(null) from gold.buckets limit 2",
+            "bigint|double precision|text[]|unknown\nbigint|double precision|text[]|unknown\n",
+        ),
         // As Grafana lists tables.
         (
             "select case when quote_ident(table_schema) in (select trim(s[i]) from generate_series(1, 1) as i, \
