@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use arrow::datatypes::TimeUnit;
 use datafusion::common::DFSchema;
 use lake_proto::ErrorClass;
+use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 use serde_json::json;
 
 use super::*;
@@ -351,4 +352,18 @@ async fn fields_of_a_column_have_statistics_when_they_are_asked_for() {
         let found = statistics(&lake, &properties, columns.clone(), rows).await;
         assert_eq!((&found["minValues"], &found["maxValues"]), (&expected, &expected), "{wanted}");
     }
+}
+
+#[tokio::test]
+async fn ids_and_free_texts_are_written_without_a_dictionary() {
+    let lake = lake(1);
+    let columns = [("id", DataType::Int64), ("shop", DataType::Utf8), ("note", DataType::Utf8)];
+    lake.create("t", &columns, &[]).await;
+    let rows = "SELECT value AS id, 's' || (value % 10) AS shop, 'n' || value AS note FROM generate_series(1, 20000)";
+    lake.append("t", 1, rows).await;
+    let file = std::fs::File::open(data_files(&lake.path("t")).remove(0)).unwrap();
+    let footer = ParquetRecordBatchReaderBuilder::try_new(file).unwrap();
+    let chunks = footer.metadata().row_group(0).columns().iter();
+    let have_dictionary: Vec<bool> = chunks.map(|chunk| chunk.dictionary_page_offset().is_some()).collect();
+    assert_eq!(have_dictionary, [false, true, false]);
 }
