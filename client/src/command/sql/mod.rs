@@ -1,11 +1,13 @@
 //! `lake sql`: answers SQL over the tables of a warehouse, in this process or on a cluster. Edge.
 //!
 //! Rooms: `options` (the command line), `script` (where statements end), `shell` (lines that are typed) with `words` (what it
-//! completes), `rows` (formats) with `grid` (aligned tables) and `out` (where they go). Never here: what a statement means.
+//! completes), `rows` (formats) with `grid` (aligned tables) and `out` (where they go), `progress` (for how long it runs). Never
+//! here: what a statement means.
 
 mod grid;
 mod options;
 mod out;
+mod progress;
 mod rows;
 mod script;
 mod shell;
@@ -15,10 +17,12 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, IsTerminal, Write};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Instant;
 
 use console::Term;
+use futures::StreamExt as _;
 use lake_engine::interactive::{
     self, Answer, ClusterOptions, EntryKind, Masters, Session, Warehouse, WarehouseOptions,
 };
@@ -190,7 +194,7 @@ impl Client<'_> {
         let started = Instant::now();
         let prepared = Box::pin(self.session.prepare(statement.text)).await?;
         let time = || duration(started.elapsed());
-        match Box::pin(self.session.run(&prepared, Vec::new())).await? {
+        match progress::during(started, Box::pin(self.session.run(&prepared, Vec::new()))).await? {
             Answer::Done { command, rows: None } => note(&format!("{command} ({})\n", time())),
             Answer::Done { command, rows: Some(rows) } => {
                 let command = command.trim_end_matches(" 0");
@@ -202,6 +206,9 @@ impl Client<'_> {
                 let most =
                     self.options.max_rows.unwrap_or(if format == Format::Table { ROWS_OF_TABLES } else { u64::MAX });
                 let sink = Sink::new(format, out, width(target.is_some()));
+                // Later rows may be printed as they come, where the line would be in their way.
+                let mut rows = rows.peekable();
+                let _ = progress::during(started, Pin::new(&mut rows).peek()).await;
                 let Written { rows, has_more } = rows::write(rows, prepared.columns(), most, sink).await?;
                 if let Some(target) = target {
                     target.finish()?;
