@@ -51,6 +51,7 @@ fn what_a_job_has_written_is_answered_in_every_format() -> Result<()> {
 
     let rows = sql(&workspace, &["select count(*) as n from bronze.numbers", "--output", "json"])?.succeeded()?;
     assert_eq!(rows.json()?, json!([{ "n": 1000 }]));
+    assert_eq!(sql(&workspace, &["-c", "select 7 as n", "--output", "csv"])?.succeeded()?.stdout, "n\n7\n");
 
     let file = workspace.path().join("rows.csv");
     let name = file.display().to_string();

@@ -123,7 +123,7 @@ async fn answer(client: &Client<'_>, text: Option<String>) -> Result<u8, Failed>
 
 /// The statements that are known from the beginning; `None` when they are typed one by one.
 fn text(options: &SqlOptions) -> Result<Option<String>, Fault> {
-    if let Some(statement) = &options.statement {
+    if let Some(statement) = options.statement.as_ref().or(options.command.as_ref()) {
         return Ok(Some(statement.clone()));
     }
     let (read, name) = match &options.file {

@@ -18,6 +18,10 @@ pub struct SqlOptions {
     #[arg(value_name = "STATEMENT", conflicts_with = "file")]
     pub statement: Option<String>,
 
+    /// The same as STATEMENT, in the way of psql.
+    #[arg(short, long, value_name = "SQL", conflicts_with_all = ["statement", "file"])]
+    pub command: Option<String>,
+
     /// Run the statements in this file.
     #[arg(short, long, value_name = "FILE")]
     pub file: Option<PathBuf>,
@@ -95,6 +99,7 @@ mod tests {
         assert_eq!(parse(&["select 1"]).unwrap().statement.as_deref(), Some("select 1"));
         assert_eq!(parse(&["-f", "a.sql", "--output", "text"]).unwrap().output, Format::Table);
         assert_eq!(parse(&["select 1", "-f", "a.sql"]).unwrap_err().exit_code(), 2);
+        assert_eq!(parse(&["select 1", "-c", "select 2"]).unwrap_err().exit_code(), 2);
     }
 
     #[test]
