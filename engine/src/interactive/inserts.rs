@@ -92,7 +92,7 @@ impl Partition {
         if values.len() < all.len() {
             let all = all.join(", ");
             return Err(refused(&format!(
-                "INSERT OVERWRITE with PARTITION takes a value for each of {all}: MERGE INTO replaces other rows"
+                "INSERT OVERWRITE with PARTITION takes a value for each of {all}: MERGE INTO can replace several partitions"
             )));
         }
         let mut conditions = Vec::with_capacity(values.len());
