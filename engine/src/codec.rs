@@ -1,7 +1,7 @@
 //! Our plan nodes to bytes and back; composed with Ballista's codec, ours first. Pure.
 //!
 //! Traps: the composed codec reuses one buffer for all attempts, so a node that is not ours must be refused before
-//! anything is written; UDF methods stay at their defaults, so that functions are found by name.
+//! anything is written; nothing is written for a function that is not in Python, so that it is found by name.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -9,6 +9,7 @@ use std::sync::Arc;
 use ballista_core::serde::BallistaPhysicalExtensionCodec;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::TaskContext;
+use datafusion::logical_expr::ScalarUDF;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_proto::physical_plan::{
     AsExecutionPlan, ComposedPhysicalExtensionCodec, PhysicalExtensionCodec, PhysicalProtoConverterExtension,
@@ -17,13 +18,14 @@ use datafusion_proto::protobuf::PhysicalPlanNode;
 
 use crate::delta::keyed::{HistoryExec, MergeExec};
 use crate::delta::{DeltaFilesScanExec, DeltaWriteExec};
+use crate::python::{Called, PythonMapExec, Task};
 use crate::source::files::FilesScanExec;
 use crate::source::kafka::KafkaScanExec;
 use crate::source::postgres::PostgresScanExec;
 use crate::wire_node::{Expressions, WireNode};
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 6;
+pub const VERSION: u32 = 7;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 
@@ -48,12 +50,26 @@ macro_rules! wire_nodes {
     };
 }
 
-wire_nodes!(DeltaFilesScanExec, DeltaWriteExec, FilesScanExec, HistoryExec, KafkaScanExec, MergeExec, PostgresScanExec);
+wire_nodes!(
+    DeltaFilesScanExec,
+    DeltaWriteExec,
+    FilesScanExec,
+    HistoryExec,
+    KafkaScanExec,
+    MergeExec,
+    PostgresScanExec,
+    PythonMapExec
+);
 
 /// The codec that drivers, masters and workers share.
 pub fn codec() -> Arc<dyn PhysicalExtensionCodec> {
+    of_task(None)
+}
+
+/// The same for the plan of a task, whose functions in Python run with `python`. Without it they fail when they are called.
+pub fn of_task(python: Option<Task>) -> Arc<dyn PhysicalExtensionCodec> {
     Arc::new(ComposedPhysicalExtensionCodec::new(vec![
-        Arc::new(LakeCodec),
+        Arc::new(LakeCodec { python }),
         Arc::new(BallistaPhysicalExtensionCodec::default()),
     ]))
 }
@@ -81,7 +97,9 @@ pub fn decode_plan(
 }
 
 #[derive(Debug)]
-struct LakeCodec;
+struct LakeCodec {
+    python: Option<Task>,
+}
 
 impl PhysicalExtensionCodec for LakeCodec {
     fn try_decode(
@@ -93,7 +111,7 @@ impl PhysicalExtensionCodec for LakeCodec {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let body = buf.strip_prefix(MAGIC).ok_or_else(|| not_ours("bytes without our mark"))?;
         let (kind, body) = body.split_first().ok_or_else(|| not_ours("bytes without a node kind"))?;
-        let expressions = Expressions { codec: self, converter, context: Some(ctx) };
+        let expressions = Expressions { codec: self, converter, context: Some(ctx), python: self.python.as_ref() };
         decode_node(*kind, body, inputs, &expressions)
     }
 
@@ -103,9 +121,23 @@ impl PhysicalExtensionCodec for LakeCodec {
         buf: &mut Vec<u8>,
         converter: &dyn PhysicalProtoConverterExtension,
     ) -> Result<()> {
-        let expressions = Expressions { codec: self, converter, context: None };
+        let expressions = Expressions { codec: self, converter, context: None, python: None };
         let encoded = encode_node(&node, &expressions).ok_or_else(|| not_ours(node.name()))?;
         buf.extend_from_slice(&encoded?);
+        Ok(())
+    }
+
+    fn try_decode_udf(&self, name: &str, buf: &[u8]) -> Result<Arc<ScalarUDF>> {
+        if buf.is_empty() {
+            return Err(DataFusionError::NotImplemented(format!("this process has no scalar function {name}")));
+        }
+        Ok(Arc::new(ScalarUDF::from(Called::from_bytes(name, buf, self.python.as_ref())?)))
+    }
+
+    fn try_encode_udf(&self, node: &ScalarUDF, buf: &mut Vec<u8>) -> Result<()> {
+        if let Some(called) = node.inner().downcast_ref::<Called>() {
+            buf.extend_from_slice(&called.to_bytes()?);
+        }
         Ok(())
     }
 }

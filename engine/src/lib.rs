@@ -14,12 +14,13 @@
 //! [`error`] (classes that survive any wrapper, and messages in our words), [`malformed`] (how records that do not parse are
 //! counted), [`flow`] (rows, bytes and time of nodes that read and write stores), [`sql_type`] (types in messages), [`maintain`]
 //! (keeping tables in order), `curve` (which rows are near each other in several columns), [`origins`] (from which input a
-//! node of a plan has its columns).
+//! node of a plan has its columns), [`python`] (functions of PySpark programs), [`batches`] (rows in other types, and as bytes).
 //! Never here: HTTP, raft.
 
 // The future of a step holds those of all kinds of sources, and the compiler follows each to see that it is `Send`.
 #![recursion_limit = "256"]
 
+pub mod batches;
 mod catalog;
 mod cheap_conditions;
 pub mod codec;
@@ -48,6 +49,7 @@ mod plain_comparisons;
 mod plain_not_in;
 mod plain_text;
 mod planning;
+pub mod python;
 pub mod repeatable;
 pub mod runner;
 mod scores;

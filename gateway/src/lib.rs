@@ -5,13 +5,12 @@
 //! and [`user_command`] (`lake-gateway user …`), `wire` (the protocol), `connection` (one client's session), `interrupts`
 //! (what ends a statement early), `variables` and `transaction` (SET and BEGIN), `statement` (what clients send), `catalog`
 //! (`pg_catalog` and `information_schema`), `types` (values on the wire), `problem` (refusals), `flight` (Flight SQL),
-//! `connect` (Spark Connect), `grpc` (the ports of both), `batches` (rows of Arrow), `http` (health and metrics), `pages`
+//! `connect` (Spark Connect), `grpc` (the ports of both), `http` (health and metrics), `pages`
 //! (for people with a browser), `iceberg` (a catalogue for its clients), `endpoints` (queries of job.toml over HTTP), `credentials` (names and passwords that are sent),
 //! [`program`] (which of them is run).
 //! Never here: how a query is planned and run, which is the engine's (`lake_engine::interactive`).
 
 mod apart;
-mod batches;
 mod catalog;
 pub mod config;
 mod connect;
@@ -36,3 +35,5 @@ pub mod user_command;
 mod users;
 mod variables;
 mod wire;
+
+use lake_engine::batches;

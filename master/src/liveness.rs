@@ -41,6 +41,7 @@ struct Entry {
     generation: u64,
     /// Its version and settings, to be shown.
     environment: (String, Vec<v1::EffectiveSetting>),
+    has_python: bool,
 }
 
 #[derive(Default)]
@@ -99,6 +100,7 @@ impl Fleet {
             has_reported,
             generation: 0,
             environment,
+            has_python: register.has_python,
         };
         seeing.workers.insert(worker.clone(), entry);
         drop(seeing);
@@ -119,6 +121,13 @@ impl Fleet {
         let seeing = self.seeing.lock();
         let attached = seeing.workers.iter().filter(|(_, entry)| entry.seen.is_attached);
         attached.map(|(id, entry)| (id.clone(), entry.environment.0.clone(), entry.environment.1.clone())).collect()
+    }
+
+    /// Whether workers are attached, and each of them has a Python. A task may go to any of them.
+    pub(crate) fn has_python(&self) -> bool {
+        let seeing = self.seeing.lock();
+        let mut attached = seeing.workers.values().filter(|entry| entry.seen.is_attached).peekable();
+        attached.peek().is_some() && attached.all(|entry| entry.has_python)
     }
 
     /// A probe found nobody at the worker's address.

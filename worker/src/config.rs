@@ -65,7 +65,7 @@ pub struct Config {
     pub drain_timeout: Duration,
     /// What jobs may use of this host.
     pub guard: Guard,
-    /// The Python that runs the scripts of jobs; `None` = no script runs.
+    /// The Python that runs the scripts of jobs and the functions in plans; `None` = none runs.
     pub python: Option<PathBuf>,
     /// Whether it joins only with a token.
     pub security: Protection,
@@ -189,8 +189,8 @@ struct Flags {
     /// File with the token to join a cluster that has them; LAKE_TOKEN may have the token itself [default: none]
     #[arg(long, env = "LAKE_TOKEN_FILE", value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// Python with pyarrow that runs the scripts of jobs, such as /opt/venv/bin/python. They can read and write what the
-    /// worker's system user can [default: no scripts are run]
+    /// Python with pyarrow that runs the scripts of jobs, such as /opt/venv/bin/python; with pyspark-client and pandas also
+    /// the functions of PySpark programs. They can read and write what the worker's system user can [default: none are run]
     #[arg(long, env = "LAKE_WORKER_PYTHON", value_name = "PATH")]
     python: Option<PathBuf>,
     /// Log lines on stderr [default: text]

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use arrow_flight::flight_service_server::FlightServiceServer;
 use futures::FutureExt;
+use lake_engine::python::Pool;
 use lake_http::{Certificate, Hosts, Limits, own_host_name};
 use lake_proto::channel::MAX_MESSAGE_BYTES;
 use lake_proto::masters::master_addresses;
@@ -49,6 +50,7 @@ const ACCEPTED: usize = 64;
 const READ_LOG: &str = "/lake.v1.WorkerLogs/ReadLog";
 const READ_ROWS: &str = "/arrow.flight.protocol.FlightService/DoGet";
 const FLUSH_TIME_LIMIT: Duration = Duration::from_secs(3);
+const PYTHON_SWEEP: Duration = Duration::from_secs(10);
 
 /// A worker that serves.
 pub struct Worker {
@@ -92,6 +94,7 @@ impl Worker {
             config.cores,
             config.memory_bytes,
             config.guard,
+            config.python,
             work.clone(),
             outbox.clone(),
             membership.clone(),
@@ -134,6 +137,9 @@ impl Worker {
         servers.start("the flight server", serve_flight(sockets.flight, shuffle, membership.clone()));
         servers.start("the http server", serve_http(sockets.web, http::router(view, hosts, gate), certificate));
         servers.start("the sweep", sweep(work, config.work_dir_ttl, tasks.clone(), drivers.clone()));
+        if let Some(python) = tasks.python.clone() {
+            servers.start("the sweep of Python processes", sweep_python(python));
+        }
         servers.start("the renewal of the certificate", membership.keep(masters));
         let registered = Parts::new(breaks);
         registered.start("the registration", registration.run());
@@ -391,6 +397,15 @@ async fn sweep(work: Arc<WorkDir>, ttl: Duration, tasks: Arc<Tasks>, drivers: Ar
             Ok(removed) => tracing::info!(directories = removed.len(), "old directories were removed"),
             Err(error) => tracing::error!(error = %error, "the sweep of the work directory panicked"),
         }
+    }
+}
+
+/// Ends the Python processes that have had no work for a while.
+async fn sweep_python(python: Pool) -> Result<(), Infallible> {
+    let mut turn = tokio::time::interval(PYTHON_SWEEP);
+    loop {
+        turn.tick().await;
+        python.sweep();
     }
 }
 

@@ -213,6 +213,7 @@ impl Registration {
             cores: self.offer.cores,
             memory_bytes: self.offer.memory_bytes,
             codec_version: lake_engine::codec::VERSION,
+            has_python: self.tasks.python.is_some(),
             running: self.tasks.running().into_iter().map(|running| running.task).collect(),
             drivers: self.drivers.running(),
             is_draining: self.drain.has_begun(),

@@ -20,11 +20,13 @@ mod supervise;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use lake_engine::EngineError;
+use lake_engine::python::Pool;
 use lake_engine::stores::{Guard, guard_files};
 use lake_engine::{functions, session};
 use lake_metrics::worker::Tally;
@@ -84,6 +86,8 @@ pub struct Tasks {
     cores: usize,
     memory_bytes: u64,
     guard: Guard,
+    /// Runs the functions in plans, if the operator has named a Python.
+    pub python: Option<Pool>,
     work: Arc<WorkDir>,
     outbox: Arc<Outbox>,
     compute: Compute,
@@ -109,15 +113,19 @@ impl Tasks {
         cores: u32,
         memory_bytes: u64,
         guard: Guard,
+        python: Option<PathBuf>,
         work: Arc<WorkDir>,
         outbox: Arc<Outbox>,
         membership: Membership,
     ) -> Arc<Self> {
         let cores = usize::try_from(cores).unwrap_or(1);
+        let most_bytes = usize::try_from(memory_bytes).unwrap_or(usize::MAX);
+        let python = python.map(|program| Pool::of_worker(program, most_bytes, work.spill(), cores));
         Arc::new(Self {
             cores,
             memory_bytes,
             guard,
+            python,
             work,
             outbox,
             compute: Compute::new(cores),
@@ -332,7 +340,8 @@ impl Tasks {
             .map_err(|_| EngineError::new(ErrorClass::Resource, "memory", "the memory setting is too large"))?;
         let runtime = session::runtime(memory, &self.work.spill())?;
         guard_files(&runtime, &self.guard);
-        let made = Shared { runtime, functions: Arc::new(functions::functions()), guard: self.guard.clone() };
+        let (functions, python) = (Arc::new(functions::functions()), self.python.clone());
+        let made = Shared { runtime, functions, guard: self.guard.clone(), python };
         *shared = Some(made.clone());
         Ok(made)
     }

@@ -9,12 +9,13 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
 use datafusion::prelude::SessionContext;
-use lake_proto::quantity;
+use lake_proto::{ErrorClass, quantity};
 
 use super::ClusterOptions;
 use crate::delta::DeltaFilesScanExec;
 use crate::functions::functions;
 use crate::planning::{estimated_scan_bytes, physical_plan};
+use crate::python::{Need, is_refusal, need, opened};
 use crate::runner::{Application, Query, QueryRunner, fresh_query_id};
 use crate::session::{for_cluster, task_context};
 use crate::stores::Stores;
@@ -35,7 +36,8 @@ impl Cluster {
         Self { application: Application::new(masters, name, warehouse, stores, certified), above_bytes }
     }
 
-    /// The rows of a query that reads more than this process is to read; `None` when it is to run here, as `here`.
+    /// The rows of a query that reads more than this process is to read; `None` when it is to run here, as `here`. One with
+    /// functions in Python runs here whenever the workers cannot run it.
     ///
     /// # Errors
     /// `unavailable` when no master or no worker is there for it; what goes wrong in its tasks.
@@ -46,31 +48,56 @@ impl Cluster {
         here: &Arc<dyn ExecutionPlan>,
         text: &str,
     ) -> Result<Option<SendableRecordBatchStream>> {
-        let read = table_bytes(here);
+        let read = table_bytes(&opened(here.clone())?);
         if read <= self.above_bytes {
             return Ok(None);
         }
         // What must stay here has its answer without masters, too.
         let trial = for_cluster(session, 1);
-        if !can_travel(&Box::pin(physical_plan(&trial, query)).await?, &trial)? {
+        let tried = opened(Box::pin(physical_plan(&trial, query)).await?)?;
+        let needed = need(&tried)?;
+        if needed == Need::Gateway || !can_travel(&tried, &trial)? {
             tracing::debug!("a large query runs here, because it has functions or tables of this process");
             return Ok(None);
         }
-        let runner = self.application.runner().await.map_err(|error| {
-            let (read, limit) = (quantity::bytes(read), quantity::bytes(self.above_bytes));
-            error.within(format!("the query reads {read}, and what reads more than {limit} runs on the cluster"))
-        })?;
+        let runner = match self.application.runner().await {
+            Ok(runner) if needed == Need::Python && !runner.has_python() => {
+                return Ok(stays("the cluster has no workers, or one without --python"));
+            }
+            Ok(runner) => runner,
+            Err(error) if needed == Need::Python && error.class() == ErrorClass::Unavailable => {
+                return Ok(stays(&error.to_string()));
+            }
+            Err(error) => {
+                let (read, limit) = (quantity::bytes(read), quantity::bytes(self.above_bytes));
+                let why = format!("the query reads {read}, and what reads more than {limit} runs on the cluster");
+                return Err(error.within(why));
+            }
+        };
         let session = for_cluster(session, runner.cores());
-        let plan = Box::pin(physical_plan(&session, query)).await?;
+        let plan = opened(Box::pin(physical_plan(&session, query)).await?)?;
+        // Only a plan for several cores has shuffles.
+        if needed == Need::Python && need(&plan)? == Need::Gateway {
+            return Ok(stays("a function is among the keys of a shuffle"));
+        }
         let estimated_scan_bytes = estimated_scan_bytes(&plan);
         let (id, config) = (fresh_query_id()?, session.copied_config());
         let query = Query { id, label: label(text), plan, config, estimated_scan_bytes };
-        runner.stream(query).await.map(Some)
+        // No row comes before all tasks have ended.
+        match runner.stream(query).await {
+            Err(error) if is_refusal(&error) => Ok(stays(&error.to_string())),
+            rows => rows.map(Some),
+        }
     }
 
     pub(super) async fn close(&self) {
         self.application.close().await;
     }
+}
+
+fn stays(why: &str) -> Option<SendableRecordBatchStream> {
+    tracing::info!(why, "a large query with functions in Python runs in this process");
+    None
 }
 
 /// Bytes of tables that a plan is expected to read, after files were left out. Unknown sizes count as large.

@@ -85,7 +85,7 @@ impl Application {
         };
         let cores = usize::try_from(started.cores).unwrap_or(1);
         let runner = ClusterRunner::new(self.masters.clone(), driver, cores, self.stores.clone());
-        Ok(runner.reading_by(to_workers))
+        Ok(runner.reading_by(to_workers).with_python(started.workers_have_python))
     }
 
     /// Who this process is there, and what it may use now.

@@ -57,13 +57,14 @@ pub struct ClusterRunner {
     stores: Arc<Stores>,
     policy: v1::TaskPolicy,
     to_workers: Way,
+    has_python: bool,
 }
 
 impl ClusterRunner {
     /// A runner for `driver`, which may use `cores` cores of the cluster.
     pub fn new(masters: Masters, driver: v1::DriverIdentity, cores: usize, stores: Arc<Stores>) -> Self {
         let (policy, to_workers) = (v1::TaskPolicy::default(), Way::default());
-        Self { masters, driver, cores: cores.max(1), stores, policy, to_workers }
+        Self { masters, driver, cores: cores.max(1), stores, policy, to_workers, has_python: false }
     }
 
     /// The same, with what its application has set about the attempts of its tasks.
@@ -76,6 +77,17 @@ impl ClusterRunner {
     #[must_use]
     pub fn reading_by(self, to_workers: Way) -> Self {
         Self { to_workers, ..self }
+    }
+
+    /// The same, with what the masters have said about the Python of their workers.
+    #[must_use]
+    pub(crate) fn with_python(self, has_python: bool) -> Self {
+        Self { has_python, ..self }
+    }
+
+    /// Whether there are workers, and each of them has a Python.
+    pub(crate) const fn has_python(&self) -> bool {
+        self.has_python
     }
 
     /// What every call for the query says, but for its id.

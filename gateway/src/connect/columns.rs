@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef, TimeUnit};
 use bytes::Bytes;
+pub(super) use lake_engine::batches::{plain, plain_columns};
 use lake_engine::sql_type::sql_type;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::DataType as SparkType;
@@ -11,44 +12,6 @@ use lake_spark_proto::data_type::{self as kinds, Kind};
 use serde_json::Value;
 
 use super::depth::closed;
-
-/// What Spark has as the type of a column: others become the one that holds all their values.
-pub(super) fn plain(kind: &DataType) -> DataType {
-    match kind {
-        DataType::LargeUtf8 | DataType::Utf8View => DataType::Utf8,
-        DataType::LargeBinary | DataType::BinaryView | DataType::FixedSizeBinary(_) => DataType::Binary,
-        DataType::UInt8 => DataType::Int16,
-        DataType::UInt16 => DataType::Int32,
-        DataType::UInt32 => DataType::Int64,
-        DataType::UInt64 => DataType::Decimal128(20, 0),
-        DataType::Float16 => DataType::Float32,
-        DataType::Date64 => DataType::Date32,
-        DataType::Timestamp(_, zone) => DataType::Timestamp(TimeUnit::Microsecond, zone.clone()),
-        DataType::Duration(_) => DataType::Duration(TimeUnit::Microsecond),
-        DataType::Decimal32(precision, scale) | DataType::Decimal64(precision, scale) => {
-            DataType::Decimal128(*precision, *scale)
-        }
-        DataType::Dictionary(_, value) => plain(value),
-        DataType::RunEndEncoded(_, values) => plain(values.data_type()),
-        DataType::List(item)
-        | DataType::LargeList(item)
-        | DataType::ListView(item)
-        | DataType::LargeListView(item)
-        | DataType::FixedSizeList(item, _) => DataType::List(plain_field(item)),
-        DataType::Struct(fields) => DataType::Struct(fields.iter().map(plain_field).collect()),
-        DataType::Map(entries, is_sorted) => DataType::Map(plain_field(entries), *is_sorted),
-        other => other.clone(),
-    }
-}
-
-fn plain_field(field: &FieldRef) -> FieldRef {
-    Arc::new(Field::new(field.name(), plain(field.data_type()), field.is_nullable()))
-}
-
-/// The columns with the types that Spark has for them.
-pub(super) fn plain_columns(columns: &Schema) -> SchemaRef {
-    Arc::new(Schema::new(columns.fields().iter().map(plain_field).collect::<Fields>()))
-}
 
 /// Columns as Spark's type of a row, in the bytes of its message.
 pub(super) fn of_row(columns: &Schema) -> Bytes {

@@ -22,7 +22,7 @@ use lake_spark_proto::read::DataSource;
 
 use super::pipelines::Place;
 use super::problem::unsupported;
-use super::python::Pool;
+use super::python::{Pool, pool_of};
 use crate::apart::apart;
 use crate::config::Config;
 
@@ -69,7 +69,7 @@ impl Files {
         let own: Vec<PathBuf> = own.into_iter().flatten().collect();
         let databases = listed(&config.allow_databases);
         let files = Self::within(&config.allow_local, &config.allow_write, &own)?;
-        Ok(Self { databases, python: Pool::new(config)?, jobs: Some(Place::new(config)?), ..files })
+        Ok(Self { databases, python: pool_of(config)?, jobs: Some(Place::new(config)?), ..files })
     }
 
     /// What may be written may be read, too.

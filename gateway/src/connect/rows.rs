@@ -11,7 +11,7 @@ use lake_engine::EngineError;
 use lake_proto::Fault;
 
 use super::columns::{plain_columns, unreadable};
-use crate::batches::{shaped, stream};
+use crate::batches::{begins_well, shaped, stream};
 
 /// Clients take messages of 128 MiB; smaller ones let them begin earlier.
 const MESSAGE_BYTES: usize = 4 << 20;
@@ -89,13 +89,6 @@ impl Rows {
     pub(super) fn encoded(&self) -> Result<Bytes, EngineError> {
         Ok(stream(&self.columns, &self.batches)?)
     }
-}
-
-/// A stream begins with a mark and the length of its schema, for which the reader makes room before it reads.
-fn begins_well(bytes: &[u8]) -> bool {
-    let length = bytes.strip_prefix(&[0xff; 4]).and_then(|rest| rest.first_chunk::<4>());
-    let length = length.and_then(|length| usize::try_from(i32::from_le_bytes(*length)).ok());
-    length.is_some_and(|length| length <= bytes.len())
 }
 
 /// Rows of an answer in the types of Spark, in messages with the number of their rows.

@@ -124,6 +124,7 @@ impl Drivers for Service {
             answer.cluster_profiles = self.master.profiles.with_secrets(&places).into();
         }
         answer.places = places.to_message();
+        answer.workers_have_python = self.master.leadership().fleet.has_python();
         answer.credentials = self.master.security.certify_client(request.extensions(), &driver, epoch)?.into();
         Ok(Response::new(answer))
     }
@@ -263,6 +264,7 @@ fn answer(application: &Application, total_cores: u32) -> v1::DriverStartRespons
         },
         unsettled: application.unsettled().cloned().collect(),
         credentials: Vec::new().into(),
+        workers_have_python: false,
         places: None,
         cluster_profiles: Vec::new().into(),
         is_paused: application.is_paused,

@@ -19,6 +19,7 @@ mod fencing;
 mod figures;
 mod first_release;
 mod followed;
+mod functions;
 mod gateway;
 mod grants;
 mod guard;

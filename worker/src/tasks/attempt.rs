@@ -14,6 +14,7 @@ use datafusion::execution::TaskContext;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::window_topn::WindowTopN;
 use datafusion::physical_plan::ExecutionPlan;
+use lake_engine::python::Task;
 use lake_engine::{EngineError, codec};
 use lake_proto::v1::{LaunchTask, ShuffleOutput, TaskDone, TaskMetrics};
 use lake_proto::{ErrorClass, QueryId, codes};
@@ -78,7 +79,8 @@ pub(super) async fn run(attempt: Attempt, alive: DropGuard) -> Result<Output, Fa
 
 async fn execute(attempt: &Attempt, watch: &Arc<Watch>) -> Result<Output, Failed> {
     let context = attempt.query.context(format!("{}/{}", attempt.stage, attempt.number))?;
-    let codec = codec::codec();
+    let python = attempt.query.python().map(|pool| Task { pool, ended: attempt.stop.clone() });
+    let codec = codec::of_task(python);
     let plan = codec::decode_plan(&attempt.launch.plan, &context, codec.as_ref()).map_err(undecodable)?;
     // It does nothing unless the job has turned it on.
     let plan = WindowTopN::new()

@@ -7,6 +7,7 @@ use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::prelude::SessionConfig;
+use lake_engine::python::Pool;
 use lake_engine::session::{cluster_config, task_context, with_settings};
 use lake_engine::stores::{Guard, Profiles, RetryLimit, Stores};
 use lake_proto::places::Places;
@@ -24,6 +25,7 @@ pub(super) struct Shared {
     pub(super) runtime: Arc<RuntimeEnv>,
     pub(super) functions: Arc<BallistaFunctionRegistry>,
     pub(super) guard: Guard,
+    pub(super) python: Option<Pool>,
 }
 
 /// A query this worker may run tasks of.
@@ -72,6 +74,11 @@ impl Query {
     /// What its attempts have left here, for the next leader.
     pub(super) fn outputs(&self) -> MutexGuard<'_, Outputs> {
         self.outputs.lock()
+    }
+
+    /// Where its functions in Python run, if this worker runs any.
+    pub(super) fn python(&self) -> Option<Pool> {
+        self.session.as_ref().ok()?.shared.python.clone()
     }
 
     /// The context of one attempt.

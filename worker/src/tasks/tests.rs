@@ -131,8 +131,15 @@ struct Ran {
 async fn run(behaviour: Behaviour, root: Root, token: CancellationToken) -> Ran {
     let directory = tempfile::tempdir().unwrap();
     let work = Arc::new(WorkDir::open(directory.path(), "one").unwrap());
-    let tasks =
-        Tasks::new(2, 1 << 30, Guard::default(), work.clone(), Arc::new(Outbox::default()), Membership::default());
+    let tasks = Tasks::new(
+        2,
+        1 << 30,
+        Guard::default(),
+        None,
+        work.clone(),
+        Arc::new(Outbox::default()),
+        Membership::default(),
+    );
     let message = PrepareQuery { query_id: "q1".to_owned(), ..PrepareQuery::default() };
     let query = Arc::new(Query::new("q1".parse().unwrap(), &message, 2, tasks.shared().map_err(Fault::from)));
     // The leaf has no metrics of its own.
@@ -237,7 +244,7 @@ async fn launches_that_cannot_run_are_answered_and_repeats_are_not() {
     let directory = tempfile::tempdir().unwrap();
     let work = Arc::new(WorkDir::open(directory.path(), "one").unwrap());
     let outbox = Arc::new(Outbox::default());
-    let tasks = Tasks::new(1, 1 << 30, Guard::default(), work, outbox.clone(), Membership::default());
+    let tasks = Tasks::new(1, 1 << 30, Guard::default(), None, work, outbox.clone(), Membership::default());
     let launch = |query: &str, attempt| LaunchTask {
         task: Some(TaskRef { query_id: query.to_owned(), stage_id: 1, task_index: 0, attempt }),
         plan: bytes::Bytes::from_static(b"not a plan"),
@@ -273,7 +280,7 @@ async fn the_queries_of_a_driver_that_was_replaced_stop_and_their_tasks_are_refu
     let directory = tempfile::tempdir().unwrap();
     let work = Arc::new(WorkDir::open(directory.path(), "one").unwrap());
     let outbox = Arc::new(Outbox::default());
-    let tasks = Tasks::new(1, 1 << 30, Guard::default(), work, outbox.clone(), Membership::default());
+    let tasks = Tasks::new(1, 1 << 30, Guard::default(), None, work, outbox.clone(), Membership::default());
     let prepare = |query: &str, epoch| PrepareQuery {
         query_id: query.to_owned(),
         app_id: "app-1".to_owned(),

@@ -1,21 +1,14 @@
-//! Functions in Python that programs send along. They run in processes of their own, never in the gateway, and only where its
-//! operator has named a Python. Edge, but `function`.
+//! Functions in Python that programs send along, where the gateway's operator has named a Python. Edge, but `function`.
 //!
-//! `function` finds them in a plan, `process` is one Python, `pool` says whose function it runs, `calls` are functions of columns
-//! in SQL, and `parts` those of whole rows, as tables. `worker.py` is what each process runs.
-//!
-//! A process runs functions of one session only, because they can change it.
+//! `function` finds them in a plan, and `lent` makes them functions and tables of a session. [`lake_engine::python`] runs them.
 
-mod calls;
 mod function;
-mod parts;
-mod pool;
-mod process;
+mod lent;
 
 #[cfg(test)]
 mod tests;
 
-pub(super) use self::calls::called;
+pub(super) use lake_engine::python::Pool;
+
 pub(super) use self::function::{Function, Kind, call, taken_out};
-pub(super) use self::parts::Mapped;
-pub(super) use self::pool::Pool;
+pub(super) use self::lent::{Mapped, called, pool_of};

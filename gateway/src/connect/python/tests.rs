@@ -52,7 +52,8 @@ async fn client(longest_call: Option<Duration>) -> (TempDir, Client) {
     std::fs::create_dir(directory.path().join("tables")).unwrap();
     let warehouse = Held::new(Warehouse::open(options).await.unwrap());
     let mut files = Files::default();
-    files.python = longest_call.map(|limit| Pool::of(python(), MEMORY, limit, directory.path().join("work"), 2));
+    files.python =
+        longest_call.map(|limit| Pool::of_gateway(python(), MEMORY, limit, directory.path().join("work"), 2));
     let client = Client::new(&warehouse, &Arc::new(files), User::Administrator, &CancellationToken::new());
     (directory, client.unwrap())
 }

@@ -178,6 +178,7 @@ pub(super) fn register(worker_id: &str, grpc_port: u16, drivers: Vec<v1::Running
             origin: "flag".to_owned(),
         }],
         http_is_encrypted: false,
+        has_python: false,
     }
 }
 

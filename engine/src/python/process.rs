@@ -1,4 +1,4 @@
-//! One Python, started in a group and a folder of its own, without the environment of the gateway. Edge: processes.
+//! One Python, started in a group and a folder of its own, without the environment of its daemon. Edge: processes.
 //!
 //! `worker.py` bounds its memory and describes the messages. What it answers is not trusted: functions of users can write it.
 
@@ -11,16 +11,17 @@ use std::time::Duration;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
+use arrow::ipc::reader::StreamReader;
 use bytes::Bytes;
-use lake_engine::{EngineError, Result};
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
 
-use super::pool::Place;
-use crate::batches::{shaped, stream};
-use crate::connect::rows::Rows;
+use super::pool::{Host, Place};
+use super::refusal;
+use crate::batches::{begins_well, shaped, stream};
+use crate::{EngineError, Result};
 
 const WORKER: &str = include_str!("worker.py");
 /// To import pandas and Arrow takes a second, or several on a busy host.
@@ -50,8 +51,10 @@ impl Process {
     /// Starts `program`, whose functions may have so much memory, in a new folder below `work`.
     ///
     /// # Errors
-    /// `unavailable` (code `python-start`) when there is no such program, or it lacks what it needs.
+    /// `unavailable` (code `python-start`) when there is no such program, or it lacks what it needs; on a worker that is
+    /// a [`refusal`].
     pub(super) async fn start(
+        host: Host,
         program: &Path,
         memory_bytes: usize,
         work: &Path,
@@ -59,8 +62,11 @@ impl Process {
         place: Place,
     ) -> Result<Self> {
         let failed = |why: &dyn std::fmt::Display| {
-            let message = format!("{}, which --python of the gateway names, does not start: {why}", program.display());
-            EngineError::unavailable("python-start", message)
+            let message = format!("{}, which --python of {host} names, does not start: {why}", program.display());
+            match host {
+                Host::Gateway => EngineError::unavailable("python-start", message),
+                Host::Worker => refusal(message),
+            }
         };
         let folder = absolute(work).map_err(|error| failed(&error))?;
         let folder = folder.join(format!("python-{}", uuid::Uuid::new_v4().simple()));
@@ -173,10 +179,11 @@ pub(super) fn encoded(rows: &RecordBatch) -> Result<Bytes> {
 ///
 /// # Errors
 /// `invalid-job` when they are not as the function was said to give them.
-pub(super) fn decoded(body: Bytes, columns: &SchemaRef) -> Result<RecordBatch> {
-    let rows = Rows::decoded(body)?;
-    match rows.batches.as_slice() {
-        [rows] => Ok(shaped(rows, columns)?),
+pub(super) fn decoded(body: &[u8], columns: &SchemaRef) -> Result<RecordBatch> {
+    let reader = begins_well(body).then(|| StreamReader::try_new(body, None).ok()).flatten();
+    let batches = reader.and_then(|reader| reader.collect::<std::result::Result<Vec<_>, _>>().ok());
+    match batches.as_deref() {
+        Some([rows]) => Ok(shaped(rows, columns)?),
         _ => Err(EngineError::invalid("spark-data", "a Python function gave no rows that can be read")),
     }
 }

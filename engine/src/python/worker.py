@@ -1,6 +1,6 @@
-"""Runs functions of users over batches of Arrow. lake-gateway starts it with this text, in a process of its own.
+"""Runs functions of users over batches of Arrow. A gateway or a worker starts it with this text, in a process of its own.
 
-It reads from stdin and writes to stdout. Each message is a letter, the length of its body in four bytes, and the body. The gateway
+It reads from stdin and writes to stdout. Each message is a letter, the length of its body in four bytes, and the body. The daemon
 sends F (a function), B (rows) and E (no more rows). The answers are R (ready), B (rows), E (no more rows) and X (a failure). An F is
 followed by rows: for a function of columns each B has its answer, else the rows come and go as the function takes and gives them."""
 import importlib.util
@@ -72,7 +72,7 @@ def limit(memory: int) -> None:
 
 
 def end_with(parent: int) -> None:
-    """A function that never ends must not outlive a gateway that was killed."""
+    """A function that never ends must not outlive a daemon that was killed."""
     while os.getppid() == parent:
         time.sleep(1)
     os.killpg(0, signal.SIGKILL)

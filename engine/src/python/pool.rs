@@ -1,19 +1,17 @@
 //! Which process runs a function. Each has functions of one session only, and waits a while for the next ones. Edge.
 
-use std::path::{PathBuf, absolute};
+use std::fmt;
+use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use lake_engine::{EngineError, Result};
-use lake_proto::{ErrorClass, Fault};
-use lake_settings::invalid;
+use lake_proto::ErrorClass;
 use parking_lot::Mutex;
-use rustix::process::{DumpableBehavior, set_dumpable_behavior};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
 use super::process::Process;
-use crate::config::Config;
+use crate::{EngineError, Result};
 
 /// A data frame may have several functions, each of which has a process while it runs.
 const LEAST_PROCESSES: usize = 4;
@@ -22,12 +20,29 @@ const LONGEST_IDLE: Duration = Duration::from_secs(60);
 /// Functions that wait for the rows of others may have all processes. Then none would ever be free.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
-/// All Python processes of a gateway.
+/// All Python processes of a gateway or a worker.
 #[derive(Debug, Clone)]
-pub(in crate::connect) struct Pool(Arc<Shared>);
+pub struct Pool(Arc<Shared>);
+
+/// The daemon whose children the processes are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Host {
+    Gateway,
+    Worker,
+}
+
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Gateway => "the gateway",
+            Self::Worker => "a worker",
+        })
+    }
+}
 
 #[derive(Debug)]
 struct Shared {
+    host: Host,
     program: PathBuf,
     memory_bytes: usize,
     /// The longest that a function may take for a batch of rows or a group.
@@ -65,41 +80,41 @@ enum Free {
 }
 
 impl Pool {
-    /// `None` where the operator has named no Python.
-    ///
-    /// # Errors
-    /// `invalid-job` (code `config`) when the system does not hide the gateway's environment from functions.
-    pub(in crate::connect) fn new(config: &Config) -> Result<Option<Self>, Fault> {
-        let Some(program) = config.python.clone() else { return Ok(None) };
-        // Its processes begin in other folders. A name alone is looked up in those for programs.
-        let is_path = program.components().count() > 1;
-        let program = if is_path { absolute(&program).unwrap_or(program) } else { program };
-        if is_path && !program.is_file() {
-            return Err(invalid(format!("python: there is no program {}", program.display())));
-        }
-        // Processes of the same user could read the environment and the memory of the gateway, with all its secrets.
-        set_dumpable_behavior(DumpableBehavior::NotDumpable).map_err(|error| {
-            invalid(format!("python: the gateway's memory cannot be hidden from functions: {error}"))
-        })?;
-        Ok(Some(Self::of(
-            program,
-            config.python_memory_bytes,
-            config.python_timeout,
-            config.work_dir.clone(),
-            config.cores,
-        )))
-    }
-
-    pub(super) fn of(
+    /// That of a gateway, with folders below `work`. Its functions have these limits wherever they run; zero is no limit of time.
+    pub fn of_gateway(
         program: PathBuf,
         memory_bytes: usize,
         longest_call: Duration,
         work: PathBuf,
         cores: usize,
     ) -> Self {
-        let longest_call = if longest_call.is_zero() { Duration::MAX } else { longest_call };
-        let (most, kept, changed) = (cores.max(LEAST_PROCESSES), Mutex::default(), Notify::new());
-        Self(Arc::new(Shared { program, memory_bytes, longest_call, work, most, kept, changed }))
+        Self::new(Host::Gateway, program, memory_bytes, longest_call, work, cores)
+    }
+
+    /// That of a worker. Functions bring their limits along, but no process gets more than `memory_bytes`.
+    pub fn of_worker(program: PathBuf, memory_bytes: usize, work: PathBuf, cores: usize) -> Self {
+        // Each task may have one for a function of rows, and one for the functions of columns that make these rows.
+        Self::new(Host::Worker, program, memory_bytes, Duration::ZERO, work, cores.saturating_mul(2))
+    }
+
+    fn new(
+        host: Host,
+        program: PathBuf,
+        memory_bytes: usize,
+        longest_call: Duration,
+        work: PathBuf,
+        most: usize,
+    ) -> Self {
+        let (most, kept, changed) = (most.max(LEAST_PROCESSES), Mutex::default(), Notify::new());
+        Self(Arc::new(Shared { host, program, memory_bytes, longest_call, work, most, kept, changed }))
+    }
+
+    pub(super) fn host(&self) -> Host {
+        self.0.host
+    }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.0.memory_bytes
     }
 
     pub(super) fn longest_call(&self) -> Duration {
@@ -110,8 +125,9 @@ impl Pool {
     ///
     /// # Errors
     /// `resource` (code `python-processes`) when none gets free; as [`Process::start`].
-    pub(super) async fn take(&self, owner: &str, function: &str) -> Result<Process> {
+    pub(super) async fn take(&self, owner: &str, function: &str, memory_bytes: usize) -> Result<Process> {
         let shared = &self.0;
+        let memory_bytes = memory_bytes.min(shared.memory_bytes);
         let deadline = Instant::now() + LONGEST_WAIT;
         loop {
             let changed = shared.changed.notified();
@@ -120,15 +136,17 @@ impl Pool {
             match shared.free(owner, function) {
                 Free::Process(process) => return Ok(*process),
                 Free::Place(place) => {
-                    return Process::start(&shared.program, shared.memory_bytes, &shared.work, owner, place).await;
+                    return Process::start(shared.host, &shared.program, memory_bytes, &shared.work, owner, place)
+                        .await;
                 }
                 Free::Nothing => {}
             }
             if timeout_at(deadline, changed).await.is_err() {
                 let message = format!(
-                    "all {} Python processes of the gateway have been busy for {} s: use fewer functions at once, or run \
+                    "all {} Python processes of {} have been busy for {} s: use fewer functions at once, or run \
                      it again later",
                     shared.most,
+                    shared.host,
                     LONGEST_WAIT.as_secs()
                 );
                 return Err(EngineError::new(ErrorClass::Resource, "python-processes", message));
@@ -143,7 +161,7 @@ impl Pool {
     }
 
     /// Ends the processes that have waited for long.
-    pub(in crate::connect) fn sweep(&self) {
+    pub fn sweep(&self) {
         let ended: Vec<_> =
             self.0.kept.lock().idle.extract_if(.., |(since, _)| since.elapsed() > LONGEST_IDLE).collect();
         // Each takes the lock when it is dropped.
