@@ -23,6 +23,7 @@ use crate::connect::problem::unsupported;
 
 /// Stands before a whole function in a text, until [`taken_out`] gives it a name.
 const MARK: &str = "lake_python_";
+const NOTHING: &str = "STRUCT<>";
 
 /// What a function takes and gives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,7 +76,12 @@ impl Function {
         let Some(returns) = &python.output_type else {
             return Err(unsupported(&format!("the Python function {name} without a type"), "name what it returns"));
         };
-        let returns = type_of(returns, scope)?;
+        // `foreach` and `foreachPartition` give nothing, as a struct without fields, which SQL does not have.
+        let returns = match (type_of(returns, scope)?, kind) {
+            (returns, _) if returns != NOTHING => returns,
+            (_, Kind::Values | Kind::Total) => "BOOLEAN".to_owned(),
+            (_, Kind::Parts | Kind::Groups) => "STRUCT<`nothing`: BOOLEAN>".to_owned(),
+        };
         let names =
             sent.arguments.iter().map(|argument| Ok(split(argument, scope)?.0)).collect::<Result<_, Fault>>()?;
         let (command, version) = (python.command.clone(), python.python_ver.clone());

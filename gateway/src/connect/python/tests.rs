@@ -187,6 +187,21 @@ async fn a_function_of_rows_gives_others() {
     assert_eq!(rows(&client, &relation(RelType::GroupMap(group))).await.unwrap(), ["a 1", "b 2"]);
 }
 
+/// As `foreach` and `foreachPartition` send them.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_function_that_gives_nothing_is_called_for_all_rows() {
+    let (directory, client) = client(Some(LONG)).await;
+    let path = directory.path().join("seen");
+    let note = format!("def note(n):\n    with open('{}', 'a') as file: file.write(str(n))\n", path.display());
+    let each = sent(100, "STRUCT<>", &format!("{note}def f(id): note(id)"), &["id"]);
+    assert_eq!(rows(&client, &selected(each)).await.unwrap(), ["NULL", "NULL", "NULL"]);
+    let text = format!("{note}def f(parts):\n    note(sum(len(rows) for rows in parts))\n    return iter([])");
+    let func = Some(sent(207, "STRUCT<>", &text, &[]));
+    let map = RelType::MapPartitions(MapPartitions { input: input(), func, ..MapPartitions::default() });
+    assert!(rows(&client, &relation(map)).await.unwrap().is_empty());
+    assert_eq!(std::fs::read_to_string(&path).unwrap(), "1233");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_temporary_view_calls_the_functions_of_its_data_frame() {
     let (_directory, client) = client(Some(LONG)).await;
