@@ -64,8 +64,10 @@ fn run(cluster: &Cluster) -> Result<(Value, u32)> {
     let gateway = gateway.arg("--warehouse").arg(workspace.path().join("warehouse"));
     let mut gateway = gateway.arg("--work-dir").arg(workspace.path().join("work")).start(workspace.path())?;
     let address = gateway.listening("connect")?;
-    let output =
-        Command::new(python()?).args(["-c", PROGRAM]).arg(address).env("no_grpc_proxy", "127.0.0.1").output()?;
+    // Without a file the client takes itself for a test of Spark, and looks for an installation.
+    let program = workspace.path().join("program.py");
+    std::fs::write(&program, PROGRAM)?;
+    let output = Command::new(python()?).arg(program).arg(address).env("no_grpc_proxy", "127.0.0.1").output()?;
     ensure!(output.status.success(), "{}\n{}", String::from_utf8_lossy(&output.stderr), gateway.stderr());
     Ok((serde_json::from_slice(&output.stdout)?, gateway.pid()))
 }
