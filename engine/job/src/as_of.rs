@@ -6,6 +6,11 @@ use std::str::FromStr;
 use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime};
 use serde::{Deserialize, Serialize};
 
+use crate::pin_name::PinName;
+
+/// What the name of a pin follows behind the name of a table and an `@`.
+const PIN: &str = "pin_";
+
 /// How moments are written, besides a day alone.
 const TIMES: [&str; 4] = ["%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S%.f", "%Y-%m-%dT%H:%M", "%Y-%m-%dT%H:%M:%S%.f"];
 
@@ -22,6 +27,8 @@ pub enum AsOf {
     Instant(i64),
     /// The newest one when clocks in the job's time zone showed this, in microseconds since 1970.
     Time(i64),
+    /// The one that is kept under this name.
+    Pin(PinName),
 }
 
 impl AsOf {
@@ -46,8 +53,11 @@ impl AsOf {
         TIMES.iter().find_map(with_offset).map(|time| Self::Instant(time.timestamp_micros()))
     }
 
-    /// What stands behind a name and an `@`: `v12`, or a time as `20261201080000000` or as [`Self::time`] has it.
+    /// What stands behind a name and an `@`: `v12`, `pin_close`, or a time as `20261201080000000` or as [`Self::time`] has it.
     pub(crate) fn behind_name(text: &str) -> Option<Self> {
+        if let Some(name) = text.to_ascii_lowercase().strip_prefix(PIN) {
+            return name.parse().ok().map(Self::Pin);
+        }
         if let Some(version) = text.strip_prefix(['v', 'V']) {
             return Self::version(version);
         }
@@ -68,6 +78,7 @@ impl fmt::Display for AsOf {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (micros, zone) = match self {
             Self::Version(version) => return write!(f, "v{version}"),
+            Self::Pin(name) => return write!(f, "{PIN}{name}"),
             Self::Instant(micros) => (*micros, "Z"),
             Self::Time(micros) => (*micros, ""),
         };
@@ -95,6 +106,7 @@ mod tests {
         for (text, shown) in [
             ("v12", "v12"),
             ("V0", "v0"),
+            ("PIN_CLOSE_2026", "pin_close_2026"),
             ("2026-12-01", "2026-12-01T00:00:00"),
             ("2026-12-01 08:00", "2026-12-01T08:00:00"),
             ("2026-12-01T08:00:01.250", "2026-12-01T08:00:01.250"),

@@ -2,7 +2,8 @@
 //! wants to keep. Edge.
 //!
 //! As Spark does it: after a checkpoint, unless `delta.enableExpiredLogCleanup` is off, and by whole days of
-//! `delta.logRetentionDuration`, so that most checkpoints have nothing to do.
+//! `delta.logRetentionDuration`, so that most checkpoints have nothing to do. The log stays whole from the oldest pinned
+//! version on.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,6 +23,7 @@ use serde::Deserialize;
 use super::ledger::log_of;
 use super::log::entry_path;
 use super::log_files::{Kind, Log, LogFile};
+use super::pins;
 use super::table::Snapshot;
 use crate::stores::if_there;
 use crate::{EngineError, Result};
@@ -69,7 +71,8 @@ pub(super) async fn remove_expired(table: &Snapshot) -> Result<usize> {
     let moment_ms = expired_until(kept, Utc::now().timestamp_millis());
     let root = table.stores().rooted(table.location())?;
     let log = oldest_files(table, root.as_ref(), moment_ms).await?;
-    let mut expired: Vec<&LogFile> = log.expired(moment_ms);
+    let pinned = Box::pin(pins::all(table)).await?.first().map(|(_, version)| *version);
+    let mut expired: Vec<&LogFile> = log.expired(moment_ms, pinned);
     expired.truncate(MOST_FILES);
     let paths: Vec<Path> = expired.iter().map(|file| file.path.clone()).collect();
     let mut count = remove_objects(root.as_ref(), paths).await?;
@@ -245,6 +248,21 @@ mod tests {
         assert_eq!(lake.query(&table.as_of(5).await.unwrap(), "SELECT count(*) FROM t").await, ["50"]);
         assert_eq!(lake.query(&lake.open("t").await, "SELECT count(*) FROM t").await, ["80"]);
         assert_eq!(remove_expired(&table).await.unwrap(), 0, "a repeat");
+    }
+
+    #[tokio::test]
+    async fn the_log_of_a_pinned_version_does_not_expire() {
+        let lake = lake(1);
+        let keeps_a_week = [("delta.checkpointInterval", "2"), ("delta.logRetentionDuration", "interval 7 days")];
+        let table = aged(&lake, &keeps_a_week, 8, 3).await;
+        let name: lake_job::PinName = "close".parse().unwrap();
+        pins::add(&table, name, 3).await.unwrap();
+        remove_expired(&table).await.unwrap();
+        assert_eq!(log_of(&table).await.unwrap().oldest(), Some(2));
+        assert_eq!(lake.query(&table.as_of(3).await.unwrap(), "SELECT count(*) FROM t").await, ["30"]);
+        pins::remove(&table, name).await.unwrap();
+        remove_expired(&table).await.unwrap();
+        assert_eq!(log_of(&table).await.unwrap().oldest(), Some(4));
     }
 
     #[tokio::test]

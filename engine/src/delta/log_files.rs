@@ -130,10 +130,11 @@ impl Log {
         until.last().map(|(version, _)| version)
     }
 
-    /// The files that no version needs which the table has had since this moment: all before the last checkpoint from which
-    /// each of them can be read. The oldest come first.
-    pub(crate) fn expired(&self, moment_ms: i64) -> Vec<&LogFile> {
+    /// The files that no version needs which the table has had since this moment, or since the `pinned` one: all before the
+    /// last checkpoint from which each of them can be read. The oldest come first.
+    pub(crate) fn expired(&self, moment_ms: i64, pinned: Option<i64>) -> Vec<&LogFile> {
         let Some(oldest) = self.version_at(moment_ms) else { return Vec::new() };
+        let oldest = pinned.map_or(oldest, |pinned| pinned.min(oldest));
         let Some(kept) = self.checkpoints.range(..=oldest).next_back() else { return Vec::new() };
         let is_expired = |file: &&LogFile| match file.kind {
             Kind::Compacted { last } => last < *kept,
@@ -254,7 +255,7 @@ mod tests {
         ];
         let log = log(&[entries(0..9), others].concat());
         for (moment, first_kept) in [(9, 0), (25, 2), (39, 2), (40, 4), (59, 4), (60, 6), (999, 6)] {
-            let expired = log.expired(moment);
+            let expired = log.expired(moment, None);
             let is_needed = |file: &LogFile| match file.kind {
                 Kind::Compacted { last } => last >= first_kept,
                 _ => file.version >= first_kept,

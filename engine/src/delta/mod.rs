@@ -18,7 +18,7 @@
 //!
 //! `ledger` has what commits say of themselves, for people and for those who keep tables in order; `log_files` what the files
 //! of a log are good for, and `expire` removes those that are good for nothing. `clustered` says which columns files may be
-//! clustered by.
+//! clustered by. `pins` has the versions that are kept under a name.
 
 mod after;
 mod back;
@@ -49,6 +49,7 @@ pub(crate) mod newest;
 mod news;
 mod paths;
 pub(crate) mod pending;
+pub(crate) mod pins;
 mod position;
 pub mod protocol;
 mod read_versions;

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use chrono::{DateTime, SecondsFormat, Utc};
 use futures::{StreamExt, TryStreamExt, stream};
-use lake_job::AsOf;
+use lake_job::{AsOf, PinName};
 use object_store::ObjectStoreExt;
 use object_store::path::Path;
 use url::Url;
@@ -17,6 +17,7 @@ use super::after::history;
 use super::files::{FileKey, LiveFile};
 use super::ledger::{describe, log_of, objects};
 use super::log_files::Log;
+use super::pins;
 use super::protocol::is_true;
 use super::table::Snapshot;
 use crate::stores::{Stores, if_there};
@@ -39,6 +40,8 @@ pub(crate) enum Wanted {
     Version(i64),
     /// The newest one at this moment, in milliseconds since the epoch.
     At(i64),
+    /// The one that is kept under this name.
+    Pin(PinName),
 }
 
 impl Wanted {
@@ -50,6 +53,7 @@ impl Wanted {
         let at = |micros: i64| Self::At(micros.div_euclid(1000));
         Ok(match as_of {
             AsOf::Version(version) => Self::Version(version),
+            AsOf::Pin(name) => Self::Pin(name),
             AsOf::Instant(instant) => at(instant),
             AsOf::Time(local) => at(time_zone.map_or(Ok(Zone::UTC), Zone::named)?.instant(local)),
         })
@@ -111,7 +115,8 @@ async fn check_files(table: &Snapshot, now: &HashSet<FileKey>, was: &Snapshot) -
 /// # Errors
 /// The store's class.
 pub(crate) async fn readable_since(table: &Snapshot) -> Result<i64> {
-    let (mut first, mut readable) = (oldest(table, &log_of(table).await?), table.version());
+    let (logged, mut readable) = (oldest(table, &log_of(table).await?), table.version());
+    let mut first = logged.max(Box::pin(pins::gap_end(table)).await?).min(readable);
     if first == readable {
         return Ok(readable);
     }
@@ -144,12 +149,13 @@ pub(crate) async fn readable_since(table: &Snapshot) -> Result<i64> {
 ///
 /// # Errors
 /// `not-found` (code `table-version`), with the versions that there are, when the table never had it, or its log does not
-/// reach back to the moment; else the store's class.
+/// reach back to the moment; the same when it has no such pin; else the store's class.
 pub(crate) async fn version_of(table: &Snapshot, wanted: Wanted) -> Result<i64> {
     match wanted {
         Wanted::Version(version) if (0..=table.version()).contains(&version) => Ok(version),
         Wanted::Version(version) => Err(no_version(table, version, &log_of(table).await?)),
         Wanted::At(moment_ms) => version_at(table, moment_ms).await,
+        Wanted::Pin(name) => Box::pin(pins::version(table, name)).await,
     }
 }
 

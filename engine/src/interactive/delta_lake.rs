@@ -104,8 +104,9 @@ impl Reading<'_> {
         if !is_number && !words.take_all(&["TIMESTAMP", "AS", "OF"]) {
             return Err(refused(RESTORE));
         }
-        let then = words.take_next().and_then(|word| word.trim_matches(['\'', '"']).parse::<AsOf>().ok());
-        match then.filter(|then| matches!(then, AsOf::Version(_)) == is_number) {
+        let text = words.take_next().unwrap_or_default().trim_matches(['\'', '"']);
+        let then = text.parse().map(AsOf::Pin).or_else(|_: String| text.parse::<AsOf>()).ok();
+        match then.filter(|then| matches!(then, AsOf::Version(_) | AsOf::Pin(_)) == is_number) {
             Some(then) => Ok(asked(table, Work::Restore { then, seen: None }, false)),
             None => Err(refused(RESTORE)),
         }

@@ -217,6 +217,7 @@ impl fmt::Display for Upkeep {
             Work::Restore { then: AsOf::Version(version), .. } => {
                 write!(f, "RESTORE {table} VERSION AS OF {version}")?;
             }
+            Work::Restore { then: AsOf::Pin(name), .. } => write!(f, "RESTORE {table} VERSION AS OF '{name}'")?,
             Work::Restore { then, .. } => write!(f, "RESTORE {table} TIMESTAMP AS OF {then}")?,
             Work::Undo { run, .. } => write!(f, "UNDO {run}")?,
             Work::Bisect { condition } => write!(f, "BISECT {table} {condition}")?,

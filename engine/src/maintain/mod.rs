@@ -4,7 +4,7 @@
 //! Rooms: `warehouse` (tables by their names), `list`, `show` and `history` (what there is), with `figures` (as text);
 //! `vacuum` (removing files that no version needs), `optimize` (merging small files), `restore` (going back to an earlier
 //! version), `diff` (what two versions differ in), `bisect` (which commit broke a condition), `undo` (taking back a run in all
-//! its tables), with `limits` (of queries). Never here: jobs and their steps.
+//! its tables), with `limits` (of queries); `pins` (versions that are kept under a name). Never here: jobs and their steps.
 
 mod bisect;
 mod diff;
@@ -13,6 +13,7 @@ mod history;
 mod limits;
 mod list;
 mod optimize;
+mod pins;
 mod restore;
 mod show;
 mod undo;
@@ -27,6 +28,7 @@ pub use self::limits::Limits;
 pub use self::list::{ListedTable, Tables, list};
 pub(crate) use self::optimize::{AUTO_COMPACT, Place, Wanted, compact, merge_unasked, optimize_within, wants_merge};
 pub use self::optimize::{Cluster, OptimizeOptions, Optimized, optimize, optimize_on};
+pub use self::pins::{PinnedVersion, Pins, pin, pins, unpin};
 pub(crate) use self::restore::restore_seen;
 pub use self::restore::{Restored, restore};
 pub use self::show::{ShownColumn, ShownTable, show};

@@ -134,6 +134,37 @@ fn a_table_has_the_same_rows_for_every_reader_while_it_is_kept_in_order() -> Res
 }
 
 #[test]
+fn a_pinned_version_outlasts_a_vacuum_and_is_read_and_restored_by_its_name() -> Result<()> {
+    let workspace = Workspace::new()?;
+    let job = workspace.job("daily", JOB)?;
+    workspace.file("numbers.csv", numbers_csv(10))?;
+    for _ in 0..3 {
+        Submit::local().arg(&job).run()?.succeeded()?;
+    }
+    let tables = Tables { workspace };
+    tables.run(&["pin", TABLE, "close", "--version", "1"])?.succeeded()?;
+    tables.run(&["pin", TABLE, "close"])?.failed("invalid-job", "pin-taken", &["version 1"])?;
+    let pinned = tables.json(&["pins", TABLE])?;
+    assert_eq!(pinned.pointer("/pins/0/name"), Some(&json!("close")), "{pinned}");
+    tables.run(&["optimize", TABLE])?.succeeded()?;
+    tables.run(&["vacuum", TABLE, "--retain", "0s", "--allow-loss"])?.succeeded()?;
+    assert_eq!(tables.rows()?.len(), 30);
+
+    let sql = |text: &str| -> Result<Run> {
+        Submit::new().program(binary("lake")?).args(["sql", text, "--output", "csv", "--job"]).arg(&job).run()
+    };
+    let read = sql("SELECT count(*) AS n FROM bronze.numbers VERSION AS OF 'close'")?.succeeded()?;
+    assert_eq!(read.stdout.lines().last(), Some("10"), "{}", read.stdout);
+    assert_eq!(tables.json(&["diff", TABLE, "--from", "close"])?["added"], json!(20));
+    assert_eq!(tables.json(&["restore", TABLE, "--pin", "close", "--dry-run"])?["restored_version"], json!(1));
+    sql("RESTORE bronze.numbers TO VERSION AS OF 'close'")?.succeeded()?;
+    assert_eq!(tables.rows()?.len(), 10);
+    assert_eq!(tables.json(&["unpin", TABLE, "close"])?["pins"], json!([]));
+    tables.run(&["restore", TABLE, "--pin", "close"])?.failed("not-found", "table-version", &["no pin 'close'"])?;
+    Ok(())
+}
+
+#[test]
 fn workers_of_a_cluster_merge_files_on_request() -> Result<()> {
     let workspace = Workspace::new()?;
     let job = workspace.job("daily", JOB)?;

@@ -74,8 +74,8 @@ async fn execute(options: &TableOptions) -> Result<(), Failed> {
             let wanted = UndoOptions { run: run.clone(), dry_run: *dry_run, allow_loss: *allow_loss };
             show(&maintain::undo(&warehouse, &wanted).await?, options)?;
         }
-        Verb::Restore { table, number, moment, dry_run } => {
-            let then = number.map(AsOf::Version).or(*moment);
+        Verb::Restore { table, number, moment, pin, dry_run } => {
+            let then = number.map(AsOf::Version).or(*moment).or(pin.map(AsOf::Pin));
             let then = then.ok_or_else(|| Fault::new(ErrorClass::InvalidJob, "usage", "name a version or a time"))?;
             show(&maintain::restore(&warehouse, &place(table)?, then, *dry_run).await?, options)?;
         }
@@ -87,6 +87,13 @@ async fn execute(options: &TableOptions) -> Result<(), Failed> {
                 report: Some(|files| say(format_args!("looked at {}", counted(files, "file")))),
             };
             show(&maintain::vacuum(&warehouse, &place(table)?, wanted).await?, options)?;
+        }
+        Verb::Pin { table, name, then } => {
+            show(&Box::pin(maintain::pin(&warehouse, &place(table)?, *name, *then)).await?, options)?;
+        }
+        Verb::Pins { table } => show(&Box::pin(maintain::pins(&warehouse, &place(table)?)).await?, options)?,
+        Verb::Unpin { table, name } => {
+            show(&Box::pin(maintain::unpin(&warehouse, &place(table)?, *name)).await?, options)?;
         }
         Verb::List => show(&maintain::list(&warehouse).await?, options)?,
         Verb::Show { table } => show(&maintain::show(&warehouse, &place(table)?).await?, options)?,

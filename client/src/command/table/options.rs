@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, NaiveDate, NaiveDateTime, Utc};
 use clap::{Parser, Subcommand};
-use lake_job::AsOf;
+use lake_job::{AsOf, PinName};
 use lake_proto::quantity;
 
 use crate::options::{Output, parse_memory, parse_pair};
@@ -49,6 +49,7 @@ Examples:
   lake table diff silver.orders --from 397 --keys order_id
   lake table bisect silver.orders 'amount > 0'
   lake table restore silver.orders --version 397 --dry-run
+  lake table pin silver.orders close_2026 --version 397
   lake table undo app-20260302050003-0001 --dry-run";
 
 /// What is done with tables.
@@ -76,7 +77,7 @@ pub enum Verb {
         /// Of which one.
         #[arg(value_name = "TABLE")]
         table: String,
-        /// The earlier version: its number, or a time as the history shows it.
+        /// The earlier version: its number, its pin, or a time as the history shows it.
         #[arg(long, value_name = "V", value_parser = parse_version)]
         from: AsOf,
         /// The later version, in the same way. Default: the newest one.
@@ -98,7 +99,8 @@ pub enum Verb {
         /// `count(*) = count(DISTINCT order_id)`. NULL counts as false.
         #[arg(value_name = "CONDITION")]
         condition: String,
-        /// A version that meets it: its number, or a time as the history shows it. Default: the oldest one that can be read.
+        /// A version that meets it: its number, its pin, or a time as the history shows it. Default: the oldest one that can
+        /// be read.
         #[arg(long, value_name = "V", value_parser = parse_version)]
         from: Option<AsOf>,
         /// A later one that does not, in the same way. Default: the newest one.
@@ -143,16 +145,46 @@ pub enum Verb {
             long = "version",
             value_name = "N",
             value_parser = clap::value_parser!(i64).range(0..),
-            required_unless_present = "moment",
-            conflicts_with = "moment"
+            required_unless_present_any = ["moment", "pin"],
+            conflicts_with_all = ["moment", "pin"]
         )]
         number: Option<i64>,
         /// As of this time, as the history shows it: `2026-03-02T05:00:12Z`, `2026-03-02 05:00` or `2026-03-02`, in UTC.
         #[arg(long = "timestamp", value_name = "TIME", value_parser = parse_moment)]
         moment: Option<AsOf>,
+        /// As of the version that is pinned under this name.
+        #[arg(long, value_name = "NAME", conflicts_with = "moment")]
+        pin: Option<PinName>,
         /// Show what would change, and change nothing.
         #[arg(long)]
         dry_run: bool,
+    },
+    /// Keeps a version of a table under a name, however old it gets.
+    Pin {
+        /// Of which one.
+        #[arg(value_name = "TABLE")]
+        table: String,
+        /// Up to 40 letters, digits and underscores; the first is a letter.
+        #[arg(value_name = "NAME")]
+        name: PinName,
+        /// The version: its number, its pin, or a time as the history shows it. Default: the newest one.
+        #[arg(long = "version", value_name = "V", value_parser = parse_version)]
+        then: Option<AsOf>,
+    },
+    /// Lists the pinned versions of a table.
+    Pins {
+        /// Of which one.
+        #[arg(value_name = "TABLE")]
+        table: String,
+    },
+    /// Drops a pin, so that clean-ups may remove its version.
+    Unpin {
+        /// Of which table.
+        #[arg(value_name = "TABLE")]
+        table: String,
+        /// Which pin.
+        #[arg(value_name = "NAME")]
+        name: PinName,
     },
     /// Takes back a run: each table that it wrote gets back what it had before, as a new version.
     Undo {
@@ -195,16 +227,22 @@ impl Verb {
             | Self::Bisect { table, .. }
             | Self::Optimize { table, .. }
             | Self::Restore { table, .. }
+            | Self::Pin { table, .. }
+            | Self::Pins { table }
+            | Self::Unpin { table, .. }
             | Self::Vacuum { table, .. } => Some(table),
         }
     }
 }
 
-/// The number of a version, or a time.
+/// The number of a version, the name of a pin, or a time.
 fn parse_version(text: &str) -> Result<AsOf, String> {
+    if let Ok(name) = text.parse::<PinName>() {
+        return Ok(AsOf::Pin(name));
+    }
     match text.trim().parse::<u32>() {
         Ok(version) => Ok(AsOf::Version(version.into())),
-        Err(_) => parse_moment(text).map_err(|error| format!("expected the number of a version; or {error}")),
+        Err(_) => parse_moment(text).map_err(|error| format!("expected the number of a version or a pin; or {error}")),
     }
 }
 
@@ -246,6 +284,22 @@ mod tests {
     fn a_table_goes_back_to_a_version_or_to_a_time() {
         assert!(parse("restore x.y --version 3").is_ok() && parse("restore x.y --timestamp 2026-03-02").is_ok());
         for words in ["restore x.y", "restore x.y --version 3 --timestamp 2026-03-02", "restore x.y --version -1"] {
+            assert_eq!(parse(words).unwrap_err().exit_code(), 2, "{words}");
+        }
+    }
+
+    #[test]
+    fn a_pin_stands_for_a_version() {
+        assert_eq!(parse_version("Close"), Ok(AsOf::Pin("close".parse().unwrap())));
+        for words in ["pin x.y close", "pin x.y close --version 3", "pins x.y", "restore x.y --pin close"] {
+            assert!(parse(words).is_ok(), "{words}");
+        }
+        for words in [
+            "pin x.y a.b",
+            "unpin x.y",
+            "restore x.y --pin close --version 3",
+            "restore x.y --pin close --timestamp 2026-03-02",
+        ] {
             assert_eq!(parse(words).unwrap_err().exit_code(), 2, "{words}");
         }
     }

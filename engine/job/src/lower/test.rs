@@ -106,7 +106,7 @@ fn now(written: &spec::Test, node: &Node, lowering: &mut Lowering<'_>) -> Option
 fn moment(text: &str) -> Option<DateTime<Utc>> {
     match AsOf::time(text)? {
         AsOf::Instant(micros) | AsOf::Time(micros) => DateTime::from_timestamp_micros(micros),
-        AsOf::Version(_) => None,
+        AsOf::Version(_) | AsOf::Pin(_) => None,
     }
 }
 
@@ -231,6 +231,6 @@ fn time_type(node: &Node) -> Option<ColumnType> {
     match AsOf::time(&text.text)? {
         AsOf::Instant(_) => Some(ColumnType::Timestamp),
         AsOf::Time(_) => Some(ColumnType::TimestampNtz),
-        AsOf::Version(_) => None,
+        AsOf::Version(_) | AsOf::Pin(_) => None,
     }
 }

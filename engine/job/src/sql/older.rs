@@ -93,8 +93,10 @@ fn version(after: &[TokenWithSpan], is_name: bool) -> Result<Option<(AsOf, usize
         (index, value) = next;
     }
     let (found, expected) = match (&value.token, kind) {
-        (Token::Number(text, false) | Token::SingleQuotedString(text), Kind::Version) => {
-            (AsOf::version(text), "the number of a version")
+        (Token::Number(text, false), Kind::Version) => (AsOf::version(text), "the number of a version"),
+        (Token::SingleQuotedString(text), Kind::Version) => {
+            let found = AsOf::version(text).or_else(|| text.parse().ok().map(AsOf::Pin));
+            (found, "the number of a version or the name of a pin")
         }
         (Token::SingleQuotedString(text), Kind::Time) => (AsOf::time(text), TIME_RULE),
         _ if !is_name => return Ok(None),
@@ -181,7 +183,10 @@ mod tests {
     fn what_is_no_version_is_refused_at_its_place() {
         for (text, words) in [
             ("SELECT * FROM t VERSION AS OF x", "expected the number of a version after AS OF, found x"),
-            ("SELECT * FROM t VERSION AS OF 'x'", "expected the number of a version after AS OF, found 'x'"),
+            (
+                "SELECT * FROM t VERSION AS OF '1x'",
+                "expected the number of a version or the name of a pin after AS OF, found '1x'",
+            ),
             (
                 "SELECT * FROM t TIMESTAMP AS OF now()",
                 "expected a time such as '2026-12-01 08:00' after AS OF, found now",
@@ -202,6 +207,7 @@ mod tests {
         let found = |from: &str| older_of(from).unwrap().map(|(name, as_of)| format!("{name} {as_of}"));
         assert_eq!(found("silver.orders VERSION AS OF 12").as_deref(), Some("silver.orders v12"));
         assert_eq!(found("orders@v12").as_deref(), Some("orders v12"));
+        assert_eq!(found("orders VERSION AS OF 'Close'").as_deref(), Some("orders pin_close"));
         for other in ["silver.orders", "orders o", "orders@x", "a@v1, b", "a VERSION AS OF 1 WHERE x"] {
             assert_eq!(found(other), None, "{other}");
         }

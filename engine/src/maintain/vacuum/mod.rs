@@ -24,7 +24,7 @@ use self::objects::{Ages, Object, object};
 use super::Warehouse;
 use crate::delta::ledger::log_of;
 use crate::delta::log_files::Log;
-use crate::delta::{DeltaTable, Snapshot, readable_since, remove_objects};
+use crate::delta::{DeltaTable, Snapshot, pins, readable_since, remove_objects};
 use crate::stores::Stores;
 use crate::{EngineError, Result};
 
@@ -68,8 +68,8 @@ pub struct Vacuumed {
 }
 
 /// Removes what no version of the table needs that it has had within the retention: data files, deletion vectors, change
-/// files, rows of killed tasks, and what was remembered for steps. Files that other tables of the warehouse still have to
-/// read stay.
+/// files, rows of killed tasks, and what was remembered for steps. Files of pinned versions stay, and those that other
+/// tables of the warehouse still have to read.
 ///
 /// # Errors
 /// `invalid-job` (code `retention`) when versions would be lost that the table says it keeps; `not-found` (code `table`) when
@@ -109,6 +109,9 @@ async fn clean(table: &Snapshot, others: &Others, options: VacuumOptions) -> Res
     let done = sweep(table, &log, others, ages(retention), options).await?;
     // An earlier clean-up may have kept less.
     let since = Box::pin(readable_since(table)).await?.max(done.readable_since);
+    if done.files > 0 && !options.dry_run {
+        Box::pin(pins::note_gap(table, since)).await?;
+    }
     Ok(Vacuumed { readable_since: since, unread: others.unread.clone(), ..done })
 }
 

@@ -1,5 +1,5 @@
-//! Which files of a table are still needed: by its versions, by tables that read it, by commits that others have noted for
-//! it. Edge: reads the logs of the warehouse.
+//! Which files of a table are still needed: by its versions, by its pins, by tables that read it, by commits that others have
+//! noted for it. Edge: reads the logs of the warehouse.
 //!
 //! Files are remembered by hashes of their paths: a million of them take some megabytes, and two that are alike keep a file too
 //! many.
@@ -17,7 +17,7 @@ use super::objects::{Ages, Object, YOUNG_MS};
 use crate::delta::ledger::{self, Names, Removed, objects};
 use crate::delta::log_files::Log;
 use crate::delta::pending::Replaces;
-use crate::delta::{Back, DeltaTable, LiveFile, Snapshot, state, written_since};
+use crate::delta::{Back, DeltaTable, LiveFile, Snapshot, pins, state, written_since};
 use crate::maintain::Warehouse;
 use crate::{EngineError, Result};
 
@@ -125,10 +125,12 @@ pub(super) struct Needed {
     pub(super) since: i64,
     /// The newest version that is taken into account.
     seen: i64,
+    /// The pinned versions before `since` that are taken into account.
+    pinned: BTreeSet<i64>,
 }
 
 impl Needed {
-    /// What the versions need that `table` has had since the retention began, and `others`.
+    /// What the versions need that `table` has had since the retention began, its pinned ones, and `others`.
     ///
     /// # Errors
     /// The store's class; `internal` for a damaged log.
@@ -164,7 +166,24 @@ impl Needed {
             }
         }
         needed.add_memory(table, documents).await?;
+        Box::pin(needed.add_pins(table)).await?;
         Ok(needed)
+    }
+
+    /// Adds what pinned versions need, and what was remembered with them.
+    async fn add_pins(&mut self, table: &Snapshot) -> Result<()> {
+        for (_, version) in pins::all(table).await? {
+            if version >= self.since || !self.pinned.insert(version) {
+                continue;
+            }
+            let Some(then) = Box::pin(pins::open(table, version)).await? else { continue };
+            let location = table.location();
+            then.each_file(|file| self.objects.add(location, &file.path, file.deletion_vector.as_ref())).await?;
+            let mut documents = BTreeSet::new();
+            add_documents(&mut documents, then.transactions().await?);
+            Box::pin(self.add_memory(table, documents)).await?;
+        }
+        Ok(())
     }
 
     /// The files that commits have removed: those since the retention began are needed.
@@ -176,7 +195,7 @@ impl Needed {
             objects.add(&location, &file.path, file.deletion_vector.as_ref())
         };
         let (objects, removed) = (Objects::default(), Objects::default());
-        let nothing = Self { objects, removed, feed_since_ms: i64::MAX, since: 0, seen: 0 };
+        let nothing = Self { objects, removed, feed_since_ms: i64::MAX, since: 0, seen: 0, pinned: BTreeSet::new() };
         table.fold_removed(nothing, take).await
     }
 
@@ -204,7 +223,7 @@ impl Needed {
         Ok(())
     }
 
-    /// Takes commits into account that were made meanwhile.
+    /// Takes commits and pins into account that were made meanwhile.
     ///
     /// # Errors
     /// As [`Self::of`].
@@ -218,7 +237,7 @@ impl Needed {
             Box::pin(self.add_memory(table, documents)).await?;
             self.seen += 1;
         }
-        Ok(())
+        Box::pin(self.add_pins(table)).await
     }
 
     /// Whether an object is in use that was written at this time.

@@ -90,6 +90,7 @@ mod tests {
             ("_lake/deleted/part-0.parquet", Object::Memory),
             ("_lake/files.landing/7.json", Object::Memory),
             ("_lake/pending/7.json", Object::Other),
+            ("_lake/pins/7f/close.json", Object::Other),
             ("_lake/later/7.json", Object::Other),
             ("_delta_log/00000000000000000000.json", Object::Other),
             ("_delta_log/00000000000000000010.checkpoint.parquet", Object::Other),

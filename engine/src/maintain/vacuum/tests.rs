@@ -172,6 +172,33 @@ async fn a_version_stays_that_the_table_has_still_to_go_back_to() {
 }
 
 #[tokio::test]
+async fn a_version_stays_with_what_it_remembers_when_it_is_pinned_during_a_vacuum() {
+    let lake = lake(1);
+    let mut table = lake.create("t", &COLUMNS, &[]).await;
+    let memory = Memory::of_reader("lake/job/t", "files.landing");
+    let named = memory.keep(&lake.stores, table.location(), 1, &json!({})).await.unwrap();
+    let document = aged(lake.path(&format!("t/_lake/files.landing/{}.json", named.1)), 30);
+    let adds = lake.write(&table, ROWS).await.adds;
+    let file = aged(lake.path("t").join(&adds[0].path), 30);
+    let first = CommitRequest { states: vec![named], ..request(Change::append(), adds, 1) };
+    commit(&lake.stores, &table, first).await.unwrap();
+    table = lake.put("t", Change::overwrite(), 2, ROWS).await;
+    let named = memory.keep(&lake.stores, table.location(), 3, &json!({})).await.unwrap();
+    let last = CommitRequest { states: vec![named], ..request(Change::append(), Vec::new(), 3) };
+    commit(&lake.stores, &table, last).await.unwrap();
+
+    let table = lake.open("t").await;
+    // All commits are before the retention.
+    let ages = Ages::new(Utc::now().timestamp_millis() + 1000, 0);
+    let (log, others) = (log_of(&table).await.unwrap(), Others::default());
+    assert_eq!(sweep(&table, &log, &others, ages, VacuumOptions { dry_run: true, ..NOW }).await.unwrap().files, 2);
+    let needed = Box::pin(Needed::of(&table, &log, &others, ages)).await.unwrap();
+    pins::add(&table, "close".parse().unwrap(), 1).await.unwrap();
+    let done = Box::pin(Sweep { table: &table, needed, ages, options: NOW, folders: BTreeMap::new() }.run()).await;
+    assert_eq!((done.unwrap().files, file.exists(), document.exists()), (0, true, true));
+}
+
+#[tokio::test]
 async fn what_is_remembered_stays_with_all_that_it_names() {
     let lake = lake(1);
     let mut table = lake.create("t", &COLUMNS, &[]).await;

@@ -42,7 +42,7 @@ pub(crate) use self::scan::KafkaScanExec;
 use self::scan::ScanSpec;
 use crate::delta::Wanted;
 use crate::stores::Stores;
-use crate::{Result, worklist};
+use crate::{EngineError, Result, worklist};
 
 /// Of a part of a topic no more is looked at for the columns, but for the rest of an answer: the driver holds all of it.
 const SAMPLED_BYTES: usize = 4 << 20;
@@ -83,6 +83,7 @@ impl Opened<'_> {
             }
             TopicStart::At(time) => match Wanted::of(time, time_zone)? {
                 Wanted::At(millis) | Wanted::Version(millis) => millis,
+                Wanted::Pin(name) => return Err(EngineError::internal(format!("a topic has no pin '{name}'"))),
             },
         };
         let found = Box::pin(self.client.at_time(&self.source.topic, time_ms)).await?;
