@@ -5,13 +5,14 @@ environment that has it.
     python delta_tables.py merge TABLE CHANGES.parquet          prints the seconds
     python delta_tables.py small FOLDER FILES ROWS              a table of so many files with so many rows each
     python delta_tables.py checkpoint FOLDER FILES ROWS         the same without the files: a log that ends with a checkpoint
+    python delta_tables.py commits FOLDER COMMITS ROWS          only a log, of so many commits that add a file each
 """
 import json
 import os
 import pathlib
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import pyarrow as pa
 import pyarrow.compute as pc
@@ -19,6 +20,8 @@ import pyarrow.parquet as parquet
 from deltalake import DeltaTable, write_deltalake
 
 ROWS_OF_A_FILE = 250_000
+# Commits after the last checkpoint: as many as Lake leaves at most in a table of 100,000 files.
+AFTER_CHECKPOINT = 49
 # When the versions of the tables and the changes were made, in microseconds.
 DAY = 86_400_000_000
 VERSIONS = [20_000 * DAY, 20_100 * DAY]
@@ -89,20 +92,42 @@ def small(folder: pathlib.Path, files: int, rows: int) -> None:
     commit(folder, write())
 
 
+def made_up(files: int, rows: int) -> Iterator[tuple[str, int, dict[str, object]]]:
+    """Files that are not there."""
+    for number in range(files):
+        least, most = {"id": number * rows}, {"id": (number + 1) * rows - 1}
+        statistics = {"numRecords": rows, "minValues": least, "maxValues": most, "nullCount": {"id": 0}}
+        yield f"part-{number:08}-c000.snappy.parquet", 1 << 20, statistics
+
+
 def checkpoint(folder: pathlib.Path, files: int, rows: int) -> None:
-    def name() -> Iterator[tuple[str, int, dict[str, object]]]:
-        for number in range(files):
-            least, most = {"id": number * rows}, {"id": (number + 1) * rows - 1}
-            statistics = {"numRecords": rows, "minValues": least, "maxValues": most, "nullCount": {"id": 0}}
-            yield f"part-{number:08}-c000.snappy.parquet", 1 << 20, statistics
-    commit(folder, name())
+    commit(folder, made_up(files, rows))
     DeltaTable(folder).create_checkpoint()
+
+
+def commits(folder: pathlib.Path, count: int, rows: int) -> None:
+    """The last commits come after the checkpoint. That is made from one entry with all files before it, because deltalake takes
+    long to read them one by one. The entry is then replaced with one for each file."""
+    files = list(made_up(count, rows))
+    last = max(count - AFTER_CHECKPOINT, 1)
+    commit(folder, iter(files[:last]))
+    DeltaTable(folder).create_checkpoint()
+    log = folder / "_delta_log"
+    (log / f"{1:020}.checkpoint.parquet").rename(log / f"{last:020}.checkpoint.parquet")
+    hint = log / "_last_checkpoint"
+    hint.write_text(json.dumps({**json.loads(hint.read_text()), "version": last}))
+    for version, file in enumerate(files, 1):
+        entry(folder, version, [file])
 
 
 def commit(folder: pathlib.Path, files: Iterator[tuple[str, int, dict[str, object]]]) -> None:
     """Adds files to a new table in one commit: their paths, sizes and statistics."""
     DeltaTable.create(folder, orders(numbers(0, 1), CHANGES).schema)
-    with open(folder / "_delta_log/00000000000000000001.json", "w") as log:
+    entry(folder, 1, files)
+
+
+def entry(folder: pathlib.Path, version: int, files: Iterable[tuple[str, int, dict[str, object]]]) -> None:
+    with open(folder / f"_delta_log/{version:020}.json", "w") as log:
         print(json.dumps({"commitInfo": {"timestamp": CHANGES // 1000, "operation": "WRITE"}}), file=log)
         for path, size, statistics in files:
             add = {"path": path, "partitionValues": {}, "size": size, "modificationTime": CHANGES // 1000,
@@ -112,8 +137,8 @@ def commit(folder: pathlib.Path, files: Iterator[tuple[str, int, dict[str, objec
 
 def main() -> None:
     what, place, *further = sys.argv[1:]
-    if what in ("small", "checkpoint"):
-        {"small": small, "checkpoint": checkpoint}[what](pathlib.Path(place), *map(int, further))
+    if what in ("small", "checkpoint", "commits"):
+        {"small": small, "checkpoint": checkpoint, "commits": commits}[what](pathlib.Path(place), *map(int, further))
     elif what == "make":
         rows, versions, *shares = map(int, further)
         make(pathlib.Path(place), rows, versions, shares)

@@ -66,11 +66,21 @@ def written_meanwhile(table: pathlib.Path, scratch: pathlib.Path) -> tuple[int, 
 
 
 def many_files(arguments: argparse.Namespace, _scratch: pathlib.Path) -> Figures:
-    """A table of a million files by default, of which only the log is there."""
-    count = arguments.rows // 10
-    table = made(arguments, "checkpoint", count)
+    """A table of a million files by default, and one of 100,000 commits. Only their logs are there."""
+    files, versions = arguments.rows // 10, arguments.rows // 100
+    seconds, peaks = opened(made(arguments, "checkpoint", files), arguments.runs)
+    log_seconds, log_peaks = opened(made(arguments, "commits", versions), arguments.runs)
+    return {"what": f"a table of {files:,} files and one of {versions:,} commits are opened from their checkpoints, and their "
+                    "files are counted",
+            "lake_s": statistics.median(seconds), "lake_mb": max(peaks),
+            "many_commits_s": statistics.median(log_seconds), "many_commits_mb": max(log_peaks),
+            "runs": {"seconds": seconds, "mb": peaks, "many_commits_seconds": log_seconds, "many_commits_mb": log_peaks}}
+
+
+def opened(table: pathlib.Path, runs: int) -> tuple[list[float], list[float]]:
+    """The seconds and the most megabytes of each run."""
     seconds, peaks = [], []
-    for _ in range(arguments.runs):
+    for _ in range(runs):
         started = time.monotonic()
         shown = subprocess.Popen([processes.BIN / "lake", "table", "show", table], stdout=subprocess.DEVNULL)
         _, status, usage = os.wait4(shown.pid, 0)
@@ -79,8 +89,7 @@ def many_files(arguments: argparse.Namespace, _scratch: pathlib.Path) -> Figures
             sys.exit(f"lake table show {table}: exit code {shown.returncode}")
         seconds.append(time.monotonic() - started)
         peaks.append(usage.ru_maxrss / 1024)
-    return {"what": f"a table of {count:,} files is opened from its checkpoint, and its files are counted",
-            "lake_s": statistics.median(seconds), "lake_mb": max(peaks), "runs": {"seconds": seconds, "mb": peaks}}
+    return seconds, peaks
 
 
 def commits(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
