@@ -6,13 +6,17 @@
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::datatypes::DataType;
+use arrow::array::AsArray;
+use arrow::datatypes::{DataType, Int64Type};
 use chrono::{DateTime, Utc};
 use datafusion::common::DataFusionError;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::execution::runtime_env::RuntimeEnv;
-use datafusion::logical_expr::{Expr, LogicalPlan, ident};
+use datafusion::functions_aggregate::expr_fn::count;
+use datafusion::logical_expr::{Expr, LogicalPlan, ident, lit};
+use datafusion::prelude::DataFrame;
 use datafusion::sql::sqlparser::ast::{Ident, Query, SelectItem, SetExpr};
+use futures::TryStreamExt;
 use lake_job::AsOf;
 use lake_proto::quantity::counted;
 use lake_proto::visible::one_line;
@@ -205,8 +209,20 @@ impl<'a> Trial<'a> {
         }
         let is_of_all = plan.exists(|node| Ok(matches!(node, LogicalPlan::Aggregate(_))))?;
         let answers = session.execute_logical_plan(plan).await?;
-        let against = Box::pin(answers.filter(ident(IS_MET).is_not_true())?.count()).await?;
-        Ok(Answer { against: against as u64, is_of_all })
+        let against = Box::pin(self.count_rows(answers.filter(ident(IS_MET).is_not_true())?, version)).await?;
+        Ok(Answer { against, is_of_all })
+    }
+
+    async fn count_rows(&self, rows: DataFrame, version: i64) -> Result<u64> {
+        let query = rows.aggregate(Vec::new(), vec![count(lit(1_i64))])?;
+        let mut batches = Box::pin(self.wanted.limits.rows(query, format!("bisect of version {version}"))).await?;
+        let mut all = 0;
+        while let Some(batch) = batches.try_next().await? {
+            let counts = batch.columns().first().and_then(|column| column.as_primitive_opt::<Int64Type>());
+            let counts = counts.ok_or_else(|| EngineError::internal("a count of rows is no whole number"))?;
+            all += counts.iter().flatten().map(i64::unsigned_abs).sum::<u64>();
+        }
+        Ok(all)
     }
 }
 

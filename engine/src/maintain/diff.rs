@@ -151,7 +151,9 @@ async fn differing(
         keys => keys.to_vec(),
     };
     let order = order.into_iter().map(name).chain([COUNT.to_owned()]).map(|name| ident(name).sort(true, true));
-    Ok(rows.sort(order.collect())?.execute_stream().await?)
+    let (rows, label) =
+        (rows.sort(order.collect())?, format!("diff of versions {} and {}", from.version(), to.version()));
+    Box::pin(wanted.limits.rows(rows, label)).await
 }
 
 /// The rows of some files of a version in the types of the later one, each with `count`.

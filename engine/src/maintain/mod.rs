@@ -24,7 +24,7 @@ pub use self::bisect::{BisectOptions, Bisected, bisect};
 pub use self::diff::{Cell, ChangedCell, ChangedRow, ColumnDiff, DiffOptions, TableDiff, diff};
 pub(crate) use self::history::newest;
 pub use self::history::{Commit, History, commits, history};
-pub use self::limits::Limits;
+pub use self::limits::{Limits, Workers};
 pub use self::list::{ListedTable, Tables, list};
 pub(crate) use self::optimize::{AUTO_COMPACT, Place, Wanted, compact, merge_unasked, optimize_within, wants_merge};
 pub use self::optimize::{Cluster, OptimizeOptions, Optimized, optimize, optimize_on};

@@ -183,6 +183,35 @@ fn workers_of_a_cluster_merge_files_on_request() -> Result<()> {
 }
 
 #[test]
+fn workers_of_a_cluster_compare_versions_and_find_the_run_that_broke_a_condition() -> Result<()> {
+    let workspace = Workspace::new()?;
+    let job = workspace.job("daily", JOB)?;
+    for rows in [3, 10, 5] {
+        workspace.file("numbers.csv", numbers_csv(rows))?;
+        Submit::local().arg(&job).run()?.succeeded()?;
+    }
+    let tables = Tables { workspace };
+    tables.run(&["optimize", TABLE])?.succeeded()?;
+    let cluster = Cluster::start()?;
+    let master = cluster.master_url();
+    for words in [
+        vec!["diff", TABLE, "--from", "1", "--keys", "id"],
+        // One of the versions has no file of its own.
+        vec!["diff", TABLE, "--from", "1", "--to", "2"],
+        vec!["bisect", TABLE, "id <= 3"],
+        vec!["bisect", TABLE, "count(*) <= 13"],
+    ] {
+        let here = tables.json(&words)?;
+        let there = tables.json(&[words.as_slice(), &["--master", master.as_str()]].concat())?;
+        assert_eq!(there, here, "{words:?}");
+    }
+    let applications = cluster.submit().arg("--list").run()?.succeeded()?;
+    let ours = applications.stdout.lines().filter(|line| line.contains("lake table"));
+    assert_eq!(ours.count(), 4, "{}", applications.stdout);
+    Ok(())
+}
+
+#[test]
 fn a_table_is_clustered_by_the_workers_after_its_step_which_then_has_nothing_to_do() -> Result<()> {
     let workspace = Workspace::new()?;
     let job = workspace.file("job.toml", CLUSTERED)?;

@@ -1,4 +1,4 @@
-//! `lake table`: shows tables and keeps them in order, in this process. Edge.
+//! `lake table`: shows tables and keeps them in order, in this process or with the workers of a cluster. Edge.
 //!
 //! `options` is its command line. Never here: what is done to a table.
 
@@ -48,27 +48,29 @@ async fn execute(options: &TableOptions) -> Result<(), Failed> {
             let (table, resources) = (place(table)?, engine::resources(directory.path()));
             let done = match master.as_deref().filter(|_| !dry_run) {
                 Some(master) => {
-                    let masters = Masters::new(master, MASTER_SEARCH)?.by(source::way(None, master)?);
-                    let most_cores = total_executor_cores.unwrap_or(0);
-                    let cluster = Cluster { masters, certified: bundle::to_workers, most_cores };
+                    let cluster = cluster(master, *total_executor_cores)?;
                     Box::pin(maintain::optimize_on(cluster, &warehouse, &table, wanted, resources)).await?
                 }
                 None => Box::pin(maintain::optimize(&warehouse, &table, wanted, resources)).await?,
             };
             show(&done, options)?;
         }
-        Verb::Diff { table, from, to, keys, examples } => {
+        Verb::Diff { table, from, to, keys, examples, master, total_executor_cores } => {
             let directory = Directory::create(None)?;
-            let (keys, limits) = (keys.clone(), Limits::Own(engine::resources(directory.path())));
-            let wanted = DiffOptions { from: *from, to: *to, keys, examples: *examples, limits };
-            show(&maintain::diff(&warehouse, &place(table)?, &wanted).await?, options)?;
+            let limits = limits(master.as_deref(), *total_executor_cores, &warehouse, &directory)?;
+            let wanted = DiffOptions { from: *from, to: *to, keys: keys.clone(), examples: *examples, limits };
+            let found = maintain::diff(&warehouse, &place(table)?, &wanted).await;
+            wanted.limits.close().await;
+            show(&found?, options)?;
         }
-        Verb::Bisect { table, condition, from, to, pages } => {
+        Verb::Bisect { table, condition, from, to, pages, master, total_executor_cores } => {
             let directory = Directory::create(None)?;
             let (condition, pages) = (condition.clone(), pages.clone());
-            let limits = Limits::Own(engine::resources(directory.path()));
+            let limits = limits(master.as_deref(), *total_executor_cores, &warehouse, &directory)?;
             let wanted = BisectOptions { condition, from: *from, to: *to, pages, report, limits };
-            show(&maintain::bisect(&warehouse, &place(table)?, &wanted).await?, options)?;
+            let found = maintain::bisect(&warehouse, &place(table)?, &wanted).await;
+            wanted.limits.close().await;
+            show(&found?, options)?;
         }
         Verb::Undo { run, dry_run, allow_loss } => {
             let wanted = UndoOptions { run: run.clone(), dry_run: *dry_run, allow_loss: *allow_loss };
@@ -102,6 +104,25 @@ async fn execute(options: &TableOptions) -> Result<(), Failed> {
         }
     }
     Ok(())
+}
+
+fn cluster(master: &str, cores: Option<u32>) -> Result<Cluster, Failed> {
+    let masters = Masters::new(master, MASTER_SEARCH)?.by(source::way(None, master)?);
+    Ok(Cluster { masters, certified: bundle::to_workers, most_cores: cores.unwrap_or(0) })
+}
+
+/// Where queries run: on so many cores of the cluster of these masters, or in this process.
+fn limits(
+    master: Option<&str>,
+    cores: Option<u32>,
+    warehouse: &Warehouse,
+    directory: &Directory,
+) -> Result<Limits, Failed> {
+    let resources = engine::resources(directory.path());
+    Ok(match master {
+        Some(master) => Limits::on(cluster(master, cores)?, warehouse, resources),
+        None => Limits::Own(resources),
+    })
 }
 
 /// A large table takes its time.

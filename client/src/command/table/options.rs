@@ -89,6 +89,12 @@ pub enum Verb {
         /// How many rows of each kind are shown.
         #[arg(long = "limit", value_name = "N", default_value = "20")]
         examples: usize,
+        /// Masters of a cluster whose workers do it: lake://host:port[,host:port...]; default: this process does.
+        #[arg(long, value_name = "URL")]
+        master: Option<String>,
+        /// Cores of the cluster that are used at once; default: all. Jobs get what is left.
+        #[arg(long, value_name = "N", requires = "master", value_parser = clap::value_parser!(u32).range(1..))]
+        total_executor_cores: Option<u32>,
     },
     /// Finds the run that broke a condition, by reading some of the versions of a table.
     Bisect {
@@ -109,6 +115,12 @@ pub enum Verb {
         /// Address of the masters' pages, such as `http://h1:8080`, for a link to the run.
         #[arg(long, value_name = "URL", env = "LAKE_PAGES")]
         pages: Option<String>,
+        /// Masters of a cluster whose workers do it: lake://host:port[,host:port...]; default: this process does.
+        #[arg(long, value_name = "URL")]
+        master: Option<String>,
+        /// Cores of the cluster that are used at once; default: all. Jobs get what is left.
+        #[arg(long, value_name = "N", requires = "master", value_parser = clap::value_parser!(u32).range(1..))]
+        total_executor_cores: Option<u32>,
     },
     /// Merges the small files of a table, and those with many deleted rows, into full ones. Its rows stay the same.
     Optimize {

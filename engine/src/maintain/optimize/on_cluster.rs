@@ -12,7 +12,7 @@ use crate::session::{self, Resources};
 /// What the masters' pages call it.
 const NAME: &str = "lake table";
 
-/// A cluster whose workers write files again. They must reach the tables by the same URLs.
+/// A cluster whose workers read and write the files. They must reach the tables by the same URLs.
 pub struct Cluster {
     /// Its masters.
     pub masters: Masters,
@@ -20,6 +20,14 @@ pub struct Cluster {
     pub certified: fn(&[u8]) -> Result<Way, Fault>,
     /// Cores that are used at once; 0 = all. The masters give them to this process before they give some to jobs.
     pub most_cores: u32,
+}
+
+impl Cluster {
+    /// This process as the masters know it. Nothing is sent yet.
+    pub(in crate::maintain) fn application(self, warehouse: &Warehouse) -> Application {
+        let (root, stores) = (warehouse.tables.root().to_string(), warehouse.tables.stores.clone());
+        Application::new(self.masters, NAME.to_owned(), root, stores, self.certified).with_most_cores(self.most_cores)
+    }
 }
 
 /// As [`super::optimize`], on a cluster. This process plans and commits.
@@ -34,9 +42,7 @@ pub async fn optimize_on(
     resources: Resources,
 ) -> Result<Optimized, Fault> {
     let runtime = session::runtime(resources.memory_bytes, &resources.spill_directory)?;
-    let (root, stores) = (warehouse.tables.root().to_string(), warehouse.tables.stores.clone());
-    let application = Application::new(cluster.masters, NAME.to_owned(), root, stores, cluster.certified);
-    let application = application.with_most_cores(cluster.most_cores);
+    let application = cluster.application(warehouse);
     let done = match Box::pin(application.runner()).await {
         Ok(runner) => Box::pin(optimize_by(&runner, runtime, warehouse, name, options)).await,
         Err(error) => Err(error.into()),
