@@ -111,7 +111,11 @@ impl PhysicalExtensionCodec for LakeCodec {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let body = buf.strip_prefix(MAGIC).ok_or_else(|| not_ours("bytes without our mark"))?;
         let (kind, body) = body.split_first().ok_or_else(|| not_ours("bytes without a node kind"))?;
-        let expressions = Expressions { codec: self, converter, context: Some(ctx), python: self.python.as_ref() };
+        // No other node needs the task that runs it.
+        if *kind == <PythonMapExec as WireNode>::KIND {
+            return Ok(Arc::new(PythonMapExec::of_task(body, inputs, self.python.as_ref())?));
+        }
+        let expressions = Expressions { codec: self, converter, context: Some(ctx) };
         decode_node(*kind, body, inputs, &expressions)
     }
 
@@ -121,7 +125,7 @@ impl PhysicalExtensionCodec for LakeCodec {
         buf: &mut Vec<u8>,
         converter: &dyn PhysicalProtoConverterExtension,
     ) -> Result<()> {
-        let expressions = Expressions { codec: self, converter, context: None, python: None };
+        let expressions = Expressions { codec: self, converter, context: None };
         let encoded = encode_node(&node, &expressions).ok_or_else(|| not_ours(node.name()))?;
         buf.extend_from_slice(&encoded?);
         Ok(())

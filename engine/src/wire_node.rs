@@ -17,15 +17,12 @@ use datafusion_proto::protobuf::PhysicalExprNode;
 use prost::Message;
 
 use crate::EngineError;
-use crate::python::Task;
 
 /// How nodes turn the physical expressions they hold into bytes and back.
 pub struct Expressions<'a> {
     pub(crate) codec: &'a dyn PhysicalExtensionCodec,
     pub(crate) converter: &'a dyn PhysicalProtoConverterExtension,
     pub(crate) context: Option<&'a TaskContext>,
-    /// Where a plan is decoded to be run by a worker with a Python.
-    pub(crate) python: Option<&'a Task>,
 }
 
 impl Expressions<'_> {

@@ -29,6 +29,7 @@ use prost::Message as _;
 use tokio::sync::mpsc::Sender;
 use tokio::time::timeout;
 
+use super::Task;
 use super::process::{decoded, encoded, read, write};
 use super::ready::{Ready, Wire, damaged};
 use crate::batches::{plain_columns, shaped};
@@ -97,6 +98,21 @@ struct WireMap {
 }
 
 impl PythonMapExec {
+    /// The node in these bytes, open. Without a `task` it can only be planned.
+    ///
+    /// # Errors
+    /// As [`WireNode::from_bytes`].
+    pub(crate) fn of_task(
+        bytes: &[u8],
+        inputs: &[Arc<dyn ExecutionPlan>],
+        task: Option<&Task>,
+    ) -> DataFusionResult<Self> {
+        let wire = WireMap::decode(bytes).map_err(damaged)?;
+        let projection = wire.projection.iter().map(|at| usize::try_from(*at).unwrap_or(usize::MAX)).collect();
+        let function = Arc::new(Ready::from_wire(wire.function, task)?);
+        Ok(Self { is_open: true, ..Self::closed(function, projection, only_input(NAME, inputs)?)? })
+    }
+
     fn closed(function: Arc<Ready>, projection: Vec<usize>, input: Arc<dyn ExecutionPlan>) -> DataFusionResult<Self> {
         let columns = EquivalenceProperties::new(Arc::new(function.columns.project(&projection)?));
         let one = Partitioning::UnknownPartitioning(1);
@@ -175,15 +191,8 @@ impl WireNode for PythonMapExec {
         Ok(WireMap { function: Some(self.function.to_wire()?), projection }.encode_to_vec())
     }
 
-    fn from_bytes(
-        bytes: &[u8],
-        inputs: &[Arc<dyn ExecutionPlan>],
-        expressions: &Expressions<'_>,
-    ) -> DataFusionResult<Self> {
-        let wire = WireMap::decode(bytes).map_err(damaged)?;
-        let projection = wire.projection.iter().map(|at| usize::try_from(*at).unwrap_or(usize::MAX)).collect();
-        let function = Arc::new(Ready::from_wire(wire.function, expressions.python)?);
-        Ok(Self { is_open: true, ..Self::closed(function, projection, only_input(NAME, inputs)?)? })
+    fn from_bytes(bytes: &[u8], inputs: &[Arc<dyn ExecutionPlan>], _: &Expressions<'_>) -> DataFusionResult<Self> {
+        Self::of_task(bytes, inputs, None)
     }
 }
 
