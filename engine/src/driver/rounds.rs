@@ -19,6 +19,7 @@ use lake_proto::v1::{StepRecord, StepRounds};
 
 use self::ledger::Ledger;
 use self::news::News;
+use self::pace::Cost;
 use super::acknowledge::acknowledge;
 use super::record::elapsed_ms;
 use super::run::{Identity, Run, transaction};
@@ -33,6 +34,10 @@ const LAST_ROUND: Duration = Duration::from_secs(5);
 const LAST_RECORDS: Duration = Duration::from_secs(3);
 /// Rounds in a row that others keep from committing.
 const LOST_RACES: u32 = 10;
+/// The code of a database or of brokers that do not answer.
+const SOURCE_AWAY: &str = "source-unavailable";
+/// So long rounds are tried again then. Another driver would be started only after a pause that may be as long.
+const WAIT_FOR_SOURCES: Duration = Duration::from_secs(30);
 /// A database reads its log once more to move a slot, so that is not done after each round.
 const ACKNOWLEDGE_EVERY: Duration = Duration::from_secs(5);
 /// Connections to logs are closed after so long without a round.
@@ -102,6 +107,8 @@ struct Rounds {
     /// Rounds that have ended.
     ended: u64,
     lost_races: u32,
+    /// When the first of the rounds began that have failed in a row because a source is away.
+    away_since: Option<Instant>,
     began: Instant,
     shortest_pause: Duration,
     /// When the last round with a commit ended; only in a job that follows the log of a database.
@@ -110,8 +117,10 @@ struct Rounds {
     owes_acknowledgement: bool,
     /// When that was settled last. The first round settles it by itself, which does not count.
     acknowledged: Option<Instant>,
-    /// How long the last look for news took.
+    /// What the last look for news counts as.
     look: Duration,
+    looks: Cost,
+    empty_rounds: Cost,
     /// What there was at this moment counts as read after the next round.
     looked_at_ms: u64,
     shown: Instant,
@@ -139,11 +148,14 @@ impl Rounds {
             news,
             ended: 0,
             lost_races: 0,
+            away_since: None,
             began: Instant::now(),
             changed: None,
             owes_acknowledgement: false,
             acknowledged: None,
             look: Duration::ZERO,
+            looks: Cost::default(),
+            empty_rounds: Cost::default(),
             looked_at_ms: now_ms(),
             shown: Instant::now(),
         };
@@ -170,8 +182,17 @@ impl Rounds {
                 self.number = Box::pin(next_number(&self.run)).await?;
                 return Ok(());
             }
+            Err(error) if self.is_short_outage(&error, started) => {
+                tracing::warn!(error.code = error.code(), "a source is away: the round is done again: {error}");
+                self.away_since.get_or_insert(started);
+                // Other steps may have committed.
+                self.number += 1;
+                self.owes_acknowledgement |= self.news.has_logs();
+                return Ok(());
+            }
             Err(error) => return Err(error),
         };
+        self.away_since = None;
         self.number += 1;
         self.ended += 1;
         // Of a step that an earlier driver has committed it is not known whether that has read all that there is.
@@ -191,7 +212,7 @@ impl Rounds {
             self.owes_acknowledgement |= is_further && self.news.has_logs();
         } else if is_further {
             // It was one more look, such as that into the log of a busy database.
-            self.look = started.elapsed();
+            self.look = self.empty_rounds.counted(started.elapsed());
         }
         Box::pin(self.acknowledge_if_due()).await;
         self.show();
@@ -239,7 +260,14 @@ impl Rounds {
         self.lost_races < LOST_RACES && (error.code() == CONFLICT || may_be_earlier)
     }
 
-    /// Waits until an input may have something new, or others have kept the last round from committing.
+    /// Whether the round, which began at `started`, failed because a source has been away for a short time. One that has never
+    /// answered this driver is not waited for: its address may be wrong.
+    fn is_short_outage(&self, error: &EngineError, started: Instant) -> bool {
+        let is_short = self.away_since.unwrap_or(started).elapsed() < WAIT_FOR_SOURCES;
+        self.ended > 0 && error.code() == SOURCE_AWAY && is_short
+    }
+
+    /// Waits until an input may have something new, or the last round is to be done again.
     async fn wait_for_news(&mut self) {
         let waiting = Instant::now();
         loop {
@@ -247,13 +275,14 @@ impl Rounds {
                 Some(changed) => pace::after_changes(self.shortest_pause, changed.elapsed()),
                 None => self.shortest_pause,
             };
-            let pause = match self.lost_races {
-                0 => pace::pause(self.run.pipeline.trigger, shortest, self.began.elapsed(), self.look),
+            let pause = match (self.away_since, self.lost_races) {
+                (None, 0) => pace::pause(self.run.pipeline.trigger, shortest, self.began.elapsed(), self.look),
                 // It is done again at once: the next beat may be hours away.
-                races => self.shortest_pause * races,
+                (None, races) => self.shortest_pause * races,
+                (Some(since), _) => pace::while_away(since.elapsed()),
             };
             tokio::time::sleep(pause).await;
-            if self.has_news().await || self.lost_races > 0 {
+            if self.has_news().await || self.lost_races > 0 || self.away_since.is_some() {
                 return;
             }
             if waiting.elapsed() >= KEEP_LOGS_FOR {
@@ -271,7 +300,7 @@ impl Rounds {
         let started = Instant::now();
         let looked_at_ms = now_ms();
         let found = Box::pin(self.news.look(&self.run.stores)).await;
-        self.look = started.elapsed();
+        self.look = self.looks.counted(started.elapsed());
         self.looked_at_ms = looked_at_ms;
         found.unwrap_or_else(|error| {
             tracing::debug!(error.code = error.code(), "an input cannot be looked at: {error}");

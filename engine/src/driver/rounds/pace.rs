@@ -12,6 +12,22 @@ const LOCAL: Duration = Duration::from_millis(200);
 const REMOTE: Duration = Duration::from_secs(1);
 /// Looks take at most one part of the time in so many.
 const SHARE: u32 = 10;
+/// Between two tries at a source that is away.
+const AWAY: Duration = Duration::from_secs(2);
+
+/// What looks of one kind cost.
+#[derive(Debug, Default)]
+pub(super) struct Cost {
+    last: Duration,
+}
+
+impl Cost {
+    /// What a look counts as that `took` so long. A single slow one has waited for a core or for a server that was away, and a
+    /// pause of many times its length would only make the next rows late.
+    pub(super) fn counted(&mut self, took: Duration) -> Duration {
+        took.min(std::mem::replace(&mut self.last, took))
+    }
+}
 
 /// The pause between looks of `continuous`.
 pub(super) fn shortest(pipeline: &Pipeline) -> Duration {
@@ -28,6 +44,11 @@ pub(super) fn shortest(pipeline: &Pipeline) -> Duration {
 /// The same for a job that follows a database, and has committed nothing since `quiet`. Changes seldom come alone.
 pub(super) fn after_changes(shortest: Duration, quiet: Duration) -> Duration {
     if shortest > LOCAL { shortest } else { quiet.clamp(BUSY, LOCAL) }
+}
+
+/// The time until the next try at a source that has not answered for `away`.
+pub(super) fn while_away(away: Duration) -> Duration {
+    (away / 4).clamp(LOCAL, AWAY)
 }
 
 /// The time until the next look, when the job keeps running since `age` and the last look took `look`.
@@ -52,6 +73,19 @@ mod tests {
         for (shortest, quiet, expected) in [(LOCAL, 0, 5), (LOCAL, 40, 40), (LOCAL, 9_000, 200), (REMOTE, 0, 1_000)] {
             assert_eq!(after_changes(shortest, ms(quiet)), ms(expected), "{quiet}");
         }
+    }
+
+    #[test]
+    fn one_slow_look_makes_no_pause_longer_and_two_in_a_row_do() {
+        let mut looks = Cost::default();
+        let counted = [2, 2, 3_000, 2, 400, 500].map(|took| looks.counted(Duration::from_millis(took)).as_millis());
+        assert_eq!(counted, [0, 2, 2, 2, 2, 400]);
+    }
+
+    #[test]
+    fn a_source_that_stays_away_is_asked_less_often() {
+        let pauses = [0, 4_000, 25_000].map(|away| while_away(Duration::from_millis(away)).as_millis());
+        assert_eq!(pauses, [200, 1_000, 2_000]);
     }
 
     #[test]

@@ -225,6 +225,23 @@ async fn rounds_share_a_connection_to_the_log_and_replace_one_that_is_lost() {
 }
 
 #[tokio::test]
+async fn a_job_that_keeps_running_goes_on_when_its_database_is_back_after_a_crash() {
+    let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text); INSERT INTO orders VALUES (1, 'Rom')");
+    let folder = tempfile::tempdir().unwrap();
+    let job = Job { folder: &folder, version: 2, body: &body(&folder, &server, &["orders"], SILVER) };
+    while_it_runs(&job, async |mut shown: Shown| {
+        shown.has_written("silver.orders", 1).await;
+        server.crash();
+        shown.has_failed().await;
+        server.restart();
+        server.psql(DATABASE, "INSERT INTO orders VALUES (2, 'Ulm')");
+        shown.has_written("silver.orders", 2).await;
+    })
+    .await;
+    assert_eq!(rows(&job, "silver.orders").await, ["1|Rom", "2|Ulm"]);
+}
+
+#[tokio::test]
 async fn changes_that_were_not_committed_come_again_though_their_connection_was_kept() {
     let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text)");
     let folder = tempfile::tempdir().unwrap();

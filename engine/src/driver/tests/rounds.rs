@@ -35,6 +35,11 @@ impl Shown {
         };
         let _ = self.0.wait_for(|steps| steps.iter().any(is_there)).await.is_ok();
     }
+
+    /// Waits until a step has failed.
+    pub(super) async fn has_failed(&mut self) {
+        let _ = self.0.wait_for(|steps| steps.iter().any(|step| step.failure.is_some())).await.is_ok();
+    }
 }
 
 /// Lets the job run in this process while `user` goes on, and ends it then.

@@ -130,6 +130,17 @@ impl Server {
         signal(&postmaster, "-QUIT");
         let _ = postmaster.wait();
     }
+
+    /// Starts the server again after a crash, on the same port.
+    pub(crate) fn restart(&self) {
+        // The file has the last command line, with each argument in quotes.
+        let command = std::fs::read_to_string(self.data().join("postmaster.opts")).expect("its arguments");
+        let mut postgres = as_user(&self.binaries.join("postgres"), unprivileged_user(), self.directory.path());
+        postgres.args(command.split('"').skip(1).step_by(2));
+        let mut postmaster = self.postmaster.lock();
+        *postmaster = postgres.stderr(Stdio::piped()).spawn().expect("postgres starts");
+        assert!(wait_until_ready(postmaster.stderr.take().expect("its log")), "the server did not start again");
+    }
 }
 
 impl Drop for Server {
