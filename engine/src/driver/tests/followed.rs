@@ -1,6 +1,6 @@
 //! Tables that follow those of a real PostgreSQL by its log, run by run.
 
-use lake_job::Start;
+use lake_job::{PostgresSource, SourceInput, Start};
 
 use super::rounds::{Shown, version, while_it_runs};
 use super::streams::{Job, committed, unchanged};
@@ -32,6 +32,15 @@ fn body(folder: &TempDir, server: &Server, followed: &[&str], tables: &str) -> S
         body.push_str(&format!("{source}changes = true\n"));
     }
     body + tables
+}
+
+/// A server with an empty table `orders`, the source that follows it, and the stores that know its connection.
+fn empty_orders(folder: &TempDir) -> (Server, PostgresSource, Arc<Stores>) {
+    let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text)");
+    let job = Job { folder, version: 2, body: &body(folder, &server, &["orders"], SILVER) };
+    let pipeline = job.pipeline(|_| {});
+    let SourceInput::Postgres(source) = &pipeline.sources[0].input else { panic!("no table of PostgreSQL") };
+    (server, source.clone(), Arc::new(Stores::new(profiles(&pipeline))))
 }
 
 /// The rows of a table of the job without `_sequence`, which is the last column.
@@ -243,18 +252,14 @@ async fn a_job_that_keeps_running_goes_on_when_its_database_is_back_after_a_cras
 
 #[tokio::test]
 async fn changes_that_were_not_committed_come_again_though_their_connection_was_kept() {
-    let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text)");
     let folder = tempfile::tempdir().unwrap();
-    let job = Job { folder: &folder, version: 2, body: &body(&folder, &server, &["orders"], SILVER) };
-    let pipeline = job.pipeline(|_| {});
-    let stores = Arc::new(Stores::new(profiles(&pipeline)));
-    let lake_job::SourceInput::Postgres(source) = &pipeline.sources[0].input else { panic!("no table of PostgreSQL") };
-    let following = Box::pin(wal::follow(source, "orders_wal", &stores, "kept", None)).await.unwrap();
+    let (server, source, stores) = empty_orders(&folder);
+    let following = Box::pin(wal::follow(&source, "orders_wal", &stores, "kept", None)).await.unwrap();
     let mut position = Box::pin(following.now()).await.unwrap();
     let kept = wal::Kept::default();
     for (id, is_committed, expected) in [(1, false, 1), (2, true, 2), (3, true, 1)] {
         server.psql(DATABASE, &format!("INSERT INTO orders VALUES ({id}, 'Ulm')"));
-        let following = Box::pin(wal::follow(source, "orders_wal", &stores, "kept", Some(&kept))).await.unwrap();
+        let following = Box::pin(wal::follow(&source, "orders_wal", &stores, "kept", Some(&kept))).await.unwrap();
         let mut log = Box::pin(following.log(position, wal::Clock::default(), true)).await.unwrap();
         assert_eq!(Box::pin(log.next()).await.unwrap().unwrap().num_rows(), expected, "{id}");
         let end = Box::pin(log.keep(&kept)).await;
@@ -269,13 +274,9 @@ async fn changes_that_were_not_committed_come_again_though_their_connection_was_
 
 #[tokio::test]
 async fn a_column_that_is_added_while_the_log_is_read_is_noticed() {
-    let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text)");
     let folder = tempfile::tempdir().unwrap();
-    let job = Job { folder: &folder, version: 2, body: &body(&folder, &server, &["orders"], SILVER) };
-    let pipeline = job.pipeline(|_| {});
-    let stores = Arc::new(Stores::new(profiles(&pipeline)));
-    let lake_job::SourceInput::Postgres(source) = &pipeline.sources[0].input else { panic!("no table of PostgreSQL") };
-    let following = Box::pin(wal::follow(source, "orders_wal", &stores, "", None)).await.unwrap();
+    let (server, source, stores) = empty_orders(&folder);
+    let following = Box::pin(wal::follow(&source, "orders_wal", &stores, "", None)).await.unwrap();
     // Nothing is behind this position, so that no slot is needed.
     let mut log = Box::pin(following.log(u64::MAX, wal::Clock::default(), true)).await.unwrap();
     assert!(!log.has_new_columns().await.unwrap());
