@@ -68,6 +68,11 @@ pub(super) async fn remove_expired(table: &Snapshot) -> Result<usize> {
     let Some(kept) = table.keeps_log() else { return Ok(0) };
     let moment_ms = expired_until(kept, Utc::now().timestamp_millis());
     let root = table.stores().rooted(table.location())?;
+    // Nothing has expired while the first entry has not, and a job that keeps running fills a young log quickly.
+    let first = if_there(root.head(&entry_path(0)).await)?;
+    if first.is_some_and(|first| first.last_modified.timestamp_millis() > moment_ms) {
+        return Ok(0);
+    }
     let log = oldest_files(table, root.as_ref(), moment_ms).await?;
     let mut expired: Vec<&LogFile> = log.expired(moment_ms);
     expired.truncate(MOST_FILES);

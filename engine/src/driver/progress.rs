@@ -22,6 +22,8 @@ use crate::{EngineError, Result};
 
 /// How long the end of a run waits for what is still being found out of its tables.
 const TIME_LIMIT: Duration = Duration::from_secs(2);
+/// A count reads the whole log of a table, so a job that keeps running makes one for all its commits in this time.
+const COUNT_EVERY_MS: u64 = 2_000;
 /// Columns of a table that are shown.
 const MOST_COLUMNS: usize = 1_000;
 
@@ -109,15 +111,23 @@ impl Progress {
         self.update(index, |step| change(step.details.get_or_insert_default()));
     }
 
-    /// What the table is now is shown at once, how large it is as soon as that is known.
+    /// What the table is now is shown at once, how large it is as soon as that is known. Until then the figures of an
+    /// earlier round stay.
     fn committed(&self, index: usize, base: &Snapshot, version: i64, rows: &Uncommitted) {
         if !self.is_recorded {
             return;
         }
-        self.detail(index, |details| details.table_after = Some(outline(base, version)));
+        let TableAfter { columns, partition_by, .. } = outline(base, version);
+        self.detail(index, |details| {
+            let earlier = details.table_after.take().unwrap_or_default();
+            details.table_after = Some(TableAfter { version, columns, partition_by, ..earlier });
+        });
         let counted = Size::of_adds(rows.adds()).map(|size| size.with(&rows.change.returns));
         let (base, stays, progress) = (base.clone(), Stays::without(&rows.change.removes), self.steps.clone());
         self.questions.ask(async move {
+            if !is_counted(&progress, index, version).await {
+                return;
+            }
             let size = async { size_after(&base, version, stays, counted?).await };
             let (said, size) = tokio::join!(history(&base, version), size);
             let said = known(&base, said).unwrap_or_default();
@@ -135,6 +145,18 @@ impl Progress {
             });
         });
     }
+}
+
+/// Whether the table of the step at `index` is counted at `version`. After the first round, that is the newest one at each beat,
+/// which this waits for.
+async fn is_counted(steps: &watch::Sender<Vec<StepProgress>>, index: usize, version: i64) -> bool {
+    let has_rounds = steps.borrow().get(index).is_some_and(|step| step.rounds.is_some());
+    if !has_rounds {
+        return true;
+    }
+    tokio::time::sleep(Duration::from_millis(COUNT_EVERY_MS - now_ms() % COUNT_EVERY_MS)).await;
+    let shown = |step: &StepProgress| Some(step.details.as_ref()?.table_after.as_ref()?.version);
+    steps.borrow().get(index).and_then(shown) == Some(version)
 }
 
 /// What job.toml says of a step.
@@ -180,7 +202,10 @@ struct Questions {
 
 impl Questions {
     fn ask(&self, question: impl Future<Output = ()> + Send + 'static) {
-        self.asked.lock().spawn(question);
+        let mut asked = self.asked.lock();
+        // Rounds do not wait for their answers, which would pile up here.
+        while asked.try_join_next().is_some() {}
+        asked.spawn(question);
     }
 
     /// Waits for the answers, so long at most. What is not answered by then stays unknown.
@@ -270,6 +295,28 @@ mod tests {
         assert_eq!((shown.version, shown.partition_by), (7, vec!["day".to_owned()]));
         assert_eq!(shown.size, None);
         assert_eq!(size_of(&table, &Size::default()).partitions, Some(0));
+    }
+
+    #[tokio::test]
+    async fn after_the_first_round_only_the_newest_version_of_a_table_is_counted() {
+        let (steps, _shown) = watch::channel(vec![StepProgress::default()]);
+        let progress = Progress { steps, questions: Questions::default(), is_recorded: true };
+        progress.detail(0, |details| details.table_after = Some(TableAfter { version: 8, ..TableAfter::default() }));
+        assert!(is_counted(&progress.steps, 0, 7).await);
+        progress.show_rounds(|_| StepRounds::default());
+        let counted = tokio::join!(is_counted(&progress.steps, 0, 7), is_counted(&progress.steps, 0, 8));
+        assert_eq!(counted, (false, true));
+    }
+
+    #[tokio::test]
+    async fn questions_that_are_answered_are_not_kept() {
+        let questions = Questions::default();
+        for _ in 0..3 {
+            let (answer, answered) = tokio::sync::oneshot::channel();
+            questions.ask(async move { answer.send(()).unwrap() });
+            answered.await.unwrap();
+        }
+        assert_eq!(questions.asked.lock().len(), 1);
     }
 
     #[tokio::test]

@@ -293,9 +293,9 @@ impl Run {
                 }
             }
         }
-        run.progress.settled().await;
-        // A job that keeps running does it for several rounds at once.
+        // A job that keeps running does both for several rounds at once.
         if !run.is_further {
+            run.progress.settled().await;
             Box::pin(acknowledge::acknowledge(&run, failure.as_ref())).await;
         }
         match failure {

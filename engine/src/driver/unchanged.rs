@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use lake_job::{Read, Start, Table};
+use lake_job::{Pipeline, PostgresSource, Read, SourceInput, Start, Table};
 use lake_proto::StepState;
 use lake_proto::v1::StepRecord;
 use tracing::Instrument;
@@ -37,7 +37,7 @@ pub(super) async fn steps(run: &Run, recorded: &[StepRecord]) -> BTreeMap<usize,
         let waits = |read: &Read| matches!(read, Read::Table(other) if !is_done(&other.to_string()));
         let is_looked_at = |read: &&Read| table.fresh_within.is_some() || inputs::streamed(table, read).is_some();
         let is_candidate = !table.streams.reads.is_empty() && is_allowed(run, table) && !is_done(&name);
-        if !is_candidate || table.reads.iter().filter(is_looked_at).any(waits) {
+        if !is_candidate || follows_log(&run.pipeline, table) || table.reads.iter().filter(is_looked_at).any(waits) {
             continue;
         }
         // A step whose input cannot be read, or is too old, fails when it is its turn.
@@ -50,6 +50,14 @@ pub(super) async fn steps(run: &Run, recorded: &[StepRecord]) -> BTreeMap<usize,
         }
     }
     unchanged
+}
+
+/// Whether the step reads the log of a database. Only reading that says what is new, so the step's table need not be opened here.
+fn follows_log(pipeline: &Pipeline, table: &Table) -> bool {
+    pipeline.sources.iter().any(|source| {
+        matches!(source.input, SourceInput::Postgres(PostgresSource { changes: Some(_), .. }))
+            && table.reads.iter().any(|read| matches!(read, Read::Source(name) if *name == source.name))
+    })
 }
 
 /// The record of the step when nothing has arrived for it.

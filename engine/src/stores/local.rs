@@ -1,6 +1,7 @@
 //! The local file system as an object store whose commits survive power loss: object_store 0.13 never syncs, so an
 //! acknowledged log entry could vanish. Log entries (`_delta_log/…`) and their directory are synced before a put
 //! returns; data files are named by the log entry that follows, so they are synced too, when their upload completes.
+//! Staged rows are not: no log names them, and no step reads those of an earlier one.
 //!
 //! It also says what the operating system means by its refusals, which are failures like any other to object_store.
 
@@ -29,6 +30,9 @@ use super::guard::Purpose;
 use super::long_logs::{LongLogs, first_version};
 use crate::EngineError;
 use crate::error::io_below;
+
+/// The folder of a table in which rows wait while their step runs.
+const STAGED: &str = "_lake/staged";
 
 /// `LocalFileSystem` rooted at `/`, plus syncs, where jobs may use it.
 #[derive(Debug, Clone)]
@@ -102,6 +106,9 @@ fn absent(location: &Path, error: object_store::Error) -> object_store::Error {
 /// Makes a finished file, and its name in its directory, durable.
 async fn sync(path: PathBuf) -> Result<()> {
     let Some(directory) = path.parent().map(PathBuf::from) else { return flush(path).await };
+    if directory.ends_with(STAGED) {
+        return Ok(());
+    }
     // A log entry whose name is on disk before its content would be an empty one after a power cut.
     if directory.ends_with("_delta_log") {
         flush(path).await?;
@@ -294,6 +301,15 @@ mod tests {
         }
         let left: Vec<_> = std::fs::read_dir(directory.path().join("other")).unwrap().flatten().collect();
         assert!(left.len() == 1 && left[0].file_name() == "a", "{left:?}");
+    }
+
+    #[tokio::test]
+    async fn only_staged_rows_do_not_wait_for_the_disk() {
+        let directory = tempfile::tempdir().unwrap();
+        // A file that is not there cannot be synced.
+        for (name, is_synced) in [("_lake/staged/a", false), ("staged/a", true), ("_delta_log/a", true), ("a", true)] {
+            assert_eq!(sync(directory.path().join(name)).await.is_err(), is_synced, "{name}");
+        }
     }
 
     #[tokio::test]
