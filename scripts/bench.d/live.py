@@ -160,7 +160,7 @@ def server(folder: pathlib.Path, rows: int) -> Iterator[Postgres]:
 
 @contextlib.contextmanager
 def memory_by_minute(cluster: Cluster) -> Iterator[list[float]]:
-    """The median of what masters, workers and drivers have in memory together, for each minute that is over in the end."""
+    """The median of what masters, workers and drivers have in memory together, for each minute."""
     is_over, began = threading.Event(), time.monotonic()
     minutes: list[float] = []
 
@@ -172,6 +172,9 @@ def memory_by_minute(cluster: Cluster) -> Iterator[list[float]]:
             if time.monotonic() - began >= 60 * (len(minutes) + 1):
                 minutes.append(statistics.median(seen))
                 seen.clear()
+        # The changes began a moment before the looks did.
+        if len(seen) > 30:
+            minutes.append(statistics.median(seen))
     thread = threading.Thread(target=look)
     thread.start()
     try:

@@ -7,7 +7,7 @@ import subprocess
 import threading
 import time
 
-from figures import JOBS, Figures, fired
+from figures import JOBS, Figures, fired, shared
 from processes import ENDED, Cluster, Postgres
 
 ROWS_SENT = 400_000
@@ -25,10 +25,10 @@ def seen(server: Postgres) -> str | None:
     return done.stdout.strip() if done.returncode == 0 else None
 
 
-def target_dies(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
-    """PostgreSQL dies while it gets the rows of an export: they come once, and no reader ever sees a part of them"""
-    figures, runs, meanwhile, failed, wrong = Figures(), arguments.runs, 0, 0, 0
-    chance, is_over, answers = random.Random(arguments.seed), threading.Event(), set[str]()
+def suffered(runs: int, seed: int, scratch: pathlib.Path) -> tuple[int, int, int, int]:
+    """Runs into a server of their own: during how many it died, how many failed or left wrong rows, and parts that were seen."""
+    meanwhile, failed, wrong = 0, 0, 0
+    chance, is_over, answers = random.Random(seed), threading.Event(), set[str]()
 
     with Postgres(scratch / "postgres") as server:
         os.environ["CHAOS_URL"] = server.url
@@ -37,7 +37,8 @@ def target_dies(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures
             while not is_over.is_set():
                 if answer := seen(server):
                     answers.add(answer)
-                time.sleep(0.01)
+                # A look takes a core for tens of milliseconds.
+                time.sleep(0.1)
         with Cluster(scratch / "cluster") as cluster:
             def options(run: int) -> list[str]:
                 return ["--param", f"run={run}", "--param", f"rows={ROWS_SENT}", "--conf", f"warehouse.root={scratch / 'lake'}"]
@@ -56,11 +57,18 @@ def target_dies(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures
             finally:
                 is_over.set()
                 reader.join()
+    return meanwhile, failed, wrong, len(answers - {whole(run) for run in range(runs + 1)})
+
+
+def target_dies(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
+    """PostgreSQL dies while it gets the rows of an export: they come once, and no reader ever sees a part of them"""
+    figures, runs = Figures(), arguments.runs
+    meanwhile, failed, wrong, parts = map(sum, zip(*shared(suffered, arguments, scratch)))
     fired(meanwhile > 0, "the server never died during a run")
     figures.say(f"the server died {meanwhile} times during a run")
     figures.count("runs failed", failed, runs)
     figures.count("runs whose rows are not there, or not alone", wrong, runs)
-    figures.count("parts of a run that a reader saw", len(answers - {whole(run) for run in range(runs + 1)}), runs)
+    figures.count("parts of a run that a reader saw", parts, runs)
     return figures
 
 

@@ -1,4 +1,5 @@
 """What a row measured, and how tables are compared: read by programs that are not ours."""
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -9,6 +10,8 @@ from processes import BIN, CACHE, ROOT, run
 
 JOBS = ROOT / "scripts/chaos.d"
 PYTHON = pathlib.Path(os.environ.get("LAKE_TEST_PYTHON", CACHE / "python/bin/python"))
+# Fewer runs are not worth a cluster of their own.
+LEAST_SHARE = 30
 READ = """
 import hashlib, json, os, sys
 from deltalake import DeltaTable
@@ -54,6 +57,16 @@ def lineitem(arguments, scale):
     if not (folder / "lineitem").exists():
         run([BIN / "tpch-tables", "--scale-factor", scale, "--format", "parquet", "--only", "lineitem", "--out", folder])
     return folder / "lineitem"
+
+
+def shared(work, arguments, scratch):
+    """What `work(runs, seed, folder)` gives for each share of the runs. They mostly wait, so the shares run at once, each in a
+    process of its own."""
+    count = max(1, min(arguments.clusters, arguments.runs // LEAST_SHARE))
+    with concurrent.futures.ProcessPoolExecutor(count) as pool:
+        shares = [pool.submit(work, len(range(at, arguments.runs, count)), arguments.seed + at, scratch / str(at))
+                  for at in range(count)]
+        return [share.result() for share in shares]
 
 
 def percentile(values, part):
