@@ -16,7 +16,7 @@ use lake_spark_proto::aggregate::{GroupType, GroupingSets};
 use lake_spark_proto::expression::{ExprType, SortOrder};
 use lake_spark_proto::read::{NamedTable, ReadType};
 use lake_spark_proto::relation::RelType;
-use lake_spark_proto::{Aggregate, CallFunction, Expression, Project, Relation, Sort, ToDf, WithRelations};
+use lake_spark_proto::{Aggregate, CallFunction, Expression, Relation, Sort, ToDf, WithRelations};
 
 use super::delta::{Extension, extension};
 use super::depth::{Depth, closed};
@@ -372,19 +372,6 @@ impl<'a> Writer<'a> {
         Ok(input.with(text))
     }
 
-    fn projected(&mut self, project: &Project, depth: Depth) -> Result<Part, Fault> {
-        let Some(input) = &project.input else {
-            let items = items(&project.expressions, &Part::default(), depth)?;
-            let text = format!("SELECT {}", items.text());
-            return Ok(Part::default().giving(items, text));
-        };
-        let input = self.part(Some(input), depth)?;
-        let expressions = self.with_field_names(&project.expressions, &input, depth)?;
-        let items = items(&expressions, &input, depth)?;
-        let text = format!("SELECT {} FROM {}", items.text(), input.below());
-        Ok(input.giving(items, text))
-    }
-
     fn renamed(&mut self, named: &ToDf, depth: Depth) -> Result<Part, Fault> {
         if let Some(rows) = self.sent_in(named.input.as_ref(), depth)? {
             return Ok(self.lend(rows.with_names(&named.column_names)?));
@@ -510,7 +497,7 @@ mod tests {
     use lake_spark_proto::plan::OpType;
     use lake_spark_proto::subquery_expression::SubqueryType;
     use lake_spark_proto::{
-        ExecutePlanRequest, Filter, Join, Plan, RelationCommon, Sql, SubqueryAlias, SubqueryExpression,
+        ExecutePlanRequest, Filter, Join, Plan, Project, RelationCommon, Sql, SubqueryAlias, SubqueryExpression,
     };
     use prost::Message as _;
 

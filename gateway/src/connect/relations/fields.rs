@@ -1,28 +1,38 @@
-//! Names of columns that are fields of structs. Clients send `df.r.b` and `df.m["b"]` alike, and Spark calls the first `r.b` and
-//! the second `m[b]`, so the types have to be known. Pure.
+//! What `select` gives, with the names of columns that are fields of structs. Clients send `df.r.b` and `df.m["b"]` alike, and
+//! Spark calls the first `r.b` and the second `m[b]`, so the types have to be known. Pure.
 
 use arrow::datatypes::{DataType, Schema};
 use bytes::Bytes;
 use lake_proto::Fault;
-use lake_spark_proto::Expression;
 use lake_spark_proto::expression::literal::LiteralType;
 use lake_spark_proto::expression::{Alias, ExprType, Literal};
+use lake_spark_proto::{Expression, Project};
 
 use super::Writer;
 use crate::connect::depth::{Depth, closed};
+use crate::connect::items::items;
 use crate::connect::names::{Scope, same};
 use crate::connect::part::Part;
 use crate::connect::titles::title;
 use crate::connect::words::name;
 
 impl Writer<'_> {
+    /// `df.select(…)`
+    pub(super) fn projected(&mut self, project: &Project, depth: Depth) -> Result<Part, Fault> {
+        let Some(input) = &project.input else {
+            let items = items(&project.expressions, &Part::default(), depth)?;
+            let text = format!("SELECT {}", items.text());
+            return Ok(Part::default().giving(items, text));
+        };
+        let input = self.part(Some(input), depth)?;
+        let expressions = self.with_field_names(&project.expressions, &input, depth)?;
+        let items = items(&expressions, &input, depth)?;
+        let text = format!("SELECT {} FROM {}", items.text(), input.below());
+        Ok(input.giving(items, text))
+    }
+
     /// The same expressions, with aliases for those that are fields of columns of `input`.
-    pub(super) fn with_field_names(
-        &mut self,
-        expressions: &[Bytes],
-        input: &Part,
-        depth: Depth,
-    ) -> Result<Vec<Bytes>, Fault> {
+    fn with_field_names(&mut self, expressions: &[Bytes], input: &Part, depth: Depth) -> Result<Vec<Bytes>, Fault> {
         let (scope, mut named) = (input.scope(depth), expressions.to_vec());
         // The engine cannot be asked about a query that may name columns of the one around it.
         if self.is_inner {
