@@ -277,8 +277,10 @@ impl Transfer<'_> {
             }
         }
         // The mark is locked now, so no other run moves the positions.
-        if let Some(advance) = self.advance {
-            Kept::beside(target, self.session, self.run).advance(advance).await?;
+        let kept = Kept::beside(target, self.session, self.run);
+        match self.advance {
+            Some(advance) => kept.advance(advance).await?,
+            None => kept.forget().await?,
         }
         self.make_target(&prepared).await?;
         if let Some(changes) = &prepared.changes {

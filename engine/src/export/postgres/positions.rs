@@ -51,7 +51,8 @@ impl<'a> Kept<'a> {
     /// The server's class.
     pub(super) async fn recall(&self, last: Option<i64>) -> Result<Known> {
         let mut known = self.read().await?;
-        // A later run has read no stream, or has filled another table: the positions may not say what this one has.
+        // A later run has filled another table, or has read no stream and could not remove the positions: they may not say what
+        // this table has.
         if last > known.run_number {
             known.positions.by_id.clear();
         }
@@ -77,8 +78,7 @@ impl<'a> Kept<'a> {
             return Err(EngineError::new(ErrorClass::Conflict, RACED, message));
         }
         let Run { job, export, number, .. } = self.run;
-        let sql = format!("DELETE FROM {} WHERE {OWN}", self.table);
-        client.execute(&sql, &[job, export, target]).await.map_err(|error| self.failed(&error))?;
+        self.delete().await?;
         let sql = format!(
             "INSERT INTO {} (job, export, target, input, read_until, run_number) VALUES ($1, $2, $3, $4, $5, $6)",
             self.table
@@ -88,6 +88,26 @@ impl<'a> Kept<'a> {
             inserted.map_err(|error| self.failed(&error))?;
         }
         Ok(())
+    }
+
+    /// Removes the positions, in the transaction of a run that reads no stream. Its mark alone would not do, because the fence of
+    /// a later run takes the place of that.
+    ///
+    /// # Errors
+    /// The server's class.
+    pub(super) async fn forget(&self) -> Result<()> {
+        // The table may be that of another user, and an export without streams needs no rights in it.
+        let sql = "SELECT coalesce(has_table_privilege(t, 'SELECT') AND has_table_privilege(t, 'DELETE'), false) \
+                   FROM (SELECT to_regclass($1)::oid AS t) AS positions";
+        let row = self.session.client().query_one(sql, &[&self.table]).await.map_err(|error| self.failed(&error))?;
+        let may_delete: bool = get(&row, 0)?;
+        if may_delete { self.delete().await } else { Ok(()) }
+    }
+
+    async fn delete(&self) -> Result<()> {
+        let sql = format!("DELETE FROM {} WHERE {OWN}", self.table);
+        let deleted = self.session.client().execute(&sql, &[&self.run.job, &self.run.export, &self.target.shown]).await;
+        deleted.map(drop).map_err(|error| self.failed(&error))
     }
 
     /// The positions and their run. A target that is missing has none: it gets all rows again.

@@ -47,9 +47,30 @@ async fn a_position_is_forgotten_after_a_run_that_sent_all_rows_and_with_its_tab
     let database = Database::new("");
     advance(&database, 1, None, 10, "a").await.unwrap();
     database.send(&to(ExportMode::Replace), 2, words(&[(11, "b")])).await.unwrap();
-    assert_eq!(known(&database).await, (Some(1), None, true));
+    assert_eq!(known(&database).await, (None, None, true));
     database.psql("DROP TABLE customers");
     assert_eq!(known(&database).await, (None, None, false));
     advance(&database, 3, None, 12, "c").await.unwrap();
     assert_eq!(known(&database).await, (Some(3), Some(12), true));
+}
+
+#[tokio::test]
+async fn a_position_stays_forgotten_when_the_run_after_one_without_a_stream_is_given_up() {
+    let database = Database::new("");
+    advance(&database, 1, None, 10, "a").await.unwrap();
+    database.send(&to(ExportMode::Replace), 2, words(&[(10, "a"), (11, "b")])).await.unwrap();
+    assert!(!Box::pin(settle(&database.stores, &to(ExportMode::Append), &run("daily", 3))).await.unwrap());
+    assert_eq!(known(&database).await, (None, None, true));
+    // This one has read the position before run 2 has sent its rows.
+    assert_eq!(advance(&database, 4, Some(1), 11, "b").await.unwrap_err().code(), "export-raced");
+    assert_eq!(database.rows("customers"), "(10,a) (11,b)");
+}
+
+#[tokio::test]
+async fn a_position_is_unknown_after_a_run_that_filled_another_table() {
+    let database = Database::new("");
+    advance(&database, 1, None, 10, "a").await.unwrap();
+    let elsewhere = PostgresTarget { table: "others".to_owned(), ..to(ExportMode::Append) };
+    database.send(&elsewhere, 2, words(&[(11, "b")])).await.unwrap();
+    assert_eq!(known(&database).await, (Some(1), None, true));
 }
