@@ -34,10 +34,10 @@ properties = { "delta.enableChangeDataFeed" = true }
 name = "gold.cities"
 mode = "merge"
 keys = ["city"]
-on_change = "apply"
+refresh = "incremental"
 sql = """
 SELECT city, sum(amount) AS total, count(*) AS orders, min(amount) AS lowest, count(DISTINCT customer) AS customers
-FROM stream(silver.orders)
+FROM silver.orders
 GROUP BY city
 """
 "#;
@@ -80,6 +80,15 @@ fn sums_counts_minima_and_distinct_counts_are_those_of_a_run_over_everything() -
         let verified = Submit::new().args(["--verify", "--output", "json"]).arg(&job).run()?.succeeded()?.json()?;
         assert_eq!(verified, json!({ "job": "shop", "tables": [{ "table": "gold.cities", "result": "same-rows" }] }));
     }
+    Ok(())
+}
+
+#[test]
+fn a_refresh_is_planned_before_the_table_that_it_reads_is_there() -> Result<()> {
+    let workspace = Workspace::new()?;
+    let job = job_over(&workspace, "1,Linz,ann,1\n")?;
+    let run = Submit::local().arg("--dry-run").arg(&job).run()?.succeeded()?;
+    assert!(run.stdout.contains("gold.cities"), "{run}");
     Ok(())
 }
 

@@ -36,8 +36,28 @@ pub(super) fn written(
         None if follows && mode.keyed().is_some() => OnChange::Apply,
         on_change => on_change.unwrap_or_default(),
     };
-    let start = if lowering.options.full_refresh { Start::Anew } else { lowering.options.start_at };
-    Streams { reads: Vec::new(), on_change, start }
+    Streams { reads: Vec::new(), on_change, start: start(lowering) }
+}
+
+/// The same for `refresh = "incremental"`: what the query reads becomes a stream, whose changes are applied.
+pub(super) fn refreshed(node: &Node, references: &mut [Reference], lowering: &mut Lowering<'_>) -> Streams {
+    lowering.refuse("on_change", node, "table", "refresh = \"incremental\" applies all changes: leave 'on_change' out");
+    // Changes of a second table would be missed, and the rows would not be those of a run over everything.
+    let [reference] = references else {
+        let message = format!(
+            "refresh = \"incremental\" follows the changes of one table, and the query reads {}: join them in a table of \
+             its own",
+            references.len()
+        );
+        lowering.error(node.place_of("refresh"), Code::KeyCombination, "table.refresh", message);
+        return Streams::default();
+    };
+    reference.is_stream = true;
+    Streams { reads: Vec::new(), on_change: OnChange::Apply, start: start(lowering) }
+}
+
+fn start(lowering: &Lowering<'_>) -> Start {
+    if lowering.options.full_refresh { Start::Anew } else { lowering.options.start_at }
 }
 
 /// Finds the streams among what the table reads, and refuses those that it cannot have.

@@ -95,13 +95,17 @@ pub(crate) fn draft(
     }
     let input = input(node, &INPUT, lowering);
     let script = script(written, node, lowering);
-    let (name, (input, references)) = (name?, input?);
+    let (name, (input, mut references)) = (name?, input?);
     // An error is in the report when there is none.
     let has_mode = mode.is_some();
     let mode = mode.unwrap_or(WriteMode::Append);
     let refusal = refusal(written, node, &mode);
     let (mode, full_refresh) = if lowering.options.full_refresh { mode::refreshed(mode) } else { (mode, false) };
-    let streams = streams::written(written, node, &references, &mode, lowering);
+    let is_refreshed = written.refresh.is_some() && written.mode == spec::WriteMode::Merge;
+    let streams = match is_refreshed {
+        true => streams::refreshed(node, &mut references, lowering),
+        false => streams::written(written, node, &references, &mode, lowering),
+    };
     let (mut mode, mut omit, partition_by) = (mode, lists.omit.names(), lists.partition_by.names());
     let cluster_by = lists.cluster_by.names();
     if has_mode && streams.on_change == OnChange::Apply {

@@ -50,6 +50,8 @@ pub struct Table {
     /// What happens when a table that is read by `stream(…)` has changed or deleted rows.
     #[schemars(extend("default" = "fail"))]
     pub on_change: Option<OnChange>,
+    /// mode merge: `incremental` keeps the table equal to its query by the changes of the one table that this reads.
+    pub refresh: Option<Refresh>,
     /// What happens when the query gives other columns than the table has.
     #[schemars(extend("default" = "none"))]
     pub evolve: Option<Evolution>,
@@ -105,6 +107,14 @@ pub enum WriteMode {
     Merge,
     /// Every version of a row is kept, with the time in which it held.
     Scd2,
+}
+
+/// How a table is kept equal to its query.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Refresh {
+    /// Only the groups with changed rows are made anew.
+    Incremental,
 }
 
 /// One name or a list of them.

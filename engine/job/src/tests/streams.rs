@@ -159,6 +159,32 @@ fn changes_that_cannot_be_applied_are_refused_at_their_place() {
     assert_eq!(read_with(&job(&history), &anew).unwrap_err().code(), "history-lost");
 }
 
+#[test]
+fn an_incremental_refresh_applies_the_changes_of_the_one_table_of_a_plain_query() {
+    let view = |mode: &str, from: &str, more: &str| {
+        format!(
+            "name = \"a\"\nrefresh = \"incremental\"\nsql = \"SELECT k, count(*) AS n FROM {from} GROUP BY k\"\n\
+             mode = \"{mode}\"\n{more}"
+        )
+    };
+    let keys = "keys = [\"k\"]";
+    for from in ["s.t", "stream(s.t)"] {
+        let found = table(&view("merge", from, keys));
+        assert_eq!((names(&found), found.streams.on_change), (vec![("s.t".into(), false)], OnChange::Apply));
+    }
+    let skipping = format!("{keys}\non_change = \"skip\"");
+    for (keys, beginning, words) in [
+        (view("overwrite", "s.t", ""), "job.toml:19:1: error[key-combination]: table.refresh", "mode = \"merge\""),
+        (view("merge", "s.t, s.u", keys), "job.toml:19:11: error[key-combination]: table.refresh", "query reads 2"),
+        (view("merge", "s.t", &skipping), "job.toml:23:1: error[key-combination]: table.on_change", "leave"),
+    ] {
+        let errors = read(&job(&keys)).unwrap_err();
+        let [error] = errors.list() else { panic!("{errors}") };
+        let text = error.to_string();
+        assert!(text.starts_with(beginning) && text.contains(words), "{text}");
+    }
+}
+
 /// A job whose sources `orders` and `items` have changes, and a table with these keys.
 pub(super) fn following(keys: &str) -> String {
     let source = |name: &str| {

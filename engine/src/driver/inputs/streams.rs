@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use datafusion::common::TableReference;
 use datafusion::prelude::SessionContext;
-use lake_job::{FilesSource, Pipeline, Read, Source, SourceInput, Stream, Table, TableName};
+use lake_job::{FilesSource, OnChange, Pipeline, Read, Source, SourceInput, Stream, Table, TableName};
 use lake_proto::v1::StepRead;
 
 use super::kept::as_taken;
@@ -87,10 +87,17 @@ impl Opening<'_> {
                 (reference(name), open_table(self.pipeline, name, self.stores, self.planned).await?)
             }
         };
+        // With refresh = "incremental" the query names the changes as it would name the table.
+        let names_changes = !found.also_whole && self.reader.streams.on_change == OnChange::Apply;
         let Some(table) = whole.shown.table.clone() else {
             // An earlier step of the same job will make it.
             let rows = stream::no_rows(&whole.provider, self.reader.streams);
             let planned = Whole { rows: whole.provider.clone(), before: Ok(None), until_ms: 0, times: BTreeMap::new() };
+            if names_changes {
+                pinned.streams.insert(by_name.to_string());
+                pinned.wholes.insert(by_name.to_string(), for_groups(&planned));
+                whole.provider = rows.clone();
+            }
             pinned.wholes.insert(by_stream.to_string(), planned);
             pinned.name(self.session, by_stream, rows, whole.position.clone())?;
             return pinned.add(self.session, by_name, whole);
@@ -99,6 +106,9 @@ impl Opening<'_> {
         let NewRows { provider, position, size, cursor, whole: table } =
             rows.map_err(|error| error.within(&found.origin))?;
         pinned.cursors.push(cursor);
+        if let Some(table) = table.as_ref().filter(|_| names_changes) {
+            pinned.wholes.insert(by_name.to_string(), for_groups(table));
+        }
         pinned.wholes.extend(table.map(|table| (by_stream.to_string(), table)));
         pinned.name(self.session, by_stream, provider.clone(), position.clone())?;
         if found.also_whole {
@@ -113,6 +123,11 @@ impl Opening<'_> {
         pinned.shown.push(whole.shown);
         Ok(())
     }
+}
+
+/// The table once more, without what only joins need.
+fn for_groups(whole: &Whole) -> Whole {
+    Whole { rows: whole.rows.clone(), before: Ok(None), until_ms: whole.until_ms, times: whole.times.clone() }
 }
 
 /// The source that is read, if it is one.

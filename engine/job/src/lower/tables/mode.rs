@@ -9,7 +9,7 @@ use crate::pipeline::WriteMode;
 use crate::spec;
 
 /// Keys that not every mode has, with the modes that have them.
-const KEYS: [(&str, &[&str]); 10] = [
+const KEYS: [(&str, &[&str]); 11] = [
     ("replace_where", &["replace_where"]),
     ("keys", &["merge", "scd2"]),
     ("sequence_by", &["merge", "scd2"]),
@@ -17,6 +17,7 @@ const KEYS: [(&str, &[&str]); 10] = [
     ("late_within", &["merge", "scd2"]),
     ("missing", &["merge", "scd2"]),
     ("omit", &["merge", "scd2"]),
+    ("refresh", &["merge"]),
     ("track", &["scd2"]),
     ("late", &["scd2"]),
     ("watermark", &["append", "merge", "scd2"]),
