@@ -157,10 +157,10 @@ impl Server {
         }
     }
 
-    /// Puts the model among the artifacts of its run. Where the server does not take them itself, the table is the place of the model.
+    /// Puts the model among the artifacts of its run, where the server takes them itself. Gives the source of its version.
     async fn upload(&self, artifacts: &str, trained: &Trained) -> Result<String, String> {
         let Some(place) = Url::parse(artifacts).ok().filter(|place| place.scheme() == "mlflow-artifacts") else {
-            return Ok(trained.table.clone());
+            return Ok(source_without_files(&trained.table, artifacts).to_owned());
         };
         for (name, content) in [("model.json", trained.document.as_bytes()), ("model.onnx", trained.onnx.as_slice())] {
             let path = format!("api/2.0/mlflow-artifacts/artifacts{}/model/{name}", place.path());
@@ -189,6 +189,12 @@ impl Server {
     fn url_of(&self, path: &str) -> Url {
         below(self.url.clone(), &format!("api/2.0/mlflow/{path}"))
     }
+}
+
+/// The table, unless it is in a local folder: servers refuse such a source outside the artifacts of the run.
+fn source_without_files<'a>(table: &'a str, artifacts: &'a str) -> &'a str {
+    let is_in_a_store = Url::parse(table).is_ok_and(|url| url.scheme() != "file");
+    if is_in_a_store { table } else { artifacts }
 }
 
 fn parsed(path: &str, answer: Result<Vec<u8>, String>) -> Result<Value, String> {
@@ -297,5 +303,12 @@ mod tests {
         let found = logged(&[(200, all)], 6);
         assert!(found.iter().all(|(line, _)| line.starts_with("POST ")), "{found:?}");
         assert_eq!(found.last().unwrap().1.pointer("/source"), Some(&json!("s3://lake/models/churn")));
+    }
+
+    #[test]
+    fn a_table_in_a_local_folder_is_no_source_of_a_version() {
+        for table in ["/lake/models/churn", "file:///lake/models/churn"] {
+            assert_eq!(source_without_files(table, "s3://ml/7/r"), "s3://ml/7/r");
+        }
     }
 }
