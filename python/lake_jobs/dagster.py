@@ -26,6 +26,9 @@ def assets(job: Job, **options: Any) -> dagster.AssetsDefinition:
     @dagster.multi_asset(name=_word(job.name), specs=specs, check_specs=checks, can_subset=True, **options)
     def run(context: dagster.AssetExecutionContext) -> Iterator[Any]:
         chosen = [step.name for step in job.steps if _key(step.name) in context.selected_asset_keys]
+        # Without `--only` the run would fill all tables.
+        if not chosen:
+            raise dagster.Failure("checks run while their table is filled: choose its asset too", allow_retries=False)
         wanted = context.selected_asset_check_keys
         try:
             recorded, failure = job.run(only=chosen if len(chosen) < len(job.steps) else ()), None
@@ -46,6 +49,7 @@ def _results(step: Recorded, wanted: Any) -> Iterator[dagster.AssetCheckResult]:
     for name, violations in step.violations.items():
         if dagster.AssetCheckKey(_key(step.name), _word(name)) in wanted:
             yield dagster.AssetCheckResult(
+                asset_key=_key(step.name),
                 check_name=_word(name),
                 passed=violations == 0,
                 severity=dagster.AssetCheckSeverity.WARN,

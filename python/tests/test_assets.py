@@ -73,6 +73,9 @@ class Assets(unittest.TestCase):
         self.assertEqual(len(ran.get_asset_materialization_events()), 2)
         dagster.materialize([made], selection=[sales])
         self.assertIn("gold.sales", self.commands()[-1])
+        asked = self.commands()
+        ran = dagster.materialize([made], selection=dagster.AssetSelection.all_asset_checks(), raise_on_error=False)
+        self.assertEqual((ran.success, self.commands()), (False, asked), "checks alone fill no table")
         with mock.patch.dict(os.environ, {"BROKEN": "1"}):
             ran = dagster.materialize([made], raise_on_error=False)
         self.assertFalse(ran.success)
