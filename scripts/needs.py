@@ -1,6 +1,9 @@
 """What scripts need of this machine: whatever is missing is named at once with what installs it, before anything runs."""
+import argparse
+import os
 import pathlib
 import shutil
+import signal
 import subprocess
 import sys
 from collections.abc import Callable
@@ -11,7 +14,9 @@ INSTALLED_BY = {
     "ip": "apt-get install iproute2",
     "java": "apt-get install default-jre-headless",
     "jdbc": "apt-get install default-jdk-headless libpostgresql-jdbc-java",
+    "micromamba": "the installer of conda-forge's packages, from mamba-org",
     "odbc": "apt-get install unixodbc odbc-postgresql",
+    "openssl": "apt-get install openssl",
     "postgresql": "apt-get install postgresql",
     "protoc": "apt-get install protobuf-compiler",
     "python3-venv": "apt-get install python3-venv",
@@ -44,6 +49,17 @@ def need_programs(folder: pathlib.Path, names: list[str]) -> None:
     missing = [name for name in names if not (folder / name).exists()]
     if missing:
         sys.exit(f"no {', '.join(missing)} in {folder}: leave out --no-build and LAKE_BIN to have them built")
+
+
+def chosen_programs(about: str | None, default: pathlib.Path, names: list[str]) -> pathlib.Path:
+    """The folder of `--programs`, for a script without other options. From here on SIGTERM ends the script as an error does."""
+    parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--programs", type=pathlib.Path, default=os.environ.get("LAKE_BIN", default), metavar="FOLDER",
+                        help="where the programs are; default: LAKE_BIN, or those of scripts/build")
+    folder: pathlib.Path = parser.parse_args().programs.resolve()
+    need_programs(folder, names)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended by SIGTERM"))
+    return folder
 
 
 def has_modules(python: pathlib.Path, modules: list[str]) -> bool:

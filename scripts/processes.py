@@ -127,6 +127,22 @@ class Daemon:
             self.process.wait()
 
 
+@contextlib.contextmanager
+def server(command: list[object], log: pathlib.Path, environment: dict[str, str] | None = None) -> Iterator[None]:
+    """A program of others, which writes to `log` and is ended with its children. A failure shows the end of the log."""
+    with log.open("a") as file:
+        process = subprocess.Popen([str(part) for part in command], stdin=subprocess.DEVNULL, stdout=file, stderr=file,
+                                   env=environment, cwd=log.parent, start_new_session=True)
+    try:
+        yield
+    except BaseException:
+        print(f"the end of {log.name}:", *log.read_text(errors="replace").splitlines()[-10:], sep="\n  ", file=sys.stderr)
+        raise
+    finally:
+        os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+
+
 class Gateway(Daemon):
     """Over the tables of a warehouse, with a work directory in `folder`."""
 
