@@ -1,7 +1,7 @@
 //! The local file system as an object store whose commits survive power loss: object_store 0.13 never syncs, so an
 //! acknowledged log entry could vanish. Log entries (`_delta_log/…`) and their directory are synced before a put
 //! returns; data files are named by the log entry that follows, so they are synced too, when their upload completes.
-//! Staged rows are not: no log names them, and no step reads those of an earlier one.
+//! Staged Parquet files are not: no log names them, and no step reads those of an earlier one.
 //!
 //! It also says what the operating system means by its refusals, which are failures like any other to object_store.
 
@@ -106,7 +106,9 @@ fn absent(location: &Path, error: object_store::Error) -> object_store::Error {
 /// Makes a finished file, and its name in its directory, durable.
 async fn sync(path: PathBuf) -> Result<()> {
     let Some(directory) = path.parent().map(PathBuf::from) else { return flush(path).await };
-    if directory.ends_with(STAGED) {
+    // A network file system may report a failed write only at the sync. A Parquet file that is cut short cannot be read, but a
+    // text would just have fewer rows.
+    if directory.ends_with(STAGED) && path.extension().is_some_and(|ending| ending == "parquet") {
         return Ok(());
     }
     // A log entry whose name is on disk before its content would be an empty one after a power cut.
@@ -304,10 +306,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_staged_rows_do_not_wait_for_the_disk() {
+    async fn only_staged_parquet_files_do_not_wait_for_the_disk() {
         let directory = tempfile::tempdir().unwrap();
         // A file that is not there cannot be synced.
-        for (name, is_synced) in [("_lake/staged/a", false), ("staged/a", true), ("_delta_log/a", true), ("a", true)] {
+        for (name, is_synced) in [
+            ("_lake/staged/a.parquet", false),
+            ("_lake/staged/a.json", true),
+            ("staged/a.parquet", true),
+            ("_delta_log/a.parquet", true),
+            ("a.parquet", true),
+        ] {
             assert_eq!(sync(directory.path().join(name)).await.is_err(), is_synced, "{name}");
         }
     }
