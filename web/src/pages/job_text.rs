@@ -85,7 +85,7 @@ pub(crate) fn render(pipeline: &Pipeline) -> String {
     for table in &pipeline.tables {
         match &table.model {
             Some(model) => model::write(&mut text, table, model),
-            None => table::write(&mut text, table, &pipeline.warehouse_root),
+            None => table::write(&mut text, table, pipeline),
         }
     }
     for export in &pipeline.exports {

@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use lake_job::{
-    ContractColumn, Evolution, Expectation, ExpectationAction, Keyed, Late, MaxViolations, Missing, OnChange, Table,
-    TableInput, Watermark, WriteMode, location_under,
+    ContractColumn, Evolution, Expectation, ExpectationAction, Keyed, Late, MaxViolations, Missing, OnChange, Pipeline,
+    Read, Table, TableInput, Watermark, WriteMode, location_under,
 };
 
 use super::{block, key_of, list, one_line, pair, quoted, share, size, span, word, write_freshness};
@@ -12,8 +12,9 @@ use crate::secret::without_password;
 
 const DEFAULT_FILE_SIZE: u64 = 128 << 20;
 
-/// Writes the table, in a warehouse with this root.
-pub(super) fn write(text: &mut String, table: &Table, root: &str) {
+/// Writes a table of the pipeline.
+pub(super) fn write(text: &mut String, table: &Table, pipeline: &Pipeline) {
+    let root = pipeline.warehouse_root.as_str();
     let _ = writeln!(text, "\n[[table]] # {}", one_line(&table.origin.to_string()));
     pair(text, "name", &quoted(&table.name.to_string()));
     pair(text, "path", &quoted(&without_password(&table.location)));
@@ -40,7 +41,9 @@ pub(super) fn write(text: &mut String, table: &Table, root: &str) {
             }
         }
     }
-    if table.streams.on_change != OnChange::default() {
+    if is_refreshed(table, pipeline) {
+        pair(text, "refresh", "\"incremental\"");
+    } else if table.streams.on_change != OnChange::default() {
         pair(text, "on_change", &quoted(&word(&table.streams.on_change)));
     }
     write_columns(text, table);
@@ -93,6 +96,15 @@ pub(super) fn write(text: &mut String, table: &Table, root: &str) {
             None => {}
         }
     }
+}
+
+/// Whether the table applies the changes of one that its query names without `stream(…)`, which only `refresh` can say.
+fn is_refreshed(table: &Table, pipeline: &Pipeline) -> bool {
+    let mut followed = pipeline.sources.iter().filter(|source| source.input.has_changes());
+    let follows_source = followed.any(|source| table.reads.contains(&Read::Source(source.name.clone())));
+    let (TableInput::From(query) | TableInput::Sql { text: query, .. }) = &table.input else { return false };
+    let compact: String = query.split_whitespace().collect();
+    table.streams.on_change == OnChange::Apply && !follows_source && !compact.to_lowercase().contains("stream(")
 }
 
 fn write_watermark(text: &mut String, table: &Table) {

@@ -229,6 +229,16 @@ fn changes_that_are_applied_are_shown_with_what_follows_from_them() {
 }
 
 #[test]
+fn an_incremental_refresh_is_shown_as_it_can_be_submitted_again() {
+    let view = "sql = \"SELECT id, count(*) AS n FROM raw.orders GROUP BY id\"\nrefresh = \"incremental\"\n\
+                keys = [\"id\"]\nmode = \"merge\"\n";
+    let shown = render(&pipeline(&JOB.replace("from = \"landing\"\nmode = \"append\"\naudit = true\n", view)));
+    assert!(shown.contains("refresh = \"incremental\"\n"), "{shown}");
+    let parameters = shown.replace("ds = \"2026-01-02\"", "ds = { type = \"string\", default = \"2026-01-02\" }");
+    assert_eq!(pipeline(&parameters).tables[0].streams.on_change, lake_job::OnChange::Apply, "{shown}");
+}
+
+#[test]
 fn secrets_are_references_and_never_values() {
     let mut pipeline = pipeline(JOB);
     let shown = render(&pipeline);
