@@ -1,6 +1,7 @@
 //! Some of the rows of a query, as JSON. Edge: reads the engine's stream.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use arrow::array::timezone::Tz;
 use arrow::array::{ArrayRef, RecordBatch, StructArray};
@@ -9,6 +10,7 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::StreamExt as _;
 use lake_engine::EngineError;
 use lake_proto::Fault;
+use tokio::time::timeout;
 
 use crate::problem::Problem;
 use crate::types::cells::Cells;
@@ -16,6 +18,8 @@ use crate::types::json;
 
 /// Bytes after which a page ends, whatever the number of its rows.
 const MOST_BYTES: usize = 8 << 20;
+/// How long a full page waits to see whether its query has ended.
+const LONGEST_WAIT_FOR_END: Duration = Duration::from_millis(5);
 
 /// A part of an answer.
 pub(super) struct Page {
@@ -46,6 +50,8 @@ impl Page {
             let batch = batch.slice(skipped, batch.num_rows() - skipped);
             page.add(&batch, limit, zone).map_err(|problem| Fault::internal(problem.message))?;
             if page.is_cut {
+                // A small answer is one batch, so the other pages of it need not run the query again.
+                let _ = timeout(LONGEST_WAIT_FOR_END, stream.next()).await;
                 break;
             }
         }
@@ -81,5 +87,37 @@ impl Page {
         answer.put_slice(serde_json::Value::from(next).to_string().as_bytes());
         answer.put_slice(b"}\n");
         answer
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+    use std::task::Poll;
+
+    use arrow::array::Int64Array;
+    use datafusion::error::DataFusionError;
+    use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+    use futures::stream;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_full_page_reads_the_end_of_a_small_answer_and_does_not_wait_for_a_slow_one() {
+        let ids: ArrayRef = Arc::new(Int64Array::from(vec![1, 2, 3]));
+        let batch = RecordBatch::try_from_iter([("id", ids)]).unwrap();
+        let zone: Tz = "+00:00".parse().unwrap();
+        for is_slow in [false, true] {
+            let is_asked = Arc::new(AtomicBool::new(false));
+            let noted = is_asked.clone();
+            let end = stream::poll_fn(move |_| -> Poll<Option<Result<RecordBatch, DataFusionError>>> {
+                noted.store(true, Ordering::Relaxed);
+                if is_slow { Poll::Pending } else { Poll::Ready(None) }
+            });
+            let batches = stream::iter([Ok::<_, DataFusionError>(batch.clone())]).chain(end);
+            let rows = RecordBatchStreamAdapter::new(batch.schema(), batches);
+            let page = Page::read(Box::pin(rows), 0, 2, &zone).await.unwrap();
+            assert_eq!((page.rows, page.is_cut, is_asked.load(Ordering::Relaxed)), (2, true, true));
+        }
     }
 }

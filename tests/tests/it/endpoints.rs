@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use lake_tests::fixture::{NUMBERS, Workspace};
-use lake_tests::http::request;
+use lake_tests::http::{get, request};
 use lake_tests::process::binary;
 use lake_tests::submit::Submit;
 use serde_json::{Value, json};
@@ -54,6 +54,18 @@ fn an_application_asks_by_key_and_page_until_it_asks_too_often() -> Result<()> {
         path = next.strip_prefix("/data/").context("another path")?.to_owned();
     }
     assert_eq!(buckets, Vec::from_iter(1..10));
+
+    let hits = || -> Result<f64> {
+        let metrics = get(&address, "/metrics")?;
+        let line = metrics.lines().find(|line| line.starts_with("lake_gateway_result_cache_hits_total"));
+        Ok(line.and_then(|line| line.rsplit(' ').next()).context("no count of hits")?.parse()?)
+    };
+    let first = ask("buckets?least=8")?;
+    let before = hits()?;
+    assert_eq!(ask("buckets?least=8")?, first);
+    assert!(hits()? > before, "the answer was not remembered");
+    assert_eq!(ask("buckets?least=9")?.1["rows"], json!([{"bucket": 9}]));
+
     let (_, description) = ask("openapi.json")?;
     assert_eq!(description["paths"]["/data/buckets/{bucket}"]["get"]["parameters"][0]["in"], "path");
     assert!(gateway.terminate()?.success());
