@@ -67,6 +67,7 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
         drafts.extend(models::draft(model, node, warehouse_root.as_deref(), lowering));
     }
     let mut sources: Vec<sources::Draft> = sources.into_iter().flatten().collect();
+    sources::locate(&mut sources, &drafts, warehouse_root.as_deref().unwrap_or_default());
     for (table, node) in file.table.iter().zip(table_nodes) {
         properties::stats_columns(table, node, &sources, lowering);
     }

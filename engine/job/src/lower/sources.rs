@@ -8,7 +8,7 @@ use crate::document::{Node, Place};
 use crate::errors::Code;
 use crate::pipeline::{
     Column, CsvOptions, DeltaSource, ExcelOptions, FileFormat, FilesSource, MaxMalformed, ParseMode, PostgresSource,
-    RESCUED, Relation, Source, SourceInput,
+    RESCUED, Relation, Source, SourceInput, TableName, location_under,
 };
 use crate::{TimePattern, names, spec, sql, units};
 
@@ -32,11 +32,15 @@ const READING_KEYS: [&str; 7] = ["mode", "schema", "csv", "excel", "encoding", "
 /// Keys that say which version of a Delta table is read.
 const VERSION_KEYS: [&str; 2] = ["version", "timestamp"];
 const POSTGRES_KEYS: [&str; 6] = ["connection", "table", "query", "partition_by", "partitions", "changes"];
+/// The same without `table`, which may also name a table of the warehouse.
+const POSTGRES_ONLY_KEYS: [&str; 5] = ["connection", "query", "partition_by", "partitions", "changes"];
 
 /// A source and the place of its name.
 pub(crate) struct Draft {
     pub(crate) source: Source,
     pub(crate) name_place: Place,
+    /// The table of the warehouse that it is a version of. Its path is empty until [`locate`] has run.
+    table: Option<TableName>,
 }
 
 /// A source; `None` when an error about it is in the report.
@@ -53,7 +57,15 @@ pub(crate) fn source(written: &spec::Source, node: &Node, lowering: &mut Lowerin
         (None, None, Some(_)) => spec::SourceKind::Http,
         (None, None, None) => spec::SourceKind::Files,
     });
+    let is_of_warehouse = kind == spec::SourceKind::Files
+        && written.table.is_some()
+        && matches!(written.format, None | Some(spec::FileFormat::Delta));
+    let table = if is_of_warehouse { written.table.as_deref().and_then(names::table_name) } else { None };
     let (input, other_keys, kind_name) = match kind {
+        spec::SourceKind::Files if is_of_warehouse => {
+            let found = SourceInput::Delta(older_table(written, node, lowering));
+            (Some(found), [&POSTGRES_ONLY_KEYS[..], &http::KEYS[..], &kafka::KEYS[..]], "files")
+        }
         spec::SourceKind::Files => {
             let found = match written.format {
                 Some(spec::FileFormat::Delta) => delta(written, node, lowering).map(SourceInput::Delta),
@@ -87,7 +99,19 @@ pub(crate) fn source(written: &spec::Source, node: &Node, lowering: &mut Lowerin
     }
     let (name, origin) = (written.name.to_ascii_lowercase(), origin(&node.place));
     let source = Source { name, input: input?, origin, fresh_within };
-    (lowering.report.count() == before).then_some(Draft { source, name_place })
+    (lowering.report.count() == before).then_some(Draft { source, name_place, table })
+}
+
+/// Gives their paths to the sources that name a table: where the job writes it, otherwise its place below `root`.
+pub(crate) fn locate(sources: &mut [Draft], drafts: &[tables::Draft], root: &str) {
+    for draft in sources {
+        let (Some(name), SourceInput::Delta(delta)) = (&draft.table, &mut draft.source.input) else { continue };
+        let own = drafts.iter().map(|other| (other.name(), &other.table.location));
+        let quarantines = drafts.iter().filter_map(|other| other.table.quarantine.as_ref());
+        let mut known = own.chain(quarantines.map(|quarantine| (&quarantine.name, &quarantine.location)));
+        let found = known.find(|(other, _)| *other == name);
+        delta.path = found.map_or_else(|| location_under(root, name), |(_, location)| location.clone());
+    }
 }
 
 pub(super) fn missing(node: &Node, key: &str, kind: &str, lowering: &mut Lowering<'_>) {
@@ -95,7 +119,25 @@ pub(super) fn missing(node: &Node, key: &str, kind: &str, lowering: &mut Lowerin
     lowering.error(&node.place, Code::MissingKey, &format!("source.{key}"), message);
 }
 
-fn delta(written: &spec::Source, node: &Node, lowering: &mut Lowering<'_>) -> Option<DeltaSource> {
+/// An older version of a table of the warehouse, without its path.
+fn older_table(written: &spec::Source, node: &Node, lowering: &mut Lowering<'_>) -> DeltaSource {
+    refuse_reading_keys(node, lowering);
+    lowering.refuse("path", node, "source", "expected one of 'table' and 'path', found both");
+    let name = written.table.as_deref().unwrap_or_default();
+    if names::table_name(name).is_none() {
+        let message = format!("'{name}' is not a table name: expected schema.table or table, each {}", names::RULE);
+        lowering.error(node.place_of("table"), Code::InvalidName, "source.table", message);
+    }
+    // A source waits for no step, so the newest version could be the one before this run or the one after it.
+    if written.version.is_none() && written.timestamp.is_none() {
+        let message = "'table' needs 'version' or 'timestamp', or the 'connection' of a database; to read the newest \
+                       version of a table of the warehouse, write its name in 'sql' or 'from'";
+        lowering.error(node.key_place("table"), Code::KeyCombination, "source.table", message);
+    }
+    DeltaSource { path: String::new(), as_of: as_of(written, node, lowering) }
+}
+
+fn refuse_reading_keys(node: &Node, lowering: &mut Lowering<'_>) {
     for key in READING_KEYS {
         let instead = match key {
             "incremental" => "write stream(name) where the source is read",
@@ -103,6 +145,10 @@ fn delta(written: &spec::Source, node: &Node, lowering: &mut Lowering<'_>) -> Op
         };
         lowering.refuse(key, node, "source", format!("'{key}' does not go with format = \"delta\": {instead}"));
     }
+}
+
+fn delta(written: &spec::Source, node: &Node, lowering: &mut Lowering<'_>) -> Option<DeltaSource> {
+    refuse_reading_keys(node, lowering);
     let Some(path) = &written.path else {
         missing(node, "path", "files", lowering);
         return None;

@@ -48,6 +48,7 @@ pub struct Source {
     /// postgres and kafka: name of the connection. Required.
     pub connection: Option<String>,
     /// postgres: the table to read, `schema.table` or `table`. This or `query`.
+    /// Without `connection`: a table of the warehouse, as of `version` or `timestamp`, in place of `format` and `path`.
     pub table: Option<String>,
     /// postgres: the SELECT to run there. This or `table`.
     pub query: Option<String>,

@@ -78,6 +78,38 @@ fn a_source_is_a_table_as_of_a_version_or_a_time_which_parameters_may_give() {
 }
 
 #[test]
+fn a_source_names_a_table_of_the_warehouse_with_a_version_or_a_time() {
+    let with = |keys: &str| {
+        read(&format!(
+            "[job]\nname = \"j\"\n[warehouse]\nroot = \"/lake\"\n[[source]]\nname = \"old\"\n{keys}\n\
+             [[table]]\nname = \"a.b\"\npath = \"/elsewhere\"\nfrom = \"old\"\nmode = \"overwrite\"\n"
+        ))
+    };
+    for (keys, path, as_of) in [
+        ("table = \"Silver.Orders\"\nversion = 12", "file:///lake/silver/orders", "v12"),
+        (
+            "table = \"a.b\"\nformat = \"delta\"\ntimestamp = \"2026-12-01 08:00\"",
+            "file:///elsewhere",
+            "2026-12-01T08:00:00",
+        ),
+    ] {
+        let pipeline = with(keys).unwrap_or_else(|errors| panic!("{errors}"));
+        let SourceInput::Delta(delta) = &pipeline.sources[0].input else { panic!("no Delta table") };
+        assert_eq!(delta.path, path);
+        assert_eq!(delta.as_of.unwrap().to_string(), as_of);
+    }
+    for (keys, words) in [
+        ("table = \"x.y\"", "'table' needs 'version' or 'timestamp'"),
+        ("table = \"x.y\"\nversion = 1\npath = \"/y\"", "expected one of 'table' and 'path'"),
+        ("table = \"x/../y\"\nversion = 1", "'x/../y' is not a table name"),
+        ("table = \"x.y\"\nversion = 1\nchanges = true", "'changes' does not go with"),
+    ] {
+        let errors = with(keys).unwrap_err().to_string();
+        assert!(errors.contains(words), "{errors}");
+    }
+}
+
+#[test]
 fn what_has_no_versions_is_refused_at_its_place() {
     for (keys, beginning, words) in [
         (
