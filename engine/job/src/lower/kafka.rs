@@ -9,7 +9,7 @@ use crate::pipeline::{KafkaFormat, KafkaSource, ParseMode, TopicStart};
 use crate::spec;
 
 /// Keys that no other source has.
-pub(super) const KEYS: [&str; 4] = ["topic", "start", "times", "decimals"];
+pub(super) const KEYS: [&str; 5] = ["topic", "start", "times", "decimals", "rescue_offsets"];
 /// Keys of files and databases that mean nothing for topics.
 pub(super) const OTHER_KEYS: [&str; 12] = [
     "path",
@@ -48,6 +48,10 @@ pub(super) fn source(written: &spec::Source, node: &Node, lowering: &mut Lowerin
     let format = format(written.format, node, lowering)?;
     refuse_keys(format, node, lowering);
     let mode = written.mode.unwrap_or(ParseMode::Permissive);
+    if mode != ParseMode::Permissive {
+        let message = "'rescue_offsets' goes with mode = \"permissive\", which keeps malformed records";
+        lowering.refuse("rescue_offsets", node, "source", message);
+    }
     Some(KafkaSource {
         connection: connection.clone(),
         topic: topic.clone(),
@@ -58,6 +62,7 @@ pub(super) fn source(written: &spec::Source, node: &Node, lowering: &mut Lowerin
         start: written.start.as_deref().map_or_else(TopicStart::default, |written| start(written, node, lowering)),
         times: written.times,
         decimals: written.decimals,
+        rescue_offsets: written.rescue_offsets.unwrap_or(false),
     })
 }
 
@@ -89,6 +94,7 @@ fn refuse_keys(format: KafkaFormat, node: &Node, lowering: &mut Lowering<'_>) {
         ("mode", format != KafkaFormat::Binary, "text, json, avro and debezium"),
         ("max_malformed", format != KafkaFormat::Binary, "text, json, avro and debezium"),
         ("schema", has_columns, "json, avro and debezium"),
+        ("rescue_offsets", has_columns, "json, avro and debezium"),
         ("times", format == KafkaFormat::Debezium, "debezium"),
         ("decimals", format == KafkaFormat::Debezium, "debezium"),
     ] {

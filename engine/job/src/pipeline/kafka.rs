@@ -33,6 +33,9 @@ pub struct KafkaSource {
     /// Debezium without schemas: what decimals are that are texts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decimals: Option<DecimalsIn>,
+    /// Whether `_rescued` has partition and offset of a record beside its text.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub rescue_offsets: bool,
 }
 
 /// What the values of a topic's records are.

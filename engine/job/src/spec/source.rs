@@ -84,6 +84,9 @@ pub struct Source {
     pub times: Option<TimesIn>,
     /// kafka, debezium without schemas: what decimals are that are texts.
     pub decimals: Option<DecimalsIn>,
+    /// kafka: `_rescued` has partition and offset of a malformed record beside its text, as a JSON object.
+    #[schemars(extend("default" = false))]
+    pub rescue_offsets: Option<bool>,
 }
 
 /// What a source is.

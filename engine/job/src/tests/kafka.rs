@@ -28,7 +28,7 @@ fn a_source_with_a_topic_is_read_from_kafka_and_only_what_is_new() {
     let login = "user = \"lake\"\npassword = { env = \"KAFKA_PASSWORD\" }\nca = \"public\"";
     let source = format!(
         "{TOPIC}\nformat = \"debezium\"\nschema = {{ id = \"bigint\" }}\nstart = \"2026-12-01 08:00\"\n\
-         times = \"micros\"\ndecimals = \"string\""
+         times = \"micros\"\ndecimals = \"string\"\nrescue_offsets = true"
     );
     let pipeline = read(&job(&format!("{URL}\n{login}"), &source)).unwrap();
     let ConnectionProfile::Kafka(profile) = &pipeline.connections["bus"] else { panic!("not kafka") };
@@ -36,6 +36,7 @@ fn a_source_with_a_topic_is_read_from_kafka_and_only_what_is_new() {
     assert_eq!(profile.password, Some(Setting::Env("KAFKA_PASSWORD".to_owned())));
     let SourceInput::Kafka(found) = &pipeline.sources[0].input else { panic!("not kafka") };
     assert_eq!((found.times, found.decimals), (Some(TimesIn::Micros), Some(DecimalsIn::String)));
+    assert!(found.rescue_offsets);
     assert!(matches!(found.start, TopicStart::At(_)) && pipeline.sources[0].input.has_changes());
 }
 
@@ -68,6 +69,16 @@ fn what_a_topic_cannot_have_is_refused_where_it_stands() {
             format!("{TOPIC}\nschema = {{ a = \"int\" }}"),
             "job.toml:12:1: error[key-combination]: source.schema",
             "json",
+        ),
+        (
+            format!("{TOPIC}\nrescue_offsets = true"),
+            "job.toml:12:1: error[key-combination]: source.rescue_offsets",
+            "json",
+        ),
+        (
+            format!("{TOPIC}\nrescue_offsets = true\nformat = \"json\"\nmode = \"drop\""),
+            "job.toml:12:1: error[key-combination]: source.rescue_offsets",
+            "permissive",
         ),
         (format!("{TOPIC}\nstart = \"soon\""), "job.toml:12:9: error[invalid-value]: source.start", "\"latest\""),
         (format!("{TOPIC}\npath = \"/in\""), "job.toml:12:1: error[key-combination]: source.path", "\"kafka\""),

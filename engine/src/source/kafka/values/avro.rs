@@ -61,7 +61,9 @@ pub(super) fn read(values: &Values, plan: &TextPlan, records: &[Valued<'_>]) -> 
     let (batch, mut faults) = rows(values, records, &output, shape)?;
     faults.extend(unplanned(values, records));
     let decoded: Vec<Option<ArrayRef>> = batch.columns().iter().cloned().map(Some).collect();
-    let value = |fault: &Fault| records.get(fault.row).map(|record| (fault.row, STANDARD.encode(record.value)));
+    let value = |fault: &Fault| {
+        records.get(fault.row).map(|record| (fault.row, values.rescued(record, &STANDARD.encode(record.value))))
+    };
     let raws: BTreeMap<usize, String> = faults.iter().filter_map(value).collect();
     let raw = |row: usize| raws.get(&row).map(String::as_str).unwrap_or_default();
     plan.assemble(records.len(), &decoded, &faults, raw, |row| values.place(records.get(row)))

@@ -1,6 +1,7 @@
 //! Values that are JSON objects, read as those of files. Pure.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
@@ -41,7 +42,12 @@ pub(super) fn read(values: &Values, plan: TextPlan, records: &[Valued<'_>]) -> R
     let plan = Arc::new(plan);
     // What is declared is all that the job wants.
     let decoded = LineDecoder::new(plan.clone(), !values.is_declared()).decode(&lines, &mut faults)?;
-    let raw = |row: usize| lines.get(row).copied().unwrap_or_default();
+    let text = |fault: &Fault| {
+        let (record, line) = (records.get(fault.row)?, lines.get(fault.row).copied()?);
+        Some((fault.row, values.rescued(record, line)))
+    };
+    let raws: BTreeMap<usize, String> = faults.iter().filter_map(text).collect();
+    let raw = |row: usize| raws.get(&row).map(String::as_str).unwrap_or_default();
     plan.assemble(lines.len(), &decoded, &faults, raw, |row| values.place(records.get(row)))
 }
 

@@ -178,6 +178,15 @@ impl Values {
         self.source.schema.is_some()
     }
 
+    /// What `_rescued` has for a malformed record with this text.
+    fn rescued(&self, valued: &Valued<'_>, text: &str) -> String {
+        if !self.source.rescue_offsets {
+            return text.to_owned();
+        }
+        let (partition, offset) = (valued.record.partition, valued.record.offset);
+        format!(r#"{{"partition":{partition},"offset":{offset},"value":{}}}"#, serde_json::Value::from(text))
+    }
+
     fn place(&self, record: Option<&Valued<'_>>) -> String {
         let Some(Valued { record, .. }) = record else { return format!("topic '{}'", self.source.topic) };
         format!("topic '{}' partition {} offset {}", self.source.topic, record.partition, record.offset)

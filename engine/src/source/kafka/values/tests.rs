@@ -21,6 +21,7 @@ fn source(format: KafkaFormat, mode: ParseMode, columns: &[(&str, ColumnType)]) 
         start: TopicStart::default(),
         times: None,
         decimals: None,
+        rescue_offsets: false,
     }
 }
 
@@ -69,6 +70,20 @@ fn json_gives_columns_and_keeps_what_does_not_parse() {
     let reading = Arc::new(Reading::default());
     assert_eq!(rows(&values.read(&records, &reading).unwrap()), ["1", "4"]);
     assert_eq!(reading.malformed(), 2);
+}
+
+#[test]
+fn a_malformed_record_is_kept_with_its_partition_and_offset_where_the_source_asks_for_it() {
+    for (format, value) in
+        [(KafkaFormat::Json, r#""a \"b""#), (KafkaFormat::Debezium, r#""a \"b""#), (KafkaFormat::Avro, r#""YSAiYg==""#)]
+    {
+        let plain = source(format, ParseMode::Permissive, &[("id", ColumnType::BigInt)]);
+        let values = Values::new(&KafkaSource { rescue_offsets: true, ..plain }, &[]).unwrap();
+        // The tombstone has an offset and no row.
+        let batch = read(&values, &records(&["", "a \"b"]));
+        let rescued = batch.column_by_name(RESCUED).unwrap().as_string_view().value(0);
+        assert_eq!(rescued, format!(r#"{{"partition":3,"offset":1,"value":{value}}}"#), "{format:?}");
+    }
 }
 
 #[test]

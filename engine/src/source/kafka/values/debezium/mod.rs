@@ -106,7 +106,7 @@ pub(super) fn read(values: &Values, plan: &TextPlan, records: &[Valued<'_>]) -> 
     }
     let decoded = table_columns(values, &changes, &mut faults)?;
     let record = |row: usize| changes.get(row).and_then(|change| records.get(change.record));
-    let text = |fault: &Fault| Some((fault.row, raw(record(fault.row)?.value)));
+    let text = |fault: &Fault| record(fault.row).map(|valued| (fault.row, values.rescued(valued, &raw(valued.value))));
     let raws: BTreeMap<usize, String> = faults.iter().filter_map(text).collect();
     let raw = |row: usize| raws.get(&row).map(String::as_str).unwrap_or_default();
     plan.assemble(changes.len(), &decoded, &faults, raw, |row| values.place(record(row)))
