@@ -75,7 +75,12 @@ pub(super) async fn answer(client: &Client, asked: Option<Analyze>) -> Result<An
             let storage_level = level.or(Some(Bytes::from_static(NOT_STORED)));
             Analysis::GetStorageLevel(GetStorageLevel { storage_level })
         }
-        Some(Analyze::InputFiles(_)) => Analysis::InputFiles(InputFiles { files: Vec::new() }),
+        Some(Analyze::InputFiles(asked)) => {
+            if !is_local(asked.plan.as_ref())? {
+                return Err(unsupported("inputFiles()", "see what the data frame reads with df.explain()"));
+            }
+            Analysis::InputFiles(InputFiles { files: Vec::new() })
+        }
         Some(Analyze::SameSemantics(asked)) => {
             let one = Box::pin(written(client, asked.target_plan)).await?;
             let result = one == Box::pin(written(client, asked.other_plan)).await?;

@@ -6,6 +6,7 @@
 mod fields;
 mod lent;
 mod mapped;
+mod refused;
 
 use std::collections::BTreeMap;
 
@@ -319,14 +320,7 @@ impl<'a> Writer<'a> {
             RelType::RepartitionByExpression(rows) => self.part(rows.input.as_ref(), depth)?,
             RelType::MapPartitions(map) => self.mapped(map, depth)?,
             RelType::GroupMap(map) => self.mapped_by_group(map, depth)?,
-            RelType::CoGroupMap(_) => {
-                return Err(unsupported("cogroup()", "join the data frames, and use applyInPandas()"));
-            }
-            RelType::CommonInlineUserDefinedTableFunction(_) => {
-                return Err(unsupported("a table function in Python", "use mapInPandas()"));
-            }
-            RelType::AsOfJoin(_) => return Err(unsupported("a join with the nearest row", INSTEAD)),
-            _ => return Err(unsupported("this operation of a data frame", INSTEAD)),
+            other => return Err(refused::refusal(other)),
         })
     }
 
@@ -512,6 +506,19 @@ mod tests {
         let plan = ExecutePlanRequest::decode(request).unwrap().plan.unwrap();
         let Some(OpType::Root(relation)) = Plan::decode(plan).unwrap().op_type else { panic!("no data frame") };
         query(&relation).unwrap()
+    }
+
+    #[test]
+    fn an_operation_that_is_not_supported_is_refused_by_its_name() {
+        for (kind, expected) in [
+            (RelType::NearestByJoin(Bytes::new()), "nearestByJoin() is not supported"),
+            (RelType::Zip(Bytes::new()), "zip() is not supported"),
+            (RelType::MlRelation(Bytes::new()), "pyspark.ml is not supported"),
+        ] {
+            let relation = closed(&Relation { rel_type: Some(kind), ..Relation::default() });
+            let Err(fault) = query(&relation) else { panic!("not refused: {expected}") };
+            assert!(fault.message.starts_with(expected), "{}", fault.message);
+        }
     }
 
     #[test]

@@ -246,3 +246,19 @@ async fn data_frames_are_the_same_only_with_the_same_rows() {
     }
     assert!(texts[0] == texts[1] && texts[0] != texts[2], "{texts:?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn input_files_are_refused_unless_the_client_has_sent_the_rows() {
+    use lake_spark_proto::analyze_plan_request::{Analyze, InputFiles};
+
+    use crate::connect::analysis;
+
+    let (_directory, client) = client().await;
+    let asked = |relation: Bytes| {
+        let plan = Some(closed(&Plan { op_type: Some(OpType::Root(relation)) }));
+        Some(Analyze::InputFiles(InputFiles { plan }))
+    };
+    Box::pin(analysis::answer(&client, asked(sent(&[1])))).await.unwrap();
+    let fault = Box::pin(analysis::answer(&client, asked(rows("SELECT * FROM gold.sales")))).await.unwrap_err();
+    assert!(fault.message.starts_with("inputFiles() is not supported"), "{}", fault.message);
+}
