@@ -1,5 +1,7 @@
 //! Checkpoints of the log, so that opening a table does not read every entry. Edge.
 
+mod tombstones;
+
 use delta_kernel::checkpoint::{CheckpointSpec, V2CheckpointConfig};
 use delta_kernel::table_features::TableFeature;
 use delta_kernel::table_properties::CheckpointPolicy;
@@ -87,10 +89,16 @@ async fn keep_if_same(root: &dyn ObjectStore, version: i64, entry: Option<Mark>)
 async fn write(snapshot: &Snapshot, version: i64) -> Result<()> {
     let mut root = snapshot.location().clone();
     root.set_path(&format!("{}/", root.path()));
-    let engine = snapshot.log_store().engine(None);
+    let (engine, store) = (snapshot.log_store().engine(None), snapshot.stores().rooted(snapshot.location())?);
     let version = u64::try_from(version).map_err(|error| EngineError::internal(error.to_string()))?;
     let written = tokio::task::spawn_blocking(move || {
         let kernel = delta_kernel::Snapshot::builder_for(root).at_version(version).build(engine.as_ref())?;
+        if kernel.log_segment().checkpoint_version == Some(version) {
+            return Ok(());
+        }
+        if !kernel.table_configuration().is_feature_supported(&TableFeature::V2Checkpoint) {
+            return tombstones::write_apart(kernel, engine.as_ref(), store);
+        }
         kernel.checkpoint(engine.as_ref(), spec(&kernel).as_ref()).map(|_| ())
     });
     let written = written.await.map_err(|error| EngineError::internal(error.to_string()))?;
@@ -98,12 +106,11 @@ async fn write(snapshot: &Snapshot, version: i64) -> Result<()> {
 }
 
 /// Names of data files are in files of their own where the table wants that, so that readers take several of them at once;
-/// `None` = all is in one file.
+/// `None` = all is in one file. The table has the feature `v2Checkpoint`.
 fn spec(table: &delta_kernel::Snapshot) -> Option<CheckpointSpec> {
     let is_wanted = table.table_properties().checkpoint_policy == Some(CheckpointPolicy::V2);
-    let is_allowed = table.table_configuration().is_feature_supported(&TableFeature::V2Checkpoint);
     let apart = V2CheckpointConfig::WithSidecar { file_actions_per_sidecar_hint: None };
-    (is_wanted && is_allowed).then_some(CheckpointSpec::V2(apart))
+    is_wanted.then_some(CheckpointSpec::V2(apart))
 }
 
 #[cfg(test)]
