@@ -72,6 +72,16 @@ def descendants(pid: int) -> Iterator[int]:
                 yield from descendants(child)
 
 
+def is_spare(pid: int) -> bool:
+    """Whether a child of a worker still waits to become a driver."""
+    process = pathlib.Path(f"/proc/{pid}")
+    try:
+        words, name = (process / "cmdline").read_bytes().split(b"\0"), (process / "comm").read_bytes()
+    except OSError:
+        return False
+    return words[1:2] == [b"spare"] and name != b"lake-driver\n"
+
+
 class Daemon:
     """A process that says where it listens; ended by its id."""
 

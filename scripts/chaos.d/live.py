@@ -13,7 +13,7 @@ import time
 
 from figures import JOBS, PYTHON, Figures, fired, shared
 from masters import restart
-from processes import ENDED, Cluster, Kafka, Postgres, descendants, wait_for
+from processes import ENDED, Cluster, Kafka, Postgres, descendants, is_spare, wait_for
 
 # Of each kind, between two faults.
 CHANGES = 100
@@ -87,7 +87,8 @@ class Live:
                     sys.exit(f"waited in vain for {what}: {table} lacks {len(missing)} numbers, and the job is {status}")
 
     def drivers(self) -> list[int]:
-        return [pid for worker in self.cluster.workers if worker.runs() for pid in descendants(worker.process.pid)]
+        return [pid for worker in self.cluster.workers if worker.runs() for pid in descendants(worker.process.pid)
+                if not is_spare(pid)]
 
     def driver_killed(self) -> None:
         for driver in wait_for("a driver", self.drivers, PATIENCE_SECONDS):

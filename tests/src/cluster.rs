@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use crate::masters::{Masters, Settings};
 use crate::postgres::Gate;
-use crate::process::{Process, binary, children, has_local_port, on_small_disk, signal};
+use crate::process::{Process, binary, drivers, has_local_port, on_small_disk, signal};
 use crate::submit::{Run, Submit};
 use crate::{DEADLINE, wait_for};
 
@@ -283,7 +283,7 @@ impl Cluster {
 
     fn drivers_of(&self, number: usize) -> Vec<u32> {
         let worker = self.workers.get(number).and_then(Option::as_ref);
-        worker.map(|worker| children(worker.pid(), "driver")).unwrap_or_default()
+        worker.map(|worker| drivers(worker.pid())).unwrap_or_default()
     }
 
     fn command(&self, program: &str) -> Result<Command> {

@@ -149,6 +149,20 @@ pub fn signal(pid: u32, signal: Signal) -> Result<()> {
     Ok(kill_process(pid, signal)?)
 }
 
+/// The drivers that a worker runs: those started as one, and spares that have become one.
+pub fn drivers(worker: u32) -> Vec<u32> {
+    let mut pids = children(worker, "driver");
+    pids.extend(children(worker, "spare").into_iter().filter(|pid| has_driver_name(*pid)));
+    pids
+}
+
+/// The children of a worker that wait to become a driver.
+pub fn spares(worker: u32) -> Vec<u32> {
+    // The name is read first: a driver that ends meanwhile has no command line any more.
+    let waits = |pid: &u32| !has_driver_name(*pid) && command_line(*pid).iter().any(|part| part == "spare");
+    children(worker, "spare").into_iter().filter(waits).collect()
+}
+
 /// Children of `parent` whose command line has the word `word`.
 pub fn children(parent: u32, word: &str) -> Vec<u32> {
     let Ok(entries) = std::fs::read_dir("/proc") else { return Vec::new() };
@@ -182,6 +196,10 @@ pub fn on_small_disk(directory: &Path, bytes: u64, command: &Command) -> Result<
     wrapped.args(["--map-root-user", "--mount", "sh", "-c", &mount]).arg(directory);
     wrapped.arg(command.get_program()).args(command.get_args());
     Ok(wrapped)
+}
+
+fn has_driver_name(pid: u32) -> bool {
+    std::fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|name| name.trim_end() == "lake-driver")
 }
 
 fn parent_of(pid: u32) -> Option<u32> {

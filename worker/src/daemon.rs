@@ -169,6 +169,7 @@ impl Worker {
     /// nothing does not wait.
     pub async fn drain(&mut self) -> Option<Fault> {
         self.draining.begin();
+        self.drivers.drain();
         let is_registered = matches!(*self.state.borrow(), State::Registered { .. });
         let is_empty = self.tasks.queries().is_empty() && self.drivers.running().is_empty();
         if self.drain_timeout.is_zero() || (is_empty && !is_registered) {

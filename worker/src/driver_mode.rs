@@ -172,7 +172,7 @@ pub async fn run(command: Command) -> Result<(), Fault> {
     Err(killed())
 }
 
-/// The ways to masters and workers with the certificate that the worker has written into the pipe before this process began.
+/// The ways to masters and workers with the certificate that the worker has written to standard input.
 fn certified_ways() -> Result<Ways, Fault> {
     let mut bytes = Vec::new();
     io::stdin().lock().read_to_end(&mut bytes).map_err(|error| {

@@ -4,6 +4,7 @@
 //! notice that the master is gone. What a driver prints goes to files, so that nothing waits for a reader.
 
 mod process;
+mod spare;
 mod supervisor;
 #[cfg(test)]
 mod tests;
@@ -27,6 +28,7 @@ use self::supervisor::{failed, stopping};
 use crate::config::LogFormat;
 use crate::driver_mode::arguments;
 use crate::outbox::Outbox;
+use crate::spare_mode::HIDDEN;
 use crate::workdir::WorkDir;
 
 /// Ended drivers the page remembers.
@@ -40,6 +42,8 @@ pub struct Program {
     pub executable: PathBuf,
     /// Its arguments.
     pub arguments: Arguments,
+    /// The arguments with which it waits to become a driver; `None` when it cannot.
+    pub spare: Option<Vec<OsString>>,
 }
 
 /// Arguments from the launch and the driver's directory.
@@ -60,10 +64,14 @@ impl Program {
         let executable = std::env::current_exe().map_err(|error| {
             Fault::new(ErrorClass::Internal, "executable", format!("cannot find this executable: {error}"))
         })?;
+        let mut spare = vec![OsString::from("spare")];
+        if python.is_some() {
+            spare.push(HIDDEN.into());
+        }
         let arguments = move |launch: &LaunchDriver, directory: &Path| {
             arguments(launch, directory, log_format, &log_level, &guard, python.as_deref())
         };
-        Ok(Self { executable, arguments: Box::new(arguments) })
+        Ok(Self { executable, arguments: Box::new(arguments), spare: Some(spare) })
     }
 }
 
@@ -100,6 +108,8 @@ pub struct Drivers {
     outbox: Arc<Outbox>,
     running: Mutex<BTreeMap<(DriverId, u64), Entry>>,
     ended: Mutex<VecDeque<Shown>>,
+    spare: Mutex<Option<spare::Claim>>,
+    draining: AtomicBool,
     stopping: AtomicBool,
     // Grows when the master gives this worker up: drivers of an earlier life report nothing.
     life: AtomicU64,
@@ -116,6 +126,8 @@ impl Drivers {
             outbox,
             running: Mutex::default(),
             ended: Mutex::default(),
+            spare: Mutex::default(),
+            draining: AtomicBool::new(false),
             stopping: AtomicBool::new(false),
             life: AtomicU64::new(0),
             service: Handle::current(),
@@ -200,6 +212,12 @@ impl Drivers {
         self.end_all(time_limit).await;
     }
 
+    /// Ends the spare and starts no other. Drivers go on.
+    pub fn drain(&self) {
+        self.draining.store(true, Ordering::Release);
+        self.end_spare();
+    }
+
     /// Takes no more drivers and ends the running ones; each is reported as lost with the worker.
     pub async fn stop(&self, time_limit: Duration) {
         self.stopping.store(true, Ordering::Release);
@@ -207,6 +225,7 @@ impl Drivers {
     }
 
     async fn end_all(&self, time_limit: Duration) {
+        self.end_spare();
         for entry in self.running.lock().values() {
             entry.stop.cancel();
         }

@@ -6,8 +6,8 @@
 //! (queries, attempts, compute threads), [`flight`] (shuffle files and results to readers), [`fence`] (which drivers
 //! were replaced), [`drivers`] (child processes), [`logs`] (their output, to masters), [`workdir`] (what lies on disk
 //! and when it goes), [`http`] (page, health, metrics), [`drain`] (leaving when nothing here is needed),
-//! [`driver_mode`] (`lake-worker driver …`, the child's side), [`drain_command`] (`lake-worker drain …`, the
-//! operator's side), [`program`] (which of them is run).
+//! [`driver_mode`] (`lake-worker driver …`, the child's side), `spare_mode` (a child that waits to become a driver),
+//! [`drain_command`] (`lake-worker drain …`, the operator's side), [`program`] (which of them is run).
 //! Never here: planning, commits, decisions about placement.
 
 pub mod config;
@@ -25,5 +25,6 @@ pub mod membership;
 pub mod outbox;
 pub mod program;
 pub mod registration;
+mod spare_mode;
 pub mod tasks;
 pub mod workdir;

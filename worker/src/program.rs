@@ -1,5 +1,5 @@
-//! The program `lake-worker`: the daemon; with `driver` as its first argument the process of one submission, with `drain`
-//! the command that drains a worker. Edge.
+//! The program `lake-worker`: the daemon; with `driver` as its first argument the process of one submission, with `spare`
+//! one that waits to become that, with `drain` the command that drains a worker. Edge.
 
 use std::ffi::OsString;
 use std::io::stdout;
@@ -10,13 +10,14 @@ use lake_proto::Fault;
 use lake_proto::host::{raise_open_files, refuse_huge_pages};
 use lake_proto::program::{listen, print, runtime};
 use lake_telemetry::{Settings, Telemetry};
+use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind};
 
 use crate::config::limits::Host;
 use crate::config::{self, Config, LogFormat, Request};
 use crate::daemon::Worker;
 use crate::drivers::Program;
-use crate::{drain_command, driver_mode, host};
+use crate::{drain_command, driver_mode, host, spare_mode};
 
 /// The allocator's setting for how long freed memory stays with the process, in milliseconds.
 const PURGE_DELAY: &str = "MIMALLOC_PURGE_DELAY";
@@ -35,6 +36,7 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
             arguments.remove(1);
             run_driver(arguments)
         }
+        Some("spare") => run_spare(&arguments),
         Some("drain") => {
             arguments.remove(1);
             run_drain(arguments)
@@ -116,13 +118,32 @@ fn run_drain(arguments: Vec<String>) -> Result<(), Fault> {
 }
 
 fn run_driver(arguments: Vec<String>) -> Result<(), Fault> {
-    refuse_huge_pages();
+    on_driver_runtime(|runtime| drive(runtime, arguments))
+}
+
+fn run_spare(arguments: &[String]) -> Result<(), Fault> {
+    if arguments.iter().any(|word| word == spare_mode::HIDDEN) {
+        host::hide_memory()?;
+    }
+    on_driver_runtime(|runtime| {
+        // On another thread, so that an early launch does not wait for it.
+        drop(runtime.spawn_blocking(spare_mode::warm_up));
+        spare_mode::wait_for_launch()?.map_or(Ok(()), |arguments| drive(runtime, arguments))
+    })
+}
+
+fn drive(runtime: &Runtime, arguments: Vec<String>) -> Result<(), Fault> {
     let command = driver_mode::read(arguments);
     lake_telemetry::name_run(&command.app_id, command.driver_id.as_str());
     let _telemetry = start_telemetry("lake-driver", command.log_format, &command.log_level)?;
+    runtime.block_on(Box::pin(driver_mode::run(command)))
+}
+
+fn on_driver_runtime(work: impl FnOnce(&Runtime) -> Result<(), Fault>) -> Result<(), Fault> {
+    refuse_huge_pages();
     let threads = std::thread::available_parallelism().map_or(SERVICE_THREADS, |cores| cores.get().clamp(1, 4));
     let runtime = runtime(threads, FILE_THREADS)?;
-    let outcome = runtime.block_on(Box::pin(driver_mode::run(command)));
+    let outcome = work(&runtime);
     // A blocked file or network call must not hold up the end. Nor are threads detached, as a shutdown in the background
     // does: glibc 2.36 touches the stack of a thread that ends meanwhile, and a stack of this size is unmapped at once.
     std::mem::forget(runtime);

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! <work-dir>/shuffle/<query-id>/…        map outputs and results, shared by the workers of the host
-//! <work-dir>/spill/<instance>/           spills of one worker process
+//! <work-dir>/spill/<instance>/           spills of one worker process, and the folder of its spare driver
 //! <work-dir>/workers/<instance>.lock     locked for as long as that process lives
 //! <work-dir>/<app-id>/<driver-id>/       a driver's directory with its stdout and stderr
 //! ```

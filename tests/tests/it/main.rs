@@ -42,6 +42,7 @@ mod scripts;
 mod secrets;
 mod security;
 mod shared_tables;
+mod spare;
 mod sql;
 mod star;
 mod storage_faults;

@@ -36,7 +36,7 @@ fn every_line_of_every_daemon_and_driver_is_one_flat_object_with_the_ids_of_its_
         .start(1)?;
     let submit = cluster.submit().warehouse(&workspace.url("lake")).args(["--output", "json"]).arg(example("retail")?);
     let app_id = submit.run()?.succeeded()?.json()?.get("app_id").and_then(Value::as_str).context("no id")?.to_owned();
-    let driver = files_below(&cluster.work_directory(0), "/stderr");
+    let driver = logs_of_drivers(&cluster);
     let [driver] = driver.as_slice() else { anyhow::bail!("{driver:?}") };
     let logs = [
         ("master", cluster.masters.log(0)?),
@@ -58,7 +58,7 @@ fn a_driver_that_fails_says_so_in_a_line_of_json_too() -> Result<()> {
     workspace.file("words.csv", "id,word\n1,a\n2,\n")?;
     let job = workspace.job("words", WITHOUT_A_WORD)?;
     cluster.submit().arg(&job).run()?.failed("data-quality", "expectation", &["has_word"])?;
-    let driver = files_below(&cluster.work_directory(0), "/stderr");
+    let driver = logs_of_drivers(&cluster);
     let [driver] = driver.as_slice() else { anyhow::bail!("{driver:?}") };
     let last = wait_for("the last line of the driver", DEADLINE, || {
         let lines = std::fs::read_to_string(driver).ok().and_then(|log| json_lines("driver", &log).ok())?;
@@ -69,6 +69,12 @@ fn a_driver_that_fails_says_so_in_a_line_of_json_too() -> Result<()> {
     assert!(text(&last, "/message").is_some_and(|message| message.contains("has_word")), "{last}");
     json_lines("driver", &std::fs::read_to_string(driver)?)?;
     Ok(())
+}
+
+/// The files `stderr` of the first worker's drivers, without that of its spare.
+fn logs_of_drivers(cluster: &Cluster) -> Vec<std::path::PathBuf> {
+    let work = cluster.work_directory(0);
+    files_below(&work, "/stderr").into_iter().filter(|file| !file.starts_with(work.join("spill"))).collect()
 }
 
 /// Every line of a log; each is one flat object with what a line always has.

@@ -57,25 +57,21 @@ impl Process {
             Fault::new(class, "driver-start", what)
         };
         let spawned = || {
-            fs::create_dir_all(directory)?;
-            Command::new(executable)
-                .arg0(config::NAME)
-                .args(arguments)
-                .current_dir(directory)
+            command(executable, arguments, directory)?
                 .env("LAKE_DRIVER_ID", &launch.driver_id)
                 .env("LAKE_APP_ID", &launch.app_id)
                 .env("LAKE_DRIVER_EPOCH", launch.epoch.to_string())
-                // The worker's, with which a driver has nothing to do.
-                .env_remove("LAKE_TOKEN")
                 .stdin(input(&launch.credentials)?)
-                .stdout(append(&directory.join("stdout"))?)
-                .stderr(append(&directory.join("stderr"))?)
-                .process_group(0)
                 .spawn()
         };
         let child = spawned().map_err(|error| failed(&error))?;
-        let pid = child.id().ok_or_else(|| failed(&io::Error::other("it has no process id")))?;
-        Ok(Self { child, pid })
+        Self::of(child).ok_or_else(|| failed(&io::Error::other("it has no process id")))
+    }
+
+    /// A child of [`command`]; `None` when it was reaped.
+    pub(super) fn of(child: Child) -> Option<Self> {
+        let pid = child.id()?;
+        Some(Self { child, pid })
     }
 
     /// Waits for its end and reaps it. `stop` ends its group: SIGTERM, and SIGKILL after `grace`. `memory_bytes`
@@ -137,6 +133,22 @@ impl Process {
             tracing::warn!(pid = self.pid, error = %error, "a driver's process group could not be signalled");
         }
     }
+}
+
+/// The program in a group of its own and in `directory`, which is created, with its output appended to files there.
+pub(super) fn command(executable: &Path, arguments: &[OsString], directory: &Path) -> io::Result<Command> {
+    fs::create_dir_all(directory)?;
+    let mut command = Command::new(executable);
+    command
+        .arg0(config::NAME)
+        .args(arguments)
+        .current_dir(directory)
+        // The worker's, with which a driver has nothing to do.
+        .env_remove("LAKE_TOKEN")
+        .stdout(append(&directory.join("stdout"))?)
+        .stderr(append(&directory.join("stderr"))?)
+        .process_group(0);
+    Ok(command)
 }
 
 /// What may be resident: what was promised and a tenth for what no pool counts, as Spark's memory overhead.

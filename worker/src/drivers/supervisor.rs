@@ -40,6 +40,7 @@ impl Drivers {
             }
             entry.gone.cancel();
         }
+        self.start_spare(life);
     }
 
     async fn run(
@@ -57,11 +58,7 @@ impl Drivers {
                 "the driver was killed before its start",
             ));
         }
-        let started = self.work.driver(app, driver).and_then(|directory| {
-            let arguments = (self.program.arguments)(launch, &directory);
-            Process::start(&self.program.executable, &arguments, launch, &directory)
-        });
-        let process = match started {
+        let process = match self.start(driver, app, launch).await {
             Ok(process) => process,
             Err(fault) => return failed(fault),
         };
@@ -77,6 +74,16 @@ impl Drivers {
         let is_stopped =
             exited.failure.is_none() && exited.exit_code != Some(0) && self.stopping.load(Ordering::Acquire);
         if is_stopped { DriverExited { failure: Some(stopping().into()), ..exited } } else { exited }
+    }
+
+    /// The spare as this driver, or else a new process.
+    async fn start(&self, driver: &DriverId, app: &AppId, launch: &LaunchDriver) -> Result<Process, Fault> {
+        let directory = self.work.driver(app, driver)?;
+        let arguments = (self.program.arguments)(launch, &directory);
+        match self.take_spare(&arguments, &launch.credentials, &directory).await {
+            Some(process) => Ok(process),
+            None => Process::start(&self.program.executable, &arguments, launch, &directory),
+        }
     }
 
     /// Reports to the master how a driver ended.

@@ -30,6 +30,7 @@ fn host() -> Host {
     let shell = Program {
         executable: PathBuf::from("/bin/sh"),
         arguments: Box::new(|launch, _| vec!["-c".into(), launch.master_url.clone().into()]),
+        spare: None,
     };
     let drivers = Drivers::new(shell, work.clone(), outbox.clone());
     let logs = Logs::new(work.clone(), drivers.clone());
@@ -198,7 +199,8 @@ async fn a_failed_start_is_reported_and_a_stopping_worker_starts_nothing() {
     host.drivers.launch(launch("driver-2", 1, "exit 0"));
     assert_eq!(host.exited().await.failure.unwrap().code, "worker-stopping");
 
-    let missing = Program { executable: PathBuf::from("/no/such/program"), arguments: Box::new(|_, _| Vec::new()) };
+    let missing =
+        Program { executable: PathBuf::from("/no/such/program"), arguments: Box::new(|_, _| Vec::new()), spare: None };
     host.drivers = Drivers::new(missing, host.work.clone(), host.outbox.clone());
     host.drivers.launch(launch("driver-3", 1, ""));
     assert_eq!(host.exited().await.failure.unwrap().code, "driver-start");

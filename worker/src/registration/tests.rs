@@ -132,6 +132,7 @@ async fn cluster_with(advertised: Advertised) -> Cluster {
     let shell = Program {
         executable: "/bin/sh".into(),
         arguments: Box::new(|launch, _| vec!["-c".into(), launch.master_url.clone().into()]),
+        spare: None,
     };
     let worker = Worker::start(config, shell).await.unwrap();
     Cluster { directory, worker, connections, _master: master }
