@@ -3,7 +3,7 @@
 //! Rooms: [`pieces`] (the statements of a message), [`place`] (where in the text something stands), [`words`] (tokens one by
 //! one), [`commands`] (what concerns the connection alone, such as SET and BEGIN), [`cursors`], [`copy`], [`query`] (SQL as
 //! the engine takes it), [`rewrite`] and [`catalog_rules`] (what PostgreSQL writes otherwise), [`naming`] (columns without a
-//! name), [`integers`] (the types of whole numbers in an answer).
+//! name), [`integers`] (the types of whole numbers in an answer), [`patterns`] (those of `to_char`).
 
 pub(crate) mod catalog_rules;
 pub(crate) mod commands;
@@ -11,6 +11,7 @@ pub(crate) mod copy;
 pub(crate) mod cursors;
 pub(crate) mod integers;
 pub(crate) mod naming;
+pub(crate) mod patterns;
 pub(crate) mod pieces;
 pub(crate) mod place;
 pub(crate) mod query;

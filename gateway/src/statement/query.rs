@@ -9,7 +9,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use lake_job::walk::each_expression;
 use pgwire::api::Type;
 
-use super::{catalog_rules, integers, naming, place, rewrite};
+use super::{catalog_rules, integers, naming, patterns, place, rewrite};
 use crate::problem::Problem;
 
 /// Functions that look into the list of tables and schemas, or into rights to them.
@@ -61,6 +61,7 @@ pub(crate) fn sql(text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]
     let is_of_catalog = catalog_rules::is_of_catalog(&statement);
     let mut statement = if is_of_catalog { catalog_rules::rewrite(text, statement) } else { statement };
     rewrite::rewrite(&mut statement);
+    patterns::translate(&mut statement)?;
     rewrite::with_types(&mut statement, types);
     integers::cast(&mut statement);
     let needs_listing = !is_of_catalog && looks_into_listing(&statement);
