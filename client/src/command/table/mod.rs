@@ -5,6 +5,7 @@
 mod options;
 
 use std::fmt::Display;
+use std::path::Path;
 
 use lake_engine::interactive::Masters;
 use lake_engine::maintain::{
@@ -97,7 +98,12 @@ async fn execute(options: &TableOptions) -> Result<(), Failed> {
         Verb::Unpin { table, name } => {
             show(&Box::pin(maintain::unpin(&warehouse, &place(table)?, *name)).await?, options)?;
         }
-        Verb::List => show(&maintain::list(&warehouse).await?, options)?,
+        Verb::List => {
+            if let (None, Some(root)) = (&options.job, &options.warehouse) {
+                check_folder(root)?;
+            }
+            show(&maintain::list(&warehouse).await?, options)?;
+        }
         Verb::Show { table } => show(&maintain::show(&warehouse, &place(table)?).await?, options)?,
         Verb::History { table, limit } => {
             show(&maintain::history(&warehouse, &place(table)?, *limit).await?, options)?;
@@ -158,4 +164,26 @@ fn warehouse(options: &TableOptions) -> Result<Warehouse, Failed> {
 /// A table as the engine looks for it: by its name, or by a URL.
 fn place(table: &str) -> Result<String, Fault> {
     if table.contains('/') { absolute(table) } else { Ok(table.to_owned()) }
+}
+
+/// A mistyped folder must not look like a warehouse without tables. An object store has no folders.
+fn check_folder(root: &str) -> Result<(), Fault> {
+    if root.contains(':') || !matches!(Path::new(root).try_exists(), Ok(false)) {
+        return Ok(());
+    }
+    let message = format!("there is no folder {root}: expected the warehouse that jobs write their tables to");
+    Err(Fault::new(ErrorClass::NotFound, "warehouse", message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_warehouse_whose_folder_is_missing_is_not_found() {
+        let folder = env!("CARGO_MANIFEST_DIR");
+        assert_eq!(check_folder(&format!("{folder}/no-warehouse")).unwrap_err().code, "warehouse");
+        check_folder(folder).unwrap();
+        check_folder("s3://lake/warehouse").unwrap();
+    }
 }
