@@ -255,10 +255,7 @@ impl Client<'_> {
             ("\\dt", None) => self.list(Some(EntryKind::Table)).await?,
             ("\\dv", None) => self.list(Some(EntryKind::View)).await?,
             ("\\dn", None) => self.answer(Statement { text: "SHOW SCHEMAS", line: statement.line }).await?,
-            (other, _) => {
-                let message = format!("there is no command {other}: \\? lists them");
-                return Err(Fault::new(ErrorClass::InvalidJob, "shell-command", message));
-            }
+            (other, _) => return Err(no_command(other)),
         }
         Ok(Next::Another)
     }
@@ -285,6 +282,16 @@ impl Client<'_> {
             Fault::new(ErrorClass::Resource, "output-file", format!("cannot write to standard output: {error}"))
         })
     }
+}
+
+/// For a command that the shell does not have, or not with words after it.
+fn no_command(name: &str) -> Fault {
+    let message = match name {
+        "\\dt" | "\\dv" => format!("{name} takes no name or pattern: SHOW TABLES IN gold lists one schema"),
+        "\\dn" | "\\q" | "\\?" => format!("{name} takes nothing after it"),
+        _ => format!("there is no command {name}: \\? lists them"),
+    };
+    Fault::new(ErrorClass::InvalidJob, "shell-command", message)
 }
 
 /// What a line of a table may have: the width of the terminal, or anything where there is none.
@@ -321,6 +328,12 @@ fn explained(fault: &Fault) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_command_with_too_many_words_is_not_called_unknown() {
+        assert!(no_command("\\dt").message.starts_with("\\dt takes no name or pattern"));
+        assert!(no_command("\\x").message.starts_with("there is no command \\x"));
+    }
 
     #[test]
     fn a_mistake_is_shown_at_its_place_in_the_script() {
