@@ -9,7 +9,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "scripts"), str(ROOT / "tests/src/browser")]
 
 import places  # noqa: E402 (found by the line above)
-from processes import BIN, Cluster, Gateway, Point  # noqa: E402
+from processes import BIN, ENDED, Cluster, Gateway, Point  # noqa: E402
 from visitor import LOOKS, Visitor  # noqa: E402
 
 PROGRAMS = pathlib.Path(os.environ.get("LAKE_BIN", BIN))
@@ -86,18 +86,30 @@ def shown(work, folder):
         cluster.ended(large, 900)
         point.arm()
         running = cluster.detached(RETAIL, *retail)
-        while not point.fired():
-            time.sleep(0.05)
-        ids = [cluster.status(driver)["app_id"] for driver in (ended, failed, running, large)]
+        is_held = held(cluster, running, point)
+        if not is_held:
+            print("these programs cannot hold a run, as those of scripts/test can: no pictures of a running one", file=sys.stderr)
+        drivers = (ended, failed, running if is_held else None, large)
+        ids = [driver and cluster.status(driver)["app_id"] for driver in drivers]
         try:
             with Gateway(work / "gateway", work / "warehouse", programs=PROGRAMS) as gateway:
                 write(f"http://{cluster.http}", f"http://{gateway.ports['http']}", *ids, folder)
         finally:
-            cluster.cancel(running)
-            cluster.ended(running)
+            if is_held:
+                cluster.cancel(running)
+                cluster.ended(running)
             # The task that is held would hold its worker's end up.
             for worker in cluster.workers:
                 worker.kill()
+
+
+def held(cluster: Cluster, driver: str, point: Point) -> bool:
+    """Waits until the run is held at the point, or has ended: the programs of a release have no such points."""
+    while not point.fired():
+        if cluster.status(driver)["state"] in ENDED:
+            return False
+        time.sleep(0.05)
+    return True
 
 
 def write(master, gateway, ended, failed, running, large, folder):
@@ -106,8 +118,9 @@ def write(master, gateway, ended, failed, running, large, folder):
         page = finder.context.new_page()
         found = places.of(page, master, ended)
         found["failed application"] = f"{master}/applications/{failed}"
-        found["running application"] = f"{master}/applications/{running}"
-        found["running query"] = places.linked(page, found["running application"], "#steps .stage a")
+        if running:
+            found["running application"] = f"{master}/applications/{running}"
+            found["running query"] = places.linked(page, found["running application"], "#steps .stage a")
         found["job"] = f"{master}/jobs/retail"
         found["table"] = f"{master}/tables/silver.orders"
         found["lineage of a table"] = f"{master}/lineage?text=orders"
