@@ -5,6 +5,7 @@
 //! runs their work elsewhere.
 
 mod offer;
+mod refusals;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -24,6 +25,7 @@ use tonic::Streaming;
 use uuid::Uuid;
 
 pub use self::offer::{Bound, Offer, State};
+use self::refusals::Refusals;
 use crate::drain::Drain;
 use crate::drivers::Drivers;
 use crate::host;
@@ -36,7 +38,6 @@ use crate::workdir::WorkDir;
 const OUTBOUND: usize = 64;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 const DEFAULT_HEARTBEAT: Duration = Duration::from_secs(2);
 const ABANDON_TIME_LIMIT: Duration = Duration::from_secs(30);
 
@@ -93,16 +94,17 @@ impl Registration {
     pub async fn run(self) -> Result<(), Infallible> {
         let mut identity = Identity::fresh();
         let mut pause = FIRST_PAUSE;
+        let mut refusals = Refusals::default();
         loop {
             for address in &self.masters {
                 match self.attach(address, &mut identity).await {
-                    End::Unreachable(fault) => self.searching(&fault),
+                    End::Unreachable(fault) => self.searching(&fault, &mut refusals),
                     End::Lost(fault) => {
-                        self.searching(&fault);
+                        self.searching(&fault, &mut refusals);
                         pause = FIRST_PAUSE;
                     }
                     End::Rejected(fault) => {
-                        self.searching(&fault);
+                        self.searching(&fault, &mut refusals);
                         if !identity.worker_id.is_empty() {
                             self.start_over().await;
                             if self.drain.has_begun() {
@@ -117,17 +119,23 @@ impl Registration {
                 }
             }
             sleep(pause).await;
-            pause = (pause * 2).min(LONGEST_PAUSE);
+            pause = refusals.pause_after(pause);
         }
     }
 
-    /// Says so once, not at every try.
-    fn searching(&self, fault: &Fault) {
+    /// Says so once, not at every try, and once more for each kind of refusal.
+    fn searching(&self, fault: &Fault, refusals: &mut Refusals) {
+        let is_new_refusal = refusals.note(fault);
         let before = self.state.send_replace(State::Searching(fault.message.clone()));
         match before {
             State::Registered { worker_id, master, .. } => {
+                *refusals = Refusals::default();
                 tracing::warn!(worker_id, master, error.class = fault.class.name(), error = %fault,
                     "the master is lost, looking for one");
+            }
+            State::Searching(_) if is_new_refusal => {
+                tracing::warn!(error.class = fault.class.name(), error.code = fault.code.as_str(), error = %fault,
+                    "this worker is refused, and goes on trying");
             }
             State::Searching(why) if why.is_empty() => {
                 tracing::info!(error = %fault, "no master yet, looking for one");
