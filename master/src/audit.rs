@@ -152,7 +152,8 @@ fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
 /// Checks every line of the files in a folder, and says how many there are.
 ///
 /// # Errors
-/// `conflict` with the first line that does not follow from the one before; `resource` for a folder that cannot be read.
+/// `conflict` with the first line that does not follow from the one before; `resource` for a folder that cannot be read, or
+/// that has no audit log.
 pub(crate) fn check(folder: &Path) -> Result<String, Fault> {
     let unreadable = |error: io::Error| {
         let message = format!("the audit log in {} cannot be read: {error}", folder.display());
@@ -160,6 +161,10 @@ pub(crate) fn check(folder: &Path) -> Result<String, Fault> {
     };
     let (mut previous, mut lines) = (None, 0);
     let files = files(folder).map_err(unreadable)?;
+    if files.is_empty() {
+        let message = format!("{} has no audit log; expected the folder audit of a data directory", folder.display());
+        return Err(Fault::new(ErrorClass::Resource, "audit-log", message));
+    }
     for file in &files {
         let text = fs::read_to_string(file).map_err(unreadable)?;
         if let Some(line) = first_changed(&text, &mut previous) {
@@ -215,6 +220,13 @@ mod tests {
             Audit::of(directory.path()).add(entry("two"), false).await;
             assert!(check(&folder).unwrap().starts_with("2 lines in 3 files"));
         }
+    }
+
+    #[test]
+    fn a_folder_without_an_audit_log_does_not_pass_the_check() {
+        let directory = tempfile::tempdir().unwrap();
+        assert_eq!(check(directory.path()).unwrap_err().code, "audit-log");
+        assert_eq!(check(&directory.path().join("missing")).unwrap_err().code, "audit-log");
     }
 
     #[test]
