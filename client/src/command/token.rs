@@ -158,7 +158,7 @@ async fn carry_out(options: &TokenOptions) -> Result<(), Fault> {
                 if !is_rotating {
                     return print(&rotated(&tokens));
                 }
-                if outdated != shown {
+                if outdated != shown && !outdated.is_empty() {
                     say(format_args!("waiting for {}", one_line(&outdated.join(", "))));
                     shown = outdated;
                 }
