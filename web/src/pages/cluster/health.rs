@@ -1,6 +1,7 @@
 //! Is all well? What needs attention, and how fresh the tables are. Pure.
 
 use lake_proto::quantity::counted;
+use lake_proto::{ApplicationState, WorkerState};
 
 use super::Cluster;
 use crate::findings::{Failure, Late, TableAge};
@@ -23,7 +24,9 @@ impl Cluster<'_> {
         let health = self.health;
         let failed = health.failed.iter().filter(|failure| !failure.is_over).count();
         let old = health.tables.iter().filter(|table| table.is_too_old).count();
-        if health.is_good() {
+        let waiting = self.in_states.get(&ApplicationState::Submitted).copied().unwrap_or(0);
+        let is_stuck = waiting > 0 && !self.workers.iter().any(|worker| worker.state == WorkerState::Alive);
+        if health.is_good() && !is_stuck {
             let recovered = match health.failed.len() {
                 0 => "Nothing has failed since yesterday.".to_owned(),
                 some => format!("{} failed since yesterday and succeeded later.", counted(some, "job")),
@@ -31,6 +34,9 @@ impl Cluster<'_> {
             return verdict(GOOD, text(format!("All is well. {recovered}")));
         }
         let mut parts = Vec::new();
+        if is_stuck {
+            parts.push(format!("No worker is alive, so {} cannot start", counted(waiting, "application")));
+        }
         if failed > 0 {
             parts.push(format!("{} failed", counted(failed, "job")));
         }

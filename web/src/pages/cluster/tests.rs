@@ -208,6 +208,13 @@ fn what_needs_attention_stands_above_everything_else() {
 }
 
 #[test]
+fn all_is_not_well_while_applications_wait_and_no_worker_is_alive() {
+    let page = drawn(&[lost_worker()], &[], &[]);
+    assert!(page.contains("<p class=\"verdict warn\">"), "{page}");
+    assert!(page.contains("No worker is alive, so 200 applications cannot start."), "{page}");
+}
+
+#[test]
 fn a_worker_that_was_stopped_or_came_back_is_no_alarm() {
     let gone = |reason: &str| WorkerView { lost_reason: Some(reason.to_owned()), ..lost_worker() };
     let lost = drawn(&[gone("no heartbeat for 5000 ms")], &[], &[]);
