@@ -55,6 +55,7 @@ def main() -> None:
     expect("what the assets read", reads, {ORDERS: [], SALES: [ORDERS], PARTNER: [SALES]})
     with dagster.DagsterInstance.get() as instance:
         check_whole(made, instance)
+        check_unchanged(made, instance)
         check_chosen(made, instance)
         check_failure(made, instance)
 
@@ -67,9 +68,16 @@ def check_whole(made: Any, instance: Any) -> None:
     checks = {check.check_name: (check.passed, check.metadata["violations"].value) for check in ran.get_asset_check_evaluations()}
     expect("the checks", checks, {"has_city": (True, 0), "is_positive": (False, 1), "is_plausible": (True, 0)})
     expect("the sales", sales(), ["Graz,2", "Linz,12"])
-    ran = materialize(made, instance)
-    expect("a run without new rows", (ran.success, figures(instance, SALES)["outcome"]), (True, "UNCHANGED"))
     print("a run fills all assets, with their figures and checks", flush=True)
+
+
+def check_unchanged(made: Any, instance: Any) -> None:
+    """No row violates a check here, because a step with such rows runs each time."""
+    write_orders("1,Linz,5", "2,Linz,7", "3,Graz,2")
+    for outcome in ("COMMITTED", "UNCHANGED"):
+        ran = materialize(made, instance)
+        expect("the success and the outcome of a run", (ran.success, figures(instance, ORDERS)["outcome"]), (True, outcome))
+    print("a run without new rows succeeds, and says so", flush=True)
 
 
 def check_chosen(made: Any, instance: Any) -> None:
