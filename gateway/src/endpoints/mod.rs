@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use arrow::array::timezone::Tz;
 use axum::extract::{self, Query, Request, State};
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -188,7 +188,7 @@ pub(crate) fn router(
         };
         router = router.route(&route(endpoint), get(handler));
     }
-    router.route_layer(from_fn_with_state(endpoints.clone(), admit)).with_state(endpoints)
+    router.route_layer(from_fn_with_state(endpoints.clone(), admit)).fallback(missing).with_state(endpoints)
 }
 
 /// The path with one name for the parameter at each place, whatever the endpoints call it: the router wants that.
@@ -221,6 +221,16 @@ async fn ask(
 
 async fn describe(State(endpoints): State<Arc<Endpoints>>) -> Json<Value> {
     Json(openapi::document(&endpoints.all, ROOT, endpoints.users.is_some()))
+}
+
+/// The answer to every path of the port that nothing else has. Applications read those below [`ROOT`] as JSON.
+async fn missing(uri: Uri) -> Response {
+    let is_below = uri.path().strip_prefix(ROOT).is_some_and(|rest| rest.starts_with('/'));
+    if !is_below {
+        return StatusCode::NOT_FOUND.into_response();
+    }
+    let message = format!("there is no endpoint at this path: {ROOT}/openapi.json lists them");
+    Refusal(Fault::new(ErrorClass::NotFound, "no-endpoint", message)).into_response()
 }
 
 /// Lets through the users of the gateway, and says who it is.

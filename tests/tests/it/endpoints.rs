@@ -43,6 +43,8 @@ fn an_application_asks_by_key_and_page_until_it_asks_too_often() -> Result<()> {
     assert_eq!((status, &refused["error"]["code"]), (400, &Value::from("parameters")));
     let (status, refused) = ask("buckets/7")?;
     assert_eq!((status, &refused["error"]["code"]), (429, &Value::from("request-limit")));
+    let (status, refused) = ask("buckets/7/numbers")?;
+    assert_eq!((status, &refused["error"]["code"]), (404, &Value::from("no-endpoint")));
 
     let (mut path, mut buckets) = ("buckets?least=1".to_owned(), Vec::new());
     loop {
