@@ -142,7 +142,7 @@ fn answer(expression: Expr, models: &BTreeMap<String, Version>) -> Result<Transf
         _ => false,
     };
     if features.len() != known.len() || features.iter().zip(known).any(is_moved) {
-        let given: Vec<String> = features.iter().map(|feature| feature.schema_name().to_string()).collect();
+        let given: Vec<&str> = features.iter().map(shown).collect();
         let message = format!(
             "the newest version of model '{model}' has learned from {}, and is given {}: write them in this order, or train it \
              again",
@@ -159,4 +159,12 @@ fn answer(expression: Expr, models: &BTreeMap<String, Version>) -> Result<Transf
         }
         _ => version.ask(features),
     }))
+}
+
+/// What a message calls an argument. The plan's own text for a value has the names of Arrow's types.
+fn shown(argument: &Expr) -> &str {
+    match argument {
+        Expr::Column(column) => &column.name,
+        _ => "a value",
+    }
 }

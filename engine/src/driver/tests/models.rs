@@ -148,6 +148,7 @@ async fn a_model_that_is_not_good_enough_or_asked_about_something_else_fails_the
             "has learned from orders, country",
         ),
         (format!("{CHURN}{}", ask("orders")), ErrorClass::InvalidJob, "model-columns", "in this order"),
+        (format!("{CHURN}{}", ask("0.5, orders")), ErrorClass::InvalidJob, "model-columns", "given a value, orders:"),
     ]) {
         let error = run_steps(&folder, &steps, number).await.unwrap_err();
         assert_eq!((error.class(), error.code()), (class, code), "{error}");
