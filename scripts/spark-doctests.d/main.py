@@ -6,6 +6,7 @@ Nothing is copied: the examples are read from the installed package, with the na
 import doctest
 import importlib
 import json
+import os
 import pathlib
 import signal
 import sys
@@ -25,6 +26,9 @@ MODULES = {
 FLAGS = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE | doctest.IGNORE_EXCEPTION_DETAIL
 # Seconds that one entry may take. Some wait for streams, which never come.
 LONGEST = 60
+# These print the size of a sample, or a union that is not sorted. They count as failed, so that the kept numbers hold in every run.
+BY_CHANCE = ["DataFrame.sample", "DataFrame.sampleBy", "DataFrameStatFunctions.sampleBy", "DataFrame.union", "DataFrame.unionByName",
+             "DataFrame.createTempView"]
 
 
 class TooLong(BaseException):
@@ -43,7 +47,9 @@ def main(address: str, module: str, outcomes: pathlib.Path, only: str | None = N
         if only in (None, name, name.rpartition(".")[2]):
             # Examples change the names that they see.
             entry.globs = names.copy()
-            found[name] = outcome(entry)
+            # They expect the session in the zone of the client, and some of them change it.
+            names["spark"].conf.set("spark.sql.session.timeZone", os.environ.get("TZ", "UTC"))
+            found[name] = outcome(entry) or ("passed by chance" if name in BY_CHANCE else "")
             if only:
                 print(f"{name}: {found[name] or 'passes'}")
     outcomes.write_text(json.dumps(found))
@@ -79,3 +85,6 @@ def too_long(*_: Any) -> None:
 
 if __name__ == "__main__":
     main(sys.argv[1], sys.argv[2], pathlib.Path(sys.argv[3]), *sys.argv[4:])
+    # After these examples the client can wait for ever while Python ends.
+    sys.stdout.flush()
+    os._exit(0)
