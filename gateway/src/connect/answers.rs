@@ -248,7 +248,10 @@ async fn find(client: &Client, frame: Frame) -> Result<Found, Fault> {
         Source::Catalog(asked) => Box::pin(catalog::answer(client, asked)).await?.into(),
     };
     match frame.print {
-        Some(print) => Ok(printed(found, print).await?.into()),
+        Some(print) => {
+            let zone = client.time_zone();
+            Ok(printed(found, print, &zone).await?.into())
+        }
         None => Ok(found),
     }
 }
@@ -272,7 +275,7 @@ async fn last(mut found: Found, most: usize) -> Result<Rows, Fault> {
     Ok(Rows { columns: found.columns, batches: kept.into() })
 }
 
-async fn printed(mut found: Found, print: Print) -> Result<Rows, Fault> {
+async fn printed(mut found: Found, print: Print, zone: &str) -> Result<Rows, Fault> {
     let Print { form, rows: most, truncate } = print;
     let (mut batches, mut count) = (Vec::new(), 0);
     // One row more shows whether there are more.
@@ -288,7 +291,7 @@ async fn printed(mut found: Found, print: Print) -> Result<Rows, Fault> {
     let plain = plain_columns(&columns);
     let Rows { columns, batches } = Rows { columns, batches }.with_columns(plain)?;
     let names = columns.fields().iter().map(|field| field.name().clone()).collect();
-    let printed = Printed::of(names, &batches, most, truncate).map_err(EngineError::from)?;
+    let printed = Printed::of(names, &batches, most, truncate, zone).map_err(EngineError::from)?;
     let (column, text) = match form {
         Form::Table => ("show_string", printed.table()),
         Form::Records => ("show_string", printed.records()),

@@ -1,6 +1,8 @@
 //! Rows as `show()` prints them and as notebooks draw them, in the form that Spark gives them. Pure.
 
+use arrow::array::timezone::Tz;
 use arrow::array::{Array, AsArray as _, RecordBatch};
+use arrow::compute::cast;
 use arrow::datatypes::{DataType, Float32Type, Float64Type};
 use arrow::error::ArrowError;
 use arrow::util::display::{ArrayFormatter, FormatOptions};
@@ -20,7 +22,7 @@ pub(super) struct Printed {
 }
 
 impl Printed {
-    /// At most `most` rows out of these.
+    /// At most `most` rows out of these, with their times in `zone`.
     ///
     /// # Errors
     /// When a value cannot be written.
@@ -29,11 +31,12 @@ impl Printed {
         batches: &[RecordBatch],
         most: usize,
         truncate: usize,
+        zone: &str,
     ) -> Result<Self, ArrowError> {
         let mut rows = Vec::new();
         for batch in batches {
             for row in 0..batch.num_rows().min(most - rows.len()) {
-                let cells = batch.columns().iter().map(|column| Ok(cut(value(column, row)?, truncate)));
+                let cells = batch.columns().iter().map(|column| Ok(cut(value(column, row, zone)?, truncate)));
                 rows.push(cells.collect::<Result<Vec<_>, ArrowError>>()?);
             }
         }
@@ -111,7 +114,7 @@ fn cut(text: String, truncate: usize) -> String {
 }
 
 /// One value in a column of Spark's types.
-fn value(array: &dyn Array, row: usize) -> Result<String, ArrowError> {
+fn value(array: &dyn Array, row: usize, zone: &str) -> Result<String, ArrowError> {
     if array.is_null(row) {
         return Ok("NULL".to_owned());
     }
@@ -129,9 +132,9 @@ fn value(array: &dyn Array, row: usize) -> Result<String, ArrowError> {
             let bytes = array.as_binary::<i32>().value(row).iter();
             format!("[{}]", bytes.map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().join(" "))
         }
-        DataType::List(_) => format!("[{}]", all(&array.as_list::<i32>().value(row))?.join(", ")),
+        DataType::List(_) => format!("[{}]", all(&array.as_list::<i32>().value(row), zone)?.join(", ")),
         DataType::Struct(_) => {
-            let fields = array.as_struct().columns().iter().map(|column| value(column, row));
+            let fields = array.as_struct().columns().iter().map(|column| value(column, row, zone));
             format!("{{{}}}", fields.collect::<Result<Vec<_>, _>>()?.join(", "))
         }
         DataType::Map(..) => {
@@ -139,19 +142,23 @@ fn value(array: &dyn Array, row: usize) -> Result<String, ArrowError> {
             let [keys, values] = entries.columns() else {
                 return Err(ArrowError::SchemaError("a map has keys and values".to_owned()));
             };
-            let pairs = all(keys)?.into_iter().zip(all(values)?);
+            let pairs = all(keys, zone)?.into_iter().zip(all(values, zone)?);
             format!("{{{}}}", pairs.map(|(key, value)| format!("{key} -> {value}")).collect::<Vec<_>>().join(", "))
         }
-        DataType::Timestamp(..) => {
-            let text = formatted(array, row)?;
+        DataType::Timestamp(unit, own) => {
+            let text = if own.is_some() && zone.parse::<Tz>().is_ok() {
+                formatted(&cast(&array.slice(row, 1), &DataType::Timestamp(*unit, Some(zone.into())))?, 0)?
+            } else {
+                formatted(array, row)?
+            };
             if text.contains('.') { text.trim_end_matches('0').to_owned() } else { text }
         }
         _ => formatted(array, row)?,
     })
 }
 
-fn all(array: &dyn Array) -> Result<Vec<String>, ArrowError> {
-    (0..array.len()).map(|row| value(array, row)).collect()
+fn all(array: &dyn Array, zone: &str) -> Result<Vec<String>, ArrowError> {
+    (0..array.len()).map(|row| value(array, row, zone)).collect()
 }
 
 fn formatted(array: &dyn Array, row: usize) -> Result<String, ArrowError> {
@@ -193,7 +200,7 @@ mod tests {
     }
 
     fn printed(most: usize, truncate: usize) -> Printed {
-        Printed::of(vec!["a".to_owned(), "text".to_owned()], &[rows()], most, truncate).unwrap()
+        Printed::of(vec!["a".to_owned(), "text".to_owned()], &[rows()], most, truncate, "UTC").unwrap()
     }
 
     #[test]
@@ -203,7 +210,7 @@ mod tests {
         assert_eq!(printed(20, 7).table(), expected);
         let expected = "+---+----+\n|a  |text|\n+---+----+\n|1  |<b> |\n+---+----+\nonly showing top 1 row\n";
         assert_eq!(printed(1, 0).table(), expected);
-        let none = Printed::of(Vec::new(), &[], 20, 20).unwrap();
+        let none = Printed::of(Vec::new(), &[], 20, 20, "UTC").unwrap();
         assert_eq!(none.table(), "++\n||\n++\n++\n");
         let expected = "-RECORD 0-----------\n a    | 1           \n text | <b>         \n\
                         -RECORD 1-----------\n a    | NULL        \n text | a long text \n";
@@ -220,10 +227,17 @@ mod tests {
     #[test]
     fn values_are_written_as_java_does() {
         let floats = Float64Array::from(vec![1.0, 0.1, 1e10, 1.5e-5, f64::NAN, f64::NEG_INFINITY, 0.0]);
-        assert_eq!(all(&floats).unwrap(), ["1.0", "0.1", "1.0E10", "1.5E-5", "NaN", "-Infinity", "0.0"]);
+        assert_eq!(all(&floats, "UTC").unwrap(), ["1.0", "0.1", "1.0E10", "1.5E-5", "NaN", "-Infinity", "0.0"]);
         let lists = ListArray::from_iter_primitive::<Int64Type, _, _>([Some(vec![Some(1), None])]);
-        assert_eq!(all(&lists).unwrap(), ["[1, NULL]"]);
+        assert_eq!(all(&lists, "UTC").unwrap(), ["[1, NULL]"]);
         let times = TimestampMicrosecondArray::from(vec![0, 1_500_000]).with_timezone("UTC");
-        assert_eq!(all(&times).unwrap(), ["1970-01-01 00:00:00", "1970-01-01 00:00:01.5"]);
+        assert_eq!(all(&times, "UTC").unwrap(), ["1970-01-01 00:00:00", "1970-01-01 00:00:01.5"]);
+    }
+
+    #[test]
+    fn times_are_printed_in_the_zone_of_the_session_unless_they_have_none() {
+        let times = TimestampMicrosecondArray::from(vec![0]);
+        assert_eq!(all(&times, "America/Los_Angeles").unwrap(), ["1970-01-01 00:00:00"]);
+        assert_eq!(all(&times.with_timezone("UTC"), "America/Los_Angeles").unwrap(), ["1969-12-31 16:00:00"]);
     }
 }
