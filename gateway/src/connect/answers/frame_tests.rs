@@ -79,6 +79,21 @@ async fn a_struct_gets_a_field_and_loses_one() {
     assert!(found.contains("|{1,{2},5}|"), "{found}");
 }
 
+/// `df.select(explode("m"))`
+#[tokio::test(flavor = "multi_thread")]
+async fn a_map_explodes_into_keys_and_values_and_an_array_into_one_column() {
+    let (_directory, client) = client().await;
+    for (function, of, expected) in
+        [("explode", "m", "|key|value|"), ("explode_outer", "m", "|key|value|"), ("explode", "a", "|col|")]
+    {
+        let (function_name, arguments) = (function.to_owned(), vec![column(of)]);
+        let call = UnresolvedFunction { function_name, arguments, ..UnresolvedFunction::default() };
+        let input = query("SELECT map('b', 4) AS m, array(4) AS a");
+        let found = shown_by(&client, select(input, vec![expression(ExprType::UnresolvedFunction(call))])).await;
+        assert!(found.contains(expected) && found.contains("|4|"), "{found}");
+    }
+}
+
 /// `df.pandas_api()`
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_are_numbered_for_pandas() {

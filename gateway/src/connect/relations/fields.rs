@@ -8,7 +8,7 @@ use lake_spark_proto::expression::literal::LiteralType;
 use lake_spark_proto::expression::{Alias, ExprType, Literal};
 use lake_spark_proto::{Expression, Project};
 
-use super::Writer;
+use super::{Streams, Writer};
 use crate::connect::depth::{Depth, closed};
 use crate::connect::items::items;
 use crate::connect::names::{Scope, same};
@@ -31,7 +31,7 @@ impl Writer<'_> {
         Ok(input.giving(items, text))
     }
 
-    /// The same expressions, with aliases for those that are fields of columns of `input`.
+    /// The same expressions, with aliases for those that are fields of columns of `input`, or the entries of its maps.
     fn with_field_names(&mut self, expressions: &[Bytes], input: &Part, depth: Depth) -> Result<Vec<Bytes>, Fault> {
         let (scope, mut named) = (input.scope(depth), expressions.to_vec());
         // The engine cannot be asked about a query that may name columns of the one around it.
@@ -39,6 +39,12 @@ impl Writer<'_> {
             return Ok(named);
         }
         for expression in &mut named {
+            if self.explodes_map(expression, input, scope)? {
+                let name = vec!["key".to_owned(), "value".to_owned()];
+                let alias = Alias { expr: Some(expression.clone()), name, metadata: None };
+                *expression = closed(&Expression { expr_type: Some(ExprType::Alias(alias)), ..Expression::default() });
+                continue;
+            }
             let Some(path) = Path::of(expression, scope)?.filter(|path| !path.keys.is_empty()) else { continue };
             let schema = self.schema(input)?;
             if path.is_through_structs(&schema) {
@@ -48,6 +54,22 @@ impl Writer<'_> {
             }
         }
         Ok(named)
+    }
+
+    /// Whether this is `explode` of a column that is a map, which gives two columns where an array gives one.
+    fn explodes_map(&mut self, expression: &Bytes, input: &Part, scope: Scope<'_>) -> Result<bool, Fault> {
+        let (opened, below) = scope.open::<Expression>(expression)?;
+        let Some(ExprType::UnresolvedFunction(function)) = opened.expr_type else { return Ok(false) };
+        let is_explode = same(&function.function_name, "explode") || same(&function.function_name, "explode_outer");
+        // A pipeline may read tables that are not there yet.
+        if !is_explode || self.streams == Streams::New {
+            return Ok(false);
+        }
+        let [argument] = function.arguments.as_slice() else { return Ok(false) };
+        let Some(path) = Path::of(argument, below)?.filter(|path| path.keys.is_empty()) else { return Ok(false) };
+        let schema = self.schema(input)?;
+        let column = schema.fields().iter().find(|field| same(&name(field.name()), &path.sql));
+        Ok(column.is_some_and(|field| matches!(field.data_type(), DataType::Map(..))))
     }
 
     /// A part that may name columns of the query around it.
