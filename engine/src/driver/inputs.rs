@@ -1,9 +1,10 @@
 //! What a step's SQL can name: its sources and tables, registered in the step's session. `streams` has those of which only
-//! what is new is read, `older` the older versions of tables. Edge.
+//! what is new is read, `older` the older versions of tables, `refreshed` the query that changes were applied with. Edge.
 
 mod changes;
 mod kept;
 mod older;
+mod refreshed;
 mod streams;
 mod topics;
 
@@ -25,6 +26,7 @@ use url::Url;
 
 pub(super) use self::changes::slot_name;
 pub(super) use self::older::is_only_older;
+pub(super) use self::refreshed::same_query;
 pub(super) use self::streams::{has_news, streamed};
 use super::run::transaction;
 use crate::catalog;
@@ -215,7 +217,11 @@ pub(super) async fn register(
     target: Option<&Snapshot>,
     needed: Needed,
 ) -> Result<Pinned> {
-    Box::pin(register_for(planning, table, session, reader(planning.pipeline, table, target), needed)).await
+    let query = Box::pin(same_query(planning.pipeline, table, target)).await?;
+    let reader = reader(planning.pipeline, table, target);
+    let mut pinned = Box::pin(register_for(planning, table, session, reader, needed)).await?;
+    pinned.cursors.extend(query.map(|query| Cursor::Table(vec![query])));
+    Ok(pinned)
 }
 
 /// As [`register`], behind what this reader has read.

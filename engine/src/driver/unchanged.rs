@@ -71,6 +71,7 @@ async fn step(run: &Run, index: usize, table: &Table) -> Result<Option<StepRecor
     {
         return Ok(None);
     }
+    Box::pin(inputs::same_query(&run.pipeline, table, Some(&target))).await?;
     let reader = inputs::reader(&run.pipeline, table, Some(&target));
     for read in &table.reads {
         let Some(stream) = inputs::streamed(table, read) else { continue };

@@ -119,3 +119,27 @@ async fn keys_that_are_not_the_groups_are_refused() {
     let job = Job { folder: &folder, version: 2, body: &grouping("\"who\", \"at\"", sql) };
     crate::driver::dry_run(job.pipeline(|_| {})).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_changed_query_of_a_refresh_is_refused_until_all_groups_are_made_anew() {
+    let folder = tempfile::tempdir().unwrap();
+    let refreshing = |total: &str| {
+        let sql = format!("SELECT who, {total} AS total FROM raw.events GROUP BY who");
+        grouping("\"who\"", &sql).replace("on_change = \"apply\"", "refresh = \"incremental\"")
+    };
+    let job = Job { folder: &folder, version: 2, body: &refreshing("sum(amount)") };
+    let spaced = Job { folder: &folder, version: 2, body: &refreshing("sum( amount )") };
+    let doubled = Job { folder: &folder, version: 2, body: &refreshing("sum(amount) * 2") };
+    events(&folder, 1, &[("a", "08:01", 1), ("b", "08:05", 2)]).await;
+    job.run(1).await.unwrap();
+    assert_eq!(spaced.outcomes(2).await, [unchanged()]);
+    // Neither without changes of rows nor with them.
+    assert_eq!(doubled.code(3).await, "query-changed");
+    events(&folder, 2, &[("a", "08:01", 1), ("b", "08:05", 3)]).await;
+    assert_eq!(doubled.code(4).await, "query-changed");
+    assert_eq!(cells(&job, 1).await, ["1", "2"]);
+    doubled.run_with(5, |options| options.full_refresh = true).await.unwrap();
+    assert_eq!(cells(&job, 1).await, ["2", "6"]);
+    assert_eq!(doubled.outcomes(6).await, [unchanged()]);
+    assert_eq!(job.code(7).await, "query-changed");
+}
