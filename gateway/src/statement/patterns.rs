@@ -76,11 +76,9 @@ fn pattern_of(node: &mut Expr) -> Option<&mut String> {
         return None;
     }
     let FunctionArguments::List(arguments) = &mut function.args else { return None };
-    match arguments.args.as_mut_slice() {
-        [_, FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(ValueWithSpan { value, .. })))] => match value {
-            Value::SingleQuotedString(pattern) => Some(pattern),
-            _ => None,
-        },
+    let [_, FunctionArg::Unnamed(FunctionArgExpr::Expr(second))] = arguments.args.as_mut_slice() else { return None };
+    match second {
+        Expr::Value(ValueWithSpan { value: Value::SingleQuotedString(pattern), .. }) => Some(pattern),
         _ => None,
     }
 }
