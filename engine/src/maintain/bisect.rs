@@ -46,7 +46,7 @@ const APPLICATION: &str = "app-";
 #[derive(Debug, Clone)]
 pub struct BisectOptions {
     /// What is to be true, in Spark's SQL: for each row, or of all together when it has aggregate functions. NULL counts as
-    /// false, as in expectations.
+    /// false, as in expectations, but for an aggregate over a version without rows when `to` has some.
     pub condition: String,
     /// A version that meets it; `None` = the oldest one that can be read. A time without an offset is in UTC.
     pub from: Option<AsOf>,
@@ -108,21 +108,23 @@ async fn search(table: &Snapshot, wanted: &BisectOptions) -> Result<Bisected> {
     let trial = Trial::new(table, wanted, to)?;
     let (location, condition) = (table.location().to_string(), wanted.condition.clone());
     let mut found = Bisected { location, condition, from, to, ..Bisected::default() };
-    let mut last = Box::pin(trial.of(to)).await?;
+    let mut last = Box::pin(trial.of(to, false)).await?;
     if last.is_met() {
         return Ok(found);
     }
     found.is_broken = true;
+    // A table begins without rows. When it ends so too, the commit that took them away is searched for.
+    let is_empty_met = !last.is_null_without_rows;
     let (mut met, mut broken) = (from, to);
     if from < to {
-        let first = Box::pin(trial.of(from)).await?;
+        let first = Box::pin(trial.of(from, is_empty_met)).await?;
         if !first.is_met() {
             (broken, last) = (from, first);
         }
     }
     while met + 1 < broken {
         let middle = met + (broken - met) / 2;
-        let looked_at = Box::pin(trial.of(middle)).await?;
+        let looked_at = Box::pin(trial.of(middle, is_empty_met)).await?;
         if looked_at.is_met() {
             met = middle;
         } else {
@@ -159,6 +161,8 @@ struct Answer {
     against: u64,
     /// Whether there is one answer for all rows together.
     is_of_all: bool,
+    /// Whether that answer is NULL, and the version has no rows.
+    is_null_without_rows: bool,
 }
 
 impl Answer {
@@ -180,12 +184,13 @@ impl<'a> Trial<'a> {
         Ok(Self { table, wanted, query, to, runtime, moment: Utc::now() })
     }
 
-    /// Reads a version.
-    async fn of(&self, version: i64) -> Result<Answer> {
+    /// Reads a version. With `is_empty_met`, one without rows meets a condition that is NULL over it.
+    async fn of(&self, version: i64, is_empty_met: bool) -> Result<Answer> {
         let was = Box::pin(as_it_was(self.table, Wanted::Version(version))).await?;
         let asked = Box::pin(self.ask(was)).await;
         let answer = asked
             .map_err(|error| error.within(format!("condition '{}' over version {version}", self.wanted.condition)))?;
+        let answer = if is_empty_met && answer.is_null_without_rows { Answer { against: 0, ..answer } } else { answer };
         (self.wanted.report)(version, answer.is_met());
         Ok(answer)
     }
@@ -209,8 +214,16 @@ impl<'a> Trial<'a> {
         }
         let is_of_all = plan.exists(|node| Ok(matches!(node, LogicalPlan::Aggregate(_))))?;
         let answers = session.execute_logical_plan(plan).await?;
-        let against = Box::pin(self.count_rows(answers.filter(ident(IS_MET).is_not_true())?, version)).await?;
-        Ok(Answer { against, is_of_all })
+        let against = Box::pin(self.count_rows(answers.clone().filter(ident(IS_MET).is_not_true())?, version)).await?;
+        let mut is_null_without_rows = false;
+        if is_of_all && against > 0 {
+            let rows = Box::pin(session.table(TABLE)).await?;
+            if Box::pin(self.count_rows(rows, version)).await? == 0 {
+                let nulls = answers.filter(ident(IS_MET).is_null())?;
+                is_null_without_rows = Box::pin(self.count_rows(nulls, version)).await? > 0;
+            }
+        }
+        Ok(Answer { against, is_of_all, is_null_without_rows })
     }
 
     async fn count_rows(&self, rows: DataFrame, version: i64) -> Result<u64> {

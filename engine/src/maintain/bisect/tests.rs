@@ -75,6 +75,15 @@ async fn a_search_needs_a_version_that_meets_the_condition_and_a_later_one_that_
 }
 
 #[tokio::test]
+async fn a_version_without_rows_meets_a_condition_that_is_null_over_it() {
+    let lake = written(&["(1)", "(2)", "(3)", "(4)"]).await;
+    let sum = found(&lake, &wanted(&lake, "sum(n) < 5")).await.unwrap();
+    assert_eq!(sum.broken_by.map(|commit| commit.version), Some(3));
+    let never = found(&lake, &wanted(&lake, "count(n) > 9")).await.unwrap();
+    assert_eq!((never.is_broken, never.broken_by), (true, None));
+}
+
+#[tokio::test]
 async fn versions_without_the_column_meet_the_condition() {
     let lake = written(&["(1)", "(2)"]).await;
     let table = lake.open("t").await;
