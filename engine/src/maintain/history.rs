@@ -20,6 +20,8 @@ const AT_ONCE: usize = 16;
 /// What writers call the files that a commit adds and removes.
 const ADDED: [&str; 3] = ["numFiles", "numAddedFiles", "numTargetFilesAdded"];
 const REMOVED: [&str; 3] = ["numRemovedFiles", "numDeletedFiles", "numTargetFilesRemoved"];
+/// What they call the rows that it deletes.
+const DELETED: [&str; 2] = ["numTargetRowsDeleted", "numDeletedRows"];
 
 /// What has become of a table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -49,6 +51,8 @@ pub struct Commit {
     pub engine: Option<String>,
     /// Rows that it wrote, when it says so.
     pub rows: Option<u64>,
+    /// Rows that it deleted, when it says so.
+    pub rows_deleted: Option<u64>,
     /// Data files that it added, when that is known.
     pub files_added: Option<u64>,
     /// Data files that it removed, when that is known.
@@ -101,6 +105,7 @@ impl Commit {
             version: found.version,
             committed_at_ms: found.committed_at_ms,
             rows: found.metrics.get("numOutputRows").copied(),
+            rows_deleted: DELETED.iter().find_map(|name| found.metrics.get(*name).copied()),
             files_added: added,
             files_removed: removed,
             run: found.note.filter(|_| is_undo || job.is_some()),
@@ -129,7 +134,7 @@ impl fmt::Display for History {
                 text(&commit.operation),
                 text(&commit.job),
                 text(&commit.run),
-                known(commit.rows, count),
+                changed_rows(commit.rows, commit.rows_deleted),
                 files(commit.files_added, commit.files_removed),
             ]
         }));
@@ -138,6 +143,15 @@ impl fmt::Display for History {
             writeln!(f, "the log has older commits: --limit shows more")?;
         }
         Ok(())
+    }
+}
+
+/// `12`, `-10`, `12 -10`
+fn changed_rows(written: Option<u64>, deleted: Option<u64>) -> String {
+    match (written, deleted) {
+        (_, None | Some(0)) => known(written, count),
+        (None | Some(0), Some(deleted)) => format!("-{}", count(deleted)),
+        (Some(written), Some(deleted)) => format!("{} -{}", count(written), count(deleted)),
     }
 }
 
@@ -168,6 +182,23 @@ mod tests {
         ] {
             assert_eq!(job(id).as_deref(), expected, "{id}");
         }
+    }
+
+    #[tokio::test]
+    async fn deleted_rows_are_shown_with_a_minus() {
+        let lake = lake(1);
+        lake.create("orders", &[("n", DataType::Int64)], &[]).await;
+        let table = lake.open("orders").await;
+        let metrics = [("numOutputRows", "0"), ("numTargetRowsDeleted", "10")];
+        let deleting = crate::delta::CommitRequest {
+            metrics: metrics.map(|(name, rows)| (name.to_owned(), rows.to_owned())).into(),
+            ..crate::delta::tests::request(Change::append(), Vec::new(), 1)
+        };
+        commit(&lake.stores, &table, deleting).await.unwrap();
+        let warehouse = Warehouse::at(lake.location("").as_str()).unwrap();
+        let text = history(&warehouse, "orders", 1).await.unwrap().to_string();
+        assert!(text.split_whitespace().any(|word| word == "-10"), "{text}");
+        assert_eq!([changed_rows(Some(2), Some(3)), changed_rows(Some(2), Some(0))], ["2 -3", "2"]);
     }
 
     #[tokio::test]
