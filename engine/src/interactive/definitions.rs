@@ -5,7 +5,7 @@ use datafusion::sql::sqlparser::ast::{
     AlterTable, AlterTableOperation, CastKind, ColumnDef, ColumnOption, Expr, ObjectName, Owner, Query,
     RenameTableNameKind, SelectItem, SetExpr, SqlOption, Value,
 };
-use lake_job::TableName;
+use lake_job::{Language, TableName};
 
 use super::grants::person;
 use super::statement::{Asked, Reading, refused, unless};
@@ -15,6 +15,33 @@ use crate::catalog::{Edit, User};
 
 const SUPPORTED: &str = "ALTER TABLE takes RENAME TO, ADD COLUMN, OWNER TO or SET TBLPROPERTIES: CREATE OR REPLACE TABLE … \
                          AS SELECT gives a table other columns";
+
+/// Spark's `ALTER TABLE t ADD COLUMNS (a INT, b INT)` with `ADD COLUMN` for each, as the parsers take it; `None` for any other
+/// statement.
+pub(super) fn one_by_one(language: Language, text: &str) -> Option<String> {
+    let all = lake_job::tokens(language, text)?;
+    let words: Vec<&str> = all.iter().map(String::as_str).collect();
+    let are = |found: &[&str], wanted: &str| found.join(" ").eq_ignore_ascii_case(wanted);
+    if !are(words.get(..2)?, "ALTER TABLE") {
+        return None;
+    }
+    let at = words.windows(3).position(|found| are(found, "ADD COLUMNS ("))?;
+    let end = words.iter().rposition(|word| *word != ";").filter(|end| words.get(*end) == Some(&")"))?;
+    let mut written = words.get(..at)?.to_vec();
+    written.push("ADD COLUMN");
+    // Types have commas too: `DECIMAL(10, 2)`, `MAP<STRING, INT>`.
+    let mut depth = 0_i32;
+    for &word in words.get(at + 3..end)? {
+        depth += match word {
+            "(" | "<" => 1,
+            ")" | ">" => -1,
+            ">>" => -2,
+            _ => 0,
+        };
+        written.push(if word == "," && depth == 0 { ", ADD COLUMN" } else { word });
+    }
+    Some(written.join(" "))
+}
 
 /// Whether a column takes no NULL.
 pub(super) fn is_required(column: &ColumnDef) -> bool {

@@ -27,7 +27,7 @@ use super::statement::{Asked, PUBLIC, Reading, refused};
 use super::transaction::Transaction;
 use super::view::{Planned, plan, with_columns};
 use super::warehouse::Warehouse;
-use super::{Answer, Prepared, mistakes, shown, unread, view, writes};
+use super::{Answer, Prepared, definitions, mistakes, shown, unread, view, writes};
 use crate::catalog::{User, View};
 use crate::planning::{self, physical_plan};
 use crate::write::Staged;
@@ -187,7 +187,11 @@ impl Session {
     }
 
     fn parsed(&self, text: &str) -> Result<Statement> {
-        lake_job::parse_statement(self.language, text).map_err(|error| mistakes::located(error.into()))
+        lake_job::parse_statement(self.language, text).or_else(|error| {
+            let other = definitions::one_by_one(self.language, text);
+            let parsed = other.and_then(|other| lake_job::parse_statement(self.language, &other).ok());
+            parsed.ok_or_else(|| mistakes::located(error.into()))
+        })
     }
 
     fn asked(&self, statement: Statement, text: &str) -> Result<Asked> {

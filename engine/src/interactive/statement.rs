@@ -17,9 +17,9 @@ use crate::{EngineError, Result};
 /// The schema of names without one, until a client chooses another: tables right below the root of the warehouse.
 pub(super) const PUBLIC: &str = "public";
 
-const SUPPORTED: &str = "SELECT, EXPLAIN, SHOW, DESCRIBE, INSERT INTO, UPDATE, DELETE, MERGE INTO, TRUNCATE, COMMENT ON, USE, \
-                         ALTER TABLE, GRANT, REVOKE, OPTIMIZE, VACUUM, RESTORE, and CREATE and DROP of a TABLE, VIEW or \
-                         SCHEMA are";
+const SUPPORTED: &str = "SELECT, EXPLAIN, SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS, DESCRIBE, INSERT INTO, UPDATE, DELETE, \
+                         MERGE INTO, TRUNCATE, COMMENT ON, USE, ALTER TABLE, GRANT, REVOKE, OPTIMIZE, VACUUM, RESTORE, and \
+                         CREATE and DROP of a TABLE, VIEW or SCHEMA are";
 
 /// What one statement asks for.
 #[derive(Debug, Clone)]
@@ -454,6 +454,8 @@ mod tests {
             ("CREATE TABLE t (a INT) AS SELECT 1 AS a", "either columns"),
             ("ALTER TABLE t DROP COLUMN a", "RENAME TO"),
             ("DROP INDEX t", "INSERT INTO"),
+            ("SHOW VIEWS", "SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS"),
+            ("SHOW CREATE TABLE t", "SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS"),
             ("GRANT SELECT (a) ON t TO ann", "a view"),
             ("GRANT CREATE ON t TO ann", "ON SCHEMA"),
             ("GRANT SELECT ON t TO ann WITH GRANT OPTION", "owners"),

@@ -525,6 +525,13 @@ async fn a_table_takes_no_null_where_it_was_made_without() {
 }
 
 #[tokio::test]
+async fn columns_are_added_as_spark_writes_it() {
+    let client = client(Language::Spark).await.with_sales().await;
+    assert_eq!(client.run("alter table gold.sales add columns (n int, price DECIMAL(10, 2));").await, ["ALTER TABLE"]);
+    assert_eq!(client.run("SELECT count(n) AS a, count(price) AS b FROM gold.sales").await, ["0|0"]);
+}
+
+#[tokio::test]
 async fn tables_get_columns_and_properties() {
     for language in BOTH {
         let client = client(language).await;
