@@ -88,7 +88,7 @@ fn in_the_driver(record: &ApplicationRecord, time: &RunTime, now_ms: u64, reason
     });
     reasons.add(time.recorded_ms, || {
         let took = duration(time.recorded_ms);
-        format!("After their commits, steps waited {took} for upkeep of their tables and to be recorded, one after the other.")
+        format!("After their commits, steps spent {took} on upkeep of their tables and on their records, one after the other.")
     });
 }
 

@@ -132,7 +132,7 @@ impl Job<'_> {
     }
 
     fn list(&self) -> Html {
-        let mut rows = Vec::new();
+        let (mut rows, mut times) = (Vec::new(), Vec::new());
         for (summary, steps, earlier) in self.each() {
             let time = RunTime::of(summary, steps, earlier, self.now_ms);
             let mut name =
@@ -146,11 +146,12 @@ impl Job<'_> {
                 (Text("Waiting and working"), spent::cell(&time)),
                 (Number("Rows written"), number(rows_out(steps))),
             ]);
+            times.push(time);
         }
         let remark = if self.runs.len() > SHOWN { format!("the last {SHOWN}") } else { rows.len().to_string() };
         let all = to::asked(route::HISTORY, &[("text", self.name.to_owned())]);
         let more = under("more", link(&all, "Search all runs"));
-        section("runs", "Runs", remark, &[table("Runs", rows, "No runs."), more])
+        section("runs", "Runs", remark, &[table("Runs", rows, "No runs."), spent::legend(&times), more])
     }
 }
 

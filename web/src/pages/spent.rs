@@ -39,6 +39,21 @@ pub(crate) fn cell(time: &RunTime) -> Html {
     cell
 }
 
+/// What the colours mean that the bars of these runs have.
+pub(crate) fn legend(times: &[RunTime]) -> Html {
+    let used: Vec<&str> =
+        times.iter().flat_map(parts).filter(|(_, _, ms)| *ms > 0).map(|(class, _, _)| class).collect();
+    if used.is_empty() {
+        return Html::default();
+    }
+    let mut list = Html::default();
+    for (class, words, _) in parts(&RunTime::default()).into_iter().filter(|(class, _, _)| used.contains(class)) {
+        let key = element("span", &[("class", &format!("key {class}")), ("aria-hidden", "true")], &[]);
+        list.push(&element("li", &[], &[key, text(words)]));
+    }
+    element("ul", &[("class", "legend")], &[list])
+}
+
 /// The parts of a run in words, for a bar that has only one colour for all waiting.
 pub(crate) fn words(time: &RunTime) -> String {
     let parts = parts(time).into_iter().filter(|(_, _, ms)| *ms >= LEAST_MS);

@@ -114,7 +114,7 @@ fn the_time_of_the_driver_is_named_before_within_and_after_a_step() {
     record.steps[0].time = Some(StepTime { computed_ms: SECOND, ..StepTime::default() });
     let expected = [
         "The driver took 40.0 s to start and to plan 1 step before the first one ran.",
-        "After their commits, steps waited 30.0 s for upkeep of their tables and to be recorded, one after the other.",
+        "After their commits, steps spent 30.0 s on upkeep of their tables and on their records, one after the other.",
         "Steps, above all a.b, spent 20.0 s in the driver, which opens tables, plans and runs scripts.",
     ];
     assert_eq!(why(&record, &[], 999 * SECOND), expected);

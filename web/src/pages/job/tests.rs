@@ -46,6 +46,8 @@ fn the_page_of_a_job_has_its_runs_what_is_usual_and_what_is_different() {
         "<b>3 / 4</b><span>runs succeeded</span>",
         "It wrote 10 rows instead of the usual 5,000.",
         "waited for a driver 2.0 s",
+        "<ul class=\"legend\">",
+        "</span>waited for a driver</li>",
         "href=\"/applications/app-3\"",
         "Duration and rows of the last 4 runs",
         "<option value=\"app-1\" selected>",
