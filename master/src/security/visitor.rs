@@ -45,10 +45,11 @@ impl Security {
         let admitted = Admitted::new(named(name), Access::Checked(caller));
         // Clients choose ids of submissions: one may be the name of somebody's job.
         let is_of_schedules = name.contains("/schedules/");
-        self.check(Some(&admitted), None, |state| match is_of_schedules {
+        let checked = self.check(Some(&admitted), None, |state| match is_of_schedules {
             true => Subject::of_schedule(state, subject?, admitted.token_id()),
             false => state.find(subject?).map(Subject::from),
-        })?;
+        });
+        checked.map_err(over_http)?;
         Ok(admitted)
     }
 
@@ -91,5 +92,27 @@ impl Security {
 
     fn session_of(&self, token_id: &str) -> Result<String, Fault> {
         Ok(self.keys.sessions().ok_or_else(no_certificates)?.begin(token_id, now_s()))
+    }
+}
+
+/// Options of the command line do not help those who come by HTTP.
+fn over_http(refusal: Fault) -> Fault {
+    if refusal.code != "token-missing" {
+        return refusal;
+    }
+    let message =
+        "this request needs a token; send the header 'Authorization: Bearer TOKEN', or sign in with a browser";
+    Fault { message: message.to_owned(), ..refusal }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_without_a_token_is_told_of_the_header() {
+        let refusal = |code: &str| Fault::new(ErrorClass::Denied, code, "give --token-file");
+        assert!(over_http(refusal("token-missing")).message.contains("Authorization: Bearer"));
+        assert_eq!(over_http(refusal("role")), refusal("role"));
     }
 }
