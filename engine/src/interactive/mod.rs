@@ -13,6 +13,7 @@
 //! does so by itself after commits.
 //!
 //! The types of `$1` and so on are in `parameters`, `inserts` reads an INSERT, and `dropping` takes tables and schemas away.
+//! `local_times` has expressions count in the time zone of the session.
 //! Never here: protocols of clients, how an answer is printed.
 
 mod beside;
@@ -27,6 +28,7 @@ mod dropping;
 mod grants;
 mod inserts;
 mod journal;
+mod local_times;
 mod mistakes;
 mod names;
 mod older;

@@ -1,5 +1,6 @@
 //! Statements over small tables on disk, as a client sends them.
 
+mod local_times;
 mod partitions;
 mod parts;
 mod schemas;

@@ -21,6 +21,7 @@ use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::Query;
 use lake_job::{Language, TableName};
 
+use super::local_times::in_zone;
 use super::mistakes;
 use super::names::{Catalogs, Names, Own};
 use super::statement::{Asked, PUBLIC, Reading};
@@ -50,7 +51,11 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
         Ok(plan) => {
             let plan = Box::pin(scores::answer(plan, &context, || Ok(context.clone()))).await?;
             let has_time = asks_for_time(&plan)?;
-            Ok(Planned { plan: at(names.moment, plan, &state)?, context, has_time })
+            let mut plan = at(names.moment, plan, &state)?;
+            if spark_sql::language(&state) == Language::DataFusion {
+                plan = in_zone(plan, state.config_options().execution.time_zone.as_deref())?;
+            }
+            Ok(Planned { plan, context, has_time })
         }
         Err(error) => Err(Box::pin(mistakes::explained(names, query, error)).await),
     }
