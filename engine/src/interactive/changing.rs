@@ -14,6 +14,7 @@ use lake_proto::quantity::counted;
 
 use super::changes::{self, NUMBERED, RowChange};
 use super::names::Names;
+use super::rounding::rounded;
 use super::session::Session;
 use super::statement::refused;
 use super::transaction::Sight;
@@ -74,6 +75,7 @@ impl Found {
             plan = plan.with_param_values(parameters.to_vec())?;
         }
         let decisions = decisions(plan, table.schema().fields(), change.has_values())?;
+        let decisions = rounded(decisions, &context.state())?;
         writing.change(table, &files, &decisions, change.command).await
     }
 }

@@ -13,7 +13,7 @@
 //! does so by itself after commits.
 //!
 //! The types of `$1` and so on are in `parameters`, `inserts` reads an INSERT, and `dropping` takes tables and schemas away.
-//! `local_times` has expressions count in the time zone of the session.
+//! `local_times` has expressions count in the time zone of the session, and `rounding` has casts to integers round.
 //! Never here: protocols of clients, how an answer is printed.
 
 mod beside;
@@ -37,6 +37,7 @@ mod parts;
 mod properties;
 mod queue;
 mod remembered;
+mod rounding;
 mod rows;
 mod session;
 mod share;

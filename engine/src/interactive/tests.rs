@@ -3,6 +3,7 @@
 mod local_times;
 mod partitions;
 mod parts;
+mod rounding;
 mod schemas;
 mod upkeep;
 

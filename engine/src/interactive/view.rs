@@ -24,6 +24,7 @@ use lake_job::{Language, TableName};
 use super::local_times::in_zone;
 use super::mistakes;
 use super::names::{Catalogs, Names, Own};
+use super::rounding::rounded;
 use super::statement::{Asked, PUBLIC, Reading};
 use crate::catalog::View;
 use crate::moment::{Moment, asks_for_time};
@@ -51,7 +52,7 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
         Ok(plan) => {
             let plan = Box::pin(scores::answer(plan, &context, || Ok(context.clone()))).await?;
             let has_time = asks_for_time(&plan)?;
-            let mut plan = at(names.moment, plan, &state)?;
+            let mut plan = rounded(at(names.moment, plan, &state)?, &state)?;
             if spark_sql::language(&state) == Language::DataFusion {
                 plan = in_zone(plan, state.config_options().execution.time_zone.as_deref())?;
             }

@@ -13,6 +13,7 @@ use url::Url;
 
 use super::changing::placed;
 use super::inserts::Partition;
+use super::rounding::rounded;
 use super::session::Session;
 use super::statement::refused;
 use super::transaction::Sight;
@@ -169,7 +170,7 @@ impl Writing<'_> {
             Some(partition) => partition.values(&found, &self.context.state())?,
             None => Vec::new(),
         };
-        let plan = placed(plan, &found, columns, &fixed)?;
+        let plan = rounded(placed(plan, &found, columns, &fixed)?, &self.context.state())?;
         let step = self.step(&location, mode, Evolution::None);
         let rows = self.write(&step, &location, Some(found), &plan, &[]).await?;
         Ok(Answer::Done { command: "INSERT 0".to_owned(), rows: Some(rows) })
