@@ -1,7 +1,9 @@
 //! Statements over small tables on disk, as a client sends them.
 
+mod local_times;
 mod partitions;
 mod parts;
+mod rounding;
 mod schemas;
 mod upkeep;
 
