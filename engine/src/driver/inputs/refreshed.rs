@@ -17,7 +17,7 @@ const DIGITS: usize = 15;
 /// remembers none yet is taken to be made by this one.
 ///
 /// # Errors
-/// `invalid-job` (code `query-changed`) when another query has made the rows of `target`, and they stay; the store's class.
+/// `invalid-job` (code `refresh-changed`) when another query has made the rows of `target`, and they stay; the store's class.
 pub(in crate::driver) async fn same_query(
     pipeline: &Pipeline,
     table: &Table,
@@ -34,7 +34,7 @@ pub(in crate::driver) async fn same_query(
             "the rows of table {name} were made by another query, and refresh = \"incremental\" would keep their values: run \
              the job once with --full-refresh --only {name}"
         );
-        return Err(EngineError::invalid("query-changed", message));
+        return Err(EngineError::invalid("refresh-changed", message));
     }
     Ok(Some((id, number)))
 }

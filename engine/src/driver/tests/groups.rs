@@ -134,12 +134,12 @@ async fn a_changed_query_of_a_refresh_is_refused_until_all_groups_are_made_anew(
     job.run(1).await.unwrap();
     assert_eq!(spaced.outcomes(2).await, [unchanged()]);
     // Neither without changes of rows nor with them.
-    assert_eq!(doubled.code(3).await, "query-changed");
+    assert_eq!(doubled.code(3).await, "refresh-changed");
     events(&folder, 2, &[("a", "08:01", 1), ("b", "08:05", 3)]).await;
-    assert_eq!(doubled.code(4).await, "query-changed");
+    assert_eq!(doubled.code(4).await, "refresh-changed");
     assert_eq!(cells(&job, 1).await, ["1", "2"]);
     doubled.run_with(5, |options| options.full_refresh = true).await.unwrap();
     assert_eq!(cells(&job, 1).await, ["2", "6"]);
     assert_eq!(doubled.outcomes(6).await, [unchanged()]);
-    assert_eq!(job.code(7).await, "query-changed");
+    assert_eq!(job.code(7).await, "refresh-changed");
 }
