@@ -43,7 +43,9 @@ try:
     numbers.select(old).collect()
 except PythonException as error:
     found["version"] = str(error)
-print(json.dumps(found))
+print(json.dumps(found), flush=True)
+# When Python ends, grpc may wait for ever for a lock that one of its stopped threads holds.
+os._exit(0)
 "#;
 
 /// A Python with pyspark-client and pandas.
