@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::Schema;
-use lake_job::{AsOf, TableName};
+use lake_job::{AsOf, PinName, TableName};
 
 use super::session::Session;
 use super::statement::{Asked, Reading, refused};
 use super::warehouse::Warehouse;
 use super::{Answer, Prepared, shown, writes};
 use crate::catalog::{Right, Scope, User, named};
-use crate::maintain::{self, BisectOptions, History, Limits, OptimizeOptions, UndoOptions, VacuumOptions};
+use crate::maintain::{self, BisectOptions, History, Limits, OptimizeOptions, Pins, UndoOptions, VacuumOptions};
 use crate::stores::parse_url;
 use crate::zone::Zone;
 use crate::{EngineError, Result};
@@ -61,6 +61,18 @@ pub enum Work {
         /// Rows may be lost that others have written into these tables later.
         allow_loss: bool,
     },
+    /// A version is kept under a name.
+    Pin {
+        /// The name.
+        name: PinName,
+        /// The version.
+        version: i64,
+    },
+    /// The name of a version is dropped.
+    Unpin {
+        /// The name.
+        name: PinName,
+    },
     /// Nothing: the answer names the commit that broke a condition.
     Bisect {
         /// In Spark's SQL.
@@ -84,6 +96,16 @@ impl Warehouse {
         self.stored.objects().await?.grants.check(user, Right::Select, &Scope::Table(table.clone()))?;
         let tables = maintain::Warehouse::over(self.tables.clone());
         Ok(Box::pin(maintain::history(&tables, &self.place(table)?, most)).await?)
+    }
+
+    /// The versions of a table that are kept under a name, for one who may read it.
+    ///
+    /// # Errors
+    /// `denied` (code `no-right`) for others; as [`maintain::pins`].
+    pub async fn pins(&self, table: &TableName, user: &User) -> Result<Pins> {
+        self.stored.objects().await?.grants.check(user, Right::Select, &Scope::Table(table.clone()))?;
+        let tables = maintain::Warehouse::over(self.tables.clone());
+        Ok(Box::pin(maintain::pins(&tables, &self.place(table)?)).await?)
     }
 
     /// Does it, for one who owns the table, and all others that change. Gives what `lake table` prints.
@@ -150,6 +172,16 @@ impl Warehouse {
                 let may_change = |name: &str| may_change(named(name));
                 Box::pin(maintain::undo_permitted(&tables, &wanted, &may_change)).await?.to_string()
             }
+            Work::Pin { name, version } if dry_run => {
+                format!("version {version} would be kept as '{name}', with its files and the whole log from there on\n")
+            }
+            Work::Pin { name, version } => {
+                Box::pin(maintain::pin(&tables, &place, *name, Some(AsOf::Version(*version)))).await?.to_string()
+            }
+            Work::Unpin { name } if dry_run => {
+                format!("the name '{name}' would be dropped, and the next clean-up could remove its version\n")
+            }
+            Work::Unpin { name } => Box::pin(maintain::unpin(&tables, &place, *name)).await?.to_string(),
             Work::Bisect { condition } => {
                 let (condition, limits) = (condition.clone(), self.shared_limits());
                 let wanted = BisectOptions { condition, from: None, to: None, pages: None, report: |_, _| {}, limits };
@@ -220,6 +252,8 @@ impl fmt::Display for Upkeep {
             Work::Restore { then: AsOf::Pin(name), .. } => write!(f, "RESTORE {table} VERSION AS OF '{name}'")?,
             Work::Restore { then, .. } => write!(f, "RESTORE {table} TIMESTAMP AS OF {then}")?,
             Work::Undo { run, .. } => write!(f, "UNDO {run}")?,
+            Work::Pin { name, version } => write!(f, "PIN {table} VERSION {version} AS {name}")?,
+            Work::Unpin { name } => write!(f, "UNPIN {table} {name}")?,
             Work::Bisect { condition } => write!(f, "BISECT {table} {condition}")?,
         }
         f.write_str(if self.is_dry_run { " (dry run)" } else { "" })

@@ -7,10 +7,10 @@ use axum::http::HeaderMap;
 use axum::response::{Html, IntoResponse, Response};
 use axum::{Extension, Form};
 use lake_engine::interactive::{EntryKind, Upkeep, User, Work};
-use lake_engine::maintain::Commit;
-use lake_job::{AsOf, TableName};
+use lake_engine::maintain::{Commit, PinnedVersion};
+use lake_job::{AsOf, PinName, TableName};
 use lake_proto::{ErrorClass, Fault};
-use lake_web::pages::gateway::{self as page, Proposal, Version, Visitor};
+use lake_web::pages::gateway::{self as page, Pinned, Proposal, Version, Visitor};
 use serde::Deserialize;
 
 use super::tables::troubled;
@@ -29,6 +29,7 @@ pub(super) struct Asked {
     seen: String,
     run: String,
     condition: String,
+    pin: String,
     /// There when rows of others may be lost.
     loss: Option<String>,
     /// There when the visitor has seen what will change.
@@ -49,6 +50,11 @@ impl Asked {
             "undo" if !self.run.is_empty() => {
                 ("Take back run", Work::Undo { run: self.run.clone(), allow_loss: self.loss.is_some() })
             }
+            "pin" => {
+                let version = self.version.parse::<u32>().ok()?;
+                ("Pin version", Work::Pin { name: self.pin.parse().ok()?, version: version.into() })
+            }
+            "unpin" => ("Drop pin", Work::Unpin { name: self.pin.parse().ok()? }),
             "bisect" => ("Find what broke a condition", Work::Bisect { condition: self.condition.clone() }),
             _ => return None,
         })
@@ -56,7 +62,13 @@ impl Asked {
 
     /// The fields that ask for the same again.
     fn fields(&self) -> Vec<(&'static str, String)> {
-        let all = [("work", &self.work), ("version", &self.version), ("seen", &self.seen), ("run", &self.run)];
+        let all = [
+            ("work", &self.work),
+            ("version", &self.version),
+            ("seen", &self.seen),
+            ("run", &self.run),
+            ("pin", &self.pin),
+        ];
         all.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name, value.clone())).collect()
     }
 }
@@ -72,11 +84,17 @@ pub(super) async fn list(
         Err(answer) => return *answer,
     };
     let warehouse = pages.shared.warehouse.clone();
-    let history = apart::apart(move || async move { warehouse.history(&table, &user, MOST_VERSIONS).await });
-    match history.await {
-        Ok(history) => {
+    let found = apart::apart(move || async move {
+        let pins = warehouse.pins(&table, &user).await;
+        warehouse.history(&table, &user, MOST_VERSIONS).await.map(|history| (history, pins))
+    });
+    match found.await {
+        Ok((history, pins)) => {
+            // A damaged pin does not hide the versions.
+            let pins: Result<Vec<Pinned>, String> =
+                pins.map(|found| found.pins.iter().map(pinned).collect()).map_err(|error| Fault::from(error).message);
             let all: Vec<Version> = history.commits.into_iter().map(version).collect();
-            Html(page::versions(&visitor, &schema, &name, &all, is_own)).into_response()
+            Html(page::versions(&visitor, &schema, &name, &all, &pins, is_own)).into_response()
         }
         Err(error) => refused(&visitor, &error.into()),
     }
@@ -92,6 +110,11 @@ pub(super) async fn change(
 ) -> Response {
     if let Err(fault) = check(&visitor, &headers, &asked.csrf) {
         return refused(&visitor, &fault);
+    }
+    if asked.work == "pin"
+        && let Err(message) = asked.pin.parse::<PinName>()
+    {
+        return refused(&visitor, &Fault::new(ErrorClass::InvalidJob, "usage", message));
     }
     let Some((label, work)) = asked.work() else {
         let message = "the form is not one of this page: load the page of the table again";
@@ -132,6 +155,10 @@ async fn found(
     Ok((name, is_own))
 }
 
+fn pinned(pin: &PinnedVersion) -> Pinned {
+    Pinned { name: pin.name.to_string(), version: pin.version }
+}
+
 fn version(commit: Commit) -> Version {
     Version {
         number: commit.version,
@@ -163,6 +190,12 @@ mod tests {
         for (name, version) in [("restore", ""), ("restore", "-1"), ("undo", ""), ("drop", ""), ("", "")] {
             assert_eq!(work(asked(name, version, "")), None, "{name} {version}");
         }
+        let named = |name: &str, version: &str| Asked { pin: "Close".to_owned(), ..asked(name, version, "") };
+        let name: PinName = "close".parse().unwrap();
+        assert_eq!(work(named("pin", "3")), Some(Work::Pin { name, version: 3 }));
+        assert_eq!(work(named("unpin", "")), Some(Work::Unpin { name }));
+        assert_eq!((work(named("pin", "")), work(asked("pin", "3", ""))), (None, None));
+        assert!(named("unpin", "").fields().contains(&("pin", "Close".to_owned())));
         let fields = asked("restore", "3", "").fields();
         assert_eq!(fields.iter().map(|(name, _)| *name).collect::<Vec<_>>(), ["work", "version", "seen"]);
     }

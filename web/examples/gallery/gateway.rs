@@ -2,8 +2,8 @@
 
 use lake_proto::QueryState;
 use lake_web::pages::gateway::{
-    Column, Editor, Failure, Grid, Listed, Older, Outcome, Profile, Proposal, Statement, Table, TableColumn, Version,
-    Visitor, editor, older, proposal, queries, query, sign_in, table, tables, versions,
+    Column, Editor, Failure, Grid, Listed, Older, Outcome, Pinned, Profile, Proposal, Statement, Table, TableColumn,
+    Version, Visitor, editor, older, proposal, queries, query, sign_in, table, tables, versions,
 };
 
 use super::NOW_MS;
@@ -78,6 +78,7 @@ pub(crate) fn documents() -> Vec<(&'static str, String)> {
         rows,
     };
     let commits = [version(398, "app-20260302050003-0001", Some(2_310)), version(397, "", None)];
+    let pins = Ok(vec![Pinned { name: "close_2026".to_owned(), version: 1 }]);
     let asked = Proposal {
         label: "Go back",
         words: "would go back to version 397 of 2026-03-01T05:00:29Z".to_owned(),
@@ -89,7 +90,7 @@ pub(crate) fn documents() -> Vec<(&'static str, String)> {
         ("gateway-sql-failed.html", answered(Outcome::Failed(failure))),
         ("gateway-tables.html", tables(&visitor, &[listed])),
         ("gateway-table.html", table(&visitor, &one)),
-        ("gateway-versions.html", versions(&visitor, "gold", "sales", &commits, true)),
+        ("gateway-versions.html", versions(&visitor, "gold", "sales", &commits, &pins, true)),
         ("gateway-version.html", older(&visitor, &before)),
         ("gateway-proposal.html", proposal(&visitor, "gold", "sales", &asked)),
         ("gateway-queries.html", queries(&visitor, &all)),

@@ -13,7 +13,7 @@ pub use self::editor::{Editor, LIMITS, Outcome, editor};
 pub use self::older::{Older, older};
 pub use self::queries::{Statement, queries, query};
 pub use self::tables::{Listed, Profile, Table, TableColumn, table, tables};
-pub use self::versions::{Proposal, Version, done, proposal, versions};
+pub use self::versions::{Pinned, Proposal, Version, done, proposal, versions};
 use crate::pages::TOKEN_FIELD;
 use crate::pages::draw::cut;
 use crate::pages::frame::{document, navigation};

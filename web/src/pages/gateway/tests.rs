@@ -115,12 +115,17 @@ fn a_table_leads_to_its_rows_in_sql() {
 #[test]
 fn the_owner_of_a_table_is_asked_before_it_changes() {
     let version = |number, run: &str| Version { number, committed_ms: 1, run: run.to_owned(), ..Version::default() };
-    let page = versions(&visitor(), "gold", HOSTILE, &[version(3, ""), version(2, HOSTILE)], true);
+    let pins = Ok(vec![Pinned { name: "close".to_owned(), version: 1 }]);
+    let page = versions(&visitor(), "gold", HOSTILE, &[version(3, ""), version(2, HOSTILE)], &pins, true);
+    assert!(page.contains("aria-label=\"Drop pin close\"") && page.contains("Pin version"), "{page}");
+    let damaged = versions(&visitor(), "gold", "sales", &[], &Err(format!("damaged: {HOSTILE}")), true);
+    assert!(damaged.contains("damaged: ") && !damaged.contains("<img"), "{damaged}");
     assert!(!page.contains("<img") && !page.contains("name=\"sure\""), "{page}");
     assert!(page.contains("aria-label=\"Go back to version 2\"") && !page.contains("Go back to version 3"), "{page}");
     assert_eq!(page.matches("name=\"seen\" value=\"3\"").count(), 1, "{page}");
     assert_eq!(page.matches("name=\"run\"").count(), 1, "{page}");
-    let of_reader = versions(&visitor(), "gold", "sales", &[version(3, ""), version(2, "app-1")], false);
+    let of_reader = versions(&visitor(), "gold", "sales", &[version(3, ""), version(2, "app-1")], &pins, false);
+    assert!(of_reader.contains("href=\"/tables/gold/sales/version?version=1\""), "{of_reader}");
     assert!(of_reader.contains("href=\"/tables/gold/sales/version?version=2\""), "{of_reader}");
     assert!(!of_reader.contains("name=\"work\""), "{of_reader}");
 

@@ -21,6 +21,15 @@ pub struct Version {
     pub rows: Option<u64>,
 }
 
+/// A version that is kept under a name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Pinned {
+    /// The name.
+    pub name: String,
+    /// The version.
+    pub version: i64,
+}
+
 /// What is about to be done with a table.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Proposal {
@@ -34,8 +43,16 @@ pub struct Proposal {
     pub may_lose: bool,
 }
 
-/// The page of the last versions, the newest first. `is_own` says whether the visitor may change all of the table.
-pub fn versions(visitor: &Visitor, schema: &str, name: &str, all: &[Version], is_own: bool) -> String {
+/// The page of the last versions, the newest first, and of the pins, or why those are not known. `is_own` says whether the
+/// visitor may change all of the table.
+pub fn versions(
+    visitor: &Visitor,
+    schema: &str,
+    name: &str,
+    all: &[Version],
+    pins: &Result<Vec<Pinned>, String>,
+    is_own: bool,
+) -> String {
     let (title, action) = (format!("Versions of {schema}.{name}"), versions_place(schema, name));
     let seen = all.first().map(|newest| newest.number.to_string()).unwrap_or_default();
     let ask = |label: &str, about: &str, fields: &[(&'static str, &str)]| {
@@ -86,10 +103,48 @@ pub fn versions(visitor: &Visitor, schema: &str, name: &str, all: &[Version], is
         element("p", &[], &[link(&table_place(schema, name), "Current table")]),
         section("list", "Versions", count(all.len()), &[list]),
     ];
+    let mut kept = vec![match pins {
+        Ok(pins) => pin_list(schema, name, pins, is_own.then_some(visitor)),
+        Err(why) => element("p", &[("class", "empty")], &[text(why)]),
+    }];
+    kept.extend(is_own.then(|| pin_form(visitor, &action, &seen)));
+    body.push(section("pins", "Pins", "", &kept));
     if is_own {
         body.push(section("upkeep", "Upkeep", "", &[element("div", &[("class", "tools")], &upkeep), search]));
     }
     visitor.document(&title, route::TABLES, "off", &body)
+}
+
+/// The pins, each with a button for its `owner`.
+fn pin_list(schema: &str, name: &str, pins: &[Pinned], owner: Option<&Visitor>) -> Html {
+    let action = versions_place(schema, name);
+    let rows = pins.iter().map(|pin| {
+        let mut row = vec![
+            (Text("Pin"), text(&pin.name)),
+            (Text("Version"), link(&version_place(schema, name, pin.version), pin.version.to_string())),
+        ];
+        if let Some(owner) = owner {
+            let about = format!("Drop pin {}", pin.name);
+            let button = element("button", &[("aria-label", about.as_str())], &[text("Drop pin")]);
+            let parts = [owner.seal(), hidden("work", "unpin"), hidden("pin", &pin.name), button];
+            row.push((Text("Action"), element("form", &[("method", "post"), ("action", action.as_str())], &parts)));
+        }
+        row
+    });
+    table("Pins", rows.collect(), "No version is kept under a name.")
+}
+
+fn pin_form(visitor: &Visitor, action: &str, newest: &str) -> Html {
+    let version = [("type", "number"), ("name", "version"), ("min", "0"), ("required", ""), ("value", newest)];
+    let name = [("type", "text"), ("name", "pin"), ("required", ""), ("placeholder", "close_2026")];
+    let parts = [
+        visitor.seal(),
+        hidden("work", "pin"),
+        element("label", &[], &[text("Version "), void("input", &version)]),
+        element("label", &[], &[text("Name "), void("input", &name)]),
+        element("button", &[], &[text("Pin version")]),
+    ];
+    element("form", &[("method", "post"), ("action", action), ("class", "tools")], &parts)
 }
 
 /// The page that asks whether something is to be done.
