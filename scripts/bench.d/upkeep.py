@@ -65,13 +65,14 @@ def written_meanwhile(table: pathlib.Path, scratch: pathlib.Path) -> tuple[int, 
     return codes.count(0), len(codes) - codes.count(0)
 
 
-def many_files(arguments: argparse.Namespace, _scratch: pathlib.Path) -> Figures:
-    """A table of a million files by default, and one of 100,000 commits. Only their logs are there."""
+def many_files(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
+    """A table of a million files by default, and one of 100,000 commits. Only their logs are there. Then a VACUUM."""
     files, versions = arguments.rows // 10, arguments.rows // 100
     seconds, peaks = opened(made(arguments, "checkpoint", files), arguments.runs)
     log_seconds, log_peaks = opened(made(arguments, "commits", versions), arguments.runs)
     return {"what": f"a table of {files:,} files and one of {versions:,} commits are opened from their checkpoints, and their "
-                    "files are counted",
+                    f"files are counted; VACUUM goes through {files:,} files and removes half of them",
+            **vacuumed(made(arguments, "checkpoint", files), files, scratch),
             "lake_s": statistics.median(seconds), "lake_mb": max(peaks),
             "many_commits_s": statistics.median(log_seconds), "many_commits_mb": max(log_peaks),
             "runs": {"seconds": seconds, "mb": peaks, "many_commits_seconds": log_seconds, "many_commits_mb": log_peaks}}
@@ -79,17 +80,37 @@ def many_files(arguments: argparse.Namespace, _scratch: pathlib.Path) -> Figures
 
 def opened(table: pathlib.Path, runs: int) -> tuple[list[float], list[float]]:
     """The seconds and the most megabytes of each run."""
-    seconds, peaks = [], []
-    for _ in range(runs):
-        started = time.monotonic()
-        shown = subprocess.Popen([processes.BIN / "lake", "table", "show", table], stdout=subprocess.DEVNULL)
-        _, status, usage = os.wait4(shown.pid, 0)
-        shown.returncode = os.waitstatus_to_exitcode(status)
-        if shown.returncode:
-            sys.exit(f"lake table show {table}: exit code {shown.returncode}")
-        seconds.append(time.monotonic() - started)
-        peaks.append(usage.ru_maxrss / 1024)
-    return seconds, peaks
+    found = [measured("show", table) for _ in range(runs)]
+    return [seconds for seconds, _, _ in found], [peak for _, peak, _ in found]
+
+
+def vacuumed(log: pathlib.Path, files: int, scratch: pathlib.Path) -> Figures:
+    """The folder has so many empty files: every second one that the log names, and old ones that it does not name."""
+    table = shutil.copytree(log, scratch / "vacuum/table")
+    old = time.time() - 30 * 86_400
+    for number in range(files):
+        name = f"orphan-{number:08}.parquet" if number % 2 else f"part-{number:08}-c000.snappy.parquet"
+        file = os.open(table / name, os.O_CREAT | os.O_WRONLY, 0o644)
+        os.utime(file, (old, old))
+        os.close(file)
+    figures = {}
+    for name, flags in (("vacuum_dry_run", ["--dry-run"]), ("vacuum", [])):
+        figures[f"{name}_s"], figures[f"{name}_mb"], answer = measured("vacuum", table, "--output", "json", *flags)
+        if json.loads(answer)["files"] != files // 2:
+            sys.exit(f"lake table vacuum {table}: expected {files // 2} files, found {answer}")
+    return figures
+
+
+def measured(verb: str, table: pathlib.Path, *flags: str) -> tuple[float, float, str]:
+    """The seconds, the most megabytes and the answer of one `lake table`."""
+    started = time.monotonic()
+    with subprocess.Popen([processes.BIN / "lake", "table", verb, table, *flags], stdout=subprocess.PIPE, text=True) as command:
+        answer = command.stdout.read() if command.stdout else ""
+        _, status, usage = os.wait4(command.pid, 0)
+        command.returncode = os.waitstatus_to_exitcode(status)
+    if command.returncode:
+        sys.exit(f"lake table {verb} {table}: exit code {command.returncode}")
+    return time.monotonic() - started, usage.ru_maxrss / 1024, answer
 
 
 def commits(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
