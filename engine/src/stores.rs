@@ -7,6 +7,8 @@ mod answers;
 mod brokers;
 mod cluster;
 mod connector;
+#[cfg(test)]
+mod counted;
 mod credentials;
 mod granted;
 mod guard;

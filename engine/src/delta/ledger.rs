@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use deltalake_core::kernel::{Add, DeletionVectorDescriptor, StorageType};
-use futures::stream::BoxStream;
-use futures::{StreamExt, TryStreamExt};
+use futures::TryStreamExt;
 use object_store::ObjectMeta;
 use object_store::path::Path;
 use serde::Deserialize;
@@ -14,9 +13,10 @@ use url::Url;
 use super::after::History;
 use super::dv::relative_path;
 use super::files::LiveFile;
-use super::log::{Entry, beginning, entries, read};
+use super::log::beginning;
 use super::log_files::{Log, LogFile};
-use super::paths::{decoded, encoded, locate};
+use super::mentions::Transaction;
+use super::paths::{decoded, locate};
 pub(crate) use super::replay::Removed;
 use super::table::Snapshot;
 use crate::Result;
@@ -66,13 +66,6 @@ struct Line {
     remove: Option<IgnoredAny>,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Transaction {
-    app_id: String,
-    version: i64,
-}
-
 /// The commit `version` of the table; `None` when the log has no entry of it any more.
 ///
 /// # Errors
@@ -101,44 +94,6 @@ fn described(version: i64, head: &[u8], written_at_ms: i64, is_whole: bool) -> D
     }
     found.files = is_whole.then_some((added, removed));
     found
-}
-
-/// What a commit names.
-#[derive(Debug, Default)]
-pub(crate) struct Names {
-    pub(crate) added: Vec<LiveFile>,
-    pub(crate) removed: Vec<Removed>,
-    pub(crate) transactions: Vec<(String, i64)>,
-}
-
-/// What the commits from `first` to `last` name, in their order; `None` for one that the log has no entry of.
-pub(crate) fn names(table: &Snapshot, first: i64, last: i64) -> BoxStream<'static, Result<(i64, Option<Names>)>> {
-    let names = |(version, entry): (i64, Option<Entry>)| Ok((version, entry.map(Names::of).transpose()?));
-    entries(table, first..=last).map(move |found| found.and_then(names)).boxed()
-}
-
-/// What the commit `version` names; `None` when there is no entry of it.
-///
-/// # Errors
-/// The store's class; `internal` for a damaged entry.
-pub(crate) async fn named(table: &Snapshot, version: i64) -> Result<Option<Names>> {
-    let root = table.stores().rooted(table.location())?;
-    read(root.as_ref(), version).await?.map(Names::of).transpose()
-}
-
-impl Names {
-    fn of(entry: Entry) -> Result<Self> {
-        let removed = entry.removes.into_iter().map(|file| Removed {
-            path: encoded(&file.path),
-            deletion_vector: file.deletion_vector,
-            removed_at_ms: file.deletion_timestamp,
-        });
-        Ok(Self {
-            added: entry.adds.iter().map(LiveFile::of_add).collect::<Result<_>>()?,
-            removed: removed.collect(),
-            transactions: entry.txns.into_iter().map(|txn| (txn.app_id, txn.version)).collect(),
-        })
-    }
 }
 
 /// Where the objects of a data file are: itself, and the one with its deletion vector, if that is in one. Each is a URL whose

@@ -202,7 +202,7 @@ fn metrics(written: &Value) -> BTreeMap<String, u64> {
 }
 
 /// `number` is the line's, and the only one: the parser counts lines of its own.
-fn damaged(number: u32, error: &serde_json::Error) -> EngineError {
+pub(super) fn damaged(number: u32, error: &serde_json::Error) -> EngineError {
     let said = error.to_string();
     let said = said.rsplit_once(" at line ").map_or(said.as_str(), |(said, _)| said);
     let column = match error.column() {

@@ -18,7 +18,8 @@
 //!
 //! `ledger` has what commits say of themselves, for people and for those who keep tables in order; `log_files` what the files
 //! of a log are good for, and `expire` removes those that are good for nothing. `clustered` says which columns files may be
-//! clustered by. `pins` has the versions that are kept under a name.
+//! clustered by. `pins` has the versions that are kept under a name. `mentions` reads an entry line by line, and
+//! `readable` finds by entries how far back a table can be read.
 
 mod after;
 mod back;
@@ -44,6 +45,7 @@ pub(crate) mod keyed;
 pub(crate) mod ledger;
 mod log;
 pub(crate) mod log_files;
+pub(crate) mod mentions;
 mod metadata;
 pub(crate) mod newest;
 mod news;
@@ -53,6 +55,7 @@ pub(crate) mod pins;
 mod position;
 pub mod protocol;
 mod read_versions;
+mod readable;
 mod rename;
 pub mod replace;
 mod replay;
@@ -84,6 +87,7 @@ pub use files::LiveFile;
 pub(crate) use metadata::Shape;
 pub(crate) use news::news;
 pub(crate) use read_versions::{reads_metric, reads_of};
+pub(crate) use readable::readable_since;
 pub use replace::{Replacement, split_replace};
 pub(crate) use scan::{ChangesProvider, with_changes};
 pub use scan::{DeltaFilesScanExec, DeltaTableProvider};
@@ -93,7 +97,7 @@ pub(crate) use table::OVERTAKEN;
 pub use table::{DeltaTable, NewTable, Snapshot};
 pub use types::table_schema;
 pub(crate) use types::without_null;
-pub(crate) use versions::{Wanted, as_it_was, readable_since, version_of};
+pub(crate) use versions::{Wanted, as_it_was, opens_since, version_of};
 pub(crate) use write::{CHANGE_TYPE, CHANGES, QuarantineSpec, as_in_table, columns_of_rows, quarantine_columns};
 pub use write::{
     Check, CheckKind, DeltaWriteExec, ExpectationCount, Samples, WriteSpec, Written, is_actions, plan_gathered_write,

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::back::difference;
 use super::ledger::objects;
+use super::readable::WINDOW;
 use super::table::Snapshot;
 use super::versions::{NO_FILES, NO_VERSION, gone, opened};
 use crate::stores::if_there;
@@ -108,13 +109,13 @@ pub(crate) async fn open(table: &Snapshot, version: i64) -> Result<Option<Snapsh
     }
 }
 
-/// Notes that versions before `end` have lost files, if a pinned one among them has kept its own. A look at some versions
-/// cannot find such a gap.
+/// Notes that versions before `end` have lost files, if a pinned one among them has kept its own, or the table has many. A look
+/// at some versions may miss such a gap.
 ///
 /// # Errors
 /// As [`all`].
 pub(crate) async fn note_gap(table: &Snapshot, end: i64) -> Result<()> {
-    if all(table).await?.iter().any(|(_, version)| *version < end) {
+    if table.version() > WINDOW || all(table).await?.iter().any(|(_, version)| *version < end) {
         let root = table.stores().rooted(table.location())?;
         root.put(&beside_pins(table, GAP), end.to_string().into_bytes().into()).await?;
     }

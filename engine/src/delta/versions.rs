@@ -15,10 +15,11 @@ use url::Url;
 
 use super::after::history;
 use super::files::{FileKey, LiveFile};
-use super::ledger::{describe, log_of, objects};
+use super::ledger::{log_of, objects};
 use super::log_files::Log;
 use super::pins;
 use super::protocol::is_true;
+use super::readable::readable_since;
 use super::table::Snapshot;
 use crate::stores::{Stores, if_there};
 use crate::zone::Zone;
@@ -110,19 +111,14 @@ async fn check_files(table: &Snapshot, now: &HashSet<FileKey>, was: &Snapshot) -
     Ok(())
 }
 
-/// The version from which on all can be read: the log has them, and their data files are there.
+/// As [`readable_since`], and made sure by opening some of the versions, for those who are about to open several anyway.
 ///
 /// # Errors
 /// The store's class.
-pub(crate) async fn readable_since(table: &Snapshot) -> Result<i64> {
-    let (logged, mut readable) = (oldest(table, &log_of(table).await?), table.version());
-    let mut first = logged.max(Box::pin(pins::gap_end(table)).await?).min(readable);
+pub(crate) async fn opens_since(table: &Snapshot) -> Result<i64> {
+    let (mut first, mut readable) = (Box::pin(readable_since(table)).await?, table.version());
     if first == readable {
         return Ok(readable);
-    }
-    // A table that was made empty and filled once has lost no file. It may have a million of them.
-    if (first, readable) == (0, 1) && describe(table, 0).await?.is_some_and(|made| made.files == Some((0, 0))) {
-        return Ok(first);
     }
     let now = live_keys(table).await?;
     // It begins at the newest versions: a table that was restored may have the files of a very old one.
@@ -204,7 +200,7 @@ pub(super) async fn gone(table: &Snapshot, objects: Vec<(Url, Path)>, most: usiz
 }
 
 /// The oldest version that can be read; all later ones can be, too.
-fn oldest(table: &Snapshot, log: &Log) -> i64 {
+pub(super) fn oldest(table: &Snapshot, log: &Log) -> i64 {
     log.oldest().unwrap_or(table.version()).min(table.version())
 }
 

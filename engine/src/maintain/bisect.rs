@@ -27,7 +27,7 @@ use super::figures::{known, time};
 use super::{Commit, Limits, Warehouse};
 use crate::delta::ledger::describe;
 use crate::delta::replace::gives_other_answers;
-use crate::delta::{DeltaTableProvider, Snapshot, Wanted, as_it_was, readable_since, version_of};
+use crate::delta::{DeltaTableProvider, Snapshot, Wanted, as_it_was, opens_since, version_of};
 use crate::missing_columns::missing;
 use crate::session::{local_config, spark_at};
 use crate::sql_type::sql_type;
@@ -99,7 +99,7 @@ async fn search(table: &Snapshot, wanted: &BisectOptions) -> Result<Bisected> {
     };
     let from = match wanted.from {
         Some(from) => version_of(table, Wanted::of(from, None)?).await?,
-        None => Box::pin(readable_since(table)).await?.min(to),
+        None => Box::pin(opens_since(table)).await?.min(to),
     };
     if from > to {
         let message = format!("the search goes from version {from} to {to}: expected a later one at its end");

@@ -1,5 +1,7 @@
 //! Whatever is done to a table, and in whichever order, it has the rows that a plain list has after the same steps.
 
+mod long_log;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

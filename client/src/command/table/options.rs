@@ -216,7 +216,7 @@ pub enum Verb {
         #[arg(value_name = "TABLE")]
         table: String,
         /// Keep every version readable that the table has had within this time, such as 7d or 12h. Default: what
-        /// delta.deletedFileRetentionDuration of the table says, a week without it.
+        /// delta.deletedFileRetentionDuration of the table says: a week without it, and a day at least.
         #[arg(long, value_name = "TIME", value_parser = quantity::parse_duration)]
         retain: Option<Duration>,
         /// Show what would go, and remove nothing.

@@ -88,7 +88,7 @@ impl Seen {
         let written = written_since(&self.table, version, usize::MAX).await?;
         let is_lost = |commit: &&Commit| {
             let has_rows = commit.undone().is_none() && !self.void.contains(&commit.version);
-            has_rows && !commit.is_of(run) && written.contains(&commit.version)
+            has_rows && !commit.is_of(run) && written.binary_search(&commit.version).is_ok()
         };
         Ok(self.commits.iter().rev().filter(is_lost).map(|commit| commit.later(&self.name)).collect())
     }

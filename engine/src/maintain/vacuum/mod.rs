@@ -20,7 +20,7 @@ use object_store::{ObjectMeta, ObjectStore};
 use serde::Serialize;
 
 use self::needed::{Needed, Others};
-use self::objects::{Ages, Object, object};
+use self::objects::{Ages, Object, YOUNG_MS, object};
 use super::Warehouse;
 use crate::delta::ledger::log_of;
 use crate::delta::log_files::Log;
@@ -38,7 +38,8 @@ const REPORT_EVERY: u64 = 100_000;
 /// How a table is cleaned up.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct VacuumOptions {
-    /// Versions that the table has had within this time stay readable; `None` = as long as the table says, a week by default.
+    /// Versions that the table has had within this time stay readable; `None` = as long as the table says, a week by default
+    /// and a day at least.
     pub retain: Option<Duration>,
     /// Nothing is removed.
     pub dry_run: bool,
@@ -90,6 +91,8 @@ async fn clean(table: &Snapshot, others: &Others, options: VacuumOptions) -> Res
         );
         EngineError::invalid("delta-property", message)
     })?;
+    // A job that runs may read a version of this time, whatever the table says.
+    let safe = safe.max(Duration::from_millis(YOUNG_MS.unsigned_abs()));
     let retention = options.retain.unwrap_or(safe);
     let now_ms = Utc::now().timestamp_millis();
     let ages = |retention: Duration| Ages::new(now_ms, i64::try_from(retention.as_millis()).unwrap_or(i64::MAX));
@@ -123,7 +126,7 @@ async fn sweep(table: &Snapshot, log: &Log, others: &Others, ages: Ages, options
 /// `kept` is what goes after the retention of the table, `left` what would go now.
 fn would_lose(table: &Snapshot, kept: &Vacuumed, left: &Vacuumed, safe: Duration) -> EngineError {
     let versions = match left.readable_since - kept.readable_since {
-        ..=0 => "running jobs could lose files that they have read or written".to_owned(),
+        ..=0 => "more would be removed than that allows".to_owned(),
         1 => format!("version {} could not be read or restored any more", kept.readable_since),
         _ => {
             let last = left.readable_since - 1;
@@ -131,8 +134,9 @@ fn would_lose(table: &Snapshot, kept: &Vacuumed, left: &Vacuumed, safe: Duration
         }
     };
     let message = format!(
-        "table '{}' keeps what its versions of the last {} need: {versions}, because {} with {} would go; leave --retain out, \
-         which is RETAIN in SQL, or run lake table vacuum with --allow-loss",
+        "table '{}' keeps what its versions of the last {} need: {versions}, because {} with {} would go, and running jobs \
+         that have read or written them would fail; leave --retain out, which is RETAIN in SQL, or run lake table vacuum with \
+         --allow-loss",
         table.location(),
         period(safe),
         counted(left.files - kept.files, "file"),

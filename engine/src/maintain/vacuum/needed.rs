@@ -14,8 +14,9 @@ use object_store::path::Path;
 use url::Url;
 
 use super::objects::{Ages, Object, YOUNG_MS};
-use crate::delta::ledger::{self, Names, Removed, objects};
+use crate::delta::ledger::{Removed, objects};
 use crate::delta::log_files::Log;
+use crate::delta::mentions::{self, Mention};
 use crate::delta::pending::Replaces;
 use crate::delta::{Back, DeltaTable, LiveFile, Snapshot, pins, state, written_since};
 use crate::maintain::Warehouse;
@@ -23,6 +24,8 @@ use crate::{EngineError, Result};
 
 /// Documents that are read at once.
 const DOCUMENTS_AT_ONCE: usize = 16;
+/// Entries of the log that are read at once.
+const ENTRIES_AT_ONCE: usize = 16;
 /// Tables that are asked at once.
 const TABLES_AT_ONCE: usize = 16;
 
@@ -45,6 +48,33 @@ fn hash(path: &Path) -> u64 {
     let (text, mut hasher): (&str, _) = (path.as_ref(), DefaultHasher::new());
     text.hash(&mut hasher);
     hasher.finish()
+}
+
+/// What a commit names.
+#[derive(Debug, Default)]
+struct Names {
+    added: Objects,
+    removed: Objects,
+    transactions: Vec<(String, i64)>,
+}
+
+impl Names {
+    /// `None` when the log has no entry of this version.
+    async fn of(table: &Snapshot, version: i64) -> Result<Option<Self>> {
+        let (mut names, location) = (Self::default(), table.location());
+        let take = |mention: Mention| {
+            if let Some(file) = mention.add {
+                names.added.add(location, &file.path, file.deletion_vector.as_ref())?;
+            }
+            if let Some(file) = mention.remove {
+                names.removed.add(location, &file.path, file.deletion_vector.as_ref())?;
+            }
+            names.transactions.extend(mention.txn.map(|txn| (txn.app_id, txn.version)));
+            Ok(())
+        };
+        let is_there = Box::pin(mentions::each(table, version, take)).await?;
+        Ok(is_there.then_some(names))
+    }
 }
 
 /// What others in the warehouse still need of a table.
@@ -155,12 +185,14 @@ impl Needed {
             // Its files were written before.
             needed.feed_since_ms = committed_ms.saturating_sub(YOUNG_MS);
         }
-        let mut commits = ledger::names(table, next, table.version());
+        let look = |version: i64| {
+            let table = table.clone();
+            async move { Ok::<_, EngineError>((version, Names::of(&table, version).await?)) }
+        };
+        let mut commits = stream::iter(next..=table.version()).map(look).buffered(ENTRIES_AT_ONCE);
         while let Some((version, commit)) = commits.try_next().await? {
             let Some(Names { removed, transactions, .. }) = commit else { continue };
-            for file in removed {
-                needed.objects.add(location, &file.path, file.deletion_vector.as_ref())?;
-            }
+            needed.objects.0.extend(removed.0);
             if version > since {
                 add_documents(&mut documents, transactions);
             }
@@ -228,10 +260,8 @@ impl Needed {
     /// # Errors
     /// As [`Self::of`].
     pub(super) async fn catch_up(&mut self, table: &Snapshot) -> Result<()> {
-        while let Some(names) = ledger::named(table, self.seen + 1).await? {
-            for file in &names.added {
-                self.objects.add(table.location(), &file.path, file.deletion_vector.as_ref())?;
-            }
+        while let Some(names) = Names::of(table, self.seen + 1).await? {
+            self.objects.0.extend(names.added.0);
             let mut documents = BTreeSet::new();
             add_documents(&mut documents, names.transactions);
             Box::pin(self.add_memory(table, documents)).await?;

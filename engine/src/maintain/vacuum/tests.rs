@@ -9,7 +9,7 @@ use super::*;
 use crate::delta::change::COMPACTION;
 use crate::delta::pending::{Pending, Replaces};
 use crate::delta::tests::{Lake, lake, request};
-use crate::delta::{Back, Change, CommitRequest, Memory, Removes, checkpoint_if_due, commit};
+use crate::delta::{Back, Change, CommitRequest, Memory, NewTable, Removes, checkpoint_if_due, commit};
 
 const COLUMNS: [(&str, DataType); 1] = [("n", DataType::Int64)];
 const ROWS: &str = "SELECT value AS n FROM generate_series(1, 10)";
@@ -56,6 +56,26 @@ async fn versions_that_the_table_keeps_are_lost_only_on_request() {
     // Nothing more is lost now, so that a short retention is as good as a long one.
     let again = vacuum(&warehouse, "t", VacuumOptions { allow_loss: false, ..NOW }).await.unwrap();
     assert_eq!(again.files, 0);
+}
+
+#[tokio::test]
+async fn what_a_running_job_reads_stays_though_the_table_keeps_nothing() {
+    let lake = lake(1);
+    let new = NewTable {
+        name: "t".to_owned(),
+        schema: lake.create("model", &COLUMNS, &[]).await.schema().clone(),
+        partition_by: Vec::new(),
+        properties: [("delta.deletedFileRetentionDuration".to_owned(), "interval 0 hours".to_owned())].into(),
+    };
+    DeltaTable::create(&lake.stores, &lake.location("t"), &new).await.unwrap();
+    let read = lake.append("t", 1, ROWS).await;
+    aged(lake.path("t").join(&read.live_files().await.unwrap()[0].path), 30);
+    lake.put("t", Change::overwrite(), 2, "SELECT CAST(1 AS BIGINT) AS n").await;
+    let warehouse = warehouse(&lake);
+    assert_eq!(vacuum(&warehouse, "t", VacuumOptions::default()).await.unwrap().files, 0);
+    let refused = vacuum(&warehouse, "t", VacuumOptions { allow_loss: false, ..NOW }).await.unwrap_err();
+    assert!(refused.code == "retention" && refused.message.contains("running jobs"), "{refused}");
+    assert_eq!(lake.query(&read, "SELECT sum(n) FROM t").await, ["55"]);
 }
 
 #[tokio::test]
