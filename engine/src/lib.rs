@@ -15,6 +15,7 @@
 //! counted), [`flow`] (rows, bytes and time of nodes that read and write stores), [`sql_type`] (types in messages), [`maintain`]
 //! (keeping tables in order), `curve` (which rows are near each other in several columns), [`origins`] (from which input a
 //! node of a plan has its columns), [`python`] (functions of PySpark programs), [`batches`] (rows in other types, and as bytes).
+//! [`spilling_joins`] go on when memory is too small.
 //! Never here: HTTP, raft.
 
 // The future of a step holds those of all kinds of sources, and the compiler follows each to see that it is `Send`.
@@ -59,6 +60,7 @@ mod short_times;
 pub mod source;
 mod spark;
 mod spark_sql;
+pub mod spilling_joins;
 pub mod sql_type;
 pub mod stores;
 pub mod switches;

@@ -11,12 +11,13 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionContext;
 
 use crate::session::is_for_cluster;
+use crate::spilling_joins::can_spill;
 use crate::{EngineError, Result};
 
-/// A hash join's build side cannot spill; above this estimate per partition a join sorts and merges instead.
+/// Above this estimate per partition, a hash join that cannot spill sorts and merges instead.
 const MAX_BUILD_BYTES: usize = 1 << 30;
 
-/// The physical plan: hash joins, unless a build side is expected not to fit a task's memory.
+/// The physical plan: hash joins, unless a build side that cannot spill is expected not to fit a task's memory.
 ///
 /// # Errors
 /// `invalid-job` when the query does not plan.
@@ -78,7 +79,7 @@ pub fn estimated_scan_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
 fn has_large_build_side(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
     let mut found = false;
     plan.apply(|node| {
-        if let Some(join) = node.downcast_ref::<HashJoinExec>() {
+        if let Some(join) = node.downcast_ref::<HashJoinExec>().filter(|join| !can_spill(join)) {
             let build = join.left();
             let partitions = match join.partition_mode() {
                 PartitionMode::Partitioned => build.output_partitioning().partition_count().max(1),

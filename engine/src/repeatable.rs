@@ -16,7 +16,6 @@ use std::sync::Arc;
 use ballista_core::execution_plans::{
     ShuffleReaderExec, ShuffleWriterExec, SortShuffleWriterExec, UnresolvedShuffleExec,
 };
-use datafusion::common::JoinType;
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::logical_expr::{WindowFrame, WindowFrameUnits};
@@ -47,7 +46,7 @@ use crate::delta::DeltaFilesScanExec;
 use crate::source::files::FilesScanExec;
 use crate::source::postgres::PostgresScanExec;
 use crate::volatile::{calls_volatile, window_aggregate, window_function, windows};
-use crate::whole_batches;
+use crate::{spilling_joins, whole_batches};
 
 /// Aggregates whose result does not depend on the order of their input.
 const ANY_ORDER: [&str; 20] = [
@@ -127,7 +126,7 @@ fn order(node: &Arc<dyn ExecutionPlan>) -> Option<Order> {
         let by_value = matches!(repartition.partitioning(), Partitioning::Hash(..) | Partitioning::Range(_));
         return (by_value || input == Order::Same).then_some(Order::Any);
     }
-    if node.downcast_ref::<HashJoinExec>().is_some_and(|join| *join.join_type() == JoinType::RightSemi) {
+    if node.downcast_ref::<HashJoinExec>().is_some_and(spilling_joins::keeps_order) {
         // Rows of the right side in their order; what the left side has in whatever order decides which.
         return limited(node, inputs.last().copied()?);
     }

@@ -22,7 +22,7 @@ use super::session::Session;
 use super::view::Planned;
 use super::{Answer, Prepared, parts};
 use crate::planning::{self, physical_plan};
-use crate::{EngineError, Result};
+use crate::{EngineError, Result, spilling_joins};
 
 impl Session {
     pub(super) async fn rows(&self, prepared: &Prepared, planned: &Planned, watch: &Watch) -> Result<Answer> {
@@ -59,7 +59,7 @@ impl Session {
         }
         let rows = match rows {
             Some(rows) => rows,
-            None => execute_stream(plan, self.task_context(context))?,
+            None => execute_stream(spilling_joins::put(plan)?, self.task_context(context))?,
         };
         let rows = match (answers, question) {
             (Some(answers), Some(question)) => answers.watch(question, rows),

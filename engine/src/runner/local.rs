@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 
 use super::{Query, QueryRunner};
 use crate::session::local_config;
-use crate::{EngineError, Result};
+use crate::{EngineError, Result, spilling_joins};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -50,13 +50,14 @@ impl QueryRunner for LocalRunner {
     }
 
     async fn run(&self, query: Query, progress: watch::Sender<Vec<StageProgress>>) -> Result<Vec<RecordBatch>> {
-        let partitions = query.plan.output_partitioning().partition_count();
         let context = self.context(&query);
+        let plan = spilling_joins::put(query.plan)?;
+        let partitions = plan.output_partitioning().partition_count();
         let done = Arc::new(AtomicU32::new(0));
         // Dropping the set aborts its tasks: that is how a dropped query ends.
         let mut tasks = JoinSet::new();
         for partition in 0..partitions {
-            let (plan, context, done) = (query.plan.clone(), context.clone(), done.clone());
+            let (plan, context, done) = (plan.clone(), context.clone(), done.clone());
             tasks.spawn(async move {
                 let batches: Vec<RecordBatch> = plan.execute(partition, context)?.try_collect().await?;
                 done.fetch_add(1, Ordering::Relaxed);
@@ -78,20 +79,20 @@ impl QueryRunner for LocalRunner {
                     Some(Err(error)) => break Err(EngineError::internal(format!("a task panicked: {error}"))),
                 },
                 _ = tick.tick() => {
-                    progress.send_replace(vec![stage(&query.plan, partitions, done.load(Ordering::Relaxed))]);
+                    progress.send_replace(vec![stage(&plan, partitions, done.load(Ordering::Relaxed))]);
                 }
             }
         };
         // What the others hold is given back before the failure is reported.
         tasks.shutdown().await;
         ended?;
-        progress.send_replace(vec![stage(&query.plan, partitions, done.load(Ordering::Relaxed))]);
+        progress.send_replace(vec![stage(&plan, partitions, done.load(Ordering::Relaxed))]);
         Ok(outputs.into_iter().flatten().collect())
     }
 
     async fn stream(&self, query: Query) -> Result<SendableRecordBatchStream> {
         let context = self.context(&query);
-        Ok(execute_stream(query.plan, context)?)
+        Ok(execute_stream(spilling_joins::put(query.plan)?, context)?)
     }
 }
 

@@ -1,0 +1,158 @@
+//! One partition of a join while it runs: in memory, or bucket by bucket. Edge.
+
+use std::sync::Arc;
+
+use arrow::array::RecordBatch;
+use datafusion::common::utils::memory::RecordBatchMemoryCounter;
+use datafusion::error::Result;
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryReservation};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::PhysicalExprRef;
+use datafusion::physical_expr::expressions::DynamicFilterPhysicalExpr;
+use datafusion::physical_plan::joins::HashJoinExec;
+use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricBuilder, SpillMetrics, Time};
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, SpillManager};
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt, future};
+
+use super::buckets::{Bucket, Division};
+use super::side::Side;
+
+/// What the table of keys takes for a row.
+const ROW_BYTES: usize = 32;
+/// So much is granted also when others have all memory. They give it up when they next ask for more.
+const LEAST_BYTES: usize = 4 << 20;
+/// Rows that are still too many after so many divisions have one key, or a few.
+const DEEPEST: u64 = 3;
+
+type Batches = BoxStream<'static, Result<RecordBatch>>;
+
+/// What all buckets of a partition have in common.
+#[derive(Clone)]
+pub(super) struct Joining {
+    join: Arc<HashJoinExec>,
+    context: Arc<TaskContext>,
+    metrics: ExecutionPlanMetricsSet,
+    spilled: SpillMetrics,
+    /// As DataFusion's own: with the time that the left input computes.
+    build_time: Time,
+    depth: u64,
+}
+
+impl Joining {
+    pub(super) fn new(
+        join: Arc<HashJoinExec>,
+        partition: usize,
+        context: Arc<TaskContext>,
+        metrics: ExecutionPlanMetricsSet,
+    ) -> Self {
+        let spilled = SpillMetrics::new(&metrics, partition);
+        let build_time = MetricBuilder::new(&metrics).subset_time("build_time", partition);
+        Self { join, context, metrics, spilled, build_time, depth: 0 }
+    }
+
+    /// The joined rows. Nothing is read before they are asked for.
+    pub(super) fn rows(
+        self,
+        left: SendableRecordBatchStream,
+        right: SendableRecordBatchStream,
+    ) -> SendableRecordBatchStream {
+        let columns = self.join.schema();
+        Box::pin(RecordBatchStreamAdapter::new(columns, stream::once(Box::pin(self.open(left, right))).try_flatten()))
+    }
+
+    async fn open(self, mut left: SendableRecordBatchStream, right: SendableRecordBatchStream) -> Result<Batches> {
+        let memory = MemoryConsumer::new("HashJoinInput").register(self.context.memory_pool());
+        let (mut batches, mut counter, columns) = (Vec::new(), RecordBatchMemoryCounter::new(), left.schema());
+        while let Some(batch) = self.next(&mut left).await? {
+            let bytes = counter.count_batch(&batch) + batch.num_rows() * ROW_BYTES;
+            batches.push(Ok(batch));
+            if !self.reserve(&memory, bytes)? {
+                let left = holding(stream::iter(batches).boxed(), memory).chain(left);
+                return self.divided(Box::pin(RecordBatchStreamAdapter::new(columns, left)), right).await;
+            }
+        }
+        let left = Box::pin(RecordBatchStreamAdapter::new(columns, stream::iter(batches)));
+        Ok(holding(self.in_memory(left, right)?.boxed(), memory))
+    }
+
+    async fn next(&self, left: &mut SendableRecordBatchStream) -> Result<Option<RecordBatch>> {
+        let timed = future::poll_fn(|context| {
+            let _timer = self.build_time.timer();
+            left.poll_next_unpin(context)
+        });
+        timed.await.transpose()
+    }
+
+    /// Whether the join may keep so much more. It takes no more than it leaves: its rows are copied once, and the operators
+    /// around it need memory, too.
+    ///
+    /// # Errors
+    /// When dividing helps no more, and all memory is too little.
+    fn reserve(&self, memory: &MemoryReservation, bytes: usize) -> Result<bool> {
+        let (pool, wanted) = (self.context.memory_pool(), memory.size() + bytes);
+        if wanted <= LEAST_BYTES {
+            memory.grow(bytes);
+            return Ok(true);
+        }
+        if self.depth == DEEPEST {
+            return memory.try_grow(bytes).map(|()| true);
+        }
+        let leaves_enough = match pool.memory_limit() {
+            MemoryLimit::Finite(limit) => wanted <= limit.saturating_sub(pool.reserved() + bytes),
+            MemoryLimit::Infinite | MemoryLimit::Unknown => true,
+        };
+        Ok(leaves_enough && memory.try_grow(bytes).is_ok())
+    }
+
+    fn in_memory(
+        &self,
+        left: SendableRecordBatchStream,
+        right: SendableRecordBatchStream,
+    ) -> Result<SendableRecordBatchStream> {
+        let sides = vec![Side::of(self.join.left(), left), Side::of(self.join.right(), right)];
+        let mut join = self.join.builder().reset_state().recompute_properties().with_new_children(sides)?.build()?;
+        if let Some(filter) = self.filter() {
+            join = join.with_dynamic_filter_expr(filter)?;
+        }
+        // Without a limit, because its memory is reserved already.
+        let context = TaskContext::default().with_session_config(self.context.session_config().clone());
+        let rows = join.execute(0, Arc::new(context))?;
+        for metric in join.metrics().unwrap_or_default().iter() {
+            self.metrics.register(Arc::clone(metric));
+        }
+        Ok(rows)
+    }
+
+    /// What the join fills in for the scans below it. Only one that has all keys may do that.
+    fn filter(&self) -> Option<Arc<DynamicFilterPhysicalExpr>> {
+        let has_all_keys = self.depth == 0 && self.join.right().output_partitioning().partition_count() == 1;
+        let filter = self.join.dynamic_expressions_produced().pop().filter(|_| has_all_keys)?;
+        Arc::downcast(filter).ok()
+    }
+
+    async fn divided(self, left: SendableRecordBatchStream, right: SendableRecordBatchStream) -> Result<Batches> {
+        let (left_keys, right_keys) = self.join.on().iter().cloned().unzip();
+        let left = self.write(left, left_keys).await?;
+        let right = self.write(right, right_keys).await?;
+        let deeper = Self { depth: self.depth + 1, ..self };
+        let pairs = left.into_iter().zip(right);
+        let joined = pairs.map(move |(left, right)| -> Result<SendableRecordBatchStream> {
+            Ok(deeper.clone().rows(left.rows()?, right.rows()?))
+        });
+        Ok(stream::iter(joined).try_flatten().boxed())
+    }
+
+    async fn write(&self, rows: SendableRecordBatchStream, keys: Vec<PhysicalExprRef>) -> Result<Vec<Bucket>> {
+        let files = SpillManager::new(self.context.runtime_env(), self.spilled.clone(), rows.schema());
+        let files = files.with_compression_type(self.context.session_config().spill_compression());
+        Division { keys, nulls: self.join.null_equality(), depth: self.depth }.write(rows, files).await
+    }
+}
+
+/// The rows; the memory is given back behind the last one.
+fn holding(rows: Batches, memory: MemoryReservation) -> Batches {
+    let end = stream::once(async move { drop(memory) }).filter_map(|()| future::ready(None));
+    rows.chain(end).boxed()
+}

@@ -1,0 +1,70 @@
+//! A stream that is already open, as an input of a join. Pure.
+
+use std::fmt;
+use std::sync::Arc;
+
+use datafusion::common::internal_datafusion_err;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::error::Result;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr};
+use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties};
+use parking_lot::Mutex;
+
+/// One partition, which can be read once.
+pub(super) struct Side {
+    /// Where the rows are from. A join only fills its filter in when it finds a scan below it that has this filter.
+    origin: Arc<dyn ExecutionPlan>,
+    rows: Mutex<Option<SendableRecordBatchStream>>,
+    properties: Arc<PlanProperties>,
+}
+
+impl Side {
+    pub(super) fn of(origin: &Arc<dyn ExecutionPlan>, rows: SendableRecordBatchStream) -> Arc<dyn ExecutionPlan> {
+        let (columns, one) = (EquivalenceProperties::new(origin.schema()), Partitioning::UnknownPartitioning(1));
+        let properties = Arc::new(PlanProperties::new(columns, one, EmissionType::Incremental, Boundedness::Bounded));
+        Arc::new(Self { origin: Arc::clone(origin), rows: Mutex::new(Some(rows)), properties })
+    }
+}
+
+impl fmt::Debug for Side {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl DisplayAs for Side {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl ExecutionPlan for Side {
+    fn name(&self) -> &'static str {
+        "JoinSideExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        &self.properties
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        vec![&self.origin]
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn with_new_children(self: Arc<Self>, _: Vec<Arc<dyn ExecutionPlan>>) -> Result<Arc<dyn ExecutionPlan>> {
+        Err(internal_datafusion_err!("the side of a join is already being read"))
+    }
+
+    fn execute(&self, _: usize, _: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
+        self.rows.lock().take().ok_or_else(|| internal_datafusion_err!("the side of a join is read twice"))
+    }
+}

@@ -1,0 +1,95 @@
+use std::path::Path;
+
+use arrow::util::pretty::pretty_format_batches;
+use datafusion::physical_plan::{collect, displayable};
+use datafusion::prelude::SessionContext;
+
+use super::*;
+use crate::stores::Stores;
+use crate::{EngineError, session};
+
+const LITTLE: usize = 16 << 20;
+const MUCH: usize = 4 << 30;
+/// 20 MB each. Half of the keys have a match, some have two, and a tenth are NULL.
+const SIDES: &str = "WITH \
+    a AS (SELECT nullif(value % 30000, value % 30000 / 10 * 10) AS k, repeat('a', 500) || value AS t FROM range(40000)), \
+    b AS (SELECT nullif(value, value / 10 * 10) AS k, repeat('b', 500) || value AS t FROM range(15000, 55000))";
+
+fn session_of(partitions: usize, memory: usize, directory: &Path) -> SessionContext {
+    let config = session::local_config(partitions)
+        .with_batch_size(512)
+        .set_usize("datafusion.optimizer.hash_join_single_partition_threshold", 0)
+        .set_usize("datafusion.optimizer.hash_join_single_partition_threshold_rows", 0);
+    session::session(config, session::runtime(memory, directory).unwrap(), Arc::new(Stores::default()))
+}
+
+async fn planned(session: &SessionContext, sql: &str) -> Arc<dyn ExecutionPlan> {
+    session.sql(sql).await.unwrap().create_physical_plan().await.unwrap()
+}
+
+async fn answer(session: &SessionContext, plan: &Arc<dyn ExecutionPlan>) -> Result<String> {
+    Ok(pretty_format_batches(&collect(Arc::clone(plan), session.task_ctx()).await?)?.to_string())
+}
+
+fn spills(plan: &Arc<dyn ExecutionPlan>) -> usize {
+    let own = plan.metrics().filter(|_| plan.is::<SpillingJoinExec>()).and_then(|metrics| metrics.spill_count());
+    own.unwrap_or(0) + plan.children().into_iter().map(spills).sum::<usize>()
+}
+
+fn files(directory: &Path) -> usize {
+    let entries = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    entries.map(|path| if path.is_dir() { files(&path) } else { 1 }).sum()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_kind_of_join_gives_the_same_rows_from_files_as_from_memory() {
+    let both = "count(*), count(a.k), count(b.k), sum(a.k), sum(b.k), sum(length(a.t)), sum(length(b.t))";
+    let left = "count(*), count(a.k), sum(a.k), sum(length(a.t))";
+    for (partitions, columns, join) in [
+        (1, both, "JOIN b ON a.k = b.k"),
+        (2, both, "JOIN b ON a.k = b.k AND right(a.t, 5) = right(b.t, 5)"),
+        (1, both, "LEFT JOIN b ON a.k = b.k"),
+        (1, both, "RIGHT JOIN b ON a.k * 0.5 = b.k * 0.5"),
+        (2, both, "FULL JOIN b ON a.k = b.k AND a.k % 7 = b.k % 7"),
+        (1, both, "JOIN b ON nullif(right(a.t, 5), '20000') IS NOT DISTINCT FROM nullif(right(b.t, 5), '20001')"),
+        (2, left, "LEFT SEMI JOIN b ON a.k = b.k AND a.t < b.t"),
+        (1, left, "LEFT ANTI JOIN b ON a.k = b.k AND a.t < b.t"),
+    ] {
+        let (sql, directory) = (format!("{SIDES} SELECT {columns} FROM a {join}"), tempfile::tempdir().unwrap());
+        let roomy = session_of(partitions, MUCH, directory.path());
+        let expected = answer(&roomy, &planned(&roomy, &sql).await).await.unwrap();
+        for (session, is_spilled) in [(roomy, false), (session_of(partitions, LITTLE, directory.path()), true)] {
+            let plan = put(planned(&session, &sql).await).unwrap();
+            assert_eq!(answer(&session, &plan).await.unwrap(), expected, "{join}");
+            assert_eq!(spills(&plan) > 0, is_spilled, "{}", displayable(plan.as_ref()).indent(false));
+            if partitions == 1 {
+                assert_eq!((session.runtime_env().memory_pool.reserved(), files(directory.path())), (0, 0), "{join}");
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_key_whose_rows_are_more_than_all_memory_is_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    let session = session_of(1, LITTLE, directory.path());
+    let sql = format!("{SIDES} SELECT max(a.t || b.t) FROM a JOIN b ON ascii(a.t) = ascii(b.t)");
+    let plan = put(planned(&session, &sql).await).unwrap();
+    let error = EngineError::from(answer(&session, &plan).await.unwrap_err());
+    assert_eq!((error.code(), files(directory.path())), ("memory", 0));
+}
+
+#[tokio::test]
+async fn a_join_whose_answer_depends_on_all_keys_or_on_their_order_is_left_alone() {
+    let directory = tempfile::tempdir().unwrap();
+    let session = session_of(1, MUCH, directory.path());
+    for (query, spills) in [
+        ("SELECT a.k FROM a JOIN b ON a.k = b.k", true),
+        ("SELECT a.k FROM a JOIN b ON a.k = b.k LIMIT 3", false),
+        ("SELECT k FROM a WHERE k NOT IN (SELECT k FROM b)", false),
+        ("SELECT y.value FROM range(5) x JOIN range(9) y ON x.value = y.value ORDER BY 1", false),
+    ] {
+        let plan = put(planned(&session, &format!("{SIDES} {query}")).await).unwrap();
+        assert_eq!(plan.exists(|node| Ok(node.is::<SpillingJoinExec>())).unwrap(), spills, "{query}");
+    }
+}
