@@ -52,14 +52,14 @@ impl Default for Switches {
             chained_join_filters: false,
             cheap_conditions: true,
             divided_joins: false,
-            early_keys: false,
+            early_keys: true,
             early_semi_joins: true,
             late_columns: false,
-            plain_comparisons: false,
+            plain_comparisons: true,
             plain_not_in: false,
             pushdown_join_filters: false,
             shared_stages: true,
-            short_decimals: false,
+            short_decimals: true,
         }
     }
 }
@@ -168,14 +168,14 @@ mod tests {
             ("chained_join_filters", "true"),
             ("cheap_conditions", "false"),
             ("divided_joins", "true"),
-            ("early_keys", "true"),
+            ("early_keys", "false"),
             ("early_semi_joins", "false"),
             ("late_columns", "true"),
-            ("plain_comparisons", "true"),
+            ("plain_comparisons", "false"),
             ("plain_not_in", "true"),
             ("pushdown_join_filters", "true"),
             ("shared_stages", "false"),
-            ("short_decimals", "true"),
+            ("short_decimals", "false"),
         ]);
         let config = switched(cluster_config(2), &all).unwrap();
         let there = cluster_config(1).update_from_key_value_pair(&config.to_key_value_pairs());
@@ -185,14 +185,14 @@ mod tests {
             chained_join_filters: true,
             cheap_conditions: false,
             divided_joins: true,
-            early_keys: true,
+            early_keys: false,
             early_semi_joins: false,
             late_columns: true,
-            plain_comparisons: true,
+            plain_comparisons: false,
             plain_not_in: true,
             pushdown_join_filters: true,
             shared_stages: false,
-            short_decimals: true,
+            short_decimals: false,
         };
         assert_eq!(Switches::of(there.options()), set);
         assert_eq!(Switches::of(local_config(1).options()), Switches::default());

@@ -19,7 +19,7 @@ pub struct Engine {
     #[schemars(extend("default" = false))]
     pub divided_joins: Option<bool>,
     /// Rows without a match are left out before they are grouped, or collected for a join.
-    #[schemars(extend("default" = false))]
+    #[schemars(extend("default" = true))]
     pub early_keys: Option<bool>,
     /// Rows are left out by `IN (SELECT … HAVING …)` before they are joined.
     #[schemars(extend("default" = true))]
@@ -28,7 +28,7 @@ pub struct Engine {
     #[schemars(extend("default" = false))]
     pub late_columns: Option<bool>,
     /// Comparisons of numbers are made for whole batches.
-    #[schemars(extend("default" = false))]
+    #[schemars(extend("default" = true))]
     pub plain_comparisons: Option<bool>,
     /// `NOT IN (SELECT …)` counts the NULLs of its subquery apart, so that all tasks can work on it.
     #[schemars(extend("default" = false))]
@@ -40,7 +40,7 @@ pub struct Engine {
     #[schemars(extend("default" = true))]
     pub shared_stages: Option<bool>,
     /// Sums and products of decimals are computed in 64 bits where these hold all numbers of a batch.
-    #[schemars(extend("default" = false))]
+    #[schemars(extend("default" = true))]
     pub short_decimals: Option<bool>,
     /// The first rows of each key are found without a sort.
     #[schemars(extend("default" = false))]
