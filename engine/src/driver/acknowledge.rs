@@ -51,7 +51,7 @@ async fn of_connection(run: &Run, connection: &str, followers: &[Follower], is_s
         return Ok(());
     }
     let slot = slot_name(&run.pipeline, connection);
-    if run.logs.as_ref().is_some_and(|logs| logs.acknowledge(&slot, position)) {
+    if run.logs.acknowledge(&slot, position) {
         return Ok(());
     }
     wal::acknowledge(&run.stores, connection, &slot, position).await

@@ -52,7 +52,7 @@ pub(super) struct Planning<'a> {
     pub(super) moment: DateTime<Utc>,
     /// Stands in for tables that do not exist yet, or will have other columns.
     pub(super) planned: &'a Planned,
-    /// Connections to the logs of databases that go from round to round.
+    /// What steps and rounds leave to each other of the logs of databases.
     pub(super) logs: Option<&'a wal::Kept>,
 }
 

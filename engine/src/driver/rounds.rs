@@ -131,7 +131,7 @@ impl Rounds {
         let mut run = Box::pin(run.placed()).await?;
         run.beside = Some(Arc::default());
         if matches!(run.pipeline.trigger, Trigger::Continuous) {
-            run.logs = Some(Arc::default());
+            run.logs = Arc::default();
         }
         let news = News::of(&run.pipeline)?;
         for source in news.databases() {
@@ -185,6 +185,8 @@ impl Rounds {
             Err(error) if self.is_short_outage(&error, started) => {
                 tracing::warn!(error.code = error.code(), "a source is away: the round is done again: {error}");
                 self.away_since.get_or_insert(started);
+                // A server that shuts down waits for those who read its log.
+                Box::pin(self.close_logs()).await;
                 // Other steps may have committed.
                 self.number += 1;
                 self.owes_acknowledgement |= self.news.has_logs();
@@ -238,8 +240,7 @@ impl Rounds {
 
     /// Frees the slots that rounds have kept.
     async fn close_logs(&mut self) {
-        let Some(logs) = self.run.logs.clone() else { return };
-        if logs.close().await {
+        if self.run.logs.close().await {
             // The last acknowledgement may not have been sent yet.
             self.owes_acknowledgement = true;
             self.acknowledged = None;

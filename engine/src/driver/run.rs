@@ -62,8 +62,8 @@ pub(super) struct Run {
     pub(super) is_further: bool,
     /// Where work for tables goes that no round waits for, in a job that keeps running.
     pub(super) beside: Option<Arc<Beside>>,
-    /// Connections to the logs of databases that further rounds leave to each other.
-    pub(super) logs: Option<Arc<wal::Kept>>,
+    /// What steps leave to each other of the logs of databases. Further rounds of a `continuous` job also leave connections.
+    pub(super) logs: Arc<wal::Kept>,
 }
 
 /// Who is asked before a step commits, and gets its record after.
@@ -137,7 +137,7 @@ impl Run {
             python: Python::Own,
             is_further: false,
             beside: None,
-            logs: None,
+            logs: Arc::new(wal::Kept::for_one_run()),
         }
     }
 
@@ -148,6 +148,7 @@ impl Run {
             // Where to begin was said for the first one.
             pipeline.tables.iter_mut().for_each(|table| table.streams.start = Start::Last);
         }
+        let keeps_logs = is_further && !self.logs.is_for_one_run();
         Self {
             given: pipeline.clone(),
             pipeline,
@@ -162,7 +163,7 @@ impl Run {
             identity,
             is_further,
             beside: self.beside.clone(),
-            logs: self.logs.clone().filter(|_| is_further),
+            logs: if keeps_logs { self.logs.clone() } else { Arc::new(wal::Kept::for_one_run()) },
         }
     }
 
@@ -189,7 +190,7 @@ impl Run {
     /// Its steps as they are planned, with the columns of tables that others will change.
     pub(super) fn planning<'a>(&'a self, planned: &'a Planned) -> Planning<'a> {
         let Self { pipeline, stores, runtime, identity, .. } = self;
-        Planning { pipeline, stores, runtime, moment: identity.moment, planned, logs: self.logs.as_deref() }
+        Planning { pipeline, stores, runtime, moment: identity.moment, planned, logs: Some(self.logs.as_ref()) }
     }
 
     /// Runs every step that is not in `recorded`; each result is recorded before steps that read it start.

@@ -34,10 +34,8 @@ impl Opening<'_> {
             return Ok(opened(no_rows(columns), "planned".to_owned()));
         }
         let slot = slot_name(self.pipeline, &postgres.connection);
-        // Several tables take turns at the slot, so none may hold it.
-        let kept = self.logs.filter(|_| postgres.changes.as_ref().is_some_and(|followers| followers.len() == 1));
         let (schema, log, place, warning, staged) = loop {
-            let found = stream::new_changes(postgres, &source.name, self.stores, &self.reader, &slot, kept);
+            let found = stream::new_changes(postgres, &source.name, self.stores, &self.reader, &slot, self.logs);
             let (schema, mut log, place, warning) = match Box::pin(found).await? {
                 NewChanges::Begun(begun) => return Ok(first(begun, &slot, pinned)),
                 NewChanges::Logged { schema, log, place, warning } => (schema, log, place, warning),
@@ -58,7 +56,7 @@ impl Opening<'_> {
             tracing::info!(source = %source.name, "the table has got a column: its changes are read again");
             Box::pin(log.close()).await;
         };
-        let end = match kept {
+        let end = match self.logs {
             Some(kept) => Box::pin(log.keep(kept)).await,
             None => Box::pin(log.close()).await,
         };

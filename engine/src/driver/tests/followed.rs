@@ -233,6 +233,67 @@ async fn rounds_share_a_connection_to_the_log_and_replace_one_that_is_lost() {
     assert_eq!(rows(&job, "silver.orders").await, there(&server, "*", "orders"));
 }
 
+/// A server with a row in `orders` and in `items`, and a job in which three tables follow them.
+fn three_followers(folder: &TempDir) -> (Server, String) {
+    let server = server(
+        "CREATE TABLE orders (id int PRIMARY KEY, city text); CREATE TABLE items (id int PRIMARY KEY, name text); \
+         INSERT INTO orders VALUES (1, 'Rom'); INSERT INTO items VALUES (1, 'pen')",
+    );
+    let bronze = "[[table]]\nname = \"bronze.orders\"\nsql = \"SELECT id FROM orders_wal\"\nmode = \"append\"\n";
+    let tables = format!("{SILVER}{}{bronze}", SILVER.replace("orders", "items"));
+    let whole = body(folder, &server, &["orders", "items"], &tables);
+    (server, whole)
+}
+
+#[tokio::test]
+async fn a_run_reads_the_log_once_for_all_its_tables() {
+    let folder = tempfile::tempdir().unwrap();
+    let (server, whole) = three_followers(&folder);
+    let job = Job { folder: &folder, version: 2, body: &whole };
+    job.run(1).await.unwrap();
+    server.psql(DATABASE, "INSERT INTO orders SELECT n, 'Ulm' FROM generate_series(2, 5) n");
+    for id in 2..=21 {
+        server.psql(DATABASE, &format!("INSERT INTO items VALUES ({id}, 'ink')"));
+    }
+    job.run(2).await.unwrap();
+    assert_eq!(rows(&job, "silver.orders").await, there(&server, "*", "orders"));
+    assert_eq!(rows(&job, "silver.items").await, there(&server, "*", "items"));
+    assert_eq!(job.rows("bronze.orders").await, ["1", "2", "3", "4", "5"]);
+    // The server counts the transactions that it decodes for readers. Some may be its own.
+    let decoded = "(SELECT total_txns FROM pg_stat_replication_slots)";
+    slot_gets(&server, &format!("coalesce({decoded}, 0) >= 21")).await;
+    assert_eq!(slot(&server, &format!("{decoded} < 42")), "t", "{}", slot(&server, decoded));
+}
+
+#[tokio::test]
+async fn tables_share_one_connection_from_round_to_round_and_replace_it_when_it_is_lost() {
+    let folder = tempfile::tempdir().unwrap();
+    let (server, whole) = three_followers(&folder);
+    let job = Job { folder: &folder, version: 2, body: &whole };
+    while_it_runs(&job, async |mut shown: Shown| {
+        shown.has_written("silver.orders", 1).await;
+        let mut readers = Vec::new();
+        // `items` has no change meanwhile, so that its position stays behind.
+        for id in 2..=4_u64 {
+            server.psql(DATABASE, &format!("INSERT INTO orders VALUES ({id}, 'Ulm')"));
+            shown.has_written("silver.orders", id).await;
+            shown.has_written("bronze.orders", id).await;
+            slot_gets(&server, "active").await;
+            readers.push(slot(&server, "active_pid"));
+            if id == 3 {
+                assert_eq!(slot(&server, "pg_terminate_backend(active_pid, 10000)"), "t");
+            }
+        }
+        assert!(readers[0] == readers[1] && readers[1] != readers[2], "{readers:?}");
+        server.psql(DATABASE, "INSERT INTO items VALUES (2, 'ink')");
+        shown.has_written("silver.items", 2).await;
+    })
+    .await;
+    slot_gets(&server, "NOT active").await;
+    assert_eq!(rows(&job, "silver.items").await, there(&server, "*", "items"));
+    assert_eq!(job.rows("bronze.orders").await, ["1", "2", "3", "4"]);
+}
+
 #[tokio::test]
 async fn a_job_that_keeps_running_goes_on_when_its_database_is_back_after_a_crash() {
     let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text); INSERT INTO orders VALUES (1, 'Rom')");

@@ -1,5 +1,5 @@
 //! Replication connections: how they are entered, what their errors mean, and a moment of the log with its snapshot. Edge.
-//! What their crate is called is known here, in `log` and `kept`, and nowhere outside of this folder.
+//! What their crate is called is known here, in `log`, `kept` and `shared`, and nowhere outside of this folder.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use pgwire_replication::{Lsn, ReplicationClient};
 
 use super::rows::Changes;
+use super::shared::Place;
 use super::tunnel::Tunnel;
 use crate::Result;
 use crate::source::postgres::session::Session;
@@ -18,6 +19,11 @@ use crate::source::postgres::session::Session;
 #[derive(Default)]
 pub(crate) struct Kept {
     slots: Mutex<BTreeMap<String, (Session, Box<Stream>)>>,
+    /// The slots that several steps read.
+    shared: Mutex<BTreeMap<String, Place>>,
+    /// The sessions that those steps have left.
+    sessions: Mutex<BTreeMap<String, Vec<Session>>>,
+    is_for_one_run: bool,
 }
 
 /// A replication connection between two transactions. Dropping it frees its slot.
@@ -40,12 +46,30 @@ impl Stream {
 }
 
 impl Kept {
+    /// For the steps of one run. They share what was read, and no connection stays open.
+    pub(crate) fn for_one_run() -> Self {
+        Self { is_for_one_run: true, ..Self::default() }
+    }
+
+    pub(crate) fn is_for_one_run(&self) -> bool {
+        self.is_for_one_run
+    }
+
     /// Closes all connections. Whether there were any.
     pub(crate) async fn close(&self) -> bool {
         let slots = std::mem::take(&mut *self.slots.lock());
-        let had_any = !slots.is_empty();
+        let mut had_any = !slots.is_empty();
         for (session, stream) in slots.into_values() {
             drop(stream);
+            session.close().await;
+        }
+        let shared = std::mem::take(&mut *self.shared.lock());
+        for place in shared.into_values() {
+            had_any |= place.close().await;
+        }
+        let sessions = std::mem::take(&mut *self.sessions.lock());
+        let sessions: Vec<Session> = sessions.into_values().flatten().collect();
+        for session in sessions {
             session.close().await;
         }
         had_any
@@ -54,7 +78,9 @@ impl Kept {
     /// Lets the server forget its log up to `position` within a few seconds, over the connection that has the slot. False when
     /// there is none that can do so: then the slot is left free.
     pub(crate) fn acknowledge(&self, slot: &str, position: Option<u64>) -> bool {
-        let Some((session, stream)) = self.take(slot) else { return false };
+        let Some((session, stream)) = self.take(slot) else {
+            return self.shared.lock().get(slot).is_some_and(|place| place.acknowledge(position));
+        };
         let is_possible = |position: &u64| stream.client.is_running() && *position <= stream.reached;
         let Some(position) = position.filter(is_possible) else { return false };
         stream.client.update_applied_lsn(Lsn::from_u64(position));
@@ -62,7 +88,24 @@ impl Kept {
         true
     }
 
-    pub(super) fn take(&self, slot: &str) -> Option<(Session, Box<Stream>)> {
+    /// A session of the last round, with its connection to the log where that is its own.
+    pub(super) fn earlier(&self, slot: &str) -> Option<(Session, Option<Box<Stream>>)> {
+        match self.take(slot) {
+            Some((session, stream)) => Some((session, Some(stream))),
+            None => self.sessions.lock().get_mut(slot)?.pop().map(|session| (session, None)),
+        }
+    }
+
+    /// Where the steps that read this slot take turns.
+    pub(super) fn place(&self, slot: &str) -> Place {
+        self.shared.lock().entry(slot.to_owned()).or_default().clone()
+    }
+
+    pub(super) fn put_session(&self, slot: String, session: Session) {
+        self.sessions.lock().entry(slot).or_default().push(session);
+    }
+
+    fn take(&self, slot: &str) -> Option<(Session, Box<Stream>)> {
         self.slots.lock().remove(slot)
     }
 

@@ -11,9 +11,11 @@ use tokio_postgres::SimpleQueryMessage;
 
 use super::client::{Route, explain, is_taken, position};
 use super::kept::{Kept, Stream, passes_for_standby};
-use super::pgoutput::{self, Value};
+use super::pgoutput::Value;
 use super::rows::{Changes, Clock, Holes};
+use super::shared::{Link, Turn};
 use super::slot;
+use super::tape::decoded;
 use super::tunnel::Tunnel;
 use crate::source::postgres::errors::UNAVAILABLE;
 use crate::source::postgres::session::Session;
@@ -29,7 +31,7 @@ const LONGEST_WAIT: Duration = Duration::from_secs(600);
 const ROWS_AT_ONCE: usize = 1000;
 /// So much log without a change of the table is passed over in silence. With more of it the table remembers its new position,
 /// so that the server can throw it away.
-const IDLE_BYTES: u64 = 64 << 20;
+pub(super) const IDLE_BYTES: u64 = 64 << 20;
 
 /// The changes of a table, up to where the log ended when they were asked for.
 pub(crate) struct Log {
@@ -48,6 +50,8 @@ pub(crate) struct Log {
     /// Every transaction that ends before it was read.
     reached: u64,
     rows: usize,
+    /// Where other steps follow the same log. It comes last, so that the next step finds the connection dropped.
+    turn: Option<Box<Turn>>,
 }
 
 /// The connection over which a log is read.
@@ -55,6 +59,8 @@ pub(super) enum Entry {
     New(Box<Route>),
     /// It [goes on](Stream::goes_on_at) where the reader is.
     Kept(Box<Stream>),
+    /// That of all steps, unless it was closed for this run.
+    Shared(Box<Turn>, Option<Box<Link>>),
 }
 
 /// What was read of a log.
@@ -81,7 +87,14 @@ impl Log {
         began: u64,
     ) -> Result<Self> {
         let until = position(&session.value("SELECT pg_current_wal_flush_lsn()").await?)?;
+        let mut turn = None;
         let (client, tunnel, changes, reached) = match entry {
+            Entry::Shared(own, link) => {
+                let (client, tunnel) = link.map_or((None, None), |link| (Some(link.client), link.tunnel));
+                let reached = own.tape.reached;
+                turn = Some(own);
+                (client, tunnel, changes, reached)
+            }
             Entry::Kept(stream) => {
                 let Stream { client, tunnel, changes: earlier, reached, .. } = *stream;
                 (Some(client), tunnel, changes.after(earlier), reached)
@@ -93,7 +106,7 @@ impl Log {
             }
             Entry::New(_) => (None, None, changes, began),
         };
-        Ok(Self { session, client, tunnel, slot, from, columns_ever, changes, began, until, reached, rows: 0 })
+        Ok(Self { session, client, tunnel, slot, from, columns_ever, changes, began, until, reached, rows: 0, turn })
     }
 
     /// The next changes, as many as fit into memory; `None` after the last ones.
@@ -101,7 +114,10 @@ impl Log {
     /// # Errors
     /// As [`Changes::take`]; those of the server.
     pub(crate) async fn next(&mut self) -> Result<Option<RecordBatch>> {
-        while (self.reached < self.until || self.changes.is_inside()) && !self.changes.is_full() {
+        if let Some(turn) = &mut self.turn {
+            turn.play(&mut self.changes)?;
+        }
+        while (self.reached < self.until || self.is_inside()) && !self.changes.is_full() {
             let Some(client) = &mut self.client else { break };
             let event = match tokio::time::timeout(LONGEST_SILENCE, client.recv()).await {
                 Ok(Ok(Some(event))) => event,
@@ -147,11 +163,24 @@ impl Log {
         end
     }
 
-    /// Leaves the sessions to the next round, after the last changes.
+    /// Leaves what was read to the next step and the sessions to the next round, after the last changes.
     pub(crate) async fn keep(mut self, kept: &Kept) -> End {
+        if kept.is_for_one_run() {
+            let turn = self.turn.take();
+            let end = Box::pin(self.close()).await;
+            if let Some(turn) = turn {
+                turn.pass_on(None);
+            }
+            return end;
+        }
         let is_harmless = matches!(passes_for_standby(&self.session).await, Ok(false));
         let Some(client) = self.client.take_if(|_| is_harmless) else { return Box::pin(self.close()).await };
         let end = self.end();
+        if let Some(turn) = self.turn {
+            turn.pass_on(Some(Link { client, tunnel: self.tunnel }));
+            kept.put_session(self.slot, self.session);
+            return end;
+        }
         let quiet_since = if self.rows == 0 { self.began } else { self.reached };
         let stream = Stream { client, tunnel: self.tunnel, changes: self.changes, quiet_since, reached: self.reached };
         kept.put(self.slot, self.session, Box::new(stream));
@@ -159,11 +188,23 @@ impl Log {
     }
 
     fn end(&self) -> End {
-        let is_idle = self.rows == 0 && self.reached - self.began < IDLE_BYTES;
-        End { position: self.reached, clock: self.changes.clock, is_idle }
+        // A log that steps share may end before the position of this one.
+        let position = self.reached.max(self.began);
+        let is_idle = self.rows == 0 && position - self.began < IDLE_BYTES;
+        End { position, clock: self.changes.clock, is_idle }
+    }
+
+    /// Whether the connection is within a transaction.
+    fn is_inside(&self) -> bool {
+        self.turn.as_ref().map_or_else(|| self.changes.is_inside(), |turn| turn.tape.is_inside())
     }
 
     fn take(&mut self, event: ReplicationEvent) -> Result<()> {
+        if let Some(turn) = &mut self.turn {
+            turn.take(event)?;
+            self.reached = turn.tape.reached;
+            return turn.play(&mut self.changes);
+        }
         match event {
             ReplicationEvent::Begin { final_lsn, xid, commit_time_micros } => {
                 self.changes.begin(final_lsn.as_u64(), commit_time_micros, xid);
@@ -172,12 +213,7 @@ impl Log {
                 self.changes.commit();
                 self.reached = self.reached.max(end_lsn.as_u64());
             }
-            ReplicationEvent::XLogData { data, .. } => {
-                let message = pgoutput::decode(&data).map_err(|pgoutput::Malformed(what)| {
-                    EngineError::internal(format!("the log of the database is not understood: {what}"))
-                })?;
-                self.changes.take(message)?;
-            }
+            ReplicationEvent::XLogData { data, .. } => self.changes.take(decoded(&data)?)?,
             // Between transactions it says how far the server has read: all that ended before has been sent.
             ReplicationEvent::KeepAlive { wal_end, .. } if !self.changes.is_inside() => {
                 self.reached = self.reached.max(wal_end.as_u64());
@@ -199,7 +235,10 @@ pub(super) async fn columns_ever(session: &Session, table: u32) -> Result<String
 }
 
 /// Takes the slot as soon as nobody else has it.
-async fn start(session: &Session, way: &ReplicationConfig, slot: &str) -> Result<ReplicationClient> {
+///
+/// # Errors
+/// As [`slot::wait_until_free`]; the server's class.
+pub(super) async fn start(session: &Session, way: &ReplicationConfig, slot: &str) -> Result<ReplicationClient> {
     loop {
         slot::wait_until_free(session, slot, LONGEST_WAIT).await?;
         let mut client = ReplicationClient::connect(way.clone()).await.map_err(|error| explain(&error))?;

@@ -4,8 +4,9 @@
 //! only after that the server may forget them: so each change comes once, wherever a run is cut.
 //!
 //! Rooms: `slot` (what the server keeps for a job), `client` (replication connections) with `tunnel` (their encryption), `copy`
-//! (the first rows), `log` (reading what came after) with `kept` (its connections between rounds); `pgoutput` (messages of the
-//! log), `text` (its values), `rows` (what they make of a table) are pure.
+//! (the first rows), `log` (reading what came after) with `kept` (its connections between rounds) and `shared` (one read for
+//! several steps); `pgoutput` (messages of the log), `text` (its values), `rows` (what they make of a table) and `tape` (what
+//! waits for other steps) are pure.
 //! Never here: what a table of ours remembers, and when.
 
 mod client;
@@ -14,7 +15,9 @@ mod kept;
 mod log;
 mod pgoutput;
 mod rows;
+mod shared;
 mod slot;
+mod tape;
 mod text;
 mod tunnel;
 
@@ -61,6 +64,7 @@ pub(crate) struct Following<'a> {
     session: Session,
     /// The connection that the last round has read from.
     stream: Option<Box<Stream>>,
+    kept: Option<&'a Kept>,
     table: Table,
     /// FROM item, with alias `src`.
     from: String,
@@ -93,9 +97,9 @@ pub(crate) async fn follow<'a>(
     source_name: &'a str,
     stores: &'a Arc<Stores>,
     slot_name: &'a str,
-    kept: Option<&Kept>,
+    kept: Option<&'a Kept>,
 ) -> Result<Following<'a>> {
-    let earlier = kept.and_then(|kept| kept.take(slot_name));
+    let earlier = kept.and_then(|kept| kept.earlier(slot_name));
     let (session, stream) = Box::pin(enter(stores, &source.connection, earlier)).await?;
     let (table, from, columns_ever) = Box::pin(look(&session, source, stores)).await?;
     let slot = slot::find(&session, slot_name).await?;
@@ -107,6 +111,7 @@ pub(crate) async fn follow<'a>(
         source,
         session,
         stream,
+        kept,
         table,
         from,
         columns_ever,
@@ -210,14 +215,20 @@ impl Following<'_> {
     /// # Errors
     /// As [`Log::open`] and [`client::route`].
     pub(crate) async fn log(self, position: u64, clock: Clock, are_applied: bool) -> Result<Log> {
+        let is_shared = self.source.changes.as_ref().is_some_and(|followers| followers.len() > 1);
+        let shared = match self.kept.filter(|_| is_shared) {
+            Some(kept) => Some(Box::pin(kept.place(self.slot_name).enter(&self, position)).await?),
+            None => None,
+        };
         let changes = Changes::new(self.table, clock, are_applied);
         // The server may have ended the connection before this process has found that out.
         let is_active = self.slot.is_some_and(|slot| slot.is_active);
         let stream =
             self.stream.filter(|last| is_active && last.goes_on_at(position) && changes.is_like(&last.changes));
-        let entry = match stream {
-            Some(stream) => Entry::Kept(stream),
-            None => {
+        let entry = match (shared, stream) {
+            (Some(shared), _) => shared,
+            (None, Some(stream)) => Entry::Kept(stream),
+            (None, None) => {
                 let connection = self.stores.connection(&self.source.connection)?;
                 let route = client::route(&self.session, &connection, &self.source.connection, self.slot_name).await?;
                 Entry::New(Box::new(route))
@@ -326,12 +337,12 @@ fn lost_slot(name: &str) -> EngineError {
 async fn enter(
     stores: &Stores,
     connection: &str,
-    earlier: Option<(Session, Box<Stream>)>,
+    earlier: Option<(Session, Option<Box<Stream>>)>,
 ) -> Result<(Session, Option<Box<Stream>>)> {
     if let Some((session, stream)) = earlier {
         let answer = tokio::time::timeout(LONG_WAIT, check_server(&session)).await;
         if matches!(answer, Ok(Ok(()))) {
-            return Ok((session, Some(stream)));
+            return Ok((session, stream));
         }
     }
     let session = connect::open(&stores.connection(connection)?, connection).await?;
