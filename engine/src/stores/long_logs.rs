@@ -17,8 +17,12 @@ use parking_lot::Mutex;
 const LONG: u64 = 100;
 /// The largest tables have fewer entries behind a checkpoint, also while the next one is being written.
 const MOST_ENTRIES: u64 = 1000;
-/// A folder is read again after this time.
+/// A folder is read again after this time at the earliest.
 const READ_EVERY: Duration = Duration::from_secs(60);
+/// Reading it takes one part of the time in so many, because a round waits for it and it takes longer with each commit.
+const SHARE: u32 = 5_000;
+/// It is read again after this time at the latest.
+const READ_WITHIN: Duration = Duration::from_secs(3_600);
 const ENTRY: &str = ".json";
 const CHECKPOINT: &str = ".checkpoint.parquet";
 
@@ -28,8 +32,8 @@ pub(super) struct LongLogs(Mutex<BTreeMap<Path, Seen>>);
 
 #[derive(Debug, Clone, Copy)]
 struct Seen {
-    /// When the folder was read.
-    read_at: Instant,
+    /// When the folder is read again.
+    due_at: Instant,
     /// The last entry that was found.
     newest: u64,
 }
@@ -48,18 +52,25 @@ impl LongLogs {
     /// Those of listing the folder.
     pub(super) async fn since(&self, files: &LocalFileSystem, folder: &Path, first: u64) -> Result<Vec<ObjectMeta>> {
         let seen = self.0.lock().get(folder).copied();
-        if let Some(seen) = seen.filter(|seen| seen.read_at.elapsed() < READ_EVERY)
+        if let Some(seen) = seen.filter(|seen| Instant::now() < seen.due_at)
             && let Some(found) = by_names(files, folder, first).await
             && newest(&found) >= seen.newest
         {
             self.0.lock().insert(folder.clone(), Seen { newest: newest(&found), ..seen });
             return Ok(found);
         }
+        let started = Instant::now();
         let listed = files.list_with_offset(Some(folder), &path(folder, first, ""));
         let found: Vec<ObjectMeta> = listed.try_collect().await?;
-        self.0.lock().insert(folder.clone(), Seen { read_at: Instant::now(), newest: newest(&found) });
+        let due_at = Instant::now() + read_again_after(started.elapsed());
+        self.0.lock().insert(folder.clone(), Seen { due_at, newest: newest(&found) });
         Ok(found)
     }
+}
+
+/// The time until a folder is read again, when reading it `took` so long.
+fn read_again_after(took: Duration) -> Duration {
+    took.saturating_mul(SHARE).clamp(READ_EVERY, READ_WITHIN)
 }
 
 /// The entries that follow each other from `first` on, with their checkpoints. `None` when that version has no checkpoint in
@@ -128,5 +139,11 @@ mod tests {
         std::fs::remove_file(on_disk(101, ENTRY)).unwrap();
         let found = logs.since(&files, &folder, 100).await.unwrap();
         assert_eq!((found.len(), newest(&found)), (4, 102), "the folder is read again");
+    }
+
+    #[test]
+    fn a_folder_that_takes_longer_is_read_less_often() {
+        let after = [1, 100, 5_000].map(|millis| read_again_after(Duration::from_millis(millis)).as_secs());
+        assert_eq!(after, [60, 500, 3_600]);
     }
 }

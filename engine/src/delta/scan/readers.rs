@@ -28,6 +28,10 @@ use crate::error::BAD_FILE;
 
 /// How long the size of a file is asked for that could not be read: a store that is away is not waited for twice.
 const LOOK: Duration = Duration::from_secs(2);
+/// A job that keeps running reads thousands of files below this size, each of them once.
+const TINY_BYTES: u64 = 64 << 10;
+/// Footers of tiny files stay in a cache that has at most so many. Otherwise they would fill all of it, round by round.
+const MOST_FOOTERS: usize = 2_000;
 
 /// Makes readers over one store; footers are kept in the runtime's cache.
 #[derive(Debug)]
@@ -67,6 +71,15 @@ struct Reader {
     store: Arc<dyn ObjectStore>,
     cache: Arc<FileMetadataCache>,
     read: Count,
+}
+
+impl Drop for Reader {
+    fn drop(&mut self) {
+        let meta = &self.file.object_meta;
+        if meta.size < TINY_BYTES && self.cache.len() > MOST_FOOTERS {
+            self.cache.remove(&meta.location);
+        }
+    }
 }
 
 /// A failure to read the data file that the log describes by `meta`, with its name. A file of another size than the log
@@ -146,5 +159,36 @@ impl AsyncFileReader for Reader {
             footer(wanted, store, meta).await.map_err(|error| ParquetError::External(Box::new(error)))
         }
         .boxed()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::array::{ArrayRef, Int64Array, RecordBatch};
+    use datafusion::execution::runtime_env::RuntimeEnv;
+    use object_store::memory::InMemory;
+    use object_store::path::Path;
+    use parquet::arrow::ArrowWriter;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn footers_of_tiny_files_do_not_fill_the_cache() {
+        let rows = RecordBatch::try_from_iter([("n", Arc::new(Int64Array::from(vec![1])) as ArrayRef)]).unwrap();
+        let mut written = Vec::new();
+        let mut writer = ArrowWriter::try_new(&mut written, rows.schema(), None).unwrap();
+        writer.write(&rows).unwrap();
+        writer.close().unwrap();
+        let (written, store) = (Bytes::from(written), Arc::new(InMemory::new()));
+        let cache = RuntimeEnv::default().cache_manager.get_file_metadata_cache();
+        let readers = Readers::new(store.clone(), cache.clone(), Count::new());
+        for number in 0..MOST_FOOTERS + 10 {
+            let name = format!("{number}.parquet");
+            store.put(&Path::from(name.as_str()), written.clone().into()).await.unwrap();
+            let file = PartitionedFile::new(name, written.len() as u64);
+            let mut reader = readers.create_reader(0, file, None, &ExecutionPlanMetricsSet::new()).unwrap();
+            reader.get_metadata(None).await.unwrap();
+        }
+        assert_eq!(cache.len(), MOST_FOOTERS);
     }
 }
