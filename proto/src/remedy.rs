@@ -54,7 +54,10 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
         "files-gone" => "take a later version, or copy the files that the message names back from a backup",
         "retention" => "keep the versions, or accept the loss that the message describes with --allow-loss",
         "no-warehouse" => "run it beside a job.toml, or add --job job.toml or --warehouse DIR",
-        "delta-overtaken" => "do not run the same job from two places at once; submit it again",
+        "delta-overtaken" => "do not run the same job from two places at once, and check the clocks; submit it again",
+        "clock-went-back" => {
+            "set the clock of the driver's host, or do what the message says; this step committed nothing"
+        }
         "bad-file" => "do what the message says, or replace the file that it names; this step committed nothing",
         "delta-log" => {
             "restore the file that the message names from a copy of the table; the table cannot be read without it"

@@ -203,17 +203,19 @@ pub(crate) fn times(columns: &Columns, files: &[LiveFile]) -> BTreeMap<String, (
     names.filter_map(|name| Some((name.to_owned(), range(name)?))).collect()
 }
 
-/// The latest time that one of the new files has in a column, in milliseconds since 1970.
-pub(crate) fn latest<'a>(files: impl IntoIterator<Item = &'a Add>, physical: &str) -> Option<i64> {
+/// The earliest and the latest time that each of the new files has in a column, in milliseconds since 1970.
+pub(crate) fn moments<'a>(files: impl IntoIterator<Item = &'a Add>, physical: &str) -> Vec<i64> {
     let kind = DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into()));
-    let latest = |file: &Add| {
-        let stats = parsed(file.stats.as_deref()?, &[physical])?;
-        match bound_of(&stats, physical, &kind, Bound::Max)? {
-            ScalarValue::TimestampMicrosecond(time, _) => time,
-            _ => None,
+    let mut moments = Vec::new();
+    for file in files {
+        let Some(stats) = file.stats.as_deref().and_then(|text| parsed(text, &[physical])) else { continue };
+        for bound in [Bound::Min, Bound::Max] {
+            if let Some(ScalarValue::TimestampMicrosecond(Some(micros), _)) = bound_of(&stats, physical, &kind, bound) {
+                moments.push(micros.div_euclid(1000));
+            }
         }
-    };
-    files.into_iter().filter_map(latest).max().map(|micros| micros.div_euclid(1000))
+    }
+    moments
 }
 
 /// For each file whether `predicate` (over the scan schema) may hold for one of its rows.

@@ -412,7 +412,8 @@ impl Snapshot {
                 OVERTAKEN,
                 format!(
                     "run {run} cannot write table '{}': run {done} of the same job, which is a later one, has written it; \
-                     runs of one job must not overlap, also not from other clusters or in local mode. Submit the job again",
+                     runs of one job must not overlap, also not from other clusters or in local mode. Submit the job again. \
+                     Numbers of runs are times: if no other run was there, a clock went back or differs between hosts",
                     self.location()
                 ),
             )),

@@ -28,7 +28,7 @@ use crate::source::stream;
 use crate::stores::{Stores, parse_url};
 use crate::write::quarantine::{self, Quarantine};
 use crate::write::target::{self, Destination, Target};
-use crate::write::{Rows, Uncommitted, Writer, expectations};
+use crate::write::{Rows, Writer, expectations};
 use crate::{EngineError, Result, models, places, scores, spark, spark_sql, write};
 
 /// Writes the step's rows as data files that no log names yet. `None` when its table has these rows already.
@@ -101,25 +101,15 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     step.report(StepEvent::Violating(&violating(step, &inputs, &target, &rows.written)));
     rows.states.extend(Box::pin(inputs.states(&run.stores, &step.location, run.identity.run_number)).await?);
     rows.states.extend(ages.states);
-    let latest = latest(step, table, &target, &rows);
-    rows.states.extend(latest);
+    let moved = watermark::moved(&run.pipeline, table, &target, &rows);
+    rows.states.extend(moved.state);
+    if let Some(text) = &moved.warning {
+        step.report(StepEvent::Noted { text, is_warning: true });
+    }
     if let Some(text) = &rows.hint {
         step.report(StepEvent::Noted { text, is_warning: false });
     }
     Ok(Some(Work { target, rows, quarantine, made_from }))
-}
-
-/// As [`watermark::latest`], with a warning when the rows do not say it.
-fn latest(step: &Step<'_>, table: &Table, target: &Target, rows: &Uncommitted) -> Option<(String, i64)> {
-    let latest = watermark::latest(&step.run.pipeline, table, target, rows);
-    if let (Some(watermark), None, Some(_)) = (&table.watermark, &latest, rows.adds().next()) {
-        let text = format!(
-            "no row can be late: files have no statistics of column '{}', see delta.dataSkippingStatsColumns",
-            watermark.column
-        );
-        step.report(StepEvent::Noted { text: &text, is_warning: true });
-    }
-    latest
 }
 
 /// Some of the rows that violate expectations, without what the job, the tables that it reads or the step's table call sensitive.

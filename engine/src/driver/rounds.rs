@@ -2,8 +2,9 @@
 //! (docs/adr/0021-rounds.md). Edge.
 //!
 //! Rooms: `news` (whether there is anything to do) with `pace` (how often that is looked at), `ledger` (what is kept of all
-//! rounds). What a step has read is in its table, so a round needs nothing of the one before it.
+//! rounds), `clock` (their moments). What a step has read is in its table, so a round needs nothing of the one before it.
 
+mod clock;
 mod ledger;
 mod news;
 mod pace;
@@ -11,7 +12,7 @@ mod pace;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use chrono::Utc;
+use chrono::{DateTime, Utc};
 use lake_job::Trigger;
 use lake_proto::StepState;
 use lake_proto::host::now_ms;
@@ -104,6 +105,8 @@ struct Rounds {
     news: News,
     /// Of the next round.
     number: i64,
+    /// Of the last round.
+    moment: Option<DateTime<Utc>>,
     /// Rounds that have ended.
     ended: u64,
     lost_races: u32,
@@ -146,6 +149,7 @@ impl Rounds {
             run,
             ledger,
             news,
+            moment: None,
             ended: 0,
             lost_races: 0,
             away_since: None,
@@ -166,8 +170,8 @@ impl Rounds {
     /// Runs each step that has something to do.
     async fn round(&mut self) -> Result<()> {
         let started = Instant::now();
-        let identity =
-            Identity { run_id: self.run.identity.run_id.clone(), run_number: self.number, moment: Utc::now() };
+        let moment = self.next_moment();
+        let identity = Identity { run_id: self.run.identity.run_id.clone(), run_number: self.number, moment };
         let is_further = self.ended > 0;
         let round = self.run.round(identity, self.ledger.clone(), is_further);
         self.run.progress.round_begins();
@@ -219,6 +223,18 @@ impl Rounds {
         Box::pin(self.acknowledge_if_due()).await;
         self.show();
         Ok(())
+    }
+
+    fn next_moment(&mut self) -> DateTime<Utc> {
+        let now = Utc::now();
+        let moment = self.moment.map_or(now, |last| clock::moment(last, now));
+        if let Some(last) = self.moment.replace(moment).filter(|last| moment < *last) {
+            tracing::warn!(
+                seconds = (last - moment).num_seconds(),
+                "the clock of this host went back, and now() and _ingested_at with it: keep the clock in step, such as by NTP"
+            );
+        }
+        moment
     }
 
     /// Lets databases forget what the tables have got, unless that was done a moment ago.

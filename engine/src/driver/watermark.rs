@@ -14,7 +14,7 @@ use lake_job::{Pipeline, Start, Table, Watermark};
 use super::run::transaction;
 use crate::delta::{DeltaTableProvider, Snapshot, stats};
 use crate::write::Uncommitted;
-use crate::write::event_time::is_on_time;
+use crate::write::event_time::{believed, check_clock, far_ahead, is_on_time};
 use crate::write::target::Target;
 use crate::{EngineError, Result, places};
 
@@ -24,7 +24,7 @@ const THERE: &str = "__there";
 /// The step with the latest time that its table has got.
 ///
 /// # Errors
-/// The store's class.
+/// The store's class; as [`check_clock`].
 pub(super) async fn dated<'a>(
     pipeline: &Pipeline,
     table: &'a Table,
@@ -35,22 +35,43 @@ pub(super) async fn dated<'a>(
         return Ok(Cow::Borrowed(table));
     }
     let latest_ms = target.txn_version(&id(pipeline, table)).await?;
-    Ok(Cow::Owned(Table { watermark: Some(Watermark { latest_ms, ..watermark.clone() }), ..table.clone() }))
+    let watermark = Watermark { latest_ms, ..watermark.clone() };
+    check_clock(&watermark, Utc::now().timestamp_millis())?;
+    Ok(Cow::Owned(Table { watermark: Some(watermark), ..table.clone() }))
 }
 
-/// What the commit of these rows remembers: the latest of their times, unless the table has got a later one. It never falls.
-/// `None` when nothing says which it is.
-pub(super) fn latest(pipeline: &Pipeline, table: &Table, target: &Target, rows: &Uncommitted) -> Option<(String, i64)> {
-    let watermark = table.watermark.as_ref()?;
+/// What new rows make of the watermark.
+#[derive(Default)]
+pub(super) struct Moved {
+    /// What their commit remembers: the latest of their times, unless the table has got a later one. It never falls.
+    pub(super) state: Option<(String, i64)>,
+    pub(super) warning: Option<String>,
+}
+
+/// How these rows move the watermark of their table, if it has one.
+pub(super) fn moved(pipeline: &Pipeline, table: &Table, target: &Target, rows: &Uncommitted) -> Moved {
+    let Some(watermark) = table.watermark.as_ref().filter(|_| rows.adds().next().is_some()) else {
+        return Moved::default();
+    };
     let is_it = |name: &str| name.eq_ignore_ascii_case(&watermark.column);
     let column = match target {
-        Target::Exists(table) => &table.columns().list.iter().find(|column| is_it(&column.name))?.physical,
-        Target::New(table) => table.schema.fields().iter().find(|field| is_it(field.name()))?.name(),
+        Target::Exists(table) => {
+            table.columns().list.iter().find(|column| is_it(&column.name)).map(|column| &column.physical)
+        }
+        Target::New(table) => table.schema.fields().iter().map(|field| field.name()).find(|name| is_it(name)),
     };
-    let found = stats::latest(rows.adds(), column)?;
-    // By a clock that is far ahead, all rows after this one would be late.
-    let found = found.min(Utc::now().timestamp_millis()).max(0);
-    Some((id(pipeline, table), watermark.latest_ms.map_or(found, |known| known.max(found))))
+    let times = column.map(|column| stats::moments(rows.adds(), column)).unwrap_or_default();
+    if times.is_empty() {
+        let warning = format!(
+            "no row can be late: files have no statistics of column '{}', see delta.dataSkippingStatsColumns",
+            watermark.column
+        );
+        return Moved { state: None, warning: Some(warning) };
+    }
+    let now_ms = Utc::now().timestamp_millis();
+    // A table that is filled anew forgets its watermark, also when no time counts.
+    let latest_ms = believed(&times, now_ms).max(watermark.latest_ms).unwrap_or(0);
+    Moved { state: Some((id(pipeline, table), latest_ms)), warning: far_ahead(watermark, &times, now_ms) }
 }
 
 fn id(pipeline: &Pipeline, table: &Table) -> String {

@@ -77,3 +77,19 @@ async fn late_rows_are_counted_where_they_stay_and_a_column_without_times_is_ref
     let refused = crate::driver::dry_run(Job { body: &wrong, ..job }.pipeline(|_| {})).await.unwrap_err();
     assert!(refused.code == "check-type" && refused.message.contains("expected a timestamp"), "{refused}");
 }
+
+#[tokio::test]
+async fn a_time_far_in_the_future_makes_no_row_late() {
+    let folder = tempfile::tempdir().unwrap();
+    let body = silver("late = \"drop\"");
+    let job = Job { folder: &folder, version: 2, body: &body };
+    events(&folder, 1, &[(1, "08:30")]).await;
+    job.run(1).await.unwrap();
+    let wrong = "[[table]]\nname = \"raw.events\"\nmode = \"append\"\n\
+                 sql = \"SELECT * FROM VALUES (2, TIMESTAMP '2200-01-01 00:00:00') AS t(id, at)\"";
+    Job { body: wrong, ..job }.run(2).await.unwrap();
+    assert_eq!(job.outcomes(2).await, [committed(1)]);
+    events(&folder, 3, &[(3, "08:25"), (4, "08:00")]).await;
+    job.run(3).await.unwrap();
+    assert_eq!(ids(&job, "silver.events").await, ["1", "2", "3"]);
+}
