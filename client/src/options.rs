@@ -16,7 +16,8 @@ use tracing_subscriber::EnvFilter;
 ///
 /// Exit codes: 0 success, 2 invalid-job, 3 not-found, 4 conflict, 5 resource, 6 unavailable, 7 cancelled,
 /// 8 data-quality, 9 denied, 70 internal, 130 detached by SIGINT (Ctrl-C) or SIGTERM while the
-/// job goes on in the cluster; a job in this process is cancelled by them.
+/// job goes on in the cluster; a job in this process is cancelled by them. Ctrl-C ends a local job
+/// that keeps running with 0.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "lake-submit", version, max_term_width = 100)]
 #[command(group(

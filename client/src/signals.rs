@@ -7,6 +7,9 @@ use std::future::pending;
 use lake_proto::{ErrorClass, Fault};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+/// The name of the signal of Ctrl-C.
+pub(crate) const INTERRUPT: &str = "SIGINT";
+
 /// SIGINT and SIGTERM. They end this process at once until they are caught; then they do nothing but what is done when
 /// [`Self::next`] answers, for as long as the process lives.
 #[derive(Debug, Default)]
@@ -37,7 +40,7 @@ impl Signals {
     pub(crate) async fn next(&mut self) -> &'static str {
         match &mut self.0 {
             Some(caught) => tokio::select! {
-                _ = caught.interrupt.recv() => "SIGINT",
+                _ = caught.interrupt.recv() => INTERRUPT,
                 _ = caught.terminate.recv() => "SIGTERM",
             },
             None => pending().await,

@@ -5,6 +5,7 @@ use lake_tests::cluster::Cluster;
 use lake_tests::fixture::Workspace;
 use lake_tests::oracle::Oracle;
 use lake_tests::process::signal;
+use lake_tests::submit::Submit;
 use lake_tests::{DEADLINE, wait_for};
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -102,5 +103,22 @@ fn a_paused_job_reads_nothing_until_it_is_resumed_also_when_its_driver_is_killed
     has_rows(2)?;
     cluster.submit().args(["--pause", "driver-none"]).run()?.failed("not-found", "no-such-application", &[])?;
     cluster.submit().args(["--kill", &id]).run()?.succeeded()?;
+    Ok(())
+}
+
+#[test]
+fn ctrl_c_ends_a_local_job_that_keeps_running_without_an_error() -> Result<()> {
+    let workspace = Workspace::new()?;
+    let job = workspace.job("words", JOB)?;
+    arrives(&workspace, 1)?;
+    let submit = Submit::local().args(["--trigger", "continuous", "--output", "json"]).arg(&job);
+    let mut client = submit.start(workspace.path())?;
+    let silver = workspace.table("silver.words");
+    wait_for("a row", DEADLINE, || Oracle::new().rows(&silver).ok().filter(|rows| !rows.is_empty()))?;
+    signal(client.pid(), Signal::INT)?;
+    assert_eq!(client.wait(DEADLINE)?.code(), Some(0), "{}", client.stderr());
+    assert!(!client.stderr().contains("error["), "{}", client.stderr());
+    let document: Value = serde_json::from_str(&client.stdout())?;
+    assert_eq!(document.get("state"), Some(&json!("FINISHED")), "{document}");
     Ok(())
 }

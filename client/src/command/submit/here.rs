@@ -1,11 +1,12 @@
 //! Jobs whose driver is this process: all of it in local mode, with queries on the workers in client mode. Edge.
 //!
-//! A signal ends such a job, and what it has spilled is removed.
+//! A signal ends such a job, and what it has spilled is removed. Ctrl-C is the usual end of a local job that keeps running, so
+//! that one has finished.
 
 use std::time::Duration;
 
 use lake_job::Pipeline;
-use lake_proto::v1::StepProgress;
+use lake_proto::v1::{StepProgress, StepRecord};
 use lake_proto::{ApplicationState, ErrorClass, Fault};
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -16,6 +17,7 @@ use crate::command::client;
 use crate::directory::Directory;
 use crate::engine;
 use crate::report::Reached;
+use crate::signals::INTERRUPT;
 
 /// How long the master may take to hear of the end of a driver that has failed in this process.
 const LAST_WORD: Duration = Duration::from_secs(5);
@@ -38,6 +40,9 @@ impl Run<'_> {
             loop {
                 tokio::select! {
                     result = &mut driver => break match (signal, result) {
+                        (Some(INTERRUPT), Err(fault)) if fault.class == ErrorClass::Cancelled => {
+                            Ok(records(&progress.borrow()))
+                        }
                         (Some(name), Err(fault)) if fault.class == ErrorClass::Cancelled => Err(interrupted(name)),
                         (_, result) => result,
                     },
@@ -58,13 +63,13 @@ impl Run<'_> {
         let last = progress.borrow();
         report(view.as_mut(), &mut self.last_reports, &last);
         match result {
-            Ok(records) => {
-                self.outcome.steps = records;
+            Ok(steps) => {
+                self.outcome.steps = steps;
                 self.outcome.state = Reached::State(ApplicationState::Finished);
                 Ok(())
             }
             Err(fault) => {
-                self.outcome.steps = last.iter().filter_map(|step| step.record.clone()).collect();
+                self.outcome.steps = records(&last);
                 self.outcome.state = Reached::State(match fault.class {
                     ErrorClass::Cancelled => ApplicationState::Killed,
                     _ => ApplicationState::Failed,
@@ -121,4 +126,9 @@ impl Run<'_> {
             None => self.end(&status),
         }
     }
+}
+
+/// Of the steps that have ended, each as it did last.
+fn records(steps: &[StepProgress]) -> Vec<StepRecord> {
+    steps.iter().filter_map(|step| step.record.clone()).collect()
 }
