@@ -1,5 +1,6 @@
 //! Whole jobs in this process: what is refused before anything runs, what is logged, and what is kept of a step.
 
+mod brokers;
 mod chance;
 mod changes;
 mod evolution;

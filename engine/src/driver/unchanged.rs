@@ -109,3 +109,52 @@ async fn look_at_ages(run: &Run, index: usize, table: &Table, target: &Snapshot)
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use chrono::NaiveDate;
+    use lake_job::LoadOptions;
+
+    use super::*;
+
+    const JOB: &str = r#"
+[job]
+name = "j"
+version = 2
+[warehouse]
+root = "lake"
+[connection.shop]
+kind = "postgres"
+url = { env = "SHOP_URL" }
+[[source]]
+name = "changes"
+connection = "shop"
+table = "public.orders"
+changes = true
+[[source]]
+name = "whole"
+connection = "shop"
+table = "public.orders"
+[[table]]
+name = "bronze.changes"
+from = "changes"
+mode = "append"
+[[table]]
+name = "bronze.whole"
+from = "whole"
+mode = "overwrite"
+[[table]]
+name = "silver.changes"
+from = "stream(bronze.changes)"
+mode = "append"
+"#;
+
+    #[test]
+    fn only_a_step_that_reads_changes_of_a_database_itself_follows_its_log() {
+        let folder = tempfile::tempdir().unwrap();
+        let options = LoadOptions::new(NaiveDate::from_ymd_opt(2026, 1, 1).unwrap(), folder.path());
+        let pipeline = lake_job::parse("job.toml", JOB, &options, &|_| Err(String::new())).unwrap();
+        let following = pipeline.tables.iter().filter(|table| follows_log(&pipeline, table));
+        assert_eq!(following.map(|table| table.name.to_string()).collect::<Vec<_>>(), ["bronze.changes"]);
+    }
+}

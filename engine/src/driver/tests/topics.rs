@@ -9,11 +9,11 @@ use super::rounds::{Shown, while_it_runs};
 use super::streams::{Job, committed, unchanged};
 use super::*;
 
-const TEXT: &str = "format = \"text\"\n[[table]]\nname = \"bronze.events\"\nsql = \"SELECT value FROM events\"\n\
+pub(super) const TEXT: &str = "format = \"text\"\n[[table]]\nname = \"bronze.events\"\nsql = \"SELECT value FROM events\"\n\
                     mode = \"append\"\n";
 
 /// A broker with a topic `orders`.
-async fn broker(partitions: i32) -> FakeBroker {
+pub(super) async fn broker(partitions: i32) -> FakeBroker {
     let broker = FakeBroker::start().await.unwrap();
     assert!(broker.create_topic("orders", partitions));
     broker
@@ -25,7 +25,7 @@ async fn producer(broker: &FakeBroker) -> Producer {
 }
 
 /// Sends texts to a partition and waits until the broker has them.
-async fn send(broker: &FakeBroker, partition: i32, values: &[&str]) {
+pub(super) async fn send(broker: &FakeBroker, partition: i32, values: &[&str]) {
     let producer = producer(broker).await;
     for value in values {
         let record = Record::new("orders", (*value).to_owned()).partition(partition).key("k").timestamp(1_500);
