@@ -256,6 +256,22 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn nothing_else_is_read_while_the_first_entry_has_not_expired() {
+        let lake = lake(1);
+        let table = aged(&lake, &[("delta.logRetentionDuration", "interval 7 days")], 1, 0).await;
+        // A look through the log goes on to the pins, and fails at this one.
+        let folder = lake.path("t/_lake/pins").join(table.id());
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join("close.json"), "damaged").unwrap();
+        assert_eq!(remove_expired(&table).await.unwrap(), 0);
+
+        let first = fs::File::options().append(true).open(lake.path("t/_delta_log/00000000000000000000.json"));
+        first.unwrap().set_modified(SystemTime::now() - Duration::from_secs(9 * 86_400)).unwrap();
+        let failed = remove_expired(&table).await.unwrap_err();
+        assert!(failed.to_string().contains("pin 'close'"), "{failed}");
+    }
+
+    #[tokio::test]
     async fn the_log_of_a_pinned_version_does_not_expire() {
         let lake = lake(1);
         let keeps_a_week = [("delta.checkpointInterval", "2"), ("delta.logRetentionDuration", "interval 7 days")];
