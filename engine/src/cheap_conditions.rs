@@ -85,6 +85,11 @@ pub(crate) const fn is_comparison(operator: Operator) -> bool {
     matches!(operator, Operator::Eq | Operator::NotEq | Operator::Lt | Operator::LtEq | Operator::Gt | Operator::GtEq)
 }
 
+/// Also those that take NULL for a value.
+pub(crate) const fn compares(operator: Operator) -> bool {
+    is_comparison(operator) || matches!(operator, Operator::IsDistinctFrom | Operator::IsNotDistinctFrom)
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;

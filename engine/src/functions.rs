@@ -3,6 +3,7 @@
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::functions_nested::all_default_nested_functions;
 
+use crate::interactive::{clock_changes, overflow};
 use crate::{curve, models, short_decimals, spark, text_decimal, window_calls, zoned_times};
 
 /// By their names in plans. Every process that decodes plans must know them.
@@ -11,6 +12,7 @@ pub fn functions() -> BallistaFunctionRegistry {
     // Ballista leaves out those of arrays and maps.
     let ours = zoned_times::functions().into_iter().chain([text_decimal::function(), curve::function()]);
     let ours = ours.chain(models::functions()).chain(short_decimals::functions());
+    let ours = ours.chain(overflow::functions()).chain([clock_changes::function()]);
     for function in all_default_nested_functions().into_iter().chain(ours) {
         functions.scalar_functions.insert(function.name().to_owned(), function);
     }

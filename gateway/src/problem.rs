@@ -101,6 +101,7 @@ fn state(fault: &Fault) -> &'static str {
         (ErrorClass::InvalidJob, "sql-unsupported" | "not-supported") => "0A000",
         (ErrorClass::InvalidJob, "setting" | "time-zone") => "22023",
         (ErrorClass::InvalidJob, "sql-runtime") if fault.message.contains("division by zero") => "22012",
+        (ErrorClass::InvalidJob, "sql-runtime") if fault.message.to_lowercase().contains("overflow") => "22003",
         (ErrorClass::InvalidJob, "sql-runtime") => "22000",
         (ErrorClass::InvalidJob, _) if fault.message.contains("no column '") => "42703",
         (ErrorClass::InvalidJob, _) if fault.message.contains("nvalid function '") => "42883",
@@ -149,6 +150,8 @@ mod tests {
         ] {
             assert_eq!(Problem::from(Fault::new(class, code, "x")).state, state, "{class}/{code}");
         }
+        let too_large = Fault::new(ErrorClass::InvalidJob, "sql-runtime", "Int32Array overflow on abs(-2147483648)");
+        assert_eq!(Problem::from(too_large).state, "22003");
     }
 
     #[test]

@@ -15,6 +15,8 @@ use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{BinaryExpr, Cast, Expr, ExprSchemable, LogicalPlan, Operator, TryCast, cast};
 
+use crate::cheap_conditions::compares;
+
 const UTC: &str = "UTC";
 
 /// Functions that read a clock or a calendar.
@@ -61,7 +63,7 @@ impl Clocks {
                 self.before_move(left, right);
                 self.before_move(right, left);
             }
-            Expr::BinaryExpr(BinaryExpr { left, op, right }) if is_comparison(*op) => {
+            Expr::BinaryExpr(BinaryExpr { left, op, right }) if compares(*op) => {
                 self.beside(left, right);
                 self.beside(right, left);
             }
@@ -154,18 +156,4 @@ fn asks_for_utc(plan: &LogicalPlan) -> Result<bool> {
         })
     })?;
     Ok(asks)
-}
-
-fn is_comparison(operator: Operator) -> bool {
-    matches!(
-        operator,
-        Operator::Eq
-            | Operator::NotEq
-            | Operator::Lt
-            | Operator::LtEq
-            | Operator::Gt
-            | Operator::GtEq
-            | Operator::IsDistinctFrom
-            | Operator::IsNotDistinctFrom
-    )
 }

@@ -61,13 +61,15 @@ pub(super) struct Own {
     pub(super) views: BTreeMap<TableName, View>,
     pub(super) tables: BTreeMap<TableName, Arc<Staged>>,
     pub(super) functions: BTreeMap<String, Arc<ScalarUDF>>,
+    /// In which views count; `None` is UTC.
+    pub(super) time_zone: Option<String>,
 }
 
 impl Own {
     /// Of no session.
     pub(super) fn nothing() -> Self {
         let catalogs = Arc::new(MemoryCatalogProviderList::new());
-        Self { catalogs, views: BTreeMap::new(), tables: BTreeMap::new(), functions: BTreeMap::new() }
+        Self { catalogs, views: BTreeMap::new(), tables: BTreeMap::new(), functions: BTreeMap::new(), time_zone: None }
     }
 }
 
@@ -98,7 +100,13 @@ impl Names {
         let is_temporary = self.own.views.contains_key(view);
         let user = if is_temporary { self.user.clone() } else { sight.objects.grants.owner(view) };
         let (moment, missing) = (self.moment, Mutex::default());
+        let own = Own { time_zone: self.own.time_zone.clone(), ..own };
         Arc::new(Self { warehouse, moment, sight, user, own, above, opened, missing })
+    }
+
+    /// The time zone in which views count; `None` is UTC.
+    pub(super) fn time_zone(&self) -> Option<&str> {
+        self.own.time_zone.as_deref()
     }
 
     /// Whether the query of this view is being planned.
@@ -135,7 +143,7 @@ impl Names {
                 Arc::new(self.sight.rows(&table))
             }
             None => match self.sight.objects.views.get(name) {
-                // It is the same for everyone.
+                // It reads the same tables for everyone.
                 Some(view) => {
                     self.check(name)?;
                     Box::pin(view::planned(self, name, view, Own::nothing())).await?

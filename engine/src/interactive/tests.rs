@@ -1,6 +1,7 @@
 //! Statements over small tables on disk, as a client sends them.
 
 mod local_times;
+mod overflow;
 mod partitions;
 mod parts;
 mod rounding;

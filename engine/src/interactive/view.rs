@@ -106,7 +106,7 @@ pub(super) async fn planned(
     let Asked::NewView { query, columns, .. } = reading.asked(statement, &view.definition).map_err(within)? else {
         return Err(within(EngineError::internal("its definition is no CREATE VIEW")));
     };
-    let context = names.warehouse.context(view.language, None)?;
+    let context = names.warehouse.context(view.language, names.time_zone())?;
     for function in own.functions.values() {
         context.register_udf(function.as_ref().clone());
     }

@@ -19,10 +19,13 @@ use super::queue::Queue;
 use super::remembered::Answers;
 use super::session::Session;
 use super::share::Share;
-use super::{AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, WarehouseOptions, with_definition};
+use super::{
+    AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, WarehouseOptions, clock_changes, overflow,
+    with_definition,
+};
 use crate::catalog::{Found, Grants, Right, Scope, Stored, Tables, User};
 use crate::delta::Snapshot;
-use crate::session::{local_config, runtime, session_at, spark_at};
+use crate::session::{builder, local_config, runtime, spark_at};
 use crate::stores::{Profiles, RetryLimit, Stores, parse_url};
 use crate::{EngineError, Result};
 
@@ -240,7 +243,8 @@ impl Warehouse {
         match language {
             Language::DataFusion => {
                 let config = config.set_str("datafusion.execution.time_zone", time_zone.unwrap_or("UTC"));
-                Ok(session_at(config, runtime, stores, Utc::now()))
+                let checked = overflow::checked(builder(config, runtime, stores, Utc::now()));
+                Ok(SessionContext::new_with_state(clock_changes::resolved(checked).build()))
             }
             Language::Spark => {
                 // Each step of a data frame is a query over the one below, and keeps the order of its rows.

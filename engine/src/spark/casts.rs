@@ -18,18 +18,8 @@ use datafusion::logical_expr::{
 
 use super::functions::{case, common_type, is_converted, timestamp, variant_type, wall_clock, write_type};
 use super::known::Known;
+use crate::cheap_conditions::compares;
 use crate::zone::MICROS_PER_SECOND;
-
-const COMPARISONS: [Operator; 8] = [
-    Operator::Eq,
-    Operator::NotEq,
-    Operator::Lt,
-    Operator::LtEq,
-    Operator::Gt,
-    Operator::GtEq,
-    Operator::IsDistinctFrom,
-    Operator::IsNotDistinctFrom,
-];
 
 /// CASE and functions that choose one of several values or compare them, by their names in plans.
 const CHOOSING: [&str; 7] =
@@ -50,7 +40,7 @@ impl FunctionRewrite for Casts {
 
     fn rewrite(&self, expression: Expr, schema: &DFSchema, _: &ConfigOptions) -> Result<Transformed<Expr>> {
         match expression {
-            Expr::BinaryExpr(BinaryExpr { left, op, right }) if COMPARISONS.contains(&op) => {
+            Expr::BinaryExpr(BinaryExpr { left, op, right }) if compares(op) => {
                 let left = self.beside(*left, &right, schema)?;
                 let right = self.beside(*right, &left, schema)?;
                 Ok(Transformed::yes(binary_expr(left, op, right)))

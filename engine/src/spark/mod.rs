@@ -82,6 +82,7 @@ pub(crate) use self::sessions::FUNCTION as SESSION_WINDOW;
 pub(crate) use self::subqueries::MarkedRows;
 pub use self::texts::show_intervals;
 pub(crate) use self::time_windows::FUNCTION as WINDOW;
+pub(crate) use self::totals::Sums;
 pub(crate) use self::using_joins::UsingJoins;
 use crate::error::words::IN_BACKTICKS;
 use crate::missing_columns::missing;
@@ -124,7 +125,7 @@ pub(crate) fn session_of(
         .set_bool("datafusion.sql_parser.enable_subquery_sort_elimination", false)
         .with_extension(Arc::new(Spoken));
     let mut builder = builder(config)
-        .with_optimizer_rule(Arc::new(totals::Sums))
+        .with_optimizer_rule(Arc::new(Sums))
         .with_physical_optimizer_rule(Arc::new(lambda_places::LambdaPlaces));
     let functions = functions::all();
     let known = known::Known::new(&functions.scalar);

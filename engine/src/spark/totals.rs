@@ -47,7 +47,7 @@ impl FunctionRewrite for Averages {
 
 /// Puts the sum that fails when it is too large in the place of DataFusion's.
 #[derive(Debug)]
-pub(super) struct Sums;
+pub(crate) struct Sums;
 
 impl OptimizerRule for Sums {
     fn name(&self) -> &str {

@@ -8,6 +8,7 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Between, BinaryExpr, Case, Cast, Expr, ExprSchemable, Operator, cast, lit, try_cast};
 
 use super::refused;
+use crate::cheap_conditions::compares;
 use crate::sql_type::sql_type;
 use crate::{EngineError, Result};
 
@@ -139,14 +140,7 @@ fn operation(left: Expr, op: Operator, right: Expr, schema: &DFSchema) -> Result
             let kind = right.get_type(schema)?;
             (left, not_zero(right, &kind)?)
         }
-        Operator::Eq
-        | Operator::NotEq
-        | Operator::Lt
-        | Operator::LtEq
-        | Operator::Gt
-        | Operator::GtEq
-        | Operator::IsDistinctFrom
-        | Operator::IsNotDistinctFrom => comparable(left, right, schema)?,
+        _ if compares(op) => comparable(left, right, schema)?,
         _ => (left, right),
     };
     Ok(binary(left, op, right))

@@ -47,3 +47,31 @@ async fn what_a_column_is_compared_with_is_in_the_zone_of_the_session() {
     client.run("DELETE FROM gold.orders WHERE placed < '2026-03-01'").await;
     assert_eq!(client.run("SELECT count(*) AS n FROM gold.orders").await, ["0"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gap_has_the_offset_before_it_and_an_overlap_the_one_after_it() {
+    let client = client(Language::DataFusion).await;
+    client.run("SET TIME ZONE 'Europe/Berlin'").await;
+    for (local, expected) in [
+        ("2026-03-29 02:30:00", "2026-03-29T01:30:00Z"),
+        ("2026-10-25 02:30:00", "2026-10-25T01:30:00Z"),
+        ("2026-10-25 01:30:00", "2026-10-24T23:30:00Z"),
+    ] {
+        for value in ["t::timestamptz", "t::timestamp::timestamptz"] {
+            let query = format!("SELECT ({value}) AT TIME ZONE 'UTC' AS v FROM (VALUES ('{local}')) AS times(t)");
+            assert_eq!(client.run(&query).await, [expected], "{query}");
+        }
+    }
+    let error = client.error("SELECT 'in the morning'::timestamptz AS v").await;
+    assert!(error.to_string().contains("in the morning"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_view_counts_in_the_zone_of_its_reader() {
+    let client = in_honolulu().await;
+    client.run("CREATE VIEW gold.days AS SELECT placed::date AS d FROM gold.orders").await;
+    client.run("CREATE VIEW gold.above AS SELECT d FROM gold.days").await;
+    assert_eq!(client.run("SELECT d FROM gold.above").await, ["2026-02-28"]);
+    client.run("SET TIME ZONE 'UTC'").await;
+    assert_eq!(client.run("SELECT d FROM gold.above").await, ["2026-03-01"]);
+}
