@@ -6,6 +6,7 @@
 mod archive;
 pub(super) mod format;
 mod workbook;
+mod writer;
 
 use std::collections::BTreeSet;
 use std::mem;
@@ -24,6 +25,7 @@ use object_store::path::Path;
 use object_store::{MultipartUpload, ObjectStore, ObjectStoreExt, UploadPart};
 
 use self::format::Encoder;
+pub(crate) use self::writer::note_writer;
 use super::{Permission, Run, Sent};
 use crate::delta::remove_objects;
 use crate::stores::{Stores, parse_url};

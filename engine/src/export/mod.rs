@@ -22,6 +22,7 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::future::BoxFuture;
 use lake_job::{Export, ExportTarget, OnChange, Pipeline, Start};
 
+pub(crate) use self::files::note_writer;
 pub use self::folder::{Found, save};
 use crate::source::stream::Positions;
 use crate::stores::Stores;

@@ -140,3 +140,25 @@ fn all_parts_but_the_last_have_one_size() {
         assert_eq!((upload.0, buffer.len()), (vec![PART_BYTES; whole], left));
     }
 }
+
+#[tokio::test]
+async fn replacing_the_files_of_another_export_gives_a_warning() {
+    let folder = tempfile::tempdir().unwrap();
+    let root = Url::from_file_path(folder.path().join("lake")).unwrap().to_string();
+    let stores = Stores::new(Profiles::default());
+    let (file, folders) = (to(&folder, "sales.csv", &[]), to(&folder, "out", &["country"]));
+    for (target, job, export, replaced) in [
+        (&file, "daily", "sales", None),
+        (&file, "daily", "sales", None),
+        (&file, "weekly", "totals", Some("export 'sales' of job 'daily'")),
+        (&file, "daily", "sales", Some("export 'totals' of job 'weekly'")),
+        (&folders, "daily", "sales", None),
+        (&folders, "weekly", "totals", None),
+        (&folders, "weekly", "sales", Some("export 'sales' of job 'daily'")),
+    ] {
+        let sending = Run { job: job.to_owned(), export: export.to_owned(), ..run() };
+        let warning = note_writer(&stores, &root, target, &sending).await.unwrap();
+        assert_eq!(warning.is_some(), replaced.is_some(), "{job} {export}: {warning:?}");
+        assert!(warning.unwrap_or_default().contains(replaced.unwrap_or_default()));
+    }
+}
