@@ -141,8 +141,13 @@ impl Worker {
             servers.start("the sweep of Python processes", sweep_python(python));
         }
         servers.start("the renewal of the certificate", membership.keep(masters));
-        let registered = Parts::new(breaks);
-        registered.start("the registration", registration.run());
+        let registered = Parts::new(breaks.clone());
+        registered.start("the registration", async move {
+            // It is the first failure, so the worker ends with the class of the refusal.
+            let refusal = Box::pin(registration.run()).await;
+            let _ = breaks.try_send(refusal);
+            Ok::<(), Infallible>(())
+        });
         Ok(Self {
             bound,
             offer,
@@ -159,7 +164,7 @@ impl Worker {
         })
     }
 
-    /// Ends with the first part that fails, which none should.
+    /// Ends with the first part that fails, or with the refusal of its token.
     pub async fn failed(&mut self) -> Fault {
         first_failure(&mut self.broken).await
     }

@@ -7,7 +7,6 @@
 mod offer;
 mod refusals;
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -90,14 +89,19 @@ impl Identity {
 }
 
 impl Registration {
-    /// Keeps the worker registered; never ends.
-    pub async fn run(self) -> Result<(), Infallible> {
+    /// Keeps the worker registered; ends only with the refusal of a token that has never let it in.
+    ///
+    /// A worker that was registered once goes on, because masters may come back with other data or another authority.
+    pub async fn run(self) -> Fault {
+        let mut was_registered = false;
         let mut identity = Identity::fresh();
         let mut pause = FIRST_PAUSE;
         let mut refusals = Refusals::default();
         loop {
             for address in &self.masters {
-                match self.attach(address, &mut identity).await {
+                let end = self.attach(address, &mut identity).await;
+                was_registered |= !identity.worker_id.is_empty();
+                match end {
                     End::Unreachable(fault) => self.searching(&fault, &mut refusals),
                     End::Lost(fault) => {
                         self.searching(&fault, &mut refusals);
@@ -118,6 +122,10 @@ impl Registration {
                     }
                 }
             }
+            if let Some(fault) = refusals.end_round().filter(|_| !was_registered) {
+                let message = format!("the masters refuse the token of this worker: {}", fault.message);
+                return Fault::new(fault.class, fault.code.as_str(), message);
+            }
             sleep(pause).await;
             pause = refusals.pause_after(pause);
         }
@@ -135,7 +143,7 @@ impl Registration {
             }
             State::Searching(_) if is_new_refusal => {
                 tracing::warn!(error.class = fault.class.name(), error.code = fault.code.as_str(), error = %fault,
-                    "this worker is refused, and goes on trying");
+                    "this worker is refused and tries again; if that lasts, start it with another token");
             }
             State::Searching(why) if why.is_empty() => {
                 tracing::info!(error = %fault, "no master yet, looking for one");
