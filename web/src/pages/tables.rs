@@ -22,7 +22,7 @@ use crate::pages::html::{
 use crate::pages::link::{self as to, linked_job, route};
 use crate::{Part, Window};
 
-const LIMIT: usize = 200;
+const LIMIT: usize = 50;
 const MOST: usize = 1_000;
 
 /// Which tables are listed.
