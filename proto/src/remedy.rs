@@ -116,6 +116,14 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
         "scd2-late" | "scd2-incomplete" => {
             "set `late` as the message says, or correct the data; this step committed nothing"
         }
+        "model-rows" => "change the query or `features` of the model as the message says; this step committed nothing",
+        "model-quality" => {
+            "find out what has changed in the data, or change the limit that the message names; this step committed nothing"
+        }
+        "export-value" => "correct the value in the query of the export, or let the target take it",
+        "export-keys" => "export one row for each key, and give the target a unique index over `keys`",
+        "export-overtaken" => "nothing to do: a later run of the job has sent its rows",
+        "export-schema" => "check the name of the schema, or make it in the database with CREATE SCHEMA",
         "contract" => "correct the query or the data; or change `columns`, which readers of the table may rely on",
         "stale" => "find out why no newer data has arrived, or raise fresh_within; this step committed nothing",
         "constraint" => {
@@ -181,6 +189,9 @@ mod tests {
             (ErrorClass::DataQuality, "columns-changed"),
         ] {
             assert_eq!(remedy(&Fault::new(class, code, "")), OPTIONS, "{code}");
+        }
+        for code in ["model-rows", "model-quality", "export-value", "export-keys"] {
+            assert!(!remedy(&Fault::new(ErrorClass::DataQuality, code, "")).contains("expectation"), "{code}");
         }
         assert_ne!(remedy(&Fault::new(ErrorClass::Conflict, "columns-changed", "")), OPTIONS);
     }

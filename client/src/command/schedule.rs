@@ -5,21 +5,24 @@ use std::collections::BTreeSet;
 use chrono::NaiveDate;
 use lake_job::{Pipeline, Read, Schedule};
 use lake_proto::schedule::{TODAY, YESTERDAY, on_day};
-use lake_proto::v1::{PutScheduleRequest, ScheduleStatus, SubmitRequest};
+use lake_proto::v1::{ListResponse, PutScheduleRequest, ScheduleStatus, SubmitRequest};
 use lake_proto::{ErrorClass, Fault};
 use uuid::Uuid;
 
 use super::submit::request;
-use super::{client, list, load, print_either, report_failure};
+use super::{client, list, load, print_either, report_failure, say};
 use crate::options::{DeployMode, Options};
 use crate::report::Failed;
 
 /// Two days that no job names.
 const STRANGE_DAYS: [(i32, u32, u32); 2] = [(2187, 3, 17), (2193, 11, 5)];
+/// Runs among which the jobs of `after` are looked for.
+const LATEST_RUNS: u32 = 1_000;
 
 pub(super) async fn register(options: &Options) -> u8 {
     let printed = match Box::pin(put(options)).await {
         Ok(answer) => {
+            Box::pin(warn_of_unknown(options, &answer.after)).await;
             let text = list::schedules(std::slice::from_ref(&answer));
             print_either(options.output, &text, &serde_json::json!(answer)).map_err(Failed::from)
         }
@@ -29,6 +32,27 @@ pub(super) async fn register(options: &Options) -> u8 {
         Ok(()) => 0,
         Err(failed) => report_failure(failed, options.output),
     }
+}
+
+/// A name with a mistake would never start the job. It is no error, because the other job may come later.
+async fn warn_of_unknown(options: &Options, after: &[String]) {
+    if after.is_empty() {
+        return;
+    }
+    // The schedule is registered, whatever happens here.
+    let Ok(masters) = client(options) else { return };
+    let Ok(known) = masters.list(LATEST_RUNS).await else { return };
+    for job in unknown(after, &known) {
+        say(format_args!(
+            "warning: 'after' names the job '{job}', which has no schedule and no recent run on this cluster: check the name"
+        ));
+    }
+}
+
+fn unknown<'a>(after: &'a [String], known: &ListResponse) -> Vec<&'a String> {
+    let runs = known.applications.iter().map(|run| &run.name);
+    let names: BTreeSet<&String> = runs.chain(known.schedules.iter().map(|schedule| &schedule.job_name)).collect();
+    after.iter().filter(|job| !names.contains(job)).collect()
 }
 
 /// Has the masters run the job by themselves.
@@ -96,4 +120,22 @@ fn json(options: &Options, day: NaiveDate) -> Result<String, Failed> {
     let pipeline = Pipeline { parent_run: None, ..load::pipeline_on(options, day)? };
     let json = serde_json::to_string(&pipeline);
     json.map_err(|error| Fault::new(ErrorClass::Internal, "json", format!("the job has no JSON form: {error}")).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use lake_proto::v1::ApplicationStatus;
+
+    use super::*;
+
+    #[test]
+    fn a_job_without_a_run_or_a_schedule_is_unknown() {
+        let known = ListResponse {
+            applications: vec![ApplicationStatus { name: "orders".to_owned(), ..ApplicationStatus::default() }],
+            schedules: vec![ScheduleStatus { job_name: "customers".to_owned(), ..ScheduleStatus::default() }],
+            ..ListResponse::default()
+        };
+        let after = ["orders", "nosuch", "customers"].map(str::to_owned);
+        assert_eq!(unknown(&after, &known), [&after[1]]);
+    }
 }

@@ -16,6 +16,9 @@ use super::trees::{Ground, Grown};
 use super::weights::{self, Weights};
 use crate::EngineError;
 
+/// The share by which a number may change when it is stored as a `float`.
+const FLOAT_ERROR: f64 = 1e-7;
+
 /// A model with what is known of it.
 pub(super) struct Learned {
     pub(super) document: Document,
@@ -82,6 +85,8 @@ fn has_classes(examples: &Examples, target: &str, model: &Model) -> Result<bool>
     let are_predicted = are_classes && model.kind != ModelKind::Linear;
     if are_predicted {
         refuse_answers(examples, target, model)?;
+    } else {
+        refuse_copies(examples, target, model)?;
     }
     Ok(are_predicted)
 }
@@ -132,6 +137,22 @@ fn fitted(examples: &Examples, model: &Model, is_classes: bool) -> (Document, Ve
             (document, gains)
         }
     }
+}
+
+/// Refuses a feature that is the target under another name, wherever it has a value.
+fn refuse_copies(examples: &Examples, target: &str, model: &Model) -> Result<()> {
+    for ((name, column), categories) in model.features.iter().zip(&examples.features).zip(&examples.categories) {
+        let known = || column.iter().zip(&examples.target).filter(|(value, _)| !value.is_nan());
+        let is_copy = categories.is_none()
+            && known().all(|(value, wanted)| (value - wanted).abs() <= wanted.abs() * FLOAT_ERROR)
+            && known().zip(known().skip(1)).any(|((value, _), (next, _))| value != next);
+        let rows = known().count();
+        if is_copy && rows >= MANY_ROWS {
+            let message = format!("'{name}' is a copy of '{target}' in all {rows} rows: leave it out of 'features'");
+            return Err(refused(message).into());
+        }
+    }
+    Ok(())
 }
 
 /// Refuses a feature that alone separates the classes in every row. It is a consequence of the target, and is not known when

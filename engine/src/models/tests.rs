@@ -172,6 +172,9 @@ fn rows_that_teach_nothing_and_models_that_are_not_good_enough_are_refused() {
     let mut leaking = rows(500, true);
     leaking.columns[3] = leaking.columns[0].iter().map(|target| target * 3.0).collect();
     refused(leaking, of(ModelKind::RandomForest), "model-rows", "'noise' alone gives 'y' away in all 500 rows");
+    let mut copied = rows(500, false);
+    copied.columns[3] = copied.columns[0].clone();
+    refused(copied, of(ModelKind::Linear), "model-rows", "'noise' is a copy of 'y' in all 500 rows");
     refused(with_texts(500, |n| n), of(ModelKind::RandomForest), "model-rows", "free text is no category");
     refused(rows(500, false), of(ModelKind::Logistic), "model-columns", "write kind = \"linear\"");
     let limits = BTreeMap::from([("min_auc".to_owned(), "0.99".to_owned())]);
