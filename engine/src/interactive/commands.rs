@@ -16,7 +16,7 @@ use super::statement::refused;
 use super::transaction::Sight;
 use super::view::Planned;
 use super::writes::{self, Writing};
-use super::{Answer, Entry, EntryKind, mistakes};
+use super::{Answer, Entry, EntryKind, dependents, mistakes};
 use crate::catalog::{Edit, Grant, Otherwise, Scope, User, View, name_taken, schema_exists};
 use crate::delta::{CONFLICT, Shape, table_schema};
 use crate::{EngineError, Result, planning};
@@ -248,6 +248,7 @@ impl Session {
         // In a transaction a mistake is found now, and not at its end.
         sight.objects.after(edit.clone())?;
         Box::pin(self.edit(edit.clone())).await?;
+        *self.warning.lock() = dependents::warning(&sight.objects, edit);
         self.warehouse.forget_names().await;
         Ok(done(command))
     }

@@ -1,5 +1,5 @@
-//! Statements of Delta Lake that the parsers do not have, as Spark writes them: OPTIMIZE, VACUUM, RESTORE, DESCRIBE HISTORY.
-//! Pure.
+//! Statements of Delta Lake that the parsers do not have, as Spark writes them: OPTIMIZE, VACUUM, RESTORE, DESCRIBE HISTORY
+//! and DETAIL. Pure.
 
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ const OPTIMIZE: &str = "OPTIMIZE takes a table, WHERE and a condition, and ZORDE
 const VACUUM: &str = "VACUUM takes a table, RETAIN 168 HOURS, and DRY RUN";
 const RESTORE: &str = "RESTORE takes a table, and TO VERSION AS OF 12 or TO TIMESTAMP AS OF '2026-12-01 08:00'";
 const HISTORY: &str = "DESCRIBE HISTORY takes a table, and LIMIT 20";
+const DETAIL: &str = "DESCRIBE DETAIL takes a table";
 /// Each commit is a file of the log.
 const MOST_COMMITS: usize = 1_000;
 /// Longer texts, which are others, are not looked into.
@@ -38,12 +39,15 @@ impl Reading<'_> {
             (self.vacuum(&mut words)?, VACUUM)
         } else if words.take("RESTORE") {
             (self.restore(&mut words)?, RESTORE)
-        } else if (words.take("DESCRIBE") || words.take("DESC"))
-            && words.0.get(1).is_some_and(|word| word != ".")
-            && words.take("HISTORY")
-        {
-            // Otherwise it is the name of a table, or of its schema.
-            (self.history(&mut words)?, HISTORY)
+        } else if (words.take("DESCRIBE") || words.take("DESC")) && words.0.get(1).is_some_and(|word| word != ".") {
+            // Otherwise the next word is the name of a table, or of its schema.
+            if words.take("HISTORY") {
+                (self.history(&mut words)?, HISTORY)
+            } else if words.take("DETAIL") {
+                (Asked::Detail(self.named_by(&mut words, DETAIL)?), DETAIL)
+            } else {
+                return Ok(None);
+            }
         } else {
             return Ok(None);
         };

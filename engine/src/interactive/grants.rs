@@ -144,7 +144,10 @@ impl Asked {
             | Self::Explanation { .. }
             | Self::Tables { .. }
             | Self::Schemas
+            | Self::Views { .. }
             | Self::Columns(_)
+            | Self::Definition(_)
+            | Self::Detail(_)
             | Self::Schema(_)
             | Self::TimeZone(_)
             | Self::NewView { is_temporary: true, .. }

@@ -57,6 +57,13 @@ pub(super) async fn explained(names: &Names, query: &Query, error: DataFusionErr
     at(position(relation), EngineError::not_found("table", message))
 }
 
+/// The tables and views that a query names.
+pub(super) fn relations(query: &Query) -> Vec<ObjectName> {
+    let mut found = Relations::default();
+    let _ = walk(query, &mut found);
+    found.tables
+}
+
 /// Line and column of a name, where the parser has kept them.
 fn position(name: &ObjectName) -> Option<(u32, u32)> {
     let start = name.span().start;

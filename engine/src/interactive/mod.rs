@@ -15,6 +15,7 @@
 //! The types of `$1` and so on are in `parameters`, `inserts` reads an INSERT, and `dropping` takes tables and schemas away.
 //! `local_times` has expressions count in the time zone of the session, and `rounding` has casts to integers round.
 //! `clock_changes` reads local times that clocks skip or repeat, and `overflow` has arithmetic on integers fail.
+//! `describing` answers SHOW CREATE TABLE and DESCRIBE DETAIL, and `dependents` finds views that lose a table.
 //! Never here: protocols of clients, how an answer is printed.
 
 mod beside;
@@ -26,6 +27,8 @@ mod cluster;
 mod commands;
 mod definitions;
 mod delta_lake;
+mod dependents;
+mod describing;
 mod dropping;
 mod grants;
 mod inserts;

@@ -53,6 +53,8 @@ pub struct Session {
     pub(super) shared_place: OnceLock<Mutex<Weak<Place>>>,
     /// The one that the parts of its answers share.
     pub(super) place_of_parts: Mutex<Weak<Place>>,
+    /// The last one that its client has not taken.
+    pub(super) warning: Mutex<Option<String>>,
 }
 
 impl Session {
@@ -73,6 +75,7 @@ impl Session {
             queue_number,
             shared_place,
             place_of_parts,
+            warning: Mutex::default(),
         })
     }
 
@@ -85,6 +88,11 @@ impl Session {
     /// The number of the last statement that has to wait in the queue, as it changes; 0 once it runs.
     pub fn queue_number(&self) -> watch::Receiver<usize> {
         self.queue_number.subscribe()
+    }
+
+    /// What a statement that has succeeded warns of. A door asks after each one.
+    pub fn take_warning(&self) -> Option<String> {
+        self.warning.lock().take()
     }
 
     /// For whom its statements run.
@@ -223,7 +231,8 @@ impl Session {
         let columns = match (&asked, &planned) {
             (Asked::Rows(_), Some(planned)) => columns(planned, &parameters)?,
             (Asked::Explanation { .. }, _) => LogicalPlan::explain_schema(),
-            (Asked::Tables { .. }, _) => shown::texts(shown::TABLES),
+            (Asked::Tables { .. } | Asked::Views { .. }, _) => shown::texts(shown::TABLES),
+            (Asked::Definition(_), _) => shown::texts(shown::DEFINITION),
             (Asked::Schemas, _) => shown::texts(shown::SCHEMAS),
             (Asked::Columns(_), _) => shown::texts(shown::COLUMNS),
             _ => Arc::new(Schema::empty()),
@@ -319,10 +328,10 @@ impl Session {
 
     async fn run_command(&self, asked: &Asked) -> Result<Answer> {
         let batch = match asked {
-            Asked::Tables { schema } => {
-                let schema = schema.as_deref().map(|schema| if schema == PUBLIC { "" } else { schema });
-                shown::tables(&self.entries().await?, schema)?
-            }
+            Asked::Tables { schema } => shown::tables(&self.entries().await?, schema.as_deref().map(in_names))?,
+            Asked::Views { schema } => shown::views(&self.entries().await?, schema.as_deref().map(in_names))?,
+            Asked::Definition(name) => Box::pin(self.definition(name)).await?,
+            Asked::Detail(name) => Box::pin(self.detail(name)).await?,
             Asked::Schemas => shown::schemas(&self.warehouse.schemas().await?)?,
             Asked::Columns(name) => {
                 let names = self.names().await?;
@@ -402,6 +411,11 @@ fn columns(planned: &Planned, parameters: &[Option<DataType>]) -> Result<SchemaR
         Err(_) if !parameters.is_empty() => Ok(Arc::new(plan.schema().as_arrow().clone())),
         columns => columns,
     }
+}
+
+/// A schema as names of tables have it.
+fn in_names(schema: &str) -> &str {
+    if schema == PUBLIC { "" } else { schema }
 }
 
 fn stream(batch: RecordBatch) -> Result<Answer> {

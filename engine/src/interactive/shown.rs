@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray, TimestampMicrosecondArray};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
+use lake_job::TableName;
 
 use super::{Entry, EntryKind};
 use crate::Result;
+use crate::delta::Snapshot;
 use crate::maintain::Commit;
 use crate::sql_type::sql_type;
 
@@ -16,6 +18,8 @@ pub(super) const TABLES: &[&str] = &["schema", "name", "kind", "comment"];
 pub(super) const SCHEMAS: &[&str] = &["schema"];
 /// Of DESCRIBE.
 pub(super) const COLUMNS: &[&str] = &["column", "type", "null"];
+/// Of SHOW CREATE TABLE.
+pub(super) const DEFINITION: &[&str] = &["statement"];
 /// Of a DRY RUN.
 pub(super) const TRIAL: &[&str] = &["result"];
 
@@ -35,6 +39,51 @@ pub(super) fn tables(entries: &[Entry], schema: Option<&str>) -> Result<RecordBa
         ]
     };
     rows(TABLES, &wanted.map(row).collect::<Vec<_>>())
+}
+
+/// The views alone.
+pub(super) fn views(entries: &[Entry], schema: Option<&str>) -> Result<RecordBatch> {
+    let views: Vec<Entry> = entries.iter().filter(|entry| entry.kind == EntryKind::View).cloned().collect();
+    tables(&views, schema)
+}
+
+pub(super) fn definition(statement: String) -> Result<RecordBatch> {
+    rows(DEFINITION, &[vec![Some(statement)]])
+}
+
+/// Columns of DESCRIBE DETAIL.
+pub(super) fn detail_columns() -> SchemaRef {
+    let fields = [
+        ("format", DataType::Utf8),
+        ("id", DataType::Utf8),
+        ("name", DataType::Utf8),
+        ("location", DataType::Utf8),
+        ("partition_columns", DataType::Utf8),
+        ("version", DataType::Int64),
+        ("files", DataType::Int64),
+        ("bytes", DataType::Int64),
+        ("properties", DataType::Utf8),
+    ];
+    Arc::new(Schema::new(fields.map(|(name, kind)| Field::new(name, kind, true)).to_vec()))
+}
+
+/// One row for a table whose live files have so many bytes.
+pub(super) fn detail(name: &TableName, table: &Snapshot, files: usize, bytes: u64) -> Result<RecordBatch> {
+    let text = |text: &str| -> ArrayRef { Arc::new(StringArray::from(vec![text])) };
+    let number = |number: Option<i64>| -> ArrayRef { Arc::new(Int64Array::from(vec![number])) };
+    let properties: Vec<String> = table.properties().iter().map(|(key, value)| format!("{key}={value}")).collect();
+    let columns = vec![
+        text("delta"),
+        text(table.id()),
+        text(&name.to_string()),
+        text(table.location().as_str()),
+        text(&table.partition_columns().join(", ")),
+        number(Some(table.version())),
+        number(i64::try_from(files).ok()),
+        number(i64::try_from(bytes).ok()),
+        text(&properties.join(", ")),
+    ];
+    Ok(RecordBatch::try_new(detail_columns(), columns)?)
 }
 
 pub(super) fn schemas(names: &[String]) -> Result<RecordBatch> {

@@ -3,8 +3,8 @@
 
 use datafusion::sql::sqlparser::ast::{
     CommentObject, CreateTable, CreateTableOptions, CreateView, Expr, HiveDistributionStyle, Ident, ObjectName,
-    ObjectType, Query, SchemaName, Set, ShowStatementIn, ShowStatementOptions, Statement, Truncate, Use, Value,
-    ValueWithSpan,
+    ObjectType, Query, SchemaName, Set, ShowCreateObject, ShowStatementIn, ShowStatementOptions, Statement, Truncate,
+    Use, Value, ValueWithSpan,
 };
 use lake_job::{Language, TableName, older};
 
@@ -17,9 +17,9 @@ use crate::{EngineError, Result};
 /// The schema of names without one, until a client chooses another: tables right below the root of the warehouse.
 pub(super) const PUBLIC: &str = "public";
 
-const SUPPORTED: &str = "SELECT, EXPLAIN, SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS, DESCRIBE, INSERT INTO, UPDATE, DELETE, \
-                         MERGE INTO, TRUNCATE, COMMENT ON, USE, ALTER TABLE, GRANT, REVOKE, OPTIMIZE, VACUUM, RESTORE, and \
-                         CREATE and DROP of a TABLE, VIEW or SCHEMA are";
+const SUPPORTED: &str = "SELECT, EXPLAIN, SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS, SHOW VIEWS, SHOW CREATE TABLE, \
+                         DESCRIBE, INSERT INTO, UPDATE, DELETE, MERGE INTO, TRUNCATE, COMMENT ON, USE, ALTER TABLE, GRANT, \
+                         REVOKE, OPTIMIZE, VACUUM, RESTORE, and CREATE and DROP of a TABLE, VIEW or SCHEMA are";
 
 /// What one statement asks for.
 #[derive(Debug, Clone)]
@@ -33,8 +33,15 @@ pub(super) enum Asked {
     Tables {
         schema: Option<String>,
     },
+    Views {
+        schema: Option<String>,
+    },
     Schemas,
     Columns(TableName),
+    /// The statement that makes a table or view.
+    Definition(TableName),
+    /// The place and the size of a table.
+    Detail(TableName),
     /// The last commits of a table.
     History {
         table: TableName,
@@ -159,6 +166,12 @@ impl Reading<'_> {
             },
             Statement::ExplainTable { table_name, .. } => Asked::Columns(self.table(&table_name)?),
             Statement::ShowTables { show_options, .. } => Asked::Tables { schema: self.shown_in(&show_options)? },
+            Statement::ShowViews { materialized: false, show_options, .. } => {
+                Asked::Views { schema: self.shown_in(&show_options)? }
+            }
+            Statement::ShowCreate { obj_type: ShowCreateObject::Table | ShowCreateObject::View, obj_name } => {
+                Asked::Definition(self.table(&obj_name)?)
+            }
             Statement::ShowSchemas { show_options, .. } | Statement::ShowDatabases { show_options, .. } => {
                 self.shown_in(&show_options)?;
                 Asked::Schemas
@@ -454,8 +467,8 @@ mod tests {
             ("CREATE TABLE t (a INT) AS SELECT 1 AS a", "either columns"),
             ("ALTER TABLE t DROP COLUMN a", "RENAME TO"),
             ("DROP INDEX t", "INSERT INTO"),
-            ("SHOW VIEWS", "SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS"),
-            ("SHOW CREATE TABLE t", "SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS"),
+            ("SHOW MATERIALIZED VIEWS", "SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS"),
+            ("SHOW CREATE FUNCTION f", "SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS"),
             ("GRANT SELECT (a) ON t TO ann", "a view"),
             ("GRANT CREATE ON t TO ann", "ON SCHEMA"),
             ("GRANT SELECT ON t TO ann WITH GRANT OPTION", "owners"),

@@ -1,5 +1,6 @@
 //! Statements over small tables on disk, as a client sends them.
 
+mod describing;
 mod local_times;
 mod overflow;
 mod partitions;

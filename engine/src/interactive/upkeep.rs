@@ -206,6 +206,7 @@ impl Session {
         }
         let columns = match &asked {
             Asked::History { .. } => shown::history_columns(),
+            Asked::Detail(_) => shown::detail_columns(),
             Asked::Upkeep(Upkeep { is_dry_run: true, .. }) => shown::texts(shown::TRIAL),
             _ => Arc::new(Schema::empty()),
         };

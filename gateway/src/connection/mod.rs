@@ -161,6 +161,11 @@ impl Connection {
         self.session.queue_number()
     }
 
+    /// What the last statement warns of.
+    pub(crate) fn take_warning(&self) -> Option<String> {
+        self.session.take_warning()
+    }
+
     /// Whether a transaction has begun and not ended.
     pub(crate) fn is_in_block(&self) -> bool {
         self.state.lock().transaction.is_some()

@@ -65,6 +65,10 @@ where
         client.set_transaction_status(TransactionStatus::Idle);
     }
     let answer = answer?;
+    if let Some(message) = connection.take_warning() {
+        let notice = ErrorInfo::new("NOTICE".to_owned(), "00000".to_owned(), message);
+        client.feed(PgWireBackendMessage::NoticeResponse(notice.into())).await?;
+    }
     if let Action::Command(command) = statement.action() {
         follow(client, connection, command);
         for status in changed(&before, &connection.facts.variables()) {

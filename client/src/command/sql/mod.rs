@@ -194,7 +194,11 @@ impl Client<'_> {
         let started = Instant::now();
         let prepared = Box::pin(self.session.prepare(statement.text)).await?;
         let time = || duration(started.elapsed());
-        match progress::during(started, Box::pin(self.session.run(&prepared, Vec::new()))).await? {
+        let answer = progress::during(started, Box::pin(self.session.run(&prepared, Vec::new()))).await?;
+        if let Some(warning) = self.session.take_warning() {
+            note(&format!("warning: {}\n", lines(&warning)));
+        }
+        match answer {
             Answer::Done { command, rows: None } => note(&format!("{command} ({})\n", time())),
             Answer::Done { command, rows: Some(rows) } => {
                 let command = command.trim_end_matches(" 0");
