@@ -74,7 +74,7 @@ async fn slot_gets(server: &Server, condition: &str) {
 
 #[tokio::test]
 async fn a_table_is_copied_once_and_then_has_every_change() {
-    for identity in ["DEFAULT", "FULL"] {
+    for identity in ["DEFAULT", "FULL", "USING INDEX orders_pkey"] {
         let server = server(&format!(
             "CREATE TABLE orders (id int PRIMARY KEY, city text, note text); \
              ALTER TABLE orders REPLICA IDENTITY {identity}; ALTER TABLE orders ALTER note SET STORAGE EXTERNAL; \
@@ -432,12 +432,18 @@ async fn a_history_goes_on_where_start_at_says_after_changes_that_cannot_be_appl
 async fn what_cannot_be_followed_is_refused_before_anything_is_made_there() {
     let server = server(
         "CREATE TABLE keyless (id int); CREATE VIEW seen AS SELECT 1 AS id; CREATE TABLE orders (id int PRIMARY KEY); \
+         CREATE TABLE late (id int PRIMARY KEY DEFERRABLE); \
+         CREATE TABLE bare (id int NOT NULL); CREATE UNIQUE INDEX gone ON bare (id); \
+         ALTER TABLE bare REPLICA IDENTITY USING INDEX gone; DROP INDEX gone; \
          CREATE ROLE reader LOGIN PASSWORD 'p@ss/word'; GRANT SELECT ON orders TO reader",
     );
     let folder = tempfile::tempdir().unwrap();
-    for (table, code, words) in
-        [("keyless", "source-no-key", "REPLICA IDENTITY FULL"), ("seen", "source-table", "no table")]
-    {
+    for (table, code, words) in [
+        ("keyless", "source-no-key", "REPLICA IDENTITY FULL"),
+        ("late", "source-no-key", "not DEFERRABLE"),
+        ("bare", "source-no-key", "replica identity"),
+        ("seen", "source-table", "no table"),
+    ] {
         let silver = SILVER.replace("orders", table);
         let job = Job { folder: &folder, version: 2, body: &body(&folder, &server, &[table], &silver) };
         let refused = job.run(1).await.unwrap_err();

@@ -387,10 +387,13 @@ async fn look(session: &Session, source: &PostgresSource, stores: &Stores) -> Re
     };
     let stored = relation.table.as_ref().ok_or_else(no_table)?;
     let id = stored.oid;
+    // The server takes no deferrable key, and a table still names its index when that was dropped.
     let query = format!(
         "{FAMILY} SELECT max(CASE WHEN c.oid = $1 THEN c.relkind::text END), \
-                         coalesce(bool_and(c.relkind = 'p' OR c.relreplident IN ('f', 'i') OR (c.relreplident = 'd' \
-                           AND EXISTS (SELECT FROM pg_index x WHERE x.indrelid = c.oid AND x.indisprimary))), false) \
+                         coalesce(bool_and(c.relkind = 'p' OR c.relreplident = 'f' OR EXISTS ( \
+                           SELECT FROM pg_index x WHERE x.indrelid = c.oid AND x.indisvalid AND x.indimmediate \
+                           AND ((c.relreplident = 'd' AND x.indisprimary) \
+                             OR (c.relreplident = 'i' AND x.indisreplident)))), false) \
          FROM family f JOIN pg_class c ON c.oid = f.oid"
     );
     let row = session.client().query_one(&query, &[&id]).await.map_err(|error| session.explain(&error, None))?;
@@ -402,8 +405,9 @@ async fn look(session: &Session, source: &PostgresSource, stores: &Stores) -> Re
     }
     if !has_keys {
         let message = format!(
-            "table '{name}' has no primary key, so that its changes would not say which rows they are about, and the \
-             database would refuse them: give it one, or run ALTER TABLE {name} REPLICA IDENTITY FULL"
+            "table '{name}' has no primary key that is its replica identity, so that its changes would not say which rows \
+             they are about, and the database would refuse them: give it one that is not DEFERRABLE, or run ALTER TABLE \
+             {name} REPLICA IDENTITY FULL"
         );
         return Err(EngineError::invalid("source-no-key", message));
     }
