@@ -57,7 +57,8 @@ static VARIABLES: &[Variable] = &[
     variable("backslash_quote", "safe_encoding", Rule::Free),
     variable("bytea_output", "hex", Rule::Only(&["hex"])),
     variable("check_function_bodies", "on", Rule::Switch),
-    reported("client_encoding", "UTF8", Rule::Only(&["utf8", "utf-8", "unicode"])),
+    // psql asks for SQL_ASCII where no locale is set, as in containers. It means that nothing is converted.
+    reported("client_encoding", "UTF8", Rule::Only(&["utf8", "utf-8", "unicode", "sql_ascii"])),
     variable("client_min_messages", "notice", Rule::OneOf(MESSAGES)),
     reported("DateStyle", "ISO, MDY", Rule::DateStyle),
     variable("default_table_access_method", "heap", Rule::Free),
@@ -65,6 +66,10 @@ static VARIABLES: &[Variable] = &[
     variable("default_transaction_deferrable", "off", Rule::Switch),
     variable("default_transaction_isolation", "read committed", Rule::OneOf(LEVELS)),
     reported("default_transaction_read_only", "off", Rule::Switch),
+    variable("enable_hashjoin", "on", Rule::Switch),
+    variable("enable_mergejoin", "on", Rule::Switch),
+    variable("enable_nestloop", "on", Rule::Switch),
+    variable("enable_seqscan", "on", Rule::Switch),
     variable("escape_string_warning", "on", Rule::Switch),
     variable("extra_float_digits", "1", Rule::Whole(-15, 3)),
     variable("from_collapse_limit", "8", Rule::Whole(1, 2_147_483_647)),
@@ -89,6 +94,8 @@ static VARIABLES: &[Variable] = &[
     variable("max_parallel_workers_per_gather", "2", Rule::Whole(0, 1024)),
     variable("plan_cache_mode", "auto", Rule::Free),
     variable("quote_all_identifiers", "off", Rule::Switch),
+    variable("random_page_cost", "4", Rule::Free),
+    variable("role", "none", Rule::Only(&["none"])),
     variable("row_security", "on", Rule::Switch),
     variable("search_path", "\"$user\", public", Rule::Names),
     reported("server_encoding", "UTF8", Rule::Fixed),
@@ -227,6 +234,9 @@ fn checked(variable: &Variable, values: &[String]) -> Result<String, Problem> {
         Rule::OneOf(known) => Err(invalid().with_hint(format!("expected one of {}", known.join(", ")))),
         // Some drivers send the quotes of SQL as well.
         Rule::Only(known) if known.contains(&lower.trim_matches('\'')) => Ok(variable.default.to_owned()),
+        Rule::Only(_) if variable.name == "client_encoding" => {
+            Err(invalid().with_hint("this gateway has UTF8 only: for psql, set the variable PGCLIENTENCODING=UTF8"))
+        }
         Rule::Only(_) => Err(invalid().with_hint(format!("this gateway has {} only", variable.default))),
         Rule::Whole(least, most) => match value.parse::<i64>() {
             Ok(number) if (least..=most).contains(&number) => Ok(number.to_string()),
@@ -374,6 +384,10 @@ mod tests {
             ("statement_timeout", "0", "0"),
             ("Client_Encoding", "utf-8", "UTF8"),
             ("client_encoding", "'utf-8'", "UTF8"),
+            ("client_encoding", "SQL_ASCII", "UTF8"),
+            ("role", "none", "none"),
+            ("random_page_cost", "1.1", "1.1"),
+            ("enable_seqscan", "false", "off"),
             ("datestyle", "ISO, DMY", "ISO, DMY"),
             ("extra_float_digits", "3", "3"),
             ("search_path", "a,b", "\"a,b\""),
@@ -393,6 +407,7 @@ mod tests {
             ("statement_timeout", "abc", "22023"),
             ("statement_timeout", "300d", "22023"),
             ("client_encoding", "LATIN1", "22023"),
+            ("role", "staff", "22023"),
             ("datestyle", "German", "22023"),
             ("extra_float_digits", "9", "22023"),
             ("timezone", "Mars/X", "22023"),

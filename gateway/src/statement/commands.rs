@@ -109,13 +109,21 @@ fn set(words: &mut Words<'_>) -> Result<Command, Problem> {
         return Ok(Command::Set { variables: modes(words, "transaction")?, is_local: true });
     }
     let is_local = words.take("local");
+    if words.take_all(&["session", "authorization"]) {
+        return other_user(words, "SESSION AUTHORIZATION", "session_authorization");
+    }
     if !is_local {
         words.take("session");
+    }
+    if words.take("role") {
+        return other_user(words, "ROLE", "role");
     }
     let name = if words.take_all(&["time", "zone"]) {
         "timezone".to_owned()
     } else if words.take("names") {
         "client_encoding".to_owned()
+    } else if words.take("schema") {
+        "search_path".to_owned()
     } else {
         let name = variable(words)?;
         if !words.take("to") && !words.take_mark(&Token::Eq) {
@@ -131,6 +139,18 @@ fn set(words: &mut Words<'_>) -> Result<Command, Problem> {
         values.push(words.value()?);
     }
     Ok(Command::Set { variables: vec![(name, values)], is_local })
+}
+
+/// Pools and tools go back to the user who has logged in, and a connection never has another one.
+fn other_user(words: &mut Words<'_>, what: &str, name: &str) -> Result<Command, Problem> {
+    if !words.take("to") {
+        words.take_mark(&Token::Eq);
+    }
+    if words.take("default") || words.value()? == "none" {
+        return Ok(Command::Reset(Some(name.to_owned())));
+    }
+    let hint = "a user has the rights of all their roles at once; to be another user, log in again";
+    Err(Problem::unsupported(format!("SET {what} is not supported")).with_hint(hint))
 }
 
 /// The name of a variable, or one of the phrases that stand for one.
@@ -212,6 +232,10 @@ mod tests {
             ("SET TIME ZONE 'UTC'", set("timezone", &["UTC"], false)),
             ("SET time zone -5", set("timezone", &["-5"], false)),
             ("set names 'utf8'", set("client_encoding", &["utf8"], false)),
+            ("SET SCHEMA 'gold'", set("search_path", &["gold"], false)),
+            ("SET ROLE NONE", Command::Reset(Some("role".to_owned()))),
+            ("SET SESSION ROLE = 'none'", Command::Reset(Some("role".to_owned()))),
+            ("SET SESSION AUTHORIZATION DEFAULT", Command::Reset(Some("session_authorization".to_owned()))),
             ("SET timezone TO DEFAULT", Command::Reset(Some("timezone".to_owned()))),
             (
                 "SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY",
@@ -253,6 +277,8 @@ mod tests {
         let problem = read("SET a 1").unwrap_err();
         assert_eq!((problem.state, problem.place), ("42601", Some(7)));
         assert_eq!(read("COMMIT now").unwrap_err().place, Some(8));
-        assert_eq!(read("LISTEN a").unwrap_err().state, "0A000");
+        for text in ["LISTEN a", "SET ROLE staff", "SET LOCAL ROLE TO 'staff'", "SET SESSION AUTHORIZATION ann"] {
+            assert_eq!(read(text).unwrap_err().state, "0A000", "{text}");
+        }
     }
 }
