@@ -32,7 +32,7 @@ use crate::iceberg::Catalog;
 use crate::pages::Pages;
 use crate::variables::Variables;
 use crate::wire::{Cancels, Door, Handlers, Shared, Users};
-use crate::{connect, endpoints, flight, grpc, http, tls, users};
+use crate::{connect, endpoints, flight, grpc, http, users};
 
 /// Sockets beyond those of clients: for requests to cancel, and for those who are refused.
 const SPARE_SOCKETS: usize = 32;
@@ -70,9 +70,9 @@ impl Gateway {
             }
             None => None,
         };
-        let tls = |protocol| config.tls.as_ref().map(|(file, key)| tls::acceptor(file, key, protocol)).transpose();
-        let (tls, grpc_tls) = (tls(PROTOCOL)?, tls(grpc::PROTOCOL)?);
         let certificate = config.tls.as_ref().map(|(file, key)| Certificate::open(file, key)).transpose()?;
+        let tls = certificate.as_ref().map(|certificate| certificate.acceptor(PROTOCOL));
+        let grpc_tls = certificate.as_ref().map(|certificate| certificate.acceptor(grpc::PROTOCOL));
         // Health is asked for on the gateway's own host, and a proxy there may have another certificate.
         let certificate = certificate.map(Certificate::for_others);
         let timeout = ("statement_timeout".to_owned(), config.statement_timeout.as_millis().to_string());

@@ -1,7 +1,7 @@
 //! A door for clients of PostgreSQL, Arrow Flight SQL and Spark Connect: psql, BI tools, notebooks and drivers read the tables
 //! of a warehouse through it. Edge.
 //!
-//! Rooms: [`config`] (flags, environment, file), `daemon` (the port, clients, start and end), `tls`, `users` (who may log in)
+//! Rooms: [`config`] (flags, environment, file), `daemon` (the port, clients, start and end), `users` (who may log in)
 //! and [`user_command`] (`lake-gateway user …`), `wire` (the protocol), `connection` (one client's session), `interrupts`
 //! (what ends a statement early), `variables` and `transaction` (SET and BEGIN), `statement` (what clients send), `catalog`
 //! (`pg_catalog` and `information_schema`), `types` (values on the wire), `problem` (refusals), `flight` (Flight SQL),
@@ -28,7 +28,6 @@ mod pages;
 mod problem;
 pub mod program;
 mod statement;
-mod tls;
 mod transaction;
 mod types;
 pub mod user_command;

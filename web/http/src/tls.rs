@@ -1,4 +1,4 @@
-//! The certificate that a port shows to browsers and scrapers. Edge: reads its files again when they were replaced.
+//! The certificate that a port shows to browsers, scrapers and other clients. Edge: reads its files again when they were replaced.
 
 use std::fmt;
 use std::fs;
@@ -16,6 +16,8 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::crypto::ring::default_provider;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::server::{ClientHello, ResolvesServerCert};
+use tokio_rustls::rustls::sign::CertifiedKey;
 use tokio_rustls::server::TlsStream;
 
 /// What a TLS connection begins with: the type of a handshake record.
@@ -74,6 +76,14 @@ impl Certificate {
         Self { is_for_others: true, ..self }
     }
 
+    /// For a port of another protocol, which clients name so when they begin with TLS.
+    pub fn acceptor(&self, protocol: &[u8]) -> TlsAcceptor {
+        let mut config = ServerConfig::clone(&self.files.current());
+        config.cert_resolver = Arc::new(self.clone());
+        config.alpn_protocols = vec![protocol.to_vec()];
+        TlsAcceptor::from(Arc::new(config))
+    }
+
     /// Waits for the first byte, and for the handshake of a client that begins one.
     pub(crate) async fn accept(&self, stream: TcpStream) -> io::Result<Opened> {
         let mut first = [0];
@@ -87,6 +97,13 @@ impl Certificate {
         let config = spawn_blocking(move || files.current()).await.map_err(io::Error::other)?;
         let stream = TlsAcceptor::from(config).accept(stream).await?;
         Ok(Opened::Encrypted(Box::new(stream)))
+    }
+}
+
+impl ResolvesServerCert for Certificate {
+    /// A handshake cannot wait for another thread, so it looks at the two files itself.
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        self.files.current().cert_resolver.resolve(hello)
     }
 }
 
@@ -108,11 +125,11 @@ impl Files {
         let file = self.certificate.display();
         let config = match read(&self.certificate, &self.key) {
             Ok(config) => {
-                tracing::info!(%file, "the certificate of the HTTP port was replaced");
+                tracing::info!(%file, "the certificate was replaced");
                 config
             }
             Err(fault) => {
-                tracing::warn!(%file, "the HTTP port keeps its former certificate: {fault}");
+                tracing::warn!(%file, "the former certificate is kept: {fault}");
                 held.config
             }
         };
@@ -126,19 +143,52 @@ fn look(file: &Path) -> Option<Look> {
 }
 
 fn read(certificate: &Path, key: &Path) -> Result<Arc<ServerConfig>, Fault> {
-    let unreadable = |file: &Path, why: &str| invalid(format!("{} cannot be read: {why}", file.display()));
-    let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let chain = chain.map_err(|error| unreadable(certificate, &error.to_string()))?;
-    let secret = PrivateKeyDer::from_pem_file(key).map_err(|error| unreadable(key, &error.to_string()))?;
+    let (chain, secret) = (read_chain(certificate)?, read_key(key)?);
     // The tree has two providers, so rustls has no default one.
     let config =
         ServerConfig::builder_with_provider(Arc::new(default_provider())).with_safe_default_protocol_versions();
     let config = config.and_then(|config| config.with_no_client_auth().with_single_cert(chain, secret));
     let mut config = config.map_err(|error| {
-        invalid(format!("{} is no certificate for the key {}: {error}", certificate.display(), key.display()))
+        invalid(format!(
+            "{} is no certificate for the key {}: {error}; expected that of the key first in the file, and a key of RSA, \
+             P-256, P-384 or Ed25519",
+            certificate.display(),
+            key.display()
+        ))
     })?;
     config.alpn_protocols = vec![ALPN.to_vec()];
     Ok(Arc::new(config))
+}
+
+fn read_chain(file: &Path) -> Result<Vec<CertificateDer<'static>>, Fault> {
+    let text = read_text(file)?;
+    let chain = CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<Vec<_>, _>>();
+    let chain = chain.map_err(|error| unreadable(file, &error.to_string()))?;
+    if chain.is_empty() {
+        return Err(unreadable(file, "expected a certificate in PEM, found no line '-----BEGIN CERTIFICATE-----'"));
+    }
+    Ok(chain)
+}
+
+fn read_key(file: &Path) -> Result<PrivateKeyDer<'static>, Fault> {
+    let text = read_text(file)?;
+    if text.contains("BEGIN ENCRYPTED PRIVATE KEY") || text.contains("Proc-Type: 4,ENCRYPTED") {
+        return Err(unreadable(file, "the key has a password: write one without, by 'openssl pkey -in OLD -out NEW'"));
+    }
+    if !text.contains("PRIVATE KEY-----") {
+        return Err(unreadable(file, "expected a key in PEM, found no line such as '-----BEGIN PRIVATE KEY-----'"));
+    }
+    PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|error| unreadable(file, &error.to_string()))
+}
+
+/// Without the marks that editors of Windows put before UTF-8. A chain that was put together from files has several.
+fn read_text(file: &Path) -> Result<String, Fault> {
+    let bytes = fs::read(file).map_err(|error| unreadable(file, &error.to_string()))?;
+    Ok(String::from_utf8_lossy(&bytes).replace('\u{feff}', ""))
+}
+
+fn unreadable(file: &Path, why: &str) -> Fault {
+    invalid(format!("{} cannot be read: {why}", file.display()))
 }
 
 fn invalid(message: String) -> Fault {

@@ -261,3 +261,42 @@ fn files_that_are_no_certificate_with_its_key_are_named() {
     issue(other.path());
     assert!(refusal().contains("is no certificate for the key"), "{}", refusal());
 }
+
+#[test]
+fn files_of_windows_are_read_and_swapped_files_and_keys_with_a_password_are_explained() {
+    let folder = tempfile::tempdir().unwrap();
+    let (file, key) = (folder.path().join("port.pem"), folder.path().join("port.key"));
+    issue(folder.path());
+    for path in [&file, &key] {
+        let text = fs::read_to_string(path).unwrap().replace('\n', "\r\n");
+        fs::write(path, format!("\u{feff}{text}")).unwrap();
+    }
+    Certificate::open(&file, &key).unwrap();
+    let says = |file: &Path, key: &Path, words: &str| {
+        let message = Certificate::open(file, key).unwrap_err().message;
+        assert!(message.contains(words), "{message}");
+    };
+    says(&key, &file, "port.key cannot be read: expected a certificate");
+    says(&file, &file, "port.pem cannot be read: expected a key");
+    fs::write(&key, fs::read_to_string(&key).unwrap().replace("PRIVATE", "ENCRYPTED PRIVATE")).unwrap();
+    says(&file, &key, "the key has a password");
+}
+
+#[tokio::test]
+async fn a_port_of_another_protocol_shows_the_certificate_that_has_replaced_the_first() {
+    let folder = tempfile::tempdir().unwrap();
+    issue(folder.path());
+    let certificate = Certificate::open(&folder.path().join("port.pem"), &folder.path().join("port.key")).unwrap();
+    let acceptor = certificate.acceptor(b"h2");
+    let mut roots = RootCertStore::empty();
+    roots.add(issue(folder.path())).unwrap();
+    let config = ClientConfig::builder_with_provider(std::sync::Arc::new(default_provider()));
+    let config = config.with_safe_default_protocol_versions().unwrap();
+    let mut config = config.with_root_certificates(roots).with_no_client_auth();
+    config.alpn_protocols = vec![b"h2".to_vec()];
+    let (near, far) = tokio::io::duplex(1 << 16);
+    let name = ServerName::try_from("localhost").unwrap();
+    let connecting = TlsConnector::from(std::sync::Arc::new(config)).connect(name, near);
+    let (client, _server) = tokio::join!(Box::pin(connecting), Box::pin(acceptor.accept(far)));
+    assert_eq!(client.unwrap().get_ref().1.alpn_protocol(), Some(&b"h2"[..]));
+}
