@@ -56,7 +56,8 @@ pub(crate) fn of_administrator(line: &str) -> String {
 pub(crate) fn find(text: &str, name: &str) -> Result<Option<Known>, Fault> {
     let mut found = None;
     for (number, line) in text.lines().enumerate() {
-        let line = line.trim();
+        // Editors of Windows put a mark before UTF-8.
+        let line = line.trim_start_matches('\u{feff}').trim();
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
@@ -112,6 +113,7 @@ mod tests {
         assert!(matches!(&ann, ScramSecret::Verifier { iterations: 4096, .. }));
         assert!(accepts(&ann, "one") && !accepts(&ann, "two") && accepts(&bob, "two"));
         assert!(find(&text, "eve").unwrap().is_none());
+        assert!(find(&format!("\u{feff}{}\r\n", line("ann", "one").unwrap()), "ann").unwrap().is_some());
     }
 
     #[test]

@@ -150,8 +150,8 @@ impl Token {
             text.split_once(':').map(|(_, password)| password.to_owned())
         };
         let text = match header.split_once(' ') {
-            Some(("Bearer", token)) => Some(token.to_owned()),
-            Some(("Basic", code)) => password(code),
+            Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => Some(token.to_owned()),
+            Some((scheme, code)) if scheme.eq_ignore_ascii_case("basic") => password(code),
             _ => None,
         };
         let text = text.ok_or_else(|| {
@@ -176,7 +176,8 @@ impl FromStr for Token {
             let message = format!("the token is not valid: {what}; expected the whole line {FORM} as it was shown");
             Fault::new(ErrorClass::Denied, "token-form", message)
         };
-        let parts: Vec<&str> = text.trim().split('.').collect();
+        // Editors of Windows put a mark before UTF-8.
+        let parts: Vec<&str> = text.trim_start_matches('\u{feff}').trim().split('.').collect();
         let &[version, role, pin, id, secret] = parts.as_slice() else {
             return Err(invalid(&format!("it has {} parts", parts.len())));
         };

@@ -18,6 +18,8 @@ fn a_token_comes_back_from_its_text() {
         let token = Token::create(role, pin()).unwrap();
         let again: Token = format!(" {}\n", token.reveal()).parse().unwrap();
         assert_eq!(again.reveal(), token.reveal());
+        let of_windows: Token = format!("\u{feff}{}\r\n", token.reveal()).parse().unwrap();
+        assert_eq!(of_windows.reveal(), token.reveal());
         assert!(has_token(token.reveal().as_bytes()), "jobs could read a file with it");
         assert_eq!((again.role(), again.pin(), again.id()), (role, pin(), token.id()));
         assert_eq!(admit(&again, Some(&kept(&token)), NOW_MS), Ok(role));
@@ -78,7 +80,7 @@ fn a_token_says_more_than_its_record_in_vain() {
 fn a_request_has_its_token_behind_bearer_or_as_a_password() {
     let token = Token::create(Role::View, pin()).unwrap();
     let basic = format!("Basic {}", STANDARD.encode(format!("anybody:{}", token.reveal())));
-    for header in [format!("Bearer {}", token.reveal()), basic] {
+    for header in [format!("Bearer {}", token.reveal()), format!("bearer {}", token.reveal()), basic] {
         assert_eq!(Token::of_authorization(&header).unwrap().reveal(), token.reveal());
     }
     for header in ["", "Bearer", "Bearer lake1", "Basic dXNlcg==", "Basic dXNlcjpwYXNz", "Basic ?", "Digest x"] {
