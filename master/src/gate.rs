@@ -134,15 +134,19 @@ fn check_private(security: &Security, parts: &Parts) -> Result<(), Fault> {
     Err(Fault::new(ErrorClass::Denied, "plain-token", message))
 }
 
-/// The token in the request, or else its session.
+/// The token in the request, or else its session. A proxy with a login of its own passes that on, and it is no token.
 fn shown(headers: &HeaderMap) -> Result<Shown, Fault> {
-    if let Some(authorization) = headers.get(header::AUTHORIZATION) {
-        return Ok(Shown::Token(Token::of_authorization(authorization.to_str().unwrap_or_default())?));
-    }
+    let authorization = headers.get(header::AUTHORIZATION);
+    let token = authorization.map(|found| Token::of_authorization(found.to_str().unwrap_or_default()));
     let cookies = headers.get_all(header::COOKIE).iter().filter_map(|cookies| cookies.to_str().ok());
     let mut cookies = cookies.flat_map(|cookies| cookies.split(';')).filter_map(|cookie| cookie.trim().split_once('='));
     let session = cookies.find(|(name, _)| *name == COOKIE).map(|(_, session)| session.to_owned());
-    Ok(session.map_or(Shown::Nothing, Shown::Session))
+    match (token, session) {
+        (Some(Ok(token)), _) => Ok(Shown::Token(token)),
+        (_, Some(session)) => Ok(Shown::Session(session)),
+        (Some(Err(fault)), None) => Err(fault),
+        (None, None) => Ok(Shown::Nothing),
+    }
 }
 
 /// The header with which a browser keeps a session. Other sites cannot have it sent, and scripts cannot read it.
@@ -182,5 +186,13 @@ mod tests {
         for wrong in ["Basic dXNlcg==", "Bearer lake1", "bearer"] {
             assert_eq!(found(header::AUTHORIZATION, wrong), Err("token-form".to_owned()), "{wrong}");
         }
+    }
+
+    #[test]
+    fn a_session_counts_beside_the_login_of_a_proxy() {
+        let mut headers = HeaderMap::new();
+        headers.insert(header::AUTHORIZATION, HeaderValue::from_static("Basic dXNlcjpwYXNz"));
+        headers.insert(header::COOKIE, HeaderValue::from_static("lake-session=t1.9.x"));
+        assert!(matches!(shown(&headers), Ok(Shown::Session(session)) if session == "t1.9.x"));
     }
 }

@@ -141,6 +141,7 @@ pub fn wait_for_event(address: &str, path: &str, name: &str) -> Result<()> {
         anyhow::ensure!(length > 0, "{address}{path} ended before {name}: {text}");
         text.push_str(&String::from_utf8_lossy(piece.get(..length).unwrap_or_default()));
     }
+    anyhow::ensure!(text.contains("x-accel-buffering: no"), "nginx would hold the events of {path} back: {text}");
     Ok(())
 }
 

@@ -38,7 +38,8 @@ pub(super) async fn stream(State(master): State<Arc<Master>>) -> Response {
     let mut status = master.raft.watch();
     status.mark_unchanged();
     let words = words(Listening { master, status, _place: place });
-    Sse::new(words).keep_alive(KeepAlive::default()).into_response()
+    // Otherwise nginx holds events back until its buffer is full.
+    ([("x-accel-buffering", "no")], Sse::new(words).keep_alive(KeepAlive::default())).into_response()
 }
 
 fn words(listening: Listening) -> impl Stream<Item = Result<Event, Infallible>> {

@@ -51,7 +51,8 @@ pub fn caller(headers: &HeaderMap, host: &str) -> Result<Caller, Fault> {
         Some(origin) => {
             let shown: String = String::from_utf8_lossy(origin.as_bytes()).chars().take(200).collect();
             let message = format!(
-                "a page of '{shown}' may not change anything at '{host}'; behind a proxy, have it pass on the header 'Host'"
+                "a page of '{shown}' may not change anything at '{host}'; behind a proxy, have it pass on the header 'Host' \
+                 with its port"
             );
             Err(cross_site(message))
         }
@@ -65,8 +66,11 @@ pub fn caller(headers: &HeaderMap, host: &str) -> Result<Caller, Fault> {
 }
 
 fn is_own(origin: &str, host: &str) -> bool {
-    let own = origin.strip_prefix("http://").or_else(|| origin.strip_prefix("https://"));
-    own.is_some_and(|own| own.eq_ignore_ascii_case(host))
+    // Browsers leave out the usual port of a scheme, and proxies may add it.
+    [("http://", ":80"), ("https://", ":443")].into_iter().any(|(scheme, port)| {
+        let short = host.strip_suffix(port).unwrap_or(host);
+        origin.strip_prefix(scheme).is_some_and(|own| own.eq_ignore_ascii_case(host) || own.eq_ignore_ascii_case(short))
+    })
 }
 
 fn is_of_a_form(headers: &HeaderMap) -> bool {
@@ -135,6 +139,12 @@ mod tests {
         ] {
             assert_eq!(asked(headers), Ok(Caller::Page), "{headers:?}");
         }
+    }
+
+    #[test]
+    fn a_proxy_may_add_the_usual_port_of_the_scheme_and_no_other() {
+        assert!(is_own("https://h1", "h1:443") && is_own("http://h1", "h1:80"));
+        assert!(!is_own("http://h1", "h1:443") && !is_own("https://h1", "h1:8443") && !is_own("https://h1:8443", "h1"));
     }
 
     #[test]

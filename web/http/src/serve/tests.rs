@@ -290,13 +290,13 @@ async fn a_port_of_another_protocol_shows_the_certificate_that_has_replaced_the_
     let acceptor = certificate.acceptor(b"h2");
     let mut roots = RootCertStore::empty();
     roots.add(issue(folder.path())).unwrap();
-    let config = ClientConfig::builder_with_provider(std::sync::Arc::new(default_provider()));
+    let config = ClientConfig::builder_with_provider(Arc::new(default_provider()));
     let config = config.with_safe_default_protocol_versions().unwrap();
     let mut config = config.with_root_certificates(roots).with_no_client_auth();
     config.alpn_protocols = vec![b"h2".to_vec()];
     let (near, far) = tokio::io::duplex(1 << 16);
     let name = ServerName::try_from("localhost").unwrap();
-    let connecting = TlsConnector::from(std::sync::Arc::new(config)).connect(name, near);
+    let connecting = TlsConnector::from(Arc::new(config)).connect(name, near);
     let (client, _server) = tokio::join!(Box::pin(connecting), Box::pin(acceptor.accept(far)));
     assert_eq!(client.unwrap().get_ref().1.alpn_protocol(), Some(&b"h2"[..]));
 }
