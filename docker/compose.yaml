@@ -26,6 +26,9 @@ x-store: &store
   AWS_ACCESS_KEY_ID: ${S3_ACCESS_KEY:?set S3_ACCESS_KEY to the access key of the store, for example S3_ACCESS_KEY=lake-local}
   AWS_SECRET_ACCESS_KEY: ${S3_SECRET_KEY:?set S3_SECRET_KEY to the secret key of the store, for example S3_SECRET_KEY=lake-local-secret}
   AWS_ALLOW_HTTP: "true"
+  # Docker gives containers the proxy of its own configuration, which does not reach the services.
+  NO_PROXY: &direct localhost,127.0.0.1,s3,gateway,master,master-1,master-2,master-3,${LAKE_NO_PROXY:-}
+  no_proxy: *direct
 
 x-master: &master
   <<: *lake
@@ -202,7 +205,7 @@ services:
     volumes: ["s3:/data"]
     ports: ["${LAKE_BIND:-127.0.0.1}:${S3_PORT:-9000}:9000"]
     healthcheck:
-      test: [CMD-SHELL, "curl --fail --silent --output /dev/null http://127.0.0.1:9000/health"]
+      test: [CMD-SHELL, "curl --noproxy 127.0.0.1 --fail --silent --output /dev/null http://127.0.0.1:9000/health"]
       interval: 5s
       timeout: 10s
       retries: 5

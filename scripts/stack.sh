@@ -21,14 +21,19 @@ help() {
     exit 0
 }
 
-# A setting of the stack: of the shell, else of docker/.env.
+# A setting of the stack: of the shell, else of docker/.env, where Compose takes quotes around a value away.
 setting() {
     local name=$1
     if [ -n "${!name+set}" ]; then
         echo "${!name}"
     else
-        sed -n "s/^$name=//p" docker/.env | tail -1
+        sed -n "s/^$name=//p" docker/.env | tail -1 | sed -E "s/^'(.*)'\$/\1/; t; s/^\"(.*)\"\$/\1/"
     fi
+}
+
+# Refuses a setting that would cut the URL in which it stands. Jobs would fail later, with the name of a wrong host.
+need_part_of_url() {
+    [[ $(setting "$1") != *[@/?#]* ]] || die "$1 has one of @ / ? #, and is a part of a URL: choose a value without them"
 }
 
 # The folder with the tokens of the cluster.

@@ -44,6 +44,7 @@ mod security;
 mod shared_tables;
 mod spare;
 mod sql;
+mod stack;
 mod star;
 mod storage_faults;
 mod submit;
