@@ -39,13 +39,16 @@ def succeed_at_once(airflow, dag, run):
 
 
 def run_both(platform):
-    """Both DAGs run: the one that is due when they are enabled, then one of a day; its rows are right"""
+    """Both DAGs run: the one that is due when they are enabled, one without a date, then one of a day; its rows are right"""
     airflow = platform.airflow
     for dag in DAGS:
         airflow.unpause(dag)
     for dag in DAGS:
         due = wait_for(f"the run of {dag} that is due", lambda dag=dag: airflow.runs(dag))[0]
         succeed_at_once(airflow, dag, due["dag_run_id"])
+    for dag in DAGS:
+        airflow.trigger(dag, "undated")
+        succeed_at_once(airflow, dag, "undated")
     for dag in DAGS:
         airflow.trigger(dag, "day", DAY)
         succeed_at_once(airflow, dag, "day")

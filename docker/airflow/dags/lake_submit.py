@@ -14,6 +14,8 @@ from airflow.sdk import DAG
 from lake_retries import BY_EXIT_CODE
 
 JOBS = os.environ.get("LAKE_JOBS", "/jobs")
+# A run that is started by hand or by an asset may have no logical date, and then no `ds`.
+DAY = "{{ (dag_run.logical_date or dag_run.run_after) | ds }}"
 
 # A task that is killed in Airflow ends its run. `wait` returns with the job's exit code, which the retries follow.
 COMMAND = """
@@ -49,4 +51,4 @@ with DAG(
     user_defined_macros={"submissions": submissions},
     doc_md=__doc__,
 ):
-    job("customers", f"{JOBS}/customers/job.toml") >> job("shop", f"--param ds={{{{ ds }}}} {JOBS}/shop/job.toml")
+    job("customers", f"{JOBS}/customers/job.toml") >> job("shop", f"--param ds={DAY} {JOBS}/shop/job.toml")

@@ -13,6 +13,8 @@ from airflow.sdk import DAG
 from lake_retries import BY_EXIT_CODE
 
 JOBS = os.environ.get("LAKE_JOBS", "/jobs")
+# A run that is started by hand or by an asset may have no logical date, and then no `ds`.
+DAY = "{{ (dag_run.logical_date or dag_run.run_after) | ds }}"
 
 
 def job(task, application, **options):
@@ -31,4 +33,4 @@ with DAG(
     doc_md=__doc__,
 ):
     # Arguments of the application are parameters of the job.
-    job("customers", "customers/job.toml") >> job("shop", "shop/job.toml", application_args=["ds={{ ds }}"])
+    job("customers", "customers/job.toml") >> job("shop", "shop/job.toml", application_args=[f"ds={DAY}"])
