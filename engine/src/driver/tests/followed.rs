@@ -432,6 +432,8 @@ async fn a_history_goes_on_where_start_at_says_after_changes_that_cannot_be_appl
 async fn what_cannot_be_followed_is_refused_before_anything_is_made_there() {
     let server = server(
         "CREATE TABLE keyless (id int); CREATE VIEW seen AS SELECT 1 AS id; CREATE TABLE orders (id int PRIMARY KEY); \
+         CREATE TABLE cut (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF cut DEFAULT; \
+         ALTER TABLE cut REPLICA IDENTITY FULL; \
          CREATE TABLE late (id int PRIMARY KEY DEFERRABLE); \
          CREATE TABLE bare (id int NOT NULL); CREATE UNIQUE INDEX gone ON bare (id); \
          ALTER TABLE bare REPLICA IDENTITY USING INDEX gone; DROP INDEX gone; \
@@ -442,6 +444,7 @@ async fn what_cannot_be_followed_is_refused_before_anything_is_made_there() {
         ("keyless", "source-no-key", "REPLICA IDENTITY FULL"),
         ("late", "source-no-key", "not DEFERRABLE"),
         ("bare", "source-no-key", "replica identity"),
+        ("cut", "source-no-key", "a partition of it has not"),
         ("seen", "source-table", "no table"),
     ] {
         let silver = SILVER.replace("orders", table);
