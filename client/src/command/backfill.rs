@@ -323,9 +323,7 @@ fn problem(table: &Table, other: Option<&Table>, parameter: &str) -> Option<Stri
             "is merged without 'sequence_by', or with missing = \"delete\": only the last value would count".to_owned(),
         ),
         WriteMode::Append => Some("has mode = \"append\": what is run again would be there twice".to_owned()),
-        WriteMode::Overwrite | WriteMode::Scd2(_) => {
-            Some("is filled as a whole by each run, and not value by value: leave it out with --only".to_owned())
-        }
+        _ => Some("is filled as a whole by each run, and not value by value: leave it out with --only".to_owned()),
     }
 }
 

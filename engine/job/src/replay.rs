@@ -48,11 +48,7 @@ fn read_quarantine(table: &mut Table) -> Result<(), String> {
             table.name
         ));
     }
-    let is_snapshot = match &table.mode {
-        WriteMode::Merge(merge) => merge.missing != Missing::Keep,
-        WriteMode::Scd2(scd2) => scd2.missing != Missing::Keep,
-        WriteMode::Append | WriteMode::Overwrite | WriteMode::ReplaceWhere { .. } => false,
-    };
+    let is_snapshot = table.mode.missing() != Missing::Keep;
     if is_snapshot && table.mode.keyed().is_some_and(|keyed| keyed.sequence_by.is_empty()) {
         return Err(format!(
             "table {} is filled from full snapshots without 'sequence_by', so rows of older ones would replace newer rows: \

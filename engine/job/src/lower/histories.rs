@@ -7,7 +7,7 @@ use super::Lowering;
 use super::sources::Draft as Source;
 use crate::document::Place;
 use crate::errors::{Code, Error};
-use crate::pipeline::{Late, Read, SourceInput, Table, TableName, WriteMode};
+use crate::pipeline::{Late, Read, Replaced, SourceInput, Table, TableName, WriteMode};
 
 /// Refuses `late = "rebuild"` over such inputs. What `--full-refresh` must not touch comes into `refusals`. `tables` come
 /// after those that they read, and `modes` are the places of their modes.
@@ -28,10 +28,10 @@ pub(crate) fn check(
             Read::External(_) => None,
         });
         match (&table.mode, why) {
-            (WriteMode::Merge(_), _) => {
+            (mode, _) if mode.updates_rows() => {
                 newest.insert(name, format!("table {name} has only the newest row of each key"));
             }
-            (WriteMode::Overwrite, Some(why)) => {
+            (mode, Some(why)) if mode.replaced() == Replaced::Everything => {
                 newest.insert(name, why);
             }
             (WriteMode::Scd2(scd2), why) if !scd2.keyed.sequence_by.is_empty() => {
@@ -51,7 +51,7 @@ pub(crate) fn check(
                     lowering.error(place, Code::KeyCombination, "table.late", message);
                 }
             }
-            (WriteMode::Append | WriteMode::Overwrite | WriteMode::ReplaceWhere { .. } | WriteMode::Scd2(_), _) => {}
+            _ => {}
         }
     }
 }

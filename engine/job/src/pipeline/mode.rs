@@ -40,8 +40,27 @@ pub enum Replaced<'a> {
     Matching(&'a str),
 }
 
-// What others ask of a mode. They do not name modes, so a new one gives its answers here and nowhere else.
+// What others ask of a mode. A new one gives its answers here, and is refused where only some modes are named.
 impl WriteMode {
+    /// The value of `mode` in job.toml.
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::Append => "append",
+            Self::Overwrite => "overwrite",
+            Self::ReplaceWhere { .. } => "replace_where",
+            Self::Merge(_) => "merge",
+            Self::Scd2(_) => "scd2",
+        }
+    }
+
+    /// Whether a row replaces the older one with its key, which is lost then.
+    pub(crate) const fn updates_rows(&self) -> bool {
+        match self {
+            Self::Merge(_) => true,
+            Self::Append | Self::Overwrite | Self::ReplaceWhere { .. } | Self::Scd2(_) => false,
+        }
+    }
+
     /// Keys and the order of events, in modes that know a row by its keys.
     pub const fn keyed(&self) -> Option<&Keyed> {
         match self {

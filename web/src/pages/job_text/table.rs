@@ -19,19 +19,11 @@ pub(super) fn write(text: &mut String, table: &Table, pipeline: &Pipeline) {
     pair(text, "name", &quoted(&table.name.to_string()));
     pair(text, "path", &quoted(&without_password(&table.location)));
     write_input(text, &table.input);
+    pair(text, "mode", &quoted(table.mode.name()));
     match &table.mode {
-        WriteMode::Append => pair(text, "mode", "\"append\""),
-        WriteMode::Overwrite => pair(text, "mode", "\"overwrite\""),
-        WriteMode::ReplaceWhere { predicate, .. } => {
-            pair(text, "mode", "\"replace_where\"");
-            pair(text, "replace_where", &quoted(predicate));
-        }
-        WriteMode::Merge(merge) => {
-            pair(text, "mode", "\"merge\"");
-            write_keyed(text, &merge.keyed, merge.missing);
-        }
+        WriteMode::ReplaceWhere { predicate, .. } => pair(text, "replace_where", &quoted(predicate)),
+        WriteMode::Merge(merge) => write_keyed(text, &merge.keyed, merge.missing),
         WriteMode::Scd2(scd2) => {
-            pair(text, "mode", "\"scd2\"");
             write_keyed(text, &scd2.keyed, scd2.missing);
             if let Some(columns) = &scd2.track {
                 pair(text, "track", &list(columns));
@@ -40,6 +32,8 @@ pub(super) fn write(text: &mut String, table: &Table, pipeline: &Pipeline) {
                 pair(text, "late", &quoted(scd2.late.name()));
             }
         }
+        // Modes without keys of their own.
+        _ => {}
     }
     if is_refreshed(table, pipeline) {
         pair(text, "refresh", "\"incremental\"");

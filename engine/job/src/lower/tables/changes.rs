@@ -34,7 +34,7 @@ pub(super) fn follow(
             }
             (&mut scd2.keyed, scd2.track.as_deref().unwrap_or_default())
         }
-        WriteMode::Append | WriteMode::Overwrite | WriteMode::ReplaceWhere { .. } => {
+        _ => {
             let message =
                 "on_change = \"apply\" goes with mode = \"merge\" or \"scd2\", which know a row by its 'keys'";
             lowering.error(node.place_of("on_change"), Code::KeyCombination, "table.on_change", message);
