@@ -11,7 +11,7 @@ mod verify;
 
 use std::collections::BTreeMap;
 
-use lake_job::{Language, Pipeline, SourceInput, TableInput};
+use lake_job::{Language, Pipeline, TableInput};
 use lake_proto::v1::{ApplicationStatus, StepProgress, SubmitOptions, SubmitRequest, SubmitResponse};
 use lake_proto::written::attached;
 use lake_proto::{ApplicationState, DEFAULT_DRIVER_MEMORY_BYTES, ErrorClass, Fault, StepState, app_name};
@@ -149,13 +149,10 @@ fn check_rounds(options: &Options, pipeline: &Pipeline) -> Result<(), Fault> {
         return Err(Fault::new(ErrorClass::InvalidJob, "usage", message));
     }
     for source in pipeline.sources.iter().filter(|_| options.output == Output::Text) {
-        let what = match &source.input {
-            SourceInput::Postgres(_) if !source.input.has_changes() => "database",
-            SourceInput::Http(_) => "web server",
-            SourceInput::Postgres(_) | SourceInput::Files(_) | SourceInput::Delta(_) | SourceInput::Kafka(_) => {
-                continue;
-            }
-        };
+        if !source.input.hides_changes() {
+            continue;
+        }
+        let what = source.input.noun();
         say(format_args!(
             "note: source {} is a {what}, and all of it is read again in each round ({}); a longer trigger, such as 1h, \
              reads it less often",

@@ -7,7 +7,7 @@ use super::Lowering;
 use super::sources::Draft as Source;
 use crate::document::Place;
 use crate::errors::{Code, Error};
-use crate::pipeline::{Late, Read, Replaced, SourceInput, Table, TableName, WriteMode};
+use crate::pipeline::{Late, Read, Replaced, Table, TableName, WriteMode};
 
 /// Refuses `late = "rebuild"` over such inputs. What `--full-refresh` must not touch comes into `refusals`. `tables` come
 /// after those that they read, and `modes` are the places of their modes.
@@ -65,10 +65,6 @@ fn lacks_earlier_rows(table: &Table, lowering: &Lowering<'_>) -> Option<String> 
 /// Why a source cannot give rows again that it once had.
 fn has_only_newest(name: &str, sources: &[Source]) -> Option<String> {
     let source = sources.iter().find(|source| source.source.name == name)?;
-    match &source.source.input {
-        SourceInput::Postgres(_) => Some(format!("source {name} is a database, which has only the newest rows")),
-        SourceInput::Http(_) => Some(format!("source {name} is a web server, which may have only the newest rows")),
-        SourceInput::Kafka(_) => Some(format!("source {name} is a topic, which may have only the newest records")),
-        SourceInput::Files(_) | SourceInput::Delta(_) => None,
-    }
+    let input = &source.source.input;
+    input.forgets().map(|why| format!("source {name} is a {}, which {why}", input.noun()))
 }

@@ -131,9 +131,6 @@ fn refuse_source(source: Option<&SourceInput>, name: &TableName, reference: &Ref
                 format!("source '{name}' is read whole: with incremental = true each of its files is read once");
             lowering.error(&reference.place, Code::KeyCombination, reference.key, message);
         }
-        Some(SourceInput::Postgres(_)) => {
-            lowering.not_supported(&reference.place, reference.key, "stream(…) of a database", "");
-        }
         Some(SourceInput::Http(_)) => {
             let executed = ": ask for the new rows in the address, with a parameter of the job";
             lowering.not_supported(&reference.place, reference.key, "stream(…) of a web server", executed);
@@ -147,6 +144,10 @@ fn refuse_source(source: Option<&SourceInput>, name: &TableName, reference: &Ref
         }
         // Of a topic only what is new is read in any case.
         Some(SourceInput::Delta(_) | SourceInput::Kafka(_)) | None => {}
+        Some(other) => {
+            let what = format!("stream(…) of a {}", other.noun());
+            lowering.not_supported(&reference.place, reference.key, &what, "");
+        }
     }
 }
 

@@ -39,7 +39,37 @@ pub enum SourceInput {
     Kafka(Box<KafkaSource>),
 }
 
+// What others ask of a source. A new kind gives its answers here.
 impl SourceInput {
+    /// What it is, for sentences such as "source orders is a database".
+    pub const fn noun(&self) -> &'static str {
+        match self {
+            Self::Files(_) => "set of files",
+            Self::Postgres(_) => "database",
+            Self::Delta(_) => "delta table",
+            Self::Http(_) => "web server",
+            Self::Kafka(_) => "topic",
+        }
+    }
+
+    /// Why it cannot give rows again that it once had, as the end of a sentence; `None` when it can.
+    pub(crate) const fn forgets(&self) -> Option<&'static str> {
+        match self {
+            Self::Postgres(_) => Some("has only the newest rows"),
+            Self::Http(_) => Some("may have only the newest rows"),
+            Self::Kafka(_) => Some("may have only the newest records"),
+            Self::Files(_) | Self::Delta(_) => None,
+        }
+    }
+
+    /// Whether all of it must be read to find out that it has changed.
+    pub fn hides_changes(&self) -> bool {
+        match self {
+            Self::Postgres(_) | Self::Http(_) => !self.has_changes(),
+            Self::Files(_) | Self::Delta(_) | Self::Kafka(_) => false,
+        }
+    }
+
     /// Where the rows are, for people: the URL of files or of a table, `connection/relation` of a database. Never a
     /// credential: connections have names here.
     pub fn location(&self) -> String {

@@ -56,9 +56,7 @@ impl Opening<'_> {
                 Box::pin(self.changes(source, postgres, pinned)).await
             }
             SourceInput::Kafka(topic) => Box::pin(self.records(source, topic, pinned)).await,
-            SourceInput::Postgres(_) | SourceInput::Delta(_) | SourceInput::Http(_) => {
-                return self.rows(read, found, by_stream, pinned).await;
-            }
+            _ => return self.rows(read, found, by_stream, pinned).await,
         };
         let mut opened = opened.map_err(|error| error.within(&source.origin))?;
         opened.shown.read.name.clone_from(&source.name);

@@ -87,7 +87,8 @@ impl News {
                             (format!("log of {connection}"), log)
                         }
                         SourceInput::Kafka(topic) => (name, Input::Topic { source: topic.clone(), watch: None }),
-                        SourceInput::Postgres(_) | SourceInput::Http(_) => (name, Input::Database { read_at: None }),
+                        // What cannot be watched is read again from time to time.
+                        _ => (name, Input::Database { read_at: None }),
                     }
                 }
             };

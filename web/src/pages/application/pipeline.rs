@@ -143,9 +143,8 @@ fn kind_of(source: &Source) -> String {
     match &source.input {
         SourceInput::Files(files) => format!("{} files", word(&files.format)),
         SourceInput::Postgres(postgres) => format!("postgres · {}", postgres.connection),
-        SourceInput::Delta(_) => "delta table".to_owned(),
-        SourceInput::Http(_) => "web server".to_owned(),
         SourceInput::Kafka(kafka) => format!("kafka · {}", kafka.connection),
+        other => other.noun().to_owned(),
     }
 }
 
