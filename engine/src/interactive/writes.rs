@@ -8,7 +8,7 @@ use chrono::{DateTime, Utc};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::Query;
-use lake_job::{Evolution, Language, Origin, Streams, Table, TableInput, TableName, WriteMode, unnamed_columns};
+use lake_job::{Evolution, Language, Origin, Table, TableInput, TableName, WriteMode, unnamed_columns};
 use url::Url;
 
 use super::changing::placed;
@@ -35,7 +35,6 @@ use crate::{EngineError, Result};
 pub(super) const ATTEMPTS: usize = 50;
 /// The transaction by which a statement knows its own commit.
 const TRANSACTION: &str = "lake/sql";
-const FILE_BYTES: u64 = 128 << 20;
 /// Where the rows of temporary tables are, below the root.
 const TEMPORARY: &str = ".lake/temporary";
 
@@ -258,7 +257,7 @@ impl Writing<'_> {
             properties: BTreeMap::new(),
         };
         let runner = LocalRunner::new(self.session.warehouse.cores, self.session.warehouse.share());
-        let writer = self.writer(WriteSpec::create(&location, &like, FILE_BYTES)?, moment, &runner);
+        let writer = self.writer(WriteSpec::create(&location, &like, Table::DEFAULT_FILE_SIZE)?, moment, &runner);
         let rows = Rows { query: plan, plan: physical, checks: Vec::new() };
         let (staged, written) = Box::pin(Staged::write(&writer, schema, rows)).await?;
         Ok((staged, written.output_rows))
@@ -266,32 +265,10 @@ impl Writing<'_> {
 
     /// What a job would say of it.
     fn step(&self, location: &Url, mode: WriteMode, evolve: Evolution) -> Table {
-        Table {
-            name: self.name.clone(),
-            location: location.to_string(),
-            // The query is planned already.
-            input: TableInput::From(String::new()),
-            reads: Vec::new(),
-            mode,
-            partition_by: Vec::new(),
-            audit: false,
-            expectations: Vec::new(),
-            target_file_size_bytes: FILE_BYTES,
-            properties: BTreeMap::new(),
-            origin: Origin { file: "statement".to_owned(), line: 1 },
-            omit: Vec::new(),
-            evolve,
-            full_refresh: false,
-            quarantine: None,
-            contract: Vec::new(),
-            fresh_within: None,
-            streams: Streams::default(),
-            older: Vec::new(),
-            cluster_by: Vec::new(),
-            watermark: None,
-            model: None,
-            script: None,
-        }
+        // The query is planned already.
+        let input = TableInput::From(String::new());
+        let origin = Origin { file: "statement".to_owned(), line: 1 };
+        Table { evolve, ..Table::plain(self.name.clone(), location.to_string(), input, mode, origin) }
     }
 
     fn writer<'b>(&'b self, spec: WriteSpec, moment: DateTime<Utc>, runner: &'b LocalRunner) -> Writer<'b> {

@@ -260,7 +260,7 @@ mod tests {
 
     use arrow::datatypes::Field;
     use datafusion::prelude::SessionContext;
-    use lake_job::{Evolution, Origin, Streams, TableInput, TableName, WriteMode};
+    use lake_job::{Origin, TableInput, TableName, WriteMode};
     use url::Url;
 
     use super::*;
@@ -274,30 +274,13 @@ mod tests {
             origin: None,
             at_most: None,
         };
+        let name = TableName { schema: "bronze".to_owned(), table: "rows".to_owned() };
+        let input = TableInput::From("landing".to_owned());
+        let origin = Origin { file: "job.toml".to_owned(), line: 1 };
         Table {
-            name: TableName { schema: "bronze".to_owned(), table: "rows".to_owned() },
-            location: "file:///lake/bronze/rows".to_owned(),
-            input: TableInput::From("landing".to_owned()),
-            reads: Vec::new(),
-            mode: WriteMode::Append,
-            partition_by: Vec::new(),
-            audit: false,
             expectations: vec![expectation("positive", ExpectationAction::Drop)],
             target_file_size_bytes: 1 << 20,
-            properties: BTreeMap::new(),
-            origin: Origin { file: "job.toml".to_owned(), line: 1 },
-            omit: Vec::new(),
-            evolve: Evolution::None,
-            full_refresh: false,
-            quarantine: None,
-            contract: Vec::new(),
-            fresh_within: None,
-            streams: Streams::default(),
-            older: Vec::new(),
-            cluster_by: Vec::new(),
-            watermark: None,
-            model: None,
-            script: None,
+            ..Table::plain(name, "file:///lake/bronze/rows".to_owned(), input, WriteMode::Append, origin)
         }
     }
 

@@ -1,6 +1,6 @@
 //! `[[export]]`: what is sent and where to. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::sources::Draft as Source;
 use super::tables::{self, Draft, InputKeys, Reference};
@@ -8,8 +8,8 @@ use super::{Lowering, character, has_pattern, http, origin, streams};
 use crate::document::{Node, Place};
 use crate::errors::Code;
 use crate::pipeline::{
-    ClickhouseTarget, Evolution, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget, Keyed, Merge,
-    Missing, OnChange, PostgresTarget, SourceInput, Start, Streams, Table, WriteMode, change,
+    ClickhouseTarget, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget, Keyed, Merge, Missing, OnChange,
+    PostgresTarget, SourceInput, Start, Streams, Table, WriteMode, change,
 };
 use crate::{Export, names, spec};
 
@@ -57,31 +57,8 @@ pub(crate) fn draft(written: &spec::Export, node: &Node, lowering: &mut Lowering
     };
     let ((input, references), found) = (input?, found?);
     let streams = written_streams(written, node, &references, &found.target, lowering);
-    let table = Table {
-        name: Export::step_name(&written.name),
-        location: found.location,
-        input,
-        reads: Vec::new(),
-        mode: found.mode,
-        partition_by: Vec::new(),
-        audit: false,
-        expectations: Vec::new(),
-        target_file_size_bytes: tables::DEFAULT_FILE_SIZE,
-        properties: BTreeMap::new(),
-        origin: origin(&node.place),
-        omit: Vec::new(),
-        evolve: Evolution::None,
-        full_refresh: false,
-        quarantine: None,
-        contract: Vec::new(),
-        fresh_within: None,
-        streams,
-        older: Vec::new(),
-        cluster_by: Vec::new(),
-        watermark: None,
-        model: None,
-        script: None,
-    };
+    let name = Export::step_name(&written.name);
+    let table = Table { streams, ..Table::plain(name, found.location, input, found.mode, origin(&node.place)) };
     let draft = Draft {
         table,
         quarantine_place: name_place.clone(),

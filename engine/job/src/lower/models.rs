@@ -6,7 +6,7 @@ use super::tables::{self, Draft, InputKeys};
 use super::{Lowering, origin};
 use crate::document::Node;
 use crate::errors::Code;
-use crate::pipeline::{Evolution, Model, ModelKind, Streams, Table, WriteMode, location_under};
+use crate::pipeline::{Evolution, Model, ModelKind, Table, WriteMode, location_under};
 use crate::{names, spec, units};
 
 const INPUT: InputKeys =
@@ -32,32 +32,13 @@ pub(crate) fn draft(
     let model = model(written, node, lowering);
     let (input, references) = tables::input(node, &INPUT, lowering)?;
     let name = Model::table_name(&written.name);
+    let location = warehouse_root.map(|root| location_under(root, &name)).unwrap_or_default();
     let table = Table {
-        location: warehouse_root.map(|root| location_under(root, &name)).unwrap_or_default(),
-        name,
-        input,
-        reads: Vec::new(),
-        // Also under --full-refresh: earlier versions cannot be made again.
-        mode: WriteMode::Append,
-        partition_by: Vec::new(),
-        audit: false,
-        expectations: Vec::new(),
-        target_file_size_bytes: tables::DEFAULT_FILE_SIZE,
-        properties: BTreeMap::new(),
-        origin: origin(&node.place),
-        omit: Vec::new(),
         // A later release may say more about a model.
         evolve: Evolution::AddColumns,
-        full_refresh: false,
-        quarantine: None,
-        contract: Vec::new(),
-        fresh_within: None,
-        streams: Streams::default(),
-        older: Vec::new(),
-        cluster_by: Vec::new(),
-        watermark: None,
         model: Some(Box::new(model)),
-        script: None,
+        // It appends under --full-refresh too, because earlier versions cannot be made again.
+        ..Table::plain(name, location, input, WriteMode::Append, origin(&node.place))
     };
     Some(Draft {
         table,

@@ -23,7 +23,6 @@ mod watermark;
 use columns::Lists;
 pub(super) use promises::freshness;
 
-pub(crate) const DEFAULT_FILE_SIZE: u64 = 128 << 20;
 const FILE_SIZES: std::ops::RangeInclusive<u64> = 1 << 10..=64 << 30;
 
 /// A step whose reads are not resolved yet.
@@ -239,14 +238,14 @@ fn duration(written: &str, place: &Place, key: &str, lowering: &mut Lowering<'_>
 }
 
 fn target_file_size(written: &spec::Table, node: &Node, lowering: &mut Lowering<'_>) -> u64 {
-    let Some(text) = &written.target_file_size else { return DEFAULT_FILE_SIZE };
+    let Some(text) = &written.target_file_size else { return Table::DEFAULT_FILE_SIZE };
     let size = parse_bytes(text).and_then(|size| match FILE_SIZES.contains(&size) {
         true => Ok(size),
         false => Err(format!("expected a size from 1KiB to 64GiB, found '{text}'")),
     });
     let place = node.place_of("target_file_size");
     size.map_err(|message| lowering.error(place, Code::InvalidValue, "table.target_file_size", message))
-        .unwrap_or(DEFAULT_FILE_SIZE)
+        .unwrap_or(Table::DEFAULT_FILE_SIZE)
 }
 
 /// What a step reads, and by which names.

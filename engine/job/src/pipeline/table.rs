@@ -72,6 +72,40 @@ pub struct Table {
     pub script: Option<Script>,
 }
 
+impl Table {
+    /// The size at which a data file is closed, unless the job says another one.
+    pub const DEFAULT_FILE_SIZE: u64 = 128 << 20;
+
+    /// A step that has only what every step needs. What it reads is not resolved yet.
+    pub fn plain(name: TableName, location: String, input: TableInput, mode: WriteMode, origin: Origin) -> Self {
+        Self {
+            name,
+            location,
+            input,
+            reads: Vec::new(),
+            mode,
+            partition_by: Vec::new(),
+            audit: false,
+            expectations: Vec::new(),
+            target_file_size_bytes: Self::DEFAULT_FILE_SIZE,
+            properties: BTreeMap::new(),
+            origin,
+            omit: Vec::new(),
+            evolve: Evolution::None,
+            full_refresh: false,
+            quarantine: None,
+            contract: Vec::new(),
+            fresh_within: None,
+            streams: Streams::default(),
+            older: Vec::new(),
+            cluster_by: Vec::new(),
+            watermark: None,
+            model: None,
+            script: None,
+        }
+    }
+}
+
 /// A script in Python. It gives the columns of [`Table::contract`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Script {

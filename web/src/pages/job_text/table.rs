@@ -10,8 +10,6 @@ use lake_job::{
 use super::{block, key_of, list, one_line, pair, quoted, share, size, span, word, write_freshness};
 use crate::secret::without_password;
 
-const DEFAULT_FILE_SIZE: u64 = 128 << 20;
-
 /// Writes a table of the pipeline.
 pub(super) fn write(text: &mut String, table: &Table, pipeline: &Pipeline) {
     let root = pipeline.warehouse_root.as_str();
@@ -64,7 +62,7 @@ pub(super) fn write(text: &mut String, table: &Table, pipeline: &Pipeline) {
     if table.audit {
         pair(text, "audit", "true");
     }
-    if table.target_file_size_bytes != DEFAULT_FILE_SIZE {
+    if table.target_file_size_bytes != Table::DEFAULT_FILE_SIZE {
         pair(text, "target_file_size", &quoted(&size(table.target_file_size_bytes)));
     }
     if !table.properties.is_empty() {
