@@ -48,19 +48,8 @@ pub fn begins_well(bytes: &[u8]) -> bool {
 /// What Spark has as the type of a column: others become the one that holds all their values.
 pub fn plain(kind: &DataType) -> DataType {
     match kind {
-        DataType::LargeUtf8 | DataType::Utf8View => DataType::Utf8,
-        DataType::LargeBinary | DataType::BinaryView | DataType::FixedSizeBinary(_) => DataType::Binary,
-        DataType::UInt8 => DataType::Int16,
-        DataType::UInt16 => DataType::Int32,
-        DataType::UInt32 => DataType::Int64,
-        DataType::UInt64 => DataType::Decimal128(20, 0),
-        DataType::Float16 => DataType::Float32,
-        DataType::Date64 => DataType::Date32,
         DataType::Timestamp(_, zone) => DataType::Timestamp(TimeUnit::Microsecond, zone.clone()),
         DataType::Duration(_) => DataType::Duration(TimeUnit::Microsecond),
-        DataType::Decimal32(precision, scale) | DataType::Decimal64(precision, scale) => {
-            DataType::Decimal128(*precision, *scale)
-        }
         DataType::Dictionary(_, value) => plain(value),
         DataType::RunEndEncoded(_, values) => plain(values.data_type()),
         DataType::List(item)
@@ -70,6 +59,25 @@ pub fn plain(kind: &DataType) -> DataType {
         | DataType::FixedSizeList(item, _) => DataType::List(plain_field(item)),
         DataType::Struct(fields) => DataType::Struct(fields.iter().map(plain_field).collect()),
         DataType::Map(entries, is_sorted) => DataType::Map(plain_field(entries), *is_sorted),
+        other => plain_value(other),
+    }
+}
+
+/// Texts, bytes, numbers and dates in the types that Spark and Delta Lake have for them. Other types stay, because results,
+/// files and tables each have their own rules for times and nested values.
+pub(crate) fn plain_value(kind: &DataType) -> DataType {
+    match kind {
+        DataType::LargeUtf8 | DataType::Utf8View => DataType::Utf8,
+        DataType::LargeBinary | DataType::BinaryView | DataType::FixedSizeBinary(_) => DataType::Binary,
+        DataType::UInt8 => DataType::Int16,
+        DataType::UInt16 => DataType::Int32,
+        DataType::UInt32 => DataType::Int64,
+        DataType::UInt64 => DataType::Decimal128(20, 0),
+        DataType::Float16 => DataType::Float32,
+        DataType::Date64 => DataType::Date32,
+        DataType::Decimal32(precision, scale) | DataType::Decimal64(precision, scale) => {
+            DataType::Decimal128(*precision, *scale)
+        }
         other => other.clone(),
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef, TimeUnit};
 
+use crate::batches::plain_value;
 use crate::sql_type::sql_type;
 use crate::{EngineError, Result};
 
@@ -52,26 +53,17 @@ fn table_field(field: &Field, path: &str) -> Result<FieldRef> {
     Ok(Arc::new(Field::new(field.name(), table_type(field.data_type(), path)?, may_be_null)))
 }
 
+fn is_stored_as_it_is(kind: &DataType) -> bool {
+    kind.is_signed_integer()
+        || matches!(kind, DataType::Float32 | DataType::Float64)
+        || matches!(kind, DataType::Boolean | DataType::Date32 | DataType::Utf8 | DataType::Binary)
+}
+
 fn table_type(kind: &DataType, path: &str) -> Result<DataType> {
+    let plain = plain_value(kind);
     Ok(match kind {
-        DataType::Boolean
-        | DataType::Int8
-        | DataType::Int16
-        | DataType::Int32
-        | DataType::Int64
-        | DataType::Float32
-        | DataType::Float64
-        | DataType::Date32 => kind.clone(),
-        DataType::UInt8 => DataType::Int16,
-        DataType::UInt16 => DataType::Int32,
-        DataType::UInt32 => DataType::Int64,
-        DataType::UInt64 => DataType::Decimal128(20, 0),
-        DataType::Float16 => DataType::Float32,
-        DataType::Date64 => DataType::Date32,
-        DataType::Utf8 | DataType::LargeUtf8 | DataType::Utf8View => DataType::Utf8,
-        DataType::Binary | DataType::LargeBinary | DataType::BinaryView | DataType::FixedSizeBinary(_) => {
-            DataType::Binary
-        }
+        _ if is_stored_as_it_is(&plain) => plain,
+        DataType::UInt64 => plain,
         DataType::Timestamp(_, None) => DataType::Timestamp(TimeUnit::Microsecond, None),
         DataType::Timestamp(_, Some(_)) => DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into())),
         DataType::Decimal32(precision, scale)

@@ -7,6 +7,7 @@ use arrow::datatypes::{DataType, Field, Schema, TimeUnit};
 use lake_job::{Column, ColumnType, RESCUED};
 
 use super::text::shown;
+use crate::batches::plain_value;
 use crate::{EngineError, Result};
 
 /// Zone of instants.
@@ -110,12 +111,7 @@ pub(in crate::source) fn readable(data_type: &DataType) -> DataType {
 fn storable(data_type: &DataType) -> DataType {
     let inner = |field: &Field| Field::new(field.name(), storable(field.data_type()), true);
     match data_type {
-        DataType::Utf8 | DataType::LargeUtf8 | DataType::Utf8View | DataType::Time32(_) | DataType::Time64(_) => {
-            DataType::Utf8
-        }
-        DataType::Binary | DataType::LargeBinary | DataType::BinaryView | DataType::FixedSizeBinary(_) => {
-            DataType::Binary
-        }
+        DataType::Time32(_) | DataType::Time64(_) => DataType::Utf8,
         DataType::Dictionary(_, values) => storable(values),
         DataType::List(item)
         | DataType::LargeList(item)
@@ -123,18 +119,9 @@ fn storable(data_type: &DataType) -> DataType {
         | DataType::LargeListView(item)
         | DataType::FixedSizeList(item, _) => DataType::List(Arc::new(inner(item))),
         DataType::Struct(members) => DataType::Struct(members.iter().map(|member| inner(member)).collect()),
-        DataType::UInt8 => DataType::Int16,
-        DataType::UInt16 => DataType::Int32,
-        DataType::UInt32 => DataType::Int64,
-        DataType::UInt64 => DataType::Decimal128(20, 0),
-        DataType::Float16 => DataType::Float32,
-        DataType::Date64 => DataType::Date32,
         DataType::Timestamp(_, Some(_)) => DataType::Timestamp(TimeUnit::Microsecond, Some(UTC.into())),
         DataType::Timestamp(_, None) => DataType::Timestamp(TimeUnit::Microsecond, None),
-        DataType::Decimal32(precision, scale) | DataType::Decimal64(precision, scale) => {
-            DataType::Decimal128(*precision, *scale)
-        }
-        other => other.clone(),
+        other => plain_value(other),
     }
 }
 
