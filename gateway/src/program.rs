@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use lake_proto::Fault;
 use lake_proto::host::raise_open_files;
-use lake_proto::program::{listen, print, runtime};
+use lake_proto::program::{keep_memory, listen, print, runtime};
 use lake_telemetry::Settings;
 use tokio::signal::unix::SignalKind;
 
@@ -26,6 +26,7 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
         arguments.remove(1);
         run_user(arguments)
     } else {
+        keep_memory(config::NAME, &arguments);
         run_gateway(arguments)
     };
     lake_telemetry::exit_code(outcome)

@@ -1,6 +1,8 @@
-//! What our daemons do alike as programs: threads, signals and lines on stdout. Edge.
+//! What our daemons do alike as programs: memory, threads, signals and lines on stdout. Edge.
 
 use std::io::{Write, stdout};
+use std::os::unix::process::CommandExt;
+use std::process::Command;
 
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -9,6 +11,23 @@ use crate::Fault;
 
 /// Threads that run plans, and walk expressions as deep as people write them. Only what is used of a stack takes memory.
 pub const STACK_BYTES: usize = 32 * 1024 * 1024;
+
+/// The allocator's setting for how long freed memory stays with the process, in milliseconds.
+const PURGE_DELAY: &str = "MIMALLOC_PURGE_DELAY";
+const PURGE_DELAY_MS: &str = "10000";
+
+/// Runs this program again under `name`, with memory that is freed kept for a while: given back at once, as it is by default,
+/// every batch and every query would fault its pages in anew. The allocator reads its settings once, before `main`. The first
+/// of `arguments` is the name that the program has now.
+///
+/// Returns when the setting is there already. It also returns when the program cannot be run again, which is only slower.
+pub fn keep_memory(name: &str, arguments: &[String]) {
+    if std::env::var_os(PURGE_DELAY).is_some() {
+        return;
+    }
+    let Ok(program) = std::env::current_exe() else { return };
+    let _ = Command::new(program).arg0(name).args(arguments.iter().skip(1)).env(PURGE_DELAY, PURGE_DELAY_MS).exec();
+}
 
 /// What serves calls. `file_threads` is how many reads and writes of files may wait at once.
 ///

@@ -3,12 +3,11 @@
 
 use std::ffi::OsString;
 use std::io::stdout;
-use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
 
 use lake_proto::Fault;
 use lake_proto::host::{raise_open_files, refuse_huge_pages};
-use lake_proto::program::{listen, print, runtime};
+use lake_proto::program::{keep_memory, listen, print, runtime};
 use lake_telemetry::{Settings, Telemetry};
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind};
@@ -19,9 +18,6 @@ use crate::daemon::Worker;
 use crate::drivers::Program;
 use crate::{drain_command, driver_mode, host, spare_mode};
 
-/// The allocator's setting for how long freed memory stays with the process, in milliseconds.
-const PURGE_DELAY: &str = "MIMALLOC_PURGE_DELAY";
-const PURGE_DELAY_MS: &str = "10000";
 /// Serving needs few threads; tasks have their own.
 const SERVICE_THREADS: usize = 2;
 /// Threads for files; each costs only what it touches.
@@ -42,25 +38,12 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
             run_drain(arguments)
         }
         _ => {
-            keep_memory(&arguments);
+            let is_command = arguments.first().is_some_and(|name| name == config::COMMAND);
+            keep_memory(if is_command { config::COMMAND } else { config::NAME }, &arguments);
             run_worker(arguments)
         }
     };
     lake_telemetry::exit_code(outcome)
-}
-
-/// Runs this program again with memory that is freed kept for the next task for a while: given back at once, as it is by
-/// default, every batch of a stage would fault its pages in anew. The allocator reads its settings once, before `main`.
-fn keep_memory(arguments: &[String]) {
-    if std::env::var_os(PURGE_DELAY).is_some() {
-        return;
-    }
-    let Ok(program) = std::env::current_exe() else { return };
-    let mut again = std::process::Command::new(program);
-    let name =
-        if arguments.first().is_some_and(|name| name == config::COMMAND) { config::COMMAND } else { config::NAME };
-    // Only returns when it fails; then tasks are a little slower.
-    let _ = again.arg0(name).args(arguments.iter().skip(1)).env(PURGE_DELAY, PURGE_DELAY_MS).exec();
 }
 
 fn run_worker(arguments: Vec<String>) -> Result<(), Fault> {
