@@ -1,5 +1,6 @@
 //! What a plan gives: rows as a stream, and the effects of commands. Edge.
 
+mod sending;
 mod views;
 
 use std::collections::VecDeque;
@@ -20,13 +21,14 @@ use lake_engine::interactive::{Answer, show_intervals};
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::config_request::Set;
 use lake_spark_proto::config_request::operation::OpType;
-use lake_spark_proto::execute_plan_response::{ArrowBatch, ResponseType, SqlCommandResult};
+use lake_spark_proto::execute_plan_response::ResponseType;
 use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePlanResponse, KeyValue};
 
+use self::sending::{send, send_relation};
 pub(super) use self::views::make_again;
 use self::views::{note_temporary, view_of_plan};
 use super::client::{Client, Lent};
-use super::columns::{described, of_row, plain_columns, unreadable, with_metadata};
+use super::columns::{described, plain_columns, unreadable, with_metadata};
 use super::files::Reading;
 use super::observed::Observations;
 use super::operation::Operation;
@@ -37,7 +39,7 @@ use super::printed::Printed;
 use super::problem::unsupported;
 use super::python::Function;
 use super::relations::Writer;
-use super::rows::{Rows, messages};
+use super::rows::Rows;
 use super::saved::{INSERT_OVERWRITE, Save, Target};
 use super::shown::{rows, texts};
 use super::statement::{Statement, begins_query, columns_of, read, temporary_view};
@@ -85,8 +87,11 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
             Ok(())
         }
         Work::Sql { text, relation } => {
-            let relation = Box::pin(sql_command(client, &text, relation)).await?;
-            send_relation(operation, relation).await;
+            let found = Box::pin(sql_command(client, &text, relation.clone())).await?;
+            // Without an answer Python keeps the relation that it has sent. Other clients need it back.
+            if found != relation || !client.is_python() {
+                send_relation(operation, found).await;
+            }
             Ok(())
         }
         Work::Query { query, relation } => {
@@ -200,41 +205,6 @@ fn first_column(rows: &Rows) -> Result<Vec<Option<String>>, EngineError> {
         found.extend(texts.as_string::<i32>().iter().map(|text| text.map(str::to_owned)));
     }
     Ok(found)
-}
-
-/// What `spark.sql(…)` gives: the data frame that the client has from then on.
-async fn send_relation(operation: &Operation, relation: Bytes) {
-    let response_type = Some(ResponseType::SqlCommandResult(SqlCommandResult { relation: Some(relation) }));
-    operation.send(ExecutePlanResponse { response_type, ..Default::default() }).await;
-}
-
-async fn send(operation: &Operation, mut found: Found) -> Result<(), Fault> {
-    let schema = Some(of_row(&found.columns));
-    operation.send(ExecutePlanResponse { schema, ..Default::default() }).await;
-    let mut offset = 0;
-    let mut is_empty = true;
-    while let Some(batch) = found.rows.next().await {
-        let batch = batch.map_err(EngineError::from)?;
-        if batch.num_rows() > 0 {
-            is_empty = false;
-            send_batch(operation, &batch, &mut offset).await?;
-        }
-    }
-    if is_empty {
-        send_batch(operation, &RecordBatch::new_empty(found.columns), &mut offset).await?;
-    }
-    Ok(())
-}
-
-async fn send_batch(operation: &Operation, batch: &RecordBatch, offset: &mut i64) -> Result<(), Fault> {
-    for (rows, data) in messages(batch)? {
-        let row_count = i64::try_from(rows).unwrap_or(i64::MAX);
-        let batch = ArrowBatch { row_count, data, start_offset: Some(*offset), ..Default::default() };
-        *offset += row_count;
-        let response_type = Some(ResponseType::ArrowBatch(batch));
-        operation.send(ExecutePlanResponse { response_type, ..Default::default() }).await;
-    }
-    Ok(())
 }
 
 /// The rows of a data frame.

@@ -9,6 +9,7 @@ mod views;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -79,6 +80,8 @@ pub(super) struct Client {
     streams: Mutex<BTreeMap<String, Stream>>,
     operations: Mutex<BTreeMap<String, Arc<Operation>>>,
     used: Mutex<Instant>,
+    /// Whether its last plan came from Spark's client for Python.
+    is_python: AtomicBool,
     /// When the session ends.
     pub(super) ending: CancellationToken,
 }
@@ -116,6 +119,7 @@ impl Client {
             streams: Mutex::default(),
             operations: Mutex::default(),
             used: Mutex::new(Instant::now()),
+            is_python: AtomicBool::new(false),
             ending: stopping.child_token(),
         })
     }
@@ -123,6 +127,15 @@ impl Client {
     /// For whom its statements run.
     pub(super) fn user(&self) -> User {
         self.session.user().clone()
+    }
+
+    /// Notes how the client names itself, as in `_SPARK_CONNECT_PYTHON spark/4.3.0 os/linux python/3.11.7`.
+    pub(super) fn set_kind(&self, client_type: &str) {
+        self.is_python.store(client_type.starts_with("_SPARK_CONNECT_PYTHON"), Ordering::Relaxed);
+    }
+
+    pub(super) fn is_python(&self) -> bool {
+        self.is_python.load(Ordering::Relaxed)
     }
 
     pub(super) fn settings(&self) -> MutexGuard<'_, Settings> {

@@ -69,6 +69,7 @@ impl SparkConnectService for Service {
         let observed = request.client_observed_server_side_session_id.as_deref();
         let is_pipeline = pipelines::is_read(request.user_context.as_ref());
         let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        client.set_kind(request.client_type.as_deref().unwrap_or_default());
         let id = request.operation_id.filter(|id| !id.is_empty());
         let id = id.unwrap_or_else(|| uuid::Uuid::new_v4().to_string());
         let is_reattachable = request.request_options.iter().any(|option| {

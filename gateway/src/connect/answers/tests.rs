@@ -157,6 +157,37 @@ async fn a_query_that_was_checked_reads_its_table_as_it_is_when_it_runs() {
     assert_eq!(faults.filter(|fault| fault.code == "columns-changed").count(), 1);
 }
 
+/// The responses to a plan, without the last one, which says that there are no more.
+async fn responses_to(client: &Client, plan: OpType) -> Vec<ExecutePlanResponse> {
+    let ids = ("s".to_owned(), "server".to_owned());
+    let operation = Operation::new("o".to_owned(), Vec::new(), ids, true, CancellationToken::new());
+    Box::pin(answer(client, &operation, Some(closed(&Plan { op_type: Some(plan) })))).await.unwrap();
+    operation.end(Ok(()));
+    let mut responses: Vec<ExecutePlanResponse> = operation.read(None).unwrap().map(Result::unwrap).collect().await;
+    responses.pop();
+    responses
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_small_query_of_python_is_answered_by_one_response() {
+    let (_directory, client) = client().await;
+    let python = "_SPARK_CONNECT_PYTHON spark/4.3.0 os/linux python/3.11.7";
+    for (kind, text, expected) in
+        [(python, "SELECT 1", 0), (python, "SET a.b = 1", 1), ("_SPARK_CONNECT_SCALA spark/4.0.0", "SELECT 1", 1)]
+    {
+        client.set_kind(kind);
+        let command = SqlCommand { input: Some(rows(text)), ..SqlCommand::default() };
+        let command = closed(&Command { command_type: Some(CommandType::SqlCommand(command)) });
+        assert_eq!(responses_to(&client, OpType::Command(command)).await.len(), expected, "{kind}: {text}");
+    }
+    for (text, count) in [("SELECT 1", 1), ("SELECT 1 AS a WHERE false", 0)] {
+        let responses = responses_to(&client, OpType::Root(rows(text))).await;
+        let [only] = responses.as_slice() else { panic!("{text}: {responses:?}") };
+        let Some(ResponseType::ArrowBatch(batch)) = &only.response_type else { panic!("{text}: {only:?}") };
+        assert_eq!((only.schema.is_some(), batch.row_count), (true, count), "{text}");
+    }
+}
+
 /// The first value in the second column of what a statement gives.
 async fn second(client: &Client, text: &str) -> String {
     let found = Box::pin(statement(client, text)).await.unwrap();
