@@ -57,8 +57,9 @@ pub(crate) async fn divided_plan(session: &SessionContext, query: &LogicalPlan) 
 /// # Errors
 /// `invalid-job` when types do not go together.
 pub(crate) fn columns(session: &SessionContext, query: &LogicalPlan) -> Result<SchemaRef> {
-    let state = session.state();
-    let analyzed = state.analyzer().execute_and_check(query.clone(), state.config_options(), |_, _| {})?;
+    // A copy of the whole state would have that of every function.
+    let (analyzer, config) = (session.state_ref().read().analyzer().clone(), session.copied_config());
+    let analyzed = analyzer.execute_and_check(query.clone(), config.options(), |_, _| {})?;
     Ok(Arc::new(analyzed.schema().as_arrow().clone()))
 }
 

@@ -44,7 +44,7 @@ pub(super) struct Planned {
 /// # Errors
 /// What is wrong with the query, with its place.
 pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Query) -> Result<Planned> {
-    let catalogs = Catalogs::new(names.clone(), context.state().config_options());
+    let catalogs = Catalogs::new(names.clone(), context.copied_config().options());
     context.register_catalog_list(Arc::new(catalogs));
     let state = context.state();
     lake_job::check_query(query).map_err(|error| mistakes::located(error.into()))?;
