@@ -58,7 +58,8 @@ pub(crate) async fn divided_plan(session: &SessionContext, query: &LogicalPlan) 
 /// `invalid-job` when types do not go together.
 pub(crate) fn columns(session: &SessionContext, query: &LogicalPlan) -> Result<SchemaRef> {
     // A copy of the whole state would have that of every function.
-    let (analyzer, config) = (session.state_ref().read().analyzer().clone(), session.copied_config());
+    let analyzer = session.state_ref().read().analyzer().clone();
+    let config = session.copied_config();
     let analyzed = analyzer.execute_and_check(query.clone(), config.options(), |_, _| {})?;
     Ok(Arc::new(analyzed.schema().as_arrow().clone()))
 }

@@ -86,6 +86,7 @@ impl Gateway {
             spill_directory: config.work_dir.clone(),
         };
         let warehouse = Held::new(Box::pin(Warehouse::open(options)).await?);
+        warehouse.allow_outside(files.outside.clone());
         warehouse.limit(QueryLimits {
             at_once: config.max_queries,
             longest_wait: config.queue_timeout,

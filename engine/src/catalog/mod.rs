@@ -1,12 +1,14 @@
 //! Where tables are, by their names: [`resolved`] and [`placed`] put that into a job. `tables` has those of a warehouse by its
 //! folders, which are the truth; `objects` what folders cannot say, such as views, and `stored` its way into a small table of
 //! the warehouse and back. `grants` says who may do what. `dropped` removes what tables leave behind.
+//! `outside` names tables in S3 that are no part of the warehouse.
 //!
 //! Never here: SQL, and what a statement does.
 
 mod dropped;
 mod grants;
 mod objects;
+mod outside;
 mod stored;
 mod tables;
 #[cfg(test)]
@@ -23,6 +25,7 @@ pub(crate) use self::grants::{Grant, Grantee, denied};
 pub use self::grants::{Grants, Right, Scope, User};
 use self::objects::Place;
 pub(crate) use self::objects::{Edit, Objects, Otherwise, View, name_taken, schema_exists};
+pub use self::outside::Outside;
 pub(crate) use self::stored::Stored;
 pub(crate) use self::tables::{Found, Tables, named};
 use crate::Result;

@@ -3,16 +3,19 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use futures::future::join_all;
 use lake_job::{Pipeline, TableName};
+use lake_proto::places::Right as Use;
 use parking_lot::Mutex;
 use url::Url;
 
+use super::grants::{Grants, Right, Scope, User};
 use super::objects::{Objects, Place, folder_path};
+use super::outside::Outside;
 use crate::delta::newest::{Mark, is_newest, mark};
-use crate::delta::{DeltaTable, Snapshot};
+use crate::delta::{DeltaTable, Snapshot, elsewhere};
 use crate::stores::{Stores, parse_url};
 use crate::{EngineError, Result};
 
@@ -29,6 +32,8 @@ pub(crate) struct Tables {
     root: Url,
     /// Those of a job, wherever they are.
     of_job: BTreeMap<TableName, Url>,
+    /// Where tables may be that are named by their URLs.
+    pub(crate) outside: OnceLock<Outside>,
     /// What folders cannot say, as it was read last.
     objects: Mutex<Arc<Objects>>,
     /// By their places.
@@ -57,7 +62,8 @@ pub(crate) struct Found {
 impl Tables {
     /// Those below `root`.
     pub(crate) fn below(stores: Arc<Stores>, root: Url) -> Self {
-        Self { stores, root, of_job: BTreeMap::new(), objects: Mutex::default(), known: Mutex::default() }
+        let (of_job, outside) = (BTreeMap::new(), OnceLock::new());
+        Self { stores, root, of_job, outside, objects: Mutex::default(), known: Mutex::default() }
     }
 
     /// Those of a job and of its warehouse.
@@ -111,6 +117,9 @@ impl Tables {
 
     /// The same for a client that sees these `objects`.
     pub(crate) fn location_by(&self, objects: &Objects, name: &TableName) -> Option<Url> {
+        if let Some(location) = Outside::location(name) {
+            return self.check_outside(&location, Use::Read).is_ok().then_some(location);
+        }
         match self.of_job.get(name) {
             Some(location) => Some(location.clone()),
             None => self.at(&self.path(objects, name)?),
@@ -122,7 +131,7 @@ impl Tables {
         let is_folder = |part: &str| !part.is_empty() && !part.starts_with('.') && !part.contains(['/', '\\']);
         let is_table = is_folder(&name.table) && (name.schema.is_empty() || is_folder(&name.schema));
         match objects.places.get(name) {
-            _ if !is_table || self.of_job.contains_key(name) => None,
+            _ if !is_table || self.is_elsewhere(name) => None,
             Some(Place::At(path)) => Some(path.clone()),
             Some(Place::Gone) => None,
             None => Some(folder_path(name)),
@@ -134,7 +143,47 @@ impl Tables {
     /// table is.
     pub(crate) fn path_apart(&self, objects: &Objects, name: &TableName, is_hidden: bool) -> Option<String> {
         let is_apart = is_hidden || objects.places.get(name) == Some(&Place::Gone);
-        (is_apart && !self.of_job.contains_key(name)).then(|| fresh_path(name))
+        (is_apart && !self.is_elsewhere(name)).then(|| fresh_path(name))
+    }
+
+    /// Whether a job or the name itself says where the table is.
+    fn is_elsewhere(&self, name: &TableName) -> bool {
+        self.of_job.contains_key(name) || Outside::location(name).is_some()
+    }
+
+    /// Refuses what a user may not do with a table. Outside the warehouse its folder decides, for all users alike.
+    ///
+    /// # Errors
+    /// `denied` (code `no-right` or `local-denied`).
+    pub(crate) fn check_right(&self, grants: &Grants, user: &User, right: Right, name: &TableName) -> Result<()> {
+        match Outside::location(name) {
+            Some(location) if right == Right::Select => self.check_outside(&location, Use::Read),
+            Some(location) => self.check_outside(&location, Use::Write),
+            None => grants.check(user, right, &Scope::Table(name.clone())),
+        }
+    }
+
+    /// Refuses a table outside the warehouse with files that may not be read. Others write its log, which could name the files of
+    /// any table.
+    ///
+    /// # Errors
+    /// `denied` (code `local-denied`); those of the store.
+    pub(crate) async fn check_files(&self, name: &TableName, table: &Snapshot) -> Result<()> {
+        if Outside::location(name).is_none() {
+            return Ok(());
+        }
+        let files = Box::pin(table.live_files()).await?;
+        for file in files.iter() {
+            if let Some(url) = elsewhere(table.location(), &file.path)? {
+                let checked = self.check_outside(&url, Use::Read);
+                checked.map_err(|error| error.within(format!("a file of the table '{}'", table.location())))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_outside(&self, url: &Url, right: Use) -> Result<()> {
+        self.outside.get().unwrap_or(&Outside::default()).check(url.as_str(), right)
     }
 
     /// The place at a path below the root.
@@ -164,10 +213,15 @@ impl Tables {
     /// # Errors
     /// As [`Self::open`].
     pub(crate) async fn open_by(&self, objects: &Objects, name: &TableName) -> Result<Option<Snapshot>> {
-        match self.location_by(objects, name) {
-            Some(location) => self.open_at(&location).await,
-            None => Ok(None),
+        if let Some(location) = Outside::location(name) {
+            self.check_outside(&location, Use::Read)?;
         }
+        let Some(location) = self.location_by(objects, name) else { return Ok(None) };
+        let found = self.open_at(&location).await?;
+        if let Some(table) = &found {
+            Box::pin(self.check_files(name, table)).await?;
+        }
+        Ok(found)
     }
 
     /// As [`Self::open`], for a table that may be hidden.

@@ -86,6 +86,7 @@ pub use fence::{Settled, settle};
 pub use files::LiveFile;
 pub(crate) use metadata::Shape;
 pub(crate) use news::news;
+pub(crate) use paths::elsewhere;
 pub(crate) use read_versions::{reads_metric, reads_of};
 pub(crate) use readable::readable_since;
 pub use replace::{Replacement, split_replace};

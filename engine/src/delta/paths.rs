@@ -27,6 +27,14 @@ pub(super) fn locate(table: &Url, path: &str) -> Result<(Url, Path)> {
     Ok((table.clone(), path))
 }
 
+/// The URL of a data file that the log names by an absolute path, which may lead anywhere.
+///
+/// # Errors
+/// As [`locate`].
+pub(crate) fn elsewhere(table: &Url, path: &str) -> Result<Option<Url>> {
+    if is_absolute(path) { locate(table, path).map(|(url, _)| Some(url)) } else { Ok(None) }
+}
+
 /// Whether it begins with `/` or with a scheme. A partition's folder may have a colon further on.
 fn is_absolute(path: &str) -> bool {
     let is_scheme = |text: &str| {

@@ -17,7 +17,7 @@ use super::transaction::Sight;
 use super::view::Planned;
 use super::writes::{self, Writing};
 use super::{Answer, Entry, EntryKind, dependents, mistakes};
-use crate::catalog::{Edit, Grant, Otherwise, Scope, User, View, name_taken, schema_exists};
+use crate::catalog::{Edit, Grant, Otherwise, Outside, Scope, User, View, name_taken, schema_exists};
 use crate::delta::{CONFLICT, Shape, table_schema};
 use crate::{EngineError, Result, planning};
 
@@ -38,7 +38,7 @@ impl Session {
         let rows = Box::pin(writing.create(planned.plan, partition_by, required, otherwise)).await?;
         let owner = self.owner(&sight);
         // Without rows another client has made it meanwhile.
-        if is_new && rows.is_some() && owner != User::Administrator {
+        if is_new && rows.is_some() && owner != User::Administrator && Outside::location(name).is_none() {
             Box::pin(self.edit(Edit::Own { name: name.clone(), owner })).await?;
         }
         Ok(made(command, rows))
@@ -117,13 +117,16 @@ impl Session {
     /// Gives a table or a view another name. No file moves.
     pub(super) async fn rename(&self, from: &TableName, to: &TableName, otherwise: Otherwise) -> Result<Answer> {
         writes::check_name(to)?;
+        if Outside::location(to).is_some() {
+            return Err(is_elsewhere(to));
+        }
         let (sight, tables) = (self.sight().await?, &self.warehouse.tables);
         if sight.open(tables, to).await?.is_some() {
             return Err(name_taken("table", to));
         }
         let (from, to) = (from.clone(), to.clone());
         let edit = if sight.open(tables, &from).await?.is_some() {
-            let path = tables.path(&sight.objects, &from).ok_or_else(|| is_of_job(&from))?;
+            let path = tables.path(&sight.objects, &from).ok_or_else(|| is_elsewhere(&from))?;
             Edit::RenameTable { from, to, path }
         } else if sight.objects.views.contains_key(&from) {
             Edit::RenameView { from, to }
@@ -325,8 +328,12 @@ pub(super) fn no_schema(name: &str) -> EngineError {
     EngineError::not_found("schema", format!("there is no schema {name}: SHOW SCHEMAS lists them"))
 }
 
-pub(super) fn is_of_job(name: &TableName) -> EngineError {
-    refused(&format!("a job says where table {name} is: remove or rename it there"))
+/// The refusal to drop or rename a table whose place the warehouse does not decide.
+pub(super) fn is_elsewhere(name: &TableName) -> EngineError {
+    refused(&match Outside::location(name) {
+        Some(url) => format!("the table at '{url}' is outside the warehouse: remove or move its files in the store"),
+        None => format!("a job says where table {name} is: remove or rename it there"),
+    })
 }
 
 /// A table was made of so many rows; `None` when there was one.

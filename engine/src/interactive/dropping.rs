@@ -5,7 +5,7 @@ use std::time::Duration;
 use chrono::Utc;
 use lake_job::TableName;
 
-use super::commands::{done, is_of_job, no_schema};
+use super::commands::{done, is_elsewhere, no_schema};
 use super::session::Session;
 use super::statement::refused;
 use super::transaction::Sight;
@@ -101,7 +101,7 @@ impl Session {
     /// The change that takes the name from a table.
     async fn dropped(&self, sight: &Sight, name: &TableName) -> Result<Edit> {
         let tables = &self.warehouse.tables;
-        let path = tables.path(&sight.objects, name).ok_or_else(|| is_of_job(name))?;
+        let path = tables.path(&sight.objects, name).ok_or_else(|| is_elsewhere(name))?;
         let is_in_transaction = self.transaction().is_some();
         if let Some(location) = tables.at(&path).filter(|_| !is_in_transaction) {
             // A folder that is written after its table was dropped counts as one in use, and stays for ever.

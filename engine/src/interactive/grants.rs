@@ -11,7 +11,7 @@ use lake_job::TableName;
 use super::session::Session;
 use super::statement::{Asked, PUBLIC, Reading, refused};
 use crate::Result;
-use crate::catalog::{Edit, Grant, Grantee, Objects, Otherwise, Right, Scope, User, denied};
+use crate::catalog::{Edit, Grant, Grantee, Grants, Objects, Otherwise, Outside, Right, Scope, User, denied};
 
 const GRANTED: &str = "GRANT and REVOKE take SELECT, INSERT, UPDATE, DELETE, CREATE or ALL, ON a TABLE, SCHEMA, DATABASE or \
                        ALL TABLES IN SCHEMA, or a ROLE alone";
@@ -135,6 +135,19 @@ pub(super) fn person(name: &Ident) -> String {
 }
 
 impl Asked {
+    /// The table that it makes, or whose rows, columns or properties it changes.
+    fn written_table(&self) -> Option<&TableName> {
+        match self {
+            Self::NewTable { name, is_temporary: false, .. }
+            | Self::MoreRows { name, .. }
+            | Self::MoreColumns { name, .. }
+            | Self::Properties { name, .. }
+            | Self::Truncate(name) => Some(name),
+            Self::Rework(change) => Some(&change.table),
+            _ => None,
+        }
+    }
+
     /// The rights that it takes, besides those to read what its query reads.
     fn needs(&self, objects: &Objects) -> Vec<(Right, Scope)> {
         let table = |name: &TableName| Scope::Table(name.clone());
@@ -199,6 +212,10 @@ impl Session {
     /// # Errors
     /// `denied` (code `no-right`); those of the store.
     pub(super) async fn permit(&self, asked: &Asked) -> Result<()> {
+        // Its folder decides, also for administrators.
+        if let Some(name) = asked.written_table().filter(|name| Outside::location(name).is_some()) {
+            return self.warehouse.tables.check_right(&Grants::default(), &self.user, Right::Own, name);
+        }
         // To look at the catalogue twice would slow queries down.
         let is_query = matches!(asked, Asked::Rows(_) | Asked::Explanation { .. });
         if is_query || self.user == User::Administrator {

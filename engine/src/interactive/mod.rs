@@ -79,7 +79,7 @@ pub use self::session::Session;
 use self::statement::Asked;
 pub use self::upkeep::{Upkeep, Work};
 pub use self::warehouse::Warehouse;
-pub use crate::catalog::{Grants, Right, Scope, User};
+pub use crate::catalog::{Grants, Outside, Right, Scope, User};
 pub use crate::runner::Masters;
 pub use crate::spark::show_intervals;
 

@@ -26,7 +26,7 @@ use super::statement::PUBLIC;
 use super::transaction::Sight;
 use super::view;
 use super::warehouse::Warehouse;
-use crate::catalog::{Right, Scope, User, View};
+use crate::catalog::{Right, User, View};
 use crate::write::Staged;
 use crate::{Result, older_versions};
 
@@ -160,7 +160,7 @@ impl Names {
     /// # Errors
     /// `denied` (code `no-right`).
     pub(super) fn check(&self, name: &TableName) -> Result<()> {
-        self.sight.objects.grants.check(&self.user, Right::Select, &Scope::Table(name.clone()))
+        self.warehouse.tables.check_right(&self.sight.objects.grants, &self.user, Right::Select, name)
     }
 
     /// Whether it is a temporary table or view.

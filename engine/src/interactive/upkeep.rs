@@ -15,7 +15,7 @@ use super::session::Session;
 use super::statement::{Asked, Reading, refused};
 use super::warehouse::Warehouse;
 use super::{Answer, Prepared, shown, writes};
-use crate::catalog::{Right, Scope, User, named};
+use crate::catalog::{Right, User, named};
 use crate::maintain::{self, BisectOptions, History, Limits, OptimizeOptions, Pins, UndoOptions, VacuumOptions};
 use crate::stores::parse_url;
 use crate::zone::Zone;
@@ -93,7 +93,7 @@ impl Warehouse {
     /// # Errors
     /// `denied` (code `no-right`) for others; as [`maintain::history`].
     pub async fn history(&self, table: &TableName, user: &User, most: usize) -> Result<History> {
-        self.stored.objects().await?.grants.check(user, Right::Select, &Scope::Table(table.clone()))?;
+        self.check_reader(table, user).await?;
         let tables = maintain::Warehouse::over(self.tables.clone());
         Ok(Box::pin(maintain::history(&tables, &self.place(table)?, most)).await?)
     }
@@ -103,7 +103,7 @@ impl Warehouse {
     /// # Errors
     /// `denied` (code `no-right`) for others; as [`maintain::pins`].
     pub async fn pins(&self, table: &TableName, user: &User) -> Result<Pins> {
-        self.stored.objects().await?.grants.check(user, Right::Select, &Scope::Table(table.clone()))?;
+        self.check_reader(table, user).await?;
         let tables = maintain::Warehouse::over(self.tables.clone());
         Ok(Box::pin(maintain::pins(&tables, &self.place(table)?)).await?)
     }
@@ -143,7 +143,7 @@ impl Warehouse {
     async fn work(&self, upkeep: &Upkeep, user: &User) -> Result<String> {
         let Upkeep { table, work, is_dry_run: dry_run } = upkeep;
         let (objects, dry_run) = (self.stored.objects().await?, *dry_run);
-        let may_change = |table: TableName| objects.grants.check(user, Right::Own, &Scope::Table(table));
+        let may_change = |table: TableName| self.tables.check_right(&objects.grants, user, Right::Own, &table);
         may_change(table.clone())?;
         let (tables, place) = (maintain::Warehouse::over(self.tables.clone()), self.place(table)?);
         let location = parse_url(&place)?;

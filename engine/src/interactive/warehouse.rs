@@ -23,7 +23,7 @@ use super::{
     AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, WarehouseOptions, clock_changes, overflow,
     with_definition,
 };
-use crate::catalog::{Found, Grants, Right, Scope, Stored, Tables, User};
+use crate::catalog::{Found, Grants, Outside, Right, Stored, Tables, User};
 use crate::delta::Snapshot;
 use crate::session::{builder, local_config, runtime, spark_at};
 use crate::stores::{Profiles, RetryLimit, Stores, parse_url};
@@ -123,6 +123,11 @@ impl Warehouse {
         self.limits.get_or_init(|| Limits { queue: queue(), longest_pause, memory_bytes, most_rows });
     }
 
+    /// Lets all clients use the Delta tables in these folders, by the names of [`Outside::name`]. Only the first call counts.
+    pub fn allow_outside(&self, folders: Outside) {
+        self.tables.outside.get_or_init(|| folders);
+    }
+
     /// Remembers answers that would be the same again, in so many bytes. Only the first call counts.
     pub fn remember_answers(&self, most_bytes: usize) {
         self.answers.get_or_init(|| Arc::new(Answers::new(most_bytes)));
@@ -182,7 +187,7 @@ impl Warehouse {
     /// # Errors
     /// `denied` (code `no-right`) when the user may not read it; as [`crate::delta::DeltaTable::open`].
     pub async fn table(&self, name: &TableName, user: &User) -> Result<Option<Snapshot>> {
-        self.stored.objects().await?.grants.check(user, Right::Select, &Scope::Table(name.clone()))?;
+        self.check_reader(name, user).await?;
         self.tables.open(name).await
     }
 
@@ -206,6 +211,12 @@ impl Warehouse {
     /// The statements of all sessions.
     pub fn journal(&self) -> &Journal {
         &self.journal
+    }
+
+    /// Refuses a table that a user may not read.
+    pub(super) async fn check_reader(&self, name: &TableName, user: &User) -> Result<()> {
+        let objects = self.stored.objects().await?;
+        self.tables.check_right(&objects.grants, user, Right::Select, name)
     }
 
     pub(super) fn answers(&self) -> Option<&Arc<Answers>> {

@@ -1,5 +1,5 @@
-//! Files of the gateway's host that programs read with `spark.read` and write with `df.write`, as far as its operator lets them.
-//! Edge: opens them.
+//! Files of the gateway's host and in S3 that programs read with `spark.read` and write with `df.write`, as far as its operator
+//! lets them. Edge: opens them.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,12 +10,14 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::TryStreamExt as _;
 use lake_engine::EngineError;
 use lake_engine::export::{Found, save};
+use lake_engine::interactive::Outside;
 use lake_engine::source::files::{FilesProvider, provider};
 use lake_engine::stores::{Guard, Profiles, RetryLimit, Stores};
 use lake_job::{
     Column, ColumnType, CsvOptions, ExportFormat, FileFormat, FilesSource, FilesTarget, ParseMode, RESCUED,
     resolve_location,
 };
+use lake_proto::places::Right;
 use lake_proto::{ErrorClass, Fault};
 use lake_settings::{invalid, listed};
 use lake_spark_proto::read::DataSource;
@@ -37,6 +39,10 @@ const LOG: &str = "_delta_log";
 pub(crate) struct Files {
     readable: Option<Arc<Stores>>,
     writable: Option<Arc<Stores>>,
+    /// Folders in S3, with files and Delta tables.
+    pub(crate) outside: Outside,
+    /// They open these folders, and nothing else.
+    buckets: Option<Arc<Stores>>,
     /// Servers of databases, as their operator has named them.
     pub(super) databases: Vec<String>,
     /// Runs functions of programs, if their operator has named a Python.
@@ -68,7 +74,8 @@ impl Files {
         let own = [warehouse, Some(config.work_dir.clone()), config.users.clone(), key];
         let own: Vec<PathBuf> = own.into_iter().flatten().collect();
         let databases = listed(&config.allow_databases);
-        let files = Self::within(&config.allow_local, &config.allow_write, &own)?;
+        let files = Self::within(&on_host(&config.allow_local), &on_host(&config.allow_write), &own)?;
+        let files = files.with_buckets(&config.allow_local, &config.allow_write, &config.warehouse)?;
         Ok(Self { databases, python: pool_of(config)?, jobs: Some(Place::new(config)?), ..files })
     }
 
@@ -77,6 +84,15 @@ impl Files {
         let both = [readable, writable].join(",");
         let readable = Self::stores("allow_local or allow_write", &both, own)?;
         Ok(Self { readable, writable: Self::stores("allow_write", writable, own)?, ..Self::default() })
+    }
+
+    /// The same with those of these folders that are in S3. They are opened as the warehouse at `root` is, by the `AWS_…` variables.
+    fn with_buckets(self, readable: &str, writable: &str, root: &str) -> Result<Self, Fault> {
+        let in_s3 = |folders: &str| listed(folders).into_iter().filter(|folder| is_in_s3(folder)).collect::<Vec<_>>();
+        let outside = Outside::new(&in_s3(readable), &in_s3(writable), root);
+        let outside = outside.map_err(|why| invalid(format!("allow_local or allow_write: {why}")))?;
+        let stores = Stores::new(Profiles::default()).with_retry_limit(RetryLimit::Short).with_places(outside.places());
+        Ok(Self { outside, buckets: Some(Arc::new(stores)), ..self })
     }
 
     fn stores(option: &str, folders: &str, own: &[PathBuf]) -> Result<Option<Arc<Stores>>, Fault> {
@@ -111,10 +127,7 @@ impl Files {
         found: Found,
         rows: SendableRecordBatchStream,
     ) -> Result<(), Fault> {
-        let Some(stores) = self.writable.clone() else {
-            let message = "this gateway writes no files for programs: start it with --allow-write and their folder";
-            return Err(Fault::new(ErrorClass::Denied, "local-denied", message));
-        };
+        let stores = self.stores_for(&target.url, Right::Write)?.clone();
         let place = target.url.clone();
         let writing = apart(move || async move {
             if has_table(&stores, &target.url, found).await? {
@@ -123,7 +136,7 @@ impl Files {
             save(&stores, &target, found, rows).await.map(|_| true)
         });
         match writing.await {
-            Err(error) if error.class() == ErrorClass::Denied => {
+            Err(error) if error.class() == ErrorClass::Denied && !is_in_s3(&place) => {
                 let message =
                     format!("'{place}' cannot be written: --allow-write of the gateway names folders for that");
                 Err(Fault::new(ErrorClass::Denied, "local-denied", message))
@@ -143,13 +156,26 @@ impl Files {
     /// # Errors
     /// `denied` (code `local-denied`) for files that may not be read; those of the files.
     pub(super) async fn open(&self, reading: Reading, columns: Option<&Schema>) -> Result<FilesProvider, Fault> {
-        opened(self.readable()?, self.settled(reading, columns).await?).await
+        self.table(self.settled(reading, columns).await?).await
     }
 
-    /// The stores that have files which programs may read.
-    fn readable(&self) -> Result<&Arc<Stores>, Fault> {
-        self.readable.as_ref().ok_or_else(|| {
-            let message = "this gateway opens no files for programs: start it with --allow-local and their folder";
+    /// The stores with which programs may do this at a URL. Those of the host decide about each file when they open it.
+    fn stores_for(&self, url: &str, right: Right) -> Result<&Arc<Stores>, Fault> {
+        if is_in_s3(url) {
+            self.outside.check(url, right)?;
+            return self
+                .buckets
+                .as_ref()
+                .ok_or_else(|| Fault::internal("folders in S3 are named without their stores"));
+        }
+        let (stores, does, option) = match right {
+            Right::Read => (&self.readable, "opens", "--allow-local"),
+            Right::Write => (&self.writable, "writes", "--allow-write"),
+        };
+        stores.as_ref().ok_or_else(|| {
+            let message = format!(
+                "this gateway {does} no files of its host for programs: start it with {option} and their folder"
+            );
             Fault::new(ErrorClass::Denied, "local-denied", message)
         })
     }
@@ -159,7 +185,7 @@ impl Files {
     /// # Errors
     /// As [`Self::open`].
     pub(super) async fn settled(&self, reading: Reading, columns: Option<&Schema>) -> Result<FilesSource, Fault> {
-        let stores = self.readable()?;
+        let stores = self.stores_for(&reading.source.path, Right::Read)?;
         let Reading { mut source, has_types, .. } = reading;
         if let Some(columns) = columns {
             let declared = columns.fields().iter().map(|field| declared(field.name().clone(), field.data_type()));
@@ -186,28 +212,40 @@ impl Files {
     /// # Errors
     /// As [`Self::open`].
     pub(super) async fn table(&self, source: FilesSource) -> Result<FilesProvider, Fault> {
-        opened(self.readable()?, source).await
+        let stores = self.stores_for(&source.path, Right::Read)?;
+        opened(stores, source).await
     }
+}
+
+/// Those of these folders that are not in S3, between commas.
+pub(super) fn on_host(folders: &str) -> String {
+    listed(folders).into_iter().filter(|folder| !is_in_s3(folder)).collect::<Vec<_>>().join(",")
+}
+
+fn is_in_s3(path: &str) -> bool {
+    path.starts_with("s3://") || path.starts_with("s3a://")
 }
 
 /// Whether a folder is a Delta table or within one. Where all that is in it goes, a table below it counts, too.
 async fn has_table(stores: &Stores, url: &str, found: Found) -> Result<bool, EngineError> {
-    let folder = Path::new(url.strip_prefix("file://").unwrap_or(url));
-    for above in folder.ancestors().filter(|above| above.parent().is_some()) {
-        match has_log(stores, &above.join(LOG)).await {
+    let folder = url.trim_end_matches('/');
+    let mut next = Some(folder);
+    while let Some(above) = next {
+        match has_log(stores, &format!("{above}/{LOG}")).await {
             Ok(false) => {}
             // Programs may use the folder, and nothing above it.
             Err(error) if error.class() == ErrorClass::Denied && above != folder => break,
             known => return known,
         }
+        // It ends at the slashes of the scheme.
+        next = above.rsplit_once('/').map(|(higher, _)| higher).filter(|higher| !higher.ends_with('/'));
     }
     if found == Found::Replace { has_log(stores, folder).await } else { Ok(false) }
 }
 
 /// Whether a folder has files that are in the log of a Delta table.
-async fn has_log(stores: &Stores, folder: &Path) -> Result<bool, EngineError> {
-    let url = format!("file://{}", folder.display());
-    let url = url.parse().map_err(|_| EngineError::internal(format!("'{url}' is no URL")))?;
+async fn has_log(stores: &Stores, folder: &str) -> Result<bool, EngineError> {
+    let url = folder.parse().map_err(|_| EngineError::internal(format!("'{folder}' is no URL")))?;
     let mut files = stores.store(&url)?.list(Some(&Stores::path(&url)?));
     while let Some(file) = files.try_next().await? {
         if file.location.as_ref().split('/').any(|part| part == LOG) {
@@ -333,10 +371,11 @@ pub(super) fn folder<'a>(
     Ok(FilesTarget { url, format: written, partition_by: Vec::new() })
 }
 
-/// The URL of a path on this host.
+/// The URL of a path on this host or in S3.
 fn located(path: &str, call: &str) -> Result<String, Fault> {
-    if !path.starts_with('/') && !path.starts_with("file:///") {
-        return Err(unsupported(&format!("{call} of '{path}'"), "name an absolute path on the gateway's host"));
+    if !path.starts_with('/') && !path.starts_with("file:///") && !is_in_s3(path) {
+        let instead = "name an absolute path on the gateway's host, or one that begins with s3:// or s3a://";
+        return Err(unsupported(&format!("{call} of '{path}'"), instead));
     }
     resolve_location(path, Path::new("/")).map_err(|why| Fault::new(ErrorClass::InvalidJob, "url", why))
 }
@@ -462,11 +501,32 @@ mod tests {
     fn what_is_not_supported_is_named() {
         for (reading, named) in [
             (reading("a.csv", &[]), "'a.csv'"),
-            (reading("s3://lake/a.csv", &[]), "s3://lake/a.csv"),
+            (reading("hdfs://lake/a.csv", &[]), "hdfs://lake/a.csv"),
             (reading("/a.csv", &[("samplingRatio", "0.5")]), "samplingRatio"),
         ] {
             let fault = reading.unwrap_err();
             assert!(fault.code == "spark-unsupported" && fault.message.contains(named), "{fault}");
         }
+    }
+
+    #[test]
+    fn files_in_s3_are_used_only_in_the_folders_that_are_named() {
+        let (readable, writable) = ("/in, s3a://landing/in", "s3://exports");
+        assert_eq!(on_host(readable), "/in");
+        let files = Files::default().with_buckets(readable, writable, "s3://lake").unwrap();
+        for (path, may_read, may_write) in [
+            ("s3a://landing/in/a.csv", true, false),
+            ("s3://exports/a.csv", true, true),
+            ("s3://landing/a.csv", false, false),
+            ("s3://lake/gold/sales", false, false),
+            ("/exports/a.csv", false, false),
+        ] {
+            let url = reading(path, &[]).unwrap().source.path;
+            for (right, is_allowed) in [(Right::Read, may_read), (Right::Write, may_write)] {
+                let code = files.stores_for(&url, right).err().map(|fault| fault.code);
+                assert_eq!(code.as_deref(), (!is_allowed).then_some("local-denied"), "{path} {right:?}");
+            }
+        }
+        assert_eq!(Files::default().with_buckets("s3://lake/gold", "", "s3://lake").unwrap_err().code, "config");
     }
 }

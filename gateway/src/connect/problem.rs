@@ -2,7 +2,7 @@
 //! its own. Pure.
 
 use bytes::Bytes;
-use lake_engine::interactive::place;
+use lake_engine::interactive::{Outside, place};
 use lake_proto::{ErrorClass, Fault};
 use prost::Message;
 use serde_json::json;
@@ -69,7 +69,7 @@ pub(super) fn refusal(fault: &Fault) -> Status {
         Some(((line, column), message)) => format!("{message}; line {line} pos {}", column.saturating_sub(1)),
         None => fault.message.clone(),
     };
-    status(thrown(fault), &format!("{message} ({code})"))
+    status(thrown(fault), &format!("{} ({code})", Outside::with_urls(&message)))
 }
 
 fn thrown(fault: &Fault) -> Thrown {

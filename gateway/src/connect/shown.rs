@@ -8,7 +8,7 @@ use arrow::array::{ArrayRef, BooleanArray, RecordBatch, StringArray};
 use arrow::datatypes::{Field, SchemaRef};
 use lake_engine::EngineError;
 use lake_engine::delta::Snapshot;
-use lake_engine::interactive::{Entry, EntryKind};
+use lake_engine::interactive::{Entry, EntryKind, Outside};
 use lake_engine::sql_type::sql_type;
 use lake_job::TableName;
 use lake_proto::Fault;
@@ -164,6 +164,18 @@ pub(super) async fn entry(client: &Client, parts: &[String]) -> Result<Option<En
         return Ok(None);
     }
     let wanted = table(parts, &client.schema());
+    // No list has the tables outside the warehouse.
+    if let Some(location) = Outside::location(&wanted).map(String::from) {
+        let found = apart::table(&client.warehouse, wanted.clone(), client.user()).await?;
+        let columns = found.map(|found| found.schema().clone());
+        return Ok(columns.map(|columns| Entry {
+            name: wanted,
+            kind: EntryKind::Table,
+            columns,
+            comment: None,
+            location,
+        }));
+    }
     Ok(apart::entries(&client.warehouse).await?.iter().find(|entry| entry.name == wanted).cloned())
 }
 

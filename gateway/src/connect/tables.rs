@@ -4,7 +4,7 @@
 use std::ops::Range;
 use std::path::Path;
 
-use lake_engine::interactive::Entry;
+use lake_engine::interactive::{Entry, Outside};
 use lake_job::{TableName, resolve_location};
 use lake_proto::{ErrorClass, Fault};
 
@@ -62,7 +62,7 @@ pub(super) fn foreign(text: &str) -> Vec<Foreign> {
 /// The text with names that the engine has. `root` is the URL of the warehouse, and `entries` are its tables.
 ///
 /// # Errors
-/// `invalid-job` for a path where no table of the warehouse can be.
+/// `invalid-job` for a path where no table can be: one is in a folder of the warehouse, or outside of that in S3.
 pub(super) fn renamed(text: &str, foreign: &[Foreign], root: &str, entries: &[Entry]) -> Result<String, Fault> {
     let (mut written, mut copied) = (String::with_capacity(text.len()), 0);
     for Foreign { place, path } in foreign {
@@ -85,6 +85,10 @@ fn at(path: &str, root: &str, entries: &[Entry]) -> Result<String, Fault> {
         return Ok(whole_name(&entry.name));
     }
     let below = url.strip_prefix(root).and_then(|rest| rest.strip_prefix('/')).unwrap_or_default();
+    // The engine decides whether it may be used.
+    if let Some(outside) = Outside::name(url).filter(|_| below.is_empty() && url != root) {
+        return Ok(whole_name(&outside));
+    }
     // The engine finds no others by their names.
     let is_plain = |part: &&str| {
         part.starts_with(|letter: char| letter.is_ascii_lowercase() || letter == '_')
@@ -95,8 +99,9 @@ fn at(path: &str, root: &str, entries: &[Entry]) -> Result<String, Fault> {
         [table] if below == *table => ("", *table),
         [schema, table] if below.len() == schema.len() + table.len() + 1 => (*schema, *table),
         _ => {
-            let instead =
-                format!("tables are in folders of the warehouse, as in {root}/gold/sales, with small letters");
+            let instead = format!(
+                "tables are in folders of the warehouse, as in {root}/gold/sales with small letters, or outside of it in S3"
+            );
             return Err(unsupported(&format!("a Delta table at '{path}'"), &instead));
         }
     };
@@ -150,6 +155,20 @@ mod tests {
         {
             let fault = written(&format!("select * from delta.`{path}`")).unwrap_err();
             assert!(fault.code == "spark-unsupported" && fault.message.contains(path), "{fault}");
+        }
+    }
+
+    #[test]
+    fn a_path_in_s3_is_a_table_of_the_warehouse_or_one_outside() {
+        let name = |path: &str| at(path, "s3://lake/warehouse", &[]);
+        assert_eq!(name("s3a://lake/warehouse/gold/sales/").unwrap(), "`gold`.`sales`");
+        for (path, url) in
+            [("s3a://silver/Sales/", "s3://silver/Sales"), ("s3://lake/warehouses/t", "s3://lake/warehouses/t")]
+        {
+            assert_eq!(name(path).unwrap(), whole_name(&Outside::name(url).unwrap()));
+        }
+        for path in ["s3://lake/warehouse", "s3://lake/warehouse/.lake/catalog", "s3://silver/../lake"] {
+            assert!(name(path).is_err(), "{path}");
         }
     }
 }

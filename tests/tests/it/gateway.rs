@@ -1,6 +1,7 @@
 //! Clients of PostgreSQL, Arrow Flight SQL and Spark Connect read the tables that a job has written: psql, a driver, a client
 //! of columns, what PySpark sends, and people with a browser.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{Cursor, Write as _};
 use std::path::Path;
@@ -22,19 +23,21 @@ use lake_spark_proto::execute_plan_response::{ResponseType, SqlCommandResult};
 use lake_spark_proto::expression::{ExprType, UnresolvedAttribute};
 use lake_spark_proto::join::JoinType;
 use lake_spark_proto::plan::OpType;
+use lake_spark_proto::read::{DataSource, ReadType};
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::spark_connect_service_client::SparkConnectServiceClient;
 use lake_spark_proto::write_operation::save_table::TableSaveMethod;
 use lake_spark_proto::write_operation::{SaveMode, SaveTable, SaveType};
 use lake_spark_proto::{
-    Command as SparkCommand, ExecutePlanRequest, ExecutePlanResponse, Expression, Join, Plan, ReattachExecuteRequest,
-    ReattachOptions, Relation, Sample, ShowString, Sql, SqlCommand, StatApproxQuantile, StatCrosstab, StatFreqItems,
-    Transpose, Unpivot, WriteOperation, command,
+    Command as SparkCommand, ExecutePlanRequest, ExecutePlanResponse, Expression, Join, Plan, Read,
+    ReattachExecuteRequest, ReattachOptions, Relation, Sample, ShowString, Sql, SqlCommand, StatApproxQuantile,
+    StatCrosstab, StatFreqItems, Transpose, Unpivot, WriteOperation, command,
 };
 use lake_tests::cluster::Cluster;
 use lake_tests::fixture::{NUMBERS, Workspace};
 use lake_tests::http::{Answer, get, request, request_over_tls, wait_for_words};
 use lake_tests::process::{Process, binary, signal};
+use lake_tests::s3::S3Server;
 use lake_tests::submit::Submit;
 use lake_tests::{DEADLINE, wait_for};
 use prost::Message as _;
@@ -66,11 +69,15 @@ impl Gateway {
 
     /// One over the warehouse that a workspace has.
     fn over(workspace: Workspace, options: &[&str]) -> Result<Self> {
+        Self::with_variables(workspace, options, &BTreeMap::new())
+    }
+
+    fn with_variables(workspace: Workspace, options: &[&str], variables: &BTreeMap<String, String>) -> Result<Self> {
         let ports = ["--port", "0", "--flight-port", "0", "--connect-port", "0", "--http-port", "0"];
         let gateway = Submit::new().program(binary("lake")?).arg("gateway").args(ports).arg("--warehouse");
         let gateway =
             gateway.arg(workspace.path().join("warehouse")).arg("--work-dir").arg(workspace.path().join("work"));
-        let mut process = gateway.args(options).start(workspace.path())?;
+        let mut process = gateway.args(options).envs(variables).start(workspace.path())?;
         let address = process.listening("postgres")?;
         let port = address.rsplit(':').next().context("an address without a port")?.to_owned();
         Ok(Self { workspace, process, port })
@@ -565,6 +572,56 @@ fn data_frames_replace_partitions_and_rows_and_are_written_at_paths() -> Result<
     let files: Vec<_> = fs::read_dir(&folder)?.collect::<Result<_, _>>()?;
     let [file] = files.as_slice() else { anyhow::bail!("{files:?}") };
     assert_eq!(fs::read_to_string(file.path())?, "{\"n\":1}\n");
+    Ok(())
+}
+
+#[test]
+fn files_and_delta_tables_in_s3_are_used_by_their_paths_where_that_is_allowed() -> Result<()> {
+    let (s3, workspace) = (S3Server::start(&["landing", "silver"])?, Workspace::new()?);
+    fs::create_dir(workspace.path().join("warehouse"))?;
+    fs::create_dir(s3.bucket_directory("landing").join("in"))?;
+    fs::write(s3.bucket_directory("landing").join("in/a.json"), "{\"n\":7}\n")?;
+    let options = ["--allow-local", "s3://landing/in", "--allow-write", "s3a://silver"];
+    let mut gateway = Gateway::with_variables(workspace, &options, &s3.environment())?;
+    let address = gateway.process.listening("connect")?;
+    Runtime::new()?.block_on(async {
+        let mut spark = Spark(SparkConnectServiceClient::connect(format!("http://{address}")).await?);
+        let one = |n: i64| format!("+---+\n|n  |\n+---+\n|{n:<3}|\n+---+\n");
+        let at = |path: &str| SaveType::Path(path.to_owned());
+        let files = |path: &str| {
+            let (format, paths) = (Some("json".to_owned()), vec![path.to_owned()]);
+            let source = ReadType::DataSource(DataSource { format, paths, ..DataSource::default() });
+            let read = Read { is_streaming: false, read_type: Some(source) };
+            Bytes::from(Relation { rel_type: Some(RelType::Read(read)), ..Relation::default() }.encode_to_vec())
+        };
+        assert_eq!(text(&spark.show("in", files("s3a://landing/in")).await?)?, one(7));
+        spark.overwrite("select 1 as n", "json", at("s3a://silver/out"), &[]).await?;
+        assert_eq!(text(&spark.show("out", files("s3://silver/out")).await?)?, one(1));
+
+        let table = "delta.`s3a://silver/Sales`";
+        spark.overwrite("select 2 as n", "delta", at("s3a://silver/Sales"), &[]).await?;
+        let merge =
+            format!("merge into {table} as t using (select 3 as n) as s on t.n = s.n when not matched then insert *");
+        spark.sql("merge", &merge).await?;
+        assert_eq!(spark.shown(&format!("select sum(n) as n from {table}")).await?, one(5));
+
+        for (rows, format, path, words) in [
+            ("select 4 as n", "json", "s3a://landing/in/new", "--allow-write"),
+            ("select 5 as n", "delta", "s3a://landing/in/new", "--allow-write"),
+            ("select 6 as n", "json", "s3a://silver/Sales/new", "where a Delta table is"),
+        ] {
+            let error = spark.overwrite(rows, format, at(path), &[]).await.err().context("no error")?;
+            assert!(error.to_string().contains(words), "{format} {path}: {error}");
+        }
+        let of_files = spark.show("above", files("s3a://landing")).await.err().context("no error")?;
+        let of_table = spark.sql("beside", "select * from delta.`s3a://landing/t`").await.err().context("no error")?;
+        for error in [of_files, of_table] {
+            assert!(error.message().contains("--allow-local"), "{error}");
+        }
+        anyhow::Ok(())
+    })?;
+    assert!(s3.bucket_directory("silver").join("Sales/_delta_log").is_dir());
+    assert!(!s3.bucket_directory("landing").join("in/new").exists());
     Ok(())
 }
 

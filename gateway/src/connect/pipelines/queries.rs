@@ -9,7 +9,7 @@ use std::sync::Arc;
 use arrow::datatypes::SchemaRef;
 use datafusion::datasource::MemTable;
 use lake_engine::EngineError;
-use lake_engine::interactive::EntryKind;
+use lake_engine::interactive::{EntryKind, Outside};
 use lake_job::{FilesSource, Language, TableName, table_places};
 use lake_proto::Fault;
 
@@ -240,6 +240,10 @@ impl Queries<'_> {
         if table.schema.is_empty() && self.client.views().contains(&table.table) {
             let what = format!("the temporary view '{table}' of the session in a pipeline");
             return Err(unsupported(&what, "make it a temporary view of the pipeline, or read the tables behind it"));
+        }
+        if let Some(url) = Outside::location(table).map(String::from) {
+            let what = format!("the table at '{url}', outside the warehouse, in a pipeline or stream");
+            return Err(unsupported(&what, "a job reads it as a [[source]] into a table of the warehouse"));
         }
         let entries = apart::entries(&self.client.warehouse).await?;
         let Some(entry) = entries.iter().find(|entry| entry.name == *table) else { return Ok(()) };

@@ -30,6 +30,7 @@ use super::queries::written;
 use crate::apart::{self, apart};
 use crate::config::Config;
 use crate::connect::client::Client;
+use crate::connect::files::on_host;
 use crate::connect::operation::Operation;
 use crate::connect::tables::whole_name;
 use crate::connect::words::literal;
@@ -67,7 +68,7 @@ impl Place {
         // Besides the memory of queries, which do not know of it.
         let (cores, memory_bytes) = (config.cores, config.memory_bytes / 2);
         let resources = Resources { cores, memory_bytes, spill_directory: config.work_dir.clone() };
-        let folders = [config.allow_local.as_str(), config.allow_write.as_str()].join(",");
+        let folders = on_host(&[config.allow_local.as_str(), config.allow_write.as_str()].join(","));
         Ok(Self { masters, guard: Guard::new(&folders, "").map_err(invalid)?, ..Self::here(resources) })
     }
 
