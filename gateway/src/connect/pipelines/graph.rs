@@ -46,6 +46,8 @@ impl Output {
 pub(super) enum Flow {
     /// The relation of a data frame.
     Frame(Bytes),
+    /// The same, whose streams give all rows that they have had.
+    Whole(Bytes),
     Text(String),
 }
 

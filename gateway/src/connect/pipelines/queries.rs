@@ -123,12 +123,15 @@ impl Queries<'_> {
     async fn text(&mut self, flow: &Flow, target: &TableName) -> Result<Placed, Fault> {
         let relation = match flow {
             Flow::Text(text) => return self.placed(text).await,
-            Flow::Frame(relation) => relation,
+            Flow::Frame(relation) | Flow::Whole(relation) => relation,
         };
         let (kept, zone) = (self.client.kept(), self.client.time_zone());
         let mut known = Known::new();
         loop {
-            let outcome = Writer::new(&kept, &zone, &mut known).with_streams().written(relation, Depth::default());
+            let outcome = match flow {
+                Flow::Whole(_) => Writer::new(&kept, &zone, &mut known).over_all().written(relation, Depth::default()),
+                _ => Writer::new(&kept, &zone, &mut known).with_streams().written(relation, Depth::default()),
+            };
             if known.wanted_values().is_some() {
                 let instead = "name them, as in pivot(\"kind\", [\"new\", \"old\"])";
                 return Err(unsupported("pivot() without values in a pipeline", instead));

@@ -5,8 +5,9 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use chrono::Utc;
-use lake_engine::interactive::Masters;
+use lake_engine::interactive::{Masters, Outside};
 use lake_job::{LoadOptions, Start};
 use lake_proto::channel::MAX_MESSAGE_BYTES;
 use lake_proto::v1::submissions_client::SubmissionsClient;
@@ -34,6 +35,7 @@ use super::run::{PAUSE, Said, ended, fill, job_of, submit};
 use crate::connect::client::Client;
 use crate::connect::operation::Operation;
 use crate::connect::problem::unsupported;
+use crate::connect::tables::by_path;
 
 /// A query that goes on.
 #[derive(Clone)]
@@ -89,7 +91,7 @@ async fn begin(
         let instead = "add trigger(availableNow=True), or start the gateway with --master";
         return Err(unsupported("df.writeStream that goes on, without a cluster,", instead));
     }
-    let (graph, storage) = described(client, asked)?;
+    let (graph, storage) = Box::pin(described(client, asked)).await?;
     let job = job_of(client, &graph, &storage).await?;
     // A query that is new to its table begins with all that there is.
     let options = LoadOptions { start_at: Start::Beginning, ..LoadOptions::new(Utc::now().date_naive(), "/") };
@@ -101,7 +103,7 @@ async fn begin(
     if let Some(masters) = &masters {
         refuse_second(masters, &job.name).await?;
     }
-    Box::pin(fill(client, operation, job.pipeline(&options)?, &mut Said::default())).await?;
+    Box::pin(fill(client, operation, job.pipeline(&options)?, &mut Said::default())).await.map_err(with_remedy)?;
     let run_id = match (further, masters) {
         (Some(pipeline), Some(masters)) => {
             let application = submit(&masters, &pipeline).await?.app_id;
@@ -116,20 +118,28 @@ async fn begin(
 }
 
 /// The pipeline of a query, and the place by which its table remembers what it has read.
-fn described(client: &Client, asked: WriteStreamOperationStart) -> Result<(Graph, String), Fault> {
+async fn described(client: &Client, asked: WriteStreamOperationStart) -> Result<(Graph, String), Fault> {
     if asked.foreach_writer.is_some() || asked.foreach_batch.is_some() {
-        let instead = "a table of a job can merge what is new, with mode = \"merge\"";
+        let instead = "stream into a table with trigger(availableNow=True).toTable(…), and call the function with \
+                       spark.table(…) of that; or let a job merge what is new, with from = \"stream(…)\" and mode = \"merge\"";
         return Err(unsupported("foreach() or foreachBatch()", instead));
     }
-    if !asked.output_mode.is_empty() && !asked.output_mode.eq_ignore_ascii_case("append") {
-        let what = format!("the output mode {} of df.writeStream", asked.output_mode);
-        return Err(unsupported(&what, "a materialized view of a pipeline is made anew when its inputs have changed"));
-    }
-    let Some(SinkDestination::TableName(name)) = asked.sink_destination else {
-        return Err(unsupported("df.writeStream without a table", "name one, with toTable(\"…\")"));
+    let (kind, flow) = filled(&asked.output_mode, asked.input.unwrap_or_default())?;
+    let is_delta = asked.format.is_empty() || asked.format.eq_ignore_ascii_case("delta");
+    let name = match asked.sink_destination {
+        Some(SinkDestination::TableName(name)) => name,
+        Some(SinkDestination::Path(path)) if is_delta => client.named(&by_path(&path)).await?.into_owned(),
+        _ => {
+            let instead = "name one, with toTable(\"…\"), or with format(\"delta\") and its path in the warehouse";
+            return Err(unsupported("df.writeStream without a Delta table", instead));
+        }
     };
     let mut graph = Graph::new(&client.schema());
     let table = graph.named(&name)?;
+    if let Some(url) = Outside::location(&table).map(String::from) {
+        let what = format!("df.writeStream into '{url}', outside the warehouse,");
+        return Err(unsupported(&what, "name a table of the warehouse, with toTable(\"…\")"));
+    }
     let mut storage = format!("{}/{table}", client.warehouse.root());
     for (option, value) in asked.options {
         match option.to_lowercase().as_str() {
@@ -142,11 +152,29 @@ fn described(client: &Client, asked: WriteStreamOperationStart) -> Result<(Graph
     let output = Output {
         partition_by: asked.partitioning_column_names,
         cluster_by: asked.clustering_column_names,
-        ..Output::new(Kind::StreamingTable)
+        ..Output::new(kind)
     };
     graph.add(table.clone(), output)?;
-    graph.fill(table, Flow::Frame(asked.input.unwrap_or_default()));
+    graph.fill(table, flow);
     Ok((graph, storage))
+}
+
+/// How an output mode fills a table with the rows of a data frame.
+fn filled(mode: &str, rows: Bytes) -> Result<(Kind, Flow), Fault> {
+    match mode.to_lowercase().as_str() {
+        // These differ only for groups, which the job refuses over new rows.
+        "" | "append" | "update" => Ok((Kind::StreamingTable, Flow::Frame(rows))),
+        "complete" => Ok((Kind::MaterializedView, Flow::Whole(rows))),
+        _ => Err(wrong(format!("'{mode}' is no output mode: expected append, update or complete"))),
+    }
+}
+
+/// The same failure. For a query that needs more than the new rows, it says what a program can write instead.
+fn with_remedy(mut fault: Fault) -> Fault {
+    if fault.code == "incremental-query" {
+        fault.message.push_str("; in PySpark, outputMode(\"complete\") makes the table anew from all rows");
+    }
+    fault
 }
 
 /// When the rounds of a query are, as a job has it; `None` for one that ends when it has read all that there is.

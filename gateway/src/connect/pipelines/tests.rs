@@ -21,7 +21,7 @@ use lake_spark_proto::streaming_query_command::{AwaitTerminationCommand, Command
 use lake_spark_proto::streaming_query_command_result::{AwaitTerminationResult, ResultType};
 use lake_spark_proto::write_stream_operation_start::{SinkDestination, Trigger};
 use lake_spark_proto::{
-    Filter, OutputType, Plan, Range, Read, Relation, Sql, StreamingQueryCommand, WriteStreamOperationStart,
+    Deduplicate, Filter, OutputType, Plan, Range, Read, Relation, Sql, StreamingQueryCommand, WriteStreamOperationStart,
 };
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
@@ -355,6 +355,38 @@ async fn a_stream_adds_what_is_new_to_a_table() {
 
     let fault = program.asks(start(None)).await.unwrap_err();
     assert!(fault.message.contains("availableNow"), "{fault}");
+}
+
+/// `spark.readStream.table("landing.orders").distinct().writeStream.outputMode(mode).trigger(availableNow=True).start(path)`
+#[tokio::test(flavor = "multi_thread")]
+async fn the_output_mode_says_whether_a_stream_adds_rows_or_makes_its_table_anew() {
+    let program = Program::begin().await;
+    program.client.run("CREATE TABLE landing.orders AS SELECT 1L AS id").await.unwrap();
+    let orders = relation(table("landing.orders", true));
+    let ids = Deduplicate { input: Some(orders.clone()), all_columns_as_keys: Some(true), ..Deduplicate::default() };
+    let ids = relation(RelType::Deduplicate(ids));
+    let lake = program.directory.path().join("lake").display().to_string();
+    let start = |rows: &bytes::Bytes, mode: &str, name: &str| {
+        StreamCommand::WriteStreamOperationStart(WriteStreamOperationStart {
+            input: Some(rows.clone()),
+            output_mode: mode.to_owned(),
+            sink_destination: Some(SinkDestination::Path(format!("{lake}/gold/{name}"))),
+            trigger: Some(Trigger::AvailableNow(true)),
+            ..WriteStreamOperationStart::default()
+        })
+    };
+    for _ in 0..2 {
+        program.asks(start(&ids, "complete", "ids")).await.unwrap();
+        program.asks(start(&orders, "update", "orders")).await.unwrap();
+        program.client.run("INSERT INTO landing.orders SELECT 1L UNION ALL SELECT 2L").await.unwrap();
+    }
+    assert_eq!(program.numbers("SELECT id FROM gold.ids ORDER BY id").await, [1, 2]);
+    assert_eq!(program.numbers("SELECT id FROM gold.orders ORDER BY id").await, [1, 1, 2]);
+
+    for (mode, words) in [("update", "outputMode(\"complete\")"), ("all", "no output mode")] {
+        let fault = program.asks(start(&ids, mode, "other")).await.unwrap_err();
+        assert!(fault.message.contains(words), "{mode}: {fault}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
