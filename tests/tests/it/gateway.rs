@@ -37,7 +37,7 @@ use lake_tests::cluster::Cluster;
 use lake_tests::fixture::{NUMBERS, Workspace};
 use lake_tests::http::{Answer, get, request, request_over_tls, wait_for_words};
 use lake_tests::process::{Process, binary, signal};
-use lake_tests::s3::S3Server;
+use lake_tests::s3::S3;
 use lake_tests::submit::Submit;
 use lake_tests::{DEADLINE, wait_for};
 use prost::Message as _;
@@ -577,7 +577,7 @@ fn data_frames_replace_partitions_and_rows_and_are_written_at_paths() -> Result<
 
 #[test]
 fn files_and_delta_tables_in_s3_are_used_by_their_paths_where_that_is_allowed() -> Result<()> {
-    let (s3, workspace) = (S3Server::start(&["landing", "silver"])?, Workspace::new()?);
+    let (s3, workspace) = (S3::start(&["landing", "silver"])?, Workspace::new()?);
     fs::create_dir(workspace.path().join("warehouse"))?;
     fs::create_dir(s3.bucket_directory("landing").join("in"))?;
     fs::write(s3.bucket_directory("landing").join("in/a.json"), "{\"n\":7}\n")?;
@@ -594,9 +594,9 @@ fn files_and_delta_tables_in_s3_are_used_by_their_paths_where_that_is_allowed() 
             let read = Read { is_streaming: false, read_type: Some(source) };
             Bytes::from(Relation { rel_type: Some(RelType::Read(read)), ..Relation::default() }.encode_to_vec())
         };
-        assert_eq!(text(&spark.show("in", files("s3a://landing/in")).await?)?, one(7));
+        assert_eq!(text(&spark.show("in", files("s3a://landing/in/")).await?)?, one(7));
         spark.overwrite("select 1 as n", "json", at("s3a://silver/out"), &[]).await?;
-        assert_eq!(text(&spark.show("out", files("s3://silver/out")).await?)?, one(1));
+        assert_eq!(text(&spark.show("out", files("s3://silver/out/")).await?)?, one(1));
 
         let table = "delta.`s3a://silver/Sales`";
         spark.overwrite("select 2 as n", "delta", at("s3a://silver/Sales"), &[]).await?;
