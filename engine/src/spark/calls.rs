@@ -15,8 +15,7 @@ use super::functions::pattern_check;
 use super::syntax::refused;
 
 /// Names that people know from elsewhere, or that mean nothing here, each with what to write.
-const INSTEAD: [(&str, &str); 31] = [
-    ("approx_top_k", "a query with count(*), GROUP BY column, ORDER BY count(*) DESC and LIMIT 5"),
+const INSTEAD: [(&str, &str); 22] = [
     ("charindex", "locate(part, text)"),
     ("collate", "lower(text), to compare texts in any case"),
     ("convert", "CAST(value AS INT)"),
@@ -24,16 +23,10 @@ const INSTEAD: [(&str, &str); 31] = [
     ("current_user", "the name as a text"),
     ("getdate", "now()"),
     ("group_concat", "listagg(column, ',')"),
-    ("hll_sketch_agg", "approx_count_distinct(column)"),
-    ("hll_sketch_estimate", "approx_count_distinct(column)"),
-    ("hll_union_agg", "approx_count_distinct(column)"),
     ("iif", "if(condition, one, other)"),
     (FILE_NAME, "the column that a folder such as day=2026-01-01/ gives"),
     ("json_extract", "get_json_object(text, '$.name')"),
     ("json_value", "get_json_object(text, '$.name')"),
-    ("kll_sketch_agg_bigint", "percentile_approx(column, 0.5)"),
-    ("kll_sketch_agg_double", "percentile_approx(column, 0.5)"),
-    ("kll_sketch_agg_float", "percentile_approx(column, 0.5)"),
     ("monotonically_increasing_id", "row_number() OVER (ORDER BY column)"),
     ("product", "aggregate(collect_list(double(column)), 1D, (made, x) -> made * x)"),
     ("regexp_matches", "regexp_like(text, pattern)"),
@@ -44,8 +37,6 @@ const INSTEAD: [(&str, &str); 31] = [
     ("string_split", "split(text, ',')"),
     ("strptime", "to_timestamp(text, 'yyyy-MM-dd')"),
     ("sysdate", "now()"),
-    ("theta_sketch_agg", "approx_count_distinct(column)"),
-    ("theta_sketch_estimate", "approx_count_distinct(column)"),
     ("uniform", "least + (most - least) * rand()"),
 ];
 

@@ -71,10 +71,11 @@ const WITH_ONE: [&str; 16] = [
     "to_json",
     "to_xml",
 ];
-/// Functions that Spark names with a further argument, if they have so many.
-const WITH_MORE: [(&str, usize, &str); 16] = [
+/// Functions that Spark names with a further argument, if they have so many. Those of tuple sketches are without their type.
+const WITH_MORE: [(&str, usize, &str); 22] = [
     ("bround", 1, "0"),
     ("hll_sketch_agg", 1, "12"),
+    ("hll_union", 2, "false"),
     ("hll_union_agg", 1, "false"),
     ("hmac", 2, "SHA-256"),
     ("instr", 3, "1"),
@@ -87,8 +88,13 @@ const WITH_MORE: [(&str, usize, &str); 16] = [
     ("string_agg", 1, "NULL"),
     ("substr", 2, "2147483647"),
     ("theta_sketch_agg", 1, "12"),
+    ("theta_union", 2, "12"),
     ("theta_union_agg", 1, "12"),
     ("to_unix_timestamp", 1, "yyyy-MM-dd HH:mm:ss"),
+    ("tuple_intersection", 2, "sum"),
+    ("tuple_intersection_agg", 1, "sum"),
+    ("tuple_intersection_theta", 2, "sum"),
+    ("tuple_sketch_summary", 1, "sum"),
 ];
 
 /// An expression as Spark names the column that it gives.
@@ -203,7 +209,8 @@ fn of_function(function: &UnresolvedFunction, scope: Scope<'_>) -> Result<String
                 _ => called.to_owned(),
             };
             let distinct = if function.is_distinct { "DISTINCT " } else { "" };
-            let more = WITH_MORE.iter().find(|(name, count, _)| *name == known && *count == arguments.len());
+            let untyped = known.trim_end_matches("_double").trim_end_matches("_integer");
+            let more = WITH_MORE.iter().find(|(name, count, _)| *name == untyped && *count == arguments.len());
             let more = more.map(|(_, _, more)| format!(", {more}")).unwrap_or_default();
             format!("{called}({distinct}{}{more})", arguments.join(", "))
         }
@@ -278,6 +285,7 @@ mod tests {
             (call("when", &[is_five, text("x"), text("y")]), "CASE WHEN (a = 5) THEN x ELSE y END"),
             (call("round", &[expression(ExprType::Alias(named))]), "round(a, 0)"),
             (call("first", &[column("a"), value(LiteralType::Boolean(true))]), "first(a)"),
+            (call("tuple_sketch_summary_double", &[column("a")]), "tuple_sketch_summary_double(a, sum)"),
             (call("window", &[column("a"), text("1 hour")]), "window"),
             (call("startsWith", &[column("a"), text("x")]), "startswith(a, x)"),
             (call("in", &[column("a"), number.clone(), number]), "(a IN (5, 5))"),

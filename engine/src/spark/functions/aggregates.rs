@@ -30,7 +30,9 @@ mod histogram;
 mod joined;
 mod moments;
 mod percentile;
+mod sketched;
 mod summary;
+mod top;
 mod total;
 mod variant_schema;
 mod vectors;
@@ -56,6 +58,7 @@ pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
         extreme::by_key("max_by", std::cmp::Ordering::Greater),
         extreme::by_key("min_by", std::cmp::Ordering::Less),
         frequent::mode(),
+        top::approx_top_k(),
         joined::listagg(),
         correlation::correlation(),
         array_items::collect_union(),
@@ -73,7 +76,7 @@ pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
         total::try_sum(),
         total::try_average(),
     ];
-    functions.into_iter().chain(bitmaps::all()).chain(vectors::all()).collect()
+    functions.into_iter().chain(bitmaps::all()).chain(sketched::all()).chain(vectors::all()).collect()
 }
 
 /// An array of all values but NULL; without any it is empty.

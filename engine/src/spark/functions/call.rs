@@ -14,7 +14,7 @@ use datafusion::common::cast::{
     as_timestamp_microsecond_array,
 };
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::{exec_err, internal_datafusion_err};
+use datafusion::common::{ScalarValue, exec_err, internal_datafusion_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF};
 
@@ -73,6 +73,14 @@ impl<'a> Call<'a> {
     /// An argument with a value for each row.
     pub(super) fn array(&self, at: usize) -> Result<ArrayRef> {
         self.argument(at)?.to_array(self.rows)
+    }
+
+    /// What an argument has in one row. A constant is not repeated for all rows first.
+    pub(super) fn value(&self, at: usize, row: usize) -> Result<ScalarValue> {
+        match self.argument(at)? {
+            ColumnarValue::Array(values) => ScalarValue::try_from_array(values, row),
+            ColumnarValue::Scalar(value) => Ok(value.clone()),
+        }
     }
 
     pub(super) fn texts(&self, at: usize) -> Result<Column<StringViewArray>> {

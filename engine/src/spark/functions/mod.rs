@@ -54,6 +54,7 @@ mod seeded;
 mod sequence;
 mod shuffle;
 mod similarity;
+mod sketches;
 mod spans;
 mod structs;
 #[cfg(test)]
@@ -137,6 +138,7 @@ pub(crate) fn all() -> Functions {
         rounding::all(),
         trying::all(),
         hashes::all(),
+        sketches::all(),
         arrays::all(),
         array_parts::all(),
         array_sets::all(),

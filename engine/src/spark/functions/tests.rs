@@ -17,6 +17,7 @@ mod csv;
 mod dates;
 mod json;
 mod numbers;
+mod sketches;
 mod texts;
 mod times;
 mod variants;

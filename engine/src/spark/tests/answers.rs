@@ -398,7 +398,7 @@ pub(super) const REFUSED: Rows = &[
     ("uppr(customer)", "there is no function 'uppr'"),
     ("getdate()", "write now()"),
     ("group_concat(customer)", "write listagg(column, ',')"),
-    ("hll_sketch_agg(customer)", "write approx_count_distinct(column)"),
+    ("hll_sketch_estimate(to_binary('00'))", "the bytes are no sketch"),
     ("input_file_name()", "write the column that a folder such as day=2026-01-01/ gives"),
     ("rand(order_id)", "the seed of rand is a number"),
     ("SELECT * FROM orders WHERE rand(7) < 0.1", "write QUALIFY rand("),

@@ -223,6 +223,9 @@ pub(super) const FUNCTIONS: [Answers; 8] = [
             ("SELECT collect_union(split(items, ',')) AS items FROM orders", "[x, y, z]"),
             ("SELECT any_value(shipped) AS day FROM orders WHERE order_id = 2", "NULL"),
             ("SELECT bitmap_count(bitmap_construct_agg(bitmap_bit_position(order_id))) AS n FROM orders", "3"),
+            ("SELECT hll_sketch_estimate(hll_sketch_agg(customer)) AS n FROM orders", "2"),
+            ("SELECT kll_sketch_get_quantile_double(kll_sketch_agg_double(total), 0.5) AS p FROM orders", "10.5"),
+            ("SELECT approx_top_k(customer, 1) AS most FROM orders", "[{item: Ada, count: 2}]"),
         ],
     ),
 ];

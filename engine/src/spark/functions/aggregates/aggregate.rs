@@ -77,6 +77,11 @@ impl Aggregate {
         self
     }
 
+    pub(super) fn with_volatility(mut self, volatility: Volatility) -> Self {
+        self.signature.volatility = volatility;
+        self
+    }
+
     pub(super) fn build(self) -> Arc<AggregateUDF> {
         Arc::new(AggregateUDF::from(self))
     }
