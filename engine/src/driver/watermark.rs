@@ -63,7 +63,8 @@ pub(super) fn moved(pipeline: &Pipeline, table: &Table, target: &Target, rows: &
     let times = column.map(|column| stats::moments(rows.adds(), column)).unwrap_or_default();
     if times.is_empty() {
         let warning = format!(
-            "no row can be late: files have no statistics of column '{}', see delta.dataSkippingStatsColumns",
+            "the watermark does not move: column '{}' is NULL in all new rows, or their files have no statistics of it, \
+             see delta.dataSkippingStatsColumns",
             watermark.column
         );
         return Moved { state: None, warning: Some(warning) };

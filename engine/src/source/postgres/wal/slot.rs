@@ -1,8 +1,8 @@
 //! What a database keeps for a job: a slot, which holds its log back, and a publication, which says whose changes are in it.
 //! Edge.
 //!
-//! Both have one name, made of the job's and the connection's. A slot moves only here, in `kept` and in `shared`, when all tables of the
-//! job have what is before its new place.
+//! Both have one name, made of the job's and the connection's. A slot moves only here, in `kept` and in `shared`, when all
+//! tables of the job have what is before its new place.
 
 use std::time::{Duration, Instant};
 
