@@ -1,22 +1,35 @@
 //! The engine: sources and Delta tables as plans that can be cut into tasks, and the driver that runs a pipeline. Edge.
 //!
-//! Rooms: [`stores`] and [`session`] (how plans reach files and memory), `plain_text` (what windows read), `spark_sql` (queries
-//! of jobs), `spark` (the language of version 2), `text_decimal` (text to decimals), `zoned_times` (text to times), `lossy_casts`
-//! (casts that stay where they are compared), `whole_batches` (what cross joins answer), `window_calls` (calls over windows, as
-//! workers need them), `models` (what is learned from rows), `scores` (which version of it is asked), `moment` (what `now()`
-//! gives), `zone` (what clocks show in a time zone), `new_rows` (how a query names them), `older_versions` (the same of older
-//! versions of tables), [`functions`] (what plans of the cluster call), `missing_columns` (what errors say of them),
-//! [`repeatable`] (whether a stage gives the same rows again), [`worklist`] (the only leaf our scans stand on), [`source`] and
-//! [`delta`] (what is read and written), [`codec`] (plan nodes to bytes and back), [`wire_node`] (what a node needs for that),
-//! [`runner`] (where a plan runs: this process or the cluster), `catalog` (where tables are), `planning` (logical to physical),
-//! `write` (how rows come into tables), `places` (of errors in a job), [`driver`] (steps in order, commits, results),
-//! [`interactive`] (statements of people over the tables of a warehouse), `pending_commits` (after those of other tables),
-//! [`error`] (classes that survive any wrapper, and messages in our words), [`malformed`] (how records that do not parse are
-//! counted), [`flow`] (rows, bytes and time of nodes that read and write stores), [`sql_type`] (types in messages), [`maintain`]
-//! (keeping tables in order), `curve` (which rows are near each other in several columns), [`origins`] (from which input a
-//! node of a plan has its columns), [`python`] (functions of PySpark programs), [`batches`] (rows in other types, and as bytes).
-//! [`spilling_joins`] go on when memory is too small.
-//! Never here: HTTP, raft.
+//! What runs:
+//! - [`driver`]: the steps of a job in order, with their commits. `pending_commits` are those that follow other tables.
+//! - [`interactive`]: statements of people over the tables of a warehouse.
+//! - [`maintain`]: keeping tables in order. `curve` says which rows are near each other in several columns.
+//! - [`runner`]: where a plan runs, in this process or on the cluster.
+//!
+//! What is read and written:
+//! - [`source`], [`delta`], `write` and [`export`]: sources, Delta tables, write modes, and rows that leave the warehouse.
+//! - `catalog` and [`stores`]: where tables are, and how their files are reached.
+//! - [`flow`] and [`malformed`]: what scans and writes count. [`batches`]: rows in other types, and as bytes.
+//!
+//! From text to a plan:
+//! - [`session`] builds every session, with the [`switches`] of a job and the `moment` that `now()` gives.
+//! - `spark_sql` plans the queries of jobs, those of version 2 by way of `spark`. `planning` makes physical plans.
+//! - `new_rows`, `older_versions`, `scores` and `titles`: how queries name streams, older versions, models and columns.
+//! - [`functions`] are those that plans call, also of `models` and [`python`]. `zone` has time zones.
+//! - Rules for right answers: `lossy_casts`, `short_times`, `window_calls`, `zoned_times`.
+//! - Rules for speed and memory: `cheap_conditions`, `early_keys`, `early_semi_joins`, `plain_comparisons`, `plain_not_in`,
+//!   `plain_text`, `short_decimals`, [`spilling_joins`], `text_decimal`, `whole_batches`.
+//!
+//! Plans on a cluster:
+//! - [`worklist`]: the only leaf of our scans. [`codec`] and [`wire_node`]: plan nodes to bytes and back.
+//! - [`repeatable`] and `volatile`: whether a stage gives the same rows again.
+//! - [`origins`]: from which input a node has its columns.
+//!
+//! Errors:
+//! - [`error`]: classes that survive any wrapper, and messages in our words.
+//! - `places`, `missing_columns` and [`sql_type`]: how messages name places in a job, columns and types.
+//!
+//! Never here: HTTP servers, raft.
 
 // The future of a step holds those of all kinds of sources, and the compiler follows each to see that it is `Send`.
 #![recursion_limit = "256"]
