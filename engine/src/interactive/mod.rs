@@ -81,6 +81,7 @@ pub use self::upkeep::{Upkeep, Work};
 pub use self::warehouse::Warehouse;
 pub use crate::catalog::{Grants, Outside, Right, Scope, User};
 pub use crate::runner::Masters;
+pub use crate::spark::functions::ColumnPattern;
 pub use crate::spark::show_intervals;
 
 /// The key under which the columns of a view have the statement that made it.

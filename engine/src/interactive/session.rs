@@ -9,6 +9,7 @@ use arrow::datatypes::{DataType, Schema, SchemaRef};
 use chrono::Utc;
 use datafusion::catalog::TableProvider;
 use datafusion::common::ScalarValue;
+use datafusion::common::config::MapKeyDedupPolicy;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, ScalarUDF};
 use datafusion::physical_plan::execute_stream;
 use datafusion::physical_plan::memory::MemoryStream;
@@ -127,9 +128,23 @@ impl Session {
                 fresh.register_catalog_list(state.catalog_list().clone());
                 let schema = state.config_options().catalog.default_schema.clone();
                 fresh.config_mut().options_mut().catalog.default_schema = schema;
+                fresh.config_mut().options_mut().spark = state.config_options().spark.clone();
                 *state = fresh;
             }
         }
+        Ok(())
+    }
+
+    /// What becomes of a map that gets a key twice from now on: an error with `EXCEPTION`, the last value with `LAST_WIN`.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `sql-plan`) for any other word.
+    pub fn set_map_key_policy(&self, policy: &str) -> Result<()> {
+        let Ok(known) = policy.parse::<MapKeyDedupPolicy>() else {
+            let message = format!("'{policy}' is no policy for keys of maps: write EXCEPTION or LAST_WIN");
+            return Err(EngineError::invalid("sql-plan", message));
+        };
+        self.context.state_ref().write().config_mut().options_mut().spark.map_key_dedup_policy = known;
         Ok(())
     }
 

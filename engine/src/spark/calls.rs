@@ -15,7 +15,7 @@ use super::functions::pattern_check;
 use super::syntax::refused;
 
 /// Names that people know from elsewhere, or that mean nothing here, each with what to write.
-const INSTEAD: [(&str, &str); 22] = [
+const INSTEAD: [(&str, &str); 21] = [
     ("charindex", "locate(part, text)"),
     ("collate", "lower(text), to compare texts in any case"),
     ("convert", "CAST(value AS INT)"),
@@ -28,7 +28,6 @@ const INSTEAD: [(&str, &str); 22] = [
     ("json_extract", "get_json_object(text, '$.name')"),
     ("json_value", "get_json_object(text, '$.name')"),
     ("monotonically_increasing_id", "row_number() OVER (ORDER BY column)"),
-    ("product", "aggregate(collect_list(double(column)), 1D, (made, x) -> made * x)"),
     ("regexp_matches", "regexp_like(text, pattern)"),
     ("safe_divide", "try_divide(one, other)"),
     ("session_user", "the name as a text"),

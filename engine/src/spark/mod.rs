@@ -12,7 +12,7 @@
 //! does to lambda functions. `functions` has those that DataFusion lacks or has with another meaning, `known` finds
 //! them by name; `arithmetic` has those that no one calls by name. Where a query has no plan, `text_totals` lets its sums
 //! and averages read texts as numbers. `subqueries` plans those that DataFusion does not, and `ordered_rows`
-//! gives `first` and `last` the order of one.
+//! gives `first` and `last` the order of one. `map_keys` lets a map have a key twice, where a session allows that.
 //!
 //! Version 1 has `using_joins`, `counted_sets` and `subqueries` too, because DataFusion gives wrong rows without them.
 //!
@@ -35,6 +35,7 @@ mod intervals;
 mod known;
 mod lambda_places;
 mod lambdas;
+mod map_keys;
 mod named_windows;
 mod names;
 mod nested_texts;
@@ -141,7 +142,8 @@ pub(crate) fn session_of(
         analyzer.rules.insert(0, Arc::new(sliding::SlidingWindows));
         // For what was cast where types were coerced.
         let conversions = Arc::new(casts::Conversions { functions: known.clone(), is_utc });
-        analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(texts::Texts), conversions])));
+        let keys = Arc::new(map_keys::MapKeys(known.clone()));
+        analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(texts::Texts), conversions, keys])));
     }
     let operators = operators::Operators { time_zone: Arc::from(time_zone), functions: known };
     builder.expr_planners().get_or_insert_default().insert(0, Arc::new(operators));

@@ -312,3 +312,21 @@ fn the_page_about_sql_has_these_answers() {
         assert!(page == current, "docs/sql.md is out of date: LAKE_WRITE_DOCS=1 rewrites it");
     }
 }
+
+#[tokio::test]
+async fn the_last_value_of_a_key_wins_where_the_session_says_so() {
+    let spark = Spark::new(None).await;
+    let maps = [
+        ("SELECT map(1, 'a', 1, 'b') AS m", "{1: b}"),
+        ("SELECT map(order_id, 'a', 1, 'b') AS m FROM orders WHERE order_id = 1", "{1: b}"),
+        ("SELECT map_concat(map(1, 'a', 2, 'b'), map(1, 'c')) AS m", "{1: c, 2: b}"),
+    ];
+    for (query, _) in maps {
+        assert!(spark.answer(query).await.is_err(), "{query}");
+    }
+    let state = spark.session.state_ref();
+    state.write().config_mut().options_mut().spark.map_key_dedup_policy = "LAST_WIN".parse().unwrap();
+    for (query, expected) in maps {
+        assert_eq!(spark.answer(query).await.unwrap(), expected, "{query}");
+    }
+}

@@ -30,6 +30,7 @@ mod histogram;
 mod joined;
 mod moments;
 mod percentile;
+mod product;
 mod sketched;
 mod summary;
 mod top;
@@ -73,6 +74,7 @@ pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
         percentile::discrete_from_above(),
         percentile::median(),
         percentile::approximate("percentile_approx approx_percentile"),
+        product::product(),
         total::try_sum(),
         total::try_average(),
     ];

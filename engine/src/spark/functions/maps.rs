@@ -6,6 +6,7 @@ use arrow::array::Array;
 use arrow::compute::concat;
 use arrow::datatypes::DataType;
 use datafusion::common::cast::as_map_array;
+use datafusion::common::config::MapKeyDedupPolicy;
 use datafusion::common::{exec_err, plan_err};
 use datafusion::error::Result;
 use datafusion::functions_nested::make_array::make_array_udf;
@@ -49,16 +50,18 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let values: Vec<&dyn Array> = columns.iter().map(|column| column.values().as_ref()).collect();
             let (keys, values) = (concat(&keys)?, concat(&values)?);
             let (known, _) = comparable(&keys, &keys)?;
+            let last_wins = call.options().spark.map_key_dedup_policy == MapKeyDedupPolicy::LastWin;
             maps(call, &keys, &values, |row, places| {
                 let (mut start, first) = (0, places.len());
                 for column in &columns {
                     let range = range(column.value_offsets(), row).filter(|_| column.is_valid(row));
                     let Some(range) = range else { return Ok(false) };
                     for place in range.map(|place| start + place) {
-                        if places.iter().skip(first).any(|other| known.row(*other) == known.row(place)) {
-                            return exec_err!("map_concat has a key twice");
+                        match places.iter_mut().skip(first).find(|other| known.row(**other) == known.row(place)) {
+                            Some(other) if last_wins => *other = place,
+                            Some(_) => return exec_err!("map_concat has a key twice"),
+                            None => places.push(place),
                         }
-                        places.push(place);
                     }
                     start += column.keys().len();
                 }

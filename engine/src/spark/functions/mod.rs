@@ -23,6 +23,7 @@ mod base32;
 mod bytes;
 mod call;
 mod ciphers;
+mod column_patterns;
 mod conditions;
 mod converted;
 mod csv;
@@ -52,6 +53,7 @@ mod renamed;
 mod rounding;
 mod seeded;
 mod sequence;
+mod shapes;
 mod shuffle;
 mod similarity;
 mod sketches;
@@ -75,6 +77,7 @@ mod zone_names;
 
 pub(super) use self::aggregates::{checked_sum, rounded_average};
 pub(super) use self::arrays::ALL_FIELDS;
+pub use self::column_patterns::ColumnPattern;
 pub(super) use self::conditions::{case, common_type};
 pub(super) use self::converted::is_converted;
 pub(super) use self::ddl::{read as read_type, write as write_type};
@@ -142,6 +145,7 @@ pub(crate) fn all() -> Functions {
         arrays::all(),
         array_parts::all(),
         array_sets::all(),
+        shapes::all(),
         shuffle::all(),
         seeded::all(),
         sequence::all(),

@@ -17,6 +17,7 @@ mod csv;
 mod dates;
 mod json;
 mod numbers;
+mod shapes;
 mod sketches;
 mod texts;
 mod times;

@@ -216,6 +216,8 @@ pub(super) const FUNCTIONS: [Answers; 8] = [
                  FROM VALUES (0), (10), (20), (30) AS t(n)",
                 "21.0 9.0",
             ),
+            ("SELECT percentile(n, 0.5, times) AS p FROM VALUES (10, 1), (20, 1), (30, 3) AS t(n, times)", "30.0"),
+            ("SELECT product(order_id) AS p FROM orders", "6.0"),
             ("SELECT max_by(order_id, total, 2) AS ids FROM orders", "[2, 1]"),
             ("SELECT listagg(DISTINCT customer, ' ') AS names FROM orders", "Ada Ben"),
             ("SELECT corr(a, b) AS c FROM VALUES (1, 2), (2, 4), (3, 6) AS t(a, b)", "1.0"),

@@ -6,7 +6,7 @@ use arrow::array::{Array, ArrayRef};
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use datafusion::common::cast::{as_float64_array, as_int64_array, as_list_array};
-use datafusion::common::{ScalarValue, internal_err, plan_err};
+use datafusion::common::{ScalarValue, exec_err, internal_err, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::function::AccumulatorArgs;
 use datafusion::logical_expr::{Accumulator, AggregateUDF};
@@ -18,9 +18,28 @@ use crate::spark::functions::arguments::{Kind, cast_type, takes};
 /// How exact Spark is where nothing says it.
 const ACCURACY: i64 = 10_000;
 
-/// `percentile(value, part)` with one part or an array of them. DataFusion's `percentile_cont` gives 8.99999 for 9.
+/// `percentile(value, part)` with one part or an array of them. DataFusion's `percentile_cont` gives 8.99999 for 9. A third
+/// argument says how many times the value of its row counts.
 pub(super) fn exact() -> Arc<AggregateUDF> {
-    by_part("percentile percentile_cont", between)
+    let takes = |types: &[DataType]| match types {
+        [value, parts] => Ok(vec![cast_type(value, Kind::Double)?, parts_type(parts)]),
+        [value, parts, times] => {
+            Ok(vec![cast_type(value, Kind::Double)?, parts_type(parts), cast_type(times, Kind::Long)?])
+        }
+        _ => plan_err!("number of arguments: expected 2 to 3, found {}", types.len()),
+    };
+    let gives = |types: &[DataType]| Ok(types.get(1).cloned().unwrap_or(DataType::Float64));
+    let state = |types: &[DataType]| {
+        if types.len() > 2 { vec![list_of_doubles(), list_of_longs()] } else { vec![list_of_doubles()] }
+    };
+    let start = |arguments: AccumulatorArgs<'_>| -> Result<Box<dyn Accumulator>> {
+        let parts = Parts::of(&arguments)?;
+        if arguments.exprs.len() > 2 {
+            return Ok(Box::new(Weighted { values: Vec::new(), parts }));
+        }
+        Ok(Box::new(Exact { values: Vec::new(), parts, find: between }))
+    };
+    Aggregate::new("percentile percentile_cont", takes, gives, state, start).build()
 }
 
 /// The same from the greatest value on: `percentile_cont(part) WITHIN GROUP (ORDER BY value DESC)`.
@@ -204,6 +223,74 @@ fn between(values: &[f64], part: f64) -> Option<f64> {
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a place among values")]
 fn reach(values: &[f64], part: f64) -> usize {
     ((values.len() as f64 * part).ceil() as usize).max(1)
+}
+
+/// Values with how many times each counts.
+#[derive(Debug)]
+struct Weighted {
+    values: Vec<(f64, i64)>,
+    parts: Parts,
+}
+
+impl Weighted {
+    fn add(&mut self, values: &ArrayRef, times: &ArrayRef) -> Result<()> {
+        for pair in as_float64_array(values)?.iter().zip(as_int64_array(times)?.iter()) {
+            match pair {
+                (Some(_), Some(times)) if times < 0 => {
+                    return exec_err!("the frequency of a value is 0 or more, not {times}");
+                }
+                (Some(value), Some(times)) if times > 0 => self.values.push((value, times)),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// As [`between`], of values that are sorted.
+    fn find(&self, part: f64) -> Option<f64> {
+        let count: f64 = self.values.iter().map(|(_, times)| *times as f64).sum();
+        let place = (count - 1.0) * part;
+        let at = |place: f64| {
+            let mut passed = 0.0;
+            let found = self.values.iter().find(|(_, times)| {
+                passed += *times as f64;
+                passed > place
+            });
+            found.or(self.values.last()).map(|(value, _)| *value)
+        };
+        let (lower, upper) = (at(place.floor())?, at(place.ceil())?);
+        Some(if lower == upper { lower } else { lower * (place.ceil() - place) + upper * (place - place.floor()) })
+    }
+}
+
+impl Accumulator for Weighted {
+    fn update_batch(&mut self, columns: &[ArrayRef]) -> Result<()> {
+        let [values, _, times] = columns else { return internal_err!("it takes three arguments") };
+        self.add(values, times)
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        let (values, times): (Vec<f64>, Vec<i64>) = std::mem::take(&mut self.values).into_iter().unzip();
+        Ok(vec![list(values, &DataType::Float64), list(times, &DataType::Int64)])
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
+        let [values, times] = states else { return internal_err!("its state is two arrays") };
+        for (values, times) in as_list_array(values)?.iter().flatten().zip(as_list_array(times)?.iter().flatten()) {
+            self.add(&values, &times)?;
+        }
+        Ok(())
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        self.values.sort_by(|one, other| one.0.total_cmp(&other.0));
+        let kind = if self.parts.is_array { list_of_doubles() } else { DataType::Float64 };
+        self.parts.answer(&kind, |part| self.find(part))
+    }
+
+    fn size(&self) -> usize {
+        size_of_val(self) + self.values.capacity() * size_of::<(f64, i64)>()
+    }
 }
 
 #[derive(Debug)]

@@ -47,6 +47,12 @@ async fn numbers_have_a_distribution() {
         ("median(x)", "(0), (10)", "5.0"),
         ("percentile(x, 0.3)", "(0), (10)", "3.0"),
         ("percentile(x, [0.25, 0.75])", "(0), (10)", "[2.5, 7.5]"),
+        ("percentile(x, 0.3, 1)", "(0), (10)", "3.0"),
+        // 1, 3, 3, 3
+        ("percentile(x, [0.0, 0.25, 0.5, 1.0], x)", "(3), (0), (NULL), (1)", "[1.0, 2.5, 3.0, 3.0]"),
+        ("percentile(x, 0.5, 0)", "(1)", "NULL"),
+        ("product(x)", "(2), (NULL), (-3), (4)", "-24.0"),
+        ("product(x)", "(CAST(NULL AS INT))", "NULL"),
         ("percentile_disc(x, 0.25)", "(0), (10)", "0.0"),
         ("percentile_disc(x, [0.0, 0.5, 0.51, 1.0])", "(0), (10)", "[0.0, 0.0, 10.0, 10.0]"),
         ("percentile_approx(x, 0.5, 100)", "(0), (6), (7), (9), (10)", "7"),
