@@ -18,6 +18,7 @@ use super::names::{Column, Items, Scope, same};
 use super::part::Part;
 use super::problem::unsupported;
 use super::relations::{INSTEAD, Writer, chosen};
+use super::seeds;
 use super::words::{unquoted, words};
 
 impl Writer<'_> {
@@ -29,7 +30,15 @@ impl Writer<'_> {
         })?;
         let mut part = self.known_part(input.as_ref(), depth)?;
         let mut new: Vec<(Column, String)> = Vec::new();
-        for (aliases, plan) in steps.into_iter().rev() {
+        // These steps may become one query, in which the rows of an `explode` would share one value.
+        let mut keeps_seeds = self.keeps_seeds();
+        for (aliases, _) in &steps {
+            keeps_seeds &= !seeds::have_rows(aliases, part.scope(depth))?;
+        }
+        for (mut aliases, plan) in steps.into_iter().rev() {
+            if keeps_seeds {
+                seeds::keep_in_columns(&mut aliases, part.scope(depth))?;
+            }
             let mut values = values_of(&aliases, &part, depth)?;
             if values.iter().any(|(_, value)| has_one_of(value, &new)) {
                 part = with_values(part, &std::mem::take(&mut new));

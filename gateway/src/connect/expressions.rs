@@ -85,7 +85,7 @@ pub(super) fn sql(expression: &Bytes, scope: Scope<'_>) -> Result<String, Fault>
             format!("{} => {}", name(&argument.key), of(argument.value.as_ref(), scope)?)
         }
         ExprType::CommonInlineUserDefinedFunction(function) => python::call(function, scope)?,
-        ExprType::UnresolvedRegex(_) => return Err(unsupported("colRegex()", "choose out of df.columns")),
+        ExprType::UnresolvedRegex(_) => return Err(unsupported("colRegex() in this place", "use it in select()")),
         ExprType::UpdateFields(update) => updated(update, scope)?,
         _ => return Err(unsupported("this expression of a data frame", INSTEAD)),
     })
@@ -281,7 +281,7 @@ fn call(function: &UnresolvedFunction, scope: Scope<'_>) -> Result<String, Fault
             let options: String = options.iter().map(|option| format!(", {option}")).collect();
             format!("{lower}({value}, {kind}{options})")
         }
-        // Python sends a seed also where a program has none. These functions take none here.
+        // Python sends a seed also where a program has none. `seeds` keeps those that count.
         ("rand" | "randn" | "uuid", [_]) => format!("{lower}()"),
         // The argument says whether Spark should keep the rows for a second pass.
         ("distributed_sequence_id", [] | [_]) | ("monotonically_increasing_id", []) => {

@@ -1,6 +1,7 @@
 //! What a data frame selects: the columns that its expressions give, as far as they can be known without the engine. Pure.
 
 use bytes::Bytes;
+use lake_engine::interactive::ColumnPattern;
 use lake_proto::Fault;
 use lake_spark_proto::aggregate::Pivot;
 use lake_spark_proto::expression::{ExprType, UnresolvedAttribute, UnresolvedStar};
@@ -13,7 +14,7 @@ use super::part::Part;
 use super::problem::unsupported;
 use super::reshaped::is;
 use super::statement::parts;
-use super::titles::title;
+use super::titles::{of_text, title};
 use super::words::{name, unquoted};
 
 /// Functions that give several columns, whose names only the engine knows.
@@ -24,7 +25,14 @@ const SEVERAL: [&str; 6] = ["posexplode", "posexplode_outer", "inline", "inline_
 /// # Errors
 /// As [`sql`].
 pub(super) fn items(expressions: &[Bytes], input: &Part, depth: Depth) -> Result<Items, Fault> {
-    let mut items = Items::default();
+    more_items(Items::default(), expressions, input, depth)
+}
+
+/// The same after what is selected already.
+///
+/// # Errors
+/// As [`sql`].
+pub(super) fn more_items(mut items: Items, expressions: &[Bytes], input: &Part, depth: Depth) -> Result<Items, Fault> {
     for expression in expressions {
         let (opened, below) = input.scope(depth).open::<Expression>(expression)?;
         match &opened.expr_type {
@@ -62,10 +70,19 @@ pub(super) fn items(expressions: &[Bytes], input: &Part, depth: Depth) -> Result
             Some(ExprType::ExpressionString(text)) if text.expression.trim() == "*" => {
                 all(&UnresolvedStar::default(), input, &mut items);
             }
-            // It may have a name of its own, as in `selectExpr("a + 1 AS b")`.
             Some(ExprType::ExpressionString(text)) => {
-                items.texts.push(below.text(&text.expression)?);
-                items.is_open = true;
+                let value = below.text(&text.expression)?;
+                match of_text(&text.expression) {
+                    Some(called) => items.add(&value, Column::new(&called)),
+                    // It may have a name of its own, as in `selectExpr("a + 1 AS b")`.
+                    None => {
+                        items.texts.push(value);
+                        items.is_open = true;
+                    }
+                }
+            }
+            Some(ExprType::UnresolvedRegex(asked)) if input.columns.is_some() => {
+                matching(&asked.col_name, input, &mut items)?;
             }
             _ => items.add(&sql(expression, input.scope(depth))?, Column::new(&shown(expression, input.scope(depth))?)),
         }
@@ -97,6 +114,22 @@ fn all(star: &UnresolvedStar, input: &Part, items: &mut Items) {
     for column in input.columns().iter().filter(|column| nearest.is_some() && distance(column) == nearest) {
         items.keep(column);
     }
+}
+
+/// `df.colRegex(…)`. Only what stands in backticks is a pattern; before it may be the alias of a data frame.
+fn matching(asked: &str, input: &Part, items: &mut Items) -> Result<(), Fault> {
+    let Some((before, pattern)) = asked.strip_suffix('`').and_then(|asked| asked.split_once('`')) else {
+        let asked = UnresolvedAttribute { unparsed_identifier: asked.to_owned(), ..UnresolvedAttribute::default() };
+        items.add(&input.scope(Depth::default()).sql(&asked)?, Column::new(&last(&asked.unparsed_identifier)));
+        return Ok(());
+    };
+    let (alias, pattern) = (before.trim_end_matches('.'), ColumnPattern::new(pattern)?);
+    for column in input.columns() {
+        if (alias.is_empty() || column.is_of(alias)) && pattern.matches(&column.name) {
+            items.keep(column);
+        }
+    }
+    Ok(())
 }
 
 /// The name of a column that was given none.

@@ -52,6 +52,7 @@ mod reshaped;
 mod restore;
 mod rows;
 mod saved;
+mod seeds;
 mod service;
 mod sessions;
 mod settings;

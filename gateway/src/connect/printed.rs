@@ -151,10 +151,16 @@ fn value(array: &dyn Array, row: usize, zone: &str) -> Result<String, ArrowError
             } else {
                 formatted(array, row)?
             };
-            if text.contains('.') { text.trim_end_matches('0').to_owned() } else { text }
+            short(text)
         }
+        DataType::Time32(_) | DataType::Time64(_) => short(formatted(array, row)?),
         _ => formatted(array, row)?,
     })
+}
+
+/// A time without zeros at the end of its fraction.
+fn short(time: String) -> String {
+    if time.contains('.') { time.trim_end_matches('0').to_owned() } else { time }
 }
 
 fn all(array: &dyn Array, zone: &str) -> Result<Vec<String>, ArrowError> {
@@ -186,7 +192,9 @@ pub(super) fn float(number: f64, plain: String, scientific: String) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use arrow::array::{ArrayRef, Float64Array, Int64Array, ListArray, StringArray, TimestampMicrosecondArray};
+    use arrow::array::{
+        ArrayRef, Float64Array, Int64Array, ListArray, StringArray, Time64NanosecondArray, TimestampMicrosecondArray,
+    };
     use arrow::datatypes::Int64Type;
 
     use super::*;
@@ -232,6 +240,8 @@ mod tests {
         assert_eq!(all(&lists, "UTC").unwrap(), ["[1, NULL]"]);
         let times = TimestampMicrosecondArray::from(vec![0, 1_500_000]).with_timezone("UTC");
         assert_eq!(all(&times, "UTC").unwrap(), ["1970-01-01 00:00:00", "1970-01-01 00:00:01.5"]);
+        let times = Time64NanosecondArray::from(vec![52_200_500_000_000, 52_200_000_000_000]);
+        assert_eq!(all(&times, "UTC").unwrap(), ["14:30:00.5", "14:30:00"]);
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! known, the caller asks the engine for them, and the data frame is written again.
 
 mod fields;
+mod lateral;
 mod lent;
 mod mapped;
 mod refused;
@@ -287,7 +288,7 @@ impl<'a> Writer<'a> {
             }
             RelType::SubqueryAlias(alias) => self.part(alias.input.as_ref(), depth)?.aliased(&alias.alias),
             RelType::Join(join) => self.joined(join, depth)?,
-            RelType::LateralJoin(join) => self.joined_for_each(join, depth)?,
+            RelType::LateralJoin(join) => self.lateral(join, depth)?,
             RelType::SetOp(operation) => self.combined(operation, depth)?,
             RelType::WithColumns(changed) => self.with_columns(changed, depth)?,
             RelType::WithColumnsRenamed(renamed) => self.with_names(renamed, depth)?,

@@ -1,5 +1,7 @@
 //! Names of columns that were given none: Spark's texts for their expressions, such as `sum(age)`. Pure.
 
+mod texts;
+
 use bytes::Bytes;
 use chrono::{NaiveDate, TimeDelta};
 use lake_proto::Fault;
@@ -8,6 +10,7 @@ use lake_spark_proto::expression::cast::{CastToType, EvalMode};
 use lake_spark_proto::expression::literal::LiteralType;
 use lake_spark_proto::expression::{ExprType, Literal, UnresolvedAttribute, UnresolvedFunction};
 
+pub(super) use self::texts::of_text;
 use super::expressions::{SUBQUERY, sql, type_of};
 use super::names::Scope;
 use super::printed::float;
@@ -142,6 +145,10 @@ pub(super) fn title(expression: &Bytes, scope: Scope<'_>) -> Result<String, Faul
             let variables = ", namedlambdavariable()".repeat(function.arguments.len());
             format!("lambdafunction({}{variables})", of(&function.function)?)
         }
+        Some(ExprType::ExpressionString(text)) => match texts::within(&text.expression) {
+            Some(title) => title,
+            None => plain(expression, scope)?,
+        },
         Some(ExprType::UnresolvedNamedLambdaVariable(_)) => "namedlambdavariable()".to_owned(),
         _ => plain(expression, scope)?,
     })
@@ -163,11 +170,29 @@ fn of_column(column: &UnresolvedAttribute, scope: Scope<'_>) -> Result<String, F
 }
 
 fn of_function(function: &UnresolvedFunction, scope: Scope<'_>) -> Result<String, Fault> {
-    let arguments =
+    let mut arguments =
         function.arguments.iter().map(|argument| title(argument, scope)).collect::<Result<Vec<String>, Fault>>()?;
-    let called = function.function_name.as_str();
+    if has_all_columns(function, scope)? && !scope.columns.is_empty() {
+        arguments = scope.columns.iter().map(|column| column.name.clone()).collect();
+    }
+    Ok(of_call(&function.function_name, if function.is_distinct { "DISTINCT " } else { "" }, &arguments))
+}
+
+/// Whether it is a call such as `hash("*")`, whose name has those of all columns.
+///
+/// # Errors
+/// As [`Scope::open`].
+pub(super) fn has_all_columns(function: &UnresolvedFunction, scope: Scope<'_>) -> Result<bool, Fault> {
+    let [argument] = function.arguments.as_slice() else { return Ok(false) };
+    let kind = scope.open::<Expression>(argument)?.0.expr_type;
+    let is_star = matches!(kind, Some(ExprType::UnresolvedStar(star)) if star.unparsed_target.is_none());
+    Ok(is_star && !function.function_name.eq_ignore_ascii_case("count"))
+}
+
+/// The name of a call, or of an operation, by those of its arguments. `distinct` stands before them.
+fn of_call(called: &str, distinct: &str, arguments: &[String]) -> String {
     let lower = called.to_lowercase();
-    Ok(match (lower.as_str(), arguments.as_slice()) {
+    match (lower.as_str(), arguments) {
         ("==", [left, right]) => format!("({left} = {right})"),
         ("!=", [left, right]) => format!("(NOT ({left} = {right}))"),
         ("like", [left, right]) => format!("{left} LIKE {right}"),
@@ -198,6 +223,14 @@ fn of_function(function: &UnresolvedFunction, scope: Scope<'_>) -> Result<String
         ("rtrim", [letters, value]) => format!("TRIM(TRAILING {letters} FROM {value})"),
         ("ceil" | "floor", [value]) => format!("{}({value})", lower.to_uppercase()),
         ("count", [all]) if all == "*" => "count(1)".to_owned(),
+        ("assert_true", [condition]) => format!("assert_true({condition}, '{condition}' is not true!)"),
+        ("dateadd", [day, days]) => format!("date_add({day}, {days})"),
+        ("mode", [value, is_least]) if is_least == "true" => format!("mode() WITHIN GROUP (ORDER BY {value} DESC)"),
+        ("st_asbinary", [shape]) => format!("st_asbinary({shape}, NDR)"),
+        ("st_geomfromwkb", [bytes]) => format!("st_geomfromwkb({bytes}, 0)"),
+        // Spark leaves the zone out of this name.
+        ("try_make_timestamp", [parts @ .., _]) if parts.len() == 6 => format!("{lower}({})", parts.join(", ")),
+        ("uuid", _) => "uuid()".to_owned(),
         ("curdate", []) => "current_date()".to_owned(),
         ("current_database", []) => "current_schema()".to_owned(),
         ("window" | "session_window", _) => lower.clone(),
@@ -208,13 +241,12 @@ fn of_function(function: &UnresolvedFunction, scope: Scope<'_>) -> Result<String
                 "startswith" | "endswith" | "isnan" => known.to_owned(),
                 _ => called.to_owned(),
             };
-            let distinct = if function.is_distinct { "DISTINCT " } else { "" };
             let untyped = known.trim_end_matches("_double").trim_end_matches("_integer");
             let more = WITH_MORE.iter().find(|(name, count, _)| *name == untyped && *count == arguments.len());
             let more = more.map(|(_, _, more)| format!(", {more}")).unwrap_or_default();
             format!("{called}({distinct}{}{more})", arguments.join(", "))
         }
-    })
+    }
 }
 
 /// Nothing for what Spark names by its text in SQL.
@@ -286,6 +318,11 @@ mod tests {
             (call("round", &[expression(ExprType::Alias(named))]), "round(a, 0)"),
             (call("first", &[column("a"), value(LiteralType::Boolean(true))]), "first(a)"),
             (call("tuple_sketch_summary_double", &[column("a")]), "tuple_sketch_summary_double(a, sum)"),
+            (call("mode", &[column("a"), value(LiteralType::Boolean(false))]), "mode(a)"),
+            (call("mode", &[column("a"), value(LiteralType::Boolean(true))]), "mode() WITHIN GROUP (ORDER BY a DESC)"),
+            (call("dateadd", &[column("a"), number.clone()]), "date_add(a, 5)"),
+            (call("assert_true", &[column("a")]), "assert_true(a, 'a' is not true!)"),
+            (call("st_asbinary", &[call("st_geomfromwkb", &[column("a")])]), "st_asbinary(st_geomfromwkb(a, 0), NDR)"),
             (call("window", &[column("a"), text("1 hour")]), "window"),
             (call("startsWith", &[column("a"), text("x")]), "startswith(a, x)"),
             (call("in", &[column("a"), number.clone(), number]), "(a IN (5, 5))"),

@@ -5,11 +5,15 @@ use lake_spark_proto::analyze_plan_response::Result as Analysis;
 use lake_spark_proto::data_type::Kind;
 use lake_spark_proto::expression::literal::LiteralType;
 use lake_spark_proto::expression::{
-    Alias, ExprType, Literal, UnresolvedAttribute, UnresolvedExtractValue, UnresolvedFunction, UpdateFields,
+    Alias, ExprType, ExpressionString, Literal, UnresolvedAttribute, UnresolvedExtractValue, UnresolvedFunction,
+    UnresolvedRegex, UnresolvedStar, UpdateFields,
 };
+use lake_spark_proto::join::JoinType;
 use lake_spark_proto::plan::OpType as PlanType;
 use lake_spark_proto::relation::RelType;
-use lake_spark_proto::{Expression, Plan, Project, Relation, RelationCommon, WithColumns};
+use lake_spark_proto::{
+    Expression, LateralJoin, Plan, Project, Relation, RelationCommon, UnresolvedTableValuedFunction, WithColumns,
+};
 use prost::Message as _;
 
 use super::tests::{client, rows as query, sent};
@@ -154,5 +158,79 @@ async fn a_data_frame_has_its_storage_level_until_it_is_unpersisted() {
         let asked = Analyze::GetStorageLevel(asks::GetStorageLevel { relation: frame(plan_id) });
         let Analysis::GetStorageLevel(found) = ask(&client, asked).await else { panic!("another answer") };
         assert_eq!(found.storage_level == disk, is_on_disk, "{plan_id}");
+    }
+}
+
+fn called(function: &str, arguments: Vec<Bytes>) -> Bytes {
+    let call = UnresolvedFunction { function_name: function.to_owned(), arguments, ..UnresolvedFunction::default() };
+    expression(ExprType::UnresolvedFunction(call))
+}
+
+fn text(text: &str) -> Bytes {
+    expression(ExprType::ExpressionString(ExpressionString { expression: text.to_owned() }))
+}
+
+fn relation(kind: RelType) -> Bytes {
+    closed(&Relation { rel_type: Some(kind), ..Relation::default() })
+}
+
+/// `df.select(rand(42))`, `df.withColumn("r", rand(42) + 1)` and `df.select(count(rand(42)))`
+#[tokio::test(flavor = "multi_thread")]
+async fn a_seed_of_the_program_gives_the_numbers_of_spark() {
+    let (_directory, client) = client().await;
+    let random = || called("rand", vec![value(LiteralType::Integer(42))]);
+    let found = shown_by(&client, select(sent(&[7, 8]), vec![random()])).await;
+    assert!(found.contains("|rand(42)|") && found.contains("|0.619189") && found.contains("|0.509601"), "{found}");
+    let sum = called("+", vec![random(), value(LiteralType::Integer(1))]);
+    let aliases = vec![Alias { expr: Some(sum), name: vec!["r".to_owned()], metadata: None }];
+    let changed = relation(RelType::WithColumns(WithColumns { input: Some(sent(&[7])), aliases }));
+    let found = shown_by(&client, changed).await;
+    assert!(found.contains("|7|1.619189"), "{found}");
+    let found = shown_by(&client, select(sent(&[7, 8]), vec![called("count", vec![random()])])).await;
+    assert!(found.contains("|2|"), "{found}");
+}
+
+/// `df.selectExpr("id * 2", "abs(id)", "id AS b")` and `df.select(hash("*"))`
+#[tokio::test(flavor = "multi_thread")]
+async fn texts_of_sql_and_stars_are_named_as_in_spark() {
+    let (_directory, client) = client().await;
+    let found = shown_by(&client, select(sent(&[-2]), vec![text("id * 2"), text("abs(id)"), text("id AS b")])).await;
+    assert!(found.contains("|(id*2)|abs(id)|b|") && found.contains("|-4|2|-2|"), "{found}");
+    let all = expression(ExprType::UnresolvedStar(UnresolvedStar::default()));
+    let found =
+        shown_by(&client, select(query("SELECT 'ABC' AS a, 'DEF' AS b"), vec![called("hash", vec![all])])).await;
+    assert!(found.contains("|hash(a,b)|") && found.contains("|599895104|"), "{found}");
+}
+
+/// `df.select(df.colRegex(…))`
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pattern_chooses_columns() {
+    let (_directory, client) = client().await;
+    for (pattern, expected) in [("`A.`", "\n|a1|a2|\n"), ("`(a1)?+.+`", "\n|a2|b|\n"), ("b", "\n|b|\n")] {
+        let asked = UnresolvedRegex { col_name: pattern.to_owned(), plan_id: None };
+        let input = query("SELECT 1 AS a1, 2 AS a2, 3 AS b");
+        let found = shown_by(&client, select(input, vec![expression(ExprType::UnresolvedRegex(asked))])).await;
+        assert!(found.contains(expected), "{found}");
+    }
+}
+
+/// `df.lateralJoin(spark.tvf.explode(col("items").outer()))`, as a left join, and with `.select(col("col") + 1)`
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lateral_join_with_explode_has_a_row_for_each_item() {
+    let (_directory, client) = client().await;
+    let (function_name, arguments) = ("explode".to_owned(), vec![column("items")]);
+    let function = UnresolvedTableValuedFunction { function_name, arguments };
+    let items = relation(RelType::UnresolvedTableValuedFunction(function));
+    let more = select(items.clone(), vec![called("+", vec![column("col"), value(LiteralType::Integer(1))])]);
+    for (right, kind, expected, rows) in [
+        (items.clone(), JoinType::Inner, "|1|[7,8]|8|", 2),
+        (items, JoinType::LeftOuter, "|2|NULL|NULL|", 3),
+        (more, JoinType::Inner, "|1|[7,8]|9|", 2),
+    ] {
+        let left = Some(query("SELECT * FROM VALUES (1, array(7, 8)), (2, NULL) AS t(id, items)"));
+        let join = LateralJoin { left, right: Some(right), join_condition: None, join_type: kind.into() };
+        let found = shown_by(&client, relation(RelType::LateralJoin(join))).await;
+        // Three lines and the names stand around the rows.
+        assert!(found.contains(expected) && found.lines().count() == rows + 4, "{found}");
     }
 }

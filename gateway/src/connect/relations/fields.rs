@@ -13,7 +13,8 @@ use crate::connect::depth::{Depth, closed};
 use crate::connect::items::items;
 use crate::connect::names::{Scope, same};
 use crate::connect::part::Part;
-use crate::connect::titles::title;
+use crate::connect::seeds;
+use crate::connect::titles::{has_all_columns, title};
 use crate::connect::words::name;
 
 impl Writer<'_> {
@@ -24,11 +25,46 @@ impl Writer<'_> {
             let text = format!("SELECT {}", items.text());
             return Ok(Part::default().giving(items, text));
         };
-        let input = self.part(Some(input), depth)?;
-        let expressions = self.with_field_names(&project.expressions, &input, depth)?;
+        let input = if self.needs_columns(&project.expressions, depth)? {
+            self.known_part(Some(input), depth)?
+        } else {
+            self.part(Some(input), depth)?
+        };
+        let mut expressions = self.with_field_names(&project.expressions, &input, depth)?;
+        if self.keeps_seeds() {
+            seeds::keep_in_all(&mut expressions, input.scope(depth))?;
+        }
         let items = items(&expressions, &input, depth)?;
         let text = format!("SELECT {} FROM {}", items.text(), input.below());
         Ok(input.giving(items, text))
+    }
+
+    /// Whether what these expressions give, or how that is called, depends on the names of all columns.
+    fn needs_columns(&self, expressions: &[Bytes], depth: Depth) -> Result<bool, Fault> {
+        if self.is_inner {
+            return Ok(false);
+        }
+        for expression in expressions {
+            let (opened, below) = Scope { columns: &[], depth }.open::<Expression>(expression)?;
+            let is_needed = match &opened.expr_type {
+                Some(ExprType::UnresolvedRegex(_)) => true,
+                // A pipeline may read tables that are not there yet.
+                Some(ExprType::UnresolvedFunction(function)) => {
+                    self.streams != Streams::New && has_all_columns(function, below)?
+                }
+                _ => false,
+            };
+            if is_needed {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether a seed may decide the values of a column. Each round of a stream would get the same ones, and a query within
+    /// another one can have no window.
+    pub(in crate::connect) fn keeps_seeds(&self) -> bool {
+        !self.is_inner && self.streams != Streams::New
     }
 
     /// The same expressions, with aliases for those that are fields of columns of `input`, or the entries of its maps.
