@@ -11,6 +11,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::launch::Inputs;
 use crate::links::Link;
 use crate::message::Submission;
 use crate::pace::{Pace, TaskPolicy};
@@ -25,6 +26,8 @@ pub(crate) struct Entry {
     pub(crate) app: AppId,
     pub(crate) label: String,
     pub(crate) stages: BTreeMap<StageId, Arc<StagePlan>>,
+    /// What the stages read that have begun and have tasks that wait.
+    pub(crate) inputs: BTreeMap<StageId, Arc<Inputs>>,
     pub(crate) prepare: v1::PrepareQuery,
     /// Workers that know the query and must get a request to drop it.
     pub(crate) prepared: BTreeSet<WorkerId>,
@@ -57,6 +60,7 @@ impl Entry {
             app: submission.plan.definition.app,
             label: submission.label,
             stages: submission.plan.stages,
+            inputs: BTreeMap::new(),
             prepare: submission.prepare,
             prepared: BTreeSet::new(),
             doubtful: BTreeSet::new(),

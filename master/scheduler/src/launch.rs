@@ -2,6 +2,9 @@
 //!
 //! Traps: a missing map output reads as empty, so locations are built from complete inputs only and counted; a
 //! partition beyond what a reader looks at would be dropped, so it is refused.
+//!
+//! A stage reads maps × partitions files, and a task only those of its slice. So the plan of the stage is resolved once, with
+//! one file in the place of all files of a partition. A task gets the other files after the plan is restricted to its slice.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -11,11 +14,13 @@ use ballista_core::execution_plans::{ShuffleReaderExec, compute_global_output_pa
 use ballista_core::serde::scheduler::{ExecutorMetadata, PartitionId, PartitionLocation, PartitionStats};
 use ballista_scheduler::planner::remove_unresolved_shuffles;
 use ballista_scheduler::state::task_builder::restrict_plan_to_partitions;
+use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_proto::physical_plan::PhysicalExtensionCodec;
 use lake_engine::{EngineError, codec};
 use lake_proto::{QueryId, v1};
 use lake_scheduler_core::{AttemptRef, Launch, StageId, TaskIndex};
+use parking_lot::Mutex;
 
 use crate::join_filters::{self, Written};
 use crate::plan::{Read, Shape, StagePlan, partitions};
@@ -24,10 +29,43 @@ use crate::plan::{Read, Shape, StagePlan, partitions};
 pub(crate) struct LaunchBatch {
     pub(crate) query: QueryId,
     pub(crate) stage: Arc<StagePlan>,
-    pub(crate) inputs: BTreeMap<StageId, Vec<MapOutput>>,
+    pub(crate) inputs: Arc<Inputs>,
     /// What the inputs derive from, where it matters.
     pub(crate) lineage: u64,
     pub(crate) launches: Vec<Launch>,
+}
+
+/// What a stage reads. Its batches share it until an output is lost.
+pub(crate) struct Inputs {
+    /// As [`lake_scheduler_core::Queries::input_revision`].
+    pub(crate) revision: usize,
+    outputs: BTreeMap<StageId, Vec<MapOutput>>,
+    /// Made by the first batch.
+    resolved: Mutex<Option<Arc<Resolved>>>,
+}
+
+impl Inputs {
+    pub(crate) fn new(revision: usize, outputs: BTreeMap<StageId, Vec<MapOutput>>) -> Self {
+        Self { revision, outputs, resolved: Mutex::new(None) }
+    }
+
+    fn of(&self, stage: StageId) -> &[MapOutput] {
+        self.outputs.get(&stage).map(Vec::as_slice).unwrap_or_default()
+    }
+}
+
+/// A stage with readers that have the first file of each partition.
+struct Resolved {
+    plan: Arc<dyn ExecutionPlan>,
+    /// By the number of the input stage.
+    files: BTreeMap<usize, Files>,
+}
+
+/// The files of one input.
+struct Files {
+    stage: StageId,
+    /// For each partition: positions of map outputs, each with a position among the files of that output.
+    by_partition: Vec<Vec<(usize, usize)>>,
 }
 
 /// What one done task left, and who serves it.
@@ -49,19 +87,34 @@ impl LaunchBatch {
         let within = |error: EngineError| {
             error.within(format!("preparing tasks of stage {} of query {}", self.stage.id, self.query))
         };
-        let resolved = self.resolve().map_err(within)?;
+        let resolved = self.resolved().map_err(within)?;
         let tasks = self.launches.iter().map(|launch| self.task(&resolved, launch, codec).map_err(within));
         tasks.collect()
     }
 
-    fn resolve(&self) -> lake_engine::Result<Arc<dyn ExecutionPlan>> {
-        let mut locations: HashMap<usize, Locations> = HashMap::new();
-        for (stage, read) in &self.stage.inputs {
-            let outputs = self.inputs.get(stage).map(Vec::as_slice).unwrap_or_default();
-            locations.insert(number(stage.0), locate(&self.query, *stage, *read, outputs)?);
+    fn resolved(&self) -> lake_engine::Result<Arc<Resolved>> {
+        let mut known = self.inputs.resolved.lock();
+        if let Some(resolved) = known.as_ref() {
+            return Ok(Arc::clone(resolved));
         }
-        if locations.is_empty() {
+        let mut files = BTreeMap::new();
+        for (stage, read) in &self.stage.inputs {
+            files.insert(number(stage.0), Files::new(*stage, *read, self.inputs.of(*stage))?);
+        }
+        let resolved = Arc::new(Resolved { plan: self.resolve(&files)?, files });
+        *known = Some(Arc::clone(&resolved));
+        Ok(resolved)
+    }
+
+    fn resolve(&self, files: &BTreeMap<usize, Files>) -> lake_engine::Result<Arc<dyn ExecutionPlan>> {
+        if files.is_empty() {
             return Ok(self.stage.plan.clone());
+        }
+        let mut locations: HashMap<usize, Locations> = HashMap::new();
+        for (stage, input) in files {
+            let firsts = (0..input.by_partition.len())
+                .filter_map(|partition| Some((partition, vec![self.locations(input, partition).next()?])));
+            locations.insert(*stage, firsts.collect());
         }
         let resolved = remove_unresolved_shuffles(self.stage.plan.clone(), &locations).map_err(EngineError::from)?;
         conserve(&resolved, &locations)?;
@@ -72,10 +125,55 @@ impl LaunchBatch {
         join_filters::open(resolved, &too_large).map_err(EngineError::from)
     }
 
+    /// The plan with all files of a partition where it has the first one.
+    fn with_all_files(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        files: &BTreeMap<usize, Files>,
+    ) -> lake_engine::Result<Arc<dyn ExecutionPlan>> {
+        let changed = plan.transform_up(|node| {
+            let Some(reader) = node.downcast_ref::<ShuffleReaderExec>() else { return Ok(Transformed::no(node)) };
+            let (stage, schema) = (reader.stage_id, reader.schema());
+            let Some(input) = files.get(&stage) else {
+                return datafusion::common::internal_err!("stage {stage} is read and is no input");
+            };
+            let mut all: Vec<Vec<PartitionLocation>> = Vec::new();
+            for firsts in &reader.partition {
+                let partitions = firsts.iter().map(|first| first.partition_id.partition_id);
+                all.push(partitions.flat_map(|partition| self.locations(input, partition)).collect());
+            }
+            let reader = if reader.broadcast {
+                let all = all.into_iter().flatten().collect();
+                ShuffleReaderExec::try_new_broadcast(stage, all, schema, reader.upstream_partition_count)?
+            } else {
+                ShuffleReaderExec::try_new(stage, all, schema, reader.properties().partitioning.clone())?
+            };
+            Ok(Transformed::yes(Arc::new(reader) as Arc<dyn ExecutionPlan>))
+        })?;
+        Ok(changed.data)
+    }
+
+    /// The files of one partition of an input, in the order of the map tasks.
+    fn locations(&self, input: &Files, partition: usize) -> impl Iterator<Item = PartitionLocation> {
+        let (job, outputs) = (JobId::new(self.query.as_str()), self.inputs.of(input.stage));
+        input.by_partition.get(partition).into_iter().flatten().filter_map(move |(map, file)| {
+            let map = outputs.get(*map)?;
+            let file = map.outputs.get(*file)?;
+            Some(PartitionLocation {
+                map_partition_id: number(map.task.0),
+                partition_id: PartitionId::new(&job, number(input.stage.0), partition),
+                executor_meta: (*map.holder).clone(),
+                partition_stats: PartitionStats::new(Some(file.num_rows), Some(file.num_batches), Some(file.num_bytes)),
+                file_id: file.file_id,
+                is_sort_shuffle: file.is_sort_shuffle,
+            })
+        })
+    }
+
     /// The stages that were to filter the rows of this one and have written too much for that.
     fn too_large_filters(&self) -> BTreeSet<usize> {
         let mut too_large = BTreeSet::new();
-        for (stage, outputs) in &self.inputs {
+        for (stage, outputs) in &self.inputs.outputs {
             let stage = number(stage.0);
             let Some(most) = self.stage.filters.get(&stage) else { continue };
             let mut written = Written::default();
@@ -93,16 +191,17 @@ impl LaunchBatch {
 
     fn task(
         &self,
-        resolved: &Arc<dyn ExecutionPlan>,
+        resolved: &Resolved,
         launch: &Launch,
         codec: &dyn PhysicalExtensionCodec,
     ) -> lake_engine::Result<v1::LaunchTask> {
         let (plan, outputs) = match self.stage.shape {
-            Shape::Whole => (resolved.clone(), (0..partitions(resolved)).collect()),
+            Shape::Whole => (resolved.plan.clone(), (0..partitions(&resolved.plan)).collect()),
             Shape::Shuffle | Shape::Result => {
                 let slice = [number(launch.attempt.task.0)];
-                let outputs = compute_global_output_partition_ids(resolved, &slice);
-                (restrict_plan_to_partitions(resolved.clone(), &slice)?, outputs)
+                let outputs = compute_global_output_partition_ids(&resolved.plan, &slice);
+                let restricted = restrict_plan_to_partitions(resolved.plan.clone(), &slice)?;
+                (self.with_all_files(restricted, &resolved.files)?, outputs)
             }
         };
         let is_result = self.stage.shape != Shape::Shuffle;
@@ -143,51 +242,41 @@ fn under_writer(plan: &Arc<dyn ExecutionPlan>) -> lake_engine::Result<Arc<dyn Ex
     }
 }
 
-fn locate(query: &QueryId, stage: StageId, read: Read, outputs: &[MapOutput]) -> lake_engine::Result<Locations> {
-    let expected = (0..read.tasks).map(TaskIndex);
-    if !outputs.iter().map(|output| output.task).eq(expected) {
-        return Err(EngineError::internal(format!(
-            "input stage {stage} has outputs of {} tasks; expected exactly one of each of {}",
-            outputs.len(),
-            read.tasks
-        )));
-    }
-    let job = JobId::new(query.as_str());
-    let mut locations = Locations::new();
-    for map in outputs {
-        for output in map.outputs.iter() {
-            let partition = usize::try_from(output.partition_id).ok().filter(|id| *id < read.partitions);
-            let partition = partition.ok_or_else(|| {
-                EngineError::internal(format!(
-                    "task {} of input stage {stage} wrote partition {}; its readers look at {} partitions",
-                    map.task, output.partition_id, read.partitions
-                ))
-            })?;
-            locations.entry(partition).or_default().push(PartitionLocation {
-                map_partition_id: number(map.task.0),
-                partition_id: PartitionId::new(&job, number(stage.0), partition),
-                executor_meta: (*map.holder).clone(),
-                partition_stats: PartitionStats::new(
-                    Some(output.num_rows),
-                    Some(output.num_batches),
-                    Some(output.num_bytes),
-                ),
-                file_id: output.file_id,
-                is_sort_shuffle: output.is_sort_shuffle,
-            });
+impl Files {
+    fn new(stage: StageId, read: Read, outputs: &[MapOutput]) -> lake_engine::Result<Self> {
+        let expected = (0..read.tasks).map(TaskIndex);
+        if !outputs.iter().map(|output| output.task).eq(expected) {
+            return Err(EngineError::internal(format!(
+                "input stage {stage} has outputs of {} tasks; expected exactly one of each of {}",
+                outputs.len(),
+                read.tasks
+            )));
         }
+        let mut by_partition: Vec<Vec<(usize, usize)>> = vec![Vec::new(); read.partitions];
+        for (position, map) in outputs.iter().enumerate() {
+            for (file, output) in map.outputs.iter().enumerate() {
+                let partition = usize::try_from(output.partition_id).unwrap_or(usize::MAX);
+                let Some(files) = by_partition.get_mut(partition) else {
+                    return Err(EngineError::internal(format!(
+                        "task {} of input stage {stage} wrote partition {}; its readers look at {} partitions",
+                        map.task, output.partition_id, read.partitions
+                    )));
+                };
+                files.push((position, file));
+            }
+        }
+        Ok(Self { stage, by_partition })
     }
-    Ok(locations)
 }
 
-/// Every reader of a stage reads every file of it: one that were left out would be rows that are missing.
+/// Every reader of a stage reads every partition of it: one that were left out would be rows that are missing.
 fn conserve(resolved: &Arc<dyn ExecutionPlan>, locations: &HashMap<usize, Locations>) -> lake_engine::Result<()> {
     if let Some(reader) = resolved.downcast_ref::<ShuffleReaderExec>() {
         let written: usize = locations.get(&reader.stage_id).into_iter().flat_map(HashMap::values).map(Vec::len).sum();
         let read: usize = reader.partition.iter().map(Vec::len).sum();
         if read != written {
             return Err(EngineError::internal(format!(
-                "stage {} wrote {written} outputs with rows, a reader of it gets {read}",
+                "stage {} wrote {written} partitions with rows, a reader of it gets {read}",
                 reader.stage_id
             )));
         }

@@ -57,7 +57,18 @@ impl Link {
             port: worker.flight_port,
             grpc_port: worker.grpc_port,
             specification: ExecutorSpecification { vcores: worker.cores },
-            os_info: ExecutorOperatingSystemSpecification::default(),
+            // No reader looks at it, and a task's plan has it once for every file that the task reads.
+            os_info: ExecutorOperatingSystemSpecification {
+                system_name: String::new(),
+                kernel_ver: String::new(),
+                os_ver: String::new(),
+                os_ver_long: String::new(),
+                physical_cores: 0,
+                num_disks: 0,
+                total_disk_space: 0,
+                total_available_disk_space: 0,
+                open_files_limit: 0,
+            },
         };
         Self { worker, metadata: Arc::new(metadata), outbox, watched: BTreeMap::new() }
     }

@@ -1,7 +1,7 @@
 //! How long the attempts of a query have run and what its done tasks took, as the master sees it. Pure: time comes as an
 //! argument.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lake_proto::v1;
@@ -32,6 +32,8 @@ impl TaskPolicy {
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
     running: BTreeMap<Attempt, Run>,
+    /// The same attempts, by their tasks.
+    by_task: BTreeSet<(StageId, TaskIndex, Attempt)>,
     /// What the attempts that won took.
     done: BTreeMap<StageId, BTreeMap<TaskIndex, Duration>>,
 }
@@ -46,14 +48,18 @@ struct Run {
 impl Pace {
     /// The attempt is sent to its worker. Whether another one of its task runs.
     pub(crate) fn starts(&mut self, attempt: &AttemptRef, now: Instant) -> bool {
-        let is_second = self.running.values().any(|run| (run.stage, run.task) == (attempt.stage, attempt.task));
+        let key = |number: Attempt| (attempt.stage, attempt.task, number);
+        let is_second = self.by_task.range(key(Attempt(0))..=key(Attempt(u64::MAX))).next().is_some();
+        self.by_task.insert(key(attempt.attempt));
         self.running.insert(attempt.attempt, Run { stage: attempt.stage, task: attempt.task, since: now });
         is_second
     }
 
     /// The attempt has ended or is not wanted any more. What it took, when it was sent at all.
     pub(crate) fn ends(&mut self, attempt: Attempt, now: Instant) -> Option<Duration> {
-        self.running.remove(&attempt).map(|run| now.saturating_duration_since(run.since))
+        let run = self.running.remove(&attempt)?;
+        self.by_task.remove(&(run.stage, run.task, attempt));
+        Some(now.saturating_duration_since(run.since))
     }
 
     /// The task was done in this time.
@@ -78,6 +84,9 @@ impl Pace {
                     Running { attempt: *attempt, task: run.task, elapsed }
                 })
                 .collect();
+            if running.is_empty() {
+                continue;
+            }
             let done = self.done.get(&view.stage).map(|done| done.values().copied().collect()).unwrap_or_default();
             slow.extend(stragglers(policy, view.tasks, done, &running));
         }
@@ -117,6 +126,7 @@ mod tests {
         assert_eq!(pace.ends(Attempt(3), start + second * 9), None);
         assert_eq!(pace.stragglers(&policy, &stages, start + second * 9), [Attempt(9)]);
         assert_eq!(pace.overdue(second * 8, start + second * 9), []);
+        assert!(!pace.starts(&attempt(10, 0), start), "the first attempt of this task has ended");
     }
 
     #[test]

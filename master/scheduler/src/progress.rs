@@ -9,6 +9,8 @@ use lake_scheduler_core::{Attempt, AttemptRef, StageId, StageView, TaskIndex};
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
     done: BTreeMap<(StageId, TaskIndex), Figures>,
+    /// Rows and bytes of the done tasks of each stage.
+    sums: BTreeMap<StageId, (u64, u64)>,
     running: BTreeMap<Attempt, (StageId, TaskIndex, Figures)>,
     shown: Vec<StageProgress>,
 }
@@ -29,11 +31,17 @@ impl From<&TaskMetrics> for Figures {
 impl Progress {
     /// What an earlier attempt of the task did no longer counts.
     pub(crate) fn task_starts(&mut self, stage: StageId, task: TaskIndex) {
-        self.done.remove(&(stage, task));
+        if let Some(before) = self.done.remove(&(stage, task)) {
+            let sum = self.sums.entry(stage).or_default();
+            *sum = (sum.0.saturating_sub(before.rows), sum.1.saturating_sub(before.bytes));
+        }
     }
 
     pub(crate) fn task_done(&mut self, stage: StageId, task: TaskIndex, metrics: &TaskMetrics) {
+        self.task_starts(stage, task);
         self.done.insert((stage, task), metrics.into());
+        let sum = self.sums.entry(stage).or_default();
+        *sum = (sum.0.saturating_add(metrics.rows), sum.1.saturating_add(metrics.bytes));
     }
 
     pub(crate) fn attempt_ended(&mut self, attempt: Attempt) {
@@ -46,7 +54,7 @@ impl Progress {
 
     /// The stages now.
     pub(crate) fn stages(&self, views: &[StageView]) -> Vec<StageProgress> {
-        let mut sums: BTreeMap<StageId, (u64, u64)> = BTreeMap::new();
+        let mut sums = self.sums.clone();
         // Two attempts of a task do the same work: the one that has come further counts.
         let mut furthest: BTreeMap<(StageId, TaskIndex), &Figures> = BTreeMap::new();
         for (stage, task, metrics) in self.running.values() {
@@ -55,9 +63,7 @@ impl Progress {
                 *known = metrics;
             }
         }
-        let running = furthest.iter().map(|((stage, _), metrics)| (*stage, *metrics));
-        let done = self.done.iter().map(|((stage, _), metrics)| (*stage, metrics));
-        for (stage, metrics) in done.chain(running) {
+        for ((stage, _), metrics) in furthest {
             let sum = sums.entry(stage).or_default();
             *sum = (sum.0.saturating_add(metrics.rows), sum.1.saturating_add(metrics.bytes));
         }

@@ -16,6 +16,8 @@ pub(super) struct Entry {
     record: Arc<QueryRecord>,
     /// Attempts whose worker has not said yet how they ended.
     open: BTreeMap<u64, Open>,
+    /// Stage, task and number of the same attempts.
+    by_task: BTreeSet<(u32, u32, u64)>,
     /// Tasks whose output is there, by stage.
     done: BTreeMap<u32, BTreeSet<u32>>,
 }
@@ -33,7 +35,7 @@ struct Open {
 
 impl Entry {
     pub(super) fn new(query: QueryRecord) -> Self {
-        Self { record: Arc::new(query), open: BTreeMap::new(), done: BTreeMap::new() }
+        Self { record: Arc::new(query), open: BTreeMap::new(), by_task: BTreeSet::new(), done: BTreeMap::new() }
     }
 
     pub(super) fn record(&self) -> Arc<QueryRecord> {
@@ -41,8 +43,9 @@ impl Entry {
     }
 
     pub(super) fn launched(&mut self, stage: u32, mut attempt: AttemptRecord) {
-        let beside = |open: &Open| open.stage == stage && open.task == attempt.task && !open.is_stopping;
-        attempt.is_speculative = self.open.values().any(beside);
+        let mut beside = self.by_task.range((stage, attempt.task, 0)..=(stage, attempt.task, u64::MAX));
+        attempt.is_speculative =
+            beside.any(|(_, _, number)| self.open.get(number).is_some_and(|open| !open.is_stopping));
         let mut open =
             Open { worker: attempt.worker_id.clone(), stage, task: attempt.task, position: None, is_stopping: false };
         let is_again = self.done.get_mut(&stage).is_some_and(|done| done.remove(&attempt.task));
@@ -58,6 +61,7 @@ impl Entry {
             record.attempts_left_out = record.attempts_left_out.saturating_add(1);
         }
         self.open.insert(number, open);
+        self.by_task.insert((stage, task, number));
     }
 
     pub(super) fn runs(&mut self, attempt: u64, metrics: &v1::TaskMetrics) {
@@ -89,7 +93,7 @@ impl Entry {
         if self.open.get(&attempt).is_none_or(|open| open.worker != worker.as_str()) {
             return;
         }
-        let Some(open) = self.open.remove(&attempt) else { return };
+        let Some(open) = self.close(attempt) else { return };
         let (state, failure) = match end {
             _ if open.is_stopping => (AttemptState::Killed, None),
             AttemptEnd::Done => (AttemptState::Success, None),
@@ -126,7 +130,7 @@ impl Entry {
         let is_lost = |open: &Open| open.worker == worker.as_str();
         let lost: Vec<u64> = self.open.iter().filter(|(_, open)| is_lost(open)).map(|(number, _)| *number).collect();
         for number in lost {
-            let Some(open) = self.open.remove(&number).filter(|open| !open.is_stopping) else { continue };
+            let Some(open) = self.close(number).filter(|open| !open.is_stopping) else { continue };
             if let Some(record) = self.attempt(&open) {
                 record.state = AttemptState::Lost;
                 record.ended_at_ms = now_ms;
@@ -146,6 +150,12 @@ impl Entry {
         };
         record.ended_at_ms = now_ms;
         record.failure = failure.map(shortened);
+    }
+
+    fn close(&mut self, attempt: u64) -> Option<Open> {
+        let open = self.open.remove(&attempt)?;
+        self.by_task.remove(&(open.stage, open.task, attempt));
+        Some(open)
     }
 
     fn stage(&mut self, stage: u32) -> Option<&mut StageRecord> {

@@ -94,6 +94,14 @@ impl<O> Graph<O> {
         taken
     }
 
+    /// [`Self::input_lineage`] for a task that is launched now. That looks at every task of an input, so it is computed only
+    /// for the first task of a stage: before an input changes, all tasks of its readers are pending again.
+    pub(crate) fn launch_lineage(&self, id: StageId) -> Option<u64> {
+        let known = self.stages.get(&id).filter(|stage| !stage.is_pending()).and_then(|stage| stage.lineage);
+        debug_assert!(known.is_none() || known == self.input_lineage(id), "the input of stage {id} has changed");
+        known.or_else(|| self.input_lineage(id))
+    }
+
     /// What the input of a stage derives from, of all that could have come out differently: zero when there is nothing
     /// of the kind. `None` while an attempt that it would derive from is not decided.
     pub(crate) fn input_lineage(&self, id: StageId) -> Option<u64> {

@@ -1,6 +1,7 @@
 //! The workers that tasks can be placed on. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
 use lake_proto::WorkerId;
 
@@ -14,14 +15,17 @@ pub(crate) struct Worker {
 #[derive(Debug, Default)]
 pub(crate) struct Fleet {
     workers: BTreeMap<WorkerId, Worker>,
+    changed: BTreeSet<WorkerId>,
 }
 
 impl Fleet {
     pub(crate) fn join(&mut self, worker: WorkerId, cores: u32, is_draining: bool) {
+        self.changed.insert(worker.clone());
         self.workers.entry(worker).or_insert(Worker { cores: cores.max(1), is_draining });
     }
 
     pub(crate) fn drain(&mut self, worker: &WorkerId) {
+        self.changed.insert(worker.clone());
         if let Some(worker) = self.workers.get_mut(worker) {
             worker.is_draining = true;
         }
@@ -29,7 +33,18 @@ impl Fleet {
 
     /// Whether it was known.
     pub(crate) fn lose(&mut self, worker: &WorkerId) -> bool {
+        self.changed.insert(worker.clone());
         self.workers.remove(worker).is_some()
+    }
+
+    /// The workers that may have changed since the last call.
+    pub(crate) fn take_changed(&mut self) -> BTreeSet<WorkerId> {
+        mem::take(&mut self.changed)
+    }
+
+    /// The cores of a worker that takes new tasks.
+    pub(crate) fn placeable_cores(&self, worker: &WorkerId) -> Option<u32> {
+        self.workers.get(worker).filter(|worker| !worker.is_draining).map(|worker| worker.cores)
     }
 
     pub(crate) fn knows(&self, worker: &WorkerId) -> bool {

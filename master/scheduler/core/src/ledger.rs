@@ -3,7 +3,8 @@
 //! A booking is made when an attempt is launched and removed once. An attempt that is not in the ledger does not run,
 //! so reports of it are late, repeated or invented, and do not count.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
 use lake_proto::{AppId, QueryId, WorkerId};
 
@@ -24,6 +25,9 @@ pub(crate) struct Ledger {
     bookings: BTreeMap<(QueryId, Attempt), Booking>,
     by_worker: BTreeMap<WorkerId, u32>,
     by_app: BTreeMap<AppId, u32>,
+    /// The keys of the bookings of each worker. No set is empty.
+    attempts: BTreeMap<WorkerId, BTreeSet<(QueryId, Attempt)>>,
+    changed: BTreeSet<WorkerId>,
 }
 
 impl Ledger {
@@ -34,6 +38,8 @@ impl Ledger {
         debug_assert!(previous.is_none(), "attempt {attempt:?} was booked twice");
         *self.by_worker.entry(worker.clone()).or_default() += cores;
         *self.by_app.entry(app.clone()).or_default() += cores;
+        self.attempts.entry(worker.clone()).or_default().insert((attempt.query.clone(), attempt.attempt));
+        self.changed.insert(worker.clone());
     }
 
     /// Frees what the attempt holds on this worker; nothing when it holds nothing there.
@@ -45,6 +51,13 @@ impl Ledger {
         let booking = self.bookings.remove(&key)?;
         subtract(&mut self.by_worker, &booking.worker, booking.cores);
         subtract(&mut self.by_app, &booking.app, booking.cores);
+        if let Some(attempts) = self.attempts.get_mut(worker) {
+            attempts.remove(&key);
+            if attempts.is_empty() {
+                self.attempts.remove(worker);
+            }
+        }
+        self.changed.insert(worker.clone());
         Some(booking)
     }
 
@@ -65,13 +78,17 @@ impl Ledger {
         self.by_app.get(app).copied().unwrap_or(0)
     }
 
-    /// What the applications that `is_one` picks hold of each worker.
-    pub(crate) fn held_by(&self, is_one: impl Fn(&AppId) -> bool) -> BTreeMap<WorkerId, u32> {
-        let mut held: BTreeMap<WorkerId, u32> = BTreeMap::new();
-        for booking in self.bookings.values().filter(|booking| is_one(&booking.app)) {
-            *held.entry(booking.worker.clone()).or_default() += booking.cores;
+    /// The workers whose bookings have changed since the last call.
+    pub(crate) fn take_changed(&mut self) -> BTreeSet<WorkerId> {
+        mem::take(&mut self.changed)
+    }
+
+    /// Whether people wait for the application has changed, and so has what they hold of its workers.
+    pub(crate) fn reconsider(&mut self, app: &AppId) {
+        if self.by_app.contains_key(app) {
+            let bookings = self.bookings.values().filter(|booking| booking.app == *app);
+            self.changed.extend(bookings.map(|booking| booking.worker.clone()));
         }
-        held
     }
 
     pub(crate) fn get(&self, query: &QueryId, attempt: Attempt) -> Option<&Booking> {
@@ -94,12 +111,13 @@ impl Ledger {
 
     /// The attempts on a worker that hold cores.
     pub(crate) fn on_worker(&self, worker: &WorkerId) -> impl Iterator<Item = (AttemptRef, &Booking)> {
-        self.bookings.iter().filter(move |(_, booking)| booking.worker == *worker).map(named)
+        let attempts = self.attempts.get(worker).into_iter().flatten();
+        attempts.filter_map(move |key| self.bookings.get_key_value(key)).map(named)
     }
 
     #[cfg(test)]
     pub(crate) fn is_empty(&self) -> bool {
-        self.bookings.is_empty() && self.by_worker.is_empty() && self.by_app.is_empty()
+        self.bookings.is_empty() && self.by_worker.is_empty() && self.by_app.is_empty() && self.attempts.is_empty()
     }
 
     /// The sums, counted anew.
@@ -113,6 +131,9 @@ impl Ledger {
         }
         assert_eq!(by_worker, self.by_worker);
         assert_eq!(by_app, self.by_app);
+        for (worker, cores) in &by_worker {
+            assert_eq!(self.on_worker(worker).map(|(_, booking)| booking.cores).sum::<u32>(), *cores);
+        }
     }
 }
 

@@ -1,90 +1,154 @@
 //! Which worker an attempt runs on: the one with most free cores, ties by id. Pure.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use lake_proto::WorkerId;
+use lake_proto::{AppId, WorkerId};
 
 use crate::fleet::Fleet;
 use crate::ledger::Ledger;
 
-/// Free cores during one round of launches.
-#[derive(Debug)]
+/// Free cores during a round of launches. It is kept from round to round and follows the workers that have changed, so that
+/// no event looks at all workers.
+#[derive(Debug, Default)]
 pub(crate) struct Round {
-    slots: BTreeMap<WorkerId, Slot>,
+    for_all: Slots,
+    /// Without the cores that are kept for queries that people wait for. Empty when none are kept.
+    for_batch: Slots,
+    is_at_batch: bool,
+    /// Kept free for a task that was earlier in line and needs more cores than are free now.
+    reserved: BTreeSet<WorkerId>,
 }
 
-#[derive(Debug)]
+/// Workers that take tasks.
+#[derive(Debug, Default)]
+struct Slots {
+    by_worker: BTreeMap<WorkerId, Slot>,
+    /// By their cores, of which a cluster has few different numbers. No set is empty.
+    by_size: BTreeMap<u32, BTreeSet<Rank>>,
+}
+
+#[derive(Debug, Clone, Copy)]
 struct Slot {
     cores: u32,
     free: u32,
-    /// Kept free for a task that was earlier in line and needs more cores than are free now.
-    reserved: bool,
 }
 
+/// The worker with most free cores is the least.
+type Rank = (Reverse<u32>, WorkerId);
+
 impl Round {
-    pub(crate) fn new(fleet: &Fleet, ledger: &Ledger) -> Self {
-        let slots = fleet.placeable().map(|(id, worker)| {
-            let free = worker.cores.saturating_sub(ledger.used_on(id));
-            (id.clone(), Slot { cores: worker.cores, free, reserved: false })
-        });
-        Self { slots: slots.collect() }
+    /// Begins the next round: nothing is reserved, and all cores are open.
+    pub(crate) fn begin(&mut self) {
+        self.is_at_batch = false;
+        self.reserved.clear();
     }
 
-    /// Keeps `kept` cores of each worker free of batch work, which is all that is placed from now on. Queries that people wait
-    /// for hold `held` of them already.
-    pub(crate) fn keep(&mut self, kept: u32, held: &BTreeMap<WorkerId, u32>) {
-        for (id, slot) in &mut self.slots {
-            let open = for_batch(slot.cores, kept);
-            let unused = (slot.cores - open).saturating_sub(held.get(id).copied().unwrap_or(0));
-            slot.cores = open;
-            slot.free = slot.free.saturating_sub(unused);
+    /// Takes over what has changed in the fleet and in the ledger. `kept` cores of each worker are for the applications
+    /// that `is_for_people` picks.
+    pub(crate) fn follow(
+        &mut self,
+        fleet: &mut Fleet,
+        ledger: &mut Ledger,
+        kept: u32,
+        is_for_people: impl Fn(&AppId) -> bool,
+    ) {
+        for id in fleet.take_changed().into_iter().chain(ledger.take_changed()) {
+            let Some(cores) = fleet.placeable_cores(&id) else {
+                self.for_all.remove(&id);
+                self.for_batch.remove(&id);
+                continue;
+            };
+            let free = cores.saturating_sub(ledger.used_on(&id));
+            self.for_all.set(&id, Slot { cores, free });
+            if kept > 0 {
+                let bookings = ledger.on_worker(&id).map(|(_, booking)| booking);
+                let held: u32 =
+                    bookings.filter(|booking| is_for_people(&booking.app)).map(|booking| booking.cores).sum();
+                let open = for_batch(cores, kept);
+                let unused = (cores - open).saturating_sub(held);
+                self.for_batch.set(&id, Slot { cores: open, free: free.saturating_sub(unused) });
+            }
         }
+    }
+
+    /// Keeps the kept cores free of batch work, which is all that is placed from now on. What was placed before must have
+    /// been followed.
+    pub(crate) fn keep(&mut self) {
+        self.is_at_batch = true;
     }
 
     /// Whether nothing more can be placed in this round.
     pub(crate) fn is_over(&self) -> bool {
-        self.slots.values().all(|slot| slot.free == 0 || slot.reserved)
+        self.freest(0, |_| true).is_none_or(|(free, _)| free == 0)
     }
 
     /// Cores of the largest worker; zero when there is none.
     pub(crate) fn largest(&self) -> u32 {
-        self.slots.values().map(|slot| slot.cores).max().unwrap_or(0)
+        self.slots().by_size.last_key_value().map_or(0, |(cores, _)| *cores)
     }
 
     /// Takes `cores` of a worker that is not in `avoid`, or of any when only those are large enough. When none has
     /// that many free, an attempt that needs several reserves a worker, so that smaller ones behind it in line
     /// cannot starve it.
     pub(crate) fn place(&mut self, cores: u32, avoid: &BTreeSet<WorkerId>) -> Option<WorkerId> {
-        let fits = |slot: &Slot| slot.cores >= cores;
-        let others = self.slots.iter().any(|(id, slot)| fits(slot) && !avoid.contains(id));
-        let eligible = self
-            .slots
-            .iter_mut()
-            .filter(|(id, slot)| fits(slot) && !slot.reserved && (!others || !avoid.contains(*id)));
-        // Ascending ids and a strict comparison: of equally free workers the first wins.
-        let mut best: Option<(&WorkerId, &mut Slot)> = None;
-        for (id, slot) in eligible {
-            if best.as_ref().is_none_or(|(_, other)| slot.free > other.free) {
-                best = Some((id, slot));
-            }
+        let others =
+            self.slots().by_size.range(cores..).flat_map(|(_, ranks)| ranks).any(|(_, id)| !avoid.contains(id));
+        let (free, id) = self.freest(cores, |id| !others || !avoid.contains(id))?;
+        let id = id.clone();
+        if free >= cores {
+            self.take(&id, cores);
+            return Some(id);
         }
-        let (id, slot) = best?;
-        if slot.free >= cores {
-            slot.free -= cores;
-            return Some(id.clone());
+        if cores > 1 {
+            self.reserved.insert(id);
         }
-        slot.reserved = cores > 1;
         None
     }
 
     /// As [`Self::place`] for what nobody waits for: never on a worker in `avoid`, and nothing is reserved for it.
     pub(crate) fn place_elsewhere(&mut self, cores: u32, avoid: &BTreeSet<WorkerId>) -> Option<WorkerId> {
-        let fits = |slot: &Slot| slot.free >= cores && !slot.reserved;
-        // Of equally free workers the last one would win, so the ids are taken from behind.
-        let others = self.slots.iter_mut().rev().filter(|(id, slot)| fits(slot) && !avoid.contains(*id));
-        let (id, slot) = others.max_by_key(|(_, slot)| slot.free)?;
-        slot.free -= cores;
-        Some(id.clone())
+        let (_, id) = self.freest(cores, |id| !avoid.contains(id)).filter(|(free, _)| *free >= cores)?;
+        let id = id.clone();
+        self.take(&id, cores);
+        Some(id)
+    }
+
+    /// Of the workers with at least `cores` that are not reserved, the one with most free cores, and how many these are.
+    fn freest(&self, cores: u32, is_eligible: impl Fn(&WorkerId) -> bool) -> Option<(u32, &WorkerId)> {
+        let sizes = self.slots().by_size.range(cores..);
+        let firsts =
+            sizes.filter_map(|(_, ranks)| ranks.iter().find(|(_, id)| !self.reserved.contains(id) && is_eligible(id)));
+        let (free, id) = firsts.min()?;
+        Some((free.0, id))
+    }
+
+    fn take(&mut self, id: &WorkerId, cores: u32) {
+        let slots = if self.is_at_batch { &mut self.for_batch } else { &mut self.for_all };
+        if let Some(slot) = slots.by_worker.get(id).copied() {
+            slots.set(id, Slot { free: slot.free.saturating_sub(cores), ..slot });
+        }
+    }
+
+    const fn slots(&self) -> &Slots {
+        if self.is_at_batch { &self.for_batch } else { &self.for_all }
+    }
+}
+
+impl Slots {
+    fn set(&mut self, id: &WorkerId, slot: Slot) {
+        self.remove(id);
+        self.by_worker.insert(id.clone(), slot);
+        self.by_size.entry(slot.cores).or_default().insert((Reverse(slot.free), id.clone()));
+    }
+
+    fn remove(&mut self, id: &WorkerId) {
+        let Some((id, slot)) = self.by_worker.remove_entry(id) else { return };
+        let Some(ranks) = self.by_size.get_mut(&slot.cores) else { return };
+        ranks.remove(&(Reverse(slot.free), id));
+        if ranks.is_empty() {
+            self.by_size.remove(&slot.cores);
+        }
     }
 }
 
@@ -96,18 +160,50 @@ pub(crate) const fn for_batch(cores: u32, kept: u32) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ids::{Attempt, AttemptRef, StageId, TaskIndex};
     use proptest::prelude::*;
 
     fn worker(number: usize) -> WorkerId {
         format!("worker-{number}").parse().unwrap()
     }
 
-    fn round(cores: &[u32]) -> Round {
+    fn fleet(cores: &[u32]) -> Fleet {
         let mut fleet = Fleet::default();
         for (number, cores) in cores.iter().enumerate() {
             fleet.join(worker(number), *cores, false);
         }
-        Round::new(&fleet, &Ledger::default())
+        fleet
+    }
+
+    fn round(cores: &[u32]) -> Round {
+        let mut round = Round::default();
+        round.follow(&mut fleet(cores), &mut Ledger::default(), 0, |_| false);
+        round
+    }
+
+    fn book(ledger: &mut Ledger, attempt: u64, on: usize, cores: u32) {
+        let (query, stage, task) = ("q".parse().unwrap(), StageId(1), TaskIndex(0));
+        let attempt = AttemptRef { query, stage, task, attempt: Attempt(attempt) };
+        ledger.book(&attempt, &worker(on), &"app".parse().unwrap(), cores);
+    }
+
+    #[test]
+    fn the_next_round_knows_what_was_freed_and_which_workers_are_gone() {
+        let (mut fleet, mut ledger, mut round) = (fleet(&[2, 8, 4, 1]), Ledger::default(), Round::default());
+        let none = BTreeSet::new();
+        book(&mut ledger, 1, 0, 2);
+        book(&mut ledger, 2, 1, 1);
+        round.follow(&mut fleet, &mut ledger, 0, |_| false);
+        assert_eq!(round.place(8, &none), None, "reserves worker 1");
+        round.begin();
+        assert_eq!(round.place(1, &none), Some(worker(1)));
+        fleet.drain(&worker(1));
+        fleet.lose(&worker(2));
+        ledger.release(&"q".parse().unwrap(), Attempt(1), &worker(0));
+        round.follow(&mut fleet, &mut ledger, 0, |_| false);
+        assert_eq!(round.largest(), 2);
+        let placed: Vec<_> = std::iter::from_fn(|| round.place(1, &none)).collect();
+        assert_eq!(placed, [0, 0, 3].map(worker));
     }
 
     #[test]
@@ -156,10 +252,13 @@ mod tests {
 
     #[test]
     fn batch_work_gets_what_is_not_kept_and_not_held() {
-        let mut round = round(&[4, 3, 1]);
+        let (mut fleet, mut ledger, mut round) = (fleet(&[4, 3, 1]), Ledger::default(), Round::default());
         let none = BTreeSet::new();
+        round.follow(&mut fleet, &mut ledger, 2, |_| true);
         assert_eq!(round.place(2, &none), Some(worker(0)));
-        round.keep(2, &BTreeMap::from([(worker(0), 2)]));
+        book(&mut ledger, 1, 0, 2);
+        round.follow(&mut fleet, &mut ledger, 2, |_| true);
+        round.keep();
         assert_eq!(round.largest(), 2);
         let placed: Vec<_> = std::iter::from_fn(|| round.place(1, &none)).collect();
         assert_eq!(placed, [0, 0, 1, 2].map(worker));

@@ -21,6 +21,7 @@ mod slow;
 pub struct Queries<O> {
     pub(crate) fleet: Fleet,
     pub(crate) ledger: Ledger,
+    round: Round,
     applications: BTreeMap<AppId, Application>,
     /// In line: those that people wait for first; by application in the order of their first query, then by query.
     pub(crate) queries: BTreeMap<Turn, Query<O>>,
@@ -60,6 +61,7 @@ impl<O> Queries<O> {
         Self {
             fleet: Fleet::default(),
             ledger: Ledger::default(),
+            round: Round::default(),
             applications: BTreeMap::new(),
             queries: BTreeMap::new(),
             turns: BTreeMap::new(),
@@ -70,7 +72,8 @@ impl<O> Queries<O> {
         }
     }
 
-    /// The same with so many cores of each worker that has more for queries that people wait for.
+    /// The same with so many cores of each worker that has more for queries that people wait for. To be said before the first
+    /// event.
     #[must_use]
     pub fn keeping(mut self, cores: u32) -> Self {
         self.kept_cores = cores;
@@ -98,6 +101,7 @@ impl<O> Queries<O> {
             Event::QueryAttached { definition, left } => self.attach(definition, left, &mut actions),
             Event::QueryCancelled { query } => self.cancel(&query, &mut actions),
             Event::ApplicationPreferred { app } => {
+                self.ledger.reconsider(&app);
                 let turn = self.next_turn;
                 self.next_turn += 1;
                 self.applications.entry(app).or_insert(Application { is_batch: false, turn, cores_cap: None });
@@ -111,12 +115,13 @@ impl<O> Queries<O> {
             Event::TimePassed => {}
             Event::WorkersAwaitedInVain { query } => self.give_up_waiting(&query, &mut actions),
         }
-        let mut round = Round::new(&self.fleet, &self.ledger);
+        let mut round = mem::take(&mut self.round);
         self.launch(&mut round, &mut actions);
         // In the same round, so that they get what waiting tasks leave, and nothing that is reserved for one.
         if let Some((query, attempts)) = stragglers {
             self.speculate(&query, &attempts, &mut round, &mut actions);
         }
+        self.round = round;
         actions
     }
 
@@ -235,6 +240,7 @@ impl<O> Queries<O> {
 
     fn application_ended(&mut self, app: &AppId, actions: &mut Vec<Action<O>>) {
         self.applications.remove(app);
+        self.ledger.reconsider(app);
         let ended: Vec<QueryId> =
             self.queries.values().filter(|query| query.app == *app).map(|query| query.id.clone()).collect();
         for query in ended {
@@ -292,12 +298,15 @@ impl<O> Queries<O> {
     /// Gives free cores to the queries in line.
     fn launch(&mut self, round: &mut Round, actions: &mut Vec<Action<O>>) {
         self.due_at = None;
+        let is_for_people = |app: &AppId| self.applications.get(app).is_some_and(|known| !known.is_batch);
+        round.begin();
+        round.follow(&mut self.fleet, &mut self.ledger, self.kept_cores, is_for_people);
         let mut largest = round.largest();
         let mut keeps = self.kept_cores > 0;
         for (turn, query) in &mut self.queries {
             if turn.is_batch && keeps {
-                let is_for_people = |app: &AppId| self.applications.get(app).is_some_and(|known| !known.is_batch);
-                round.keep(self.kept_cores, &self.ledger.held_by(is_for_people));
+                round.follow(&mut self.fleet, &mut self.ledger, self.kept_cores, is_for_people);
+                round.keep();
                 largest = round.largest();
                 keeps = false;
             }
@@ -307,7 +316,10 @@ impl<O> Queries<O> {
             let Phase::Running(graph) = &mut query.phase else { continue };
             let cap = self.applications.get(&query.app).and_then(|application| application.cores_cap);
             let cap = cap.unwrap_or(u32::MAX);
-            for (id, task) in graph.launchable() {
+            let stages = graph.launchable();
+            let mut last = None;
+            while let Some((id, task)) = graph.next_pending(&stages, last) {
+                last = Some((id, task));
                 if round.is_over() {
                     return;
                 }
@@ -324,7 +336,7 @@ impl<O> Queries<O> {
                 let Some(avoid) = stage.avoid(task) else { continue };
                 let Some(worker) = round.place(cores, avoid) else { continue };
                 let attempt = graph.next_attempt();
-                let lineage = graph.input_lineage(id);
+                let lineage = graph.launch_lineage(id);
                 if let Some(stage) = graph.stages.get_mut(&id) {
                     stage.lineage = lineage;
                     stage.start(task, attempt, worker.clone());

@@ -70,16 +70,28 @@ impl<O> Query<O> {
 }
 
 impl<O> Graph<O> {
-    /// Tasks whose inputs are complete and whose output somebody still needs, in the order of stages and tasks.
-    pub(crate) fn launchable(&self) -> Vec<(StageId, TaskIndex)> {
+    /// Stages whose inputs are complete and whose output is still needed, in their order.
+    pub(crate) fn launchable(&self) -> Vec<StageId> {
         let demanded = self.demanded();
-        let mut tasks = Vec::new();
-        for (id, stage) in &self.stages {
-            if demanded.contains(id) && self.is_ready(stage) {
-                tasks.extend(stage.pending().map(|task| (*id, task)));
-            }
-        }
-        tasks
+        let stages = self.stages.iter().filter(|(id, stage)| demanded.contains(*id) && self.is_ready(stage));
+        stages.map(|(id, _)| *id).collect()
+    }
+
+    /// The first pending task of these stages that comes after `last`, in the order of stages and tasks. A round looks only
+    /// at as many tasks as it has cores for.
+    pub(crate) fn next_pending(
+        &self,
+        stages: &[StageId],
+        last: Option<(StageId, TaskIndex)>,
+    ) -> Option<(StageId, TaskIndex)> {
+        stages.iter().find_map(|id| {
+            let first = match last {
+                Some((stage, _)) if *id < stage => return None,
+                Some((stage, task)) if *id == stage => task.0.checked_add(1)?,
+                Some(_) | None => 0,
+            };
+            Some((*id, self.stages.get(id)?.pending_from(TaskIndex(first))?))
+        })
     }
 
     pub(crate) fn next_attempt(&mut self) -> Attempt {

@@ -69,6 +69,14 @@ impl<O> Queries<O> {
         Some(inputs.collect())
     }
 
+    /// A number that grows whenever an output that `stage` reads is given up. Launches of the stage with the same number read
+    /// the same [`Self::inputs`].
+    pub fn input_revision(&self, query: &QueryId, stage: StageId) -> usize {
+        let Some(Phase::Running(graph)) = self.find(query).map(|query| &query.phase) else { return 0 };
+        let inputs = graph.stages.get(&stage).into_iter().flat_map(|stage| &stage.inputs);
+        inputs.filter_map(|input| graph.stages.get(input)).map(|input| input.discarded).sum()
+    }
+
     /// What the input of `stage` derives from: to be kept with every attempt of it that is launched at this moment, and
     /// given back when the query is attached to another leader. Zero where a further attempt of nothing above it could
     /// give other rows.

@@ -57,7 +57,11 @@ pub(crate) struct Stage<O> {
     pub(crate) lineage: Option<u64>,
     tasks: BTreeMap<TaskIndex, Task<O>>,
     pending: BTreeSet<TaskIndex>,
+    /// Those with transient failures.
+    failed: BTreeSet<TaskIndex>,
     done: usize,
+    /// Outputs that counted once and were given up.
+    pub(crate) discarded: usize,
     /// Attempts that ended without success and were tried again.
     pub(crate) retries: u32,
     /// Times its outputs were found unreadable.
@@ -82,7 +86,9 @@ impl<O> Stage<O> {
             is_repeatable: definition.is_repeatable,
             operators: definition.operators,
             lineage: None,
+            failed: BTreeSet::new(),
             done: 0,
+            discarded: 0,
             retries: 0,
             output_losses: 0,
         }
@@ -109,8 +115,9 @@ impl<O> Stage<O> {
         self.tasks.len()
     }
 
-    pub(crate) fn pending(&self) -> impl Iterator<Item = TaskIndex> {
-        self.pending.iter().copied()
+    /// The first pending task that is not before `first`.
+    pub(crate) fn pending_from(&self, first: TaskIndex) -> Option<TaskIndex> {
+        self.pending.range(first..).next().copied()
     }
 
     /// Whether there is such a task, and it neither runs nor is done.
@@ -206,6 +213,7 @@ impl<O> Stage<O> {
 
     /// Counts a transient failure on `worker`; how many there have been.
     pub(crate) fn count_failure(&mut self, index: TaskIndex, worker: &WorkerId) -> u32 {
+        self.failed.insert(index);
         self.tasks.get_mut(&index).map_or(0, |task| {
             task.avoid.insert(worker.clone());
             task.failures += 1;
@@ -215,13 +223,14 @@ impl<O> Stage<O> {
 
     /// Transient failures of the tasks that have any.
     pub(crate) fn failures(&self) -> impl Iterator<Item = (TaskIndex, u32)> {
-        self.tasks.iter().filter(|(_, task)| task.failures > 0).map(|(index, task)| (*index, task.failures))
+        self.failed.iter().filter_map(move |index| Some((*index, self.tasks.get(index)?.failures)))
     }
 
     /// The task had so many transient failures under an earlier leader.
     pub(crate) fn recall_failures(&mut self, index: TaskIndex, failures: u32) {
-        if let Some(task) = self.tasks.get_mut(&index) {
+        if let Some(task) = self.tasks.get_mut(&index).filter(|_| failures > 0) {
             task.failures = task.failures.max(failures);
+            self.failed.insert(index);
         }
     }
 
@@ -303,6 +312,7 @@ impl<O> Stage<O> {
             task.state = TaskState::Pending;
             self.pending.insert(*index);
         }
+        self.discarded += self.done;
         self.done = 0;
         self.retries += u32::try_from(superseded.len()).unwrap_or(u32::MAX);
         superseded
@@ -327,7 +337,10 @@ impl<O> Stage<O> {
                 self.pending.remove(&index);
             }
             TaskState::Running { .. } => {}
-            TaskState::Done { .. } => self.done -= 1,
+            TaskState::Done { .. } => {
+                self.done -= 1;
+                self.discarded += 1;
+            }
         }
         match &state {
             TaskState::Pending => {

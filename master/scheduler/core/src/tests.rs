@@ -8,6 +8,7 @@ use crate::*;
 
 mod adoption;
 mod attempts;
+mod scale;
 
 type Output = &'static str;
 

@@ -1,6 +1,7 @@
 //! From launches to messages: gathering inputs, encoding on a planning thread, sending. Edge.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use lake_proto::v1::master_message::Message as ToWorker;
 use lake_proto::{ErrorClass, Fault, QueryId, WorkerId, v1};
@@ -8,7 +9,7 @@ use lake_scheduler_core::{Event, Launch, Outcome, Queries, StageId};
 use tokio::time::Instant;
 
 use super::{Owner, account};
-use crate::launch::{LaunchBatch, MapOutput};
+use crate::launch::{Inputs, LaunchBatch, MapOutput};
 use crate::links::Link;
 use crate::status::TaskOutput;
 
@@ -27,15 +28,24 @@ impl Owner {
         let Some(plan) = entry.stages.get(&stage).cloned() else {
             return Err((launches, broken(format!("stage {stage} of query {query} has no plan"))));
         };
-        let mut inputs = BTreeMap::new();
-        for producer in plan.inputs.keys() {
-            match map_outputs(&self.machine, &self.links, query, *producer) {
-                Some(outputs) => inputs.insert(*producer, outputs),
-                None => {
-                    let what = format!("stage {stage} of query {query} starts before stage {producer} is complete");
-                    return Err((launches, broken(what)));
+        let revision = self.machine.input_revision(query, stage);
+        let inputs = match entry.inputs.remove(&stage).filter(|inputs| inputs.revision == revision) {
+            Some(inputs) => inputs,
+            None => {
+                let mut outputs = BTreeMap::new();
+                for producer in plan.inputs.keys() {
+                    let Some(found) = map_outputs(&self.machine, &self.links, query, *producer) else {
+                        let what = format!("stage {stage} of query {query} starts before stage {producer} is complete");
+                        return Err((launches, broken(what)));
+                    };
+                    outputs.insert(*producer, found);
                 }
-            };
+                Arc::new(Inputs::new(revision, outputs))
+            }
+        };
+        let views = self.machine.stages(query).unwrap_or_default();
+        if views.iter().any(|view| view.stage == stage && view.running + view.done < view.tasks) {
+            entry.inputs.insert(stage, Arc::clone(&inputs));
         }
         for launch in &launches {
             entry.encoding.insert(launch.attempt.attempt);

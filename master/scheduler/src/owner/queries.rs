@@ -68,6 +68,8 @@ impl Owner {
 
     /// Feeds the machine and does what it says, until it says nothing more.
     pub(super) fn event(&mut self, event: Event<TaskOutput>) {
+        let is_about_a_worker =
+            matches!(event, Event::WorkerJoined { .. } | Event::WorkerDraining { .. } | Event::WorkerLost { .. });
         let mut events = VecDeque::from([event]);
         let now = self.began.elapsed();
         while let Some(event) = events.pop_front() {
@@ -116,7 +118,10 @@ impl Owner {
                 }
             }
         }
-        self.publish();
+        // It looks at all workers.
+        if is_about_a_worker {
+            self.publish();
+        }
     }
 
     fn ended(&mut self, query: &QueryId, end: QueryEnd<TaskOutput>) {
@@ -135,6 +140,7 @@ impl Owner {
             }
         };
         entry.ended.cancel();
+        entry.inputs.clear();
         entry.unfetched.clone_from(&answer.holders);
         if let Some(driver) = entry.events.take() {
             self.services.deliver(query.clone(), answer, driver);
