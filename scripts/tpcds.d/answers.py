@@ -1,14 +1,15 @@
-"""Answers of lake-submit: many queries are exports of one job, because an export keeps the order of its rows.
+"""Answers of lake-submit: each query is an export, because an export keeps the order of its rows.
 
-A step that fails ends its job. So the job runs again with the queries that have no answer yet."""
+Each has a job of its own. The steps of one job run at once, and their times would include each other's."""
+import dataclasses
 import json
 import pathlib
 import re
 import subprocess
 from typing import Any
 
-# Steps of a job. All of them run at once.
-STEPS = 25
+# Of Lake, and of DuckDB.
+THREADS = 2
 HEAD = """[job]
 name = "tpcds"
 version = 2
@@ -28,29 +29,29 @@ path = "{name}.parquet"
 STEP = re.compile(r"\b(q\d\d)\.sql\b|\bexport\.(q\d\d)\b")
 
 
-def find(program: pathlib.Path, work: pathlib.Path, tables: dict[str, pathlib.Path], texts: dict[str, str]) -> dict[str, str]:
-    """Answers queries into Parquet files in `work`. Gives the messages of those that were refused."""
-    refused: dict[str, str] = {}
-    for name, text in texts.items():
-        (work / f"{name}.sql").write_text(text)
-    head = HEAD + "".join(SOURCE.format(name=name, path=json.dumps(str(path))) for name, path in tables.items())
-    names = list(texts)
-    for first in range(0, len(names), STEPS):
-        waiting = names[first:first + STEPS]
-        while waiting:
-            (work / "job.toml").write_text(head + "".join(EXPORT.format(name=name) for name in waiting))
-            outcome = submit(program, work)
-            answered = {step["table"].removeprefix("export.") for step in outcome["steps"]}
-            failed = failures(outcome)
-            if not (answered | failed.keys()) & set(waiting):
-                raise SystemExit(f"lake-submit answered no query: {outcome['failure']}")
-            refused |= failed
-            waiting = [name for name in waiting if name not in answered and name not in failed]
-    return refused
+@dataclasses.dataclass
+class Answer:
+    # Of its step.
+    seconds: float
+    # The message, when the query was refused.
+    refusal: str | None
+
+
+def find(program: pathlib.Path, work: pathlib.Path, tables: dict[str, pathlib.Path], name: str, text: str) -> Answer:
+    """Answers a query into a Parquet file of its name in `work`."""
+    (work / f"{name}.sql").write_text(text)
+    sources = "".join(SOURCE.format(name=table, path=json.dumps(str(path))) for table, path in tables.items())
+    (work / "job.toml").write_text(HEAD + sources + EXPORT.format(name=name))
+    outcome = submit(program, work)
+    refusal = failures(outcome).get(name)
+    if refusal is None and not outcome["steps"]:
+        raise SystemExit(f"lake-submit did not answer {name}: {outcome['failure']}")
+    return Answer(sum(step["elapsed_ms"] for step in outcome["steps"]) / 1000, refusal)
 
 
 def submit(program: pathlib.Path, work: pathlib.Path) -> Any:
-    command: list[str | pathlib.Path] = [program, "--deploy-mode=local", "--output", "json", "job.toml"]
+    command: list[str | pathlib.Path] = [program, "--deploy-mode=local", f"--total-executor-cores={THREADS}",
+                                         "--output", "json", "job.toml"]
     done = subprocess.run(command, cwd=work, capture_output=True, text=True)
     try:
         return json.loads(done.stdout)

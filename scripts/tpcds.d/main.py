@@ -8,6 +8,7 @@ import json
 import pathlib
 import sys
 import tempfile
+import time
 from collections.abc import Iterator
 
 import answers
@@ -28,6 +29,8 @@ class Result:
     reason: str
     spark: str
     duckdb: str
+    lake_s: float = 0.0
+    duckdb_s: float = 0.0
 
 
 def expected(database: duckdb.DuckDBPyConnection, query: texts.Ordered) -> Iterator[tuple[rows.Row, rows.Row]]:
@@ -38,13 +41,23 @@ def expected(database: duckdb.DuckDBPyConnection, query: texts.Ordered) -> Itera
             yield row[:len(row) - query.added], tuple(row[key] for key in query.keys)
 
 
-def compare(database: duckdb.DuckDBPyConnection, file: pathlib.Path, refusal: str | None, spark: str, text: str) -> Result:
-    if refusal is not None:
-        return Result("refused", 0, refusal, spark, text)
+def compare(database: duckdb.DuckDBPyConnection, file: pathlib.Path, answer: answers.Answer, spark: str, text: str) -> Result:
+    if answer.refusal is not None:
+        return Result("refused", 0, answer.refusal, spark, text)
+    # The query as it is written: the one that is compared has no limit.
+    started = time.monotonic()
+    database.execute(text).fetchall()
+    seconds = time.monotonic() - started
     found = database.execute("SELECT * FROM read_parquet(?)", [str(file)]).fetchall()
     query = texts.ordered(text)
     reason = rows.difference(expected(database, query), query.limit, found)
-    return Result("different" if reason else "equal", len(found), reason, spark, text)
+    return Result("different" if reason else "equal", len(found), reason, spark, text, answer.seconds, seconds)
+
+
+def times(results: list[Result]) -> str:
+    lake, beside = sum(result.lake_s for result in results), sum(result.duckdb_s for result in results)
+    return (f"{len(results)} equal answers on {answers.THREADS} threads: Lake's steps {lake:.2f} s, DuckDB {beside:.2f} s, "
+            f"ratio {lake / beside:.2f}")
 
 
 def main() -> None:
@@ -62,13 +75,14 @@ def main() -> None:
         files = {name: arguments.data / f"{name}.parquet" for name in tables.read(database, arguments.data)}
         asked = {f"q{number:02}": text for number, text in tables.queries(database).items()
                  if not arguments.queries or number in arguments.queries}
-        spark = {name: texts.spark(text) for name, text in asked.items()}
-        refused = answers.find(arguments.program, work, files, spark)
-        print(f"{'query':6} {'rows':>6} outcome")
+        database.execute(f"SET threads = {answers.THREADS}")
+        print(f"{'query':6} {'rows':>6} {'Lake s':>8} {'DuckDB s':>8} outcome")
         for name, text in asked.items():
-            result = compare(database, work / f"{name}.parquet", refused.get(name), spark[name], text)
-            results[name] = result
-            print(f"{name:6} {result.rows:6} {result.outcome:9} {' '.join(result.reason.split())[:300]}".rstrip(), flush=True)
+            spark = texts.spark(text)
+            answer = answers.find(arguments.program, work, files, name, spark)
+            result = results[name] = compare(database, work / f"{name}.parquet", answer, spark, text)
+            print(f"{name:6} {result.rows:6} {result.lake_s:8.3f} {result.duckdb_s:8.3f} {result.outcome:9} "
+                  f"{' '.join(result.reason.split())[:300]}".rstrip(), flush=True)
     if arguments.report:
         document = {name: dataclasses.asdict(result) for name, result in results.items()}
         arguments.report.write_text(json.dumps(document, indent=1))
@@ -76,6 +90,8 @@ def main() -> None:
     empty = sum(result.outcome == "equal" and not result.rows for result in results.values())
     print(f"{len(results)} queries at scale factor {arguments.scale:g}: "
           f"{', '.join(f'{counts[kind]} {kind}' for kind in OUTCOMES)}; {empty} of the equal answers have no rows")
+    if equal := [result for result in results.values() if result.outcome == "equal"]:
+        print(times(equal))
     sys.exit(counts["equal"] != len(results))
 
 
