@@ -8,6 +8,7 @@ mod cluster;
 mod local;
 mod peer;
 mod records;
+mod scale;
 mod swarm;
 mod tpch;
 
@@ -50,6 +51,9 @@ enum Command {
         /// Switches of the engine as in `[job.engine]`, for the cluster only: `NAME=VALUE`.
         #[arg(long = "set", value_parser = switch)]
         switches: Vec<(String, String)>,
+        /// Leaves DataFusion in this process out. Answers are compared with those of the peer.
+        #[arg(long, requires = "peer")]
+        without_datafusion: bool,
         /// A program and its arguments that answers the same queries: `scripts/bench.d/duck.py`. The last option.
         #[arg(long, num_args = 1..)]
         peer: Vec<String>,
@@ -94,6 +98,21 @@ enum Command {
         #[arg(long, default_value_t = 10_000)]
         tasks: u32,
     },
+    /// The scheduler in this process, with workers that answer at once. Prints figures as JSON.
+    Scale {
+        /// Workers of the stage machine.
+        #[arg(long, default_value_t = 1_000)]
+        workers: u32,
+        /// Cores of each.
+        #[arg(long, default_value_t = 4)]
+        cores: u32,
+        /// Tasks of the queries that the stage machine runs alone, without plans.
+        #[arg(long, value_delimiter = ',', default_value = "10000,100000")]
+        tasks: Vec<u32>,
+        /// Map tasks of the shuffles that the whole scheduler runs. Each has as many reduce tasks.
+        #[arg(long, value_delimiter = ',', default_value = "10,100,1000,2000")]
+        maps: Vec<u32>,
+    },
     /// A master of its own with workers that only beat and submissions that only wait; then kill -9 and a restart.
     /// Prints figures as JSON.
     Swarm {
@@ -130,7 +149,7 @@ fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
     let cores = match &arguments.command {
         Command::Tpch { cores, .. } | Command::WriteParquet { cores, .. } | Command::Statements { cores, .. } => *cores,
-        Command::Swarm { .. } | Command::Records { .. } => 2,
+        Command::Swarm { .. } | Command::Records { .. } | Command::Scale { .. } => 2,
     };
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(cores)
@@ -139,14 +158,17 @@ fn main() -> anyhow::Result<()> {
         .build()?;
     runtime.block_on(async move {
         match arguments.command {
-            Command::Tpch { master, tables, sql, runs, cores, only, switches, peer, json } => {
+            Command::Tpch { master, tables, sql, runs, cores, only, switches, without_datafusion, peer, json } => {
                 let switches = switches.into_iter().collect();
-                tpch::run(&tpch::Options { master, tables, sql, runs, cores, only, switches, peer, json }).await
+                let options =
+                    tpch::Options { master, tables, sql, runs, cores, only, switches, without_datafusion, peer, json };
+                tpch::run(&options).await
             }
             Command::WriteParquet { from, to, partition_by, cores } => {
                 local::write_parquet(&from, &to, partition_by.as_deref(), cores).await
             }
             Command::Records { folder, applications, tasks } => records::write(&folder, applications, tasks),
+            Command::Scale { workers, cores, tasks, maps } => Box::pin(scale::run(workers, cores, &tasks, &maps)).await,
             Command::Statements { sql, cores } => local::statements(&sql, cores).await,
             Command::Swarm { folder, job, workers, submissions, submitters, seconds, core } => {
                 let options = swarm::Options { folder, job, workers, submissions, submitters, seconds, core };

@@ -24,6 +24,7 @@ pub(crate) struct Options {
     pub(crate) cores: usize,
     pub(crate) only: Vec<u8>,
     pub(crate) switches: BTreeMap<String, String>,
+    pub(crate) without_datafusion: bool,
     pub(crate) peer: Vec<String>,
     pub(crate) json: PathBuf,
 }
@@ -53,13 +54,17 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<()> {
         let text = text.trim().trim_end_matches(';');
         let mut row = Figures { query, local: Vec::new(), cluster: Vec::new(), peer: Vec::new(), rows: 0 };
         for _ in 0..options.runs.max(1) {
-            let (seconds, expected) = timed(local::query(&session, text)).await?;
-            row.local.push(seconds);
+            let mut expected = None;
+            if !options.without_datafusion {
+                let (seconds, batches) = timed(local::query(&session, text)).await?;
+                row.local.push(seconds);
+                expected = Some(answers::rows(&batches)?);
+            }
             let (seconds, found) =
                 timed(cluster.query(text)).await.with_context(|| format!("q{query} on the cluster"))?;
             row.cluster.push(seconds);
-            let (expected, found) = (answers::rows(&expected)?, answers::rows(&found)?);
-            if !answers::agree(&expected, &found, answers::ONE) {
+            let found = answers::rows(&found)?;
+            if let Some(expected) = expected.filter(|expected| !answers::agree(expected, &found, answers::ONE)) {
                 bail!("q{query}: the cluster's answer differs ({} rows, expected {})", found.len(), expected.len());
             }
             row.rows = found.len();
@@ -75,22 +80,19 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<()> {
                 }
             }
         }
-        let (local, cluster) = (best(&row.local), best(&row.cluster));
+        let local = (!row.local.is_empty()).then(|| best(&row.local));
         let beside = if row.peer.is_empty() { String::new() } else { format!("  peer {:8.3} s", best(&row.peer)) };
-        println!(
-            "q{query:02}  in-process {local:8.3} s  cluster {cluster:8.3} s  ratio {:5.2}{beside}  {} rows",
-            cluster / local,
-            row.rows
-        );
+        println!("q{query:02}  {}{beside}  {} rows", side_by_side(local, best(&row.cluster)), row.rows);
         figures.push(row);
     }
     cluster.detach().await?;
-    let local: f64 = figures.iter().map(|row| best(&row.local)).sum();
+    report(&figures, options)
+}
+
+fn report(figures: &[Figures], options: &Options) -> anyhow::Result<()> {
+    let local = (!options.without_datafusion).then(|| figures.iter().map(|row| best(&row.local)).sum::<f64>());
     let cluster: f64 = figures.iter().map(|row| best(&row.cluster)).sum();
-    println!(
-        "sum  in-process {local:8.3} s  cluster {cluster:8.3} s  ratio {:5.2}  all answers equal",
-        cluster / local
-    );
+    println!("sum  {}  all answers equal", side_by_side(local, cluster));
     let queries: Vec<_> = figures
         .iter()
         .map(|row| {
@@ -98,9 +100,17 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<()> {
             json!({ "query": query, "in_process_s": local, "cluster_s": cluster, "peer_s": peer, "rows": rows })
         })
         .collect();
-    let document = json!({ "in_process_s": local, "cluster_s": cluster, "ratio": cluster / local, "queries": queries });
+    let ratio = local.map(|local| cluster / local);
+    let document = json!({ "in_process_s": local, "cluster_s": cluster, "ratio": ratio, "queries": queries });
     std::fs::write(&options.json, serde_json::to_vec_pretty(&document)?)?;
     Ok(())
+}
+
+fn side_by_side(local: Option<f64>, cluster: f64) -> String {
+    match local {
+        Some(local) => format!("in-process {local:8.3} s  cluster {cluster:8.3} s  ratio {:5.2}", cluster / local),
+        None => format!("cluster {cluster:8.3} s"),
+    }
 }
 
 async fn timed(

@@ -77,7 +77,18 @@ const ALLOWED: [(&str, &[&str]); 22] = [
         ],
     ),
     ("lake", &["lake-client", "lake-gateway", "lake-master", "lake-worker"]),
-    ("lake-bench", &["lake-proto", "lake-job", "lake-engine", "lake-record", "lake-tests"]),
+    (
+        "lake-bench",
+        &[
+            "lake-proto",
+            "lake-job",
+            "lake-engine",
+            "lake-record",
+            "lake-scheduler",
+            "lake-scheduler-core",
+            "lake-tests",
+        ],
+    ),
 ];
 
 /// Pure crates: no runtime, no sockets, no engine.
