@@ -6,6 +6,7 @@
 
 mod attempt;
 mod brake;
+mod build_sides;
 mod clients;
 mod compute;
 mod failure;

@@ -28,7 +28,7 @@ use super::failure::Failed;
 use super::probe::{Counters, ProbeExec, Watch};
 use super::query::Query;
 use super::result::{self, Rows};
-use super::{brake, operators, pruning};
+use super::{brake, build_sides, operators, pruning};
 use crate::flight::ticket::ResultTicket;
 use crate::workdir::WorkDir;
 
@@ -86,8 +86,12 @@ async fn execute(attempt: &Attempt, watch: &Arc<Watch>) -> Result<Output, Failed
     let plan = WindowTopN::new()
         .optimize(plan, context.session_config().options())
         .map_err(|error| undecodable(error.into()))?;
+    let (plan, swapped) =
+        build_sides::put(plan, context.session_config().options()).map_err(|error| undecodable(error.into()))?;
     lake_proto::point::reached("task-before-rows");
-    run_plan(attempt, watch, plan, context).await
+    let mut output = run_plan(attempt, watch, plan, context).await?;
+    swapped.restore(&mut output.metrics.operators);
+    Ok(output)
 }
 
 /// Runs a decoded plan as the launch asks for it.
