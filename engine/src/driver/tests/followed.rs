@@ -437,7 +437,10 @@ async fn what_cannot_be_followed_is_refused_before_anything_is_made_there() {
          CREATE TABLE late (id int PRIMARY KEY DEFERRABLE); \
          CREATE TABLE bare (id int NOT NULL); CREATE UNIQUE INDEX gone ON bare (id); \
          ALTER TABLE bare REPLICA IDENTITY USING INDEX gone; DROP INDEX gone; \
-         CREATE ROLE reader LOGIN PASSWORD 'p@ss/word'; GRANT SELECT ON orders TO reader",
+         CREATE ROLE reader LOGIN PASSWORD 'p@ss/word'; GRANT SELECT ON orders TO reader; \
+         CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE UNLOGGED TABLE quick PARTITION OF parted DEFAULT; \
+         CREATE TABLE guarded (id int PRIMARY KEY); GRANT SELECT ON guarded TO reader; \
+         ALTER TABLE guarded ENABLE ROW LEVEL SECURITY; CREATE POLICY few ON guarded USING (id < 5)",
     );
     let folder = tempfile::tempdir().unwrap();
     for (table, code, words) in [
@@ -445,6 +448,7 @@ async fn what_cannot_be_followed_is_refused_before_anything_is_made_there() {
         ("late", "source-no-key", "not DEFERRABLE"),
         ("bare", "source-no-key", "replica identity"),
         ("cut", "source-no-key", "a partition of it has not"),
+        ("parted", "source-table", "ALTER TABLE quick SET LOGGED"),
         ("seen", "source-table", "no table"),
     ] {
         let silver = SILVER.replace("orders", table);
@@ -458,6 +462,10 @@ async fn what_cannot_be_followed_is_refused_before_anything_is_made_there() {
     let refused = Job { folder: &folder, version: 2, body: &reader }.run(1).await.unwrap_err();
     assert_eq!((refused.class(), refused.code()), (ErrorClass::Denied, "source-denied"), "{refused}");
     assert!(refused.to_string().contains("CREATE PUBLICATION"), "{refused}");
+    let guarded = reader.replace("public.orders", "public.guarded");
+    let refused = Job { folder: &folder, version: 2, body: &guarded }.run(1).await.unwrap_err();
+    assert_eq!((refused.class(), refused.code()), (ErrorClass::Denied, "source-denied"), "{refused}");
+    assert!(refused.to_string().contains("row-level security"), "{refused}");
     let made = "SELECT (SELECT count(*) FROM pg_publication) + (SELECT count(*) FROM pg_replication_slots)";
     assert_eq!(server.value(DATABASE, made), "0");
 

@@ -4,6 +4,7 @@ use lake_job::Relation;
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
+use super::policies::{self, Visible};
 use super::session::Session;
 use super::sql;
 use super::types::{self, Column};
@@ -55,7 +56,11 @@ pub(super) async fn describe(session: &Session, relation: &Relation) -> Result<D
         Relation::Table(name) => {
             let (from, table) = find_table(session, name).await?;
             let required = match &table {
-                Some(table) => required(session, table).await?,
+                Some(table) => {
+                    // A table that only seems empty would empty the one that it overwrites.
+                    policies::require(session, table.oid, name, Visible::Part).await?;
+                    required(session, table).await?
+                }
                 None => Vec::new(),
             };
             (from, table, required)

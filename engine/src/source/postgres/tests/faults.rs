@@ -166,3 +166,21 @@ async fn a_dropped_read_leaves_no_session_behind() {
         tokio::task::yield_now().await;
     }
 }
+
+#[tokio::test]
+async fn a_table_whose_rows_are_all_hidden_is_not_read_as_empty() {
+    let database = Database::new(
+        "CREATE TABLE guarded AS SELECT generate_series(1, 3) AS id; ALTER TABLE guarded ENABLE ROW LEVEL SECURITY; \
+         CREATE ROLE tenant LOGIN PASSWORD 'tenant'; GRANT SELECT ON guarded TO tenant; \
+         CREATE POLICY of_others ON guarded TO pg_monitor USING (true)",
+    );
+    let (source, count) = (table("guarded"), "SELECT count(*) FROM t");
+    assert_eq!(database.integers(&source, count).await, [3]);
+
+    let url = format!("postgres://tenant:tenant@127.0.0.1:{}/{}", database.server.port(), database.name);
+    let database = Database { stores: stores(&url), ..database };
+    let hidden = failure(database.provider(&source).await);
+    check(&hidden, ErrorClass::Denied, "source-denied", &["hides all rows", "BYPASSRLS"]);
+    database.psql("CREATE POLICY few ON guarded FOR SELECT TO tenant USING (id < 3)");
+    assert_eq!(database.integers(&source, count).await, [2]);
+}

@@ -6,13 +6,14 @@
 //! Rooms: `slot` (what the server keeps for a job), `client` (replication connections) with `tunnel` (their encryption), `copy`
 //! (the first rows), `log` (reading what came after) with `kept` (its connections between rounds) and `shared` (one read for
 //! several steps); `pgoutput` (messages of the log), `text` (its values), `rows` (what they make of a table) and `tape` (what
-//! waits for other steps) are pure.
+//! waits for other steps) are pure. `logged` says which tables can be followed.
 //! Never here: what a table of ours remembers, and when.
 
 mod client;
 mod copy;
 mod kept;
 mod log;
+mod logged;
 mod pgoutput;
 mod rows;
 mod shared;
@@ -381,33 +382,9 @@ async fn look(session: &Session, source: &PostgresSource, stores: &Stores) -> Re
     };
     session.begin().await?;
     let relation = super::locked(session, &source.relation, stores.holders()).await?;
-    let no_table = || {
-        let message = format!("'{name}' is no table with rows of its own, and only such tables have changes");
-        EngineError::invalid("source-table", message)
-    };
-    let stored = relation.table.as_ref().ok_or_else(no_table)?;
+    let stored = relation.table.as_ref().ok_or_else(|| logged::no_table(&name))?;
+    logged::check(session, stored, &name).await?;
     let id = stored.oid;
-    let (kind, has_keys, is_alike) = identity(session, id).await?;
-    // Rows of tables that inherit from another one are logged as their own.
-    let is_followed = kind == "p" || (kind == "r" && !stored.has_children);
-    if !is_followed {
-        return Err(no_table());
-    }
-    if !has_keys {
-        let message = format!(
-            "table '{name}' has no primary key that is its replica identity, so that its changes would not say which rows \
-             they are about, and the database would refuse them: give it one that is not DEFERRABLE, or run ALTER TABLE \
-             {name} REPLICA IDENTITY FULL, also for each of its partitions"
-        );
-        return Err(EngineError::invalid("source-no-key", message));
-    }
-    if !is_alike {
-        let message = format!(
-            "table '{name}' has REPLICA IDENTITY FULL and a partition of it has not, so that the log would pass keys off as \
-             whole rows: give each partition the same, or run ALTER TABLE {name} REPLICA IDENTITY DEFAULT"
-        );
-        return Err(EngineError::invalid("source-no-key", message));
-    }
     // Generated columns are not in the log.
     let query = "SELECT attname::text, atttypid FROM pg_attribute \
                  WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = ''";
@@ -424,21 +401,4 @@ async fn look(session: &Session, source: &PostgresSource, stores: &Stores) -> Re
     let columns_ever = log::columns_ever(session, id).await?;
     session.run("COMMIT").await?;
     Ok((Table { name, id, columns, types: type_ids }, relation.from, columns_ever))
-}
-
-/// The kind of a table, whether the log identifies all its rows, and whether its partitions log whole rows where it says so.
-async fn identity(session: &Session, id: u32) -> Result<(String, bool, bool)> {
-    // The server takes no deferrable key, and a table still names its index when that was dropped.
-    let query = format!(
-        "{FAMILY} SELECT max(CASE WHEN c.oid = $1 THEN c.relkind::text END), \
-                         coalesce(bool_and(c.relkind = 'p' OR c.relreplident = 'f' OR EXISTS ( \
-                           SELECT FROM pg_index x WHERE x.indrelid = c.oid AND x.indisvalid AND x.indimmediate \
-                           AND ((c.relreplident = 'd' AND x.indisprimary) \
-                             OR (c.relreplident = 'i' AND x.indisreplident)))), false), \
-                         coalesce(bool_or(c.oid = $1 AND c.relreplident <> 'f') \
-                           OR bool_and(c.relkind = 'p' OR c.relreplident = 'f'), false) \
-         FROM family f JOIN pg_class c ON c.oid = f.oid"
-    );
-    let row = session.client().query_one(&query, &[&id]).await.map_err(|error| session.explain(&error, None))?;
-    Ok((get(&row, 0)?, get(&row, 1)?, get(&row, 2)?))
 }
