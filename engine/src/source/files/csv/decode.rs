@@ -84,8 +84,8 @@ impl CsvDecoder {
                 }
                 for row in failed.drain(..) {
                     let text = cells.get(row, &mut scratch).unwrap_or_default();
-                    // Programs that quote every value write NULL as "", others as blanks.
-                    if text.trim().is_empty() {
+                    // Programs that quote every value write NULL as "" or quote its text; others write blanks.
+                    if text.trim().is_empty() || cells.null_value == Some(text) {
                         continue;
                     }
                     let mut found = shown(text);

@@ -125,6 +125,17 @@ async fn empty_text_is_null_unless_quoted_and_the_null_text_is_null_unless_quote
 }
 
 #[tokio::test]
+async fn the_null_text_in_quotes_is_null_among_numbers_and_dates() {
+    let fixture = Fixture::new();
+    fixture.write("in.csv", "n,day,note\n\"1\",\"2026-01-02\",\"a\"\n\"NA\",\"NA\",\"NA\"\n");
+    let mut source = fixture.source(FileFormat::Csv, "in.csv", ParseMode::FailFast);
+    source.csv = CsvOptions { null_value: Some("NA".to_owned()), ..CsvOptions::default() };
+    source.schema = declared(&[("n", ColumnType::BigInt), ("day", ColumnType::Date), ("note", ColumnType::String)]);
+    let rows = fixture.rows(&source, "SELECT count(n) AS n, count(day) AS days, count(note) AS notes FROM src").await;
+    assert_eq!(rows.unwrap(), ["n|days|notes", "1|1|2"]);
+}
+
+#[tokio::test]
 async fn files_with_other_column_orders_are_matched_by_name() {
     let fixture = Fixture::new();
     fixture.write("d/1.csv", "a,b\n1,x\n").write("d/2.csv", "b,a\ny,2\n").write("d/3.csv", "a\n3\n");
