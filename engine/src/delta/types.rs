@@ -76,6 +76,7 @@ fn table_type(kind: &DataType, path: &str) -> Result<DataType> {
         }
         DataType::Dictionary(_, value) => table_type(value, path)?,
         DataType::Struct(children) => {
+            check_names(children, path)?;
             let children = children.iter().map(|child| table_field(child, &format!("{path}.{}", child.name())));
             DataType::Struct(children.collect::<Result<Fields>>()?)
         }
@@ -98,6 +99,21 @@ fn table_type(kind: &DataType, path: &str) -> Result<DataType> {
             ));
         }
     })
+}
+
+/// JSON may have both `name` and `Name` in its objects.
+fn check_names(fields: &Fields, path: &str) -> Result<()> {
+    let mut seen = HashMap::new();
+    for name in fields.iter().map(|field| field.name()) {
+        if let Some(other) = seen.insert(name.to_lowercase(), name) {
+            let message = format!(
+                "column '{path}' has the fields '{other}' and '{name}', and Delta names are unique without regard to case: \
+                 keep the column as text, with to_json or as a string in the schema of its source"
+            );
+            return Err(EngineError::invalid("delta-column", message));
+        }
+    }
+    Ok(())
 }
 
 fn map_type(entries: &Field, path: &str) -> Result<DataType> {
@@ -145,6 +161,10 @@ mod tests {
     #[test]
     fn names_that_differ_only_in_case_are_refused() {
         let fields = vec![Field::new("a", DataType::Int8, true), Field::new("A", DataType::Int8, true)];
-        assert_eq!(table_schema(&Schema::new(fields)).unwrap_err().code(), "delta-column");
+        assert_eq!(table_schema(&Schema::new(fields.clone())).unwrap_err().code(), "delta-column");
+        let items = DataType::new_list(DataType::Struct(fields.into()), true);
+        let error = table_schema(&Schema::new(vec![Field::new("items", items, true)])).unwrap_err();
+        assert_eq!(error.code(), "delta-column");
+        assert!(error.to_string().contains("'items.element' has the fields 'a' and 'A'"), "{error}");
     }
 }
