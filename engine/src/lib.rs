@@ -79,6 +79,7 @@ pub mod stores;
 pub mod switches;
 mod text_decimal;
 mod titles;
+mod value_lists;
 mod volatile;
 mod whole_batches;
 mod window_calls;

@@ -16,6 +16,7 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, ScalarValue, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{
     Cast, ColumnarValue, Expr, ExprSchemable, LogicalPlan, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
@@ -26,7 +27,9 @@ use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRul
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::{CastExpr, DynamicFilterPhysicalExpr, Literal, TryCastExpr, lit};
 
-/// DataFusion's optimizer, but it leaves such casts where they are.
+use crate::value_lists;
+
+/// DataFusion's optimizer, but it leaves such casts where they are, and the lists of [`value_lists`].
 pub(crate) fn optimizer() -> Optimizer {
     let mut optimizer = Optimizer::new();
     let simplify = SimplifyExpressions::new();
@@ -133,7 +136,12 @@ impl OptimizerRule for Simplify {
             other => merge_schema(&other.inputs()),
         };
         let is_aggregation = matches!(plan, LogicalPlan::Aggregate(_));
-        let hidden = plan.map_expressions(|expression| hide(expression, &schema))?;
+        // The name of an aggregate has its FILTER as it is written, with the calls that hide something.
+        let names = NamePreserver::new(&plan);
+        let hidden = plan.map_expressions(|expression| {
+            let name = names.save(&expression);
+            Ok(hide(expression, &schema)?.update_data(|hidden| name.restore(hidden)))
+        })?;
         let simplified = self.0.rewrite(hidden.data, config)?;
         let shown = if is_aggregation {
             // It may stand below a projection now.
@@ -180,6 +188,14 @@ impl ScalarUDFImpl for Hidden {
 }
 
 fn hide(expression: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    value_lists::hide(expression)?.transform_data(|expression| hide_casts(expression, schema))
+}
+
+fn show(expression: Expr) -> Result<Transformed<Expr>> {
+    show_casts(expression)?.transform_data(value_lists::show)
+}
+
+fn hide_casts(expression: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     expression.transform_up(|node| {
         let (value, to, is_try) = match &node {
             Expr::Cast(Cast { expr, field }) => (expr, field, false),
@@ -196,7 +212,7 @@ fn hide(expression: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     })
 }
 
-fn show(expression: Expr) -> Result<Transformed<Expr>> {
+fn show_casts(expression: Expr) -> Result<Transformed<Expr>> {
     expression.transform_up(|node| {
         let Expr::ScalarFunction(ScalarFunction { func, args }) = &node else { return Ok(Transformed::no(node)) };
         let (Some(hidden), [value]) = (func.inner().downcast_ref::<Hidden>(), args.as_slice()) else {
