@@ -28,7 +28,7 @@ use crate::plain_not_in::PlainNotIn;
 use crate::plain_text::PlainText;
 use crate::short_decimals::ShortDecimals;
 use crate::short_times::ShortTimes;
-use crate::spark::{self, CountedSets, MarkedRows};
+use crate::spark::{self, Correlated, CountedSets, MarkedRows};
 use crate::stores::Stores;
 use crate::switches::Switches;
 use crate::text_decimal::TextDecimals;
@@ -185,6 +185,7 @@ pub(crate) fn builder(
     moment: DateTime<Utc>,
 ) -> SessionStateBuilder {
     let mut analyzer = Analyzer::new();
+    analyzer.rules.insert(0, Arc::new(Correlated));
     // First, so that the rules after it coerce types as they are.
     analyzer.rules.insert(0, Arc::new(PlainText));
     analyzer.add_function_rewrite(Arc::new(Moment(moment)));

@@ -14,7 +14,8 @@
 //! and averages read texts as numbers. `subqueries` plans those that DataFusion does not, and `ordered_rows`
 //! gives `first` and `last` the order of one. `map_keys` lets a map have a key twice, where a session allows that.
 //!
-//! Version 1 has `using_joins`, `counted_sets` and `subqueries` too, because DataFusion gives wrong rows without them.
+//! Version 1 has `using_joins`, `counted_sets`, `subqueries` and `correlated` (subqueries with a condition on the row around
+//! them) too, because DataFusion gives wrong rows without them.
 //!
 //! Never here: job.toml, stores, where a plan runs.
 
@@ -26,6 +27,7 @@ mod calls;
 mod cast_names;
 mod casts;
 mod constants;
+mod correlated;
 mod counted_sets;
 mod expressions;
 pub(crate) mod functions;
@@ -78,6 +80,7 @@ use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{ExprWithAlias, Query, Statement as Sql};
 use lake_job::Language;
 
+pub(crate) use self::correlated::Correlated;
 pub(crate) use self::counted_sets::{CountedSets, nest_all as nest_counted_sets};
 pub(crate) use self::sessions::FUNCTION as SESSION_WINDOW;
 pub(crate) use self::subqueries::MarkedRows;

@@ -71,7 +71,8 @@ fn has_subquery(value: &Expr) -> bool {
 fn is_planned(condition: &Expr) -> bool {
     let plain = if let Expr::Not(inner) = condition { inner.as_ref() } else { condition };
     match plain {
-        Expr::InSubquery(found) if found.subquery.outer_ref_columns.is_empty() => true,
+        // Only a join with a key looks out for NULL, and a constant makes no key.
+        Expr::InSubquery(found) if found.subquery.outer_ref_columns.is_empty() && found.expr.any_column_refs() => true,
         _ => is_false_as_null(condition),
     }
 }

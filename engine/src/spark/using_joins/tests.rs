@@ -1,4 +1,4 @@
-//! Joins with USING, sets that count their rows, and NOT IN, in both versions.
+//! Joins with USING, sets that count their rows, lists and subqueries, in both versions.
 
 use std::sync::Arc;
 
@@ -20,7 +20,10 @@ async fn answer(language: Language, query: &str) -> String {
     let stores = Arc::new(Stores::new(Profiles::default()));
     let session = spark_sql::session_in(language, None, session::local_config(1), runtime, stores, Utc::now()).unwrap();
     let rows = match spark_sql::query(&session, &format!("{TABLES}{query}")).await {
-        Ok(frame) => frame.collect().await.unwrap_or_else(|error| panic!("{query}: {error}")),
+        Ok(frame) => match frame.collect().await {
+            Ok(rows) => rows,
+            Err(error) => return error.to_string(),
+        },
         Err(error) => return error.to_string(),
     };
     let table = pretty_format_batches(&rows).unwrap().to_string();
@@ -117,5 +120,75 @@ async fn not_in_is_null_beside_a_null_also_inside_a_condition() {
     let query = "SELECT id FROM sales WHERE id NOT IN (SELECT nullif(id, 3) FROM buyers) OR item = 'y'";
     for language in [Language::DataFusion, Language::Spark] {
         check(language, &[(query, "id, 2")]).await;
+    }
+}
+
+#[tokio::test]
+async fn a_constant_is_not_known_to_be_absent_beside_a_null() {
+    let answers = [
+        ("SELECT count(*) AS n FROM sales WHERE 7 NOT IN (SELECT nullif(id, 3) FROM buyers)", "n, 0"),
+        ("SELECT count(*) AS n FROM sales WHERE 7 NOT IN (SELECT id FROM buyers)", "n, 2"),
+        ("SELECT count(*) AS n FROM sales WHERE 3 NOT IN (SELECT id FROM buyers)", "n, 0"),
+    ];
+    for language in [Language::DataFusion, Language::Spark] {
+        check(language, &answers).await;
+    }
+}
+
+#[tokio::test]
+async fn two_lists_for_one_value_may_have_columns_and_null() {
+    // `k` is NULL in the row with id 1.
+    let rows = "(SELECT id, nullif(id, 1) AS k FROM sales) t";
+    let queries = [
+        ("k IN (2, 4, 6, 8) AND k IN (id, 9)", "n, 1"),
+        ("k IN (2, 4, 6, 8) AND k NOT IN (id, 9)", "n, 0"),
+        ("k IN (2, 4, 6, 8) AND k NOT IN (4, NULL)", "n, 0"),
+        ("k IN (2, 4, 6, 8) AND k NOT IN (4, 9)", "n, 1"),
+        ("k NOT IN (2, 3) OR k NOT IN (4, 5)", "n, 1"),
+        ("NOT ((k = 2 OR k = 3) AND (k = 4 OR k = 5))", "n, 1"),
+    ]
+    .map(|(condition, count)| (format!("SELECT count(*) AS n FROM {rows} WHERE {condition}"), count));
+    let filtered = format!("SELECT max(id) FILTER (WHERE k IN (2, 3) AND k IN (id, 4 + 5)) AS n FROM {rows}");
+    let mut answers: Vec<(&str, &str)> = queries.iter().map(|(query, count)| (query.as_str(), *count)).collect();
+    answers.push((filtered.as_str(), "n, 2"));
+    for language in [Language::DataFusion, Language::Spark] {
+        check(language, &answers).await;
+    }
+}
+
+#[tokio::test]
+async fn an_aggregate_in_a_subquery_has_its_row_also_without_a_match() {
+    let queries = [
+        ("EXISTS (SELECT count(*) FROM buyers b WHERE b.id = s.id)", "id, 1, 2"),
+        ("EXISTS (SELECT count(*) FROM buyers b WHERE b.id = s.id HAVING count(*) = 0)", "id, 1"),
+        ("NOT EXISTS (SELECT count(*) FROM buyers b WHERE b.id = s.id HAVING count(*) = 0)", "id, 2"),
+        ("EXISTS (SELECT count(*) FROM buyers b WHERE b.id = s.id HAVING count(*) < s.id)", "id, 1, 2"),
+        ("0 IN (SELECT count(*) FROM buyers b WHERE b.id = s.id)", "id, 1"),
+        ("id IN (SELECT max(b.id) FROM buyers b WHERE b.id = s.id)", "id, 2"),
+    ]
+    .map(|(condition, ids)| (format!("SELECT id FROM sales s WHERE {condition} ORDER BY id"), ids));
+    let answers: Vec<(&str, &str)> = queries.iter().map(|(query, ids)| (query.as_str(), *ids)).collect();
+    for language in [Language::DataFusion, Language::Spark] {
+        check(language, &answers).await;
+    }
+}
+
+#[tokio::test]
+async fn a_subquery_is_refused_where_its_condition_would_come_too_late() {
+    let chosen = "FROM buyers b WHERE b.id = s.id";
+    let numbered =
+        |window: &str| format!("SELECT 1 FROM (SELECT b.id, row_number() OVER ({window}) AS n {chosen}) t WHERE n = 1");
+    let asking = |subquery: &str| format!("SELECT id FROM sales s WHERE EXISTS ({subquery})");
+    for language in [Language::DataFusion, Language::Spark] {
+        for (subquery, what) in [
+            (numbered("ORDER BY name DESC"), "a window function"),
+            (format!("SELECT 1 {chosen} LIMIT 1 OFFSET 1"), "OFFSET"),
+            (format!("SELECT 1 FROM buyers a LEFT JOIN (SELECT b.id {chosen}) t ON a.id = t.id"), "an outer join"),
+        ] {
+            let error = answer(language, &asking(&subquery)).await;
+            assert!(error.contains(&format!("{what} over rows that a subquery chooses")), "{subquery}: {error}");
+        }
+        let whole = asking(&numbered("PARTITION BY b.id ORDER BY name DESC"));
+        assert_eq!(answer(language, &whole).await, "id, 2");
     }
 }
