@@ -296,23 +296,26 @@ fn call(function: &UnresolvedFunction, scope: Scope<'_>) -> Result<String, Fault
             let others: String = others.iter().map(|other| format!(", {other}")).collect();
             format!("({value} IN ({first}{others}))")
         }
-        ("when", [_, _, ..]) => {
-            let mut text = "CASE".to_owned();
-            for branch in arguments.chunks(2) {
-                match branch {
-                    [condition, value] => text.push_str(&format!(" WHEN {condition} THEN {value}")),
-                    [value] => text.push_str(&format!(" ELSE {value}")),
-                    _ => {}
-                }
-            }
-            text + " END"
-        }
+        ("when", [_, _, ..]) => case_when(&arguments),
         _ if called.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_') => {
             let distinct = if function.is_distinct { "DISTINCT " } else { "" };
             format!("{called}({distinct}{})", arguments.join(", "))
         }
         _ => return Err(unsupported(&format!("the function '{called}' of a data frame"), INSTEAD)),
     })
+}
+
+/// The arguments of `when` are conditions and values in turn. A last one without a condition is for all other rows.
+pub(super) fn case_when(arguments: &[String]) -> String {
+    let mut text = "CASE".to_owned();
+    for branch in arguments.chunks(2) {
+        match branch {
+            [condition, value] => text.push_str(&format!(" WHEN {condition} THEN {value}")),
+            [value] => text.push_str(&format!(" ELSE {value}")),
+            _ => {}
+        }
+    }
+    text + " END"
 }
 
 /// A value as SQL has it.

@@ -11,7 +11,7 @@ use lake_spark_proto::expression::literal::LiteralType;
 use lake_spark_proto::expression::{ExprType, Literal, UnresolvedAttribute, UnresolvedFunction};
 
 pub(super) use self::texts::of_text;
-use super::expressions::{SUBQUERY, sql, type_of};
+use super::expressions::{SUBQUERY, case_when, sql, type_of};
 use super::names::Scope;
 use super::printed::float;
 use super::statement::parts;
@@ -207,17 +207,7 @@ fn of_call(called: &str, distinct: &str, arguments: &[String]) -> String {
         ("isnull", [value]) => format!("({value} IS NULL)"),
         ("isnotnull", [value]) => format!("({value} IS NOT NULL)"),
         ("in", [value, others @ ..]) => format!("({value} IN ({}))", others.join(", ")),
-        ("when", [_, _, ..]) => {
-            let mut text = "CASE".to_owned();
-            for branch in arguments.chunks(2) {
-                match branch {
-                    [condition, value] => text.push_str(&format!(" WHEN {condition} THEN {value}")),
-                    [value] => text.push_str(&format!(" ELSE {value}")),
-                    _ => {}
-                }
-            }
-            text + " END"
-        }
+        ("when", [_, _, ..]) => case_when(arguments),
         ("trim", [letters, value]) => format!("TRIM(BOTH {letters} FROM {value})"),
         ("ltrim", [letters, value]) => format!("TRIM(LEADING {letters} FROM {value})"),
         ("rtrim", [letters, value]) => format!("TRIM(TRAILING {letters} FROM {value})"),
