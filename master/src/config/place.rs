@@ -55,7 +55,7 @@ fn mistake(config: &Config, bound: SocketAddr, listed: &[IpAddr]) -> Option<Stri
     }
     if listed_port != port && (is_own_host(host) || listed.contains(&bound.ip())) {
         return Some(format!(
-            "{own}, but --peers lists it at {address}, where nobody would find it: give both the same port, or --host \
+            "{own}, but --peers lists it at {address}, where the others would not find it: give both the same port, or --host \
              0.0.0.0 when the listed port is mapped to this one"
         ));
     }

@@ -126,7 +126,7 @@ fn describe(error: &DbError, query: Option<&str>) -> String {
     text.push_str(match error.code().code() {
         "55P03" => {
             "; another session changes the table (ALTER TABLE, TRUNCATE) or waits for this step to end so that it can: the \
-             step gives way, so that nobody is kept from the table"
+             step gives way, so that other clients can use the table"
         }
         // Nothing else can end a transaction that only reads.
         "40001" => {
