@@ -89,7 +89,7 @@ async fn keep_if_same(root: &dyn ObjectStore, version: i64, entry: Option<Mark>)
 async fn write(snapshot: &Snapshot, version: i64) -> Result<()> {
     let mut root = snapshot.location().clone();
     root.set_path(&format!("{}/", root.path()));
-    let (engine, store) = (snapshot.log_store().engine(None), snapshot.stores().rooted(snapshot.location())?);
+    let (engine, store) = (snapshot.engine(), snapshot.stores().rooted(snapshot.location())?);
     let version = u64::try_from(version).map_err(|error| EngineError::internal(error.to_string()))?;
     let written = tokio::task::spawn_blocking(move || {
         let kernel = delta_kernel::Snapshot::builder_for(root).at_version(version).build(engine.as_ref())?;

@@ -33,6 +33,7 @@ use crate::{EngineError, Result};
 mod features;
 mod live;
 mod past;
+mod replaying;
 mod reshaped;
 mod segment;
 
@@ -108,7 +109,7 @@ impl DeltaTable {
             return Ok(None);
         }
         let log = default_logstore(root.clone(), stores.store(&location)?, &location, &StorageConfig::default());
-        let kernel = match LogSnapshot::try_new(log.as_ref(), None).await {
+        let kernel = match replaying::open(&log, None).await {
             Ok(kernel) => kernel,
             Err(DeltaTableError::NotATable(_)) => return Ok(None),
             Err(error) => return Err(open_error(root.as_ref(), error, &location).await),
@@ -391,7 +392,7 @@ impl Snapshot {
         question: impl FnOnce(&KernelSnapshot, &dyn Engine) -> delta_kernel::DeltaResult<T> + Send + 'static,
     ) -> Result<T> {
         let scan = self.inner.kernel.scan_builder().build()?;
-        let (kernel, engine) = (scan.snapshot().clone(), self.inner.log.engine(None));
+        let (kernel, engine) = (scan.snapshot().clone(), self.engine());
         let answer = tokio::task::spawn_blocking(move || question(kernel.as_ref(), engine.as_ref())).await;
         match answer.map_err(|error| EngineError::internal(error.to_string()))? {
             Ok(answer) => Ok(answer),
@@ -421,8 +422,9 @@ impl Snapshot {
         }
     }
 
-    pub(crate) fn log_store(&self) -> &LogStoreRef {
-        &self.inner.log
+    /// With which the kernel reads the log.
+    pub(super) fn engine(&self) -> Arc<dyn Engine> {
+        replaying::engine(&self.inner.log)
     }
 
     async fn read_error(&self, error: DeltaTableError) -> EngineError {

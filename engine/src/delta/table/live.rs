@@ -63,7 +63,7 @@ impl Snapshot {
         let in_files = schema.project(&in_files.collect::<Vec<_>>()).map_err(DeltaTableError::from)?;
         let scan = self.inner.kernel.scan_builder().with_schema(in_files).build()?;
         let rows = |files: ScanMetadata| Ok(files.scan_files.apply_selection_vector()?.try_into_record_batch()?);
-        Ok(scan.scan_metadata(self.inner.log.engine(None)).map(move |files| files.and_then(rows)).boxed())
+        Ok(scan.scan_metadata(self.engine()).map(move |files| files.and_then(rows)).boxed())
     }
 
     /// Counts the live files that are `wanted` on top of `size`, without keeping them.

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use delta_kernel::actions::{LOG_REMOVE_SCHEMA, LOG_TXN_SCHEMA};
 use delta_kernel::engine::arrow_data::EngineDataArrowExt;
-use deltalake_core::kernel::Snapshot as LogSnapshot;
 
 use super::{Inner, Snapshot};
 use crate::delta::metadata::Reshaping;
@@ -29,7 +28,7 @@ impl Snapshot {
         let known = &self.inner;
         let wanted = u64::try_from(version)
             .map_err(|_| EngineError::internal(format!("table '{}' has no version {version}", known.location)))?;
-        match LogSnapshot::try_new(known.log.as_ref(), Some(wanted)).await {
+        match super::replaying::open(&known.log, Some(wanted)).await {
             Ok(kernel) => Self::new(known.stores.clone(), known.location.clone(), known.log.clone(), kernel),
             Err(error) => Err(self.read_error(error).await),
         }
