@@ -59,7 +59,12 @@ impl Session {
         }
         let rows = match rows {
             Some(rows) => rows,
-            None => execute_stream(spilling_joins::put(plan)?, self.task_context(context))?,
+            None => {
+                let plan = spilling_joins::put(plan)?;
+                // Joins and what is above them are other nodes now, with figures of their own.
+                watch.follow(&plan);
+                execute_stream(plan, self.task_context(context))?
+            }
         };
         let rows = match (answers, question) {
             (Some(answers), Some(question)) => answers.watch(question, rows),

@@ -88,6 +88,7 @@ async fn a_join_whose_answer_depends_on_all_keys_or_on_their_order_is_left_alone
         ("SELECT a.k FROM a JOIN b ON a.k = b.k LIMIT 3", false),
         ("SELECT k FROM a WHERE k NOT IN (SELECT k FROM b)", false),
         ("SELECT y.value FROM range(5) x JOIN range(9) y ON x.value = y.value ORDER BY 1", false),
+        ("SELECT x.value FROM range(5) x JOIN range(9) y ON x.value = y.value % 5 ORDER BY y.value", false),
     ] {
         let plan = put(planned(&session, &format!("{SIDES} {query}")).await).unwrap();
         assert_eq!(plan.exists(|node| Ok(node.is::<SpillingJoinExec>())).unwrap(), spills, "{query}");
