@@ -21,6 +21,7 @@ use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::execution_plan::reset_plan_states;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary};
@@ -161,10 +162,13 @@ impl Keys {
         if key.data_type().is_floating() || key.data_type() != looked_up.data_type() {
             return Ok(None);
         }
-        let key: PhysicalExprRef = Arc::new(Column::new(key.name(), self.column));
+        let chosen: (PhysicalExprRef, String) = (Arc::new(Column::new(key.name(), self.column)), key.name().clone());
+        let key: PhysicalExprRef = Arc::new(Column::new(key.name(), 0));
         let looked_up: PhysicalExprRef = Arc::new(Column::new(looked_up.name(), column));
         // The same nodes must not run in two places at once.
-        let mut keys = reset_plan_states(Arc::clone(&self.plan))?;
+        let again = reset_plan_states(Arc::clone(&self.plan))?;
+        // Each task keeps these rows in memory, so the other columns are left out.
+        let mut keys: Arc<dyn ExecutionPlan> = Arc::new(ProjectionExec::try_new([chosen], again)?);
         if keys.output_partitioning().partition_count() > 1 {
             keys = Arc::new(CoalescePartitionsExec::new(keys));
         }

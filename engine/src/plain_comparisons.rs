@@ -44,6 +44,9 @@ impl PhysicalOptimizerRule for PlainComparisons {
         let changed = plan.transform_up(|node| {
             let Some(filter) = node.downcast_ref::<FilterExec>() else { return Ok(Transformed::no(node)) };
             let predicate = nested(filter.predicate(), &filter.input().schema());
+            if &predicate == filter.predicate() {
+                return Ok(Transformed::no(node));
+            }
             let filter = FilterExecBuilder::from(filter).with_predicate(predicate).build()?;
             let filter: Arc<dyn ExecutionPlan> = Arc::new(filter);
             Ok(Transformed::yes(filter))

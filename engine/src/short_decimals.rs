@@ -11,7 +11,7 @@ use arrow::buffer::NullBuffer;
 use arrow::compute::kernels::numeric::{add_wrapping, mul_wrapping, sub_wrapping};
 use arrow::datatypes::{DataType, Decimal128Type, Field, FieldRef};
 use arrow::error::ArrowError;
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchema, ScalarValue, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
@@ -24,6 +24,10 @@ use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use datafusion::physical_expr_common::datum::apply;
 
 use crate::switches::Switches;
+
+/// Deeper expressions keep their operators. A long sum travels as a list, but calls are nested, which plans can be a hundred
+/// times at most.
+const MOST_NESTED: usize = 16;
 
 static FUNCTIONS: LazyLock<[Arc<ScalarUDF>; 3]> = LazyLock::new(|| {
     [Operation::Add, Operation::Subtract, Operation::Multiply].map(|operation| {
@@ -58,6 +62,9 @@ impl OptimizerRule for ShortDecimals {
         let names = NamePreserver::new(&plan);
         let schemas: Vec<Arc<DFSchema>> = plan.inputs().into_iter().map(|input| input.schema().clone()).collect();
         let put = |expression: Expr| -> Result<Transformed<Expr>> {
+            if is_deeper(&expression, MOST_NESTED)? {
+                return Ok(Transformed::no(expression));
+            }
             let name = names.save(&expression);
             let rewritten = expression.transform_up(|expression| rewrite(expression, &schemas))?;
             Ok(rewritten.update_data(|expression| name.restore(expression)))
@@ -68,6 +75,14 @@ impl OptimizerRule for ShortDecimals {
             _ => put(expression),
         })
     }
+}
+
+fn is_deeper(expression: &Expr, levels: usize) -> Result<bool> {
+    let Some(below) = levels.checked_sub(1) else { return Ok(true) };
+    let walked = expression.apply_children(|part| {
+        Ok(if is_deeper(part, below)? { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+    })?;
+    Ok(walked == TreeNodeRecursion::Stop)
 }
 
 fn rewrite(expression: Expr, schemas: &[Arc<DFSchema>]) -> Result<Transformed<Expr>> {
@@ -324,6 +339,20 @@ mod tests {
                     FROM sales GROUP BY part ORDER BY part";
         let found = answer(sums).await;
         assert_eq!(found.lines().count(), 7, "{found}");
+    }
+
+    #[tokio::test]
+    async fn a_long_sum_keeps_its_operators() {
+        let folder = tempfile::tempdir().unwrap();
+        let runtime = session::runtime(64 << 20, folder.path()).unwrap();
+        let session = session::session(session::local_config(1), runtime, Arc::new(Stores::default()));
+        let sql = "CREATE TABLE t AS SELECT CAST(value AS DECIMAL(9, 2)) AS n FROM generate_series(1, 3)";
+        session.sql(sql).await.unwrap().collect().await.unwrap();
+        for (terms, has_calls) in [(3, true), (MOST_NESTED + 2, false)] {
+            let frame = session.sql(&format!("SELECT {} AS total FROM t", vec!["n"; terms].join(" + "))).await.unwrap();
+            let plan = session.state().optimize(frame.logical_plan()).unwrap().display_indent().to_string();
+            assert_eq!(plan.contains("lake_decimal_add"), has_calls, "{plan}");
+        }
     }
 
     #[tokio::test]
