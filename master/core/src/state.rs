@@ -48,11 +48,6 @@ pub struct State {
 }
 
 impl State {
-    /// Index of the last command that was applied.
-    pub const fn applied(&self) -> u64 {
-        self.applied
-    }
-
     /// Every application, by id.
     pub fn applications(&self) -> impl DoubleEndedIterator<Item = &Application> {
         self.applications.values()

@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     fn apply(state: &mut State, command: Command) -> Vec<Event> {
-        let index = state.applied() + 1;
+        let index = state.applied + 1;
         crate::apply(state, Stamped { at_ms: 5, index, command })
     }
 
@@ -160,7 +160,7 @@ mod tests {
         apply(&mut state, Command::FoundAuthority(with("A")));
         assert!(is_ignored(apply(&mut state, replace("C", "B"))));
         assert_eq!(apply(&mut state, replace("B", "A")), [Event::AuthorityReplaced { cluster: "c1".to_owned() }]);
-        let generation = state.applied();
+        let generation = state.applied;
         assert!(is_ignored(apply(&mut state, replace("C", "B"))), "some still have certificates of the first one");
         assert_eq!(state.security().authority(), Some(&with("B")));
         let former = state.security().former().unwrap().clone();
@@ -170,7 +170,7 @@ mod tests {
         let drop = |generation| Command::DropAuthority { generation };
         assert!(is_ignored(apply(&mut state, drop(generation + 9))));
         assert_eq!(apply(&mut state, drop(generation)), [Event::AuthorityDropped { cluster: "c1".to_owned() }]);
-        let dropped = Former { is_trusted: false, generation: state.applied(), ..former };
+        let dropped = Former { is_trusted: false, generation: state.applied, ..former };
         assert_eq!(state.security().former(), Some(&dropped));
         assert!(is_ignored(apply(&mut state, drop(dropped.generation))));
         assert!(!is_ignored(apply(&mut state, replace("C", "B"))));
