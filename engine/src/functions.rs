@@ -3,8 +3,7 @@
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::functions_nested::all_default_nested_functions;
 
-use crate::interactive::{clock_changes, overflow};
-use crate::{curve, models, short_decimals, spark, text_decimal, window_calls, zoned_times};
+use crate::{clock_changes, curve, models, overflow, short_decimals, spark, text_decimal, window_calls, zoned_times};
 
 /// By their names in plans. Every process that decodes plans must know them.
 pub fn functions() -> BallistaFunctionRegistry {

@@ -14,7 +14,6 @@
 //!
 //! The types of `$1` and so on are in `parameters`, `inserts` reads an INSERT, and `dropping` takes tables and schemas away.
 //! `local_times` has expressions count in the time zone of the session, and `rounding` has casts to integers round.
-//! `clock_changes` reads local times that clocks skip or repeat, and `overflow` has arithmetic on integers fail.
 //! `describing` answers SHOW CREATE TABLE and DESCRIBE DETAIL, and `dependents` finds views that lose a table.
 //! Never here: protocols of clients, how an answer is printed.
 
@@ -22,7 +21,6 @@ mod beside;
 mod block;
 mod changes;
 mod changing;
-pub(crate) mod clock_changes;
 mod cluster;
 mod commands;
 mod definitions;
@@ -37,7 +35,6 @@ mod local_times;
 mod mistakes;
 mod names;
 mod older;
-pub(crate) mod overflow;
 mod parameters;
 mod parts;
 mod properties;

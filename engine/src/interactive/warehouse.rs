@@ -19,15 +19,12 @@ use super::queue::Queue;
 use super::remembered::Answers;
 use super::session::Session;
 use super::share::Share;
-use super::{
-    AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, WarehouseOptions, clock_changes, overflow,
-    with_definition,
-};
+use super::{AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, WarehouseOptions, with_definition};
 use crate::catalog::{Found, Grants, Outside, Right, Stored, Tables, User};
 use crate::delta::Snapshot;
 use crate::session::{builder, local_config, runtime, spark_at};
 use crate::stores::{Profiles, RetryLimit, Stores, parse_url};
-use crate::{EngineError, Result};
+use crate::{EngineError, Result, clock_changes, overflow};
 
 /// How long names and columns are taken from memory.
 const FRESH: Duration = Duration::from_secs(1);

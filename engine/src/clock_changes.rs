@@ -25,7 +25,7 @@ use crate::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone};
 const NAME: &str = "local_to_moment";
 
 /// The session with casts that take every local time.
-pub(super) fn resolved(mut builder: SessionStateBuilder) -> SessionStateBuilder {
+pub(crate) fn resolved(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     if let Some(analyzer) = builder.analyzer() {
         analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(Casts)])));
     }

@@ -24,7 +24,7 @@ use crate::spark::Sums;
 use crate::sql_type::sql_type;
 
 /// The session with operators and sums that fail on overflow.
-pub(super) fn checked(mut builder: SessionStateBuilder) -> SessionStateBuilder {
+pub(crate) fn checked(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     if let Some(analyzer) = builder.analyzer() {
         analyzer.add_function_rewrite(Arc::new(SmallNumbers));
         analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(Operators)])));
