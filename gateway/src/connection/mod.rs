@@ -191,7 +191,7 @@ impl Connection {
 fn is_of_delta_lake(text: &str, tokens: &[TokenWithSpan]) -> bool {
     let mut words = Words::of(text, tokens);
     words.take_any(&["optimize", "vacuum", "restore"])
-        || (words.take_any(&["describe", "desc"]) && words.take("history"))
+        || (words.take_any(&["describe", "desc"]) && words.take_any(&["history", "detail"]))
 }
 
 /// The problem with its place, which the message begins with, or which is that of the name that it is about.
@@ -214,6 +214,7 @@ mod tests {
         for (text, expected) in [
             ("/* upkeep */ optimize gold.sales", true),
             ("DESCRIBE HISTORY gold.sales", true),
+            ("DESCRIBE DETAIL gold.sales", true),
             ("VACUUM gold.sales DRY RUN", true),
             ("describe gold.sales", false),
             ("select optimize from gold.sales", false),

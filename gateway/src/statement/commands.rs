@@ -40,8 +40,14 @@ const ISOLATION: [&[&str]; 4] =
     [&["serializable"], &["repeatable", "read"], &["read", "committed"], &["read", "uncommitted"]];
 
 /// What looks like a command for a variable, and lists what the warehouse has.
-const OF_ENGINE: [&[&str]; 4] =
-    [&["show", "tables"], &["show", "schemas"], &["show", "databases"], &["show", "columns"]];
+const OF_ENGINE: [&[&str]; 6] = [
+    &["show", "tables"],
+    &["show", "views"],
+    &["show", "create"],
+    &["show", "schemas"],
+    &["show", "databases"],
+    &["show", "columns"],
+];
 
 /// The command that a statement is, if it is one.
 ///
@@ -273,7 +279,9 @@ mod tests {
     #[test]
     fn queries_are_no_commands_and_half_commands_are_refused_at_their_place() {
         assert_eq!(read("select 1"), Ok(None));
-        assert_eq!(read("SHOW TABLES IN gold"), Ok(None));
+        for text in ["SHOW TABLES IN gold", "SHOW VIEWS", "SHOW CREATE TABLE gold.sales"] {
+            assert_eq!(read(text), Ok(None), "{text}");
+        }
         let problem = read("SET a 1").unwrap_err();
         assert_eq!((problem.state, problem.place), ("42601", Some(7)));
         assert_eq!(read("COMMIT now").unwrap_err().place, Some(8));
