@@ -18,6 +18,10 @@ async fn a_result_that_does_not_fit_is_an_error() {
         let error = client.error(&format!("SELECT {value} AS v FROM gold.limits")).await;
         assert!(error.code() == "sql-runtime" && error.to_string().contains("overflow"), "{value}: {error}");
     }
+    let error = client.error("SELECT sum(big) AS v FROM gold.limits").await;
+    assert!(error.to_string().contains("cast the values to decimal(38,0)"), "{error}");
+    let wide = "SELECT sum(big::decimal(38,0)) AS v FROM gold.limits";
+    assert_eq!(client.run(wide).await, ["9223372036854775808"]);
     let error = client.error("UPDATE gold.limits SET big = big + 1").await;
     assert!(error.to_string().contains("overflow"), "{error}");
 }

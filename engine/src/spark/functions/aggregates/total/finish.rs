@@ -92,7 +92,12 @@ impl Finish {
         };
         if !is_complete && self.on_error == OnError::Fail {
             let kind = sql_type(&self.gives);
-            return exec_err!("arithmetic overflow: a result is too large for {kind}; try_sum and try_avg give NULL");
+            // PostgreSQL's language has this sum of integers too, and no `try_sum`.
+            let hint = match self.gives {
+                DataType::Int64 => "cast the values to decimal(38,0) first",
+                _ => "try_sum and try_avg give NULL",
+            };
+            return exec_err!("arithmetic overflow: a result is too large for {kind}; {hint}");
         }
         Ok(found)
     }
