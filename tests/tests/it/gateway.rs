@@ -618,6 +618,16 @@ fn files_and_delta_tables_in_s3_are_used_by_their_paths_where_that_is_allowed() 
         for error in [of_files, of_table] {
             assert!(error.message().contains("--allow-local"), "{error}");
         }
+
+        // Another program adds a file that is outside the folders.
+        let log = s3.bucket_directory("silver").join("Sales/_delta_log");
+        let next = (0..100).map(|version| log.join(format!("{version:020}.json"))).find(|commit| !commit.exists());
+        let add = r#"{"add":{"path":"s3://landing/a.parquet","partitionValues":{},"size":1,"modificationTime":1,"dataChange":true}}"#;
+        fs::write(next.context("the log has no end")?, add)?;
+        for statement in [format!("select * from {table}"), format!("optimize {table}")] {
+            let error = spark.sql(&statement, &statement).await.err().context("no error")?;
+            assert!(error.message().contains("'s3://landing/a.parquet' cannot be read"), "{statement}: {error}");
+        }
         anyhow::Ok(())
     })?;
     assert!(s3.bucket_directory("silver").join("Sales/_delta_log").is_dir());
