@@ -27,7 +27,7 @@ setting() {
     if [ -n "${!name+set}" ]; then
         echo "${!name}"
     else
-        sed -n "s/^$name=//p" docker/.env | tail -1 | sed -E "s/^'(.*)'\$/\1/; t; s/^\"(.*)\"\$/\1/"
+        sed -n "s/^$name=//p" docker/.env | tail -1 | sed -E -e "s/^'(.*)'\$/\1/" -e t -e 's/^"(.*)"$/\1/'
     fi
 }
 
