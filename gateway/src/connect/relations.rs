@@ -61,7 +61,7 @@ enum Streams {
     Nothing,
     /// Only what is new.
     New,
-    /// All rows: enough for questions about columns.
+    /// All rows.
     All,
 }
 
@@ -86,7 +86,7 @@ impl<'a> Writer<'a> {
         Self { streams: Streams::New, ..self }
     }
 
-    /// For queries whose columns are asked for, and that do not run.
+    /// For queries whose columns are asked for, and for those that make a table anew from all rows.
     pub(super) fn over_all(self) -> Self {
         Self { streams: Streams::All, ..self }
     }
