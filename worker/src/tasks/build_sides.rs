@@ -1,8 +1,11 @@
 //! Joins of two shuffles build their table from the side that is really smaller. Pure.
 //!
 //! The planner has chosen by estimates. A task knows the sizes of the files that it reads, so each task decides for itself.
-//! The rows are the same either way, and no plan relies on their order, because shuffles are read in any order. So the
-//! master need not know: attempts of one task may decide differently, and a new leader takes over any of them.
+//! The rows are the same either way, so the master need not know: attempts of one task may decide differently, and a new
+//! leader takes over any of them.
+//!
+//! Trap: a join keeps the order of its probe side, and a later stage may rely on it. A reader does not say whether its rows
+//! are sorted. It reads files in any order, so they can be sorted only when there is one file.
 
 use std::sync::Arc;
 
@@ -41,7 +44,7 @@ pub(super) fn put(plan: Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Resu
     let changed = plan.transform_down(|node| {
         let Some(join) = node.downcast_ref::<HashJoinExec>() else { return Ok(Transformed::no(node)) };
         joins += 1;
-        let other = if has_larger_build_side(join) { swap(join)? } else { None };
+        let other = if should_swap(join) { swap(join)? } else { None };
         let Some(other) = other else { return Ok(Transformed::no(node)) };
         swapped.0.push(joins - 1);
         Ok(Transformed::yes(other))
@@ -62,13 +65,16 @@ impl Swapped {
     }
 }
 
-fn has_larger_build_side(join: &HashJoinExec) -> bool {
+fn should_swap(join: &HashJoinExec) -> bool {
     let (Some(build), Some(probe)) = (size(join.left()), size(join.right())) else { return false };
-    build.bytes >= LEAST_BYTES && build.bytes / FACTOR >= probe.bytes && build.rows / FACTOR >= probe.rows
+    let is_larger = build.bytes / FACTOR >= probe.bytes && build.rows / FACTOR >= probe.rows;
+    let may_be_sorted = probe.files == 1;
+    build.bytes >= LEAST_BYTES && is_larger && !may_be_sorted
 }
 
 #[derive(Default)]
 struct Size {
+    files: usize,
     rows: u64,
     bytes: u64,
 }
@@ -79,6 +85,7 @@ fn size(side: &Arc<dyn ExecutionPlan>) -> Option<Size> {
     let mut size = Size::default();
     for file in reader.partition.iter().flatten() {
         let written: PartitionStats = file.partition_stats.into();
+        size.files += 1;
         size.rows = size.rows.saturating_add(u64::try_from(written.num_rows).ok()?);
         size.bytes = size.bytes.saturating_add(u64::try_from(written.num_bytes).ok()?);
     }
@@ -124,8 +131,8 @@ mod tests {
         MemorySourceConfig::try_new_exec(&[vec![batch]], schema, None).unwrap()
     }
 
-    /// Reads one file of this size, with the columns of [`table`].
-    fn reader(name: &str, stage: usize, (rows, bytes): (u64, u64)) -> Plan {
+    /// Reads so many files of this size each, with the columns of [`table`].
+    fn reader(name: &str, stage: usize, (files, rows, bytes): (usize, u64, u64)) -> Plan {
         let file = PartitionLocation {
             map_partition_id: 0,
             partition_id: PartitionId::new(&JobId::new("q"), stage, 0),
@@ -142,7 +149,7 @@ mod tests {
             is_sort_shuffle: false,
         };
         let (schema, partitioning) = (table(name, &[None]).schema(), Partitioning::UnknownPartitioning(1));
-        Arc::new(ShuffleReaderExec::try_new(stage, vec![vec![file]], schema, partitioning).unwrap())
+        Arc::new(ShuffleReaderExec::try_new(stage, vec![vec![file; files]], schema, partitioning).unwrap())
     }
 
     fn join(left: Plan, right: Plan, kind: JoinType) -> HashJoinExec {
@@ -181,18 +188,20 @@ mod tests {
     fn sides_change_places_only_for_a_clear_gain_and_their_figures_do_not() {
         const MIB: u64 = 1 << 20;
         let rows = [
-            // Switch, rows and bytes of the planned build side, of the other side, the stage that is built from.
-            (true, (1_000, 4 * MIB), (500, 2 * MIB), 2),
-            (false, (1_000, 4 * MIB), (500, 2 * MIB), 1),
-            (true, (1_000, 4 * MIB), (501, MIB), 1),
-            (true, (1_000, 4 * MIB), (10, 3 * MIB), 1),
-            (true, (1_000, MIB - 1), (1, 1), 1),
+            // The switch; the files of the planned build side and of the other side; the stage that is built from.
+            (true, (1, 1_000, 4 * MIB), (2, 250, MIB), 2),
+            (false, (1, 1_000, 4 * MIB), (2, 250, MIB), 1),
+            (true, (1, 1_000, 4 * MIB), (3, 167, 1), 1),
+            (true, (1, 1_000, 4 * MIB), (3, 10, MIB), 1),
+            (true, (1, 1_000, MIB - 1), (2, 1, 1), 1),
+            // The rows of one file may be sorted.
+            (true, (1, 1_000, 4 * MIB), (1, 250, MIB), 1),
         ];
         for (measured_build_sides, build, probe, expected) in rows {
             let mut options = ConfigOptions::default();
             options.extensions.insert(Switches { measured_build_sides, ..Switches::default() });
             let inner = Arc::new(join(reader("a", 1, build), reader("b", 2, probe), JoinType::Inner));
-            let outer = Arc::new(join(inner, reader("c", 3, (1, 1)), JoinType::Inner));
+            let outer = Arc::new(join(inner, reader("c", 3, (1, 1, 1)), JoinType::Inner));
             let (plan, swapped) = put(outer, &options).unwrap();
             let inner = plan.children()[0];
             let stage = |side: usize| inner.children()[side].downcast_ref::<ShuffleReaderExec>().unwrap().stage_id;
