@@ -6,12 +6,13 @@ use arrow::datatypes::SchemaRef;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionContext;
 
 use crate::session::is_for_cluster;
-use crate::spilling_joins::can_spill;
+use crate::spilling_joins::{can_spill, passes_order};
 use crate::{EngineError, Result};
 
 /// Above this estimate per partition, a hash join that cannot spill sorts and merges instead.
@@ -31,7 +32,8 @@ pub async fn physical_plan(session: &SessionContext, query: &LogicalPlan) -> Res
         state.config_mut().options_mut().optimizer.enable_window_topn = false;
     }
     let plan = state.create_physical_plan(query).await?;
-    if !has_large_build_side(&plan)? {
+    let must_merge = has_large_build_side(&plan)? || (is_for_cluster(state.config()) && joins_sorted_shuffle(&plan)?);
+    if !must_merge {
         return Ok(plan);
     }
     state.config_mut().options_mut().optimizer.prefer_hash_join = false;
@@ -78,6 +80,17 @@ pub fn estimated_scan_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
     bytes.and_then(|bytes| u64::try_from(bytes).ok()).unwrap_or(UNKNOWN)
 }
 
+/// Whether a hash join hands on rows that have stayed sorted through a shuffle. The task that runs it could not see this order,
+/// and would lose it when it spills.
+fn joins_sorted_shuffle(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
+    Ok(plan.exists(|node| match node.downcast_ref::<HashJoinExec>().filter(|join| passes_order(join)) {
+        Some(join) => {
+            join.right().exists(|below| Ok(below.is::<RepartitionExec>() && below.output_ordering().is_some()))
+        }
+        None => Ok(false),
+    })?)
+}
+
 fn has_large_build_side(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
     let mut found = false;
     plan.apply(|node| {
@@ -116,6 +129,18 @@ mod tests {
         let divided = shown(divided_plan(&session, frame.logical_plan()).await.unwrap());
         assert!(shared.contains("mode=CollectLeft"), "{shared}");
         assert!(divided.contains("mode=Partitioned"), "{divided}");
+    }
+
+    #[tokio::test]
+    async fn on_a_cluster_no_hash_join_hands_on_an_order_from_another_stage() {
+        let sql = "SELECT b.value FROM range(2000000) a JOIN range(3000000) b ON a.value = b.value ORDER BY 1";
+        let local = SessionConfig::new().with_target_partitions(4).with_round_robin_repartition(false);
+        for (config, is_hashed) in [(local, true), (crate::session::cluster_config(4), false)] {
+            let session = SessionContext::new_with_config(config);
+            let plan = divided_plan(&session, session.sql(sql).await.unwrap().logical_plan()).await.unwrap();
+            let shown = displayable(plan.as_ref()).indent(false).to_string();
+            assert_eq!(shown.contains("HashJoinExec"), is_hashed, "{shown}");
+        }
     }
 
     #[tokio::test]

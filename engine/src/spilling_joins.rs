@@ -41,11 +41,14 @@ pub fn put(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
 pub(crate) fn can_spill(join: &HashJoinExec) -> bool {
     let is_shared = *join.partition_mode() != PartitionMode::Partitioned
         && join.right().output_partitioning().partition_count() > 1;
-    // The order of the right side counts also when the join does not give out the columns by which it is sorted.
-    let passes_order = join.maintains_input_order().contains(&true) && join.right().output_ordering().is_some();
-    let is_ordered = keeps_order(join) || passes_order || join.properties().output_ordering().is_some();
+    let is_ordered = keeps_order(join) || passes_order(join) || join.properties().output_ordering().is_some();
     // With `NOT IN`, one NULL decides about all rows.
     !is_shared && !is_ordered && !join.null_aware && join.fetch().is_none()
+}
+
+/// Whether the plan may rely on the order of the right side. It may also when the join does not give out the sorted columns.
+pub(crate) fn passes_order(join: &HashJoinExec) -> bool {
+    join.maintains_input_order().contains(&true) && join.right().output_ordering().is_some()
 }
 
 /// Whether the join only filters its right side, whose rows stay in their order. Join filters are such joins.
