@@ -31,7 +31,7 @@ use super::operation::Operation;
 use super::pipelines::{Graph, Stream};
 use super::record::View;
 use super::records::Stored;
-use super::settings::{Settings, TIME_ZONE};
+use super::settings::{MAP_KEYS, Settings, TIME_ZONE};
 use super::statement::{DEFAULT, root_schema};
 use crate::catalog::PUBLIC;
 use crate::held::Held;
@@ -145,16 +145,30 @@ impl Client {
     /// Reads or changes settings, and with them what the engine goes by.
     ///
     /// # Errors
-    /// As [`Settings::answer`]; `invalid-job` (code `time-zone`) when there is no such time zone. Then nothing is changed.
+    /// As [`Settings::answer`]; `invalid-job` for a time zone (code `time-zone`) or a policy for keys of maps (code
+    /// `sql-plan`) that there is not. Then nothing is changed.
     pub(super) fn configure(&self, operation: OpType) -> Result<Vec<KeyValue>, Fault> {
         let mut settings = self.settings();
         let mut changed = settings.clone();
         let answer = changed.answer(operation)?;
-        if let Some(zone) = changed.get(TIME_ZONE).filter(|zone| settings.get(TIME_ZONE) != Some(*zone)) {
-            self.session.set_time_zone(zone)?;
+        if let Err(error) = self.change_engine(&settings, &changed) {
+            // The policy may have been taken before the zone was refused.
+            self.session.set_map_key_policy(settings.get(MAP_KEYS).unwrap_or_default())?;
+            return Err(error.into());
         }
         *settings = changed;
         Ok(answer)
+    }
+
+    /// Gives the engine those of its settings that differ.
+    fn change_engine(&self, old: &Settings, new: &Settings) -> Result<(), EngineError> {
+        if let Some(policy) = new.get(MAP_KEYS).filter(|policy| old.get(MAP_KEYS) != Some(*policy)) {
+            self.session.set_map_key_policy(policy)?;
+        }
+        if let Some(zone) = new.get(TIME_ZONE).filter(|zone| old.get(TIME_ZONE) != Some(*zone)) {
+            self.session.set_time_zone(zone)?;
+        }
+        Ok(())
     }
 
     pub(super) fn time_zone(&self) -> String {

@@ -12,8 +12,11 @@ pub(super) const TIME_ZONE: &str = "spark.sql.session.timeZone";
 /// The setting for what becomes of a table whose rows are overwritten.
 pub(super) const OVERWRITE: &str = "spark.sql.sources.partitionOverwriteMode";
 
+/// The setting for what becomes of a map that gets a key twice.
+pub(super) const MAP_KEYS: &str = "spark.sql.mapKeyDedupPolicy";
+
 /// As Spark has them, but for two: plans are not compressed, and rows up to 16 MiB come with the query.
-const DEFAULTS: [(&str, &str); 31] = [
+const DEFAULTS: [(&str, &str); 32] = [
     ("spark.connect.session.planCompression.defaultAlgorithm", "NONE"),
     ("spark.connect.session.planCompression.threshold", "-1"),
     ("spark.python.sql.dataFrameDebugging.enabled", "true"),
@@ -29,6 +32,7 @@ const DEFAULTS: [(&str, &str); 31] = [
     ("spark.sql.execution.pyspark.binaryAsBytes", "true"),
     ("spark.sql.execution.pythonUDF.arrow.enabled", "false"),
     ("spark.sql.execution.pythonUDTF.arrow.enabled", "false"),
+    (MAP_KEYS, "EXCEPTION"),
     ("spark.sql.pyspark.inferNestedDictAsStruct.enabled", "false"),
     ("spark.sql.pyspark.jvmStacktrace.enabled", "false"),
     ("spark.sql.pyspark.legacy.inferArrayTypeFromFirstElement.enabled", "false"),

@@ -106,6 +106,26 @@ async fn the_next_gateway_goes_on_with_settings_schema_and_views_for_their_user_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_policy_for_keys_of_maps_holds_in_another_zone_and_at_the_next_gateway() {
+    let query = "SELECT CAST(map_values(map(1, 7, 1, 8))[0] AS BIGINT) AS n";
+    let directory = tempfile::tempdir().unwrap();
+    let old = gateway(&directory).await;
+    let first = session(&old, "ann", "1", None).await.unwrap();
+    let fault = sql(&first, "SET spark.sql.mapKeyDedupPolicy = FIRST_WIN").await.unwrap_err();
+    assert!(fault.message.contains("EXCEPTION or LAST_WIN"), "{fault}");
+    assert_eq!(first.settings().get("spark.sql.mapKeyDedupPolicy"), Some("EXCEPTION"));
+    assert!(Box::pin(answers::run(&first, query)).await.is_err());
+    sql(&first, "SET spark.sql.mapKeyDedupPolicy = LAST_WIN").await.unwrap();
+    sql(&first, "SET spark.sql.session.timeZone = Europe/Berlin").await.unwrap();
+    assert_eq!(number(&first, query).await, 8);
+    old.write_down(&first).await;
+
+    let new = gateway(&directory).await;
+    let second = session(&new, "ann", "1", Some(first.id.as_str())).await.unwrap();
+    assert_eq!(number(&second, query).await, 8);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_global_view_that_was_dropped_with_sql_does_not_come_back() {
     let directory = tempfile::tempdir().unwrap();
     let old = gateway(&directory).await;
