@@ -133,7 +133,8 @@ impl AggregateUDFImpl for Total {
     fn coerce_types(&self, types: &[DataType]) -> Result<Vec<DataType>> {
         let [kind] = types else { return plan_err!("number of arguments: expected 1, found {}", types.len()) };
         if self.measure == Measure::Distinct {
-            return Ok(types.to_vec());
+            // DataFusion counts no floating-point numbers. Their texts differ where they do.
+            return Ok(vec![if kind.is_floating() { DataType::Utf8 } else { kind.clone() }]);
         }
         Ok(vec![match cast_type(kind, Kind::Number)? {
             kind if kind.is_decimal() => kind,

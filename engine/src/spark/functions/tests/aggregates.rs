@@ -20,6 +20,7 @@ async fn values_are_collected_and_counted() {
         ("collect_set(x)", "(1), (NULL), (1)", "[1]"),
         ("count_if(x > 1)", "(1), (NULL), (2), (3)", "2"),
         ("approx_count_distinct(x)", "(1), (1), (3)", "2"),
+        ("approx_count_distinct(x)", "(1.5), (NULL), (1.5), (1.25)", "2"),
         ("string_agg(x, ',')", "('a'), (NULL), ('b')", "a,b"),
         ("listagg(x, ',')", "('a'), ('b')", "a,b"),
         ("listagg(DISTINCT x, ',')", "('b'), ('a'), ('b')", "a,b"),
