@@ -31,6 +31,7 @@ pub(super) use self::streams::{has_news, streamed};
 use super::run::transaction;
 use crate::catalog;
 use crate::delta::{Snapshot, Written, table_schema};
+use crate::source::files::with_file_names;
 use crate::source::postgres::wal;
 use crate::source::stream::{Cursor, Reader, Whole};
 use crate::source::{self, Opened, Shown};
@@ -65,6 +66,7 @@ impl Planning<'_> {
         let config = switched(config, &self.pipeline.engine)?;
         let (language, time_zone) = (self.pipeline.language(), self.pipeline.time_zone.as_deref());
         spark_sql::session_in(language, time_zone, config, self.runtime.clone(), self.stores.clone(), self.moment)
+            .map(with_file_names)
     }
 }
 

@@ -23,6 +23,7 @@ use super::{AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, Warehou
 use crate::catalog::{Found, Grants, Outside, Right, Stored, Tables, User};
 use crate::delta::Snapshot;
 use crate::session::{builder, local_config, runtime, spark_at};
+use crate::source::files::with_file_names;
 use crate::stores::{Profiles, RetryLimit, Stores, parse_url};
 use crate::{EngineError, Result, clock_changes, overflow};
 
@@ -257,7 +258,7 @@ impl Warehouse {
             Language::Spark => {
                 // Each step of a data frame is a query over the one below, and keeps the order of its rows.
                 let config = config.set_bool("datafusion.optimizer.enable_round_robin_repartition", false);
-                spark_at(config, runtime, stores, Utc::now(), time_zone)
+                spark_at(config, runtime, stores, Utc::now(), time_zone).map(with_file_names)
             }
         }
     }

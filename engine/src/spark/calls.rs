@@ -24,7 +24,7 @@ const INSTEAD: [(&str, &str); 21] = [
     ("getdate", "now()"),
     ("group_concat", "listagg(column, ',')"),
     ("iif", "if(condition, one, other)"),
-    (FILE_NAME, "the column that a folder such as day=2026-01-01/ gives"),
+    (FILE_NAME, "it in a query over a source of files"),
     ("json_extract", "get_json_object(text, '$.name')"),
     ("json_value", "get_json_object(text, '$.name')"),
     ("monotonically_increasing_id", "row_number() OVER (ORDER BY column)"),
@@ -39,8 +39,8 @@ const INSTEAD: [(&str, &str); 21] = [
     ("uniform", "least + (most - least) * rand()"),
 ];
 
-/// DataFusion has it, for scans of its own: those of jobs fail to answer it.
-const FILE_NAME: &str = "input_file_name";
+/// DataFusion has it, for scans of its own. Ours answer it in sessions that have a rule of this name.
+pub(crate) const FILE_NAME: &str = "input_file_name";
 
 /// What the planner knows without a function of that name.
 const BUILT_IN: [&str; 2] = ["unnest", "unnest_outer"];
@@ -68,7 +68,8 @@ fn problem(state: &SessionState, function: &Function) -> Option<DataFusionError>
     let is_of_one_row =
         state.scalar_functions().contains_key(&name) || state.higher_order_functions().contains_key(&name);
     let is_known = is_of_many_rows || is_of_one_row || BUILT_IN.contains(&name.as_str());
-    if name == FILE_NAME || !is_known {
+    let is_unanswered = name == FILE_NAME && !state.analyzer().rules.iter().any(|rule| rule.name() == FILE_NAME);
+    if is_unanswered || !is_known {
         let instead = INSTEAD.iter().find(|(unknown, _)| *unknown == name);
         let instead = instead.map(|(_, instead)| format!(": write {instead}")).unwrap_or_default();
         return Some(refused(place, format!("there is no function '{name}'{instead}")));

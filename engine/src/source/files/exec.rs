@@ -247,6 +247,9 @@ impl Reader {
         let base = Stores::path(&spec.base)?;
         let value = |folder: &FolderColumn| {
             let key = std::iter::once(piece.file.key.as_str());
+            if folder.is_file_name() {
+                return Ok(folders::file_names(&spec.base, key));
+            }
             folders::values_of(table.field(folder.at), folder, base.as_ref(), key, &self.zone)
         };
         let values: Vec<ArrayRef> = spec.folders.iter().map(value).collect::<Result<_>>()?;

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions, StringViewArray, UInt32Array};
+use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions, StringArray, StringViewArray, UInt32Array};
 use arrow::compute::take;
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use indexmap::IndexMap;
 use lake_proto::ErrorClass;
 use serde::{Deserialize, Serialize};
+use url::Url;
 
-use super::listing::percent_decoded;
+use super::listing::{display_name, percent_decoded};
 use super::text::shown;
 use super::{columns, values};
 use crate::sql_type::sql_type;
@@ -24,8 +25,19 @@ const NULL: &str = "__HIVE_DEFAULT_PARTITION__";
 pub(super) struct FolderColumn {
     /// Its place among the table's columns.
     pub at: usize,
-    /// Its name as folders have it, in lower case.
+    /// Its name as folders have it, in lower case. Empty for the column with the URL of the file itself.
     pub key: String,
+}
+
+impl FolderColumn {
+    pub(super) fn is_file_name(&self) -> bool {
+        self.key.is_empty()
+    }
+}
+
+/// The URLs of files, one row for each.
+pub(super) fn file_names<'a>(base: &Url, keys: impl Iterator<Item = &'a str>) -> ArrayRef {
+    Arc::new(StringArray::from_iter_values(keys.map(|key| display_name(base, key))))
 }
 
 /// The names and values of the folders between `base` and a file, from the outermost; names in lower case. `None` is NULL.

@@ -6,7 +6,7 @@
 //! `encoding` and `unzip` (what the bytes are text of), `lines` (bytes to batches), `values` and `columns` (text to
 //! types), `text` (what a faulty row becomes), `totals` (rows that add up the others), `days` (dates that spreadsheets
 //! saved as numbers), one per format, `exec` and `wire` (the node and its bytes), `source` (files as a job names them),
-//! `temporary` (files of our own that are read like them).
+//! `temporary` (files of our own that are read like them), `file_names` (the file that a row is from).
 //! Never here: databases, Delta tables, writing.
 
 pub(in crate::source) mod avro;
@@ -16,6 +16,7 @@ mod days;
 mod discover;
 mod encoding;
 mod exec;
+mod file_names;
 mod folders;
 mod gaps;
 mod glob;
@@ -44,6 +45,7 @@ mod tests;
 
 pub use csv::renamed_columns;
 pub use exec::FilesScanExec;
+pub(crate) use file_names::with_file_names;
 pub(in crate::source) use infer::sampled;
 pub(crate) use listing::fingerprint;
 pub use listing::urls;

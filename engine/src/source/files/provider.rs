@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use arrow::array::{Array, AsArray, BooleanArray, RecordBatch};
-use arrow::datatypes::{FieldRef, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::stats::Precision;
@@ -16,6 +16,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use lake_job::{FileFormat, FilesSource, ParseMode, RESCUED};
 
 use super::exec::{FilesScanExec, Scan, ScanSpec};
+use super::folders::FolderColumn;
 use super::listing::{self, Listing};
 use super::pieces::{self, Piece};
 use super::temporary::Temporary;
@@ -162,6 +163,19 @@ impl FilesProvider {
         Self { stores: Some(stores), ..self }
     }
 
+    /// The same with a last column of this name, which has the URL of each row's file. `None` for temporary files of ours.
+    pub(super) fn with_file_name(&self, column: &str) -> Option<Self> {
+        if self._temporary.is_some() {
+            return None;
+        }
+        let mut named = self.clone();
+        let mut fields: Vec<FieldRef> = self.table.fields().iter().cloned().collect();
+        named.spec.folders.push(FolderColumn { at: fields.len(), key: String::new() });
+        fields.push(Arc::new(Field::new(column, DataType::Utf8, true)));
+        named.table = Arc::new(Schema::new_with_metadata(fields, self.table.metadata().clone()));
+        Some(named)
+    }
+
     /// Number of files that were listed, and their bytes.
     pub fn extent(&self) -> (u64, u64) {
         let files = &self.listing.files;
@@ -303,7 +317,12 @@ impl FilesProvider {
         for folder in &self.spec.folders {
             let field = self.table.field(folder.at);
             let keys = files.iter().map(|file| file.key.as_str());
-            columns.push((field.name(), folders::values_of(field, folder, base.as_ref(), keys, &zone)?, true));
+            let values = if folder.is_file_name() {
+                folders::file_names(&self.spec.base, keys)
+            } else {
+                folders::values_of(field, folder, base.as_ref(), keys, &zone)?
+            };
+            columns.push((field.name(), values, true));
         }
         let values = RecordBatch::try_from_iter_with_nullable(columns)?;
         let filter = state.create_physical_expr(filter, &DFSchema::try_from(values.schema())?)?;

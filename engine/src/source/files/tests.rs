@@ -16,6 +16,7 @@ use crate::{EngineError, Result, session};
 
 mod bad_input;
 mod binary;
+mod file_names;
 mod folders;
 mod plans;
 mod records;

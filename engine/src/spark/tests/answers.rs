@@ -399,7 +399,7 @@ pub(super) const REFUSED: Rows = &[
     ("getdate()", "write now()"),
     ("group_concat(customer)", "write listagg(column, ',')"),
     ("hll_sketch_estimate(to_binary('00'))", "the bytes are no sketch"),
-    ("input_file_name()", "write the column that a folder such as day=2026-01-01/ gives"),
+    ("input_file_name()", "a source of files"),
     ("rand(order_id)", "the seed of rand is a number"),
     ("SELECT * FROM orders WHERE rand(7) < 0.1", "write QUALIFY rand("),
     ("note:a.b", "write get_json_object(note, '$.a.b')"),
