@@ -88,6 +88,17 @@ fn is_false_as_null(condition: &Expr) -> bool {
     }
 }
 
+/// DataFusion's join that marks rows takes a column without a table twice, as that of a UNION, and fails.
+fn with_table_name(query: Arc<LogicalPlan>) -> Result<Arc<LogicalPlan>> {
+    let (table, _) = query.schema().qualified_field(0);
+    if table.is_some() || !query.all_out_ref_exprs().is_empty() {
+        return Ok(query);
+    }
+    let named = LogicalPlanBuilder::from(query).alias("__listed")?;
+    let key = Expr::Column(Column::from(named.schema().qualified_field(0)));
+    Ok(Arc::new(named.project([key])?.build()?))
+}
+
 /// Rows that get a column for each question about a subquery.
 struct Marking<'a> {
     rows: LogicalPlan,
@@ -125,7 +136,7 @@ impl Marking<'_> {
         if value.nullable(self.rows.schema())? {
             is_open = is_open.or(value.clone().is_null().and(self.has_rows(query.clone())?));
         }
-        Ok(self.mark(in_subquery(value, query))?.or(is_open.and(lit(ScalarValue::Boolean(None)))))
+        Ok(self.mark(in_subquery(value, with_table_name(query)?))?.or(is_open.and(lit(ScalarValue::Boolean(None)))))
     }
 
     fn has_rows(&mut self, query: Arc<LogicalPlan>) -> Result<Expr> {

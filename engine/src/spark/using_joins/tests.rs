@@ -129,6 +129,7 @@ async fn a_constant_is_not_known_to_be_absent_beside_a_null() {
         ("SELECT count(*) AS n FROM sales WHERE 7 NOT IN (SELECT nullif(id, 3) FROM buyers)", "n, 0"),
         ("SELECT count(*) AS n FROM sales WHERE 7 NOT IN (SELECT id FROM buyers)", "n, 2"),
         ("SELECT count(*) AS n FROM sales WHERE 3 NOT IN (SELECT id FROM buyers)", "n, 0"),
+        ("SELECT count(*) AS n FROM sales WHERE 7 NOT IN (SELECT id FROM buyers UNION SELECT id FROM sales)", "n, 2"),
     ];
     for language in [Language::DataFusion, Language::Spark] {
         check(language, &answers).await;
