@@ -16,7 +16,7 @@
 //! - `spark_sql` plans the queries of jobs, those of version 2 by way of `spark`. `planning` makes physical plans.
 //! - `new_rows`, `older_versions`, `scores` and `titles`: how queries name streams, older versions, models and columns.
 //! - [`functions`] are those that plans call, also of `models` and [`python`]. `zone` has time zones.
-//! - Rules for right answers: `lossy_casts`, `short_times`, `window_calls`, `zoned_times`; for statements in
+//! - Rules for right answers: `lossy_casts`, `short_times`, `value_lists`, `window_calls`, `zoned_times`; for statements in
 //!   PostgreSQL's language also `clock_changes` and `overflow`.
 //! - Rules for speed and memory: `cheap_conditions`, `early_keys`, `early_semi_joins`, `plain_comparisons`, `plain_not_in`,
 //!   `plain_text`, `short_decimals`, [`spilling_joins`], `text_decimal`, `whole_batches`.

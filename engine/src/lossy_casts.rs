@@ -139,8 +139,13 @@ impl OptimizerRule for Simplify {
         // The name of an aggregate has its FILTER as it is written, with the calls that hide something.
         let names = NamePreserver::new(&plan);
         let hidden = plan.map_expressions(|expression| {
-            let name = names.save(&expression);
-            Ok(hide(expression, &schema)?.update_data(|hidden| name.restore(hidden)))
+            let hidden = hide(expression, &schema)?;
+            // Writing names takes time, and most expressions hide nothing.
+            if !hidden.transformed {
+                return Ok(hidden);
+            }
+            let name = names.save(&show(hidden.data.clone())?.data);
+            Ok(hidden.update_data(|hidden| name.restore(hidden)))
         })?;
         let simplified = self.0.rewrite(hidden.data, config)?;
         let shown = if is_aggregation {
