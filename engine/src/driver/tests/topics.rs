@@ -246,3 +246,29 @@ async fn a_history_keeps_large_values_that_changes_leave_out() {
     let versions: Vec<String> = rows.iter().map(|row| row.split('|').take(3).collect::<Vec<_>>().join("|")).collect();
     assert_eq!(versions, ["1|Bonn|long", "1|Rom|long", "1|Ulm|long"]);
 }
+
+#[tokio::test]
+async fn a_change_that_was_under_way_during_the_first_snapshot_is_newer_than_its_row() {
+    let (folder, broker) = (tempfile::tempdir().unwrap(), broker(1).await);
+    let keys = "format = \"debezium\"\nschema = { id = \"bigint\", name = \"string\" }\n\
+                [[table]]\nname = \"silver.people\"\nfrom = \"events\"\nmode = \"merge\"\nkeys = [\"id\"]\n";
+    let body = body(&broker, keys);
+    let job = Job { folder: &folder, version: 2, body: &body };
+    let change = |op: &str, lsn: i32, id: i32, name: &str| {
+        format!(r#"{{"before":null,"after":{{"id":{id},"name":"{name}"}},"source":{{"lsn":{lsn}}},"op":"{op}"}}"#)
+    };
+    let people = async || -> Vec<String> {
+        job.rows("silver.people").await.iter().map(|row| row.split('|').take(2).collect::<Vec<_>>().join("|")).collect()
+    };
+    // The snapshot is read by two runs.
+    send(&broker, 0, &[&change("r", 800, 1, "old")]).await;
+    job.run(1).await.unwrap();
+    send(&broker, 0, &[&change("r", 800, 2, "old"), &change("u", 720, 1, "new"), &change("u", 728, 2, "new")]).await;
+    job.run(2).await.unwrap();
+    assert_eq!(people().await, ["1|new", "2|new"]);
+
+    // A later snapshot is newer than the changes before it.
+    send(&broker, 0, &[&change("r", 1_600, 1, "again")]).await;
+    job.run(3).await.unwrap();
+    assert_eq!(people().await, ["1|again", "2|new"]);
+}

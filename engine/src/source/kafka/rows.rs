@@ -98,6 +98,23 @@ impl Rows {
     }
 
     /// # Errors
+    /// As [`Values::snapshot_of`].
+    pub(super) fn snapshot_of(&self, record: &Record) -> Result<Option<i64>> {
+        match self {
+            Self::Plain(_) => Ok(None),
+            Self::Values(values) => values.snapshot_of(record),
+        }
+    }
+
+    /// As [`Values::begin_with`].
+    pub(super) fn begin_with(&mut self, snapshot: Option<i64>) {
+        match self {
+            Self::Plain(_) => {}
+            Self::Values(values) => values.begin_with(snapshot),
+        }
+    }
+
+    /// # Errors
     /// As [`Plain::read`] and [`Values::read`].
     pub(super) fn read(&self, records: &[Record], reading: &Arc<Reading>) -> Result<RecordBatch> {
         match self {

@@ -1,6 +1,6 @@
 //! The plan node that reads ranges of a topic in a task. Edge.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
@@ -118,6 +118,7 @@ impl ExecutionPlan for KafkaScanExec {
             lists: self.input.execute(partition, context)?,
             waiting: VecDeque::new(),
             open: None,
+            first_snapshots: BTreeMap::new(),
             bytes: MetricBuilder::new(&self.metrics).counter(flow::READ_BYTES, partition),
         };
         let batches = stream::try_unfold(reader, |mut reader| async move {
@@ -177,6 +178,8 @@ struct Reader {
     lists: SendableRecordBatchStream,
     waiting: VecDeque<Range>,
     open: Option<(client::Reader, Arc<Reading>)>,
+    /// What [`Self::first_snapshot`] has found, by partition.
+    first_snapshots: BTreeMap<i32, Option<i64>>,
     bytes: Count,
 }
 
@@ -208,11 +211,47 @@ impl Reader {
         let bytes = records.iter().flat_map(|record| [&record.key, &record.value]).flatten().map(bytes::Bytes::len);
         self.bytes.add(bytes.sum());
         self.registry.teach(&mut self.rows, records).await?;
+        let snapshot = Box::pin(self.first_snapshot(records)).await?;
+        self.rows.begin_with(snapshot);
         let mut batch = self.rows.read(records, reading)?;
         if self.spec.are_applied {
             batch = applicable(batch, self.spec.mode, self.spec.are_filled, reading)?;
         }
         Ok(batch.project(&self.spec.projection)?)
+    }
+
+    /// The position of Debezium's snapshot that the partition of these records begins with, if they may have rows of it.
+    async fn first_snapshot(&mut self, records: &[Record]) -> Result<Option<i64>> {
+        // No other record stands before a row of that snapshot.
+        let Some(first) = records.first() else { return Ok(None) };
+        let Some(position) = self.rows.snapshot_of(first)? else { return Ok(None) };
+        if let Some(known) = self.first_snapshots.get(&first.partition) {
+            return Ok(*known);
+        }
+        let found = if first.offset == 0 {
+            Some(position)
+        } else {
+            let oldest = Box::pin(self.oldest(first.partition)).await?;
+            self.registry.teach(&mut self.rows, &oldest).await?;
+            oldest.first().map(|record| self.rows.snapshot_of(record)).transpose()?.flatten()
+        };
+        self.first_snapshots.insert(first.partition, found);
+        Ok(found)
+    }
+
+    /// The record with offset 0, unless it was removed.
+    async fn oldest(&mut self, partition: i32) -> Result<Vec<Record>> {
+        let (stores, spec) = (&self.stores, &self.spec);
+        let client = Box::pin(self.client.get_or_try_init(|| open(stores, &spec.connection))).await?;
+        let mut reader = Box::pin(client.sample(&spec.topic, Range { partition, from: 0, until: 1 })).await?;
+        let mut oldest = Vec::new();
+        loop {
+            match Box::pin(reader.next()).await {
+                Ok(Some(records)) => oldest.extend(records),
+                Err(error) if error.code() != "source-gap" => return Err(error),
+                Ok(None) | Err(_) => return Ok(oldest),
+            }
+        }
     }
 
     async fn start(&mut self, range: Range) -> Result<()> {

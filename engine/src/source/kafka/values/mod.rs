@@ -32,6 +32,9 @@ pub(super) struct Values {
     sampled: BTreeSet<i32>,
     /// Schemas of the registry, by their ids; `None` where it has none.
     schemas: BTreeMap<i32, Option<String>>,
+    /// The position of Debezium's snapshot that the partition begins with which is being read.
+    #[serde(skip)]
+    first_snapshot: Option<i64>,
 }
 
 impl Values {
@@ -58,7 +61,7 @@ impl Values {
                 return Err(EngineError::internal("bytes and text have no columns of their own"));
             }
         };
-        let values = Self { source: source.clone(), columns, sampled, schemas: BTreeMap::new() };
+        let values = Self { source: source.clone(), columns, sampled, schemas: BTreeMap::new(), first_snapshot: None };
         values.check()?;
         Ok(values)
     }
@@ -103,6 +106,23 @@ impl Values {
     /// Notes that the registry has no schema under this id: records that begin with it are malformed.
     pub(super) fn learn_none(&mut self, id: i32) {
         self.schemas.insert(id, None);
+    }
+
+    /// The position in the database's log of the snapshot that this record is a row of, where Debezium has written it.
+    ///
+    /// # Errors
+    /// `internal` when its schema was not learnt.
+    pub(super) fn snapshot_of(&self, record: &Record) -> Result<Option<i64>> {
+        match Valued::of(record) {
+            Some(valued) if self.source.format == KafkaFormat::Debezium => debezium::snapshot_of(self, valued),
+            _ => Ok(None),
+        }
+    }
+
+    /// Takes the position of the snapshot that the partition of the next records begins with. Its rows are older than all
+    /// changes. Those of a later snapshot keep their position, because they are newer than the changes before them.
+    pub(super) fn begin_with(&mut self, snapshot: Option<i64>) {
+        self.first_snapshot = snapshot;
     }
 
     /// The rows of these records, which `reading` counts. A record without a value has none.

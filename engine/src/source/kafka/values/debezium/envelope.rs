@@ -21,6 +21,8 @@ pub(super) struct Change<'a> {
     /// As [`lake_job::change::OP`] has it.
     pub(super) op: Option<&'static str>,
     pub(super) sequence: Option<i64>,
+    /// For a row of a snapshot, the position in the log at which that was taken.
+    pub(super) snapshot: Option<i64>,
     /// In microseconds since 1970.
     pub(super) changed_us: Option<i64>,
     pub(super) values: Members<'a>,
@@ -103,13 +105,15 @@ fn enveloped<'a>(change: Change<'a>, record: &Record, payload: &Members<'a>) -> 
         members(raw.get())
     };
     let source = row("source").unwrap_or_default();
-    let sequence = sequence(number(&source, &["lsn"]), record);
+    let position = number(&source, &["lsn"]);
+    let sequence = sequence(position, record);
     let changed_us = changed_us(&source, &["ts_us"], &["ts_ms"], record);
     let change = Change { sequence: Some(sequence), changed_us: Some(changed_us), ..change };
     let (before, after) = (row("before"), row("after"));
     let op = text(payload, "op").unwrap_or_default();
     match (op, before, after) {
-        ("c" | "r", _, Some(values)) => Ok(vec![Change { op: Some("insert"), values, ..change }]),
+        ("c", _, Some(values)) => Ok(vec![Change { op: Some("insert"), values, ..change }]),
+        ("r", _, Some(values)) => Ok(vec![Change { op: Some("insert"), snapshot: position, values, ..change }]),
         ("u", None, Some(values)) => Ok(vec![Change { op: Some("update"), values, ..change }]),
         ("u", Some(before), Some(mut values)) => {
             for (name, value) in &mut values {
@@ -142,7 +146,16 @@ fn flattened<'a>(change: Change<'a>, record: &Record, values: Members<'a>) -> Re
         (_, Some("c" | "r")) => "insert",
         _ => "update",
     };
-    let sequence = sequence(number(&values, &["__lsn", "__source_lsn"]), record);
+    let position = number(&values, &["__lsn", "__source_lsn"]);
+    let snapshot = position.filter(|_| text(&values, "__op") == Some("r"));
+    let sequence = sequence(position, record);
     let changed_us = changed_us(&values, &["__source_ts_us", "__ts_us"], &["__source_ts_ms", "__ts_ms"], record);
-    Ok(vec![Change { op: Some(op), sequence: Some(sequence), changed_us: Some(changed_us), values, ..change }])
+    Ok(vec![Change {
+        op: Some(op),
+        sequence: Some(sequence),
+        snapshot,
+        changed_us: Some(changed_us),
+        values,
+        ..change
+    }])
 }

@@ -85,20 +85,18 @@ pub(super) fn read(values: &Values, plan: &TextPlan, records: &[Valued<'_>]) -> 
     let mut faults = Vec::new();
     let mut changes: Vec<Change<'_>> = Vec::new();
     for (at, record) in records.iter().enumerate() {
-        let found = match in_avro.get(&at) {
-            Some(Ok((json, schema))) => envelope::changes(at, record.record, json, Some(*schema)),
-            Some(Err(found)) => Err(found.clone()),
-            None => match std::str::from_utf8(record.value) {
-                Ok(json) => envelope::changes(at, record.record, json, None),
-                Err(_) => Err("expected JSON or Avro, found other bytes".to_owned()),
-            },
-        };
-        match found {
+        match changes_of(at, record, &in_avro) {
             Ok(found) => changes.extend(found),
             Err(found) => {
                 faults.push(Fault { row: changes.len(), column: None, found });
                 changes.push(Change::unreadable(at));
             }
+        }
+    }
+    // A transaction that was under way during the snapshot has lower positions than its rows, and is newer.
+    for change in changes.iter_mut().filter(|change| change.snapshot.is_some()) {
+        if change.snapshot == values.first_snapshot {
+            change.sequence = Some(0);
         }
     }
     if !values.is_declared() {
@@ -110,6 +108,32 @@ pub(super) fn read(values: &Values, plan: &TextPlan, records: &[Valued<'_>]) -> 
     let raws: BTreeMap<usize, String> = faults.iter().filter_map(text).collect();
     let raw = |row: usize| raws.get(&row).map(String::as_str).unwrap_or_default();
     plan.assemble(changes.len(), &decoded, &faults, raw, |row| values.place(record(row)))
+}
+
+/// The position of the snapshot that a record is a row of; `None` for any other record.
+///
+/// # Errors
+/// `internal` when its schema was not learnt.
+pub(super) fn snapshot_of(values: &Values, record: Valued<'_>) -> Result<Option<i64>> {
+    let in_avro = from_avro(values, &[record])?;
+    let changes = changes_of(0, &record, &in_avro).unwrap_or_default();
+    Ok(changes.first().and_then(|change| change.snapshot))
+}
+
+/// The changes of the record at this place, or what is wrong with it.
+fn changes_of<'a>(
+    at: usize,
+    record: &Valued<'a>,
+    in_avro: &'a BTreeMap<usize, FromAvro<'a>>,
+) -> Result<Vec<Change<'a>>, String> {
+    match in_avro.get(&at) {
+        Some(Ok((json, schema))) => envelope::changes(at, record.record, json, Some(*schema)),
+        Some(Err(found)) => Err(found.clone()),
+        None => match std::str::from_utf8(record.value) {
+            Ok(json) => envelope::changes(at, record.record, json, None),
+            Err(_) => Err("expected JSON or Avro, found other bytes".to_owned()),
+        },
+    }
 }
 
 /// The record as text: Avro in Base64.
