@@ -227,10 +227,12 @@ impl<'a> Valued<'a> {
 }
 
 fn schema_ids(format: KafkaFormat, records: &[Record]) -> BTreeSet<i32> {
-    if !matches!(format, KafkaFormat::Avro | KafkaFormat::Debezium) {
-        return BTreeSet::new();
+    let values = records.iter().filter_map(|record| record.value.as_deref());
+    match format {
+        KafkaFormat::Avro => values.filter_map(avro::schema_id).collect(),
+        KafkaFormat::Debezium => values.filter_map(debezium::avro_id).collect(),
+        KafkaFormat::Json | KafkaFormat::Binary | KafkaFormat::Text => BTreeSet::new(),
     }
-    records.iter().filter_map(|record| avro::schema_id(record.value.as_deref()?)).collect()
 }
 
 /// What is wrong with a record that has one more column than the step reads.

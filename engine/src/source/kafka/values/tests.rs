@@ -441,3 +441,14 @@ fn a_column_that_is_new_since_the_plan_is_kept_as_text() {
     let batch = read(&values, &records);
     assert_eq!(rows(&batch.project(&[0, 5]).unwrap()), ["1|-".to_owned(), format!("1|{newer}")]);
 }
+
+#[test]
+fn changes_in_json_behind_the_id_of_a_schema_need_no_registry() {
+    let event = r#"{"before":null,"after":{"id":1,"note":"a"},"source":{"lsn":8},"op":"c"}"#;
+    let framed = format!("\0\0\0\0\u{7}{event}");
+    assert_eq!(changes(&[&framed]), ["1|a|insert|8|-"]);
+    let records = records(&[framed]);
+    assert!(schema_ids(KafkaFormat::Debezium, &records).is_empty());
+    let error = Values::new(&source(KafkaFormat::Debezium, ParseMode::FailFast, &[]), &records).unwrap_err();
+    assert!(error.to_string().contains("declare 'schema'"), "{error}");
+}

@@ -129,7 +129,7 @@ fn changes_of<'a>(
     match in_avro.get(&at) {
         Some(Ok((json, schema))) => envelope::changes(at, record.record, json, Some(*schema)),
         Some(Err(found)) => Err(found.clone()),
-        None => match std::str::from_utf8(record.value) {
+        None => match std::str::from_utf8(unframed(record.value)) {
             Ok(json) => envelope::changes(at, record.record, json, None),
             Err(_) => Err("expected JSON or Avro, found other bytes".to_owned()),
         },
@@ -138,9 +138,22 @@ fn changes_of<'a>(
 
 /// The record as text: Avro in Base64.
 fn raw(value: &[u8]) -> String {
-    match std::str::from_utf8(value) {
-        Ok(text) if avro::schema_id(value).is_none() => text.to_owned(),
+    match std::str::from_utf8(unframed(value)) {
+        Ok(text) if avro_id(value).is_none() => text.to_owned(),
         _ => STANDARD.encode(value),
+    }
+}
+
+/// The id of the schema of a value in Avro.
+pub(super) fn avro_id(value: &[u8]) -> Option<i32> {
+    avro::schema_id(unframed(value))
+}
+
+/// A JSON object without the id of a schema that Confluent's `JsonSchemaConverter` puts before it. Other values stay whole.
+fn unframed(value: &[u8]) -> &[u8] {
+    match value {
+        [0, _, _, _, _, json @ ..] if json.starts_with(b"{\"") && json.ends_with(b"}") => json,
+        _ => value,
     }
 }
 
@@ -149,8 +162,7 @@ type FromAvro<'a> = Result<(String, &'a str), String>;
 
 /// The records in Avro, by their places.
 fn from_avro<'a>(values: &'a Values, records: &[Valued<'_>]) -> Result<BTreeMap<usize, FromAvro<'a>>> {
-    let framed =
-        records.iter().enumerate().filter_map(|(at, record)| Some((at, *record, avro::schema_id(record.value)?)));
+    let framed = records.iter().enumerate().filter_map(|(at, record)| Some((at, *record, avro_id(record.value)?)));
     let framed: Vec<(usize, Valued<'_>, i32)> = framed.collect();
     let mut found = BTreeMap::new();
     if framed.is_empty() {
