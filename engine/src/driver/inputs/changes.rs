@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use datafusion::datasource::empty::EmptyTable;
-use lake_job::{Pipeline, PostgresSource, Source, Start};
+use lake_job::{Pipeline, PostgresSource, Source, Start, TableInput};
 
 use super::streams::Opening;
 use super::{Needed, Pinned};
@@ -34,8 +34,11 @@ impl Opening<'_> {
             return Ok(opened(no_rows(columns), "planned".to_owned()));
         }
         let slot = slot_name(self.pipeline, &postgres.connection);
+        // A query may make its keys of other columns.
+        let keyed = self.table.mode.keyed().filter(|_| matches!(self.table.input, TableInput::From(_)));
+        let keys = keyed.map(|keyed| keyed.keys.as_slice()).unwrap_or_default();
         let (schema, log, place, warning, staged) = loop {
-            let found = stream::new_changes(postgres, &source.name, self.stores, &self.reader, &slot, self.logs);
+            let found = stream::new_changes(postgres, &source.name, self.stores, &self.reader, &slot, self.logs, keys);
             let (schema, mut log, place, warning) = match Box::pin(found).await? {
                 NewChanges::Begun(begun) => return Ok(first(begun, &slot, pinned)),
                 NewChanges::Logged { schema, log, place, warning } => (schema, log, place, warning),

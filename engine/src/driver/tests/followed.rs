@@ -435,6 +435,9 @@ async fn what_cannot_be_followed_is_refused_before_anything_is_made_there() {
          CREATE TABLE cut (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF cut DEFAULT; \
          ALTER TABLE cut REPLICA IDENTITY FULL; \
          CREATE TABLE late (id int PRIMARY KEY DEFERRABLE); \
+         CREATE TABLE shifting (id int PRIMARY KEY DEFERRABLE); ALTER TABLE shifting REPLICA IDENTITY FULL; \
+         CREATE TABLE coded (id int PRIMARY KEY, code text NOT NULL UNIQUE); \
+         ALTER TABLE coded REPLICA IDENTITY USING INDEX coded_code_key; \
          CREATE TABLE bare (id int NOT NULL); CREATE UNIQUE INDEX gone ON bare (id); \
          ALTER TABLE bare REPLICA IDENTITY USING INDEX gone; DROP INDEX gone; \
          CREATE ROLE reader LOGIN PASSWORD 'p@ss/word'; GRANT SELECT ON orders TO reader; \
@@ -446,6 +449,8 @@ async fn what_cannot_be_followed_is_refused_before_anything_is_made_there() {
     for (table, code, words) in [
         ("keyless", "source-no-key", "REPLICA IDENTITY FULL"),
         ("late", "source-no-key", "not DEFERRABLE"),
+        ("shifting", "source-no-key", "the keys are DEFERRABLE"),
+        ("coded", "source-no-key", "key 'id' is not in the replica identity"),
         ("bare", "source-no-key", "replica identity"),
         ("cut", "source-no-key", "a partition of it has not"),
         ("parted", "source-table", "ALTER TABLE quick SET LOGGED"),

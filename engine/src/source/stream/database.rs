@@ -83,7 +83,8 @@ pub(crate) async fn columns_of_changes(source: &PostgresSource, name: &str, stor
     Ok(schema)
 }
 
-/// The changes of a table that the reader has not read. `slot` is the name of what the server keeps for the job.
+/// The changes of a table that the reader has not read. `slot` is the name of what the server keeps for the job. `keys` are
+/// the columns by which the changes are applied, where that is known.
 ///
 /// # Errors
 /// `invalid-job`: it is not known what was read (code `no-cursor`), or the database is another one (code `source-replaced`);
@@ -96,9 +97,11 @@ pub(crate) async fn new_changes(
     reader: &Reader<'_>,
     slot: &str,
     kept: Option<&wal::Kept>,
+    keys: &[String],
 ) -> Result<NewChanges> {
     let found = async {
         let following = Box::pin(wal::follow(source, name, stores, slot, kept)).await?;
+        Box::pin(following.check_keys(keys)).await?;
         let place = Place::new(&reader.id, name, &following.system);
         let start = reader.streams.start;
         let known = match start {

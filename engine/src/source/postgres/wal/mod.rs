@@ -7,11 +7,13 @@
 //! (the first rows), `log` (reading what came after) with `kept` (its connections between rounds) and `shared` (one read for
 //! several steps); `pgoutput` (messages of the log), `text` (its values), `rows` (what they make of a table) and `tape` (what
 //! waits for other steps) are pure. `logged` says which tables can be followed.
+//! `keys` checks those of a table of ours.
 //! Never here: what a table of ours remembers, and when.
 
 mod client;
 mod copy;
 mod kept;
+mod keys;
 mod log;
 mod logged;
 mod pgoutput;
