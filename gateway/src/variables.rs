@@ -1,7 +1,7 @@
 //! Variables of a connection: what SET, SHOW and `pg_settings` know. Pure.
 //!
 //! A variable that means something here has rules. Others that clients set as a matter of course, and that could mean nothing
-//! over tables of files, keep any value. Names that are not listed are refused.
+//! over tables of files, keep any value. So do those of applications, whose names have a dot. Other names are refused.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,6 +12,9 @@ use crate::problem::Problem;
 
 /// The version that clients are shown: they choose their statements by it.
 pub(crate) const VERSION: &str = concat!("15.0 (Lake ", env!("CARGO_PKG_VERSION"), ")");
+
+/// So many variables of applications a connection can have.
+const MOST_CUSTOM: usize = 1_000;
 
 /// What a value may be.
 #[derive(Debug, Clone, Copy)]
@@ -119,12 +122,25 @@ pub(crate) struct Variables {
     /// What they begin with, and RESET gives back: from the connection's start.
     defaults: BTreeMap<&'static str, String>,
     values: BTreeMap<&'static str, String>,
+    /// Those of applications, by their names in lower case.
+    custom: BTreeMap<String, Custom>,
+}
+
+/// A variable of an application. It stays known when it is reset.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Custom {
+    default: String,
+    value: Option<String>,
 }
 
 impl Variables {
     /// # Errors
     /// For names that are unknown, and values that are not possible here.
     pub(crate) fn set(&mut self, name: &str, values: &[String]) -> Result<(), Problem> {
+        if is_custom(name) {
+            self.custom(name)?.value = Some(values.join(", "));
+            return Ok(());
+        }
         let variable = find(name)?;
         self.values.insert(variable.name, checked(variable, values)?);
         Ok(())
@@ -132,6 +148,10 @@ impl Variables {
 
     /// Sets what a variable begins with, also one that clients cannot set.
     pub(crate) fn begin_with(&mut self, name: &str, value: &str) -> Result<(), Problem> {
+        if is_custom(name) {
+            value.clone_into(&mut self.custom(name)?.default);
+            return Ok(());
+        }
         let variable = find(name)?;
         let value = match variable.rule {
             Rule::Fixed => value.to_owned(),
@@ -148,8 +168,14 @@ impl Variables {
     /// For names that are unknown.
     pub(crate) fn reset(&mut self, name: Option<&str>) -> Result<(), Problem> {
         match name {
+            Some(name) if is_custom(name) => self.custom(name)?.value = None,
             Some(name) => drop(self.values.remove(find(name)?.name)),
-            None => self.values.clear(),
+            None => {
+                self.values.clear();
+                for custom in self.custom.values_mut() {
+                    custom.value = None;
+                }
+            }
         }
         Ok(())
     }
@@ -158,7 +184,10 @@ impl Variables {
     ///
     /// # Errors
     /// For names that are unknown.
-    pub(crate) fn show(&self, name: &str) -> Result<(&'static str, String), Problem> {
+    pub(crate) fn show<'a>(&self, name: &'a str) -> Result<(&'a str, String), Problem> {
+        if let Some(custom) = self.custom.get(&name.to_lowercase()) {
+            return Ok((name, custom.value.as_ref().unwrap_or(&custom.default).clone()));
+        }
         find(name).map(|variable| (variable.name, self.value(variable).to_owned()))
     }
 
@@ -202,10 +231,25 @@ impl Variables {
         self.show(name).is_ok_and(|(_, value)| value == "on")
     }
 
+    fn custom(&mut self, name: &str) -> Result<&mut Custom, Problem> {
+        let name = name.to_lowercase();
+        if self.custom.len() >= MOST_CUSTOM && !self.custom.contains_key(&name) {
+            return Err(Problem::new("54000", format!("a connection has at most {MOST_CUSTOM} custom parameters")));
+        }
+        Ok(self.custom.entry(name).or_default())
+    }
+
     fn value(&self, variable: &Variable) -> &str {
         let value = self.values.get(variable.name).or_else(|| self.defaults.get(variable.name));
         value.map_or(variable.default, String::as_str)
     }
+}
+
+/// Whether a name is one that an application has chosen. A setting of an engine is none: it would seem to have an effect.
+pub(crate) fn is_custom(name: &str) -> bool {
+    let is_engine =
+        |prefix: &str| ["datafusion", "lake", "spark"].iter().any(|engine| prefix.eq_ignore_ascii_case(engine));
+    name.split_once('.').is_some_and(|(prefix, rest)| !prefix.is_empty() && !rest.is_empty() && !is_engine(prefix))
 }
 
 fn find(name: &str) -> Result<&'static Variable, Problem> {
@@ -404,6 +448,7 @@ mod tests {
     fn unknown_names_and_impossible_values_are_refused() {
         for (name, value, state) in [
             ("nosuch", "1", "42704"),
+            ("spark.sql.shuffle.partitions", "1", "42704"),
             ("statement_timeout", "abc", "22023"),
             ("statement_timeout", "300d", "22023"),
             ("client_encoding", "LATIN1", "22023"),
@@ -416,6 +461,19 @@ mod tests {
         ] {
             assert_eq!(set(name, value).unwrap_err().state, state, "{name} = {value}");
         }
+    }
+
+    #[test]
+    fn a_variable_of_an_application_is_known_once_it_is_set() {
+        let mut variables = Variables::default();
+        assert_eq!(variables.show("app.tenant").unwrap_err().state, "42704");
+        variables.begin_with("app.region", "eu").unwrap();
+        variables.set("App.Tenant", &["7".to_owned()]).unwrap();
+        variables.set("app.region", &["us".to_owned()]).unwrap();
+        let both = |variables: &Variables| ["app.tenant", "app.region"].map(|name| variables.show(name).unwrap().1);
+        assert_eq!(both(&variables), ["7", "us"]);
+        variables.reset(None).unwrap();
+        assert_eq!(both(&variables), ["", "eu"]);
     }
 
     #[test]

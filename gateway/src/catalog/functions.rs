@@ -21,7 +21,7 @@ use super::listing::PUBLIC;
 use super::pg_catalog::roles;
 use crate::types::cells::Cells;
 use crate::types::json;
-use crate::variables::VERSION;
+use crate::variables::{VERSION, is_custom};
 
 /// Everything is visible, whatever its schema: the search path is for names in statements.
 const TRUE: [&str; 16] = [
@@ -187,7 +187,8 @@ fn of_connection(facts: &Arc<Facts>) -> Vec<ScalarUDF> {
         Ok(Arc::new(values))
     }));
     let of = facts.clone();
-    // Drivers call it for what is so already. A query changes nothing, and may run more than once.
+    // Drivers call it for what is so already. A query changes nothing, and may run more than once: the connection
+    // has set the variables of applications before.
     functions.push(function("set_config", DataType::Utf8, move |arguments, rows| {
         let variables = of.variables();
         let (names, wanted) = (text(arguments, 0, rows)?, text(arguments, 1, rows)?);
@@ -199,6 +200,10 @@ fn of_connection(facts: &Arc<Facts>) -> Vec<ScalarUDF> {
             };
             match variables.show(name) {
                 Ok((_, value)) if value.eq_ignore_ascii_case(wanted) => values.push(Some(value)),
+                _ if is_custom(name) => {
+                    let hint = "select it alone with constants or parameters, and a local one after BEGIN";
+                    return exec_err!("set_config cannot set {name} here: {hint}");
+                }
                 Ok((name, _)) => return exec_err!("set_config is not supported: write SET {name} TO '{wanted}'"),
                 Err(problem) => return exec_err!("{problem}"),
             }

@@ -112,7 +112,7 @@ impl Connection {
     }
 
     /// Sets variables until the connection ends, or the transaction block.
-    fn set(&self, variables: &[Assignment], is_local: bool) -> Result<(), Problem> {
+    pub(super) fn set(&self, variables: &[Assignment], is_local: bool) -> Result<(), Problem> {
         let set = |all: &mut Variables| variables.iter().try_for_each(|(name, values)| all.set(name, values));
         if !is_local {
             return self.change(set);

@@ -28,6 +28,7 @@ use crate::catalog::{self, Facts, Identity};
 use crate::held::Held;
 use crate::interrupts::Interrupts;
 use crate::problem::Problem;
+use crate::statement::settings::settings;
 use crate::statement::words::Words;
 use crate::statement::{commands as session_commands, copy, cursors as cursor_statements, place, query, tokens};
 use crate::transaction::Transaction;
@@ -102,9 +103,12 @@ impl Connection {
 
     async fn query(&self, text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]) -> Result<Query, Problem> {
         let query::Sql { statement, names, types, needs_listing } = query::sql(text, tokens, types)?;
+        let settings = settings(&statement);
         let planned = self.interrupts.unless(apart::prepare_statement(&self.session, statement, text)).await?;
         let prepared = planned.map_err(|error| located(text, error.into()))?;
-        Ok(Query::new(prepared, names, &types, needs_listing))
+        let mut query = Query::new(prepared, names, &types, needs_listing);
+        query.settings = settings;
+        Ok(query)
     }
 
     /// Runs a statement. `is_failed` says that the transaction block has failed before.
@@ -148,6 +152,11 @@ impl Connection {
     async fn start(&self, query: &Query, parameters: Vec<ScalarValue>) -> Result<interactive::Answer, Problem> {
         if query.is_command() && self.facts.variables().is_read_only() {
             return Err(Problem::new("25006", "cannot change anything in a read-only transaction"));
+        }
+        for setting in &query.settings {
+            if let Some((assignment, is_local)) = setting.assignment(&parameters) {
+                self.set(&[assignment], is_local)?;
+            }
         }
         if query.needs_listing {
             self.interrupts.unless(self.facts.listing()).await??;

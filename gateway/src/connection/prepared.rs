@@ -9,6 +9,7 @@ use pgwire::api::Type;
 use crate::held::Held;
 use crate::statement::commands::Command;
 use crate::statement::cursors::Fetch;
+use crate::statement::settings::Setting;
 use crate::statement::{copy, naming};
 use crate::types::kinds;
 
@@ -34,6 +35,8 @@ pub(crate) struct Query {
     parameters: Vec<Type>,
     /// Whether its functions look into the list of tables.
     pub(super) needs_listing: bool,
+    /// The variables that are set before it runs.
+    pub(super) settings: Vec<Setting>,
 }
 
 impl Statement {
@@ -83,7 +86,7 @@ impl Query {
             declared.unwrap_or_else(inferred)
         });
         let parameters = parameters.collect();
-        Self { prepared, columns, parameters, needs_listing }
+        Self { prepared, columns, parameters, needs_listing, settings: Vec::new() }
     }
 
     pub(crate) fn columns(&self) -> SchemaRef {
