@@ -160,6 +160,12 @@ impl Session {
         Ok(())
     }
 
+    /// Whether it has a temporary table or view of this name, in any schema.
+    pub fn has_temporary(&self, table: &str) -> bool {
+        let has_view = self.views.lock().keys().any(|name| name.table == table);
+        has_view || self.tables.lock().keys().any(|name| name.table == table)
+    }
+
     /// Adds a function that statements of this session can call.
     pub fn add_function(&self, function: ScalarUDF) {
         self.context.register_udf(function.clone());

@@ -30,7 +30,9 @@ use crate::interrupts::Interrupts;
 use crate::problem::Problem;
 use crate::statement::settings::settings;
 use crate::statement::words::Words;
-use crate::statement::{commands as session_commands, copy, cursors as cursor_statements, place, query, tokens};
+use crate::statement::{
+    commands as session_commands, copy, cursors as cursor_statements, place, query, search_path, tokens,
+};
 use crate::transaction::Transaction;
 use crate::variables::Variables;
 
@@ -102,8 +104,17 @@ impl Connection {
     }
 
     async fn query(&self, text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]) -> Result<Query, Problem> {
-        let query::Sql { statement, names, types, needs_listing } = query::sql(text, tokens, types)?;
+        let query::Sql { mut statement, names, types, needs_listing } = query::sql(text, tokens, types)?;
         let settings = settings(&statement);
+        let mut path = self.facts.variables().search_path();
+        path.retain(|schema| schema != "$user" && schema != "pg_catalog");
+        if path.len() > 1 && search_path::is_needed(&statement) {
+            let listing = self.interrupts.unless(self.facts.listing()).await??;
+            search_path::qualify(&mut statement, &|name: &str| {
+                let found = listing.by_name(None, name, &path).filter(|_| !self.session.has_temporary(name));
+                found.map(|relation| relation.schema.to_owned())
+            });
+        }
         let planned = self.interrupts.unless(apart::prepare_statement(&self.session, statement, text)).await?;
         let prepared = planned.map_err(|error| located(text, error.into()))?;
         let mut query = Query::new(prepared, names, &types, needs_listing);

@@ -4,7 +4,7 @@
 //! one), [`commands`] (what concerns the connection alone, such as SET and BEGIN), [`cursors`], [`copy`], [`query`] (SQL as
 //! the engine takes it), [`rewrite`] and [`catalog_rules`] (what PostgreSQL writes otherwise), [`naming`] (columns without a
 //! name), [`integers`] (the types of whole numbers in an answer), [`patterns`] (those of `to_char`), [`settings`] (calls of
-//! `set_config`).
+//! `set_config`), [`search_path`] (tables without a schema).
 
 pub(crate) mod catalog_rules;
 pub(crate) mod commands;
@@ -17,6 +17,7 @@ pub(crate) mod pieces;
 pub(crate) mod place;
 pub(crate) mod query;
 pub(crate) mod rewrite;
+pub(crate) mod search_path;
 pub(crate) mod settings;
 pub(crate) mod words;
 

@@ -170,6 +170,8 @@ fn psql_lists_describes_and_reads_the_tables() -> Result<()> {
 
     let schema = rows(&["set search_path to gold", "select current_schema()"])?;
     assert!(schema.ends_with("gold\n"), "{schema}");
+    let second = rows(&["set search_path to gold, bronze", "select count(*) from numbers"])?;
+    assert!(second.ends_with("1000\n"), "{second}");
     let both = "select current_setting('app.a') || current_setting('app.b')";
     let custom = rows(&["set app.a = '7'", "select set_config('app.b', '8', false)", both])?;
     assert!(custom.ends_with("8\n78\n"), "{custom}");
