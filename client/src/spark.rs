@@ -3,7 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use clap::CommandFactory;
 use lake_proto::{ErrorClass, Fault};
+
+use crate::options::Options;
 
 /// Options of spark-submit that take a value and mean nothing here: there is no JVM and nothing to ship.
 const DROPPED: [&str; 24] = [
@@ -75,7 +78,7 @@ pub fn is_spark(program: &str) -> bool {
 }
 
 /// Spark's command line in our spelling: its default deploy mode (`client`), its default of not waiting in cluster
-/// mode, `local[N]` as a master, `name=value` after the job as parameters.
+/// mode, `local[N]` as a master, `name=value` and `--name value` after the job as parameters, `local://` before its path.
 ///
 /// # Errors
 /// `invalid-job` when an option lacks its value.
@@ -88,6 +91,17 @@ pub fn translate(arguments: &[String]) -> Result<Translation, Fault> {
             _ => (argument.as_str(), None),
         };
         let takes_value = name == "--conf" || name == "-c" || DROPPED.contains(&name) || KEPT.contains(&name);
+        if let Some(parameter) =
+            name.strip_prefix("--").filter(|long| spark.submits && !takes_value && !is_option(long))
+        {
+            let value = inline.or_else(|| rest.next().filter(|next| !next.starts_with("--")).cloned());
+            let value = value.ok_or_else(|| {
+                let message = format!("{name} is no option, and as a parameter of the job it needs a value");
+                Fault::new(ErrorClass::InvalidJob, "usage", message)
+            })?;
+            spark.ours.extend(["--param".to_owned(), format!("{}={value}", parameter.replace('-', "_"))]);
+            continue;
+        }
         if !takes_value {
             spark.plain(argument);
             continue;
@@ -98,6 +112,13 @@ pub fn translate(arguments: &[String]) -> Result<Translation, Fault> {
         spark.option(name, value);
     }
     Ok(spark.finish(arguments.first().cloned().unwrap_or_default()))
+}
+
+/// Whether a name behind `--` means something to this program.
+fn is_option(long: &str) -> bool {
+    let command = Options::command();
+    ["", "help", "version", "load-spark-defaults"].contains(&long)
+        || command.get_arguments().any(|argument| argument.get_long() == Some(long))
 }
 
 #[derive(Default)]
@@ -124,7 +145,8 @@ impl Spark {
             // The first is the job, the others are its arguments.
             _ if !self.submits => {
                 self.submits = true;
-                self.ours.push(argument.to_owned());
+                let path = ["local://", "file://"].into_iter().find_map(|scheme| argument.strip_prefix(scheme));
+                self.ours.push(path.unwrap_or(argument).to_owned());
             }
             _ => self.ours.extend(["--param".to_owned(), argument.to_owned()]),
         }
@@ -223,6 +245,24 @@ mod tests {
         let local = "spark-submit --master local[4] job.toml";
         assert_eq!(arguments(local), "spark-submit --total-executor-cores 4 job.toml --deploy-mode local");
         assert_eq!(arguments("spark-submit --master local[*] job.toml"), "spark-submit job.toml --deploy-mode local");
+    }
+
+    #[test]
+    fn unknown_options_behind_the_job_are_its_parameters() {
+        assert_eq!(
+            arguments("spark-submit job.toml --ds 2026-09-01 --full-refresh --shop-id=-7"),
+            "spark-submit job.toml --param ds=2026-09-01 --full-refresh --param shop_id=-7 --deploy-mode client"
+        );
+        let without_value = ["spark-submit", "job.toml", "--ds", "--dry-run"].map(str::to_owned);
+        assert!(translate(&without_value).is_err());
+    }
+
+    #[test]
+    fn the_job_may_be_the_url_of_a_file() {
+        for scheme in ["local", "file"] {
+            let line = format!("spark-submit {scheme}:///jobs/job.toml");
+            assert_eq!(arguments(&line), "spark-submit /jobs/job.toml --deploy-mode client");
+        }
     }
 
     #[test]
