@@ -77,6 +77,7 @@ fn row(application: &Application<'_>, index: usize, step: &StepRecord) -> Vec<Ce
     }
     if let Some(rounds) = &step.rounds {
         cell.push(under("soft small", text(words(rounds, application.now_ms))));
+        cell.extend(inputs(step).map(|inputs| under("soft small wrap", text(inputs))));
     }
     if let Some(awaited) = waiting::words(application.record, step, application.now_ms) {
         cell.push(under("awaited small wrap", text(awaited)));
@@ -118,6 +119,12 @@ fn words(rounds: &StepRounds, now_ms: u64) -> String {
         ),
     };
     format!("{done}; up to date as of {}", ago(rounds.caught_up_at_ms, now_ms))
+}
+
+/// The inputs that a step is up to date with. The moment is that of all of them, because a round reads each to its end.
+fn inputs(step: &StepRecord) -> Option<String> {
+    let names: Vec<&str> = step.reads.iter().map(|read| read.name.as_str()).collect();
+    (!names.is_empty()).then(|| format!("reads {}", names.join(", ")))
 }
 
 /// The state of a step. Green is what this run has committed, so one that was skipped or had nothing to do is calm here.
@@ -270,6 +277,14 @@ mod tests {
         let busy = StepRounds { commits: 3, rows_out: 1_200, committed_at_ms: 50_000, ..idle };
         let expected = "1,200 rows in 3 commits, the last 10.0 s ago; up to date as of 1.0 s ago";
         assert_eq!(words(&busy, 60_000), expected);
+    }
+
+    #[test]
+    fn the_inputs_of_a_step_are_named_beside_its_lag() {
+        let read = |name: &str| lake_record::ReadRecord { name: name.to_owned(), ..lake_record::ReadRecord::default() };
+        let step = StepRecord { reads: vec![read("orders_wal"), read("silver.shops")], ..StepRecord::default() };
+        assert_eq!(inputs(&step).as_deref(), Some("reads orders_wal, silver.shops"));
+        assert_eq!(inputs(&StepRecord::default()), None);
     }
 
     #[test]
