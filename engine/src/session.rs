@@ -39,6 +39,9 @@ use crate::{Result, lossy_casts, models, zoned_times};
 /// Spill files that one merge reads at once; more of them are merged in several passes. Each has a reader with buffers
 /// of its own.
 const SPILL_MERGE_FAN_IN: usize = 16;
+/// A join whose integer keys lie within so many values finds them in an array, however few they are. That is several times
+/// as fast as a hash table. The array takes four bytes for each value, which cannot spill.
+const ARRAY_KEYS: usize = 2 << 20;
 
 /// Settings for plans that run on the cluster: everything Ballista's stages need, with hash joins (a build side that
 /// fits a task's memory) and no compression of shuffle files.
@@ -82,6 +85,7 @@ fn with_defaults(config: SessionConfig, cores: usize) -> SessionConfig {
         .with_option_extension(Switches::default())
         .with_target_partitions(cores.max(1))
         .with_information_schema(false)
+        .set_usize("datafusion.execution.perfect_hash_join_small_build_threshold", ARRAY_KEYS)
         // Without one, `TIMESTAMP WITH TIME ZONE` would be a wall-clock time.
         .set_str("datafusion.execution.time_zone", "UTC")
         // So that an error in a query has its place.
