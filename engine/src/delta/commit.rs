@@ -20,8 +20,8 @@ use super::create::warn_of_names;
 use super::files::LiveFile;
 use super::log::{COMMIT_ID, Draft, Entry, Put, Removal, put, read};
 use super::newest::outdated;
-use super::stats;
 use super::table::Snapshot;
+use super::{short_lived, stats};
 use crate::stores::Stores;
 use crate::{EngineError, Result};
 
@@ -268,7 +268,11 @@ fn draft(snapshot: &Snapshot, request: &CommitRequest, removed: &[LiveFile], id:
     // what it remembers of its rows.
     let states = request.states.iter().map(|state| transaction(state, now_ms.saturating_add(HUNDRED_YEARS_MS)));
     let reshaping = snapshot.reshaping();
-    let removal = |file: &LiveFile| Removal { data_change: change.changes_rows(), ..file.remove(now_ms) };
+    let removal = |file: &LiveFile| Removal {
+        data_change: change.changes_rows(),
+        tags: short_lived::tags(file, snapshot.version(), snapshot.keeps_removed_files(), now_ms),
+        ..file.remove(now_ms)
+    };
     Ok(Draft {
         info,
         protocol: reshaping.and_then(|reshaping| reshaping.protocol.clone()),

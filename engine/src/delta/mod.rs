@@ -60,6 +60,7 @@ mod rename;
 pub mod replace;
 mod replay;
 pub mod scan;
+mod short_lived;
 pub(crate) mod state;
 pub mod stats;
 pub mod table;

@@ -10,12 +10,15 @@ use arrow::compute::{filter_record_batch, is_not_null, is_null};
 use delta_kernel::checkpoint::LastCheckpointHintStats;
 use delta_kernel::engine::arrow_data::EngineDataArrowExt;
 use delta_kernel::{DeltaResult, Engine, Error, FilteredEngineData, SnapshotRef};
-use object_store::ObjectStore;
 use object_store::buffered::BufWriter;
 use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt};
 use parquet::arrow::AsyncArrowWriter;
 use parquet::arrow::arrow_writer::ArrowWriterOptions;
+use serde_json::json;
 use tokio::runtime::Handle;
+
+use crate::delta::short_lived;
 
 /// So many other actions wait in memory before they become a row group.
 const MOST_HELD: usize = 50_000;
@@ -26,13 +29,29 @@ const MOST_HELD: usize = 50_000;
 /// # Errors
 /// When the log cannot be read or written.
 pub(super) fn write_apart(table: SnapshotRef, engine: &dyn Engine, root: Arc<dyn ObjectStore>) -> DeltaResult<()> {
-    let path = Path::from(format!("_delta_log/{:020}.checkpoint.parquet", table.version()));
+    let version = table.version();
+    let path = Path::from(format!("_delta_log/{version:020}.checkpoint.parquet"));
     let checkpoint = table.create_checkpoint_writer(engine)?;
     let actions = checkpoint.checkpoint_data(engine)?;
     let counts = actions.state();
-    let bytes = write_file(actions.map(|actions| batch_of(actions?)), BufWriter::new(root, path))?;
+    let mut left_out = 0;
+    let batches = actions.map(|actions| {
+        let all = batch_of(actions?)?;
+        let kept = short_lived::left_out_of(&all)?;
+        left_out += all.num_rows() - kept.num_rows();
+        Ok(kept)
+    });
+    let bytes = write_file(batches, BufWriter::new(Arc::clone(&root), path))?;
     let counts = Arc::into_inner(counts).ok_or_else(|| Error::generic("the actions are still being counted"))?;
-    checkpoint.finalize(engine, &LastCheckpointHintStats::from_reconciliation_state(counts, bytes, 0)?)
+    if left_out == 0 {
+        return checkpoint.finalize(engine, &LastCheckpointHintStats::from_reconciliation_state(counts, bytes, 0)?);
+    }
+    // The kernel would count what was left out.
+    let size = counts.actions_count().saturating_sub_unsigned(left_out as u64);
+    let hint =
+        json!({"version": version, "size": size, "sizeInBytes": bytes, "numOfAddFiles": counts.add_actions_count()});
+    Handle::current().block_on(root.put(&Path::from("_delta_log/_last_checkpoint"), hint.to_string().into()))?;
+    Ok(())
 }
 
 fn batch_of(actions: FilteredEngineData) -> DeltaResult<RecordBatch> {
@@ -92,6 +111,7 @@ mod tests {
 
     use super::MOST_HELD;
     use crate::delta::Snapshot;
+    use crate::delta::change::Change;
     use crate::delta::checkpoint::write;
     use crate::delta::replay::Removed;
     use crate::delta::tests::{Lake, lake};
@@ -162,6 +182,26 @@ mod tests {
     async fn a_late_round_needs_no_more_bytes_of_the_checkpoint_than_an_early_one() {
         let (early, late) = (needed_bytes(3_000).await, needed_bytes(36_000).await);
         assert!(late * 10 <= early * 11, "{early} bytes after five minutes, {late} after an hour");
+    }
+
+    #[tokio::test]
+    async fn a_busy_table_forgets_the_files_that_were_replaced_at_once() {
+        let lake = lake(1);
+        lake.create("t", &[("n", DataType::Int64)], &[]).await;
+        lake.append("t", 1, ROW).await;
+        for version in 2..=1_000 {
+            let entry = if version == 2 { remove(7) } else { json!({"commitInfo": {}}).to_string() };
+            fs::write(lake.path(&format!("t/_delta_log/{version:020}.json")), entry).unwrap();
+        }
+        let table = lake.put("t", Change::overwrite(), 2, "SELECT CAST(2 AS BIGINT) AS n").await;
+        assert_eq!((table.version(), tombstones(&table).await.unwrap()), (1_001, 2));
+        write(&table, 1_001).await.unwrap();
+        let table = lake.open("t").await;
+        assert_eq!(tombstones(&table).await.unwrap(), 1, "that of another program stays");
+        assert_eq!(lake.query(&table, "SELECT n FROM t").await, ["2"]);
+        let file = fs::File::open(lake.path("t/_delta_log/00000000000000001001.checkpoint.parquet")).unwrap();
+        let actions = ParquetRecordBatchReaderBuilder::try_new(file).unwrap().metadata().file_metadata().num_rows();
+        assert_eq!(table.last_checkpoint(), Some((1_001, actions)));
     }
 
     #[tokio::test(flavor = "multi_thread")]
