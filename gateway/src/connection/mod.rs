@@ -84,11 +84,11 @@ impl Connection {
             return Ok(Statement::new(Action::Command(command)));
         }
         if let Some(copy) = copy::copy(text, &tokens)? {
-            let query = self.query(text, copy.query, types).await?;
+            let query = Box::pin(self.query(text, copy.query, types)).await?;
             return Ok(Statement::new(Action::Copy { query, format: copy.format }));
         }
         if let Some(declare) = cursor_statements::declare(text, &tokens)? {
-            let query = self.query(text, declare.query, types).await?;
+            let query = Box::pin(self.query(text, declare.query, types)).await?;
             return Ok(Statement::new(Action::Declare { name: declare.name, is_held: declare.is_held, query }));
         }
         if let Some(fetch) = cursor_statements::fetch(text, &tokens)? {
@@ -100,7 +100,7 @@ impl Connection {
             let prepared = prepared.map_err(|error| located(text, error.into()))?;
             return Ok(Statement::new(Action::Query(Query::new(prepared, None, &[], false))));
         }
-        Ok(Statement::new(Action::Query(self.query(text, tokens, types).await?)))
+        Ok(Statement::new(Action::Query(Box::pin(self.query(text, tokens, types)).await?)))
     }
 
     async fn query(&self, text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]) -> Result<Query, Problem> {
