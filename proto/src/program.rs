@@ -13,7 +13,7 @@ use crate::Fault;
 pub const STACK_BYTES: usize = 32 * 1024 * 1024;
 
 /// The allocator's setting for how long freed memory stays with the process, in milliseconds.
-const PURGE_DELAY: &str = "MIMALLOC_PURGE_DELAY";
+pub const PURGE_DELAY: &str = "MIMALLOC_PURGE_DELAY";
 const PURGE_DELAY_MS: &str = "10000";
 
 /// Runs this program again under `name`, with memory that is freed kept for a while: given back at once, as it is by default,

@@ -145,6 +145,8 @@ pub(super) fn command(executable: &Path, arguments: &[OsString], directory: &Pat
         .current_dir(directory)
         // The worker's, with which a driver has nothing to do.
         .env_remove("LAKE_TOKEN")
+        // Freed memory that a driver keeps would count against its limit, which rounds would pass within minutes.
+        .env_remove(lake_proto::program::PURGE_DELAY)
         .stdout(append(&directory.join("stdout"))?)
         .stderr(append(&directory.join("stderr"))?)
         .process_group(0);
