@@ -1,9 +1,10 @@
 //! The engine with which the kernel reads a log. Edge.
 //!
 //! The kernel's own opens up to a thousand entries at once. Each gets a decoder with megabytes of room, however small it is,
-//! and the host has to clear all that memory first. Here a few are open at once, so the same memory is used again.
+//! and the host has to clear all that memory first. Here a few are open at once, and small ones get a small decoder.
 
 use std::iter::once;
+use std::num::NonZero;
 use std::sync::Arc;
 
 use delta_kernel::schema::SchemaRef;
@@ -11,21 +12,35 @@ use delta_kernel::{
     DeltaResult, DeltaResultIterator, Engine, EngineData, EvaluationHandler, FileDataReadResultIterator, FileMeta,
     FileSize, FilteredEngineData, JsonHandler, ParquetHandler, PredicateRef, StorageHandler,
 };
+use delta_kernel_engine::executor::tokio::TokioMultiThreadExecutor;
+use delta_kernel_engine::json::DefaultJsonHandler;
 use deltalake_core::kernel::Snapshot as LogSnapshot;
 use deltalake_core::logstore::LogStoreRef;
+use tokio::runtime::{Handle, RuntimeFlavor};
 use url::Url;
 
 /// Entries on this host that are open at once.
 const NEAR_AT_ONCE: usize = 4;
 /// The same in a store, where each request waits for its answer.
 const FAR_AT_ONCE: usize = 64;
+/// Entries up to this size are small.
+const SMALL_BYTES: u64 = 32 << 10;
+/// Actions that their decoder has room for at once.
+const FEW_ACTIONS: NonZero<usize> = NonZero::<usize>::MIN.saturating_add(31);
 
 /// The engine for this log, on the runtime of the caller.
 pub(super) fn engine(log: &LogStoreRef) -> Arc<dyn Engine> {
     let at_once = if log.root_url().scheme() == "file" { NEAR_AT_ONCE } else { FAR_AT_ONCE };
     let usual = log.engine(None);
-    let entries = Arc::new(Entries { usual: usual.json_handler(), at_once });
+    let entries = Arc::new(Entries { usual: usual.json_handler(), small: of_small_entries(log), at_once });
     Arc::new(Replaying { usual, entries })
+}
+
+/// None on a runtime with one thread, where each reader would need a thread of its own.
+fn of_small_entries(log: &LogStoreRef) -> Option<Arc<dyn JsonHandler>> {
+    let runtime = Some(Handle::current()).filter(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread)?;
+    let reader = DefaultJsonHandler::new(log.root_object_store(None), Arc::new(TokioMultiThreadExecutor::new(runtime)));
+    Some(Arc::new(reader.with_batch_size(FEW_ACTIONS)))
 }
 
 /// What the log says of this version; of the latest one without any.
@@ -63,6 +78,7 @@ impl Engine for Replaying {
 
 struct Entries {
     usual: Arc<dyn JsonHandler>,
+    small: Option<Arc<dyn JsonHandler>>,
     at_once: usize,
 }
 
@@ -78,10 +94,12 @@ impl JsonHandler for Entries {
         schema: SchemaRef,
         predicate: Option<PredicateRef>,
     ) -> DeltaResult<FileDataReadResultIterator> {
-        let usual = Arc::clone(&self.usual);
+        let (usual, small) = (Arc::clone(&self.usual), self.small.clone());
         let groups: Vec<Vec<FileMeta>> = files.chunks(self.at_once).map(<[FileMeta]>::to_vec).collect();
         let read = move |group: Vec<FileMeta>| -> FileDataReadResultIterator {
-            match usual.read_json_files(&group, Arc::clone(&schema), predicate.clone()) {
+            let are_small = group.iter().all(|file| file.size <= SMALL_BYTES);
+            let reader = small.as_ref().filter(|_| are_small).unwrap_or(&usual);
+            match reader.read_json_files(&group, Arc::clone(&schema), predicate.clone()) {
                 Ok(rows) => rows,
                 Err(error) => Box::new(once(Err(error))),
             }
@@ -108,7 +126,7 @@ mod tests {
 
     use crate::delta::tests::lake;
 
-    #[tokio::test]
+    #[tokio::test(flavor = "multi_thread")]
     async fn entries_are_replayed_in_their_order_and_only_as_far_as_they_are_needed() {
         let lake = lake(1);
         lake.create("t", &[("n", DataType::Int64)], &[]).await;
