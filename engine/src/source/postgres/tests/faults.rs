@@ -172,7 +172,9 @@ async fn a_table_whose_rows_are_all_hidden_is_not_read_as_empty() {
     let database = Database::new(
         "CREATE TABLE guarded AS SELECT generate_series(1, 3) AS id; ALTER TABLE guarded ENABLE ROW LEVEL SECURITY; \
          CREATE ROLE tenant LOGIN PASSWORD 'tenant'; GRANT SELECT ON guarded TO tenant; \
-         CREATE POLICY of_others ON guarded TO pg_monitor USING (true)",
+         CREATE POLICY of_others ON guarded TO pg_monitor USING (true); \
+         CREATE TABLE shared AS TABLE guarded; ALTER TABLE shared ENABLE ROW LEVEL SECURITY; \
+         GRANT SELECT ON shared TO tenant; CREATE POLICY few ON shared FOR SELECT TO tenant USING (id < 3)",
     );
     let (source, count) = (table("guarded"), "SELECT count(*) FROM t");
     assert_eq!(database.integers(&source, count).await, [3]);
@@ -181,6 +183,5 @@ async fn a_table_whose_rows_are_all_hidden_is_not_read_as_empty() {
     let database = Database { stores: stores(&url), ..database };
     let hidden = failure(database.provider(&source).await);
     check(&hidden, ErrorClass::Denied, "source-denied", &["hides all rows", "BYPASSRLS"]);
-    database.psql("CREATE POLICY few ON guarded FOR SELECT TO tenant USING (id < 3)");
-    assert_eq!(database.integers(&source, count).await, [2]);
+    assert_eq!(database.integers(&table("shared"), count).await, [2]);
 }
