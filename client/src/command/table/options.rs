@@ -217,7 +217,7 @@ pub enum Verb {
         table: String,
         /// Keep every version readable that the table has had within this time, such as 7d or 12h. Default: what
         /// delta.deletedFileRetentionDuration of the table says: a week without it, and a day at least.
-        #[arg(long, value_name = "TIME", value_parser = quantity::parse_duration)]
+        #[arg(long, value_name = "TIME", value_parser = retention)]
         retain: Option<Duration>,
         /// Show what would go, and remove nothing.
         #[arg(long)]
@@ -272,6 +272,14 @@ fn parse_moment(text: &str) -> Result<AsOf, String> {
     let is_whole = !text.contains('.') && begin <= now;
     let moment_ms = if is_whole { now.min(begin + 999) } else { begin };
     Ok(AsOf::Instant(moment_ms.saturating_mul(1000)))
+}
+
+/// A number alone would be seconds, where people mean days or hours and would lose versions.
+fn retention(text: &str) -> Result<Duration, String> {
+    match text.trim().parse::<u64>() {
+        Ok(number) if number > 0 => Err(format!("expected a unit, for example {number}d or {number}h")),
+        _ => quantity::parse_duration(text),
+    }
 }
 
 #[cfg(test)]
@@ -355,7 +363,7 @@ mod tests {
             assert_eq!(options.job, Some(PathBuf::from("a.toml")), "{words}");
             assert!(matches!(&options.verb, Verb::History { table, limit: 20 } if table == "x.y"), "{words}");
         }
-        for words in ["", "history", "shrink x.y", "list x.y", "vacuum x.y --retain soon"] {
+        for words in ["", "history", "shrink x.y", "list x.y", "vacuum x.y --retain soon", "vacuum x.y --retain 7"] {
             assert_eq!(parse(words).unwrap_err().exit_code(), 2, "{words}");
         }
     }
