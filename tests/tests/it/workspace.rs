@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::error_codes::{Source, Token, after, path, sources, tokens};
 
 /// Normal dependencies between our crates. A new edge needs a decision record in docs/adr.
-const ALLOWED: [(&str, &[&str]); 22] = [
+const ALLOWED: [(&str, &[&str]); 23] = [
     ("lake-proto", &[]),
     ("lake-spark-proto", &[]),
     ("lake-assets", &[]),
@@ -25,7 +25,8 @@ const ALLOWED: [(&str, &[&str]); 22] = [
     ("lake-web", &["lake-proto", "lake-assets", "lake-job", "lake-record"]),
     ("lake-scheduler-core", &["lake-proto"]),
     ("lake-job", &["lake-proto"]),
-    ("lake-engine", &["lake-proto", "lake-job", "lake-telemetry"]),
+    ("lake-kernels", &[]),
+    ("lake-engine", &["lake-proto", "lake-job", "lake-kernels", "lake-telemetry"]),
     (
         "lake-scheduler",
         &["lake-proto", "lake-record", "lake-scheduler-core", "lake-engine", "lake-metrics", "lake-telemetry"],
@@ -92,8 +93,16 @@ const ALLOWED: [(&str, &[&str]); 22] = [
 ];
 
 /// Pure crates: no runtime, no sockets, no engine.
-const PURE: [&str; 7] =
-    ["lake-assets", "lake-master-core", "lake-scheduler-core", "lake-job", "lake-record", "lake-web", "lake-metrics"];
+const PURE: [&str; 8] = [
+    "lake-assets",
+    "lake-master-core",
+    "lake-scheduler-core",
+    "lake-job",
+    "lake-kernels",
+    "lake-record",
+    "lake-web",
+    "lake-metrics",
+];
 const IMPURE: [&str; 8] =
     ["tokio", "datafusion", "object_store", "axum", "hyper-util", "reqwest", "tokio-postgres", "rand"];
 const CLOCKS: [&str; 4] = ["Instant", "SystemTime", "Utc", "Local"];
