@@ -22,6 +22,16 @@ const OF_DATAFUSION: [(&str, &str); 5] = [
 /// Our own switches. They are part of a session's settings and travel with its queries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Switches {
+    /// On a cluster, the tasks of a stage follow what the stages before it have written.
+    pub adapted_stages: bool,
+    /// Columns of Delta tables that are read again and again stay in memory.
+    pub cached_columns: bool,
+    /// On a cluster, small stages run inside one task and hand their rows on in memory.
+    pub fused_stages: bool,
+    /// Inner joins run in the order that is expected to make the fewest rows.
+    pub ordered_joins: bool,
+    /// Common aggregates over numbers and short texts run in our own loops.
+    pub quick_aggregates: bool,
     /// Rows that a join filter has left are a filter for other tables, too.
     pub chained_join_filters: bool,
     /// Conditions that cost little are looked at first.
@@ -51,6 +61,11 @@ pub struct Switches {
 impl Default for Switches {
     fn default() -> Self {
         Self {
+            adapted_stages: true,
+            cached_columns: true,
+            fused_stages: true,
+            ordered_joins: true,
+            quick_aggregates: true,
             chained_join_filters: false,
             cheap_conditions: true,
             divided_joins: false,
@@ -93,6 +108,11 @@ impl ExtensionOptions for Switches {
 
     fn set(&mut self, key: &str, value: &str) -> Result<()> {
         let switch = match key {
+            "adapted_stages" => &mut self.adapted_stages,
+            "cached_columns" => &mut self.cached_columns,
+            "fused_stages" => &mut self.fused_stages,
+            "ordered_joins" => &mut self.ordered_joins,
+            "quick_aggregates" => &mut self.quick_aggregates,
             "chained_join_filters" => &mut self.chained_join_filters,
             "cheap_conditions" => &mut self.cheap_conditions,
             "divided_joins" => &mut self.divided_joins,
@@ -119,6 +139,11 @@ impl ExtensionOptions for Switches {
             description: "",
         };
         vec![
+            entry("adapted_stages", self.adapted_stages),
+            entry("cached_columns", self.cached_columns),
+            entry("fused_stages", self.fused_stages),
+            entry("ordered_joins", self.ordered_joins),
+            entry("quick_aggregates", self.quick_aggregates),
             entry("chained_join_filters", self.chained_join_filters),
             entry("cheap_conditions", self.cheap_conditions),
             entry("divided_joins", self.divided_joins),
@@ -170,6 +195,11 @@ mod tests {
             ("pushdown_filters", "true"),
             ("reorder_filters", "true"),
             ("spill_compression", "zstd"),
+            ("adapted_stages", "false"),
+            ("cached_columns", "false"),
+            ("fused_stages", "false"),
+            ("ordered_joins", "false"),
+            ("quick_aggregates", "false"),
             ("chained_join_filters", "true"),
             ("cheap_conditions", "false"),
             ("divided_joins", "true"),
@@ -188,6 +218,11 @@ mod tests {
         assert!(there.options().execution.parquet.pushdown_filters && there.options().optimizer.enable_window_topn);
         assert_eq!(there.options().execution.hash_join_buffering_capacity, 1 << 20);
         let set = Switches {
+            adapted_stages: false,
+            cached_columns: false,
+            fused_stages: false,
+            ordered_joins: false,
+            quick_aggregates: false,
             chained_join_filters: true,
             cheap_conditions: false,
             divided_joins: true,

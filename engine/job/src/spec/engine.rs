@@ -9,6 +9,21 @@ use serde::Deserialize;
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Engine {
+    /// On a cluster, the tasks of a stage follow what the stages before it have written.
+    #[schemars(extend("default" = true))]
+    pub adapted_stages: Option<bool>,
+    /// Columns of Delta tables that are read again and again stay in memory.
+    #[schemars(extend("default" = true))]
+    pub cached_columns: Option<bool>,
+    /// On a cluster, small stages run inside one task and hand their rows on in memory.
+    #[schemars(extend("default" = true))]
+    pub fused_stages: Option<bool>,
+    /// Inner joins run in the order that is expected to make the fewest rows.
+    #[schemars(extend("default" = true))]
+    pub ordered_joins: Option<bool>,
+    /// Common aggregates over numbers and short texts run in our own loops.
+    #[schemars(extend("default" = true))]
+    pub quick_aggregates: Option<bool>,
     /// On a cluster, rows that a join filter has left are a filter for other tables, too.
     #[schemars(extend("default" = false))]
     pub chained_join_filters: Option<bool>,
@@ -66,6 +81,11 @@ impl Engine {
     pub(crate) fn set(&self) -> BTreeMap<String, String> {
         let text = |value: Option<bool>| value.map(|value| value.to_string());
         let switches = [
+            ("adapted_stages", text(self.adapted_stages)),
+            ("cached_columns", text(self.cached_columns)),
+            ("fused_stages", text(self.fused_stages)),
+            ("ordered_joins", text(self.ordered_joins)),
+            ("quick_aggregates", text(self.quick_aggregates)),
             ("chained_join_filters", text(self.chained_join_filters)),
             ("cheap_conditions", text(self.cheap_conditions)),
             ("divided_joins", text(self.divided_joins)),
