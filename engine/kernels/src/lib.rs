@@ -4,3 +4,5 @@
 //! Its public functions take whole arrays and have no type parameters: a generic function is compiled in the crate that calls it.
 //!
 //! Never here: plans, files, async.
+
+pub mod distinct;

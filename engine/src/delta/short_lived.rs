@@ -12,6 +12,7 @@ use arrow::datatypes::DataType;
 use arrow::error::ArrowError;
 
 use super::files::LiveFile;
+use super::stats::sketches;
 
 /// Of the action that removes such a file.
 const TAG: &str = "lake.shortLived";
@@ -25,6 +26,7 @@ type Tags = BTreeMap<String, Option<String>>;
 /// The tags of the action that removes `file` from the table at `version`.
 pub(super) fn tags(file: &LiveFile, version: i64, retention: Option<Duration>, now_ms: i64) -> Option<Tags> {
     let mut tags = file.tags.clone();
+    sketches::forget(&mut tags);
     // Another program may have brought the file back with the tags of its removal.
     if let Some(tags) = &mut tags {
         tags.remove(TAG);

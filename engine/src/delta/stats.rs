@@ -27,6 +27,8 @@ use crate::{Result, lossy_casts};
 
 mod known;
 mod parsed;
+pub(crate) mod sketches;
+pub(crate) mod whole;
 
 /// Decimal digits that a JSON number keeps exactly.
 pub(super) const EXACT_DIGITS: u8 = 15;

@@ -1,5 +1,6 @@
 //! Tables on disk, written and read through the plan nodes, each plan sent through the codec first.
 
+mod estimates;
 mod features;
 mod hiding;
 mod partitions;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field, SchemaRef};
 use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
-use datafusion::common::DFSchema;
+use datafusion::common::{DFSchema, Statistics};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_expr::PhysicalExpr;
@@ -162,6 +162,14 @@ impl TableProvider for DeltaTableProvider {
 
     fn table_type(&self) -> TableType {
         TableType::Base
+    }
+
+    /// All are inexact. Those of a whole table are there after `prepare_estimates`.
+    fn statistics(&self) -> Option<Statistics> {
+        match &self.files {
+            Files::OfTable(snapshot) => snapshot.estimates(),
+            Files::These(files) => Some(stats::whole::of_files(&self.columns, files)),
+        }
     }
 
     fn supports_filters_pushdown(&self, filters: &[&Expr]) -> Result<Vec<TableProviderFilterPushDown>> {

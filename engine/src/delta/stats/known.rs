@@ -1,17 +1,17 @@
 //! What the log says of all files of a table, column by column: parsed once for many queries. Pure, but that it remembers.
 
 use std::collections::{BTreeMap, HashSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use arrow::array::{Array, ArrayRef, BooleanArray};
 use arrow::compute::concat;
 use datafusion::common::pruning::PruningStatistics;
-use datafusion::common::{Column, ScalarValue};
+use datafusion::common::{Column, ScalarValue, Statistics};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::utils::collect_columns;
 use parking_lot::Mutex;
 
-use super::{FileStatistics, PARSED_AT_ONCE, pruning};
+use super::{FileStatistics, PARSED_AT_ONCE, pruning, whole};
 use crate::Result;
 use crate::delta::columns::Columns;
 use crate::delta::files::LiveFile;
@@ -19,7 +19,7 @@ use crate::delta::files::LiveFile;
 /// The columns that queries over one version of a table have asked for. They take no more memory than the texts of the log, which
 /// are there as long.
 #[derive(Default)]
-pub(crate) struct KnownStatistics(Mutex<BTreeMap<String, Arc<OfColumn>>>);
+pub(crate) struct KnownStatistics(Mutex<BTreeMap<String, Arc<OfColumn>>>, OnceLock<Statistics>);
 
 /// A copy is for other columns or files, so it knows nothing yet.
 impl Clone for KnownStatistics {
@@ -54,6 +54,11 @@ impl KnownStatistics {
             used.insert(column.name().to_owned(), self.column(columns, column.name(), files));
         }
         Ok(pruning.prune(&Used { columns: used, files: files.len() }).unwrap_or(all))
+    }
+
+    /// As [`whole::of_files`]. `files` are all of the table, each time.
+    pub(crate) fn whole(&self, columns: &Columns, files: &[LiveFile]) -> Statistics {
+        self.1.get_or_init(|| whole::of_files(columns, files)).clone()
     }
 
     fn column(&self, columns: &Columns, name: &str, files: &[LiveFile]) -> Arc<OfColumn> {

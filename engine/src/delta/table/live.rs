@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
+use datafusion::common::Statistics;
 use datafusion::physical_expr::PhysicalExpr;
 use delta_kernel::engine::arrow_data::EngineDataArrowExt;
 use delta_kernel::scan::ScanMetadata;
@@ -15,6 +16,7 @@ use crate::Result;
 use crate::delta::after::Size;
 use crate::delta::files::LiveFile;
 use crate::delta::replay;
+use crate::delta::stats::sketches::Kept;
 
 /// Files that are looked at before others on the thread get their turn.
 const TAKEN_AT_ONCE: usize = 10_000;
@@ -28,9 +30,12 @@ impl Snapshot {
         let read = || async {
             let mut batches = self.replayed()?;
             let mut files: Vec<LiveFile> = Vec::new();
+            let mut kept = Kept::default();
             loop {
                 match batches.try_next().await {
-                    Ok(Some(batch)) => files.extend(replay::live_files(&batch)?),
+                    Ok(Some(batch)) => {
+                        files.extend(replay::live_files(&batch)?.into_iter().map(|file| kept.file(file)))
+                    }
                     Ok(None) => return Ok(Arc::from(files)),
                     Err(error) => return Err(self.read_error(error).await),
                 }
@@ -50,6 +55,11 @@ impl Snapshot {
         files: &[LiveFile],
     ) -> Result<Vec<bool>> {
         self.inner.statistics.may_match(&self.inner.columns, predicate, files)
+    }
+
+    /// Estimates for all its rows and columns, once [`Self::live_files`] were read.
+    pub(in crate::delta) fn estimates(&self) -> Option<Statistics> {
+        Some(self.inner.statistics.whole(&self.inner.columns, self.inner.files.get()?))
     }
 
     /// What the kernel's replay of the log gives, a row for each live file. It is not asked for partition columns: their

@@ -153,6 +153,7 @@ impl Written {
             written.read_batch(batch, &mut expectations)?;
         }
         written.expectations = expectations.into_values().collect();
+        stats::sketches::thin_out(&mut written.adds);
         Ok(written)
     }
 

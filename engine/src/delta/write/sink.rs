@@ -20,6 +20,7 @@ use super::layout::Layout;
 use super::partitions::Partitions;
 use super::statistics::NaNs;
 use super::uploads::{Failure, Uploads};
+use crate::delta::stats::sketches::Sketches;
 use crate::stores::Stores;
 use crate::{EngineError, Result};
 
@@ -48,6 +49,7 @@ struct OpenFile {
     held: usize,
     used: u64,
     nans: NaNs,
+    sketches: Sketches,
 }
 
 impl Sink {
@@ -123,6 +125,7 @@ impl Sink {
         let file = self.open.get_mut(&partition).ok_or_else(|| EngineError::internal("an open data file was lost"))?;
         file.used = self.clock;
         file.nans.look(rows);
+        file.sketches.look(rows);
         let written = file.writer.write(rows).await;
         self.check()?;
         written.map_err(|error| write_error(error, &self.layout.target))
@@ -130,7 +133,9 @@ impl Sink {
 
     fn open_file(&mut self, partition: usize, keys: &[ArrayRef], first: usize, rows: &RecordBatch) -> Result<()> {
         let writer = self.layout.open_file(self.store.clone(), self.layout.values(keys, first)?, rows)?;
-        self.open.insert(partition, OpenFile { writer, held: 0, used: self.clock, nans: NaNs::default() });
+        let target = &self.layout.target;
+        let sketches = Sketches::new(rows.schema_ref(), target.indexed_columns, target.stats_columns.as_deref());
+        self.open.insert(partition, OpenFile { writer, held: 0, used: self.clock, nans: NaNs::default(), sketches });
         Ok(())
     }
 
@@ -162,7 +167,9 @@ impl Sink {
         let closed = file.writer.close().await;
         self.memory.shrink(file.held);
         self.check()?;
-        for mut add in closed.map_err(|error| write_error(error, &self.layout.target))? {
+        let mut closed = closed.map_err(|error| write_error(error, &self.layout.target))?;
+        file.sketches.tag(&mut closed);
+        for mut add in closed {
             add.stats = add.stats.map(|text| self.layout.statistics(&text, &file.nans)).transpose()?;
             self.adds.push(add);
         }
