@@ -213,6 +213,7 @@ pub(crate) fn builder(
     builder.relation_planners().get_or_insert_default().push(Arc::new(CountedSets(Language::DataFusion)));
     *builder.analyzer() = Some(analyzer);
     let mut optimizer = lossy_casts::optimizer();
+    spark::keep_late_conditions(&mut optimizer);
     optimizer.rules.insert(0, Arc::new(MarkedRows(Language::DataFusion)));
     *builder.optimizer() = Some(optimizer);
     builder

@@ -4,19 +4,20 @@
 //! the rows that the condition leaves, which gives other rows. An aggregate without groups is asked for as a value here. The
 //! other cases are refused.
 
-use std::sync::Arc;
+mod total;
 
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
-use datafusion::common::{DFSchema, JoinType, not_impl_err};
+use datafusion::common::{JoinType, not_impl_err};
 use datafusion::error::Result;
-use datafusion::logical_expr::expr::{Exists, InSubquery};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::split_conjunction;
-use datafusion::logical_expr::{
-    Aggregate, Expr, LogicalPlan, LogicalPlanBuilder, SkipType, Window, lit, scalar_subquery,
-};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, SkipType, Window, ident};
 use datafusion::optimizer::AnalyzerRule;
+
+use self::total::{Total, by_values, keeps_one_row};
+
+const TOTAL: &str = "an aggregate without GROUP BY in this place";
 
 /// It has to come before types are coerced.
 #[derive(Debug)]
@@ -30,27 +31,60 @@ impl AnalyzerRule for Correlated {
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
         let rewritten = plan.transform_up_with_subqueries(|node| {
             check(&node)?;
-            // DataFusion plans subqueries for one value in these alone.
-            let around = match &node {
-                LogicalPlan::Filter(filter) => filter.input.schema().clone(),
-                LogicalPlan::Projection(projection) => projection.input.schema().clone(),
-                _ => return Ok(Transformed::no(node)),
-            };
-            let names = NamePreserver::new(&node);
-            node.map_expressions(|expression| {
-                if !expression.exists(|part| Ok(Total::of(part).is_some()))? {
-                    return Ok(Transformed::no(expression));
-                }
-                let name = names.save(&expression);
-                Ok(expression.transform_up(|part| by_values(part, &around))?.update_data(|found| name.restore(found)))
-            })
+            let mut has_total = false;
+            node.apply_expressions(|expression| {
+                has_total |= expression.exists(|part| Ok(Total::asked_by(part).is_some()))?;
+                Ok(TreeNodeRecursion::Continue)
+            })?;
+            if has_total { with_values(node) } else { Ok(Transformed::no(node)) }
         })?;
         Ok(rewritten.data)
     }
 }
 
+/// The node with values in the place of its questions about a [`Total`].
+fn with_values(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    // DataFusion plans subqueries for one value in filters and projections alone. An aggregate gets a projection below it.
+    let (around, is_aggregate) = match &node {
+        LogicalPlan::Filter(filter) => (filter.input.schema().clone(), false),
+        LogicalPlan::Projection(projection) => (projection.input.schema().clone(), false),
+        LogicalPlan::Aggregate(aggregate) => (aggregate.input.schema().clone(), true),
+        _ => return refusal(TOTAL),
+    };
+    let (names, mut below) = (NamePreserver::new(&node), Vec::<Expr>::new());
+    let rewritten = node.map_expressions(|expression| {
+        let name = names.save(&expression);
+        let rewritten = expression.transform_up(|part| {
+            let Some(total) = Total::asked_by(&part) else { return Ok(Transformed::no(part)) };
+            let value = by_values(&part, &total, &around)?;
+            if !is_aggregate {
+                return Ok(Transformed::yes(value));
+            }
+            let column = format!("__total_{}", below.len());
+            // `IN` may look for the answer to an earlier question, which is no column yet.
+            if !value.column_refs().into_iter().all(|used| around.has_column(used)) {
+                return refusal(TOTAL);
+            }
+            below.push(value.alias(column.as_str()));
+            Ok(Transformed::yes(ident(column)))
+        })?;
+        Ok(rewritten.update_data(|found| name.restore(found)))
+    })?;
+    if below.is_empty() {
+        return Ok(rewritten);
+    }
+    rewritten.data.map_children(|rows| {
+        let columns = around.columns().into_iter().map(Expr::Column).chain(below.iter().cloned());
+        LogicalPlanBuilder::from(rows).project(columns)?.build().map(Transformed::yes)
+    })
+}
+
 /// Refuses a node that would see other rows without the conditions below it.
 fn check(node: &LogicalPlan) -> Result<()> {
+    let is_over_total = node.inputs().into_iter().any(|rows| Total::of(rows).is_some());
+    if is_over_total && !keeps_one_row(node) && !matches!(node, LogicalPlan::Subquery(_)) {
+        return refusal(TOTAL);
+    }
     let has_conditions = |rows: &LogicalPlan| !conditions(rows).is_empty();
     let (is_wrong, what) = match node {
         LogicalPlan::Join(join) => {
@@ -65,12 +99,11 @@ fn check(node: &LogicalPlan) -> Result<()> {
         }
         _ => return Ok(()),
     };
-    if is_wrong {
-        return not_impl_err!(
-            "{what} over rows that a subquery chooses by a column of the query around it: write a JOIN"
-        );
-    }
-    Ok(())
+    if is_wrong { refusal(what) } else { Ok(()) }
+}
+
+fn refusal<T>(what: &str) -> Result<T> {
+    not_impl_err!("{what} over rows that a subquery chooses by a column of the query around it: write a JOIN")
 }
 
 /// Whether the conditions below a window take or leave each of its partitions as a whole.
@@ -99,75 +132,4 @@ fn conditions(rows: &LogicalPlan) -> Vec<&Expr> {
         nodes.extend(node.inputs());
     }
     found
-}
-
-/// `EXISTS` or `IN` of a [`Total`] as a condition on its values. `around` has the columns of the query around it.
-fn by_values(node: Expr, around: &DFSchema) -> Result<Transformed<Expr>> {
-    let Some(total) = Total::of(&node) else { return Ok(Transformed::no(node)) };
-    let has_row = match total.having {
-        Some(having) => total.outside(having, around)?.is_true(),
-        None => lit(true),
-    };
-    let found = match total.wanted {
-        Some(wanted) => has_row.and(wanted.clone().eq(total.outside(total.value, around)?)),
-        None => has_row,
-    };
-    Ok(Transformed::yes(if total.is_negated { !found } else { found }))
-}
-
-/// `EXISTS (SELECT count(*) FROM items i WHERE i.id = o.id HAVING count(*) < 2)`. Such an aggregate has a row also where no
-/// item matches, which a join would not find.
-struct Total<'a> {
-    aggregate: &'a Aggregate,
-    having: Option<&'a Expr>,
-    /// The first column of the subquery.
-    value: &'a Expr,
-    /// What `IN` looks for; `None` for `EXISTS`.
-    wanted: Option<&'a Expr>,
-    is_negated: bool,
-}
-
-impl<'a> Total<'a> {
-    fn of(node: &'a Expr) -> Option<Self> {
-        let (query, wanted, is_negated) = match node {
-            Expr::Exists(Exists { subquery, negated }) => (subquery, None, *negated),
-            Expr::InSubquery(InSubquery { expr, subquery, negated }) => (subquery, Some(expr.as_ref()), *negated),
-            _ => return None,
-        };
-        let LogicalPlan::Projection(projection) = query.subquery.as_ref() else { return None };
-        let (having, rows) = match projection.input.as_ref() {
-            LogicalPlan::Filter(filter) => (Some(&filter.predicate), filter.input.as_ref()),
-            rows => (None, rows),
-        };
-        let LogicalPlan::Aggregate(aggregate) = rows else { return None };
-        let value = projection.expr.first()?;
-        let is_total = aggregate.group_expr.is_empty() && !conditions(&aggregate.input).is_empty();
-        let can_move = !has_subquery(value) && !having.is_some_and(has_subquery);
-        (is_total && can_move).then_some(Self { aggregate, having, value, wanted, is_negated })
-    }
-
-    /// An expression over the aggregate's row as one of the query around it, with a subquery for each column of that row.
-    fn outside(&self, expression: &Expr, around: &DFSchema) -> Result<Expr> {
-        let moved = expression.clone().unalias_nested().data.transform_down(|part| {
-            let moved = match part {
-                Expr::OuterReferenceColumn(_, column) if around.has_column(&column) => Expr::Column(column),
-                Expr::Column(column) => {
-                    let call = self.aggregate.aggr_expr.get(self.aggregate.schema.index_of_column(&column)?).cloned();
-                    let rows = LogicalPlanBuilder::from(self.aggregate.input.clone());
-                    let row = rows.aggregate(Vec::<Expr>::new(), call)?.project([Expr::Column(column)])?;
-                    scalar_subquery(Arc::new(row.build()?))
-                }
-                other => return Ok(Transformed::no(other)),
-            };
-            Ok(Transformed::new(moved, true, TreeNodeRecursion::Jump))
-        })?;
-        Ok(moved.data)
-    }
-}
-
-fn has_subquery(expression: &Expr) -> bool {
-    let is_one = |part: &Expr| {
-        matches!(part, Expr::ScalarSubquery(_) | Expr::InSubquery(_) | Expr::Exists(_) | Expr::SetComparison(_))
-    };
-    !matches!(expression.exists(|part| Ok(is_one(part))), Ok(false))
 }

@@ -14,8 +14,8 @@
 //! and averages read texts as numbers. `subqueries` plans those that DataFusion does not, and `ordered_rows`
 //! gives `first` and `last` the order of one. `map_keys` lets a map have a key twice, where a session allows that.
 //!
-//! Version 1 has `using_joins`, `counted_sets`, `subqueries` and `correlated` (subqueries with a condition on the row around
-//! them) too, because DataFusion gives wrong rows without them.
+//! Version 1 has `using_joins`, `counted_sets`, `subqueries`, `correlated` (subqueries with a condition on the row around
+//! them) and `late_conditions` (those that must stay above an aggregate) too, because DataFusion gives wrong rows without them.
 //!
 //! Never here: job.toml, stores, where a plan runs.
 
@@ -37,6 +37,7 @@ mod intervals;
 mod known;
 mod lambda_places;
 mod lambdas;
+mod late_conditions;
 mod map_keys;
 mod named_windows;
 mod names;
@@ -83,6 +84,7 @@ use lake_job::Language;
 pub(crate) use self::calls::FILE_NAME;
 pub(crate) use self::correlated::Correlated;
 pub(crate) use self::counted_sets::{CountedSets, nest_all as nest_counted_sets};
+pub(crate) use self::late_conditions::keep_late_conditions;
 pub(crate) use self::sessions::FUNCTION as SESSION_WINDOW;
 pub(crate) use self::subqueries::MarkedRows;
 pub use self::texts::show_intervals;

@@ -166,9 +166,50 @@ async fn an_aggregate_in_a_subquery_has_its_row_also_without_a_match() {
         ("EXISTS (SELECT count(*) FROM buyers b WHERE b.id = s.id HAVING count(*) < s.id)", "id, 1, 2"),
         ("0 IN (SELECT count(*) FROM buyers b WHERE b.id = s.id)", "id, 1"),
         ("id IN (SELECT max(b.id) FROM buyers b WHERE b.id = s.id)", "id, 2"),
+        ("EXISTS (SELECT count(*) FROM buyers b WHERE b.id = s.id LIMIT 1)", "id, 1, 2"),
+        ("0 IN (SELECT count(*) FROM buyers b WHERE b.id = s.id LIMIT 5)", "id, 1"),
+        ("NOT EXISTS (SELECT count(*) FROM buyers b WHERE b.id = s.id LIMIT 0)", "id, 1, 2"),
+        ("EXISTS (SELECT 1 FROM (SELECT count(*) AS n FROM buyers b WHERE b.id = s.id) t WHERE n = 0)", "id, 1"),
+        ("(SELECT count(*) FROM buyers b WHERE b.id = s.id LIMIT 1) = 0", "id, 1"),
+        ("(SELECT max(b.id) FROM buyers b WHERE b.id = s.id HAVING count(*) = 0) IS NULL", "id, 1, 2"),
     ]
     .map(|(condition, ids)| (format!("SELECT id FROM sales s WHERE {condition} ORDER BY id"), ids));
     let answers: Vec<(&str, &str)> = queries.iter().map(|(query, ids)| (query.as_str(), *ids)).collect();
+    for language in [Language::DataFusion, Language::Spark] {
+        check(language, &answers).await;
+    }
+}
+
+#[tokio::test]
+async fn an_aggregate_in_a_subquery_has_its_row_also_within_an_aggregate() {
+    let count = "(SELECT count(*) FROM buyers b WHERE b.id = s.id)";
+    let queries = [
+        (format!("sum(CASE WHEN EXISTS {count} THEN id END)"), "n, 3"),
+        (format!("sum(CASE WHEN 0 IN {count} THEN id END)"), "n, 1"),
+        (format!("count({count})"), "n, 2"),
+    ]
+    .map(|(value, expected)| (format!("SELECT {value} AS n FROM sales s"), expected));
+    let answers: Vec<(&str, &str)> = queries.iter().map(|(query, expected)| (query.as_str(), *expected)).collect();
+    for language in [Language::DataFusion, Language::Spark] {
+        check(language, &answers).await;
+    }
+}
+
+#[tokio::test]
+async fn a_condition_without_columns_stays_above_an_aggregate() {
+    let labelled = "SELECT 'a' AS k, count(*) AS n FROM sales UNION ALL SELECT 'b' AS k, count(*) AS n FROM buyers";
+    let queries = [
+        ("SELECT count(*) AS n FROM sales HAVING (SELECT max(id) FROM buyers) > 5".to_owned(), "c, 0"),
+        ("SELECT count(*) AS n FROM sales HAVING (SELECT max(id) FROM buyers) > 2".to_owned(), "c, 1"),
+        ("SELECT count(*) AS n FROM sales HAVING random() > 2".to_owned(), "c, 0"),
+        (format!("SELECT n FROM ({labelled}) u WHERE k = 'a'"), "c, 1"),
+    ]
+    .map(|(rows, expected)| (format!("SELECT count(n) AS c FROM ({rows}) t"), expected));
+    let mut answers: Vec<(&str, &str)> = queries.iter().map(|(query, expected)| (query.as_str(), *expected)).collect();
+    // Each of the groups has two rows, and chance takes or leaves it as a whole.
+    let groups = "SELECT g, count(*) AS n FROM range(100) AS r(g), sales GROUP BY g HAVING random() < 0.5";
+    let least = format!("SELECT min(n) AS c FROM ({groups}) t");
+    answers.push((least.as_str(), "c, 2"));
     for language in [Language::DataFusion, Language::Spark] {
         check(language, &answers).await;
     }
@@ -184,6 +225,7 @@ async fn a_subquery_is_refused_where_its_condition_would_come_too_late() {
         for (subquery, what) in [
             (numbered("ORDER BY name DESC"), "a window function"),
             (format!("SELECT 1 {chosen} LIMIT 1 OFFSET 1"), "OFFSET"),
+            (format!("SELECT 1 FROM (SELECT count(*) AS n {chosen}) t, buyers a"), "without GROUP BY in this place"),
             (format!("SELECT 1 FROM buyers a LEFT JOIN (SELECT b.id {chosen}) t ON a.id = t.id"), "an outer join"),
         ] {
             let error = answer(language, &asking(&subquery)).await;
