@@ -135,6 +135,8 @@ pub(crate) fn bytes(value: &[u8], out: &mut BytesMut) -> fmt::Result {
 }
 
 /// Year, month and day of the proleptic Gregorian calendar. Years begin in March here, so that a leap day is a year's last.
+///
+/// chrono cannot do this: its years end at 262142, PostgreSQL's timestamps at 294276, and its dates at 5874897.
 fn civil(days: i64) -> (i64, i64, i64) {
     const DAYS_BEFORE_1970: i64 = 719_468;
     const DAYS_OF_400_YEARS: i64 = 146_097;
@@ -206,6 +208,7 @@ mod tests {
             (-719_162, "0001-01-01"),
             (-719_163, "0001-12-31 BC"),
             (2_932_897, "10000-01-01"),
+            (2_145_042_905, "5874897-12-31"),
         ] {
             assert_eq!(text(|out| date(days, out)), expected);
         }
