@@ -77,6 +77,7 @@ use self::statement::Asked;
 pub use self::upkeep::{Upkeep, Work};
 pub use self::warehouse::Warehouse;
 pub use crate::catalog::{Grants, Outside, Right, Scope, User};
+pub use crate::overflow::ADDEND;
 pub use crate::runner::Masters;
 pub use crate::spark::functions::ColumnPattern;
 pub use crate::spark::show_intervals;

@@ -1,31 +1,35 @@
 //! Arithmetic that fails where that of Spark 4 does: when a number becomes too large, and on division by zero. Pure.
 //!
 //! DataFusion's operators go on with what is left of such a number, and with infinity. Those that fail by themselves, as
-//! all of decimals, are used as they are.
+//! all of decimals, are used as they are. PostgreSQL's language has the same operations on integers, in `crate::overflow`.
 
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, Datum};
-use arrow::compute::kernels::numeric::{add, div, mul, rem, sub};
-use arrow::datatypes::{DataType, Float64Type};
+use arrow::compute::kernels::numeric::{add, div, mul, neg, rem, sub};
+use arrow::datatypes::{DataType, Field, FieldRef, Float64Type};
 use arrow::error::ArrowError;
-use datafusion::common::internal_err;
+use datafusion::common::{exec_datafusion_err, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{
-    ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+    ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use datafusion::physical_expr_common::datum::apply;
 
-/// What is computed of two numbers of one type.
+use crate::sql_type::sql_type;
+
+/// What is computed of numbers of one type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Operation {
+pub(crate) enum Operation {
     /// Of integers.
     Add,
     /// Of integers.
     Subtract,
     /// Of integers.
     Multiply,
+    /// Of one integer.
+    Negate,
     /// Of doubles.
     Divide,
     /// Of doubles.
@@ -33,17 +37,28 @@ pub(super) enum Operation {
 }
 
 impl Operation {
+    /// Those of Spark's SQL.
     const ALL: [Self; 5] = [Self::Add, Self::Subtract, Self::Multiply, Self::Divide, Self::Remainder];
 
-    /// The name in plans, and the sign in SQL.
+    /// The word in the function's name, and the sign in SQL.
     const fn names(self) -> (&'static str, char) {
         match self {
-            Self::Add => ("lake_add", '+'),
-            Self::Subtract => ("lake_subtract", '-'),
-            Self::Multiply => ("lake_multiply", '*'),
-            Self::Divide => ("lake_divide", '/'),
-            Self::Remainder => ("lake_remainder", '%'),
+            Self::Add => ("add", '+'),
+            Self::Subtract => ("subtract", '-'),
+            Self::Multiply => ("multiply", '*'),
+            Self::Negate => ("negate", '-'),
+            Self::Divide => ("divide", '/'),
+            Self::Remainder => ("remainder", '%'),
         }
+    }
+
+    /// The function on integers that takes the place of an operator in a plan that is made already.
+    pub(crate) fn as_operator(self) -> ScalarUDF {
+        ScalarUDF::from(Checked {
+            name: format!("checked_{}", self.names().0),
+            is_operator: true,
+            ..Checked::new(self)
+        })
     }
 
     /// The operation on two expressions of the type that it takes.
@@ -58,24 +73,38 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
 }
 
 fn function(operation: Operation) -> ScalarUDF {
-    ScalarUDF::from(Checked { operation, signature: Signature::any(2, Volatility::Immutable) })
+    ScalarUDF::from(Checked::new(operation))
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Checked {
     operation: Operation,
+    name: String,
+    /// An operator may give NULL only where an argument may, and its error names the type. In Spark's SQL any result may be NULL.
+    is_operator: bool,
     signature: Signature,
+}
+
+impl Checked {
+    fn new(operation: Operation) -> Self {
+        let signature = Signature::any(if operation == Operation::Negate { 1 } else { 2 }, Volatility::Immutable);
+        Self { operation, name: format!("lake_{}", operation.names().0), is_operator: false, signature }
+    }
 }
 
 impl ScalarUDFImpl for Checked {
     fn name(&self) -> &str {
-        self.operation.names().0
+        &self.name
     }
 
     /// As that of an operator.
     fn schema_name(&self, arguments: &[Expr]) -> Result<String> {
-        let [left, right] = arguments else { return internal_err!("{} takes 2 arguments", self.name()) };
-        Ok(format!("{} {} {}", left.schema_name(), self.operation.names().1, right.schema_name()))
+        let sign = self.operation.names().1;
+        match arguments {
+            [value] => Ok(format!("({sign} {})", value.schema_name())),
+            [left, right] => Ok(format!("{} {sign} {}", left.schema_name(), right.schema_name())),
+            _ => internal_err!("{} takes 1 or 2 arguments", self.name()),
+        }
     }
 
     fn signature(&self) -> &Signature {
@@ -84,22 +113,40 @@ impl ScalarUDFImpl for Checked {
 
     fn return_type(&self, types: &[DataType]) -> Result<DataType> {
         match types {
-            [left, right] if left == right => Ok(left.clone()),
-            _ => internal_err!("{} takes 2 numbers of one type", self.name()),
+            [first, others @ ..] if self.is_operator || others.iter().all(|other| other == first) => Ok(first.clone()),
+            _ => internal_err!("{} takes numbers of one type", self.name()),
         }
     }
 
+    fn return_field_from_args(&self, arguments: ReturnFieldArgs<'_>) -> Result<FieldRef> {
+        let types: Vec<DataType> = arguments.arg_fields.iter().map(|field| field.data_type().clone()).collect();
+        let is_nullable = !self.is_operator || arguments.arg_fields.iter().any(|field| field.is_nullable());
+        Ok(Arc::new(Field::new(self.name(), self.return_type(&types)?, is_nullable)))
+    }
+
     fn invoke_with_args(&self, arguments: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let [left, right] = arguments.args.as_slice() else {
-            return internal_err!("{} takes 2 arguments", self.name());
+        let result = match (self.operation, arguments.args.as_slice()) {
+            (Operation::Add, [left, right]) => apply(left, right, add),
+            (Operation::Subtract, [left, right]) => apply(left, right, sub),
+            (Operation::Multiply, [left, right]) => apply(left, right, mul),
+            (Operation::Negate, [ColumnarValue::Scalar(value)]) => value.arithmetic_negate().map(ColumnarValue::Scalar),
+            (Operation::Negate, [ColumnarValue::Array(values)]) => {
+                neg(values.as_ref()).map(ColumnarValue::Array).map_err(Into::into)
+            }
+            (Operation::Divide, [left, right]) => apply(left, right, |left, right| divided(left, right, div)),
+            (Operation::Remainder, [left, right]) => apply(left, right, |left, right| divided(left, right, rem)),
+            _ => return internal_err!("{} has other arguments than it takes", self.name()),
         };
-        match self.operation {
-            Operation::Add => apply(left, right, add),
-            Operation::Subtract => apply(left, right, sub),
-            Operation::Multiply => apply(left, right, mul),
-            Operation::Divide => apply(left, right, |left, right| divided(left, right, div)),
-            Operation::Remainder => apply(left, right, |left, right| divided(left, right, rem)),
+        if !self.is_operator {
+            return result;
         }
+        // On integers of one type the kernels fail for nothing else.
+        result.map_err(|_| {
+            let (sign, kind) = (self.operation.names().1, sql_type(arguments.return_type()));
+            exec_datafusion_err!(
+                "overflow: a result of '{sign}' is out of range for {kind}; cast to a wider type first"
+            )
+        })
     }
 }
 
@@ -135,7 +182,7 @@ mod tests {
 
     fn compute(operation: Operation, left: ColumnarValue, right: ColumnarValue) -> Result<ArrayRef> {
         let kind = left.data_type();
-        let field = Arc::new(arrow::datatypes::Field::new("n", kind, true));
+        let field = Arc::new(Field::new("n", kind, true));
         let arguments = ScalarFunctionArgs {
             args: vec![left, right],
             arg_fields: vec![field.clone(), field.clone()],

@@ -81,6 +81,7 @@ use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{ExprWithAlias, Query, Statement as Sql};
 use lake_job::Language;
 
+pub(crate) use self::arithmetic::Operation;
 pub(crate) use self::calls::FILE_NAME;
 pub(crate) use self::correlated::Correlated;
 pub(crate) use self::counted_sets::{CountedSets, nest_all as nest_counted_sets};

@@ -1,10 +1,17 @@
 //! Whole numbers in an answer that have another type in PostgreSQL than in the engine. Pure.
 //!
-//! Only columns of the answer get that type. What is computed from such a number stays as it is.
+//! Sums get that type everywhere in a query. Other numbers get it only as columns of the answer.
 
-use datafusion::sql::sqlparser::ast::{CastKind, DataType, Expr, SelectItem, SetExpr, Statement, UnaryOperator, Value};
+use std::ops::ControlFlow;
 
-use super::rewrite::function_name;
+use datafusion::sql::sqlparser::ast::{
+    CastKind, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, SelectItem, SetExpr, Statement,
+    UnaryOperator, Value,
+};
+use lake_engine::interactive::ADDEND;
+use lake_job::walk::{each_expression, each_expression_mut};
+
+use super::rewrite::{call, function_name};
 
 /// Functions over windows that the engine counts without a sign, which clients would get as `numeric`.
 const RANKS: [&str; 3] = ["dense_rank", "rank", "row_number"];
@@ -24,6 +31,35 @@ pub(crate) fn cast(statement: &mut Statement) {
             *expr = Expr::Cast { kind: CastKind::Cast, expr: value, data_type, array: false, format: None };
         }
     }
+}
+
+/// Makes a `numeric` of each sum of a `bigint` in a query. Only the engine knows the types, so its function decides.
+pub(crate) fn widen_sums(statement: &mut Statement) {
+    if !matches!(statement, Statement::Query(_)) {
+        return;
+    }
+    let _ = each_expression_mut(statement, |node| {
+        if let Expr::Function(function) = node
+            && function_name(function) == "sum"
+            && let FunctionArguments::List(list) = &mut function.args
+            && let [FunctionArg::Unnamed(FunctionArgExpr::Expr(value))] = list.args.as_mut_slice()
+            && !has_number(value)
+        {
+            *value = call(ADDEND, vec![value.clone()]);
+        }
+        ControlFlow::<()>::Continue(())
+    });
+}
+
+/// To the engine the `1` in `sum(CASE WHEN … THEN 1 END)` is a `bigint`, where PostgreSQL adds up an `integer`.
+fn has_number(value: &Expr) -> bool {
+    let found = each_expression(value, |node| match node {
+        Expr::Value(constant) if matches!(constant.value, Value::Number(..) | Value::Placeholder(_)) => {
+            ControlFlow::Break(())
+        }
+        _ => ControlFlow::Continue(()),
+    });
+    found.is_break()
 }
 
 fn type_of(column: &Expr) -> Option<DataType> {
@@ -66,6 +102,22 @@ mod tests {
         ] {
             let expected = format!("SELECT CAST({column} AS {kind}) AS x FROM t");
             assert_eq!(with_casts(&format!("SELECT {column} AS x FROM t")), expected);
+        }
+    }
+
+    #[test]
+    fn sums_of_a_query_are_widened_unless_they_have_a_number() {
+        for (text, expected) in [
+            (
+                "SELECT sum(a) FROM t HAVING sum(a * b) > 1",
+                "SELECT sum(addend(a)) FROM t HAVING sum(addend(a * b)) > 1",
+            ),
+            ("SELECT sum(a + 1), sum($1) FROM t", "SELECT sum(a + 1), sum($1) FROM t"),
+            ("CREATE VIEW v AS SELECT sum(a) AS s FROM t", "CREATE VIEW v AS SELECT sum(a) AS s FROM t"),
+        ] {
+            let mut statement = Parser::parse_sql(&PostgreSqlDialect {}, text).unwrap().remove(0);
+            widen_sums(&mut statement);
+            assert_eq!(statement.to_string(), expected);
         }
     }
 

@@ -64,6 +64,9 @@ pub(crate) fn sql(text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]
     patterns::translate(&mut statement)?;
     rewrite::with_types(&mut statement, types);
     integers::cast(&mut statement);
+    if !is_of_catalog {
+        integers::widen_sums(&mut statement);
+    }
     let needs_listing = !is_of_catalog && looks_into_listing(&statement);
     Ok(Sql { statement: rewrite::with_rules(statement), names, types: parameters, needs_listing })
 }
@@ -128,7 +131,7 @@ mod tests {
 
     #[test]
     fn sql_of_the_engine_stays_as_it_is() {
-        let text = "SELECT a, sum(b) AS b FROM gold.t WHERE c = $1 GROUP BY a ORDER BY 2 DESC LIMIT 10";
+        let text = "SELECT a, avg(b) AS b FROM gold.t WHERE c = $1 GROUP BY a ORDER BY 2 DESC LIMIT 10";
         assert_eq!(rewritten(text), text);
         let text = "SELECT (SELECT max(x) FROM s WHERE s.id = t.id) AS x FROM t";
         assert_eq!(rewritten(text), text);

@@ -366,6 +366,10 @@ fn what_dbt_sends_makes_a_table_and_changes_it_in_transactions() -> Result<()> {
         let row = other.query_one(totals, &[]).await?;
         assert_eq!((row.try_get::<_, i64>(0)?, row.try_get::<_, i64>(1)?), (11, 917));
         assert_eq!(row.try_get::<_, String>(2)?, "it's by bucket");
+        // The sum of a bigint is a numeric, and that of an integer a bigint.
+        let sums = other.prepare("select sum(numbers::int8), sum(numbers::int4) from shop.totals").await?;
+        let types: Vec<&str> = sums.columns().iter().map(|column| column.type_().name()).collect();
+        assert_eq!(types, ["numeric", "int8"]);
 
         // A model that fails between two renames leaves the old table.
         client.simple_query("BEGIN; alter table shop.totals rename to old").await?;

@@ -27,6 +27,13 @@ async fn a_result_that_does_not_fit_is_an_error() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn addends_that_are_bigints_do_not_overflow() {
+    let client = with_limits().await;
+    let query = "SELECT sum(addend(big)) AS a, sum(addend(high)) AS b FROM gold.limits";
+    assert_eq!(client.run(query).await, ["9223372036854775808|2147483648"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn what_fits_is_computed() {
     let client = with_limits().await;
     for (query, expected) in [
