@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, AsArray as _, Int64Array, RecordBatch};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, SchemaRef};
+use arrow::datatypes::{DataType, Schema, SchemaRef};
 use bytes::Bytes;
 use datafusion::catalog::TableProvider;
 use datafusion::datasource::MemTable;
@@ -30,6 +30,7 @@ use self::views::{note_temporary, view_of_plan};
 use super::client::{Client, Lent};
 use super::columns::{described, plain_columns, unreadable, with_metadata};
 use super::files::Reading;
+use super::names::NO_COLUMN;
 use super::observed::Observations;
 use super::operation::Operation;
 use super::part::{Known, Lendable, Query};
@@ -320,9 +321,18 @@ pub(super) async fn columns_for(client: &Client, reading: &Reading) -> Result<Op
 async fn found_by(client: &Client, query: Query) -> Result<Found, Fault> {
     let lent = lend(client, query.lent).await?;
     match client.run(&query.text).await? {
+        Answer::Rows(rows) if has_no_column(&rows.schema()) => {
+            let columns = Arc::new(Schema::empty());
+            let rows = rows.map(|batch| batch.and_then(|batch| batch.project(&[]).map_err(DataFusionError::from)));
+            Ok(Found { rows: Box::pin(RecordBatchStreamAdapter::new(columns.clone(), rows)), columns, _lent: lent })
+        }
         Answer::Rows(rows) => Ok(Found { columns: rows.schema(), rows, _lent: lent }),
         Answer::Done { .. } => Ok(Rows::none().into()),
     }
+}
+
+fn has_no_column(columns: &Schema) -> bool {
+    columns.fields().len() == 1 && columns.column_with_name(NO_COLUMN).is_some()
 }
 
 /// Changes rows of a table, and gives their number, as Delta Lake does.
@@ -355,7 +365,7 @@ pub(super) async fn columns(client: &Client, plan: Option<Bytes>) -> Result<Sche
     // The rows of the client have to be there until it is planned.
     let _lent = lend(client, query.lent).await?;
     let columns = client.columns(&query.text).await?;
-    Ok(with_metadata(&columns, &query.metadata))
+    Ok(if has_no_column(&columns) { Arc::new(Schema::empty()) } else { with_metadata(&columns, &query.metadata) })
 }
 
 /// Whether a data frame gives only what is new.

@@ -15,7 +15,7 @@ use super::problem::unsupported;
 use super::reshaped::is;
 use super::statement::parts;
 use super::titles::{of_text, title};
-use super::words::{name, unquoted};
+use super::words::{name, unquoted, words};
 
 /// Functions that give several columns, whose names only the engine knows.
 const SEVERAL: [&str; 6] = ["posexplode", "posexplode_outer", "inline", "inline_outer", "json_tuple", "stack"];
@@ -75,10 +75,7 @@ pub(super) fn more_items(mut items: Items, expressions: &[Bytes], input: &Part, 
                 match of_text(&text.expression) {
                     Some(called) => items.add(&value, Column::new(&called)),
                     // It may have a name of its own, as in `selectExpr("a + 1 AS b")`.
-                    None => {
-                        items.texts.push(value);
-                        items.is_open = true;
-                    }
+                    None => add_named(&value, &mut items),
                 }
             }
             Some(ExprType::UnresolvedRegex(asked)) if input.columns.is_some() => {
@@ -90,9 +87,27 @@ pub(super) fn more_items(mut items: Items, expressions: &[Bytes], input: &Part, 
     Ok(items)
 }
 
+/// Adds a text of SQL. The engine refuses a name that is there twice, so such a column gets another one.
+fn add_named(text: &str, items: &mut Items) {
+    let named = match words(text).as_slice() {
+        [only] => Some((text, unquoted(only.text))),
+        [.., word, last] if word.is("AS") => {
+            text.get(..word.start).map(|value| (value.trim_end(), unquoted(last.text)))
+        }
+        _ => None,
+    };
+    match named.filter(|(_, called)| items.columns.iter().any(|column| same(&column.name, called))) {
+        Some((value, called)) => items.add(value, Column::new(&called)),
+        None => {
+            items.texts.push(text.to_owned());
+            items.is_open = true;
+        }
+    }
+}
+
 fn all(star: &UnresolvedStar, input: &Part, items: &mut Items) {
     let target = star.unparsed_target.as_deref().map(|target| target.trim_end_matches(".*"));
-    if input.columns().is_empty() {
+    if input.columns.is_none() {
         items.texts.push(target.map_or_else(|| "*".to_owned(), |target| format!("{}.*", dotted(target))));
         items.is_open = true;
         return;
@@ -111,7 +126,9 @@ fn all(star: &UnresolvedStar, input: &Part, items: &mut Items) {
         items.texts.push(format!("{column}.*"));
         items.is_open = true;
     }
-    for column in input.columns().iter().filter(|column| nearest.is_some() && distance(column) == nearest) {
+    // `df["*"]` means all columns where none is known to come from `df`, as after a union.
+    let has_columns = nearest.is_some() || target.is_none();
+    for column in input.columns().iter().filter(|column| has_columns && distance(column) == nearest) {
         items.keep(column);
     }
 }

@@ -13,6 +13,9 @@ use super::expressions::dotted;
 use super::statement::parts;
 use super::words::{name, unquoted, words};
 
+/// A data frame may have no columns, and a query cannot. This one stands in for none, and clients do not get it.
+pub(super) const NO_COLUMN: &str = "_lake_no_column";
+
 /// A column of a data frame.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Column {
@@ -87,8 +90,7 @@ impl Items {
     }
 
     pub(super) fn text(&self) -> String {
-        // A data frame may have no columns. Only its rows count then.
-        if self.texts.is_empty() { "1".to_owned() } else { self.texts.join(", ") }
+        if self.texts.is_empty() { format!("1 AS {NO_COLUMN}") } else { self.texts.join(", ") }
     }
 }
 
@@ -262,6 +264,6 @@ mod tests {
         items.add("l.`id`", Column::new("id"));
         items.add("r.`ID`", Column::new("ID"));
         assert_eq!(items.text(), "l.`id` AS `id`, r.`ID` AS `ID#1`");
-        assert_eq!(Items::default().text(), "1");
+        assert_eq!(Items::default().text(), "1 AS _lake_no_column");
     }
 }

@@ -3,6 +3,7 @@
 //! Rows that a client sends become tables (`lent`), which the caller lends to the query. Where the columns of a part have to be
 //! known, the caller asks the engine for them, and the data frame is written again.
 
+mod chance;
 mod fields;
 mod lateral;
 mod lent;
@@ -24,7 +25,7 @@ use super::delta::{Extension, extension};
 use super::depth::{Depth, closed};
 use super::expressions::{dotted, keys, sorted, sql, subquery};
 use super::items::{items, pivoted};
-use super::names::{Column, Items, Scope, same};
+use super::names::{Column, Items, NO_COLUMN, Scope, same};
 use super::parameters::with_values;
 use super::part::{Known, Lendable, Observed, Part, Query};
 use super::problem::unsupported;
@@ -142,11 +143,15 @@ impl<'a> Writer<'a> {
 
     /// The same with columns that are known.
     pub(super) fn known_part(&mut self, relation: Option<&Bytes>, depth: Depth) -> Result<Part, Fault> {
-        let mut part = self.part(relation, depth)?;
+        let part = self.part(relation, depth)?;
+        self.with_known_columns(part)
+    }
+
+    fn with_known_columns(&mut self, mut part: Part) -> Result<Part, Fault> {
         if part.columns.is_none() {
             let schema = self.schema(&part)?;
             let mut items = Items::default();
-            for field in schema.fields() {
+            for field in schema.fields().iter().filter(|field| field.name() != NO_COLUMN) {
                 items.add(&name(field.name()), part.column(field.name()));
             }
             if !items.are_as_named() {
@@ -233,15 +238,7 @@ impl<'a> Writer<'a> {
             RelType::Offset(offset) => self.over(offset.input.as_ref(), depth, &format!("OFFSET {}", offset.offset))?,
             RelType::ToDf(named) => self.renamed(named, depth)?,
             RelType::Project(project) => self.projected(project, depth)?,
-            RelType::Filter(filter) => {
-                let input = self.part(filter.input.as_ref(), depth)?;
-                let condition = match &filter.condition {
-                    Some(condition) => sql(condition, input.scope(depth))?,
-                    None => "true".to_owned(),
-                };
-                let text = format!("SELECT * FROM {} WHERE {condition}", input.below());
-                input.with(text)
-            }
+            RelType::Filter(filter) => self.filtered(filter, depth)?,
             RelType::Sort(sort) => self.ordered(sort, depth)?,
             RelType::Aggregate(group) => self.grouped(group, depth)?,
             RelType::Deduplicate(rows) if rows.column_names.is_empty() => {
@@ -387,6 +384,8 @@ impl<'a> Writer<'a> {
         // `select("name").orderBy("age")` has a key that only the query below has.
         let text = if is_selected && input.columns.is_some() && has_hidden_key(&sort.order, input.scope(depth))? {
             format!("{} ORDER BY {keys}", input.text)
+        } else if self.has_seed(sort.order.iter().filter_map(|key| key.child.as_ref()), input.scope(depth))? {
+            return self.shuffled(input, sort, depth);
         } else {
             format!("SELECT * FROM {} ORDER BY {keys}", input.below())
         };

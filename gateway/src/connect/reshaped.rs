@@ -128,11 +128,12 @@ impl Writer<'_> {
     pub(super) fn sampled(&mut self, sample: &Sample, depth: Depth) -> Result<Part, Fault> {
         if sample.with_replacement.unwrap_or_default() {
             let input = self.known_part(sample.input.as_ref(), depth)?;
+            let (input, chance) = self.chance(input, sample.seed)?;
             let columns: Vec<&str> = input.columns().iter().map(|column| column.sql.as_str()).collect();
             let copies = copies("`_lake_share`", sample.upper_bound)?;
             let text = format!(
                 "SELECT {} FROM (SELECT *, explode(array_repeat(1, {copies})) AS `_lake_copy` FROM \
-                 (SELECT *, rand() AS `_lake_share` FROM {}) AS t) AS t",
+                 (SELECT *, {chance} AS `_lake_share` FROM {}) AS t) AS t",
                 columns.join(", "),
                 input.below()
             );
@@ -140,8 +141,7 @@ impl Writer<'_> {
         }
         if !sample.deterministic_order && sample.lower_bound <= 0.0 {
             let input = self.part(sample.input.as_ref(), depth)?;
-            let text = format!("SELECT * FROM {} WHERE rand() < {}", input.below(), sample.upper_bound);
-            return Ok(input.with(text));
+            return self.drawn(input, sample.seed, &sample.upper_bound.to_string());
         }
         let input = self.known_part(sample.input.as_ref(), depth)?;
         let columns: Vec<&str> = input.columns().iter().map(|column| column.sql.as_str()).collect();
@@ -169,8 +169,7 @@ impl Writer<'_> {
             branches.push_str(&format!(" WHEN {column} = {value} THEN {}", fraction.fraction));
         }
         let share = if branches.is_empty() { "0".to_owned() } else { format!("CASE{branches} ELSE 0 END") };
-        let text = format!("SELECT * FROM {} WHERE rand() < {share}", input.below());
-        Ok(input.with(text))
+        self.drawn(input, sample.seed, &share)
     }
 }
 

@@ -12,9 +12,10 @@ use lake_spark_proto::expression::literal::LiteralType;
 use lake_spark_proto::expression::{Alias, ExprType, ExpressionString, Literal, UnresolvedFunction};
 
 use super::depth::closed;
+use super::expressions::sql;
 use super::names::Scope;
 use super::titles::title;
-use super::words::words;
+use super::words::{Word, words};
 
 /// Functions of one row that programs put around random values. Any other may be an aggregate.
 const OF_ONE_ROW: [&str; 22] = [
@@ -74,6 +75,56 @@ pub(super) fn have_rows(columns: &[Alias], scope: Scope<'_>) -> Result<bool, Fau
     Ok(false)
 }
 
+/// Whether a condition or a key has a call with a seed.
+///
+/// # Errors
+/// As [`sql`].
+pub(super) fn has_one(expression: &Bytes, scope: Scope<'_>) -> Result<bool, Fault> {
+    Ok(!ends_of_calls(&with_seeds(expression, scope)?).is_empty())
+}
+
+/// The SQL of such an expression, with `window` behind each of these calls.
+///
+/// # Errors
+/// As [`sql`].
+pub(super) fn sql_over(expression: &Bytes, window: &str, scope: Scope<'_>) -> Result<String, Fault> {
+    let mut text = with_seeds(expression, scope)?;
+    for end in ends_of_calls(&text).into_iter().rev() {
+        text.insert_str(end, &format!(" {window}"));
+    }
+    Ok(text)
+}
+
+/// A text of SQL as an expression.
+pub(super) fn of_text(expression: String) -> Bytes {
+    of_kind(ExprType::ExpressionString(ExpressionString { expression }))
+}
+
+fn with_seeds(expression: &Bytes, scope: Scope<'_>) -> Result<String, Fault> {
+    sql(kept(expression, scope)?.as_ref().unwrap_or(expression), scope)
+}
+
+/// The bytes behind calls such as `rand(7)` that have no window. A text with a query has none, because that has other rows.
+fn ends_of_calls(text: &str) -> Vec<usize> {
+    let words: Vec<Word<'_>> = words(text).into_iter().filter(|word| !word.is("-")).collect();
+    if words.iter().any(|word| word.is("SELECT")) {
+        return Vec::new();
+    }
+    let mut ends = Vec::new();
+    for (at, call) in words.windows(4).enumerate() {
+        if let [called, open, seed, close] = call
+            && ["rand", "randn", "random", "uuid"].iter().any(|known| called.is(known))
+            && open.is("(")
+            && seed.text.parse::<u64>().is_ok()
+            && close.is(")")
+            && !words.get(at + 4).is_some_and(|next| next.is("OVER"))
+        {
+            ends.push(close.end());
+        }
+    }
+    ends
+}
+
 /// The expression with texts of SQL for its calls with a seed; nothing if it has none.
 fn kept(expression: &Bytes, scope: Scope<'_>) -> Result<Option<Bytes>, Fault> {
     let (mut opened, below) = scope.open::<Expression>(expression)?;
@@ -106,7 +157,7 @@ fn with_seed(function: &UnresolvedFunction, scope: Scope<'_>) -> Result<Option<B
     };
     let Some(ExprType::Literal(seed)) = scope.open::<Expression>(seed)?.0.expr_type else { return Ok(None) };
     let Some(LiteralType::Integer(seed)) = scope.open::<Literal>(&seed)?.0.literal_type else { return Ok(None) };
-    Ok(Some(of_kind(ExprType::ExpressionString(ExpressionString { expression: format!("{called}({seed})") }))))
+    Ok(Some(of_text(format!("{called}({seed})"))))
 }
 
 fn makes_rows(expression: &Bytes, scope: Scope<'_>) -> Result<bool, Fault> {

@@ -5,14 +5,15 @@ use lake_spark_proto::analyze_plan_response::Result as Analysis;
 use lake_spark_proto::data_type::Kind;
 use lake_spark_proto::expression::literal::LiteralType;
 use lake_spark_proto::expression::{
-    Alias, ExprType, ExpressionString, Literal, UnresolvedAttribute, UnresolvedExtractValue, UnresolvedFunction,
-    UnresolvedRegex, UnresolvedStar, UpdateFields,
+    Alias, ExprType, ExpressionString, Literal, SortOrder, UnresolvedAttribute, UnresolvedExtractValue,
+    UnresolvedFunction, UnresolvedRegex, UnresolvedStar, UpdateFields,
 };
 use lake_spark_proto::join::JoinType;
 use lake_spark_proto::plan::OpType as PlanType;
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{
-    Expression, LateralJoin, Plan, Project, Relation, RelationCommon, UnresolvedTableValuedFunction, WithColumns,
+    Expression, Filter, LateralJoin, Plan, Project, Relation, RelationCommon, Sample, Sort,
+    UnresolvedTableValuedFunction, WithColumns,
 };
 use prost::Message as _;
 
@@ -188,6 +189,51 @@ async fn a_seed_of_the_program_gives_the_numbers_of_spark() {
     assert!(found.contains("|7|1.619189"), "{found}");
     let found = shown_by(&client, select(sent(&[7, 8]), vec![called("count", vec![random()])])).await;
     assert!(found.contains("|2|"), "{found}");
+}
+
+/// `df.filter(rand(42) < 0.6)`, `df.sample(0.6, seed=42)` and `df.orderBy(rand(42))`
+#[tokio::test(flavor = "multi_thread")]
+async fn a_seed_chooses_the_same_rows_in_whatever_order_they_come() {
+    let (_directory, client) = client().await;
+    // The numbers are 0.62, 0.51 and 0.83.
+    let random = || called("rand", vec![value(LiteralType::Integer(42))]);
+    for ids in [[7, 8, 9], [8, 9, 7]] {
+        let input = || Some(sent(&ids));
+        let filter = |condition| RelType::Filter(Filter { input: input(), condition: Some(condition) });
+        let sample = Sample { input: input(), upper_bound: 0.6, seed: Some(42), ..Sample::default() };
+        let order = vec![SortOrder { child: Some(random()), ..SortOrder::default() }];
+        for (kind, expected) in [
+            (filter(called("<", vec![random(), value(LiteralType::Double(0.6))])), "+\n|8|\n+"),
+            (filter(text("rand(42) < 0.6")), "+\n|8|\n+"),
+            (RelType::Sample(sample), "+\n|8|\n+"),
+            (RelType::Sort(Sort { input: input(), order, ..Sort::default() }), "+\n|8|\n|7|\n|9|\n+"),
+        ] {
+            let found = shown_by(&client, relation(kind)).await;
+            assert!(found.contains("\n|id|\n") && found.contains(expected), "{ids:?}: {found}");
+        }
+    }
+}
+
+/// `df.select("*", "a")` and `df.selectExpr("*", "a + 1 AS a")`
+#[tokio::test(flavor = "multi_thread")]
+async fn beside_a_star_may_be_a_column_with_one_of_its_names() {
+    let (_directory, client) = client().await;
+    let all = expression(ExprType::UnresolvedStar(UnresolvedStar::default()));
+    for (items, expected) in [(vec![all, column("a")], "|1|5|1|"), (vec![text("*"), text("a + 1 AS a")], "|1|5|2|")] {
+        let found = shown_by(&client, select(query("SELECT 1 AS a, 5 AS b"), items)).await;
+        assert!(found.contains("|a|b|a|") && found.contains(expected), "{found}");
+    }
+}
+
+/// `df.select([])`
+#[tokio::test(flavor = "multi_thread")]
+async fn a_data_frame_without_columns_has_its_rows() {
+    let (_directory, client) = client().await;
+    let none = select(sent(&[7, 8]), Vec::new());
+    assert_eq!(shown_by(&client, none.clone()).await, "++\n||\n++\n||\n||\n++\n");
+    assert!(Box::pin(columns(&client, Some(root(none.clone())))).await.unwrap().fields().is_empty());
+    let found = shown_by(&client, select(none, vec![text("*"), text("3 AS c")])).await;
+    assert!(found.contains("\n|c|\n") && found.contains("\n|3|\n|3|\n"), "{found}");
 }
 
 /// `df.selectExpr("id * 2", "abs(id)", "id AS b")` and `df.select(hash("*"))`

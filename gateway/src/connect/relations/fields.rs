@@ -44,10 +44,14 @@ impl Writer<'_> {
         if self.is_inner {
             return Ok(false);
         }
+        // Beside a star may be a column with one of its names.
+        let may_repeat = expressions.len() > 1 && self.streams != Streams::New;
         for expression in expressions {
             let (opened, below) = Scope { columns: &[], depth }.open::<Expression>(expression)?;
             let is_needed = match &opened.expr_type {
                 Some(ExprType::UnresolvedRegex(_)) => true,
+                Some(ExprType::UnresolvedStar(star)) => may_repeat && star.unparsed_target.is_none(),
+                Some(ExprType::ExpressionString(text)) => may_repeat && text.expression.trim() == "*",
                 // A pipeline may read tables that are not there yet.
                 Some(ExprType::UnresolvedFunction(function)) => {
                     self.streams != Streams::New && has_all_columns(function, below)?
