@@ -40,7 +40,7 @@ pub(crate) fn language(state: &SessionState) -> Language {
 ///
 /// # Errors
 /// `invalid-job` when there is no such time zone.
-pub(crate) fn session_in(
+pub fn session_in(
     language: Language,
     time_zone: Option<&str>,
     config: SessionConfig,
@@ -58,7 +58,7 @@ pub(crate) fn session_in(
 ///
 /// # Errors
 /// What DataFusion says of SQL that does not plan, and of statements that are no query.
-pub(crate) async fn query(session: &SessionContext, text: &str) -> Result<DataFrame> {
+pub async fn query(session: &SessionContext, text: &str) -> Result<DataFrame> {
     let state = session.state();
     if spark::is_spoken(&state) {
         let plan = spark::plan(&state, text).await?;

@@ -1,69 +1,88 @@
-"""Answers of lake-submit: each query is an export, because an export keeps the order of its rows.
-
-Each has a job of its own. The steps of one job run at once, and their times would include each other's."""
-import dataclasses
+"""The two sides that are timed. Each is a process that stays, and answers a line of JSON with another one."""
+import contextlib
 import json
 import pathlib
-import re
+import select
 import subprocess
+from collections.abc import Iterator
 from typing import Any
 
+import processes
+
 # Of Lake, and of DuckDB.
-THREADS = 2
-HEAD = """[job]
-name = "tpcds"
-version = 2
-[warehouse]
-root = "warehouse"
-"""
-SOURCE = """[[source]]
-name = "{name}"
-format = "parquet"
-path = {path}
-"""
-EXPORT = """[[export]]
-name = "{name}"
-sql_file = "{name}.sql"
-path = "{name}.parquet"
-"""
-STEP = re.compile(r"\b(q\d\d)\.sql\b|\bexport\.(q\d\d)\b")
+CORES = 2
 
 
-@dataclasses.dataclass
-class Answer:
-    # Of its step.
-    seconds: float
-    # The message, when the query was refused.
-    refusal: str | None
+class Asked:
+    def __init__(self, command: list[object]) -> None:
+        self.process = subprocess.Popen([str(word) for word in command], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+
+    def ask(self, request: object, seconds: float | None = None) -> Any:
+        """`None` when the time is over or the process has ended."""
+        assert self.process.stdin and self.process.stdout
+        print(json.dumps(request), file=self.process.stdin, flush=True)
+        is_ready = select.select([self.process.stdout], [], [], seconds)[0]
+        line = self.process.stdout.readline() if is_ready else ""
+        return json.loads(line) if line else None
+
+    def close(self) -> None:
+        self.process.kill()
+        self.process.wait()
 
 
-def find(program: pathlib.Path, work: pathlib.Path, tables: dict[str, pathlib.Path], name: str, text: str) -> Answer:
-    """Answers a query into a Parquet file of its name in `work`."""
-    (work / f"{name}.sql").write_text(text)
-    sources = "".join(SOURCE.format(name=table, path=json.dumps(str(path))) for table, path in tables.items())
-    (work / "job.toml").write_text(HEAD + sources + EXPORT.format(name=name))
-    outcome = submit(program, work)
-    refusal = failures(outcome).get(name)
-    if refusal is None and not outcome["steps"]:
-        raise SystemExit(f"lake-submit did not answer {name}: {outcome['failure']}")
-    return Answer(sum(step["elapsed_ms"] for step in outcome["steps"]) / 1000, refusal)
+class Lake:
+    """`lake-bench queries`, as the driver of a cluster of two one-core workers, or alone. All of it starts anew after a query
+    without an answer, which may have taken all memory."""
 
+    def __init__(self, programs: pathlib.Path, work: pathlib.Path, tables: pathlib.Path, switches: list[str],
+                 is_local: bool) -> None:
+        names = ",".join(sorted(table.name for table in tables.iterdir()))
+        self.command: list[object] = [programs / "lake-bench", "queries", "--tables", tables.as_uri(), "--names", names,
+                                      "--cores", CORES, *(f"--set={switch}" for switch in switches)]
+        self.programs, self.work, self.is_local = programs, work, is_local
+        self.cluster: processes.Cluster | None = None
+        self.driver: Asked | None = None
+        self.starts = 0
 
-def submit(program: pathlib.Path, work: pathlib.Path) -> Any:
-    command: list[str | pathlib.Path] = [program, "--deploy-mode=local", f"--total-executor-cores={THREADS}",
-                                         "--output", "json", "job.toml"]
-    done = subprocess.run(command, cwd=work, capture_output=True, text=True)
-    try:
-        return json.loads(done.stdout)
-    except ValueError:
-        raise SystemExit(f"lake-submit ended with {done.returncode} and printed no outcome:\n{done.stderr[-2000:]}") from None
+    def start(self) -> Asked:
+        self.starts += 1
+        if not self.is_local:
+            self.cluster = processes.Cluster(self.work / f"cluster-{self.starts}", workers=CORES, programs=self.programs)
+        self.driver = Asked([*self.command, *(["--master", self.cluster.url] if self.cluster else [])])
+        # So that opening the tables counts for no query's time limit.
+        if self.driver.ask({"sql": "SELECT 1"}, 120) is None:
+            raise SystemExit("lake-bench did not start to answer queries")
+        return self.driver
 
+    def ask(self, sql: str, file: pathlib.Path | None, seconds: float) -> Any:
+        """The answer of tests/bench/src/queries.rs, or `None`."""
+        answer = (self.driver or self.start()).ask({"sql": sql, "file": str(file) if file else None}, seconds)
+        if answer is None:
+            self.close()
+        return answer
 
-def failures(outcome: Any) -> dict[str, str]:
-    """Messages by the names of the queries that they are about."""
-    found = {step["table"].removeprefix("export."): step["failure"]["message"]
-             for step in outcome["failed_steps"] if step["failure"]}
-    for error in (outcome["failure"] or {}).get("errors", []):
-        if step := STEP.search(error["message"]):
-            found.setdefault(step[1] or step[2], error["message"])
-    return found
+    def last_stages(self) -> Iterator[str]:
+        """The operators of the last query on the cluster, as the master has recorded them. Ends the driver."""
+        cluster, driver = self.cluster, self.driver
+        assert cluster and driver
+        driver.process.communicate()
+
+        def record() -> Any:
+            listed = cluster.get("/api/v1/records")
+            found = listed and cluster.get(f"/api/v1/records/{listed['applications'][0]['app_id']}")
+            return found if found and not found["is_partial"] else None
+        for stage in processes.wait_for("the record of the query", record)["queries"][-1]["stages"]:
+            elapsed = sum(attempt["totals"]["elapsed_ms"] for attempt in stage["attempts"])
+            yield f"stage {stage['stage_id']}: {stage['tasks']} tasks, {elapsed} ms, reads stages {stage['inputs']}"
+            for operator in stage["operators"]:
+                metrics = operator["metrics"]
+                yield (f"{metrics['output_rows']:12,} rows {metrics['compute_ns'] / 1e6:8.1f} ms  "
+                       f"{'  ' * operator['depth']}{operator['detail'] or operator['name']}")
+
+    def close(self) -> None:
+        if self.driver:
+            with contextlib.suppress(OSError):
+                self.driver.close()
+        for daemon in reversed(self.cluster.daemons if self.cluster else []):
+            daemon.kill()
+        self.cluster = self.driver = None

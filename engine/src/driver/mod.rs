@@ -60,6 +60,7 @@ pub use crate::planning::{estimated_scan_bytes, physical_plan};
 pub use crate::runner::Masters;
 pub use crate::session::Resources;
 pub use crate::source::script::Python;
+pub use crate::spark_sql::{query as sql_query, session_in};
 
 #[cfg(test)]
 pub(crate) mod tests;

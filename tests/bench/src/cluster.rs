@@ -6,14 +6,17 @@ use std::time::Duration;
 
 use anyhow::Context;
 use arrow::array::RecordBatch;
-use datafusion::prelude::SessionContext;
+use chrono::Utc;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::prelude::{SessionConfig, SessionContext};
 use lake_engine::delta::{DeltaTable, DeltaTableProvider};
-use lake_engine::driver::{Masters, estimated_scan_bytes, physical_plan};
+use lake_engine::driver::{Masters, estimated_scan_bytes, physical_plan, session_in};
 use lake_engine::runner::cluster::ClusterRunner;
 use lake_engine::runner::{Query, QueryRunner, fresh_query_id};
-use lake_engine::session::{runtime, session};
+use lake_engine::session::runtime;
 use lake_engine::stores::{Profiles, Stores};
 use lake_engine::switches::switched;
+use lake_job::Language;
 use lake_proto::{MASTER_SEARCH, v1};
 use tokio::sync::{oneshot, watch};
 use url::Url;
@@ -25,7 +28,7 @@ const SIGN_OF_LIFE: Duration = Duration::from_secs(5);
 pub(crate) struct Cluster {
     _alive: oneshot::Sender<()>,
     runner: ClusterRunner,
-    session: SessionContext,
+    pub(crate) session: SessionContext,
     masters: Masters,
     driver: v1::DriverIdentity,
 }
@@ -37,6 +40,7 @@ impl Cluster {
         names: &[&str],
         cores: usize,
         switches: &BTreeMap<String, String>,
+        language: Language,
     ) -> anyhow::Result<Self> {
         let masters = Masters::new(master, MASTER_SEARCH)?;
         let (channel, _) = masters.reach().await?;
@@ -61,13 +65,8 @@ impl Cluster {
         v1::drivers_client::DriversClient::new(channel).start(start).await?;
         let stores = Arc::new(Stores::new(Profiles::default()));
         let runner = ClusterRunner::new(masters.clone(), driver.clone(), cores, stores.clone());
-        let config = switched(runner.session_config(), switches)?;
-        let session = session(config, runtime(4 << 30, &std::env::temp_dir())?, stores.clone());
-        for name in names {
-            let url = Url::parse(&format!("{}/{name}", tables.as_str().trim_end_matches('/')))?;
-            let snapshot = DeltaTable::open(&stores, &url).await?.with_context(|| format!("no table at {url}"))?;
-            session.register_table(*name, Arc::new(DeltaTableProvider::new(snapshot)))?;
-        }
+        let session =
+            Box::pin(session_over(tables, names, runner.session_config(), switches, language, stores)).await?;
         let alive = stay_alive(Masters::new(master, MASTER_SEARCH)?, driver.clone())?;
         Ok(Self { _alive: alive, runner, session, masters, driver })
     }
@@ -75,6 +74,10 @@ impl Cluster {
     pub(crate) async fn query(&self, sql: &str) -> anyhow::Result<Vec<RecordBatch>> {
         let frame = self.session.sql(sql).await?;
         let plan = physical_plan(&self.session, frame.logical_plan()).await?;
+        self.run(plan).await
+    }
+
+    pub(crate) async fn run(&self, plan: Arc<dyn ExecutionPlan>) -> anyhow::Result<Vec<RecordBatch>> {
         let query = Query {
             id: fresh_query_id()?,
             label: "bench".to_owned(),
@@ -92,6 +95,25 @@ impl Cluster {
         v1::drivers_client::DriversClient::new(channel).finish(finish).await?;
         Ok(())
     }
+}
+
+/// A session that has the Delta tables with these `names` in the folder `tables`.
+pub(crate) async fn session_over(
+    tables: &Url,
+    names: &[&str],
+    config: SessionConfig,
+    switches: &BTreeMap<String, String>,
+    language: Language,
+    stores: Arc<Stores>,
+) -> anyhow::Result<SessionContext> {
+    let runtime = runtime(4 << 30, &std::env::temp_dir())?;
+    let session = session_in(language, None, switched(config, switches)?, runtime, stores.clone(), Utc::now())?;
+    for name in names {
+        let url = Url::parse(&format!("{}/{name}", tables.as_str().trim_end_matches('/')))?;
+        let snapshot = DeltaTable::open(&stores, &url).await?.with_context(|| format!("no table at {url}"))?;
+        session.register_table(*name, Arc::new(DeltaTableProvider::new(snapshot)))?;
+    }
+    Ok(session)
 }
 
 /// Reports to the master that the driver lives until the answer is dropped. It has a thread of its own, because

@@ -7,6 +7,7 @@ mod answers;
 mod cluster;
 mod local;
 mod peer;
+mod queries;
 mod records;
 mod scale;
 mod swarm;
@@ -61,6 +62,8 @@ enum Command {
         #[arg(long)]
         json: PathBuf,
     },
+    /// Queries in Spark's SQL from standard input, each answered and timed, for `scripts/tpcds`.
+    Queries(queries::Options),
     /// Plain DataFusion: Parquet files to Hive-partitioned Parquet files. Prints seconds and rows as JSON.
     WriteParquet {
         /// Folder of Parquet files.
@@ -149,6 +152,7 @@ fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
     let cores = match &arguments.command {
         Command::Tpch { cores, .. } | Command::WriteParquet { cores, .. } | Command::Statements { cores, .. } => *cores,
+        Command::Queries(options) => options.cores,
         Command::Swarm { .. } | Command::Records { .. } | Command::Scale { .. } => 2,
     };
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -164,6 +168,7 @@ fn main() -> anyhow::Result<()> {
                     tpch::Options { master, tables, sql, runs, cores, only, switches, without_datafusion, peer, json };
                 tpch::run(&options).await
             }
+            Command::Queries(options) => Box::pin(queries::run(options)).await,
             Command::WriteParquet { from, to, partition_by, cores } => {
                 local::write_parquet(&from, &to, partition_by.as_deref(), cores).await
             }

@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use anyhow::{Context, bail};
 use arrow::array::RecordBatch;
+use lake_job::Language;
 use serde_json::json;
 use url::Url;
 
@@ -40,7 +41,15 @@ struct Figures {
 pub(crate) async fn run(options: &Options) -> anyhow::Result<()> {
     let session = local::session(options.cores);
     local::register(&session, &options.tables, &TABLES).await?;
-    let cluster = Cluster::attach(&options.master, &options.tables, &TABLES, options.cores, &options.switches).await?;
+    let cluster = Cluster::attach(
+        &options.master,
+        &options.tables,
+        &TABLES,
+        options.cores,
+        &options.switches,
+        Language::DataFusion,
+    )
+    .await?;
     let mut peer = Peer::start(&options.peer)?;
     let mut figures = Vec::new();
     for query in 1..=22_u8 {
