@@ -44,8 +44,6 @@ pub struct Switches {
     pub early_semi_joins: bool,
     /// Where conditions leave few rows, the other columns are decoded for these alone.
     pub late_columns: bool,
-    /// A join of two shuffles builds its table from the side that has turned out smaller.
-    pub measured_build_sides: bool,
     /// Comparisons of numbers are made for whole batches.
     pub plain_comparisons: bool,
     /// `NOT IN (SELECT …)` counts the NULLs of its subquery apart, so that it can be cut into tasks.
@@ -72,7 +70,6 @@ impl Default for Switches {
             early_keys: true,
             early_semi_joins: true,
             late_columns: false,
-            measured_build_sides: false,
             plain_comparisons: true,
             plain_not_in: false,
             pushdown_join_filters: false,
@@ -119,7 +116,6 @@ impl ExtensionOptions for Switches {
             "early_keys" => &mut self.early_keys,
             "early_semi_joins" => &mut self.early_semi_joins,
             "late_columns" => &mut self.late_columns,
-            "measured_build_sides" => &mut self.measured_build_sides,
             "plain_comparisons" => &mut self.plain_comparisons,
             "plain_not_in" => &mut self.plain_not_in,
             "pushdown_join_filters" => &mut self.pushdown_join_filters,
@@ -150,7 +146,6 @@ impl ExtensionOptions for Switches {
             entry("early_keys", self.early_keys),
             entry("early_semi_joins", self.early_semi_joins),
             entry("late_columns", self.late_columns),
-            entry("measured_build_sides", self.measured_build_sides),
             entry("plain_comparisons", self.plain_comparisons),
             entry("plain_not_in", self.plain_not_in),
             entry("pushdown_join_filters", self.pushdown_join_filters),
@@ -206,7 +201,6 @@ mod tests {
             ("early_keys", "false"),
             ("early_semi_joins", "false"),
             ("late_columns", "true"),
-            ("measured_build_sides", "true"),
             ("plain_comparisons", "false"),
             ("plain_not_in", "true"),
             ("pushdown_join_filters", "true"),
@@ -229,7 +223,6 @@ mod tests {
             early_keys: false,
             early_semi_joins: false,
             late_columns: true,
-            measured_build_sides: true,
             plain_comparisons: false,
             plain_not_in: true,
             pushdown_join_filters: true,

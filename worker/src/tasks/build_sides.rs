@@ -37,7 +37,7 @@ pub(super) struct Swapped(Vec<usize>);
 pub(super) fn put(plan: Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Result<(Arc<dyn ExecutionPlan>, Swapped)> {
     let mut swapped = Swapped::default();
     // The inputs of an interleave must name the same columns as their partitioning, and a swapped join names others.
-    if !Switches::of(options).measured_build_sides || plan.exists(|node| Ok(node.is::<InterleaveExec>()))? {
+    if !Switches::of(options).adapted_stages || plan.exists(|node| Ok(node.is::<InterleaveExec>()))? {
         return Ok((plan, swapped));
     }
     let mut joins = 0_usize;
@@ -74,6 +74,7 @@ fn should_swap(join: &HashJoinExec) -> bool {
 
 #[derive(Default)]
 struct Size {
+    /// Of the partition that has most.
     files: usize,
     rows: u64,
     bytes: u64,
@@ -82,10 +83,9 @@ struct Size {
 /// Of the files that a side reads. None unless it is its part of a shuffle, and all sizes are known.
 fn size(side: &Arc<dyn ExecutionPlan>) -> Option<Size> {
     let reader = side.downcast_ref::<ShuffleReaderExec>().filter(|reader| !reader.broadcast)?;
-    let mut size = Size::default();
+    let mut size = Size { files: reader.partition.iter().map(Vec::len).max()?, ..Size::default() };
     for file in reader.partition.iter().flatten() {
         let written: PartitionStats = file.partition_stats.into();
-        size.files += 1;
         size.rows = size.rows.saturating_add(u64::try_from(written.num_rows).ok()?);
         size.bytes = size.bytes.saturating_add(u64::try_from(written.num_bytes).ok()?);
     }
@@ -197,9 +197,9 @@ mod tests {
             // The rows of one file may be sorted.
             (true, (1, 1_000, 4 * MIB), (1, 250, MIB), 1),
         ];
-        for (measured_build_sides, build, probe, expected) in rows {
+        for (adapted_stages, build, probe, expected) in rows {
             let mut options = ConfigOptions::default();
-            options.extensions.insert(Switches { measured_build_sides, ..Switches::default() });
+            options.extensions.insert(Switches { adapted_stages, ..Switches::default() });
             let inner = Arc::new(join(reader("a", 1, build), reader("b", 2, probe), JoinType::Inner));
             let outer = Arc::new(join(inner, reader("c", 3, (1, 1, 1)), JoinType::Inner));
             let (plan, swapped) = put(outer, &options).unwrap();

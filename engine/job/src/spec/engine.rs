@@ -42,9 +42,6 @@ pub struct Engine {
     /// Where conditions leave few rows of a Delta table, the other columns are decoded for these alone.
     #[schemars(extend("default" = false))]
     pub late_columns: Option<bool>,
-    /// On a cluster, a join of two shuffles builds its table from the side that has turned out smaller.
-    #[schemars(extend("default" = false))]
-    pub measured_build_sides: Option<bool>,
     /// Comparisons of numbers are made for whole batches.
     #[schemars(extend("default" = true))]
     pub plain_comparisons: Option<bool>,
@@ -92,7 +89,6 @@ impl Engine {
             ("early_keys", text(self.early_keys)),
             ("early_semi_joins", text(self.early_semi_joins)),
             ("late_columns", text(self.late_columns)),
-            ("measured_build_sides", text(self.measured_build_sides)),
             ("plain_comparisons", text(self.plain_comparisons)),
             ("plain_not_in", text(self.plain_not_in)),
             ("pushdown_join_filters", text(self.pushdown_join_filters)),
