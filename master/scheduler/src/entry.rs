@@ -11,6 +11,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::adapted::Adaptation;
 use crate::launch::Inputs;
 use crate::links::Link;
 use crate::message::Submission;
@@ -28,6 +29,8 @@ pub(crate) struct Entry {
     pub(crate) stages: BTreeMap<StageId, Arc<StagePlan>>,
     /// What the stages read that have begun and have tasks that wait.
     pub(crate) inputs: BTreeMap<StageId, Arc<Inputs>>,
+    /// Of the stages that have begun. None is ever replaced, so a retry reads what the first attempt has read.
+    pub(crate) adaptations: BTreeMap<StageId, Arc<Adaptation>>,
     pub(crate) prepare: v1::PrepareQuery,
     /// Workers that know the query and must get a request to drop it.
     pub(crate) prepared: BTreeSet<WorkerId>,
@@ -61,6 +64,7 @@ impl Entry {
             label: submission.label,
             stages: submission.plan.stages,
             inputs: BTreeMap::new(),
+            adaptations: BTreeMap::new(),
             prepare: submission.prepare,
             prepared: BTreeSet::new(),
             doubtful: BTreeSet::new(),

@@ -22,6 +22,7 @@ use lake_proto::{QueryId, v1};
 use lake_scheduler_core::{AttemptRef, Launch, StageId, TaskIndex};
 use parking_lot::Mutex;
 
+use crate::adapted::{Adaptation, Work};
 use crate::join_filters::{self, Written};
 use crate::plan::{Read, Shape, StagePlan, partitions};
 
@@ -30,6 +31,7 @@ pub(crate) struct LaunchBatch {
     pub(crate) query: QueryId,
     pub(crate) stage: Arc<StagePlan>,
     pub(crate) inputs: Arc<Inputs>,
+    pub(crate) adaptation: Arc<Adaptation>,
     /// What the inputs derive from, where it matters.
     pub(crate) lineage: u64,
     pub(crate) launches: Vec<Launch>,
@@ -125,11 +127,12 @@ impl LaunchBatch {
         join_filters::open(resolved, &too_large).map_err(EngineError::from)
     }
 
-    /// The plan with all files of a partition where it has the first one.
+    /// The plan with all files of a partition where it has the first one. In an adapted stage, with those of its `work`.
     fn with_all_files(
         &self,
         plan: Arc<dyn ExecutionPlan>,
         files: &BTreeMap<usize, Files>,
+        work: Option<Work<'_>>,
     ) -> lake_engine::Result<Arc<dyn ExecutionPlan>> {
         let changed = plan.transform_up(|node| {
             let Some(reader) = node.downcast_ref::<ShuffleReaderExec>() else { return Ok(Transformed::no(node)) };
@@ -138,9 +141,14 @@ impl LaunchBatch {
                 return datafusion::common::internal_err!("stage {stage} is read and is no input");
             };
             let mut all: Vec<Vec<PartitionLocation>> = Vec::new();
-            for firsts in &reader.partition {
-                let partitions = firsts.iter().map(|first| first.partition_id.partition_id);
-                all.push(partitions.flat_map(|partition| self.locations(input, partition)).collect());
+            match work {
+                Some(work) if work.is_idle() || !reader.broadcast => all.push(self.share(input, work)),
+                _ => {
+                    for firsts in &reader.partition {
+                        let partitions = firsts.iter().map(|first| first.partition_id.partition_id);
+                        all.push(partitions.flat_map(|partition| self.locations(input, partition)).collect());
+                    }
+                }
             }
             let reader = if reader.broadcast {
                 let all = all.into_iter().flatten().collect();
@@ -151,6 +159,12 @@ impl LaunchBatch {
             Ok(Transformed::yes(Arc::new(reader) as Arc<dyn ExecutionPlan>))
         })?;
         Ok(changed.data)
+    }
+
+    /// The files of an input that a task of an adapted stage reads.
+    fn share(&self, input: &Files, work: Work<'_>) -> Vec<PartitionLocation> {
+        let files = work.partitions().flat_map(|partition| self.locations(input, partition));
+        files.filter(|file| work.reads(input.stage, file.partition_id.partition_id, file.map_partition_id)).collect()
     }
 
     /// The files of one partition of an input, in the order of the map tasks.
@@ -195,13 +209,14 @@ impl LaunchBatch {
         launch: &Launch,
         codec: &dyn PhysicalExtensionCodec,
     ) -> lake_engine::Result<v1::LaunchTask> {
+        let work = self.adaptation.work(number(launch.attempt.task.0), &self.inputs.outputs);
         let (plan, outputs) = match self.stage.shape {
             Shape::Whole => (resolved.plan.clone(), (0..partitions(&resolved.plan)).collect()),
             Shape::Shuffle | Shape::Result => {
                 let slice = [number(launch.attempt.task.0)];
                 let outputs = compute_global_output_partition_ids(&resolved.plan, &slice);
                 let restricted = restrict_plan_to_partitions(resolved.plan.clone(), &slice)?;
-                (self.with_all_files(restricted, &resolved.files)?, outputs)
+                (self.with_all_files(restricted, &resolved.files, work)?, outputs)
             }
         };
         let is_result = self.stage.shape != Shape::Shuffle;
@@ -215,7 +230,8 @@ impl LaunchBatch {
             // The owner knows whose query it is, and says so when it sends the message.
             app_id: String::new(),
             epoch: 0,
-            lineage: self.lineage,
+            // Another leader might give the task other files. It takes over no task with such a lineage.
+            lineage: if work.is_some() { !self.lineage } else { self.lineage },
             traceparent: String::new(),
         })
     }

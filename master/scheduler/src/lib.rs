@@ -27,6 +27,7 @@
 //! A fetch failure must name the worker id found in the `executor_meta.id` of the location, and the map stage.
 #![warn(missing_docs)]
 
+mod adapted;
 mod choice;
 mod compute;
 mod cut;

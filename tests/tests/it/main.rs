@@ -42,6 +42,7 @@ mod scripts;
 mod secrets;
 mod security;
 mod shared_tables;
+mod skew;
 mod spare;
 mod sql;
 mod stack;

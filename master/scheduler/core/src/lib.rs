@@ -27,6 +27,7 @@ mod queries;
 mod query;
 mod readout;
 mod retry;
+mod shares;
 mod stage;
 mod stragglers;
 
@@ -40,6 +41,7 @@ pub use readout::{Input, QueryView, StageView, WorkerView};
 pub use retry::{
     MAX_FETCH_FAILURES, MAX_OUTPUT_LOSSES, MAX_TASK_FAILURES, MAX_WORKER_LOSSES, Spent, TASK_PAUSE, overdue,
 };
+pub use shares::{PartitionSize, ShareLimits, TaskShare, task_shares};
 pub use stragglers::{Running, Speculation, stragglers};
 
 #[cfg(test)]

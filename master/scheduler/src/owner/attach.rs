@@ -81,6 +81,10 @@ impl Owner {
             query_id = %query, app_id = %entry.app, adopted_outputs = outputs.len(),
             adopted_attempts = attempts.len(), "query re-attached"
         );
+        // These tasks have read their own partitions, so the other tasks of their stages must do so, too.
+        for taken in outputs.iter().chain(&attempts) {
+            entry.adaptations.entry(taken.stage).or_default();
+        }
         let mut reported = std::mem::take(&mut entry.reported);
         for output in outputs {
             let Some(Reported { metrics, inline_bytes }) = reported.remove(&output.attempt) else { continue };

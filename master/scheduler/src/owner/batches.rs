@@ -9,6 +9,7 @@ use lake_scheduler_core::{Event, Launch, Outcome, Queries, StageId};
 use tokio::time::Instant;
 
 use super::{Owner, account};
+use crate::adapted::Adaptation;
 use crate::launch::{Inputs, LaunchBatch, MapOutput};
 use crate::links::Link;
 use crate::status::TaskOutput;
@@ -52,8 +53,11 @@ impl Owner {
             entry.progress.task_starts(stage, launch.attempt.task);
             entry.spans.launches(&entry.prepare.app_id, query, stage, plan.tasks(), launch.attempt.task);
         }
+        let limits = self.services.settings.shares;
+        let undecided = || Arc::new(Adaptation::new(&plan, &entry.stages, &entry.prepare.settings, limits));
+        let adaptation = Arc::clone(entry.adaptations.entry(stage).or_insert_with(undecided));
         let lineage = self.machine.lineage(query, stage);
-        self.services.encode(LaunchBatch { query: query.clone(), stage: plan, inputs, lineage, launches });
+        self.services.encode(LaunchBatch { query: query.clone(), stage: plan, inputs, adaptation, lineage, launches });
         Ok(())
     }
 

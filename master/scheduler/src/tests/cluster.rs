@@ -119,6 +119,11 @@ impl Cluster {
         }
     }
 
+    /// From now on queries are planned for so many cores.
+    pub(crate) fn plan_for(&mut self, cores: usize) {
+        self.config.options_mut().execution.target_partitions = cores;
+    }
+
     /// One more worker.
     pub(crate) async fn join(
         &mut self,

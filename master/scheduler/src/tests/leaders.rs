@@ -15,7 +15,7 @@ const COUNT: &str = "SELECT item, count(*) FROM orders GROUP BY item";
 const BY_CHANCE: &str =
     "SELECT bucket, count(*) > 0 FROM (SELECT floor(random() * 3) AS bucket FROM orders) GROUP BY bucket";
 
-async fn accepted(events: &mut mpsc::Receiver<v1::QueryEvent>) -> v1::QueryAccepted {
+pub(super) async fn accepted(events: &mut mpsc::Receiver<v1::QueryEvent>) -> v1::QueryAccepted {
     let first = tokio::time::timeout(DEADLINE, events.recv()).await.unwrap().and_then(|event| event.event);
     match first {
         Some(Event::Accepted(accepted)) => accepted,

@@ -2,6 +2,7 @@
 //! executor parts. Answers are compared with plain DataFusion.
 
 mod account;
+mod adapted;
 mod answers;
 mod cluster;
 mod faults;
