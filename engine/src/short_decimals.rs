@@ -22,6 +22,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use datafusion::physical_expr_common::datum::apply;
+use lake_kernels::decimals::{Side, products, sums};
 
 use crate::switches::Switches;
 
@@ -178,31 +179,17 @@ impl ScalarUDFImpl for Arithmetic {
     }
 }
 
-/// One side of an operator.
-#[derive(Clone, Copy)]
-enum Side<'a> {
-    Many(&'a Decimal128Array),
-    One(i128),
-}
-
-impl<'a> Side<'a> {
-    /// The values, and how many digits they have after the point.
-    fn of(value: &'a ColumnarValue) -> Option<(Self, i8)> {
-        match value {
-            ColumnarValue::Array(values) => {
-                let values = values.as_primitive_opt::<Decimal128Type>()?;
-                Some((Self::Many(values), values.scale()))
-            }
-            ColumnarValue::Scalar(ScalarValue::Decimal128(Some(value), _, scale)) => Some((Self::One(*value), *scale)),
-            ColumnarValue::Scalar(_) => None,
+/// One side of an operator: its values, its NULLs, and how many digits it has after the point.
+fn side(value: &ColumnarValue) -> Option<(Side<'_>, Option<&NullBuffer>, i8)> {
+    match value {
+        ColumnarValue::Array(values) => {
+            let values = values.as_primitive_opt::<Decimal128Type>()?;
+            Some((Side::Many(&values.values()[..]), values.nulls(), values.scale()))
         }
-    }
-
-    fn nulls(self) -> Option<&'a NullBuffer> {
-        match self {
-            Self::Many(values) => values.nulls(),
-            Self::One(_) => None,
+        ColumnarValue::Scalar(ScalarValue::Decimal128(Some(value), _, scale)) => {
+            Some((Side::One(*value), None, *scale))
         }
+        ColumnarValue::Scalar(_) => None,
     }
 }
 
@@ -214,55 +201,20 @@ fn short(
     target: &DataType,
 ) -> Option<Decimal128Array> {
     let DataType::Decimal128(precision, scale) = *target else { return None };
-    let ((left, left_scale), (right, right_scale)) = (Side::of(left)?, Side::of(right)?);
-    let (left_factor, right_factor) = match operation {
-        Operation::Add | Operation::Subtract => (factor(left_scale, scale)?, factor(right_scale, scale)?),
-        Operation::Multiply if left_scale.checked_add(right_scale) == Some(scale) => (1, 1),
-        Operation::Multiply => return None,
-    };
+    let ((left, left_nulls, left_scale), (right, right_nulls, right_scale)) = (side(left)?, side(right)?);
     let values = match operation {
-        Operation::Add => each(left, right, |l, r| wide(l, left_factor) + wide(r, right_factor)),
-        Operation::Subtract => each(left, right, |l, r| wide(l, left_factor) - wide(r, right_factor)),
-        Operation::Multiply => each(left, right, wide),
+        Operation::Add => sums(left, factor(left_scale, scale)?, right, factor(right_scale, scale)?),
+        Operation::Subtract => sums(left, factor(left_scale, scale)?, right, -factor(right_scale, scale)?),
+        Operation::Multiply if left_scale.checked_add(right_scale) == Some(scale) => products(left, right),
+        Operation::Multiply => None,
     };
-    let nulls = NullBuffer::union(left.nulls(), right.nulls());
+    let nulls = NullBuffer::union(left_nulls, right_nulls);
     Decimal128Array::new(values?.into(), nulls).with_precision_and_scale(precision, scale).ok()
 }
 
 /// By what a number is multiplied to get more digits after the point.
 fn factor(from: i8, to: i8) -> Option<i64> {
     10_i64.checked_pow(u32::try_from(to.checked_sub(from)?).ok()?)
-}
-
-/// The product, which always fits.
-fn wide(left: i64, right: i64) -> i128 {
-    i128::from(left) * i128::from(right)
-}
-
-fn each(left: Side<'_>, right: Side<'_>, compute: impl Fn(i64, i64) -> i128) -> Option<Vec<i128>> {
-    let mut are_short = true;
-    let mut narrow = |value: i128| {
-        i64::try_from(value).unwrap_or_else(|_| {
-            are_short = false;
-            0
-        })
-    };
-    let values: Vec<i128> = match (left, right) {
-        (Side::Many(left), Side::Many(right)) => {
-            let pairs = left.values().iter().zip(right.values().iter());
-            pairs.map(|(left, right)| compute(narrow(*left), narrow(*right))).collect()
-        }
-        (Side::Many(left), Side::One(right)) => {
-            let right = narrow(right);
-            left.values().iter().map(|left| compute(narrow(*left), right)).collect()
-        }
-        (Side::One(left), Side::Many(right)) => {
-            let left = narrow(left);
-            right.values().iter().map(|right| compute(left, narrow(*right))).collect()
-        }
-        (Side::One(_), Side::One(_)) => return None,
-    };
-    are_short.then_some(values)
 }
 
 #[cfg(test)]

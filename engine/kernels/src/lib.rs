@@ -5,4 +5,5 @@
 //!
 //! Never here: plans, files, async.
 
+pub mod decimals;
 pub mod distinct;
