@@ -19,7 +19,7 @@
 //! - Rules for right answers: `lossy_casts`, `short_times`, `value_lists`, `window_calls`, `zoned_times`; for statements in
 //!   PostgreSQL's language also `clock_changes` and `overflow`.
 //! - Rules for speed and memory: `cheap_conditions`, `early_keys`, `early_semi_joins`, `plain_comparisons`, `plain_not_in`,
-//!   `plain_text`, `short_decimals`, [`spilling_joins`], `text_decimal`, `whole_batches`.
+//!   `plain_text`, [`quick_aggregates`], `short_decimals`, [`spilling_joins`], `text_decimal`, `whole_batches`.
 //!
 //! Plans on a cluster:
 //! - [`worklist`]: the only leaf of our scans. [`codec`] and [`wire_node`]: plan nodes to bytes and back.
@@ -67,6 +67,7 @@ mod plain_not_in;
 mod plain_text;
 mod planning;
 pub mod python;
+pub mod quick_aggregates;
 pub mod repeatable;
 pub mod runner;
 mod scores;

@@ -24,6 +24,8 @@ use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties};
 
 use self::joining::Joining;
+pub(crate) use self::joining::holding;
+pub(crate) use self::side::Side;
 
 /// The plan, with joins that spill where they can.
 ///

@@ -5,5 +5,6 @@
 //!
 //! Never here: plans, files, async.
 
+pub mod aggregates;
 pub mod decimals;
 pub mod distinct;

@@ -22,7 +22,7 @@ use super::session::Session;
 use super::view::Planned;
 use super::{Answer, Prepared, parts};
 use crate::planning::{self, physical_plan};
-use crate::{EngineError, Result, spilling_joins};
+use crate::{EngineError, Result, quick_aggregates, spilling_joins};
 
 impl Session {
     pub(super) async fn rows(&self, prepared: &Prepared, planned: &Planned, watch: &Watch) -> Result<Answer> {
@@ -60,8 +60,8 @@ impl Session {
         let rows = match rows {
             Some(rows) => rows,
             None => {
-                let plan = spilling_joins::put(plan)?;
-                // Joins and what is above them are other nodes now, with figures of their own.
+                let plan = spilling_joins::put(quick_aggregates::put(plan)?)?;
+                // Joins, aggregations and what is above them are other nodes now, with figures of their own.
                 watch.follow(&plan);
                 execute_stream(plan, self.task_context(context))?
             }

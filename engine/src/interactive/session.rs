@@ -32,7 +32,7 @@ use super::{Answer, Prepared, definitions, mistakes, shown, unread, view, writes
 use crate::catalog::{User, View};
 use crate::planning::{self, physical_plan};
 use crate::write::Staged;
-use crate::{EngineError, Result, spilling_joins, titles};
+use crate::{EngineError, Result, quick_aggregates, spilling_joins, titles};
 
 /// One client's: settings, current schema, temporary views. Sessions share nothing else but the warehouse.
 pub struct Session {
@@ -315,7 +315,10 @@ impl Session {
                 let Planned { context, plan, .. } = planned;
                 let plan = LogicalPlanBuilder::from(plan).explain(*verbose, *analyze)?.build()?;
                 let plan = Box::pin(physical_plan(&context, &plan)).await?;
-                Ok(Answer::Rows(execute_stream(spilling_joins::put(plan)?, self.task_context(&context))?))
+                Ok(Answer::Rows(execute_stream(
+                    spilling_joins::put(quick_aggregates::put(plan)?)?,
+                    self.task_context(&context),
+                )?))
             }
             Asked::NewView { name, columns, otherwise, is_temporary, comment, definition, .. } => {
                 let plan = with_columns(planned.plan, columns)?;

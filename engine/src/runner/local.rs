@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 
 use super::{Query, QueryRunner};
 use crate::session::local_config;
-use crate::{EngineError, Result, spilling_joins};
+use crate::{EngineError, Result, quick_aggregates, spilling_joins};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -51,7 +51,7 @@ impl QueryRunner for LocalRunner {
 
     async fn run(&self, query: Query, progress: watch::Sender<Vec<StageProgress>>) -> Result<Vec<RecordBatch>> {
         let context = self.context(&query);
-        let plan = spilling_joins::put(query.plan)?;
+        let plan = spilling_joins::put(quick_aggregates::put(query.plan)?)?;
         let partitions = plan.output_partitioning().partition_count();
         let done = Arc::new(AtomicU32::new(0));
         // Dropping the set aborts its tasks: that is how a dropped query ends.
@@ -92,7 +92,7 @@ impl QueryRunner for LocalRunner {
 
     async fn stream(&self, query: Query) -> Result<SendableRecordBatchStream> {
         let context = self.context(&query);
-        Ok(execute_stream(spilling_joins::put(query.plan)?, context)?)
+        Ok(execute_stream(spilling_joins::put(quick_aggregates::put(query.plan)?)?, context)?)
     }
 }
 

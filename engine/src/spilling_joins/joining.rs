@@ -152,7 +152,7 @@ impl Joining {
 }
 
 /// The rows; the memory is given back behind the last one.
-fn holding(rows: Batches, memory: MemoryReservation) -> Batches {
+pub(crate) fn holding(rows: Batches, memory: MemoryReservation) -> Batches {
     let end = stream::once(async move { drop(memory) }).filter_map(|()| future::ready(None));
     rows.chain(end).boxed()
 }

@@ -1,4 +1,4 @@
-//! A stream that is already open, as an input of a join. Pure.
+//! A stream that is already open, as an input of a join or an aggregation. Pure.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Par
 use parking_lot::Mutex;
 
 /// One partition, which can be read once.
-pub(super) struct Side {
+pub(crate) struct Side {
     /// Where the rows are from. A join only fills its filter in when it finds a scan below it that has this filter.
     origin: Arc<dyn ExecutionPlan>,
     rows: Mutex<Option<SendableRecordBatchStream>>,
@@ -21,7 +21,7 @@ pub(super) struct Side {
 }
 
 impl Side {
-    pub(super) fn of(origin: &Arc<dyn ExecutionPlan>, rows: SendableRecordBatchStream) -> Arc<dyn ExecutionPlan> {
+    pub(crate) fn of(origin: &Arc<dyn ExecutionPlan>, rows: SendableRecordBatchStream) -> Arc<dyn ExecutionPlan> {
         let (columns, one) = (EquivalenceProperties::new(origin.schema()), Partitioning::UnknownPartitioning(1));
         let properties = Arc::new(PlanProperties::new(columns, one, EmissionType::Incremental, Boundedness::Bounded));
         Arc::new(Self { origin: Arc::clone(origin), rows: Mutex::new(Some(rows)), properties })

@@ -22,6 +22,7 @@ mod followed;
 mod functions;
 mod gateway;
 mod grants;
+mod groups;
 mod guard;
 mod ha_client;
 mod history;

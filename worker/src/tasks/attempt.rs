@@ -15,7 +15,7 @@ use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::window_topn::WindowTopN;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine::python::Task;
-use lake_engine::{EngineError, codec, spilling_joins};
+use lake_engine::{EngineError, codec, quick_aggregates, spilling_joins};
 use lake_proto::v1::{LaunchTask, ShuffleOutput, TaskDone, TaskMetrics};
 use lake_proto::{ErrorClass, QueryId, codes};
 use lake_telemetry::trace;
@@ -178,6 +178,7 @@ async fn collect_rows(
 ) -> Result<Output, Failed> {
     let shuffle = attempt.work.shuffle();
     let readable = open_readers(plan, &path_text(&shuffle)?, &attempt.clients)
+        .and_then(quick_aggregates::put)
         .and_then(spilling_joins::put)
         .and_then(brake::put)
         .map_err(|error| Failed::of_writer(error, &shuffle))?;
@@ -224,7 +225,8 @@ fn put_probe_below(
     };
     // The task runs one partition, so no join waits for another one.
     let pruned = pruning::put(Arc::clone(child), options)?;
-    let probe = Arc::new(ProbeExec::new(brake::put(spilling_joins::put(pruned)?)?, watch.clone()));
+    let probe =
+        Arc::new(ProbeExec::new(brake::put(spilling_joins::put(quick_aggregates::put(pruned)?)?)?, watch.clone()));
     writer.with_new_children(vec![probe])
 }
 

@@ -1,0 +1,17 @@
+//! The loops of `GROUP BY` ([decision 57](../../../docs/adr/0057-keys-are-packed-by-their-values.md)). Pure.
+//!
+//! - `lanes`: columns of keys as integers, and back.
+//! - `packing`: the lanes of a row in as few words as their values need.
+//! - `groups`: the number of each key.
+//! - `totals`: counts and sums of a batch that has few groups.
+
+mod groups;
+mod lanes;
+mod packing;
+#[cfg(test)]
+mod tests;
+mod totals;
+
+pub use self::groups::{Groups, count_below};
+pub use self::lanes::is_key_type;
+pub use self::totals::{Total, Totals};
