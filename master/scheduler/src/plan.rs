@@ -26,8 +26,8 @@ use crate::choice::{Choice, Cluster, cap, choose};
 use crate::join_filters::{self, Filters};
 use crate::operators::operators;
 use crate::settings::SchedulerSettings;
-use crate::shared_stages;
 use crate::uncuttable::{divided, is_uncuttable};
+use crate::{fused_stages, sealed, shared_stages};
 
 /// What planning needs and can be shared by all queries.
 pub(crate) struct Planner {
@@ -94,24 +94,30 @@ impl Planner {
         let context = self.context(id, &request.settings);
         let mut plan = codec::decode_plan(&request.plan, &context, self.codec.as_ref()).map_err(within)?;
         let mut choice = choose(request.estimated_scan_bytes, cores_cap, cluster, settings);
-        if choice == Choice::Cut && Switches::of(context.session_config().options()).divided_joins {
+        let switches = Switches::of(context.session_config().options());
+        if choice == Choice::Cut && switches.divided_joins {
             plan = divided(plan).map_err(|error| within(error.into()))?;
         }
+        if choice == Choice::Cut && switches.fused_stages && is_uncuttable(&plan) {
+            let sealed = sealed::seal(&plan, request.estimated_scan_bytes, settings.small_query_bytes);
+            plan = sealed.map_err(|error| within(error.into()))?.unwrap_or(plan);
+        }
+        let most_cores = cluster.largest.min(cap(cores_cap)).max(1);
         if choice == Choice::Cut && is_uncuttable(&plan) {
-            choice = Choice::Whole { cores: cluster.largest.min(cap(cores_cap)).max(1) };
+            choice = Choice::Whole { cores: most_cores };
         }
         let (stages, cores) = match choice {
             Choice::Whole { cores } => (vec![whole(plan)], cores),
             Choice::Cut => {
-                let has_filters = has_join_filters(request);
-                (cut(id, plan, context.session_config(), has_filters, self.codec.as_ref()).map_err(within)?, 1)
+                let (config, has_filters) = (context.session_config(), has_join_filters(request));
+                (cut(id, plan, config, has_filters, settings, self.codec.as_ref()).map_err(within)?, 1)
             }
         };
         let definitions = stages.iter().map(|stage| StageDefinition {
             id: stage.id,
             inputs: stage.inputs.keys().copied().collect::<BTreeSet<StageId>>(),
             tasks: stage.tasks(),
-            cores,
+            cores: if stage.has_sealed_join() { most_cores } else { cores },
             is_repeatable: stage.is_repeatable(),
             operators: operators(&stage.plan),
         });
@@ -138,6 +144,11 @@ impl StagePlan {
         }
     }
 
+    /// Whether its only task runs all partitions of a join that cannot be cut, in a query that is cut.
+    fn has_sealed_join(&self) -> bool {
+        self.shape != Shape::Whole && self.tasks() == 1 && is_uncuttable(&self.plan)
+    }
+
     /// Of the last stage nothing is read before all of it is done, so a rerun of it endangers nobody.
     fn is_repeatable(&self) -> bool {
         match self.shape {
@@ -156,6 +167,7 @@ fn cut(
     plan: Arc<dyn ExecutionPlan>,
     config: &SessionConfig,
     has_filters: bool,
+    settings: &SchedulerSettings,
     codec: &dyn PhysicalExtensionCodec,
 ) -> lake_engine::Result<Vec<StagePlan>> {
     let job = JobId::new(id.as_str());
@@ -163,7 +175,7 @@ fn cut(
         DefaultDistributedPlanner::new().plan_query_stages(&job, plan, config.options()).map_err(EngineError::from)?;
     let mut plans: join_filters::Stages = BTreeMap::new();
     for writer in &writers {
-        plans.insert(writer.stage_id(), writer.clone());
+        plans.insert(writer.stage_id(), sealed::open(writer.clone())?);
     }
     let switches = Switches::of(config.options());
     let mut filters = match has_filters {
@@ -173,16 +185,17 @@ fn cut(
     if switches.shared_stages {
         shared_stages::share(&writers, &mut plans, &mut filters, codec)?;
     }
+    if switches.fused_stages {
+        plans = fused_stages::fuse(&plans, settings.bytes_per_core)?;
+    }
     let last = writers.len().saturating_sub(1);
     let mut tasks: BTreeMap<StageId, u32> = BTreeMap::new();
     let mut stages = Vec::with_capacity(writers.len());
     for (position, writer) in writers.into_iter().enumerate() {
         let number = writer.stage_id();
-        // Another stage does the same.
+        // Another stage does the same, or has this one inside.
         let Some(plan) = plans.remove(&number) else { continue };
         let id = stage_id(number)?;
-        let count = u32::try_from(writer.input_partition_count().max(1))
-            .map_err(|_| EngineError::internal(format!("stage {id} has too many tasks")))?;
         let mut inputs: BTreeMap<StageId, Read> = BTreeMap::new();
         for read in find_unresolved_shuffles(&plan).map_err(EngineError::from)? {
             let producer = stage_id(read.stage_id)?;
@@ -192,10 +205,9 @@ fn cut(
             let entry = inputs.entry(producer).or_insert(Read { tasks: produced, partitions: 0 });
             entry.partitions = entry.partitions.max(read_partitions(&read));
         }
-        tasks.insert(id, count);
         let shape = if position == last { Shape::Result } else { Shape::Shuffle };
         let stage = StagePlan { id, plan, shape, inputs, filters: filters.remove(&number).unwrap_or_default() };
-        debug_assert_eq!(stage.tasks(), count, "tasks are slices of the writer's input");
+        tasks.insert(id, stage.tasks());
         stages.push(stage);
     }
     Ok(stages)

@@ -42,7 +42,8 @@ pub(crate) fn divided(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
     Ok(divided.data)
 }
 
-fn is_uncuttable_join(node: &dyn ExecutionPlan) -> bool {
+/// Whether the node itself is such a join.
+pub(crate) fn is_uncuttable_join(node: &dyn ExecutionPlan) -> bool {
     if let Some(join) = node.downcast_ref::<HashJoinExec>() {
         let collects = !matches!(join.partition_mode(), PartitionMode::Partitioned);
         return collects && gives_out_left_rows(*join.join_type()) && is_divided(join.right());

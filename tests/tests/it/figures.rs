@@ -7,6 +7,7 @@ use anyhow::{Context, Result};
 use lake_tests::cluster::Cluster;
 use lake_tests::fixture::{Workspace, numbers_csv};
 use lake_tests::http::get;
+use lake_tests::oracle::Oracle;
 use lake_tests::submit::{Submit, app_id};
 use lake_tests::{DEADLINE, wait_for};
 use serde_json::{Value, json};
@@ -148,6 +149,56 @@ fn what_one_stage_has_written_the_next_one_has_read_from_whichever_worker() -> R
     assert_eq!(total("/shuffleReadBytes")?, total("/shuffleWriteBytes")?, "{stages:?}");
     assert_eq!(total("/shuffleReadRecords")?, total("/shuffleWriteRecords")?, "{stages:?}");
     Ok(())
+}
+
+/// A small table, and a query that looks its rows up for a source like that of [`CUT`].
+const LOOKED_UP: &str = r#"
+[[source]]
+name = "wide"
+kind = "files"
+format = "csv"
+path = "wide.csv"
+schema = { bucket = "int", padding = "string" }
+
+[[source]]
+name = "names"
+kind = "files"
+format = "csv"
+path = "names.csv"
+schema = { bucket = "int", name = "string" }
+
+[[table]]
+name = "bronze.names"
+from = "names"
+mode = "overwrite"
+
+[[table]]
+name = "gold.named"
+mode = "overwrite"
+sql = "SELECT n.name, count(*) AS numbers FROM bronze.names n JOIN wide w ON n.bucket = w.bucket GROUP BY n.name"
+"#;
+
+#[test]
+fn a_small_table_needs_no_stage_of_its_own_and_the_rows_are_the_same() -> Result<()> {
+    let cluster = Cluster::start()?;
+    let address = cluster.masters.http_address(0)?;
+    let padding = "x".repeat(1_000);
+    let lines: String = (0..WIDE_LINES).map(|line| format!("{},{padding}\n", line % 10)).collect();
+    let (plain, fused) = (Workspace::new()?, Workspace::new()?);
+    let mut counts = Vec::new();
+    for (workspace, is_on) in [(&plain, false), (&fused, true)] {
+        workspace.file("wide.csv", format!("bucket,padding\n{lines}"))?;
+        workspace.file("names.csv", "bucket,name\n1,odd\n2,even\n3,odd\n")?;
+        let text = format!("{LOOKED_UP}\n[job.engine]\nfused_stages = {is_on}\n");
+        let job = workspace.job(&format!("fused-{is_on}"), &text)?;
+        let id = cluster.submit_detached(|submit| submit.arg(&job))?;
+        let root = format!("/api/v1/applications/{}", app_id(&cluster.wait_finished(&id)?)?);
+        stage_of(address, &root, "gold.named")?;
+        counts.push(serde_json::from_str::<Vec<Value>>(&get(address, &format!("{root}/stages"))?)?.len());
+    }
+    assert!(counts[1] < counts[0], "stages without and with fusing: {counts:?}");
+    assert_eq!(Oracle::new().count(&fused.table("gold.named"))?, 2);
+    Oracle::new().same(&plain.table("gold.named"), &fused.table("gold.named"))
 }
 
 /// Its second step fails: of 10 numbers the first check drops 5, and 2 of those that are left are not small.

@@ -223,7 +223,6 @@ fn put_probe_below(
         let found = writer.name().to_owned();
         return Err(DataFusionError::Internal(format!("expected a shuffle writer at the plan's root, found {found}")));
     };
-    // The task runs one partition, so no join waits for another one.
     let pruned = pruning::put(Arc::clone(child), options)?;
     let probe =
         Arc::new(ProbeExec::new(brake::put(spilling_joins::put(quick_aggregates::put(pruned)?)?)?, watch.clone()));

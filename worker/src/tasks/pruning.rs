@@ -9,17 +9,23 @@ use datafusion::error::Result;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::filter_pushdown::FilterPushdown;
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::joins::HashJoinExec;
 
-/// The plan with these filters, where the query's master wants them. All of its partitions must run at once, because a join
-/// fills in its filter when each of them has come to it.
+/// The plan with these filters, where the query's master wants them. A plan with a join of several partitions gets none: that
+/// join would fill in its filter only when each of them has come to it.
 ///
 /// # Errors
 /// Those of nodes that are made anew with other inputs.
 pub(super) fn put(plan: Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Result<Arc<dyn ExecutionPlan>> {
-    if !options.optimizer.enable_join_dynamic_filter_pushdown {
+    if !options.optimizer.enable_join_dynamic_filter_pushdown || has_divided_join(&plan) {
         return Ok(plan);
     }
     FilterPushdown::new_post_optimization().optimize(plan, options)
+}
+
+fn has_divided_join(node: &Arc<dyn ExecutionPlan>) -> bool {
+    let is_divided = node.is::<HashJoinExec>() && node.properties().partitioning.partition_count() > 1;
+    is_divided || node.children().into_iter().any(has_divided_join)
 }
 
 #[cfg(test)]

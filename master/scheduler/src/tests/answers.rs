@@ -2,7 +2,7 @@
 
 use super::cluster::{Cluster, HUGE};
 
-const QUERIES: [&str; 12] = [
+pub(super) const QUERIES: [&str; 12] = [
     "SELECT count(*), sum(amount), min(item), max(item) FROM orders",
     "SELECT item, count(*), sum(amount), count(DISTINCT customer_id) FROM orders GROUP BY item",
     "SELECT c.country, count(*), sum(o.amount) FROM orders o JOIN customers c ON o.customer_id = c.id GROUP BY c.country",

@@ -103,7 +103,8 @@ impl Cluster {
             memory: Arc::default(),
             log: Arc::new(log),
             tables,
-            config: session::cluster_config(2),
+            // The tables are tiny, and tests want their stages.
+            config: session::cluster_config(2).set_bool("lake.fused_stages", false),
         }
     }
 
@@ -122,6 +123,11 @@ impl Cluster {
     /// From now on queries are planned for so many cores.
     pub(crate) fn plan_for(&mut self, cores: usize) {
         self.config.options_mut().execution.target_partitions = cores;
+    }
+
+    /// Whether from now on small stages run inside the tasks that read them.
+    pub(crate) fn fuse_stages(&mut self, is_on: bool) {
+        self.config.options_mut().set("lake.fused_stages", &is_on.to_string()).unwrap();
     }
 
     /// One more worker.

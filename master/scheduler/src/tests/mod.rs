@@ -6,6 +6,7 @@ mod adapted;
 mod answers;
 mod cluster;
 mod faults;
+mod fused_stages;
 mod join_filters;
 mod leaders;
 mod plans;
