@@ -171,7 +171,8 @@ fn has_divided_join(node: &Plan) -> bool {
     (node.is::<HashJoinExec>() && partitions(node) > 1) || node.children().into_iter().any(has_divided_join)
 }
 
-fn reads(node: &Plan) -> Vec<UnresolvedShuffleExec> {
+/// What the plan reads of other stages.
+pub(crate) fn reads(node: &Plan) -> Vec<UnresolvedShuffleExec> {
     match node.downcast_ref::<UnresolvedShuffleExec>() {
         Some(read) => vec![read.clone()],
         None => node.children().into_iter().flat_map(reads).collect(),

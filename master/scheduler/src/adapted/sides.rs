@@ -24,6 +24,7 @@ use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 use lake_engine::delta::DeltaWriteExec;
 use lake_scheduler_core::StageId;
 
+use crate::fused_stages::reads;
 use crate::plan::{Shape, StagePlan};
 
 /// An input of which each task reads a partition.
@@ -126,8 +127,12 @@ fn is_row_by_row(node: &Arc<dyn ExecutionPlan>) -> Option<bool> {
     (is_plain || node.is::<CooperativeExec>() || node.is::<BufferExec>() || node.is::<DeltaWriteExec>()).then_some(true)
 }
 
-/// Whether the side is all that another stage has written. A join filter takes some columns of that.
+/// Whether the side is all that another stage has written, or a small stage that is fused into each task. A join filter takes
+/// some columns of what was written.
 fn is_broadcast(side: &Arc<dyn ExecutionPlan>) -> bool {
+    if side.is::<CoalescePartitionsExec>() {
+        return reads(side).is_empty();
+    }
     let read = side.downcast_ref::<ProjectionExec>().map_or(side, ProjectionExec::input);
     read.downcast_ref::<UnresolvedShuffleExec>().is_some_and(|read| read.broadcast)
 }
