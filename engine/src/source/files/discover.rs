@@ -7,7 +7,7 @@ use lake_job::FileFormat;
 use super::exec::ScanSpec;
 use super::input::OpenFile;
 use super::listing::{Listing, SourceFile};
-use super::{avro, csv, json, parquet, schema, text, union, xlsx};
+use super::{avro, bounds, csv, json, parquet, schema, text, union, xlsx};
 use crate::{EngineError, Result};
 
 const CONCURRENT_HEADERS: usize = 16;
@@ -36,7 +36,9 @@ pub(super) async fn columns(
             declared_or_united(declared, found.iter().map(|(name, schema)| (name.as_str(), schema)))?
         }
         (FileFormat::Parquet, declared) => {
-            let footers = columns_of_each(listing, CONCURRENT_HEADERS, parquet::footer).await?;
+            let count = listing.files.len();
+            let footers =
+                columns_of_each(listing, CONCURRENT_HEADERS, move |file| parquet::footer(file, count)).await?;
             let files = footers.iter().map(|(name, footer)| (name.as_str(), &footer.schema));
             let table = declared_or_united(declared, files)?;
             spec.has_other_case = footers.iter().any(|(_, footer)| has_other_case(&table, &footer.schema));
@@ -44,6 +46,8 @@ pub(super) async fn columns(
                 |name: &String| footers.iter().any(|(_, footer)| schema::column_of(&footer.schema, name).is_none());
             spec.partly_in_folders.retain(is_lacking);
             spec.rows = usize::try_from(footers.iter().map(|(_, footer)| footer.rows).sum::<u64>()).ok();
+            let known: Vec<_> = footers.iter().map(|(_, footer)| (&footer.schema, footer.columns.as_slice())).collect();
+            spec.estimates = bounds::of_table(&table, &known);
             row_groups = footers.into_iter().map(|(_, footer)| footer.row_groups).collect();
             table
         }
@@ -94,7 +98,7 @@ pub(super) async fn own_columns(listing: &Listing, spec: &ScanSpec) -> Result<Sc
         FileFormat::Csv => csv::columns(listing, &mut spec, None).await?,
         FileFormat::Json => json::columns(listing, &mut spec, None).await?,
         FileFormat::Avro => avro::columns(listing.open(file)).await?,
-        FileFormat::Parquet => parquet::footer(listing.open(file)).await?.schema,
+        FileFormat::Parquet => parquet::footer(listing.open(file), listing.files.len()).await?.schema,
         FileFormat::Xlsx => xlsx::columns_of(listing.open(file), spec.excel.clone()).await?.columns,
     })
 }

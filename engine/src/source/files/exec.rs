@@ -5,9 +5,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch};
-use arrow::datatypes::SchemaRef;
-use datafusion::common::Statistics;
+use arrow::datatypes::{Field, SchemaRef};
 use datafusion::common::stats::Precision;
+use datafusion::common::{ColumnStatistics, Statistics};
 use datafusion::error::{DataFusionError, Result as PlanResult};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
@@ -88,6 +88,9 @@ pub(super) struct ScanSpec {
     pub rows: Option<usize>,
     /// Bytes of all pieces.
     pub bytes: usize,
+    /// What the footers of Parquet files say about columns. It is for planning, and does not travel.
+    #[serde(skip)]
+    pub estimates: Vec<(Field, ColumnStatistics)>,
 }
 
 impl ScanSpec {
@@ -220,6 +223,13 @@ impl ExecutionPlan for FilesScanExec {
         let mut statistics = Statistics::new_unknown(self.schema().as_ref());
         statistics.num_rows = rows.map_or(Precision::Absent, |rows| Precision::Inexact(rows / parts));
         statistics.total_byte_size = Precision::Inexact(bytes / parts);
+        let schema = self.schema();
+        for (field, column) in schema.fields().iter().zip(&mut statistics.column_statistics) {
+            let is_same = |known: &Field| known.name() == field.name() && known.data_type() == field.data_type();
+            if let Some((_, estimate)) = self.scan.spec.estimates.iter().find(|(known, _)| is_same(known)) {
+                column.clone_from(estimate);
+            }
+        }
         Ok(Arc::new(statistics))
     }
 }

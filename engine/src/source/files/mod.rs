@@ -10,6 +10,7 @@
 //! Never here: databases, Delta tables, writing.
 
 pub(in crate::source) mod avro;
+mod bounds;
 pub(in crate::source) mod columns;
 mod csv;
 mod days;

@@ -7,6 +7,7 @@ use arrow::array::{RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{Field, Schema, SchemaRef, TimeUnit};
 use bytes::Bytes;
 use chrono::DateTime;
+use datafusion::common::ColumnStatistics;
 use datafusion::config::TableParquetOptions;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::parquet::{Int96Coercer, ParquetAccessPlan, RowGroupAccess};
@@ -34,7 +35,7 @@ use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData, ParquetMetaDataR
 
 use super::input::OpenFile;
 use super::listing::SourceFile;
-use super::schema;
+use super::{bounds, schema};
 use crate::error::{damage, find_classed, words};
 use crate::{EngineError, Result, lossy_casts};
 
@@ -50,19 +51,23 @@ pub(super) struct Footer {
     pub row_groups: Vec<u64>,
     /// Its rows.
     pub rows: u64,
+    /// Estimates for each of its columns; empty when its source has too many files.
+    pub columns: Vec<ColumnStatistics>,
 }
 
 /// The footer of a file.
 ///
 /// # Errors
 /// `data-quality` (code `bad-file`) when it is no Parquet file; `conflict` when it changed.
-pub(super) async fn footer(file: OpenFile) -> Result<Footer> {
+pub(super) async fn footer(file: OpenFile, files_of_source: usize) -> Result<Footer> {
     let mut reader = ListedReader { file, footer: Arc::default() };
     let metadata = reader.get_metadata(None).await;
     let metadata = metadata.map_err(|error| damaged(&reader.file, error.into()))?;
     let schema = columns(&metadata).map_err(|error| damaged(&reader.file, error.into()))?;
     let bytes = |group: &parquet::file::metadata::RowGroupMetaData| u64::try_from(group.compressed_size()).unwrap_or(0);
+    let columns = if files_of_source <= bounds::MOST_FILES { bounds::of_file(&schema, &metadata) } else { Vec::new() };
     Ok(Footer {
+        columns,
         schema,
         row_groups: metadata.row_groups().iter().map(bytes).collect(),
         rows: u64::try_from(metadata.file_metadata().num_rows()).unwrap_or(0),

@@ -95,6 +95,7 @@ pub(in crate::source) async fn provider_of(
         projection: Vec::new(),
         fetch: None,
         rows: None,
+        estimates: Vec::new(),
         bytes: usize::try_from(listing.files.iter().take(read).map(|file| file.size).sum::<u64>())
             .unwrap_or(usize::MAX),
     };
