@@ -20,6 +20,7 @@
 //!   PostgreSQL's language also `clock_changes` and `overflow`.
 //! - Rules for speed and memory: `cheap_conditions`, `early_keys`, `early_semi_joins`, `plain_comparisons`, `plain_not_in`,
 //!   `plain_text`, [`quick_aggregates`], `short_decimals`, [`spilling_joins`], `text_decimal`, `whole_batches`.
+//! - `join_order`: the order of joins and their sides, from the statistics of scans.
 //!
 //! Plans on a cluster:
 //! - [`worklist`]: the only leaf of our scans. [`codec`] and [`wire_node`]: plan nodes to bytes and back.
@@ -50,6 +51,7 @@ pub mod export;
 pub mod flow;
 pub mod functions;
 pub mod interactive;
+mod join_order;
 mod lossy_casts;
 pub mod maintain;
 pub mod malformed;

@@ -17,7 +17,7 @@ use crate::spilling_joins::{can_spill, passes_order};
 use crate::{EngineError, Result};
 
 /// Above this estimate per partition, a hash join that cannot spill sorts and merges instead.
-const MAX_BUILD_BYTES: usize = 1 << 30;
+pub(crate) const MAX_BUILD_BYTES: usize = 1 << 30;
 
 /// The physical plan: hash joins, unless a build side that cannot spill is expected not to fit a task's memory.
 ///
