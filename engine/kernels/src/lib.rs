@@ -6,5 +6,6 @@
 //! Never here: plans, files, async.
 
 pub mod aggregates;
+pub mod blocks;
 pub mod decimals;
 pub mod distinct;
