@@ -9,6 +9,7 @@
 //! What is read and written:
 //! - [`source`], [`delta`], `write` and [`export`]: sources, Delta tables, write modes, and rows that leave the warehouse.
 //! - `catalog` and [`stores`]: where tables are, and how their files are reached.
+//! - [`column_cache`]: columns that are read again and again, in the memory of queries. `query_share` is one query's part of it.
 //! - [`flow`] and [`malformed`]: what scans and writes count. [`batches`]: rows in other types, and as bytes.
 //!
 //! From text to a plan:
@@ -41,6 +42,7 @@ mod catalog;
 mod cheap_conditions;
 mod clock_changes;
 pub mod codec;
+pub mod column_cache;
 mod curve;
 pub mod delta;
 pub mod driver;
@@ -69,6 +71,7 @@ mod plain_not_in;
 mod plain_text;
 mod planning;
 pub mod python;
+mod query_share;
 pub mod quick_aggregates;
 pub mod repeatable;
 pub mod runner;

@@ -10,7 +10,6 @@ use ballista_core::serde::protobuf::KeyValuePair;
 use chrono::{DateTime, Utc};
 use datafusion::execution::TaskContext;
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
-use datafusion::execution::memory_pool::FairSpillPool;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::optimizer::Analyzer;
@@ -20,6 +19,7 @@ use lake_job::Language;
 use lake_proto::{QueryId, v1};
 
 use crate::cheap_conditions::CheapConditions;
+use crate::column_cache::ColumnCache;
 use crate::early_keys::EarlyKeys;
 use crate::early_semi_joins::EarlySemiJoins;
 use crate::moment::Moment;
@@ -140,7 +140,7 @@ pub fn runtime(memory_bytes: usize, spill_directory: &Path) -> Result<Arc<Runtim
         .with_mode(DiskManagerMode::Directories(vec![spill_directory.to_owned()]))
         .with_max_spill_merge_fan_in(SPILL_MERGE_FAN_IN);
     let runtime = RuntimeEnvBuilder::new()
-        .with_memory_pool(Arc::new(FairSpillPool::new(memory_bytes)))
+        .with_memory_pool(Arc::new(ColumnCache::new(memory_bytes)))
         .with_disk_manager_builder(disk)
         .build_arc()?;
     Ok(runtime)

@@ -153,6 +153,12 @@ impl Stores {
         Ok(Arc::new(granted::Granted::new(store, url, self.places.clone())))
     }
 
+    /// What distinguishes the store that holds `url` from all others: two servers may have buckets of one name. Never shown.
+    pub(crate) fn origin(&self, url: &Url) -> String {
+        let endpoint = self.profile(url).1.and_then(|profile| profile.options.get("endpoint"));
+        format!("{}://{} {endpoint:?}", url.scheme(), url.host_str().unwrap_or_default())
+    }
+
     fn whole_store(&self, url: &Url) -> Result<Arc<dyn ObjectStore>> {
         let (prefix, profile) = self.profile(url);
         let key = format!("{}://{} {prefix}", url.scheme(), url.host_str().unwrap_or_default());

@@ -27,6 +27,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use lake_engine::EngineError;
+use lake_engine::column_cache::{self, CacheCounts};
 use lake_engine::python::Pool;
 use lake_engine::stores::{Guard, guard_files};
 use lake_engine::{functions, session};
@@ -326,6 +327,12 @@ impl Tasks {
         let shared = self.shared.lock();
         let reserved = shared.as_ref().map_or(0, |shared| shared.runtime.memory_pool.reserved());
         u64::try_from(reserved).unwrap_or(u64::MAX)
+    }
+
+    /// How the cache of columns is used.
+    pub fn cache_counts(&self) -> CacheCounts {
+        let shared = self.shared.lock();
+        shared.as_ref().map(|shared| column_cache::counts(shared.runtime.memory_pool.as_ref())).unwrap_or_default()
     }
 
     fn report(&self, task: &TaskRef, outcome: Outcome, metrics: TaskMetrics) {

@@ -7,7 +7,7 @@
 //! `properties` sets what they are written with, `trees` makes parts of queries, `commands` is what a session does with all of
 //! them, `transaction` what it keeps from BEGIN to COMMIT, which are in `block`, `grants` says who may run what, `mistakes`
 //! explains what went wrong, at its place. `cluster` has large queries run on workers, `journal` knows what runs and has run,
-//! `queue` lets so many run at once, and `share` gives each its part of the memory. `rows` is how a query gets its rows, for
+//! `queue` lets so many run at once. `rows` is how a query gets its rows, for
 //! which `remembered` has answers that would be the same again, and `parts` divides them among readers. `unread` ends those that
 //! their clients have left open. `upkeep` keeps tables in order for those who own them, and `beside`
 //! does so by itself after commits.
@@ -43,7 +43,6 @@ mod remembered;
 mod rounding;
 mod rows;
 mod session;
-mod share;
 mod shown;
 mod statement;
 #[cfg(test)]

@@ -28,6 +28,9 @@ metrics! {
     MEMORY = Gauge "lake_worker_memory_bytes" [] "Memory offered";
     MEMORY_POOL = Gauge "lake_worker_memory_pool_bytes" [] "Memory that task attempts may reserve together before they spill";
     MEMORY_RESERVED = Gauge "lake_worker_memory_reserved_bytes" [] "Memory that task attempts have reserved";
+    CACHE_BYTES = Gauge "lake_worker_column_cache_bytes" [] "Memory that cached columns of Delta tables hold; they leave when task attempts need it";
+    CACHE_HITS = Counter "lake_worker_column_cache_hits_total" [] "Columns of row groups that scans have found in the cache";
+    CACHE_LOADS = Counter "lake_worker_column_cache_loads_total" [] "Columns of row groups that scans have decoded for the cache";
     SPILLED = Counter "lake_worker_spilled_bytes_total" [] "Bytes that task attempts which are done wrote to local disk for want of memory";
     SHUFFLE_WRITTEN = Counter "lake_worker_shuffle_written_bytes_total" [] "Bytes of shuffle files of task attempts that are done";
     SHUFFLE_READS = Counter "lake_worker_shuffle_reads_total" [] "Reads of shuffle files and results by other processes that were answered";
@@ -69,6 +72,12 @@ pub struct Figures {
     pub pool_bytes: u64,
     /// What they have reserved.
     pub reserved_bytes: u64,
+    /// What cached columns hold.
+    pub cache_bytes: usize,
+    /// Columns of row groups that were found in the cache.
+    pub cache_hits: u64,
+    /// Those that were decoded for it.
+    pub cache_loads: u64,
     /// Free below the work directory.
     pub disk_free_bytes: u64,
     /// Size of that file system.
@@ -152,6 +161,9 @@ pub fn write(page: &mut Page, figures: &Figures, tally: &Tally) {
     page.value(&MEMORY, figures.memory_bytes);
     page.value(&MEMORY_POOL, figures.pool_bytes);
     page.value(&MEMORY_RESERVED, figures.reserved_bytes);
+    page.value(&CACHE_BYTES, figures.cache_bytes);
+    page.value(&CACHE_HITS, figures.cache_hits);
+    page.value(&CACHE_LOADS, figures.cache_loads);
     page.value(&SPILLED, tally.spilled_bytes.get());
     page.value(&SHUFFLE_WRITTEN, tally.shuffle_written_bytes.get());
     page.value(&SHUFFLE_READS, tally.shuffle_reads.get());

@@ -8,6 +8,7 @@ mod bad_input;
 mod browser;
 mod calls;
 mod clickhouse;
+mod column_cache;
 mod controller;
 mod cut_off;
 mod drain;

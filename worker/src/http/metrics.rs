@@ -38,6 +38,7 @@ fn figures(view: &View) -> worker::Figures {
     let drivers = view.drivers.shown();
     let pids = drivers.iter().filter(|driver| driver.end.is_none() && driver.pid > 0).map(|driver| driver.pid);
     let disk = host::disk(view.work.root());
+    let cache = view.tasks.cache_counts();
     worker::Figures {
         uptime: view.started.elapsed(),
         is_registered: matches!(*view.state.borrow(), State::Registered { .. }),
@@ -53,6 +54,9 @@ fn figures(view: &View) -> worker::Figures {
         memory_bytes: view.offer.memory_bytes,
         pool_bytes: view.tasks.memory_limit(),
         reserved_bytes: view.tasks.memory_used(),
+        cache_bytes: cache.bytes,
+        cache_hits: cache.hits,
+        cache_loads: cache.loads,
         disk_free_bytes: disk.free_bytes,
         disk_size_bytes: disk.total_bytes,
     }

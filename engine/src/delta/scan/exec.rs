@@ -30,7 +30,7 @@ use crate::{flow, worklist};
 #[derive(Debug, Clone)]
 pub struct DeltaFilesScanExec {
     layout: Arc<Layout>,
-    /// Over the layout's source schema. Prunes row groups and pages; the node that pushed it down still filters.
+    /// Over the layout's source schema. Prunes row groups, pages and cached rows; the node that pushed it down still filters.
     predicate: Option<Arc<dyn PhysicalExpr>>,
     /// The predicate is expected to be true for few rows.
     leaves_few: bool,
@@ -134,6 +134,7 @@ impl ExecutionPlan for DeltaFilesScanExec {
             leaves_few: self.leaves_few,
             limit: self.limit,
             bytes: MetricBuilder::new(&self.metrics).counter(flow::READ_BYTES, partition),
+            hits: MetricBuilder::new(&self.metrics).counter("cache_hits", partition),
         };
         let opening = async move {
             let mut pieces: Vec<Piece> = Vec::new();

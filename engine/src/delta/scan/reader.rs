@@ -26,6 +26,7 @@ use object_store::ObjectStore;
 use parquet::arrow::RowNumber;
 use url::Url;
 
+use super::cached::CachedScan;
 use super::fields::FileFields;
 use super::layout::Layout;
 use super::pieces::{Footers, Piece, object_meta};
@@ -40,9 +41,10 @@ use crate::switches::Switches;
 use crate::{EngineError, Result, lossy_casts};
 
 /// Deletion vectors and footers loaded at once before a task's first row.
-const PREPARED_AT_ONCE: usize = 8;
+pub(super) const PREPARED_AT_ONCE: usize = 8;
 
 /// How the pieces of one task are read.
+#[derive(Clone)]
 pub(super) struct Reader {
     pub(super) layout: Arc<Layout>,
     /// Over the layout's source schema; used for pruning, never for correctness.
@@ -53,6 +55,8 @@ pub(super) struct Reader {
     pub(super) limit: Option<usize>,
     /// Bytes read of data files; footers are not among them.
     pub(super) bytes: Count,
+    /// Columns of row groups that were found in the cache.
+    pub(super) hits: Count,
 }
 
 impl Reader {
@@ -73,24 +77,25 @@ impl Reader {
         let prepare = |piece: Piece| async move {
             let file = self.prepare(&piece, stores, footers).await?;
             let (root, path) = locate(&self.layout.location, &piece.path)?;
-            Ok::<_, EngineError>((
-                stores.store(&root)?,
-                PartitionedFile { object_meta: object_meta(path, &piece), ..file },
-            ))
+            let file = PartitionedFile { object_meta: object_meta(path, &piece), ..file };
+            Ok::<_, EngineError>((stores.store(&root)?, root, file))
         };
         let prepared = futures::stream::iter(pieces).map(prepare).buffered(PREPARED_AT_ONCE);
-        let prepared: Vec<(Arc<dyn ObjectStore>, PartitionedFile)> = prepared.try_collect().await?;
+        let prepared: Vec<(Arc<dyn ObjectStore>, Url, PartitionedFile)> = prepared.try_collect().await?;
         // One scan per object store; only shallow clones have files in more than one.
-        let mut scans: Vec<(Arc<dyn ObjectStore>, Vec<PartitionedFile>)> = Vec::new();
-        for (store, file) in prepared {
-            match scans.iter_mut().find(|(known, _)| Arc::ptr_eq(known, &store)) {
-                Some((_, files)) => files.push(file),
-                None => scans.push((store, vec![file])),
+        let mut scans: Vec<(Arc<dyn ObjectStore>, Url, Vec<PartitionedFile>)> = Vec::new();
+        for (store, root, file) in prepared {
+            match scans.iter_mut().find(|(known, _, _)| Arc::ptr_eq(known, &store)) {
+                Some((_, _, files)) => files.push(file),
+                None => scans.push((store, root, vec![file])),
             }
         }
         let mut streams = Vec::with_capacity(scans.len());
-        for (store, files) in scans {
-            streams.push(self.scan(Readers::new(store, cache.clone(), self.bytes.clone()), files, context)?);
+        for (store, root, files) in scans {
+            streams.push(match CachedScan::new(self, store.clone(), stores.origin(&root), context) {
+                Some(cached) => cached.rows(files),
+                None => self.scan(Readers::new(store, cache.clone(), self.bytes.clone()), files, context)?,
+            });
         }
         Ok(streams)
     }
@@ -133,7 +138,8 @@ impl Reader {
         Ok(Some(ParquetAccessPlan::new(access)))
     }
 
-    fn scan(
+    /// The rows of `files` as their store has them.
+    pub(super) fn scan(
         &self,
         readers: Readers,
         files: Vec<PartitionedFile>,

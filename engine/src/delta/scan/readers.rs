@@ -23,7 +23,9 @@ use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::errors::{ParquetError, Result as ParquetResult};
 use parquet::file::metadata::ParquetMetaData;
 
+use super::known;
 use crate::EngineError;
+use crate::column_cache::ColumnCache;
 use crate::error::BAD_FILE;
 
 /// How long the size of a file is asked for that could not be read: a store that is away is not waited for twice.
@@ -40,13 +42,19 @@ pub(super) struct Readers {
     cache: Arc<FileMetadataCache>,
     inner: CachedParquetFileReaderFactory,
     bytes: Count,
+    columns: Option<ColumnCache>,
 }
 
 impl Readers {
     /// What is read of data files is added to `bytes`.
     pub(super) fn new(store: Arc<dyn ObjectStore>, cache: Arc<FileMetadataCache>, bytes: Count) -> Self {
         let inner = CachedParquetFileReaderFactory::new(store.clone(), cache.clone());
-        Self { store, cache, inner, bytes }
+        Self { store, cache, inner, bytes, columns: None }
+    }
+
+    /// The same, but `columns` learns what is read of files that are not tiny.
+    pub(super) fn noting(self, columns: ColumnCache) -> Self {
+        Self { columns: Some(columns), ..self }
     }
 }
 
@@ -60,7 +68,8 @@ impl ParquetFileReaderFactory for Readers {
     ) -> Result<Box<dyn AsyncFileReader + Send>> {
         let inner = self.inner.create_reader(partition, file.clone(), size_hint, metrics)?;
         let (store, cache, read) = (self.store.clone(), self.cache.clone(), self.bytes.clone());
-        Ok(Box::new(Reader { inner, file, size_hint, store, cache, read }))
+        let columns = self.columns.clone().filter(|_| file.object_meta.size >= TINY_BYTES);
+        Ok(Box::new(Reader { inner, file, size_hint, store, cache, read, columns }))
     }
 }
 
@@ -71,6 +80,15 @@ struct Reader {
     store: Arc<dyn ObjectStore>,
     cache: Arc<FileMetadataCache>,
     read: Count,
+    columns: Option<ColumnCache>,
+}
+
+impl Reader {
+    fn note(&self, ranges: &[Range<u64>]) {
+        if let Some(columns) = &self.columns {
+            columns.note(known::number(&self.file.object_meta), ranges);
+        }
+    }
 }
 
 impl Drop for Reader {
@@ -121,6 +139,7 @@ async fn failed(store: &dyn ObjectStore, meta: &ObjectMeta, error: EngineError) 
 
 impl AsyncFileReader for Reader {
     fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, ParquetResult<Bytes>> {
+        self.note(std::slice::from_ref(&range));
         async move {
             match self.inner.get_bytes(range).await {
                 Ok(bytes) => {
@@ -134,6 +153,7 @@ impl AsyncFileReader for Reader {
     }
 
     fn get_byte_ranges(&mut self, ranges: Vec<Range<u64>>) -> BoxFuture<'_, ParquetResult<Vec<Bytes>>> {
+        self.note(&ranges);
         async move {
             match self.inner.get_byte_ranges(ranges).await {
                 Ok(parts) => {

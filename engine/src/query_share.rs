@@ -8,14 +8,19 @@ use datafusion::execution::memory_pool::{FairSpillPool, MemoryConsumer, MemoryLi
 
 /// Memory of a query. It must fit into the query's part and into what all queries have.
 #[derive(Debug)]
-pub(super) struct Share {
+pub(crate) struct Share {
     part: FairSpillPool,
     whole: Arc<dyn MemoryPool>,
 }
 
 impl Share {
-    pub(super) fn new(bytes: usize, whole: Arc<dyn MemoryPool>) -> Self {
+    pub(crate) fn new(bytes: usize, whole: Arc<dyn MemoryPool>) -> Self {
         Self { part: FairSpillPool::new(bytes), whole }
+    }
+
+    /// The pool of all queries.
+    pub(crate) fn whole(&self) -> &dyn MemoryPool {
+        self.whole.as_ref()
     }
 }
 

@@ -1,0 +1,186 @@
+//! Decoded columns of data files in the memory that queries leave free
+//! ([decision 56](../../docs/adr/0056-columns-stay-in-memory.md)). Edge: a lock, the clock and a timer; `shelf` decides.
+
+mod shelf;
+
+use std::fmt;
+use std::ops::Range;
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::{Duration, Instant};
+
+use datafusion::common::runtime::SpawnedTask;
+use datafusion::error::Result;
+use datafusion::execution::memory_pool::{FairSpillPool, MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation};
+use parking_lot::Mutex;
+
+use self::shelf::Shelf;
+pub(crate) use self::shelf::{Chunk, Key};
+use crate::query_share::Share;
+
+/// How often chunks are looked for that have not been used for long.
+const SWEEP_EVERY: Duration = Duration::from_secs(60);
+/// One row group may take this part of the memory while it is loaded, which no pool counts.
+const MEMORY_PER_LOAD: usize = 8;
+/// A query that needs room gets this part of the memory on top, so that its next reservations find room.
+const MEMORY_PER_EVICTION: usize = 32;
+
+/// How the cache of a process is used.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct CacheCounts {
+    /// Memory that it holds.
+    pub bytes: usize,
+    /// Columns of row groups that scans have found in it.
+    pub hits: u64,
+    /// Those that scans have decoded for it.
+    pub loads: u64,
+}
+
+/// The counts of the cache in this pool; zeros when it has none.
+pub fn counts(pool: &dyn MemoryPool) -> CacheCounts {
+    ColumnCache::of(pool).map(|cache| cache.shared.shelf.lock().counts()).unwrap_or_default()
+}
+
+/// The memory pool of a process, with the cache. Queries see a pool that has all of the memory: chunks leave when they need it.
+#[derive(Clone)]
+pub(crate) struct ColumnCache {
+    shared: Arc<Shared>,
+}
+
+struct Shared {
+    memory: usize,
+    pool: FairSpillPool,
+    shelf: Mutex<Shelf>,
+    /// Starts with the first chunk, and ends with the cache. If it ends before, unused chunks stay until room is needed.
+    sweeper: OnceLock<SpawnedTask<()>>,
+}
+
+impl ColumnCache {
+    /// For so many bytes of queries and chunks together.
+    pub(crate) fn new(memory: usize) -> Self {
+        let pool = FairSpillPool::new(memory);
+        Self { shared: Arc::new(Shared { memory, pool, shelf: Mutex::default(), sweeper: OnceLock::new() }) }
+    }
+
+    /// The cache of the process that a query's pool belongs to.
+    pub(crate) fn of(pool: &dyn MemoryPool) -> Option<Self> {
+        let whole = pool.downcast_ref::<Share>().map_or(pool, Share::whole);
+        whole.downcast_ref::<Self>().cloned()
+    }
+
+    /// Whether anything of the file was read or is kept.
+    pub(crate) fn knows(&self, file: u64) -> bool {
+        self.shared.shelf.lock().knows(file)
+    }
+
+    /// A scan has read these bytes of the file from its store.
+    pub(crate) fn note(&self, file: u64, ranges: &[Range<u64>]) {
+        self.shared.shelf.lock().note(file, ranges);
+    }
+
+    /// How many bytes scans have read in this part of the file. Those that were read twice count twice.
+    pub(crate) fn noted(&self, file: u64, part: &Range<u64>) -> u64 {
+        self.shared.shelf.lock().noted(file, part)
+    }
+
+    /// Reads of this part of the file count from zero again.
+    pub(crate) fn forget(&self, file: u64, part: &Range<u64>) {
+        self.shared.shelf.lock().forget(file, part);
+    }
+
+    pub(crate) fn has(&self, key: &Key) -> bool {
+        self.shared.shelf.lock().has(key)
+    }
+
+    pub(crate) fn get(&self, key: &Key) -> Option<Chunk> {
+        self.shared.shelf.lock().get(key, Instant::now())
+    }
+
+    /// The bytes that the chunks of one row group may have together.
+    pub(crate) fn largest_load(&self) -> usize {
+        self.shared.memory / MEMORY_PER_LOAD
+    }
+
+    /// Whether chunks of so many bytes would be kept.
+    pub(crate) fn has_room(&self, bytes: usize) -> bool {
+        let most = self.most();
+        bytes <= self.largest_load() && self.shared.shelf.lock().has_room(bytes, most, Instant::now())
+    }
+
+    /// Keeps the chunk if there is room. Needs a runtime.
+    pub(crate) fn put(&self, key: Key, chunk: Chunk) {
+        let most = self.most();
+        self.shared.shelf.lock().put(key, chunk, most, Instant::now());
+        self.shared.sweeper.get_or_init(|| SpawnedTask::spawn(sweep(Arc::downgrade(&self.shared))));
+    }
+
+    /// The bytes that all chunks may have now.
+    fn most(&self) -> usize {
+        let Shared { memory, pool, .. } = self.shared.as_ref();
+        (memory / 2).min(memory.saturating_sub(pool.reserved()))
+    }
+
+    fn make_way(&self) {
+        let most = self.most();
+        let mut shelf = self.shared.shelf.lock();
+        if shelf.counts().bytes > most {
+            shelf.shrink_to(most.saturating_sub(self.shared.memory / MEMORY_PER_EVICTION));
+        }
+    }
+}
+
+async fn sweep(shared: Weak<Shared>) {
+    loop {
+        tokio::time::sleep(SWEEP_EVERY).await;
+        let Some(cache) = shared.upgrade() else { return };
+        cache.shelf.lock().drop_idle(Instant::now());
+    }
+}
+
+impl fmt::Debug for ColumnCache {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ColumnCache").field("pool", &self.shared.pool).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Display for ColumnCache {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.shared.pool)
+    }
+}
+
+impl MemoryPool for ColumnCache {
+    fn name(&self) -> &str {
+        self.shared.pool.name()
+    }
+
+    fn register(&self, consumer: &MemoryConsumer) {
+        self.shared.pool.register(consumer);
+    }
+
+    fn unregister(&self, consumer: &MemoryConsumer) {
+        self.shared.pool.unregister(consumer);
+    }
+
+    fn grow(&self, reservation: &MemoryReservation, additional: usize) {
+        self.shared.pool.grow(reservation, additional);
+        self.make_way();
+    }
+
+    fn shrink(&self, reservation: &MemoryReservation, shrink: usize) {
+        self.shared.pool.shrink(reservation, shrink);
+    }
+
+    fn try_grow(&self, reservation: &MemoryReservation, additional: usize) -> Result<()> {
+        self.shared.pool.try_grow(reservation, additional)?;
+        self.make_way();
+        Ok(())
+    }
+
+    fn reserved(&self) -> usize {
+        self.shared.pool.reserved()
+    }
+
+    fn memory_limit(&self) -> MemoryLimit {
+        self.shared.pool.memory_limit()
+    }
+}
