@@ -1,7 +1,7 @@
 //! Tables on disk, written and read through the plan nodes, each plan sent through the codec first.
 
-mod estimates;
 mod cached;
+mod estimates;
 mod features;
 mod hiding;
 mod partitions;
