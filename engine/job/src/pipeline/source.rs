@@ -128,6 +128,7 @@ pub struct FilesSource {
     /// Declared columns; `None` = inferred from the files.
     pub schema: Option<Vec<Column>>,
     /// Format options; defaults for formats that do not use them.
+    #[serde(with = "submitted_csv")]
     pub csv: CsvOptions,
     /// Part of a workbook; the default for other formats.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -351,4 +352,31 @@ pub enum Relation {
     Table(String),
     /// A SELECT.
     Query(String),
+}
+
+/// Drivers of the first release need a delimiter, and get jobs from newer masters during an upgrade. So a delimiter that is
+/// found out from the files is written as their default, with a mark that they pass over.
+mod submitted_csv {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    use super::CsvOptions;
+
+    #[derive(Serialize, Deserialize)]
+    struct Submitted {
+        #[serde(flatten)]
+        options: CsvOptions,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        finds_delimiter: bool,
+    }
+
+    pub(super) fn serialize<S: Serializer>(options: &CsvOptions, serializer: S) -> Result<S::Ok, S::Error> {
+        let finds_delimiter = options.delimiter.is_none();
+        let options = CsvOptions { delimiter: options.delimiter.or(Some(',')), ..options.clone() };
+        Submitted { options, finds_delimiter }.serialize(serializer)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<CsvOptions, D::Error> {
+        let Submitted { options, finds_delimiter } = Submitted::deserialize(deserializer)?;
+        Ok(CsvOptions { delimiter: options.delimiter.filter(|_| !finds_delimiter), ..options })
+    }
 }

@@ -38,6 +38,20 @@ fn the_job_that_it_ran_is_understood_as_it_was() {
 }
 
 #[test]
+fn its_drivers_can_read_the_job_as_it_is_submitted_today() {
+    let known: Value = serde_json::from_str(&stored("examples/retail/pipeline.json")).unwrap();
+    let submitted = job("retail").to_json().unwrap();
+    assert_eq!(Pipeline::from_json(&submitted).unwrap(), job("retail"));
+    let mut json: Value = serde_json::from_slice(&submitted).unwrap();
+    for source in json["sources"].as_array_mut().unwrap() {
+        // They pass over keys that they do not know.
+        let mark = source["input"]["csv"].as_object_mut().unwrap().remove("finds_delimiter");
+        assert_eq!(mark, Some(Value::Bool(true)));
+    }
+    assert_eq!(json["sources"], known["sources"]);
+}
+
+#[test]
 fn its_other_jobs_are_read_and_ask_for_nothing_that_came_later() {
     let known: Value = serde_json::from_str(&stored("examples/retail/pipeline.json")).unwrap();
     let keys = |value: &Value| -> BTreeSet<String> { value.as_object().unwrap().keys().cloned().collect() };
