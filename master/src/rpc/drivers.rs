@@ -7,6 +7,7 @@ use lake_proto::host::now_ms;
 use lake_proto::places::Places;
 use lake_proto::v1::drivers_server::Drivers;
 use lake_proto::{AppId, DriverId, ErrorClass, Fault, v1};
+use lake_scheduler::CODEC_VERSION;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::StreamExt;
@@ -53,13 +54,14 @@ impl Service {
         Ok(looked)
     }
 
-    fn runner(&self, extensions: &Extensions, identity: Option<&v1::DriverIdentity>) -> Result<Runner, Fault> {
-        let (driver, epoch) = self.caller(extensions, identity)?;
+    fn runner(&self, extensions: &Extensions, query: Option<&v1::RunQueryRequest>) -> Result<Runner, Fault> {
+        let (driver, epoch) = self.caller(extensions, query.and_then(|query| query.driver.as_ref()))?;
         self.admitted(&driver, epoch, |application| {
+            query.map_or(Ok(()), |query| check_release(application, query))?;
             let cap = application.options.total_executor_cores;
             let is_session = application.options.kind == ApplicationKind::Session;
-            Runner { app: application.id.clone(), cap: (cap > 0).then_some(cap), is_session }
-        })
+            Ok(Runner { app: application.id.clone(), cap: (cap > 0).then_some(cap), is_session })
+        })?
     }
 
     /// What an application may use now.
@@ -185,7 +187,7 @@ impl Drivers for Service {
 
     async fn run_query(&self, request: Request<v1::RunQueryRequest>) -> Result<Response<Self::RunQueryStream>, Status> {
         let (_, extensions, mut request) = request.into_parts();
-        let caller = self.runner(&extensions, request.driver.as_ref())?;
+        let caller = self.runner(&extensions, Some(&request))?;
         self.equip(&caller.app, &mut request);
         let leadership = self.master.leadership();
         self.master.tally.query_accepted();
@@ -200,8 +202,7 @@ impl Drivers for Service {
         request: Request<v1::AttachQueryRequest>,
     ) -> Result<Response<Self::AttachQueryStream>, Status> {
         let (_, extensions, mut request) = request.into_parts();
-        let identity = request.query.as_ref().and_then(|query| query.driver.as_ref());
-        let caller = self.runner(&extensions, identity)?;
+        let caller = self.runner(&extensions, request.query.as_ref())?;
         if let Some(query) = &mut request.query {
             self.equip(&caller.app, query);
         }
@@ -277,6 +278,20 @@ fn check_wanted(application: &Application, attempt: &Attempt) -> Result<(), Faul
         return Err(Fault::new(ErrorClass::Cancelled, "killed", message));
     }
     Ok(())
+}
+
+/// A driver on a worker of another release is no fault of its job: the next driver starts on a worker of this one. So the
+/// refusal has a class that lets the run go on. The scheduler refuses a driver in its client's process for good.
+fn check_release(application: &Application, query: &v1::RunQueryRequest) -> Result<(), Fault> {
+    let is_on_worker = application.running().is_some_and(|attempt| attempt.worker.is_some());
+    if query.codec_version == CODEC_VERSION || !is_on_worker {
+        return Ok(());
+    }
+    let message = format!(
+        "{} has plans of version {}, this master expects {CODEC_VERSION}: replace the program of its worker",
+        application.driver, query.codec_version
+    );
+    Err(Fault::new(ErrorClass::Unavailable, "driver-outdated", message))
 }
 
 fn unknown(driver: &DriverId) -> Fault {

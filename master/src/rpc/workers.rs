@@ -42,12 +42,19 @@ impl Service {
         }
     }
 
-    /// The worker's id: fresh, or the one it had; `conflict` or `not-found` when that is gone.
+    /// The worker's id: fresh, or the one it had; `conflict` or `not-found` when that is gone, `invalid-job` for a new
+    /// worker with plans of another version.
     async fn admit(&self, register: &v1::Register) -> Result<WorkerId, Fault> {
         let command = if register.worker_id.is_empty() {
+            check_codec(register)?;
             Command::WorkerRegistered(registration(register)?)
         } else {
-            let worker = register.worker_id.parse().map_err(|error| invalid(format!("{error}")))?;
+            let worker: WorkerId = register.worker_id.parse().map_err(|error| invalid(format!("{error}")))?;
+            if let Err(fault) = check_codec(register) {
+                // It worked for a leader of another release. Once it is lost, it is rejected and ends its work, so it can be
+                // stopped without a drain, and its drivers can start elsewhere.
+                self.master.raft.propose(Command::WorkerLost { worker: worker.clone(), reason: fault.message }).await?;
+            }
             Command::WorkerBack { worker }
         };
         let id = self.master.raft.propose(command).await?.into_iter().find_map(|event| match event {
@@ -72,7 +79,6 @@ impl Workers for Service {
         let mut inbound = request.into_inner();
         let register = first_message(&mut inbound).await?;
         self.master.security.check_worker(admitted.as_ref(), &register)?;
-        check_codec(&register)?;
         let worker = match self.admit(&register).await {
             Ok(worker) => worker,
             // Its id is gone: it is to stop all work and come back under a fresh one.

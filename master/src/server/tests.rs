@@ -5,6 +5,7 @@ mod pages;
 mod records;
 mod rest;
 mod support;
+mod upgrade;
 mod web;
 
 use std::time::Duration;
