@@ -163,8 +163,9 @@ def commits(trial: Trial) -> None:
         os.link(folder / add["path"], folder / f"{number}.parquet")
         commit = last.with_name(f"{int(last.stem) + number:020}.json")
         commit.write_text(json.dumps({"add": {**add, "path": f"{number}.parquet"}}) + "\n")
+    (trial.data / "one.csv").write_text("id,amount\n2,30\n")
     trial.submit(trial.job({**steps, "gold.total": "SELECT sum(amount) AS amount FROM bronze.orders"}, "append"))
-    trial.check("SELECT amount FROM gold.total", 2 * (trial.size + 1))
+    trial.check("SELECT amount FROM gold.total", 2 * trial.size + 30)
 
 
 def runs(trial: Trial) -> None:
