@@ -1,6 +1,6 @@
 //! The arrow types of a Delta table's columns. Pure.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef, TimeUnit};
@@ -32,9 +32,9 @@ pub(crate) fn without_null(columns: &Schema, names: &[String]) -> Schema {
 /// `invalid-job` (code `delta-type`) naming a column whose type Delta does not have.
 pub fn table_schema(schema: &Schema) -> Result<SchemaRef> {
     let mut fields = Vec::with_capacity(schema.fields().len());
+    let mut names = BTreeSet::new();
     for field in schema.fields() {
-        let same = |other: &FieldRef| other.name().eq_ignore_ascii_case(field.name());
-        if fields.iter().any(same) {
+        if !names.insert(field.name().to_ascii_lowercase()) {
             return Err(EngineError::invalid(
                 "delta-column",
                 format!(

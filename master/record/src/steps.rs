@@ -1,6 +1,6 @@
 //! The steps of an application, put together from what is on record, what its driver says and what was submitted. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use lake_job::{Pipeline, Read, Table};
 use lake_proto::{ErrorClass, Fault, StepState, v1};
@@ -29,8 +29,9 @@ impl StepSources<'_> {
             self.progress.iter().map(|step| (step.table.as_str(), step)).collect();
         let mut steps: Vec<StepRecord> = self.pipeline.map(of_pipeline).unwrap_or_default();
         let reported = self.progress.iter().map(|step| &step.table).chain(self.recorded.iter().map(|step| &step.table));
+        let mut known: BTreeSet<String> = steps.iter().map(|step| step.table.clone()).collect();
         for table in reported {
-            if !steps.iter().any(|step| step.table == *table) {
+            if known.insert(table.clone()) {
                 steps.push(StepRecord { table: table.clone(), state: StepState::Pending, ..StepRecord::default() });
             }
         }

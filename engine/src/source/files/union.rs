@@ -1,5 +1,6 @@
 //! One schema for files that have their own: Parquet, Avro, workbooks. Pure.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Field, FieldRef, Fields, Schema};
@@ -33,12 +34,13 @@ fn united<'a>(
     common: impl Fn(&DataType, &DataType) -> Option<DataType>,
 ) -> Result<Schema> {
     let mut columns: Vec<(&str, Field)> = Vec::new();
+    let mut places: BTreeMap<String, usize> = BTreeMap::new();
     for (file, schema) in schemas {
         let names = schema.fields().iter().map(|field| field.name().as_str());
         super::schema::check_names(names, &format!("'{file}'"))?;
         for field in schema.fields() {
-            let lower = field.name().to_lowercase();
-            match columns.iter_mut().find(|(_, known)| known.name().to_lowercase() == lower) {
+            let at = *places.entry(field.name().to_lowercase()).or_insert(columns.len());
+            match columns.get_mut(at) {
                 None => {
                     columns.push((file, Field::new(field.name(), field.data_type().clone(), true)));
                 }

@@ -157,7 +157,8 @@ fn inferred(columns: &[FieldRef], header: &[String], file: &str) -> Result<Layou
         names.iter().enumerate().map(|(at, name)| (name.to_lowercase(), at)).collect();
     let fields: Vec<Option<usize>> =
         columns.iter().map(|column| positions.get(&column.name().to_lowercase()).copied()).collect();
-    let is_taken = |at: &usize| fields.contains(&Some(*at));
+    let taken: BTreeSet<usize> = fields.iter().flatten().copied().collect();
+    let is_taken = |at: &usize| taken.contains(at);
     let is_unnamed = |at: usize| header.get(at).is_some_and(|name| name.trim().is_empty());
     let unnamed = (0..names.len()).filter(|at| !is_taken(at) && is_unnamed(*at)).collect();
     let width = names.len();
