@@ -7,5 +7,8 @@
 
 pub mod aggregates;
 pub mod blocks;
+pub mod csv;
 pub mod decimals;
 pub mod distinct;
+pub mod numerals;
+pub mod pages;
