@@ -6,7 +6,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use arrow::array::{Array, ArrayAccessor, ArrayRef, AsArray, Decimal128Array};
+use arrow::array::ArrayRef;
 use arrow::compute::{CastOptions, cast_with_options};
 use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Field, FieldRef};
 use arrow::util::display::FormatOptions;
@@ -20,9 +20,7 @@ use datafusion::logical_expr::{
     ScalarUDFImpl, Signature, TryCast, Volatility,
 };
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
-
-/// Digits that an `i64` always holds.
-const MAX_DIGITS: usize = 18;
+use lake_kernels::numerals::plain_decimals;
 
 static FUNCTION: LazyLock<Arc<ScalarUDF>> =
     LazyLock::new(|| Arc::new(ScalarUDF::from(TextToDecimal { signature: Signature::any(3, Volatility::Immutable) })));
@@ -123,61 +121,13 @@ impl ScalarUDFImpl for TextToDecimal {
 }
 
 fn cast(texts: &ArrayRef, target: &DataType, is_try: bool) -> Result<ArrayRef> {
-    if let DataType::Decimal128(precision, scale) = *target {
-        let plain = match texts.data_type() {
-            DataType::Utf8View => plain_decimals(texts.as_string_view(), precision, scale),
-            DataType::Utf8 => plain_decimals(texts.as_string::<i32>(), precision, scale),
-            DataType::LargeUtf8 => plain_decimals(texts.as_string::<i64>(), precision, scale),
-            _ => None,
-        };
-        if let Some(values) = plain {
-            return Ok(Arc::new(values.with_precision_and_scale(precision, scale)?));
-        }
+    if let DataType::Decimal128(precision, scale) = *target
+        && let Some(values) = plain_decimals(texts.as_ref(), precision, scale)
+    {
+        return Ok(Arc::new(values));
     }
     let options = CastOptions { safe: is_try, format_options: FormatOptions::default() };
     Ok(cast_with_options(texts, target, &options)?)
-}
-
-/// None when any of the texts is not a plain number of the type.
-fn plain_decimals<'a>(texts: impl ArrayAccessor<Item = &'a str>, precision: u8, scale: i8) -> Option<Decimal128Array> {
-    let scale = usize::try_from(scale).ok()?;
-    let whole_digits = usize::from(precision).checked_sub(scale)?;
-    let mut values: Vec<i128> = Vec::with_capacity(texts.len());
-    for row in 0..texts.len() {
-        let value =
-            if texts.is_null(row) { 0 } else { plain_decimal(texts.value(row).as_bytes(), whole_digits, scale)? };
-        values.push(i128::from(value));
-    }
-    Some(Decimal128Array::new(values.into(), texts.logical_nulls()))
-}
-
-/// `[+-]digits[.digits]` times ten to the power of `scale`, when that is exact and within the type.
-fn plain_decimal(text: &[u8], whole_digits: usize, scale: usize) -> Option<i64> {
-    let (is_negative, digits) = match text {
-        [b'-', digits @ ..] => (true, digits),
-        [b'+', digits @ ..] => (false, digits),
-        digits => (false, digits),
-    };
-    let whole = digits.iter().take_while(|byte| byte.is_ascii_digit()).count();
-    let (before, rest) = digits.split_at_checked(whole)?;
-    let after = match rest {
-        [] => rest,
-        [b'.', after @ ..] if !after.is_empty() => after,
-        _ => return None,
-    };
-    if before.is_empty() || before.len() > whole_digits || after.len() > scale || before.len() + scale > MAX_DIGITS {
-        return None;
-    }
-    let mut value: i64 = 0;
-    for byte in before.iter().chain(after) {
-        if !byte.is_ascii_digit() {
-            return None;
-        }
-        value = value * 10 + i64::from(byte - b'0');
-    }
-    let missing = u32::try_from(scale - after.len()).ok()?;
-    let value = value * 10_i64.checked_pow(missing)?;
-    Some(if is_negative { -value } else { value })
 }
 
 #[cfg(test)]

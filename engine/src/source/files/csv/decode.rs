@@ -1,11 +1,12 @@
-//! CSV records to columns: one pass finds the fields, then each column is built by itself from the text. Batches in
-//! which everything parses never leave that path. Pure.
+//! CSV records to columns: one pass finds the fields, then each column is built by itself from the text. `lake_kernels`
+//! builds the columns whose values are all plain, and the loops here build the others. Pure.
 
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, new_null_array};
 use arrow::datatypes::DataType;
 use lake_job::ParseMode;
+use lake_kernels::csv::{Fields, plain_columns};
 use lake_proto::quantity::counted;
 
 use super::CsvFormat;
@@ -45,12 +46,25 @@ impl CsvDecoder {
         Ok(Self { format, plan, layout, spellings, records })
     }
 
+    /// For each table column its array, where all its values are plain.
+    fn plain(&self, text: &str) -> Vec<Option<ArrayRef>> {
+        let wanted = self.plan.columns.iter().enumerate().map(|(index, column)| {
+            let is_spelled = self.spellings.get(index).is_some_and(Option::is_some);
+            let is_wanted = self.format.dialect.is_plain() && self.plan.decodes(index) && !is_spelled;
+            Some((self.layout.fields.get(index).copied().flatten().filter(|_| is_wanted)?, column.data_type()))
+        });
+        let (bounds, width) = self.records.bounds();
+        let (quote, null_value) = (self.format.dialect.quote, self.format.options.null_value.as_deref());
+        plain_columns(Fields { text, bounds, width, quote, null_value }, &wanted.collect::<Vec<_>>())
+    }
+
     fn columns(&self, text: &str, faults: &mut Vec<Fault>) -> Result<Vec<Option<ArrayRef>>> {
         let rows = self.records.len();
         let mut columns = Vec::with_capacity(self.plan.columns.len());
-        for (index, field) in self.plan.columns.iter().enumerate() {
+        let plain = self.plain(text);
+        for (index, (field, built)) in self.plan.columns.iter().zip(&plain).enumerate() {
             let place = self.layout.fields.get(index).copied().flatten();
-            columns.push(match place.filter(|_| self.plan.decodes(index)) {
+            columns.push(match place.filter(|_| self.plan.decodes(index) && built.is_none()) {
                 Some(place) => {
                     let written = match self.spellings.get(index).and_then(Option::as_ref) {
                         Some(spelling) => Cell::Spelled(spelling),
@@ -99,8 +113,9 @@ impl CsvDecoder {
                 }
             }
         }
-        let decoded = columns.into_iter().enumerate().map(|(index, column)| match column {
+        let decoded = columns.into_iter().zip(plain).enumerate().map(|(index, (column, built))| match column {
             Some((builder, ..)) => Some(builder.finish()),
+            None if built.is_some() => built,
             // Not in this file.
             None if self.plan.decodes(index) => {
                 self.plan.columns.get(index).map(|field| new_null_array(field.data_type(), rows))

@@ -47,6 +47,11 @@ impl Dialect {
         }
         Ok(Self { escape: dialect.escape.filter(|escape| *escape != dialect.quote), ..dialect })
     }
+
+    /// Whether `lake_kernels` knows the dialect: it has no escape, and blanks are text.
+    pub(super) fn is_plain(&self) -> bool {
+        self.escape.is_none() && !self.trims
+    }
 }
 
 /// The value of a field that begins with a quote, or `None` when it is malformed. Borrowed from `scratch` when it had

@@ -1,16 +1,16 @@
-//! Finds records and fields in CSV text: eight bytes at a time, without copying and without interpreting. Pure.
+//! Finds records and fields in CSV text: without copying and without interpreting. Pure.
 //!
 //! RFC 4180 with an optional escape character and comments. A record is a line, unless line breaks inside quotes are
 //! allowed. Empty lines are not records, nor are lines of blanks where a record has several fields.
+//!
+//! `lake_kernels` finds the plain records at the start of a text. The loop here has all rules, and reads the rest.
 
+use lake_kernels::csv::{OFFSET, QUOTED, Shape, plain_records};
 use memchr::{memchr, memchr2, memchr3};
 
 use super::dialect::{Dialect, unquote};
 use super::scanner::Scanner;
 
-/// Set in a field's end when the field begins with a quote.
-const QUOTED: u32 = 1 << 31;
-const OFFSET: u32 = QUOTED - 1;
 /// Windows puts it behind files that `copy a.csv+b.csv` joins.
 const DOS_END: &[u8] = b"\x1a";
 
@@ -77,6 +77,11 @@ impl Records {
         }
     }
 
+    /// The bounds of all fields, and how many fields a record has.
+    pub(super) fn bounds(&self) -> (&[u32], usize) {
+        (&self.bounds, self.width)
+    }
+
     fn clear(&mut self, width: usize) {
         self.bounds.clear();
         self.spans.clear();
@@ -121,8 +126,20 @@ impl Records {
 /// Finds the records of `text` from its start, which must be the start of a line. `text` is shorter than 1 GiB.
 pub(in super::super) fn tokenize(text: &[u8], dialect: &Dialect, width: usize, limits: Limits, records: &mut Records) {
     records.clear(width);
-    let mut scanner = Scanner::new(text, [dialect.delimiter, b'\n', dialect.quote]);
     let mut position = 0;
+    if dialect.is_plain() {
+        let Dialect { delimiter, quote, comment, .. } = *dialect;
+        let (most_records, owned_until) = (limits.records, limits.owned_until);
+        let shape = Shape { delimiter, quote, comment, width, most_records, owned_until };
+        position = plain_records(text, shape, &mut records.bounds, &mut records.spans);
+    }
+    tokenize_from(text, position, dialect, limits, records);
+}
+
+/// Adds the records from `position` on, which is the start of a line.
+fn tokenize_from(text: &[u8], mut position: usize, dialect: &Dialect, limits: Limits, records: &mut Records) {
+    let mut scanner = Scanner::new(text, [dialect.delimiter, b'\n', dialect.quote]);
+    scanner.seek(position);
     while records.len() < limits.records && position < text.len() {
         if position >= limits.owned_until {
             records.reached_end = true;
@@ -308,5 +325,7 @@ pub(in super::super) fn first_record(text: &[u8], dialect: &Dialect, is_last: bo
     Some((fields.collect(), records.consumed))
 }
 
+#[cfg(test)]
+mod plain_tests;
 #[cfg(test)]
 mod tests;
