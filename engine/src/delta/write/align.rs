@@ -75,6 +75,14 @@ impl Alignment {
         Ok(Self { sources, output: Arc::new(Schema::new(output)), texts_of_partitions })
     }
 
+    /// The alignment, but texts that are views in `input` stay views, which spares a copy of each. Conditions that were planned
+    /// for the table's types cannot read such rows.
+    pub(super) fn keeping_views(self, input: &Schema) -> Self {
+        let given = self.sources.iter().map(|source| source.map(|index| input.field(index).data_type()));
+        let output = with_views(&self.output, given);
+        Self { output, ..self }
+    }
+
     /// The input column that fills the table column `name`.
     pub(super) fn source_of(&self, name: &str) -> Option<usize> {
         self.sources.get(self.output.index_of(name).ok()?).copied().flatten()
@@ -98,6 +106,17 @@ impl Alignment {
         let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
         Ok(RecordBatch::try_new_with_options(self.output.clone(), columns, &options)?)
     }
+}
+
+/// `schema` with views for those of its texts that are `given` as views, which has a type or none for each column.
+pub(super) fn with_views<'a>(schema: &SchemaRef, given: impl Iterator<Item = Option<&'a DataType>>) -> SchemaRef {
+    let mut fields: Vec<FieldRef> = schema.fields().iter().cloned().collect();
+    for (field, given) in fields.iter_mut().zip(given) {
+        if *field.data_type() == DataType::Utf8 && given == Some(&DataType::Utf8View) {
+            Arc::make_mut(field).set_data_type(DataType::Utf8View);
+        }
+    }
+    Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()))
 }
 
 /// The log cannot tell an empty text from NULL, so it is NULL before anything is checked: what is checked is what will

@@ -54,7 +54,10 @@ impl DeltaWriteExec {
         if let Some(quarantine) = &spec.quarantine {
             quarantine.alignment(&spec.target.schema)?;
         }
-        let alignment = Alignment::of(&input.schema(), &spec.target)?;
+        let mut alignment = Alignment::of(&input.schema(), &spec.target)?;
+        if spec.checks.is_empty() && spec.target.partition_by.is_empty() {
+            alignment = alignment.keeping_views(&input.schema());
+        }
         let properties = properties(SCHEMA.clone(), &input).with_emission_type(EmissionType::Final);
         let metrics = ExecutionPlanMetricsSet::new();
         Ok(Self { spec, alignment, input, properties: Arc::new(properties), metrics })

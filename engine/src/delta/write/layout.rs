@@ -16,8 +16,12 @@ use object_store::path::Path;
 use parquet::basic::{Compression, GzipLevel, ZstdLevel};
 use parquet::file::properties::{WriterProperties, WriterPropertiesBuilder};
 
+use super::align::with_views;
+use super::flat::{FlatWriter, ROWS_AT_ONCE, Series, is_flat};
 use super::partitions::Partitions;
 use super::statistics::{NaNs, trimmed};
+use super::uploads::UPLOADS_PER_FILE;
+use super::writer::Writer;
 use super::{Codec, PREFIX_LENGTH, Target, dictionaries};
 use crate::delta::rename::retype;
 use crate::{EngineError, Result};
@@ -32,10 +36,6 @@ const LEAST_ROW_GROUP_BYTES: usize = 8 << 20;
 const POOL_PER_ROW_GROUP: usize = 16;
 /// A page of a column without a dictionary ends at this size: a reader unpacks all of it for one row.
 const PLAIN_PAGE_BYTES: usize = 128 << 10;
-/// Parts of one file on their way to the store at once.
-const UPLOADS_PER_FILE: usize = 4;
-/// Rows encoded between two looks at the size of a file.
-const ROWS_AT_ONCE: usize = 8192;
 /// File systems take no longer name.
 const LONGEST_FOLDER_BYTES: usize = 255;
 
@@ -74,11 +74,13 @@ impl Layout {
         Ok(Self { target, file, file_columns, partition_columns, properties, row_group_bytes })
     }
 
-    /// The rows of `batch` as a data file holds them: without partition columns.
+    /// The rows of `batch` as a data file holds them: without partition columns. Texts that are views stay views.
     pub(super) fn rows(&self, batch: &RecordBatch) -> Result<RecordBatch> {
-        let columns = self.file_columns.iter().zip(self.file.fields());
+        let given = self.file_columns.iter().map(|index| Some(batch.schema_ref().field(*index).data_type()));
+        let schema = with_views(&self.file, given);
+        let columns = self.file_columns.iter().zip(schema.fields());
         let columns = columns.map(|(index, field)| retype(batch.column(*index), field.data_type()));
-        Ok(RecordBatch::try_new(self.file.clone(), columns.collect::<Result<Vec<_>, _>>()?)?)
+        Ok(RecordBatch::try_new(schema.clone(), columns.collect::<Result<Vec<_>, _>>()?)?)
     }
 
     /// The partition columns of `batch`; none for a table without partitions.
@@ -120,7 +122,7 @@ impl Layout {
         store: Arc<dyn ObjectStore>,
         values: Vec<(String, Scalar)>,
         rows: &RecordBatch,
-    ) -> Result<PartitionWriter> {
+    ) -> Result<Writer> {
         let folders = hive_path(&values);
         let prefix = match self.target.prefix_length {
             Some(length) => random_prefix(length),
@@ -138,6 +140,20 @@ impl Layout {
             properties = properties.set_column_dictionary_enabled(name.as_str().into(), false);
             properties = properties.set_column_data_page_size_limit(name.into(), PLAIN_PAGE_BYTES);
         }
+        // delta-rs finds columns by the last part of their name only, so those that are not wanted go afterwards.
+        let indexed = u64::try_from(self.target.indexed_columns).ok().filter(|_| self.target.stats_columns.is_none());
+        if self.target.compression == Codec::Snappy && is_flat(&self.file) {
+            let logged = |(name, value): (String, Scalar)| (name, (!value.is_null()).then(|| value.serialize()));
+            return Ok(Writer::Flat(Box::new(FlatWriter::new(Series {
+                store,
+                folder: prefix,
+                partition_values: values.into_iter().map(logged).collect(),
+                schema: self.file.clone(),
+                properties: properties.build(),
+                file_bytes: self.target.file_bytes.get(),
+                indexed_columns: indexed.and_then(|count| usize::try_from(count).ok()).unwrap_or(usize::MAX),
+            }))));
+        }
         let config = PartitionWriterConfig::try_new(
             self.file.clone(),
             values.into_iter().collect(),
@@ -147,12 +163,9 @@ impl Layout {
             Some(UPLOADS_PER_FILE),
             Some(prefix),
         )?;
-        // delta-rs finds columns by the last part of their name only, so those that are not wanted go afterwards.
-        let indexed = match u64::try_from(self.target.indexed_columns) {
-            Ok(count) if self.target.stats_columns.is_none() => DataSkippingNumIndexedCols::NumColumns(count),
-            _ => DataSkippingNumIndexedCols::AllColumns,
-        };
-        Ok(PartitionWriter::try_with_config(store, config, indexed, None)?)
+        let indexed = indexed.map_or(DataSkippingNumIndexedCols::AllColumns, DataSkippingNumIndexedCols::NumColumns);
+        let writer = PartitionWriter::try_with_config(store, config, indexed, None)?;
+        Ok(Writer::General(Box::new(writer), self.file.clone()))
     }
 
     /// The statistics of a file as the log may have them; `nans` are of all rows that were written with it.

@@ -5,12 +5,13 @@
 //! rows that violate them, `layout` says how rows lie in files, `partitions` tells rows of different partitions apart, `sink`
 //! owns the open files of one task, `uploads` their way to the store and `statistics` what the log says of them,
 //! `dictionaries` says which columns have none, `quarantine` writes rows that are not good enough for the table, `outcome` is
-//! what a task answers.
+//! what a task answers. `writer` gives rows to our own writer of files, `flat`, or to that of delta-rs.
 
 mod align;
 mod checks;
 mod dictionaries;
 mod exec;
+mod flat;
 mod layout;
 mod outcome;
 mod partitions;
@@ -19,6 +20,7 @@ mod samples;
 mod sink;
 mod statistics;
 mod uploads;
+mod writer;
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;

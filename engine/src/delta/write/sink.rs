@@ -11,8 +11,8 @@ use arrow::array::{ArrayRef, RecordBatch};
 use arrow::compute::take_record_batch;
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
-use deltalake_core::datafile::writer::PartitionWriter;
 use deltalake_core::kernel::Add;
+use lake_kernels::pages::value_bytes;
 use object_store::ObjectStore;
 
 use super::Target;
@@ -20,6 +20,7 @@ use super::layout::Layout;
 use super::partitions::Partitions;
 use super::statistics::NaNs;
 use super::uploads::{Failure, Uploads};
+use super::writer::Writer;
 use crate::delta::stats::sketches::Sketches;
 use crate::stores::Stores;
 use crate::{EngineError, Result};
@@ -45,7 +46,7 @@ pub(super) struct Sink {
 }
 
 struct OpenFile {
-    writer: PartitionWriter,
+    writer: Writer,
     held: usize,
     used: u64,
     nans: NaNs,
@@ -117,7 +118,8 @@ impl Sink {
             }
             self.open_file(partition, keys, first, rows)?;
         }
-        self.reserve(partition, rows.get_array_memory_size()).await?;
+        let bytes: usize = rows.columns().iter().map(|column| value_bytes(column.as_ref())).sum();
+        self.reserve(partition, bytes).await?;
         if !self.open.contains_key(&partition) {
             // Its own file had to go to make room.
             self.open_file(partition, keys, first, rows)?;
@@ -128,7 +130,7 @@ impl Sink {
         file.sketches.look(rows);
         let written = file.writer.write(rows).await;
         self.check()?;
-        written.map_err(|error| write_error(error, &self.layout.target))
+        written.map_err(|error| within(error, &self.layout.target))
     }
 
     fn open_file(&mut self, partition: usize, keys: &[ArrayRef], first: usize, rows: &RecordBatch) -> Result<()> {
@@ -167,7 +169,7 @@ impl Sink {
         let closed = file.writer.close().await;
         self.memory.shrink(file.held);
         self.check()?;
-        let mut closed = closed.map_err(|error| write_error(error, &self.layout.target))?;
+        let mut closed = closed.map_err(|error| within(error, &self.layout.target))?;
         file.sketches.tag(&mut closed);
         for mut add in closed {
             add.stats = add.stats.map(|text| self.layout.statistics(&text, &file.nans)).transpose()?;
@@ -211,11 +213,6 @@ impl Drop for Sink {
         // A dropped query cannot wait.
         self.stores.clean_up(abort_files(open));
     }
-}
-
-/// The store's own class where there is one.
-fn write_error(error: deltalake_core::DeltaTableError, target: &Target) -> EngineError {
-    within(EngineError::from(error), target)
 }
 
 fn within(error: EngineError, target: &Target) -> EngineError {

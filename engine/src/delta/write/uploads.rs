@@ -21,7 +21,9 @@ use parking_lot::Mutex;
 use crate::EngineError;
 
 /// Bytes of the parts that the writer gives.
-const PART_BYTES: u64 = 5 << 20;
+pub(super) const PART_BYTES: u64 = 5 << 20;
+/// Parts of one file on their way to the store at once.
+pub(super) const UPLOADS_PER_FILE: usize = 4;
 /// S3 takes 10 000 parts of one file, and a file may become larger than it should.
 const MOST_PARTS: u64 = 9_000;
 
