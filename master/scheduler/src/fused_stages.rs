@@ -97,7 +97,8 @@ impl Query<'_> {
             if let Some(read) = node.downcast_ref::<UnresolvedShuffleExec>().filter(|read| read.broadcast) {
                 return Ok(self.computed(read, tasks)?.map_or_else(|| Transformed::no(node), Transformed::yes));
             }
-            let gathers = node.is::<CoalescePartitionsExec>() || node.is::<SortPreservingMergeExec>();
+            // Tasks that merge the same files see rows with equal keys in one order. Copies of a sort need not.
+            let gathers = node.is::<CoalescePartitionsExec>() || (tasks == 1 && node.is::<SortPreservingMergeExec>());
             let read = node.children().pop().and_then(|input| input.downcast_ref::<UnresolvedShuffleExec>());
             let Some(read) = read.filter(|_| gathers) else { return Ok(Transformed::no(node)) };
             let Some(input) = self.computed(read, tasks)? else { return Ok(Transformed::no(node)) };

@@ -4,6 +4,7 @@ use ballista_core::execution_plans::UnresolvedShuffleExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 
 use super::{Plan, Query, body};
+use crate::plan::partitions;
 
 /// Rows that tasks may scan in the place of a stage, all copies together.
 const MOST_ROWS: usize = 160_000;
@@ -50,6 +51,10 @@ impl Size {
 pub(super) fn of(node: &Plan, query: &Query<'_>) -> Option<Size> {
     if let Some(read) = node.downcast_ref::<UnresolvedShuffleExec>() {
         return of(&body(query.own_input(read)?).ok()?, query);
+    }
+    // DataFusion refuses to gather no partitions.
+    if partitions(node) == 0 {
+        return None;
     }
     if SCANS.contains(&node.name()) {
         let statistics = StatisticsContext::new().compute(node.as_ref(), &StatisticsArgs::new()).ok()?;

@@ -10,6 +10,9 @@ use crate::plan::{Planner, check};
 
 const JOINED: &str = "SELECT o.id, c.name FROM orders o JOIN customers c ON o.customer_id = c.id";
 const SORTED_GROUPS: &str = "SELECT item, count(*) FROM orders GROUP BY item ORDER BY item";
+/// Many customers have the same country.
+const NUMBERED: &str = "SELECT c.id, c.n, o.amount FROM \
+                        (SELECT id, row_number() OVER (ORDER BY country) AS n FROM customers) c CROSS JOIN orders o";
 /// Its `NOT IN` cannot be cut.
 const EXCLUDED: &str = "SELECT country, count(*) FROM customers WHERE country NOT IN \
                         (SELECT item FROM orders WHERE item IS NOT NULL) GROUP BY country";
@@ -49,6 +52,8 @@ async fn small_stages_are_fused_and_large_ones_stay() {
         ("SELECT item, count(*) FROM orders GROUP BY item", vec![2, 2], vec![2, 2], vec![2, 2]),
         // Each task would draw other customers.
         (by_chance.as_str(), vec![2, 2], vec![2, 2], vec![2, 2]),
+        // Each task could give them other numbers.
+        (NUMBERED, vec![2, 2], vec![2, 2], vec![2, 2]),
     ];
     for (sql, plain, fused, large) in rows {
         cluster.fuse_stages(false);
