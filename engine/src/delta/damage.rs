@@ -1,5 +1,5 @@
 //! What is wrong with a log that the kernel cannot read: it tells neither the file nor the line. Edge: reads the log,
-//! only after a failure.
+//! after a failure or before a checkpoint is relied on.
 
 use std::collections::BTreeMap;
 
@@ -55,7 +55,7 @@ async fn find(root: &dyn ObjectStore) -> crate::Result<Option<String>> {
     let mut next = 0;
     if let Some((version, parts)) = checkpoints.last_key_value() {
         for part in parts {
-            if let Some(why) = parquet_damage(root, part).await? {
+            if let Some(why) = parquet_damage(root, &part.location, part.size).await? {
                 return Ok(Some(format!("its log is damaged: '{}' {why}", part.location)));
             }
         }
@@ -76,6 +76,54 @@ async fn find(root: &dyn ObjectStore) -> crate::Result<Option<String>> {
         }
     }
     Ok(None)
+}
+
+/// The damaged files of the last checkpoints up to version `until`, back to one that is whole, and the newest version among them.
+/// `None` when the last checkpoint is whole.
+pub(super) async fn cut_checkpoints(
+    root: &dyn ObjectStore,
+    until: Option<u64>,
+) -> crate::Result<Option<(u64, Vec<Path>)>> {
+    let files: Vec<ObjectMeta> = root.list(Some(&Path::from("_delta_log"))).try_collect().await?;
+    let mut checkpoints: BTreeMap<u64, Vec<ObjectMeta>> = BTreeMap::new();
+    for file in files {
+        if let Some((version, Kind::Checkpoint { .. })) = kind_of(&file.location)
+            && until.is_none_or(|until| version.unsigned_abs() <= until)
+        {
+            checkpoints.entry(version.unsigned_abs()).or_default().push(file);
+        }
+    }
+    let newest = checkpoints.keys().next_back().copied();
+    let mut cut = Vec::new();
+    while let Some((_, parts)) = checkpoints.pop_last() {
+        let before = cut.len();
+        for part in parts {
+            if is_cut(root, &part.location, part.size).await? {
+                cut.push(part.location);
+            }
+        }
+        if cut.len() == before {
+            break;
+        }
+    }
+    Ok(newest.filter(|_| !cut.is_empty()).map(|newest| (newest, cut)))
+}
+
+/// Whether one of these files of a checkpoint, each with its size, is empty or cut off.
+pub(super) async fn has_cut(root: &dyn ObjectStore, files: &[(Path, u64)]) -> crate::Result<bool> {
+    for (path, size) in files {
+        if is_cut(root, path, *size).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+async fn is_cut(root: &dyn ObjectStore, path: &Path, size: u64) -> crate::Result<bool> {
+    if path.extension() == Some("json") {
+        return Ok(size == 0);
+    }
+    Ok(parquet_damage(root, path, size).await?.is_some())
 }
 
 /// The protocol that the log names last, as far as its entries tell.
@@ -102,11 +150,11 @@ struct Line {
 }
 
 /// Why the file is not a whole Parquet file, as far as its ends tell.
-async fn parquet_damage(root: &dyn ObjectStore, file: &ObjectMeta) -> crate::Result<Option<&'static str>> {
-    if file.size < SMALLEST_PARQUET_BYTES {
+async fn parquet_damage(root: &dyn ObjectStore, path: &Path, size: u64) -> crate::Result<Option<&'static str>> {
+    if size < SMALLEST_PARQUET_BYTES {
         return Ok(Some("is cut off"));
     }
-    let end = root.get_range(&file.location, file.size - MAGIC.len() as u64..file.size).await?;
+    let end = root.get_range(path, size - MAGIC.len() as u64..size).await?;
     Ok((end != MAGIC).then_some("is cut off, or not a Parquet file"))
 }
 
@@ -163,7 +211,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_checkpoint_that_is_cut_off_is_named() {
+    async fn a_checkpoint_that_is_cut_off_is_named_when_the_log_has_no_other_way() {
         let lake = lake(1);
         let mut snapshot = lake.create("t", &[("n", DataType::Int64)], &[]).await;
         for run in 1..=10 {
@@ -173,6 +221,7 @@ mod tests {
         let checkpoint = lake.path("t/_delta_log/00000000000000000010.checkpoint.parquet");
         let bytes = std::fs::read(&checkpoint).unwrap();
         std::fs::write(&checkpoint, &bytes[..bytes.len() / 2]).unwrap();
+        std::fs::remove_file(lake.path("t/_delta_log/00000000000000000000.json")).unwrap();
         let text = error_of(&lake).await.to_string();
         assert!(text.contains("00000000000000000010.checkpoint.parquet' is cut off"), "{text}");
     }

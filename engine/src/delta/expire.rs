@@ -20,6 +20,7 @@ use parquet::arrow::ProjectionMask;
 use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 use serde::Deserialize;
 
+use super::damage::has_cut;
 use super::ledger::log_of;
 use super::log::entry_path;
 use super::log_files::{Kind, Log, LogFile};
@@ -78,6 +79,13 @@ pub(super) async fn remove_expired(table: &Snapshot) -> Result<usize> {
     let log = oldest_files(table, root.as_ref(), moment_ms).await?;
     let pinned = Box::pin(pins::all(table)).await?.first().map(|(_, version)| *version);
     let mut expired: Vec<&LogFile> = log.expired(moment_ms, pinned);
+    let last = expired.last().map(|file| file.version);
+    if let Some(last) = last
+        && !Box::pin(is_whole(root.as_ref(), log.checkpoint_after(last))).await?
+    {
+        // The versions behind it are read from the files before it, until a later checkpoint is old enough.
+        return Ok(0);
+    }
     expired.truncate(MOST_FILES);
     let paths: Vec<Path> = expired.iter().map(|file| file.path.clone()).collect();
     let mut count = remove_objects(root.as_ref(), paths).await?;
@@ -85,6 +93,16 @@ pub(super) async fn remove_expired(table: &Snapshot) -> Result<usize> {
         count += remove_sidecars(table, root.as_ref(), moment_ms).await?;
     }
     Ok(count)
+}
+
+/// Whether these files of a checkpoint are there, and none is cut off.
+async fn is_whole(root: &dyn ObjectStore, paths: Vec<Path>) -> Result<bool> {
+    let mut files = Vec::with_capacity(paths.len());
+    for path in paths {
+        let Some(found) = if_there(root.head(&path).await)? else { return Ok(false) };
+        files.push((path, found.size));
+    }
+    Ok(!has_cut(root, &files).await?)
 }
 
 /// The files of the log up to the first commit after this moment, where the store lists them in order; else all.
@@ -253,6 +271,16 @@ mod tests {
         assert_eq!(lake.query(&table.as_of(5).await.unwrap(), "SELECT count(*) FROM t").await, ["50"]);
         assert_eq!(lake.query(&lake.open("t").await, "SELECT count(*) FROM t").await, ["80"]);
         assert_eq!(remove_expired(&table).await.unwrap(), 0, "a repeat");
+    }
+
+    #[tokio::test]
+    async fn nothing_expires_in_favour_of_a_checkpoint_that_is_cut_off() {
+        let lake = lake(1);
+        let keeps_a_week = [("delta.checkpointInterval", "2"), ("delta.logRetentionDuration", "interval 7 days")];
+        let table = aged(&lake, &keeps_a_week, 8, 3).await;
+        fs::write(lake.path("t/_delta_log/00000000000000000004.checkpoint.parquet"), "PAR1").unwrap();
+        assert_eq!(remove_expired(&table).await.unwrap(), 0);
+        assert_eq!(lake.query(&table.as_of(5).await.unwrap(), "SELECT count(*) FROM t").await, ["50"]);
     }
 
     #[tokio::test]

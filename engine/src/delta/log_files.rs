@@ -145,6 +145,12 @@ impl Log {
         expired
     }
 
+    /// The paths of the first checkpoint behind this version that has all its files.
+    pub(crate) fn checkpoint_after(&self, version: i64) -> Vec<Path> {
+        let next = self.checkpoints.range(version.saturating_add(1)..).next().copied();
+        self.checkpoint_files().filter(|file| Some(file.version) == next).map(|file| file.path.clone()).collect()
+    }
+
     /// The files of all checkpoints.
     pub(crate) fn checkpoint_files(&self) -> impl Iterator<Item = &LogFile> {
         self.files.iter().filter(|file| matches!(file.kind, Kind::Checkpoint { .. }))

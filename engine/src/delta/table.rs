@@ -30,6 +30,7 @@ use crate::error::{bare, words};
 use crate::stores::Stores;
 use crate::{EngineError, Result};
 
+mod fallback;
 mod features;
 mod live;
 mod past;
@@ -75,6 +76,8 @@ struct Inner {
     location: Url,
     log: LogStoreRef,
     kernel: LogSnapshot,
+    /// Damaged files of checkpoints, which the kernel is not shown.
+    cut: Vec<Path>,
     version: i64,
     columns: Columns,
     schema: SchemaRef,
@@ -109,12 +112,12 @@ impl DeltaTable {
             return Ok(None);
         }
         let log = default_logstore(root.clone(), stores.store(&location)?, &location, &StorageConfig::default());
-        let kernel = match replaying::open(&log, None).await {
-            Ok(kernel) => kernel,
+        let opened = match Box::pin(fallback::open(&log, root.as_ref(), None)).await {
+            Ok(opened) => opened,
             Err(DeltaTableError::NotATable(_)) => return Ok(None),
             Err(error) => return Err(open_error(root.as_ref(), error, &location).await),
         };
-        Snapshot::new(stores.clone(), location, log, kernel).map(Some)
+        Snapshot::new(stores.clone(), location, log, opened).map(Some)
     }
 
     /// Whether there is a Delta log at `location`, as far as the store tells.
@@ -185,7 +188,8 @@ async fn open_error(root: &dyn ObjectStore, error: DeltaTableError, location: &U
 }
 
 impl Snapshot {
-    fn new(stores: Arc<Stores>, location: Url, log: LogStoreRef, kernel: LogSnapshot) -> Result<Self> {
+    fn new(stores: Arc<Stores>, location: Url, log: LogStoreRef, opened: fallback::Opened) -> Result<Self> {
+        let fallback::Opened { kernel, cut } = opened;
         let damaged = |what: &str, error: &dyn fmt::Display| {
             EngineError::internal(format!("the log of table '{location}' has a {what} that does not parse: {error}"))
         };
@@ -209,6 +213,7 @@ impl Snapshot {
             location,
             log,
             kernel,
+            cut,
             version,
             columns,
             schema: Arc::new(logical),
@@ -424,7 +429,7 @@ impl Snapshot {
 
     /// With which the kernel reads the log.
     pub(super) fn engine(&self) -> Arc<dyn Engine> {
-        replaying::engine(&self.inner.log)
+        replaying::engine(&self.inner.log, &self.inner.cut)
     }
 
     async fn read_error(&self, error: DeltaTableError) -> EngineError {

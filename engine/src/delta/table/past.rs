@@ -28,8 +28,9 @@ impl Snapshot {
         let known = &self.inner;
         let wanted = u64::try_from(version)
             .map_err(|_| EngineError::internal(format!("table '{}' has no version {version}", known.location)))?;
-        match super::replaying::open(&known.log, Some(wanted)).await {
-            Ok(kernel) => Self::new(known.stores.clone(), known.location.clone(), known.log.clone(), kernel),
+        let root = known.stores.rooted(&known.location)?;
+        match Box::pin(super::fallback::open(&known.log, root.as_ref(), Some(wanted))).await {
+            Ok(opened) => Self::new(known.stores.clone(), known.location.clone(), known.log.clone(), opened),
             Err(error) => Err(self.read_error(error).await),
         }
     }

@@ -16,8 +16,11 @@ use delta_kernel_engine::executor::tokio::TokioMultiThreadExecutor;
 use delta_kernel_engine::json::DefaultJsonHandler;
 use deltalake_core::kernel::Snapshot as LogSnapshot;
 use deltalake_core::logstore::LogStoreRef;
+use object_store::path::Path;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use url::Url;
+
+use super::fallback;
 
 /// Entries on this host that are open at once.
 const NEAR_AT_ONCE: usize = 4;
@@ -28,12 +31,13 @@ const SMALL_BYTES: u64 = 32 << 10;
 /// Actions that their decoder has room for at once.
 const FEW_ACTIONS: NonZero<usize> = NonZero::<usize>::MIN.saturating_add(31);
 
-/// The engine for this log, on the runtime of the caller.
-pub(super) fn engine(log: &LogStoreRef) -> Arc<dyn Engine> {
+/// The engine for this log, on the runtime of the caller. It passes over the `cut` files of checkpoints.
+pub(super) fn engine(log: &LogStoreRef, cut: &[Path]) -> Arc<dyn Engine> {
     let at_once = if log.root_url().scheme() == "file" { NEAR_AT_ONCE } else { FAR_AT_ONCE };
     let usual = log.engine(None);
     let entries = Arc::new(Entries { usual: usual.json_handler(), small: of_small_entries(log), at_once });
-    Arc::new(Replaying { usual, entries })
+    let storage = fallback::without(usual.storage_handler(), cut);
+    Arc::new(Replaying { usual, entries, storage })
 }
 
 /// None on a runtime with one thread, where each reader would need a thread of its own.
@@ -44,18 +48,23 @@ fn of_small_entries(log: &LogStoreRef) -> Option<Arc<dyn JsonHandler>> {
 }
 
 /// What the log says of this version; of the latest one without any.
-pub(super) async fn open(log: &LogStoreRef, version: Option<u64>) -> deltalake_core::DeltaResult<LogSnapshot> {
+pub(super) async fn open(
+    log: &LogStoreRef,
+    cut: &[Path],
+    version: Option<u64>,
+) -> deltalake_core::DeltaResult<LogSnapshot> {
     let mut root = log.root_url().clone();
     // The kernel joins names to it.
     if !root.path().ends_with('/') {
         root.set_path(&format!("{}/", root.path()));
     }
-    LogSnapshot::try_new_with_engine(engine(log), root, version).await
+    LogSnapshot::try_new_with_engine(engine(log, cut), root, version).await
 }
 
 struct Replaying {
     usual: Arc<dyn Engine>,
     entries: Arc<Entries>,
+    storage: Arc<dyn StorageHandler>,
 }
 
 impl Engine for Replaying {
@@ -64,7 +73,7 @@ impl Engine for Replaying {
     }
 
     fn storage_handler(&self) -> Arc<dyn StorageHandler> {
-        self.usual.storage_handler()
+        Arc::clone(&self.storage)
     }
 
     fn json_handler(&self) -> Arc<dyn JsonHandler> {
