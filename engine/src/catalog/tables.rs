@@ -174,7 +174,7 @@ impl Tables {
         }
         let files = Box::pin(table.live_files()).await?;
         for file in files.iter() {
-            if let Some(url) = elsewhere(table.location(), &file.path)? {
+            for url in elsewhere(table.location(), file)? {
                 let checked = self.check_outside(&url, Use::Read);
                 checked.map_err(|error| error.within(format!("a file of the table '{}'", table.location())))?;
             }

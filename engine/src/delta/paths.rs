@@ -1,10 +1,13 @@
 //! Paths of data files as the log spells them: URIs, relative to the table's root or absolute. They have to be decoded
 //! once, and one file may be spelled in several ways. Pure.
 
+use deltalake_core::kernel::StorageType;
 use object_store::path::Path;
 use percent_encoding::percent_decode_str;
 use url::Url;
 
+use super::dv::relative_path;
+use super::files::LiveFile;
 use crate::stores::Stores;
 use crate::{EngineError, Result};
 
@@ -27,12 +30,22 @@ pub(super) fn locate(table: &Url, path: &str) -> Result<(Url, Path)> {
     Ok((table.clone(), path))
 }
 
-/// The URL of a data file that the log names by an absolute path, which may lead anywhere.
+/// The URLs of a data file and of its deletion vector where the log names them by absolute paths, which may lead anywhere.
 ///
 /// # Errors
-/// As [`locate`].
-pub(crate) fn elsewhere(table: &Url, path: &str) -> Result<Option<Url>> {
-    if is_absolute(path) { locate(table, path).map(|(url, _)| Some(url)) } else { Ok(None) }
+/// As [`locate`]; `internal` for a deletion vector whose path does not decode.
+pub(crate) fn elsewhere(table: &Url, file: &LiveFile) -> Result<Vec<Url>> {
+    let vector = match &file.deletion_vector {
+        Some(vector) => match vector.storage_type {
+            StorageType::Inline => None,
+            // Its folder is any text, which may be a URL, too.
+            StorageType::UuidRelativePath => Some(relative_path(vector)?),
+            StorageType::AbsolutePath => Some(vector.path_or_inline_dv.clone()),
+        },
+        None => None,
+    };
+    let paths = [Some(file.path.as_str()), vector.as_deref()].into_iter().flatten();
+    paths.filter(|path| is_absolute(path)).map(|path| locate(table, path).map(|(url, _)| url)).collect()
 }
 
 /// Whether it begins with `/` or with a scheme. A partition's folder may have a colon further on.
@@ -83,5 +96,21 @@ mod tests {
             assert_eq!(decoded(&encoded(path)), path);
         }
         assert_eq!(decoded("a%2Db"), decoded("a-b"));
+    }
+
+    #[test]
+    fn a_deletion_vector_may_be_elsewhere_as_its_file_may() {
+        let found = |path: &str, storage_type: StorageType, place: &str| -> Vec<String> {
+            let mut vector = crate::delta::dv::tests::inline(&[1]);
+            (vector.storage_type, vector.path_or_inline_dv) = (storage_type, place.to_owned());
+            let file = LiveFile { path: path.to_owned(), deletion_vector: Some(vector), ..LiveFile::default() };
+            elsewhere(&Url::parse("s3://bucket/t").unwrap(), &file).unwrap().into_iter().map(String::from).collect()
+        };
+        let uuid = "^-aqEH.-t@S}K{vb[*k^";
+        assert!(found("f", StorageType::Inline, "/not/a/path").is_empty());
+        assert!(found("f", StorageType::UuidRelativePath, &format!("ab{uuid}")).is_empty());
+        assert_eq!(found("s3://a/f", StorageType::AbsolutePath, "s3://b/v.bin"), ["s3://a/f", "s3://b/v.bin"]);
+        let expected = "s3://b/ab/deletion_vector_d2c639aa-8816-431a-aaf6-d3fe2512ff61.bin";
+        assert_eq!(found("f", StorageType::UuidRelativePath, &format!("s3://b/ab{uuid}")), [expected]);
     }
 }
