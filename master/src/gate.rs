@@ -8,7 +8,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::Response;
-use lake_http::{Remote, status_of};
+use lake_http::{Remote, cookie_name, cookie_values, status_of};
 use lake_proto::{ErrorClass, Fault};
 use lake_security::access::Caller;
 use lake_security::calls::{Rule, rule};
@@ -80,8 +80,7 @@ async fn decide(security: &Security, parts: &mut Parts) -> Result<Option<Admitte
     if is_for_anyone {
         return Ok(None);
     }
-    let shown = shown(&parts.headers).map_err(unknown)?;
-    let caller = security.visitor(&shown).map_err(unknown)?;
+    let caller = visitor(security, &parts.headers).map_err(unknown)?;
     let status = if matches!(caller, Caller::Unknown) { StatusCode::UNAUTHORIZED } else { StatusCode::FORBIDDEN };
     let subject = match RawPathParams::from_request_parts(parts, &()).await {
         Ok(path) => path.iter().next().map(|(_, id)| id.to_owned()),
@@ -93,6 +92,17 @@ async fn decide(security: &Security, parts: &mut Parts) -> Result<Option<Admitte
     }
     parts.extensions.insert(admitted.clone());
     Ok(Some(admitted))
+}
+
+/// Who sends the request. A browser also shows the sessions that it has with other clusters on this host.
+fn visitor(security: &Security, headers: &HeaderMap) -> Result<Caller, Fault> {
+    let first = shown(headers)?;
+    if !matches!(first, Shown::Session(_)) {
+        return security.visitor(&first);
+    }
+    let sessions = cookie_values(headers, COOKIE).into_iter();
+    let mut callers = sessions.map(|session| security.visitor(&Shown::Session(session.to_owned())));
+    callers.find(|caller| !matches!(caller, Ok(Caller::Unknown))).unwrap_or(Ok(Caller::Unknown))
 }
 
 /// The address at the other end of the connection.
@@ -138,9 +148,7 @@ fn check_private(security: &Security, parts: &Parts) -> Result<(), Fault> {
 fn shown(headers: &HeaderMap) -> Result<Shown, Fault> {
     let authorization = headers.get(header::AUTHORIZATION);
     let token = authorization.map(|found| Token::of_authorization(found.to_str().unwrap_or_default()));
-    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|cookies| cookies.to_str().ok());
-    let mut cookies = cookies.flat_map(|cookies| cookies.split(';')).filter_map(|cookie| cookie.trim().split_once('='));
-    let session = cookies.find(|(name, _)| *name == COOKIE).map(|(_, session)| session.to_owned());
+    let session = cookie_values(headers, COOKIE).into_iter().next().map(str::to_owned);
     match (token, session) {
         (Some(Ok(token)), _) => Ok(Shown::Token(token)),
         (_, Some(session)) => Ok(Shown::Session(session)),
@@ -151,10 +159,10 @@ fn shown(headers: &HeaderMap) -> Result<Shown, Fault> {
 
 /// The header with which a browser keeps a session. Other sites cannot have it sent, and scripts cannot read it.
 /// With `remote` behind TLS, the browser never sends it in clear.
-pub(crate) fn cookie(session: &str, remote: Remote) -> Option<HeaderValue> {
-    let seconds = LENGTH.as_secs();
+pub(crate) fn cookie(session: &str, remote: Remote, request: &HeaderMap) -> Option<HeaderValue> {
+    let (name, seconds) = (cookie_name(request, COOKIE), LENGTH.as_secs());
     let secure = if remote.is_encrypted { "; Secure" } else { "" };
-    let cookie = format!("{COOKIE}={session}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Strict{secure}");
+    let cookie = format!("{name}={session}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Strict{secure}");
     HeaderValue::from_str(&cookie).ok()
 }
 
@@ -176,7 +184,7 @@ mod tests {
     #[test]
     fn a_request_shows_a_token_or_a_session_or_nothing() {
         let remote = Remote { address: std::net::Ipv4Addr::LOCALHOST.into(), is_here: true, is_encrypted: false };
-        let cookie = |remote| cookie("t1.9.x", remote).unwrap().to_str().unwrap().to_owned();
+        let cookie = |remote| cookie("t1.9.x", remote, &HeaderMap::new()).unwrap().to_str().unwrap().to_owned();
         assert!(cookie(Remote { is_encrypted: true, ..remote }).ends_with("; Secure"));
         let session = cookie(remote);
         assert!(!session.contains("Secure"), "a browser would not send it back");

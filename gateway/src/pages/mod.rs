@@ -171,7 +171,7 @@ async fn sign_in(
     let SignIn { user: name, password } = given;
     match users.log_in(Credentials { name: name.clone(), password }).await {
         Ok(Some(user)) => {
-            let cookie = pages.visits.begin(name, user);
+            let cookie = pages.visits.begin(name, user, &headers);
             let cookie = if remote.is_encrypted { format!("{cookie}; Secure") } else { cookie };
             ([(header::SET_COOKIE, cookie)], Redirect::to(route::EDITOR)).into_response()
         }

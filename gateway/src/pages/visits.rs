@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use axum::http::{HeaderMap, header};
+use axum::http::HeaderMap;
 use lake_engine::interactive::User;
+use lake_http::{cookie_name, cookie_values};
 use lake_security::session::LENGTH;
 use lake_web::pages::gateway::Visitor;
 use parking_lot::Mutex;
@@ -41,7 +42,7 @@ impl Visits {
     }
 
     /// Begins a visit of the user with this name; the cookie for it. Other sites cannot have it sent, and scripts cannot read it.
-    pub(super) fn begin(&self, name: String, user: User) -> String {
+    pub(super) fn begin(&self, name: String, user: User, request: &HeaderMap) -> String {
         let (session, visitor) = (secret(), Visitor { user: Some(name), token: secret() });
         let mut open = self.open.lock();
         open.retain(|_, visit| visit.began.elapsed() < LENGTH);
@@ -52,18 +53,20 @@ impl Visits {
             }
         }
         open.insert(session.clone(), Visit { began: Instant::now(), visitor, user });
-        format!("{COOKIE}={session}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict", LENGTH.as_secs())
+        let cookie = cookie_name(request, COOKIE);
+        format!("{cookie}={session}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict", LENGTH.as_secs())
     }
 
     /// Who has signed in, and with whose rights their statements run.
     pub(super) fn find(&self, headers: &HeaderMap) -> Option<(Visitor, User)> {
         let open = self.open.lock();
-        let visit = open.get(session(headers)?)?;
-        (visit.began.elapsed() < LENGTH).then(|| (visit.visitor.clone(), visit.user.clone()))
+        let mut visits = cookie_values(headers, COOKIE).into_iter().filter_map(|session| open.get(session));
+        let visit = visits.find(|visit| visit.began.elapsed() < LENGTH)?;
+        Some((visit.visitor.clone(), visit.user.clone()))
     }
 
     pub(super) fn end(&self, headers: &HeaderMap) {
-        if let Some(session) = session(headers) {
+        for session in cookie_values(headers, COOKIE) {
             self.open.lock().remove(session);
         }
     }
@@ -73,23 +76,19 @@ fn secret() -> String {
     Uuid::new_v4().simple().to_string()
 }
 
-fn session(headers: &HeaderMap) -> Option<&str> {
-    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|cookies| cookies.to_str().ok());
-    let mut cookies = cookies.flat_map(|cookies| cookies.split(';')).filter_map(|cookie| cookie.trim().split_once('='));
-    cookies.find(|(name, _)| *name == COOKIE).map(|(_, session)| session)
-}
-
 #[cfg(test)]
 mod tests {
+    use axum::http::header;
+
     use super::*;
 
     #[test]
     fn a_cookie_leads_to_its_user_until_the_visit_ends() {
         let visits = Visits::default();
-        let cookie = visits.begin("ann".to_owned(), User::Administrator);
+        let cookie = visits.begin("ann".to_owned(), User::Administrator, &HeaderMap::new());
         let cookie = cookie.split(';').next().unwrap();
         let headers = |cookies: &str| HeaderMap::from_iter([(header::COOKIE, cookies.parse().unwrap())]);
-        let own = headers(&format!("a=b; {cookie}"));
+        let own = headers(&format!("a=b; lake-gateway-session=of-another; {cookie}"));
         let (visitor, user) = visits.find(&own).unwrap();
         assert_eq!((visitor.user.as_deref(), user), (Some("ann"), User::Administrator));
         for other in ["a=b", "lake-gateway-session=", "lake-gateway-session=ann"] {

@@ -30,7 +30,7 @@ pub(super) async fn take(
     match session(&master, remote, &headers, &body) {
         Ok(session) => {
             let mut response = Redirect::to(route::CLUSTER).into_response();
-            if let Some(cookie) = cookie(&session, remote) {
+            if let Some(cookie) = cookie(&session, remote, &headers) {
                 response.headers_mut().insert(header::SET_COOKIE, cookie);
             }
             response

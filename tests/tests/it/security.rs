@@ -215,6 +215,11 @@ fn pages_and_apis_of_a_protected_master_are_for_holders_of_a_token() -> Result<(
     assert!(signed_in.status == 303 && cookie.contains("HttpOnly; SameSite=Strict"), "{}", signed_in.head);
     let session = cookie.split(';').next().unwrap_or_default().to_owned();
     assert_eq!(request(&pages, "GET /", &[("Cookie", session.as_str())], "")?.status, 200);
+    // Each port has a cookie of its own. The session of another master counts, and that of another cluster does not hide it.
+    let (name, value) = session.split_once('=').context("a cookie has a name")?;
+    assert_eq!(name.strip_prefix("lake-session-"), pages.rsplit(':').next());
+    let several = format!("{name}=t1.9.x; lake-session-1={value}");
+    assert_eq!(request(&pages, "GET /", &[("Cookie", several.as_str())], "")?.status, 200);
 
     let id = token.split('.').nth(3).context("a token has an id")?;
     submit(folder, "operator").args(["token", "revoke", "--master", &url, id]).run()?.succeeded()?;

@@ -1,13 +1,14 @@
 //! How our daemons serve HTTP to strangers: bounded connections, headers, bodies and times (`serve`, `guard`), TLS for
 //! browsers (`tls`), the names that a request may ask for (`hosts`), whether a browser was sent here by another site
-//! (`caller`), and what a browser may not do with an answer (`headers`). Edge, but `hosts`, `caller` and `headers`, which
-//! are pure.
+//! (`caller`), what a browser may not do with an answer (`headers`), the names of sessions (`cookies`), and pages below a
+//! path of a proxy (`prefix`). Edge, but `hosts`, `caller`, `headers` and `cookies`, which are pure.
 //!
 //! Never here: what is served.
 #![warn(missing_docs)]
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 mod caller;
+mod cookies;
 mod guard;
 mod headers;
 mod hosts;
@@ -16,6 +17,7 @@ mod stall;
 mod tls;
 
 pub use caller::{CSRF_HEADER, Caller, caller};
+pub use cookies::{cookie_name, cookie_values};
 pub use guard::{Guard, harden, refusal_in_text, status_of};
 pub use hosts::{Hosts, host_of, own_host_name};
 pub use serve::serve;
