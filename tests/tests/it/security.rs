@@ -221,6 +221,16 @@ fn pages_and_apis_of_a_protected_master_are_for_holders_of_a_token() -> Result<(
     let several = format!("{name}=t1.9.x; lake-session-1={value}");
     assert_eq!(request(&pages, "GET /", &[("Cookie", several.as_str())], "")?.status, 200);
 
+    // Below a path of a proxy, every link of a page leads there.
+    let prefix = ("X-Forwarded-Prefix", "/lake");
+    let below = request(&pages, "POST /sign-in", &[from_page[0], from_page[1], prefix], &format!("token={token}"))?;
+    assert_eq!(below.header("location"), Some("/lake/"));
+    assert!(below.header("set-cookie").is_some_and(|cookie| cookie.contains("; Path=/lake;")), "{}", below.head);
+    let page = request(&pages, "GET /history", &[("Cookie", session.as_str()), prefix], "")?;
+    let page = page.text()?;
+    assert!(page.contains("href=\"/lake/style.css\""), "{page}");
+    assert_eq!(page.matches("=\"/").count(), page.matches("=\"/lake/").count(), "{page}");
+
     let id = token.split('.').nth(3).context("a token has an id")?;
     submit(folder, "operator").args(["token", "revoke", "--master", &url, id]).run()?.succeeded()?;
     assert_eq!(request(&pages, "GET /", &[("Cookie", session.as_str())], "")?.status, 401);

@@ -11,6 +11,8 @@ const SCROLLING = "main .scroll, main pre";
 const all = (selector, root = document) => [...root.querySelectorAll(selector)];
 // "off", the name of a stream of events, or nothing: then the page is asked for again and again.
 const live = document.querySelector("main")?.dataset.live ?? "";
+// Beside this script, which may be below a path of a proxy.
+const eventsUrl = new URL(live, document.currentScript.src);
 const hasEvents = live !== "" && live !== "off";
 
 const zone = new Intl.DateTimeFormat(undefined, { timeZoneName: "short" })
@@ -215,7 +217,7 @@ function listen() {
   stream?.close();
   stream = undefined;
   if (document.hidden || !hasEvents) return;
-  stream = new EventSource(`/${live}`);
+  stream = new EventSource(eventsUrl);
   stream.addEventListener("change", refresh);
 }
 

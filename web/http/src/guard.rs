@@ -4,7 +4,7 @@
 use axum::Router;
 use axum::body::{Body, HttpBody, to_bytes};
 use axum::extract::{Request, State};
-use axum::middleware::{Next, from_fn_with_state, map_response};
+use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use http::header::{CONNECTION, CONTENT_LENGTH, HeaderValue};
 use http::{StatusCode, Uri};
@@ -13,6 +13,7 @@ use percent_encoding::percent_decode_str;
 use tokio::time::timeout;
 
 use crate::headers::forbid;
+use crate::prefix::below_prefix;
 use crate::{Hosts, Limits};
 
 /// What a request may be.
@@ -31,7 +32,7 @@ pub struct Guard {
 /// The router behind the guard. Handlers get bodies that have arrived in full, and no answer, refusals included, is without
 /// the headers that forbid what we never need.
 pub fn harden(router: Router, guard: Guard) -> Router {
-    router.layer(from_fn_with_state(guard, check)).layer(map_response(hardened))
+    router.layer(from_fn_with_state(guard, check)).layer(from_fn(below_prefix)).layer(map_response(hardened))
 }
 
 async fn hardened(mut response: Response) -> Response {

@@ -12,6 +12,7 @@ mod cookies;
 mod guard;
 mod headers;
 mod hosts;
+mod prefix;
 mod serve;
 mod stall;
 mod tls;

@@ -3,7 +3,7 @@ const secret = location.hash.slice(1);
 const field = document.getElementById("token");
 
 // Other pages show the form, too, and what stands behind '#' there is a place in them.
-if (location.pathname === "/sign-in" && secret && field) {
+if (secret && field && location.pathname === new URL(field.form.action).pathname) {
   // It counts once, so the history of the browser is not to have it.
   history.replaceState(null, "", location.pathname);
   field.name = "link";
