@@ -8,9 +8,10 @@ use lake_job::TableName;
 use super::session::Session;
 use super::statement::{PUBLIC, Reading};
 use super::{shown, writes};
-use crate::Result;
 use crate::catalog::View;
+use crate::delta::ledger::describe;
 use crate::sql_type::sql_type;
+use crate::{EngineError, Result};
 
 impl Session {
     /// The statement that makes a table or view.
@@ -38,10 +39,15 @@ impl Session {
     pub(super) async fn detail(&self, name: &TableName) -> Result<RecordBatch> {
         self.check_not_own(name)?;
         let names = self.names().await?;
+        if names.sight.objects.views.contains_key(name) {
+            let message = format!("{name} is a view, and has no files: use DESCRIBE, or SHOW CREATE VIEW");
+            return Err(EngineError::invalid("sql-unsupported", message));
+        }
         let table = writes::open(&self.warehouse, &names.sight, name).await?;
         names.check(name)?;
         let files = Box::pin(table.live_files()).await?;
-        shown::detail(name, &table, files.len(), files.iter().map(|file| file.size).sum())
+        let modified_ms = Box::pin(describe(&table, table.version())).await?.map(|commit| commit.committed_at_ms);
+        shown::detail(name, &table, files.len(), files.iter().map(|file| file.size).sum(), modified_ms)
     }
 }
 

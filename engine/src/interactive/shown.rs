@@ -53,6 +53,7 @@ pub(super) fn definition(statement: String) -> Result<RecordBatch> {
 
 /// Columns of DESCRIBE DETAIL.
 pub(super) fn detail_columns() -> SchemaRef {
+    let time = DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into()));
     let fields = [
         ("format", DataType::Utf8),
         ("id", DataType::Utf8),
@@ -63,12 +64,27 @@ pub(super) fn detail_columns() -> SchemaRef {
         ("files", DataType::Int64),
         ("bytes", DataType::Int64),
         ("properties", DataType::Utf8),
+        ("created_at", time.clone()),
+        ("last_modified", time),
+        ("min_reader_version", DataType::Int64),
+        ("min_writer_version", DataType::Int64),
+        ("features", DataType::Utf8),
     ];
     Arc::new(Schema::new(fields.map(|(name, kind)| Field::new(name, kind, true)).to_vec()))
 }
 
-/// One row for a table whose live files have so many bytes.
-pub(super) fn detail(name: &TableName, table: &Snapshot, files: usize, bytes: u64) -> Result<RecordBatch> {
+/// One row for a table whose live files have so many bytes, and whose last commit is of `modified_ms`.
+pub(super) fn detail(
+    name: &TableName,
+    table: &Snapshot,
+    files: usize,
+    bytes: u64,
+    modified_ms: Option<i64>,
+) -> Result<RecordBatch> {
+    let time = |ms: Option<i64>| -> ArrayRef {
+        Arc::new(TimestampMicrosecondArray::from(vec![ms.map(|ms| ms.saturating_mul(1_000))]).with_timezone("UTC"))
+    };
+    let (reader, writer) = table.protocol_versions();
     let text = |text: &str| -> ArrayRef { Arc::new(StringArray::from(vec![text])) };
     let number = |number: Option<i64>| -> ArrayRef { Arc::new(Int64Array::from(vec![number])) };
     let properties: Vec<String> = table.properties().iter().map(|(key, value)| format!("{key}={value}")).collect();
@@ -82,6 +98,11 @@ pub(super) fn detail(name: &TableName, table: &Snapshot, files: usize, bytes: u6
         number(i64::try_from(files).ok()),
         number(i64::try_from(bytes).ok()),
         text(&properties.join(", ")),
+        time(table.created_at_ms()),
+        time(modified_ms),
+        number(Some(i64::from(reader))),
+        number(Some(i64::from(writer))),
+        text(&table.features().join(", ")),
     ];
     Ok(RecordBatch::try_new(detail_columns(), columns)?)
 }

@@ -67,7 +67,7 @@ pub async fn pins(warehouse: &Warehouse, table: &str) -> Result<Pins, Fault> {
     Ok(Box::pin(listed(&table)).await?)
 }
 
-async fn listed(table: &Snapshot) -> Result<Pins> {
+pub(super) async fn listed(table: &Snapshot) -> Result<Pins> {
     let mut found = Pins { location: table.location().to_string(), pins: Vec::new() };
     for (name, version) in stored::all(table).await? {
         let committed_at_ms = describe(table, version).await?.map(|commit| commit.committed_at_ms);

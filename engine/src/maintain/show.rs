@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use super::Warehouse;
 use super::figures::{known, time};
+use super::pins::{PinnedVersion, listed};
 use crate::delta::ledger::describe;
 use crate::delta::{LiveFile, Size, readable_since};
 use crate::sql_type;
@@ -39,6 +40,8 @@ pub struct ShownTable {
     pub columns: Vec<ShownColumn>,
     /// Its Delta properties.
     pub properties: BTreeMap<String, String>,
+    /// The versions that no clean-up removes, the oldest first.
+    pub pins: Vec<PinnedVersion>,
 }
 
 /// A column of a table.
@@ -56,7 +59,7 @@ pub struct ShownColumn {
 /// The table with this name.
 ///
 /// # Errors
-/// `not-found` (code `table`) when there is none; else the store's class.
+/// `not-found` (code `table`) when there is none; `internal` for a damaged pin; else the store's class.
 pub async fn show(warehouse: &Warehouse, name: &str) -> Result<ShownTable, Fault> {
     let table = warehouse.open(name).await?;
     let (mut size, mut deleted_rows) = (Size::default(), 0);
@@ -83,6 +86,7 @@ pub async fn show(warehouse: &Warehouse, name: &str) -> Result<ShownTable, Fault
         partition_by: table.partition_columns().to_vec(),
         columns: table.schema().fields().iter().map(column).collect(),
         properties: table.properties().clone(),
+        pins: Box::pin(listed(&table)).await?.pins,
     })
 }
 
@@ -99,6 +103,9 @@ impl fmt::Display for ShownTable {
         }
         if !self.partition_by.is_empty() {
             writeln!(f, "partitioned by {}", one_line(&self.partition_by.join(", ")))?;
+        }
+        for pinned in &self.pins {
+            writeln!(f, "version {} is pinned as {}", pinned.version, pinned.name)?;
         }
         let mut rows = vec![["COLUMN", "TYPE", ""].map(str::to_owned)];
         rows.extend(self.columns.iter().map(|column| {
@@ -154,5 +161,15 @@ mod tests {
         assert_eq!(show(&warehouse, "t").await.unwrap().oldest_version, Some(3));
         let later = vacuum(&warehouse, "t", VacuumOptions::default()).await.unwrap();
         assert_eq!((later.files, later.readable_since), (0, 3));
+    }
+
+    #[tokio::test]
+    async fn pins_are_shown() {
+        let lake = lake(1);
+        lake.create("t", &[("n", DataType::Int64)], &[]).await;
+        let warehouse = Warehouse::at(lake.location("").as_str()).unwrap();
+        Box::pin(crate::maintain::pin(&warehouse, "t", "close".parse().unwrap(), None)).await.unwrap();
+        let text = show(&warehouse, "t").await.unwrap().to_string();
+        assert!(text.contains("\nversion 0 is pinned as close\n"), "{text}");
     }
 }
