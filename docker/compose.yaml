@@ -6,7 +6,7 @@
 # The profile gateway needs a file of users (GATEWAY_USERS_FILE), which `scripts/up --with gateway` makes.
 #
 # Settings are in .env. Written for Compose v2 and for docker-compose 1.29 alike. Data is in named volumes: `down` keeps
-# it, `down -v` removes it.
+# it, `down -v` removes it. The option `z` lets containers read a mount on hosts with SELinux.
 
 x-lake: &lake
   image: ${LAKE_IMAGE:-lake:latest}
@@ -112,7 +112,7 @@ services:
       # The workers of a host share it, and read each other's files without a connection.
       - work:/var/lib/lake/work
       # Sources that are files are read by the workers, under the path that the submitter sees.
-      - ../examples:/jobs:ro
+      - ../examples:/jobs:ro,z
     ports: ["${LAKE_BIND:-127.0.0.1}:${LAKE_WORKER_UI_PORTS:-8081-8089}:8081"]
     depends_on:
       master-1: {condition: service_healthy}
@@ -134,7 +134,7 @@ services:
       CRM_URL: *crm-url
       SHOP_URL: *crm-url
     secrets: [lake-submit]
-    volumes: ["../examples:/jobs:ro"]
+    volumes: ["../examples:/jobs:ro,z"]
     depends_on:
       worker: {condition: service_healthy}
 
@@ -176,11 +176,11 @@ services:
       POSTGRES_PASSWORD: ${CRM_PASSWORD}
       POSTGRES_DB: ${CRM_DATABASE:-crm}
     volumes:
-      - postgres:/var/lib/postgresql/data
-      - ../examples/customers/setup.sql:/docker-entrypoint-initdb.d/10-customers.sql:ro
-      - ../examples/shop/setup.sql:/docker-entrypoint-initdb.d/20-shop.sql:ro
-      - ./postgres/airflow.sql:/docker-entrypoint-initdb.d/30-airflow.sql:ro
-      - ../examples/live/setup.sql:/docker-entrypoint-initdb.d/40-live.sql:ro
+      - postgres:${POSTGRES_VOLUME_PATH:-/var/lib/postgresql/data}
+      - ../examples/customers/setup.sql:/docker-entrypoint-initdb.d/10-customers.sql:ro,z
+      - ../examples/shop/setup.sql:/docker-entrypoint-initdb.d/20-shop.sql:ro,z
+      - ./postgres/airflow.sql:/docker-entrypoint-initdb.d/30-airflow.sql:ro,z
+      - ../examples/live/setup.sql:/docker-entrypoint-initdb.d/40-live.sql:ro,z
     ports: ["${LAKE_BIND:-127.0.0.1}:${CRM_PUBLISHED_PORT:-5432}:5432"]
     healthcheck:
       # Over TCP: while the first start fills the database it listens on its socket only.
@@ -256,8 +256,8 @@ services:
       AIRFLOW__DATABASE__SQL_ALCHEMY_CONN: postgresql+psycopg2://${CRM_USER:-lake}:${CRM_PASSWORD}@postgres:5432/airflow
     secrets: [lake-submit, lake-netrc]
     volumes:
-      - ./airflow/dags:/opt/airflow/dags:ro
-      - ../examples:/jobs:ro
+      - ./airflow/dags:/opt/airflow/dags:ro,z
+      - ../examples:/jobs:ro,z
       - airflow:/opt/airflow/logs
     ports: ["${LAKE_BIND:-127.0.0.1}:${AIRFLOW_PORT:-8085}:8080"]
     healthcheck:
@@ -278,7 +278,7 @@ services:
     command: [--config.file=/etc/lake/prometheus.yml, --storage.tsdb.path=/prometheus, --storage.tsdb.retention.time=15d]
     secrets: [lake-view]
     volumes:
-      - ./prometheus:/etc/lake:ro
+      - ./prometheus:/etc/lake:ro,z
       - prometheus:/prometheus
     ports: ["${LAKE_BIND:-127.0.0.1}:${PROMETHEUS_PORT:-9090}:9090"]
 
@@ -293,8 +293,8 @@ services:
       GF_ANALYTICS_CHECK_FOR_UPDATES: "false"
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/lake/dashboards/lake.json
     volumes:
-      - ./grafana/provisioning:/etc/grafana/provisioning:ro
-      - ./grafana/dashboard.json:/etc/lake/dashboards/lake.json:ro
+      - ./grafana/provisioning:/etc/grafana/provisioning:ro,z
+      - ./grafana/dashboard.json:/etc/lake/dashboards/lake.json:ro,z
       - grafana:/var/lib/grafana
     ports: ["${LAKE_BIND:-127.0.0.1}:${GRAFANA_PORT:-3000}:3000"]
 
