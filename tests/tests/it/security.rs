@@ -338,6 +338,22 @@ fn who_starts_master_and_worker_as_commands_of_lake_copies_no_token_and_other_us
 }
 
 #[test]
+fn a_worker_with_the_token_of_another_cluster_ends_with_the_exit_code_of_denied() -> Result<()> {
+    let workspace = Workspace::new()?;
+    let folder = workspace.path();
+    let (_master, url) = start_master(folder)?;
+    let token = create_token(folder, &url, &["--role", "worker"])?;
+    let pin = token.split('.').nth(2).context("a token has a pin")?;
+    let file = folder.join("other.token");
+    std::fs::write(&file, token.replace(pin, &"A".repeat(pin.len())))?;
+    std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o600))?;
+    let mut worker = start_worker(folder, "refused", &url, &file)?;
+    assert_eq!(worker.wait(DEADLINE)?.code(), Some(9), "{}", worker.stderr());
+    assert!(worker.stderr().contains("denied/wrong-cluster"), "{}", worker.stderr());
+    Ok(())
+}
+
+#[test]
 fn a_worker_without_a_token_says_where_to_get_one_before_it_starts_anything() -> Result<()> {
     let workspace = Workspace::new()?;
     // Of a group no master leaves a token, so nothing is waited for, and nothing is called.

@@ -172,3 +172,20 @@ fn input(credentials: &[u8]) -> io::Result<Stdio> {
 fn append(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).append(true).open(path)
 }
+
+#[cfg(test)]
+mod tests {
+    use lake_proto::program::PURGE_DELAY;
+
+    use super::*;
+
+    #[test]
+    fn a_driver_gets_neither_the_token_of_its_worker_nor_its_way_of_keeping_memory() {
+        let directory = tempfile::tempdir().unwrap();
+        let driver = command(Path::new("lake-worker"), &[], directory.path()).unwrap();
+        for name in ["LAKE_TOKEN", PURGE_DELAY] {
+            let is_removed = driver.as_std().get_envs().any(|(key, value)| key == name && value.is_none());
+            assert!(is_removed, "{name}");
+        }
+    }
+}
