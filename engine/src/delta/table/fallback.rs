@@ -17,7 +17,7 @@ use url::Url;
 
 use super::replaying;
 use crate::delta::damage;
-use crate::error::{BAD_FILE, find_classed};
+use crate::error::find_classed;
 
 /// What the log says of a version.
 pub(super) struct Opened {
@@ -37,7 +37,7 @@ pub(super) async fn open(
 ) -> Result<Opened, DeltaTableError> {
     let usual = replaying::open(log, &[], version).await.and_then(with_beginning);
     let unchecked = usual.as_ref().map(unchecked_files).unwrap_or_default();
-    let is_failed = usual.as_ref().is_err_and(|error| find_classed(error).is_none_or(|found| found.code() == BAD_FILE));
+    let is_failed = usual.as_ref().is_err_and(|error| find_classed(error).is_none_or(|found| !found.is_transient()));
     // The kernel need not read the checkpoint to open a table, so success does not show that it is whole.
     let is_doubtful = is_failed || Box::pin(damage::has_cut(root, &unchecked)).await.unwrap_or(false);
     if is_doubtful && let Some(opened) = Box::pin(around_damage(log, root, version)).await {
@@ -102,7 +102,7 @@ impl StorageHandler for Without {
     fn list_from(&self, path: &Url) -> DeltaResult<Box<dyn Iterator<Item = DeltaResult<FileMeta>>>> {
         let endings = self.endings.clone();
         let is_hidden = move |file: &FileMeta| endings.iter().any(|end| file.location.path().ends_with(end.as_str()));
-        Ok(Box::new(self.usual.list_from(path)?.filter(move |file| !file.as_ref().is_ok_and(&is_hidden))))
+        Ok(Box::new(self.usual.list_from(path)?.filter(move |file| !matches!(file, Ok(file) if is_hidden(file)))))
     }
 
     fn read_files(&self, files: Vec<FileSlice>) -> DeltaResult<Box<dyn Iterator<Item = DeltaResult<Bytes>>>> {

@@ -20,7 +20,7 @@ async fn views_definitions_and_details_are_shown() {
         let cells: Vec<&str> = detail.split('|').collect();
         assert_eq!((cells[0], cells[2], cells[6]), ("delta", "gold.counts", "1"), "{detail}");
         assert!(cells[9].starts_with("20") && cells[10].starts_with("20"), "{detail}");
-        assert!(cells[13].contains("invariants"), "{detail}");
+        assert!(cells[11].parse::<i32>().is_ok() && cells[12].parse::<i32>().is_ok(), "{detail}");
         let of_view = client.error("DESCRIBE DETAIL gold.numbers").await.to_string();
         assert!(of_view.contains("is a view, and has no files"), "{of_view}");
         for text in ["SHOW CREATE TABLE gold.nothing", "DESCRIBE DETAIL gold.nothing"] {
