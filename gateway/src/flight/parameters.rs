@@ -52,19 +52,34 @@ pub(super) fn rows(batch: &RecordBatch) -> Result<Vec<Vec<ScalarValue>>, Fault> 
     rows.map_err(|error| EngineError::from(error).into())
 }
 
-/// The values with the types that the statement wants.
+/// The values with the types that the statement wants. Those that would lose a part stay as they are: `id >= 1.5` is not
+/// `id >= 1`, and the engine can compare both.
 ///
 /// # Errors
 /// `invalid-job` (code `parameters`) for one that does not fit.
 pub(super) fn fitted(values: &[ScalarValue], wanted: &[Option<DataType>]) -> Result<Vec<ScalarValue>, Fault> {
     let fit = |(at, value): (usize, &ScalarValue)| match wanted.get(at).and_then(Option::as_ref) {
-        Some(wanted) if value.data_type() != *wanted => value.cast_to(wanted).map_err(|error| {
-            let message = format!("${} is no value of type {wanted}: {}", at + 1, error.strip_backtrace());
-            Fault::new(ErrorClass::InvalidJob, "parameters", message)
-        }),
+        Some(wanted) if value.data_type() != *wanted => match value.cast_to(wanted) {
+            Ok(cast) if is_cut(value, &cast) => Ok(value.clone()),
+            Ok(cast) => Ok(cast),
+            Err(error) => {
+                let message = format!("${} is no value of type {wanted}: {}", at + 1, error.strip_backtrace());
+                Err(Fault::new(ErrorClass::InvalidJob, "parameters", message))
+            }
+        },
         _ => Ok(value.clone()),
     };
     values.iter().enumerate().map(fit).collect()
+}
+
+/// Whether the cast has taken digits from a number, or the time of day from a timestamp.
+fn is_cut(value: &ScalarValue, cast: &ScalarValue) -> bool {
+    let (found, wanted) = (value.data_type(), cast.data_type());
+    let is_coarser = match wanted {
+        DataType::Date32 => matches!(found, DataType::Timestamp(..)),
+        _ => found.is_numeric() && wanted.is_numeric() && !wanted.is_floating(),
+    };
+    is_coarser && !cast.cast_to(&found).is_ok_and(|back| back == *value)
 }
 
 #[cfg(test)]
@@ -92,5 +107,23 @@ mod tests {
         let fault = fitted(&[ScalarValue::from("x")], &[Some(DataType::Int64)]).unwrap_err();
         assert!(fault.code == "parameters" && fault.message.starts_with("$1 is no value of type Int64"), "{fault}");
         assert_eq!(columns(&wanted).field(1).data_type(), &DataType::Utf8);
+    }
+
+    #[test]
+    fn a_value_loses_neither_its_fraction_nor_its_time_of_day() {
+        let fit = |value: &ScalarValue, wanted: DataType| {
+            fitted(std::slice::from_ref(value), &[Some(wanted)]).unwrap().remove(0)
+        };
+        let moment = |hours: i64| ScalarValue::TimestampMicrosecond(Some(hours * 3_600_000_000), None);
+        for (value, wanted) in [
+            (ScalarValue::Float64(Some(1.5)), DataType::Int64),
+            (ScalarValue::Decimal128(Some(1_005), 10, 3), DataType::Decimal128(10, 2)),
+            (moment(34), DataType::Date32),
+        ] {
+            assert_eq!(fit(&value, wanted), value);
+        }
+        assert_eq!(fit(&ScalarValue::Float64(Some(2.0)), DataType::Int64), ScalarValue::Int64(Some(2)));
+        assert_eq!(fit(&ScalarValue::Float64(None), DataType::Int64), ScalarValue::Int64(None));
+        assert_eq!(fit(&moment(24), DataType::Date32), ScalarValue::Date32(Some(1)));
     }
 }

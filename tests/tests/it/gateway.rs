@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use arrow::array::{ArrayRef, AsArray as _, Int64Array, RecordBatch};
+use arrow::array::{ArrayRef, AsArray as _, Float64Array, Int64Array, RecordBatch};
 use arrow::datatypes::Int64Type;
 use arrow::ipc::reader::StreamReader;
 use arrow_flight::FlightInfo;
@@ -273,6 +273,13 @@ fn a_client_of_columns_reads_binds_values_lists_tables_and_adds_one() -> Result<
             assert_eq!(numbers(&rows(&mut client, info).await?, 0), expected);
         }
         statement.close().await?;
+
+        let query = "select id from bronze.numbers where id >= ? order by id limit 1";
+        let mut statement = client.prepare(query.to_owned(), None).await?;
+        let least: ArrayRef = Arc::new(Float64Array::from(vec![1.25]));
+        statement.set_parameters(RecordBatch::try_from_iter([("least", least)])?)?;
+        let info = statement.execute().await?;
+        assert_eq!(numbers(&rows(&mut client, info).await?, 0), [2]);
 
         let created = TableDefinitionOptions {
             if_not_exist: TableNotExistOption::Create.into(),
