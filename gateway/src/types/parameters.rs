@@ -95,11 +95,12 @@ fn of_text(text: &str, wire: &Type, zone: &str) -> Result<ScalarValue, Problem> 
     let target = match *wire {
         Type::NUMERIC => return decimal(text).ok_or_else(wrong),
         Type::BYTEA => {
-            return text
-                .strip_prefix("\\x")
-                .and_then(unhex)
-                .map(|bytes| ScalarValue::Binary(Some(bytes)))
-                .ok_or_else(wrong);
+            let bytes = text.strip_prefix("\\x").map_or_else(|| unescape(text), unhex);
+            return bytes.map(|bytes| ScalarValue::Binary(Some(bytes))).ok_or_else(wrong);
+        }
+        Type::INTERVAL => {
+            let words: Vec<String> = text.split_whitespace().map(with_units).collect();
+            return ScalarValue::from(words.join(" ")).cast_to(&arrow_type(wire, zone)?).map_err(|_| wrong());
         }
         _ => arrow_type(wire, zone)?,
     };
@@ -127,11 +128,47 @@ fn unhex(digits: &str) -> Option<Vec<u8>> {
     digits.as_bytes().chunks(2).map(pair).collect()
 }
 
+/// Bytes in PostgreSQL's other format: letters as they are, `\\` for a backslash, and octal numbers such as `\001`.
+fn unescape(text: &str) -> Option<Vec<u8>> {
+    let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
+    loop {
+        let (byte, behind) = match rest {
+            [] => return Some(bytes),
+            [b'\\', b'\\', behind @ ..] => (b'\\', behind),
+            [b'\\', high @ b'0'..=b'3', middle @ b'0'..=b'7', low @ b'0'..=b'7', behind @ ..] => {
+                ((*high - b'0') * 64 + (*middle - b'0') * 8 + (*low - b'0'), behind)
+            }
+            [b'\\', ..] => return None,
+            [byte, behind @ ..] => (*byte, behind),
+        };
+        bytes.push(byte);
+        rest = behind;
+    }
+}
+
+/// A word of an interval as Arrow reads it, which knows no `+`, and no clock such as `-02:03:04`.
+fn with_units(word: &str) -> String {
+    let (sign, digits) = word.strip_prefix('-').map_or(("", word.trim_start_matches('+')), |rest| ("-", rest));
+    match digits.split(':').collect::<Vec<_>>().as_slice() {
+        [hours, minutes] if !minutes.contains('.') => format!("{sign}{hours} hours {sign}{minutes} minutes"),
+        [hours, minutes, seconds] => format!("{sign}{hours} hours {sign}{minutes} minutes {sign}{seconds} seconds"),
+        _ => format!("{sign}{digits}"),
+    }
+}
+
+/// Also one with an exponent: Python and Java write small decimals as `1.5E-7`, and zero as `0E-8`.
 fn decimal(text: &str) -> Option<ScalarValue> {
     let text = text.trim();
-    let scale = text.split_once('.').map_or(0, |(_, fraction)| fraction.len());
-    let scale = i8::try_from(scale).ok().filter(|scale| scale.unsigned_abs() <= MOST_DIGITS)?;
-    ScalarValue::from(text).cast_to(&DataType::Decimal128(MOST_DIGITS, scale)).ok()
+    let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    if !fraction.bytes().all(|digit| digit.is_ascii_digit()) {
+        return None;
+    }
+    let scale = i8::try_from(fraction.len()).ok()?.checked_sub(exponent.parse::<i8>().ok()?)?;
+    let (scale, zeros) = (scale.max(0), u32::from(scale.min(0).unsigned_abs()));
+    let number = format!("{whole}{fraction}").parse::<i128>().ok()?.checked_mul(10_i128.checked_pow(zeros)?)?;
+    let fits = scale.unsigned_abs() <= MOST_DIGITS && number.unsigned_abs() < 10_u128.pow(u32::from(MOST_DIGITS));
+    fits.then_some(ScalarValue::Decimal128(Some(number), MOST_DIGITS, scale))
 }
 
 fn of_binary(bytes: &[u8], wire: &Type, zone: &str) -> Result<ScalarValue, Problem> {
@@ -203,30 +240,40 @@ fn items(text: &str) -> Result<Vec<Option<String>>, Problem> {
     };
     let inner = text.trim().strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).ok_or_else(wrong)?;
     let mut items = Vec::new();
-    let mut letters = inner.chars().peekable();
+    let mut letters = inner.trim_start().chars().peekable();
     while letters.peek().is_some() {
-        let (mut item, mut was_quoted, mut is_quoted) = (String::new(), false, false);
+        // Spaces around an item are no part of it: it ends at `end`.
+        let (mut item, mut end, mut is_text, mut is_quoted) = (String::new(), 0, false, false);
         loop {
             match letters.next() {
-                Some('"') => (is_quoted, was_quoted) = (!is_quoted, true),
-                Some('\\') => item.push(letters.next().ok_or_else(wrong)?),
+                Some('"') => (is_quoted, is_text) = (!is_quoted, true),
+                Some('\\') => {
+                    item.push(letters.next().ok_or_else(wrong)?);
+                    is_text = true;
+                }
                 Some(',') if !is_quoted => {
                     // Something must follow it.
                     letters.peek().ok_or_else(wrong)?;
                     break;
                 }
                 Some('{' | '}') if !is_quoted => return Err(wrong()),
+                Some(space) if !is_quoted && space.is_ascii_whitespace() => {
+                    if !item.is_empty() {
+                        item.push(space);
+                    }
+                    continue;
+                }
                 Some(letter) => item.push(letter),
                 None if is_quoted => return Err(wrong()),
                 None => break,
             }
+            end = item.len();
         }
-        if was_quoted {
-            items.push(Some(item));
-        } else {
-            let item = item.trim();
-            items.push((!item.eq_ignore_ascii_case("null")).then(|| item.to_owned()));
+        item.truncate(end);
+        if item.is_empty() && !is_text {
+            return Err(wrong());
         }
+        items.push((is_text || !item.eq_ignore_ascii_case("null")).then_some(item));
     }
     Ok(items)
 }
@@ -343,5 +390,35 @@ mod tests {
         assert_eq!(fit(ScalarValue::from("x"), Some(&DataType::Int64)).unwrap_err().state, "22P02");
         let half = typed("1.5", &Type::NUMERIC).unwrap();
         assert_eq!(fit(half.clone(), Some(&DataType::Int64)).unwrap(), half);
+    }
+
+    #[test]
+    fn spaces_around_an_item_are_no_part_of_it() {
+        let expected = [Some("a"), Some(" b "), Some("c d"), None, Some("NULL"), Some("e ")];
+        let found = items(r#"{"a", " b " , c d , null ,\NULL,e\ }"#).unwrap();
+        assert_eq!(found, expected.map(|item| item.map(str::to_owned)));
+        assert!(items("{ }").unwrap().is_empty());
+        assert!(items("{a, ,b}").is_err());
+    }
+
+    #[test]
+    fn a_value_may_be_written_in_the_other_ways_of_postgresql() {
+        for (wire, text, same) in [
+            (Type::NUMERIC, "1.5E-7", "0.00000015"),
+            (Type::NUMERIC, "-1.5e+3", "-1500"),
+            (Type::NUMERIC, "0E-8", "0.00000000"),
+            (Type::BYTEA, r"a\\b\001\377", r"\x615c6201ff"),
+            (Type::BYTEA, "", r"\x"),
+            (Type::INTERVAL, "-1 days +02:03:04.5", "-1 day 7384.5 seconds"),
+            (Type::INTERVAL, "-00:00:01", "-1 second"),
+            (Type::INTERVAL, "2:03", "123 minutes"),
+        ] {
+            assert_eq!(typed(text, &wire).unwrap(), typed(same, &wire).unwrap(), "{text}");
+        }
+        assert_eq!(typed("-.50", &Type::NUMERIC).unwrap(), ScalarValue::Decimal128(Some(-50), 38, 2));
+        for wrong in ["", "e5", "1e", ".-5", "1.2.3", "1e38", "1e-39", "NaN"] {
+            assert_eq!(typed(wrong, &Type::NUMERIC).unwrap_err().state, "22P02", "{wrong}");
+        }
+        assert_eq!(typed(r"a\b", &Type::BYTEA).unwrap_err().state, "22P02");
     }
 }
