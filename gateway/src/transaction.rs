@@ -12,7 +12,15 @@ pub(crate) struct Transaction {
     before: Variables,
     /// What COMMIT leaves: without those that were set for the block alone.
     lasting: Variables,
-    savepoints: Vec<String>,
+    savepoints: Vec<Savepoint>,
+}
+
+/// With the variables as they were at its moment.
+#[derive(Debug, Clone)]
+struct Savepoint {
+    name: String,
+    current: Variables,
+    lasting: Variables,
 }
 
 impl Transaction {
@@ -36,8 +44,8 @@ impl Transaction {
         self.before
     }
 
-    pub(crate) fn save(&mut self, savepoint: String) {
-        self.savepoints.push(savepoint);
+    pub(crate) fn save(&mut self, name: String, current: Variables) {
+        self.savepoints.push(Savepoint { name, current, lasting: self.lasting.clone() });
     }
 
     /// Forgets a savepoint and those after it.
@@ -45,24 +53,26 @@ impl Transaction {
     /// # Errors
     /// When there is none of that name.
     pub(crate) fn release(&mut self, savepoint: &str) -> Result<(), Problem> {
-        let at = self.position(savepoint)?;
+        let (at, _) = self.find(savepoint)?;
         self.savepoints.truncate(at);
         Ok(())
     }
 
-    /// Forgets the savepoints after one.
+    /// Forgets the savepoints after one, and what was set since. The variables of its moment.
     ///
     /// # Errors
     /// As [`Self::release`].
-    pub(crate) fn roll_back_to(&mut self, savepoint: &str) -> Result<(), Problem> {
-        let at = self.position(savepoint)?;
+    pub(crate) fn roll_back_to(&mut self, savepoint: &str) -> Result<Variables, Problem> {
+        let (at, found) = self.find(savepoint)?;
+        let Savepoint { current, lasting, .. } = found.clone();
         self.savepoints.truncate(at + 1);
-        Ok(())
+        self.lasting = lasting;
+        Ok(current)
     }
 
-    fn position(&self, savepoint: &str) -> Result<usize, Problem> {
-        let position = self.savepoints.iter().rposition(|known| known == savepoint);
-        position.ok_or_else(|| Problem::new("3B001", format!("savepoint \"{savepoint}\" does not exist")))
+    fn find(&self, savepoint: &str) -> Result<(usize, &Savepoint), Problem> {
+        let found = self.savepoints.iter().enumerate().rfind(|(_, known)| known.name == savepoint);
+        found.ok_or_else(|| Problem::new("3B001", format!("savepoint \"{savepoint}\" does not exist")))
     }
 }
 
@@ -88,11 +98,22 @@ mod tests {
     fn savepoints_end_with_those_before_them() {
         let mut transaction = Transaction::new(&Variables::default());
         for name in ["a", "b", "c"] {
-            transaction.save(name.to_owned());
+            transaction.save(name.to_owned(), Variables::default());
         }
         transaction.roll_back_to("b").unwrap();
         assert_eq!(transaction.release("c").unwrap_err().state, "3B001");
         transaction.release("a").unwrap();
         assert_eq!(transaction.roll_back_to("b").unwrap_err().state, "3B001");
+    }
+
+    #[test]
+    fn what_was_set_after_a_savepoint_is_rolled_back_with_it() {
+        let mut local = Variables::default();
+        local.set("application_name", &["local".to_owned()]).unwrap();
+        let mut transaction = Transaction::new(&Variables::default());
+        transaction.save("a".to_owned(), local.clone());
+        transaction.keep(|variables| variables.set("search_path", &["gold".to_owned()])).unwrap();
+        assert_eq!(transaction.roll_back_to("a").unwrap(), local);
+        assert_eq!(transaction.commit(), Variables::default());
     }
 }

@@ -65,8 +65,9 @@ impl Connection {
                 "ROLLBACK"
             }
             Command::Savepoint(name) => {
+                let variables = self.facts.variables();
                 self.in_block("SAVEPOINT", |transaction| {
-                    transaction.save(name.clone());
+                    transaction.save(name.clone(), variables);
                     Ok(())
                 })?;
                 self.session.save(name);
@@ -78,7 +79,8 @@ impl Connection {
                 "RELEASE"
             }
             Command::RollbackTo(name) => {
-                self.in_block("ROLLBACK TO SAVEPOINT", |transaction| transaction.roll_back_to(name))?;
+                let variables = self.in_block("ROLLBACK TO SAVEPOINT", |transaction| transaction.roll_back_to(name))?;
+                self.facts.set_variables(variables);
                 self.session.roll_back_to(name);
                 "ROLLBACK"
             }
@@ -174,11 +176,11 @@ impl Connection {
         self.end_cursors();
     }
 
-    fn in_block(
+    fn in_block<T>(
         &self,
         command: &str,
-        change: impl FnOnce(&mut Transaction) -> Result<(), Problem>,
-    ) -> Result<(), Problem> {
+        change: impl FnOnce(&mut Transaction) -> Result<T, Problem>,
+    ) -> Result<T, Problem> {
         match &mut self.state.lock().transaction {
             Some(transaction) => change(transaction),
             None => Err(Problem::new("25P01", format!("{command} can only be used in transaction blocks"))),

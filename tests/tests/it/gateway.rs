@@ -126,6 +126,8 @@ fn psql_lists_describes_and_reads_the_tables() -> Result<()> {
         Ok(rows)
     };
     assert_eq!(rows(&["select bucket, numbers from gold.buckets order by bucket limit 2"])?, "0|100\n1|100\n");
+    let undone = "begin; savepoint a; set timezone = 'Asia/Tokyo'; rollback to a; show timezone; commit; show timezone";
+    assert_eq!(rows(&[undone])?, "UTC\nUTC\n");
     let values =
         "select 1.50::numeric(10,2), null, true, date '2026-02-28', 'a''b', 0.1::float8, interval '1 day 2 hours'";
     assert_eq!(rows(&[values])?, "1.50||t|2026-02-28|a'b|0.1|1 day 02:00:00\n");
