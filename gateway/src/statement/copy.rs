@@ -104,10 +104,12 @@ fn named(words: &mut Words<'_>) -> Result<Options, Problem> {
             "escape" => options.escape = Some(words.value()?),
             "encoding" => utf8(&words.value()?)?,
             "force_quote" if words.take_mark(&Token::Mul) => options.quotes_all = true,
-            "header" => {
-                options.has_header = !words.take_any(&["false", "off"]);
-                words.take_any(&["true", "on"]);
-            }
+            // Alone it means true.
+            "header" => match words.value().ok().map(|value| value.to_lowercase()).as_deref() {
+                None | Some("true" | "on" | "1") => options.has_header = true,
+                Some("false" | "off" | "0") => options.has_header = false,
+                Some(_) => return Err(Problem::new("42601", "header requires a Boolean value")),
+            },
             _ => return Err(unknown),
         }
         if words.take_mark(&Token::RParen) {
@@ -230,6 +232,10 @@ mod tests {
         assert_eq!(read(old).unwrap().format, csv);
         let text = Format::Text { delimiter: b'\t', null: "\\N".to_owned(), has_header: false };
         assert_eq!(read("copy t to stdout").unwrap().format, text);
+        for (value, has_header) in [("1", true), ("'True'", true), ("ON", true), ("0", false), ("false", false)] {
+            let expected = Format::Text { delimiter: b'\t', null: "\\N".to_owned(), has_header };
+            assert_eq!(read(&format!("copy t to stdout (header {value})")).unwrap().format, expected, "{value}");
+        }
     }
 
     #[test]
