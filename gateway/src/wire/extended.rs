@@ -229,13 +229,15 @@ impl ExtendedQueryHandler for Client {
 /// The values that the client has bound, as the statement wants them.
 fn values(connection: &Connection, query: &Query, portal: &Portal<Statement>) -> Result<Vec<ScalarValue>, Problem> {
     let (wires, bound) = (query.parameters(), &portal.parameters);
-    if wires.len() != bound.len() {
+    // A client may declare more of them than its statement has.
+    let required = wires.len().max(portal.statement.parameter_types.len());
+    if required != bound.len() {
         let message =
-            format!("bind message supplies {} parameters, but the statement requires {}", bound.len(), wires.len());
+            format!("bind message supplies {} parameters, but the statement requires {required}", bound.len());
         return Err(Problem::new("08P01", message));
     }
     let (zone, _) = connection.facts.variables().time_zone()?;
-    let formats = rows::formats(&portal.parameter_format, wires.len())?;
+    let formats = rows::formats(&portal.parameter_format, required)?;
     let each = wires.iter().zip(bound).zip(formats).zip(query.wanted());
     let value = each.map(|(((wire, bytes), format), wanted)| {
         let value = parameters::value(bytes.as_deref(), format, wire, &zone)?;

@@ -47,6 +47,7 @@ use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 use tokio_postgres::error::SqlState;
+use tokio_postgres::types::Type;
 use tokio_postgres::{Client, NoTls};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Status, Streaming};
@@ -207,6 +208,9 @@ fn a_driver_gets_typed_values_parts_of_an_answer_and_an_end_to_its_statement() -
         );
         assert!(first.try_get::<_, f64>(2)? > 0.0);
         assert_eq!(first.try_get::<_, Vec<Option<i64>>>(4)?, [Some(1), None]);
+
+        let with_unused = client.prepare_typed("select $1::int8", &[Type::INT8, Type::INT8]).await?;
+        assert_eq!(client.query_one(&with_unused, &[&7_i64, &8_i64]).await?.try_get::<_, i64>(0)?, 7);
 
         let transaction = client.transaction().await?;
         let portal = transaction.bind("select id from bronze.numbers order by id", &[]).await?;
