@@ -164,6 +164,8 @@ impl Field {
             // `5/15` goes on from 5.
             None => (self.value(range)?, if step.is_some() { self.most } else { self.value(range)? }),
         };
+        // In `sat-sun` Sunday is the end of the week.
+        let last = if self.most == WEEKDAY.most && first > 0 && last == 0 { self.most } else { last };
         (first <= last).then(|| (first..=last).step_by(step.unwrap_or(1)))
     }
 
@@ -215,7 +217,7 @@ mod tests {
             let found = (cron.has_day(3, 13, 5), cron.has_day(5, 13, 3), cron.has_day(3, 20, 5));
             assert_eq!(found, (friday, wednesday, other_friday), "{line}");
         }
-        for sunday in ["0 0 * * 0", "0 0 * * 7", "0 0 * * sun", "0 0 * * 6-7"] {
+        for sunday in ["0 0 * * 0", "0 0 * * 7", "0 0 * * sun", "0 0 * * 6-7", "0 0 * * sat-sun"] {
             assert!(sunday.parse::<Cron>().unwrap().has_day(3, 1, 0), "{sunday}");
         }
     }
@@ -233,6 +235,7 @@ mod tests {
             ("0 5 * * 8", "'8' is not a day of the week"),
             ("*/0 5 * * *", "'*/0'"),
             ("0 5-3 * * *", "'5-3'"),
+            ("0 5-0 * * *", "'5-0'"),
             ("0 5, * * *", "'' is not an hour"),
             ("0 5 30 2 *", "would never run"),
             ("0 5 31 4,6 *", "would never run"),
