@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, RETRY_AFTER};
+use reqwest::redirect::{Action, Attempt, Policy};
 use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
 use url::Host;
 
@@ -155,12 +156,21 @@ fn client_of(address: &Address) -> Result<Client, String> {
         value.set_sensitive(true);
         headers.insert(named, value);
     }
-    let mut client = Client::builder().timeout(address.timeout).default_headers(headers);
+    let mut client =
+        Client::builder().timeout(address.timeout).default_headers(headers).redirect(Policy::custom(redirect));
     if is_loopback(&address.url) {
         // A proxy of the environment is for what is elsewhere.
         client = client.no_proxy();
     }
     client.build().map_err(|error| last_cause(&error))
+}
+
+/// After 301, 302 and 303 a POST would go on as a GET without its document, and the page that answers would count as success.
+fn redirect(attempt: Attempt<'_>) -> Action {
+    match attempt.status() {
+        StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT => Policy::default().redirect(attempt),
+        _ => attempt.stop(),
+    }
 }
 
 fn is_loopback(url: &Url) -> bool {

@@ -65,7 +65,9 @@ fn answer(mut stream: TcpStream, status: u16, document: &str) -> String {
         }
     }
     let length = document.len();
-    let answer = format!("HTTP/1.1 {status} x\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{document}");
+    let moved = if (300..400).contains(&status) { "Location: /moved\r\n" } else { "" };
+    let answer =
+        format!("HTTP/1.1 {status} x\r\n{moved}Content-Length: {length}\r\nConnection: close\r\n\r\n{document}");
     stream.write_all(answer.as_bytes()).unwrap();
     String::from_utf8(request).unwrap()
 }
@@ -99,6 +101,17 @@ fn a_document_is_posted_with_its_headers() {
     assert!(request.starts_with("POST /v1/in HTTP/1.1\r\n"), "{request}");
     assert!(lower.contains("\r\ncontent-type: application/json\r\n"), "{request}");
     assert!(request.contains("Bearer k") && request.ends_with("{\"a\":1}"), "{request}");
+}
+
+#[test]
+fn only_a_redirect_that_keeps_the_document_is_followed() {
+    let (server, answer) = post_once(&[308, 200]);
+    assert!(answer.is_ok(), "{answer:?}");
+    let [_, moved] = [server.next(), server.next()];
+    assert!(moved.starts_with("POST /moved ") && moved.ends_with("{\"a\":1}"), "{moved}");
+    let (_server, answer) = post_once(&[302, 200]);
+    let why = answer.unwrap_err();
+    assert!(why.ends_with("answered 302 Found"), "{why}");
 }
 
 #[test]
