@@ -118,7 +118,9 @@ impl Mail {
             format!("=?utf-8?B?{}?=", BASE64_STANDARD.encode(word))
         };
         let subject: Vec<String> = letters.chunks(WORD).map(word).collect();
+        let domain = self.from.rsplit('@').next().unwrap_or_default();
         let head = [
+            format!("Message-ID: <{}@{domain}>", uuid::Uuid::new_v4()),
             format!("From: {}", self.from),
             format!("To: {}", self.to.join(", ")),
             format!("Subject: {}", subject.join("\r\n ")),
@@ -226,6 +228,10 @@ mod tests {
         assert_eq!(receivers, ["RCPT TO:<a@example.org>", "RCPT TO:<b@example.org>"]);
         let text = BASE64_STANDARD.encode("Job größe has failed\r\n.\r\nRCPT TO:<c@example.org>");
         assert!(seen.iter().any(|line| text.starts_with(line.as_str()) && line.len() > 40), "{seen:?}");
+        assert!(
+            seen.iter().any(|line| line.starts_with("Message-ID: <") && line.ends_with("@example.org>")),
+            "{seen:?}"
+        );
         assert!(seen.iter().any(|line| line.starts_with("Subject: =?utf-8?B?")), "{seen:?}");
     }
 
