@@ -48,15 +48,31 @@ pub(crate) fn value(
 }
 
 /// The value as the statement wants it. Numbers stay as they are: 1.5 is no whole number, and the engine can compare both.
+/// So does a timestamp that is no whole day. One without an offset is in `zone`.
 ///
 /// # Errors
 /// When it does not fit.
-pub(crate) fn fit(value: ScalarValue, wanted: Option<&DataType>) -> Result<ScalarValue, Problem> {
+pub(crate) fn fit(value: ScalarValue, wanted: Option<&DataType>, zone: &str) -> Result<ScalarValue, Problem> {
     let found = value.data_type();
-    match wanted {
-        Some(wanted) if found != *wanted && !(found.is_numeric() && wanted.is_numeric()) => converted(&value, wanted),
-        _ => Ok(value),
+    let Some(wanted) = wanted.filter(|wanted| found != **wanted) else { return Ok(value) };
+    if found.is_numeric() && wanted.is_numeric() {
+        return Ok(value);
     }
+    if matches!((&found, wanted), (DataType::Timestamp(_, None), DataType::Timestamp(_, Some(_)))) {
+        return converted(&converted(&value, &arrow_type(&Type::TIMESTAMPTZ, zone)?)?, wanted);
+    }
+    let cast = converted(&value, wanted)?;
+    Ok(if is_cut(&value, &cast) { value } else { cast })
+}
+
+/// Whether the cast has taken digits from a number, or the time of day from a timestamp.
+pub(crate) fn is_cut(value: &ScalarValue, cast: &ScalarValue) -> bool {
+    let (found, wanted) = (value.data_type(), cast.data_type());
+    let is_coarser = match wanted {
+        DataType::Date32 => matches!(found, DataType::Timestamp(..)),
+        _ => found.is_numeric() && wanted.is_numeric() && !wanted.is_floating(),
+    };
+    is_coarser && !cast.cast_to(&found).is_ok_and(|back| back == *value)
 }
 
 fn converted(value: &ScalarValue, wanted: &DataType) -> Result<ScalarValue, Problem> {
@@ -386,10 +402,10 @@ mod tests {
 
     #[test]
     fn a_value_becomes_what_the_statement_compares_it_with() {
-        assert_eq!(fit(ScalarValue::from("5"), Some(&DataType::Int64)).unwrap(), ScalarValue::Int64(Some(5)));
-        assert_eq!(fit(ScalarValue::from("x"), Some(&DataType::Int64)).unwrap_err().state, "22P02");
+        assert_eq!(fit(ScalarValue::from("5"), Some(&DataType::Int64), "UTC").unwrap(), ScalarValue::Int64(Some(5)));
+        assert_eq!(fit(ScalarValue::from("x"), Some(&DataType::Int64), "UTC").unwrap_err().state, "22P02");
         let half = typed("1.5", &Type::NUMERIC).unwrap();
-        assert_eq!(fit(half.clone(), Some(&DataType::Int64)).unwrap(), half);
+        assert_eq!(fit(half.clone(), Some(&DataType::Int64), "UTC").unwrap(), half);
     }
 
     #[test]
@@ -420,5 +436,13 @@ mod tests {
             assert_eq!(typed(wrong, &Type::NUMERIC).unwrap_err().state, "22P02", "{wrong}");
         }
         assert_eq!(typed(r"a\b", &Type::BYTEA).unwrap_err().state, "22P02");
+    }
+
+    #[test]
+    fn a_timestamp_keeps_its_time_of_day_and_is_in_the_zone_of_the_session() {
+        let nine = typed("2026-01-31 09:00:00", &Type::TIMESTAMP).unwrap();
+        assert_eq!(fit(nine.clone(), Some(&DataType::Date32), "UTC").unwrap(), nine);
+        let midnight = typed("2026-01-31 00:00:00+00:00", &Type::TIMESTAMPTZ).unwrap();
+        assert_eq!(fit(nine, Some(&midnight.data_type()), "+09:00").unwrap(), midnight);
     }
 }

@@ -241,7 +241,7 @@ fn values(connection: &Connection, query: &Query, portal: &Portal<Statement>) ->
     let each = wires.iter().zip(bound).zip(formats).zip(query.wanted());
     let value = each.map(|(((wire, bytes), format), wanted)| {
         let value = parameters::value(bytes.as_deref(), format, wire, &zone)?;
-        parameters::fit(value, wanted.as_ref())
+        parameters::fit(value, wanted.as_ref(), &zone)
     });
     value.collect()
 }
