@@ -1,7 +1,7 @@
 //! Batches as rows on the wire. Pure.
 
 use arrow::array::timezone::Tz;
-use arrow::array::{ArrayRef, RecordBatch};
+use arrow::array::{Array as _, ArrayRef, RecordBatch};
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Schema};
 use bytes::{BufMut, BytesMut};
@@ -110,7 +110,13 @@ fn cells(column: &ArrayRef, announced: &DataType) -> Result<Cells, Problem> {
         return Cells::of(column);
     }
     let arrow = if *announced == DataType::Null { &DataType::Utf8 } else { &wanted.arrow };
-    Cells::of(&cast(column, arrow).map_err(|error| Problem::from(EngineError::from(error)))?)
+    let shown = cast(column, arrow).map_err(|error| Problem::from(EngineError::from(error)))?;
+    let is_same = || cast(&shown, column.data_type()).is_ok_and(|back| back.to_data() == column.to_data());
+    if announced.is_integer() && column.data_type().is_numeric() && !is_same() {
+        let message = format!("a parameter makes a value that is no {}, the type of its column", wanted.wire.name());
+        return Err(Problem::new("22003", message).with_hint("cast the parameter, as in $1::numeric(18, 6)"));
+    }
+    Cells::of(&shown)
 }
 
 impl Iterator for Rows {
@@ -127,7 +133,7 @@ impl Iterator for Rows {
 mod tests {
     use std::sync::Arc;
 
-    use arrow::array::{Int64Array, StringArray};
+    use arrow::array::{Float64Array, Int64Array, StringArray};
     use arrow::datatypes::Field;
 
     use super::*;
@@ -172,5 +178,12 @@ mod tests {
     fn formats_for_other_columns_are_refused() {
         assert_eq!(formats(&Format::Individual(vec![1, 0]), 3).unwrap_err().state, "08P01");
         assert_eq!(formats(&Format::Individual(vec![1, 0]), 2).unwrap(), [FieldFormat::Binary, FieldFormat::Text]);
+    }
+
+    #[test]
+    fn a_fraction_is_not_cut_off_for_a_column_of_integers() {
+        let column = |value: f64| -> ArrayRef { Arc::new(Float64Array::from(vec![Some(value), None])) };
+        assert!(cells(&column(3.0), &DataType::Int64).is_ok());
+        assert_eq!(cells(&column(4.5), &DataType::Int64).unwrap_err().state, "22003");
     }
 }
