@@ -402,6 +402,27 @@ async fn what_the_log_does_not_have_any_more_is_refused_until_the_table_is_copie
 }
 
 #[tokio::test]
+async fn a_publication_that_leaves_out_changes_rows_or_columns_is_refused() {
+    let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text); INSERT INTO orders VALUES (1, 'Rom')");
+    let folder = tempfile::tempdir().unwrap();
+    let job = Job { folder: &folder, version: 2, body: &body(&folder, &server, &["orders"], SILVER) };
+    job.run(1).await.unwrap();
+    let alter = format!("ALTER PUBLICATION {}", server.value(DATABASE, "SELECT pubname FROM pg_publication"));
+    let mut parts = vec!["SET (publish = 'insert, update')"];
+    if server.value(DATABASE, "SELECT current_setting('server_version_num')::int >= 150000") == "t" {
+        parts.extend(["SET TABLE orders (id)", "SET TABLE orders WHERE (id > 5)"]);
+    }
+    let whole = format!("{alter} SET TABLE orders; {alter} SET (publish = 'insert, update, delete, truncate')");
+    for (run, part) in (2..).zip(parts) {
+        server.psql(DATABASE, &format!("{alter} {part}; UPDATE orders SET city = 'Ulm'"));
+        assert_eq!(job.code(run).await, "source-table", "{part}");
+        server.psql(DATABASE, &whole);
+    }
+    job.run_with(9, |options| options.full_refresh = true).await.unwrap();
+    assert_eq!(rows(&job, "silver.orders").await, ["1|Ulm"]);
+}
+
+#[tokio::test]
 async fn a_history_goes_on_where_start_at_says_after_changes_that_cannot_be_applied() {
     let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text); INSERT INTO orders VALUES (1, 'Rom')");
     let folder = tempfile::tempdir().unwrap();
@@ -438,6 +459,7 @@ async fn what_cannot_be_followed_is_refused_before_anything_is_made_there() {
          CREATE TABLE shifting (id int PRIMARY KEY DEFERRABLE); ALTER TABLE shifting REPLICA IDENTITY FULL; \
          CREATE TABLE coded (id int PRIMARY KEY, code text NOT NULL UNIQUE); \
          ALTER TABLE coded REPLICA IDENTITY USING INDEX coded_code_key; \
+         CREATE TABLE derived (n int, id int GENERATED ALWAYS AS (n + 1) STORED PRIMARY KEY); \
          CREATE TABLE bare (id int NOT NULL); CREATE UNIQUE INDEX gone ON bare (id); \
          ALTER TABLE bare REPLICA IDENTITY USING INDEX gone; DROP INDEX gone; \
          CREATE ROLE reader LOGIN PASSWORD 'p@ss/word'; GRANT SELECT ON orders TO reader; \
@@ -451,6 +473,7 @@ async fn what_cannot_be_followed_is_refused_before_anything_is_made_there() {
         ("late", "source-no-key", "not DEFERRABLE"),
         ("shifting", "source-no-key", "the keys are DEFERRABLE"),
         ("coded", "source-no-key", "key 'id' is not in the replica identity"),
+        ("derived", "source-no-key", "the generated column 'id'"),
         ("bare", "source-no-key", "replica identity"),
         ("cut", "source-no-key", "a partition of it has not"),
         ("parted", "source-table", "ALTER TABLE quick SET LOGGED"),

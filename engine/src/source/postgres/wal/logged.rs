@@ -6,7 +6,18 @@
 use crate::source::postgres::describe::{FAMILY, Table, get};
 use crate::source::postgres::policies::{self, Visible};
 use crate::source::postgres::session::Session;
+use crate::source::postgres::sql;
 use crate::{EngineError, Result};
+
+/// A generated column among those that identify a row. The log does not have it, and from version 18 on the database refuses
+/// updates and deletes of a published table for that, also where all columns identify a row.
+const GENERATED_KEY: &str = "SELECT min(a.attname::text) FROM family f JOIN pg_class c ON c.oid = f.oid \
+    JOIN pg_attribute a ON a.attrelid = c.oid \
+    WHERE c.relkind <> 'p' AND a.attgenerated <> '' AND NOT a.attisdropped AND CASE \
+        WHEN c.relreplident = 'f' THEN current_setting('server_version_num')::int >= 180000 \
+        ELSE EXISTS ( \
+            SELECT FROM pg_index x WHERE x.indrelid = c.oid AND a.attnum = ANY((x.indkey::int2[])[0:x.indnkeyatts - 1]) \
+            AND CASE WHEN c.relreplident = 'd' THEN x.indisprimary ELSE x.indisreplident END) END";
 
 /// Checks the table `name` with its partitions.
 ///
@@ -57,7 +68,44 @@ pub(super) async fn check(session: &Session, table: &Table, name: &str) -> Resul
         );
         return Err(EngineError::invalid("source-no-key", message));
     }
+    Box::pin(check_generated(session, table.oid, name)).await?;
     policies::require(session, table.oid, name, Visible::All).await
+}
+
+async fn check_generated(session: &Session, table: u32, name: &str) -> Result<()> {
+    let query = format!("{FAMILY} {GENERATED_KEY}");
+    let row = session.client().query_one(&query, &[&table]).await.map_err(|error| session.explain(&error, None))?;
+    let generated: Option<String> = get(&row, 0)?;
+    let Some(column) = generated else { return Ok(()) };
+    let message = format!(
+        "the replica identity of table '{name}' has the generated column '{column}', which is not in the log, so that \
+         PostgreSQL 18 and later would refuse its updates and deletes: make a key without generated columns its identity, \
+         with ALTER TABLE {name} REPLICA IDENTITY DEFAULT, or USING INDEX"
+    );
+    Err(EngineError::invalid("source-no-key", message))
+}
+
+/// Refuses a publication that somebody has made to leave out changes, rows or columns: the copy of the table has them all, and
+/// would keep them as they were or get NULL for them.
+///
+/// # Errors
+/// `invalid-job` (code `source-table`) for such a publication; the server's class.
+pub(super) async fn check_publication(session: &Session, publication: &str, table: u32, name: &str) -> Result<()> {
+    // Version 14 has neither `prqual` nor `prattrs`.
+    let query = format!(
+        "SELECT count(*) FROM pg_publication p LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = {table} \
+         WHERE p.pubname = {} AND (NOT (p.pubinsert AND p.pubupdate AND p.pubdelete AND p.pubtruncate) \
+         OR to_jsonb(r) ->> 'prqual' IS NOT NULL OR to_jsonb(r) ->> 'prattrs' IS NOT NULL)",
+        sql::literal(publication)
+    );
+    if session.value(&query).await? == "0" {
+        return Ok(());
+    }
+    let message = format!(
+        "publication '{publication}' leaves out changes of table '{name}': let its owner publish insert, update, delete and \
+         truncate, without WHERE and without a list of columns, and then run the job with --full-refresh"
+    );
+    Err(EngineError::invalid("source-table", message))
 }
 
 /// For a view, and a table that others inherit from.

@@ -107,6 +107,7 @@ pub(crate) async fn follow<'a>(
     let (table, from, columns_ever) = Box::pin(look(&session, source, stores)).await?;
     let slot = slot::find(&session, slot_name).await?;
     let is_published = slot::is_published(&session, slot_name, table.id).await?;
+    Box::pin(logged::check_publication(&session, slot_name, table.id, &table.name)).await?;
     let system = session.value("SELECT system_identifier FROM pg_control_system()").await?;
     Ok(Following {
         stores,
