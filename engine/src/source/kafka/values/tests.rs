@@ -183,7 +183,7 @@ fn event(columns: &str, payload: &str) -> String {
 }
 
 /// A column with a value: its name in the schema's words, what Debezium writes, and the type and text of the column.
-const TYPED: [(&str, &str, &str, &str); 24] = [
+const TYPED: [(&str, &str, &str, &str); 25] = [
     (r#""type":"int64""#, "1", "bigint", "1"),
     (r#""type":"int16""#, "7", "smallint", "7"),
     (r#""type":"boolean""#, "true", "boolean", "true"),
@@ -238,6 +238,12 @@ const TYPED: [(&str, &str, &str, &str); 24] = [
         r#""AwI=""#,
         "string",
         "1000000011",
+    ),
+    (
+        r#""type":"bytes","name":"io.debezium.data.Bits","parameters":{"length":"2147483647"}"#,
+        r#""BQ==""#,
+        "string",
+        "101",
     ),
     (r#""type":"bytes""#, r#""AQI=""#, "binary", "0102"),
     (r#""type":"array","items":{"type":"int32"}"#, "[1,null]", "array<int>", "[1, ]"),

@@ -17,6 +17,8 @@ use crate::Result;
 use crate::source::files::columns;
 use crate::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone};
 
+/// The length that a schema says of `bit varying` without one. How many zeros a value begins with is not known then.
+const ANY_BITS: usize = 0x7fff_ffff;
 const ABOUT_DECIMALS: &str = "; say by 'decimals' what the texts of decimals are";
 const ABOUT_TIMES: &str = "; say by 'times' what the numbers of times count";
 
@@ -203,9 +205,13 @@ fn span(micros: i64) -> String {
 /// The bits as digits, the first one first.
 fn bits(base64: &str, length: usize) -> Option<String> {
     let bytes = STANDARD.decode(base64).ok()?;
-    let length = if length == 0 { bytes.len() * 8 } else { length };
     // Zeros at the end are left out.
     let is_set = |bit: usize| bytes.get(bit / 8).is_some_and(|byte| (byte >> (bit % 8)) & 1 == 1);
+    let length = match length {
+        0 => bytes.len() * 8,
+        ANY_BITS => (0..bytes.len() * 8).rev().find(|bit| is_set(*bit)).map_or(1, |highest| highest + 1),
+        length => length,
+    };
     Some((0..length).rev().map(|bit| if is_set(bit) { '1' } else { '0' }).collect())
 }
 
