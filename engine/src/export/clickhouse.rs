@@ -224,7 +224,8 @@ impl<'a> Transfer<'a> {
     ) -> Result<Sent> {
         let names = self.names(&rows.schema(), target)?;
         self.make(aside, &rows.schema(), target.is_some()).await?;
-        let sent = Box::pin(self.fill(aside, names, rows)).await?;
+        let known = target.map(|target| target.columns.as_slice()).unwrap_or_default();
+        let sent = Box::pin(self.fill(aside, names, known, rows)).await?;
         permission.await?;
         point::reached("export-before-commit");
         Box::pin(self.show(aside, target.is_some())).await?;
@@ -243,8 +244,14 @@ impl<'a> Transfer<'a> {
     }
 
     /// Sends the rows. A request that fails is not repeated, because the server may have taken a part of it: the next attempt of
-    /// the run begins with a new table.
-    async fn fill(&self, aside: &str, names: Vec<String>, mut rows: SendableRecordBatchStream) -> Result<Sent> {
+    /// the run begins with a new table. `known` are the columns of a target that is there.
+    async fn fill(
+        &self,
+        aside: &str,
+        names: Vec<String>,
+        known: &[Column],
+        mut rows: SendableRecordBatchStream,
+    ) -> Result<Sent> {
         let columns: Vec<String> = names.iter().map(|name| identifier(name)).collect();
         // A value that has no place is refused instead of changed.
         let insert = format!(
@@ -264,7 +271,13 @@ impl<'a> Transfer<'a> {
         let mut part = Part::new(&schema)?;
         while let Some(batch) = rows.next().await.transpose()? {
             sent.rows += u64::try_from(batch.num_rows()).unwrap_or(0);
-            part.write(&RecordBatch::try_new(schema.clone(), batch.columns().to_vec())?)?;
+            let batch = RecordBatch::try_new(schema.clone(), batch.columns().to_vec())?;
+            for column in known {
+                if let Some(values) = batch.column_by_name(&column.name) {
+                    columns::check_times(values.as_ref(), column)?;
+                }
+            }
+            part.write(&batch)?;
             if part.memory >= REQUEST_BYTES {
                 let full = std::mem::replace(&mut part, Part::new(&schema)?);
                 sent.bytes += self.insert(&insert, full).await?;

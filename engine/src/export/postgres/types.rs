@@ -148,9 +148,11 @@ impl Wire {
         let base = column.base.as_str();
         let fits = match self {
             Self::Bool => base == "bool",
-            Self::Int2 => matches!(base, "int2" | "int4" | "int8" | "numeric" | "float4" | "float8"),
+            // A negative scale makes the server round whole numbers.
+            Self::Int2 | Self::Int4 | Self::Int8 if base == "numeric" => column.scale().is_none_or(|room| room >= 0),
+            Self::Int2 => matches!(base, "int2" | "int4" | "int8" | "float4" | "float8"),
             // A value that is too large for the column is an error of the server.
-            Self::Int4 | Self::Int8 => matches!(base, "int2" | "int4" | "int8" | "numeric" | "float8"),
+            Self::Int4 | Self::Int8 => matches!(base, "int2" | "int4" | "int8" | "float8"),
             Self::Float4 => matches!(base, "float4" | "float8"),
             Self::Float8 => base == "float8",
             Self::Numeric { precision, scale } => match base {
@@ -225,6 +227,9 @@ mod tests {
             (Wire::Int8, kind("int4", -1), Some(Way::Assigned)),
             (Wire::Int8, kind("float4", -1), None),
             (Wire::Int8, kind("text", -1), None),
+            (Wire::Int8, numeric(5, 0), Some(Way::Assigned)),
+            (Wire::Int2, kind("numeric", -1), Some(Way::Assigned)),
+            (Wire::Int4, numeric(5, -2), None),
             (Wire::Float8, kind("int8", -1), None),
             (Wire::Float8, kind("float4", -1), None),
             (cents.clone(), numeric(12, 2), Some(Way::Assigned)),
