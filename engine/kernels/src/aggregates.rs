@@ -1,6 +1,7 @@
 //! The loops of `GROUP BY` ([decision 57](../../../docs/adr/0057-keys-are-packed-by-their-values.md)). Pure.
 //!
 //! - `lanes`: columns of keys as integers, and back.
+//! - `texts`: a number for each text of a column that has long ones.
 //! - `packing`: the lanes of a row in as few words as their values need.
 //! - `groups`: the number of each key.
 //! - `totals`: counts and sums of a batch that has few groups.
@@ -10,6 +11,7 @@ mod lanes;
 mod packing;
 #[cfg(test)]
 mod tests;
+mod texts;
 mod totals;
 
 pub use self::groups::{Groups, count_below};

@@ -63,6 +63,9 @@ async fn compared(session: &SessionContext, sql: &str) -> Vec<MetricsSet> {
 #[tokio::test]
 async fn groups_are_those_of_datafusion() {
     let folder = tempfile::tempdir().unwrap();
+    // So many different long texts that DataFusion's operator takes over on the way.
+    let texts =
+        [1, 2, 3, 4, 5, 6].map(|n| format!("late || CAST(sparse AS VARCHAR) || 'long enough text {n}'")).join(", ");
     for (partitions, is_on) in [(1, true), (2, true), (2, false)] {
         let session = session_of(partitions, MUCH, is_on, folder.path());
         session.sql(ROWS).await.unwrap().collect().await.unwrap();
@@ -75,6 +78,7 @@ async fn groups_are_those_of_datafusion() {
             "price, huge % 2",
             "late",
             "late || late || 'long enough text'",
+            texts.as_str(),
         ] {
             let sql = format!("SELECT {keys}, {FUNCTIONS_OF_ROWS} FROM t GROUP BY {keys}");
             assert!(!compared(&session, &sql).await.is_empty(), "{sql}");

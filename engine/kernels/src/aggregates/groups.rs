@@ -1,11 +1,12 @@
 //! The number of each key. Pure.
 
-use arrow::array::ArrayRef;
+use arrow::array::{Array, ArrayRef};
 use arrow::datatypes::DataType;
 use arrow::error::ArrowError;
 
 use super::lanes::{self, LANES, Lane};
 use super::packing::Packing;
+use super::texts::Texts;
 
 /// So the number of a group fits into a slot.
 const MOST_GROUPS: usize = 1 << 29;
@@ -13,13 +14,17 @@ const MOST_GROUPS: usize = 1 << 29;
 const DIRECT_SLOTS: usize = 32;
 /// Such an array has keys of so many bits at most.
 const DIRECT_BITS: u32 = 26;
+/// All lists of texts but the longest may have so many together. With several long lists, one search for the whole row is less work.
+const OTHER_TEXTS: usize = 1 << 12;
 /// `2^64` divided by the golden ratio.
-const SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
+pub(super) const SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
 
 /// Numbers keys from 0 on, in the order in which they first come. NULL is a key like any other.
 #[derive(Debug)]
 pub struct Groups {
     kinds: Vec<DataType>,
+    /// For each column, its list of texts from the first long one on.
+    texts: Vec<Option<Texts>>,
     packing: Packing,
     /// The keys by their numbers.
     keys: Vec<u64>,
@@ -33,7 +38,8 @@ impl Groups {
     /// For keys with columns of these types.
     pub fn new(kinds: Vec<DataType>) -> Self {
         let packing = Packing::around(&vec![Lane::new(); kinds.len() * LANES]);
-        Self { kinds, packing, keys: Vec::new(), slots: Vec::new(), is_direct: false }
+        let texts = kinds.iter().map(|_| None).collect();
+        Self { kinds, texts, packing, keys: Vec::new(), slots: Vec::new(), is_direct: false }
     }
 
     /// How many groups there are.
@@ -48,11 +54,12 @@ impl Groups {
 
     /// The memory that it holds.
     pub fn bytes(&self) -> usize {
-        self.keys.capacity() * size_of::<u64>() + self.slots.capacity() * size_of::<u32>()
+        let texts: usize = self.texts.iter().flatten().map(Texts::bytes).sum();
+        texts + self.keys.capacity() * size_of::<u64>() + self.slots.capacity() * size_of::<u32>()
     }
 
-    /// The group of each row. `None`, and nothing changes, for other types, for a text of more than 12 bytes, and for too
-    /// many groups.
+    /// The group of each row. `None`, and the groups stay as they are, for other types, for too many groups, and for too many
+    /// different texts in columns that have one of more than 12 bytes.
     pub fn number(&mut self, columns: &[ArrayRef]) -> Option<Vec<usize>> {
         let rows = columns.first()?.len();
         let room = self.count() + rows;
@@ -60,8 +67,8 @@ impl Groups {
             return None;
         }
         let mut split = Vec::with_capacity(columns.len() * LANES);
-        for column in columns {
-            split.extend(lanes::split(column.as_ref())?);
+        for (index, column) in columns.iter().enumerate() {
+            split.extend(self.split(index, column.as_ref())?);
         }
         let keys = match self.packing.pack(&split, rows) {
             Some(keys) => keys,
@@ -81,7 +88,42 @@ impl Groups {
         let rows = self.count();
         drop(self.slots);
         let split = self.packing.unpack(&self.keys);
-        self.kinds.iter().zip(split.chunks(LANES)).map(|(kind, own)| lanes::join(kind, own, rows)).collect()
+        let mut columns = Vec::with_capacity(self.kinds.len());
+        for ((kind, texts), own) in self.kinds.iter().zip(self.texts).zip(split.chunks(LANES)) {
+            columns.push(match texts {
+                Some(texts) => texts.join(own, rows)?,
+                None => lanes::join(kind, own, rows)?,
+            });
+        }
+        Ok(columns)
+    }
+
+    /// The lanes of the column at `index`.
+    fn split(&mut self, index: usize, column: &dyn Array) -> Option<[Lane; LANES]> {
+        if self.texts[index].is_none() {
+            match lanes::split(column) {
+                None if *column.data_type() == DataType::Utf8View => self.list_texts(index)?,
+                found => return found,
+            }
+        }
+        let found = self.texts[index].as_mut()?.split(column)?;
+        let counts = self.texts.iter().flatten().map(Texts::count);
+        let others = counts.clone().sum::<usize>() - counts.max()?;
+        (others <= OTHER_TEXTS).then_some(found)
+    }
+
+    /// Gives the column at `index` a list. The known keys get numbers in the place of its texts.
+    fn list_texts(&mut self, index: usize) -> Option<()> {
+        let (rows, mut known, mut texts) = (self.count(), self.packing.unpack(&self.keys), Texts::new());
+        let own = known.chunks_mut(LANES).nth(index)?;
+        let column = lanes::join(&DataType::Utf8View, own, rows).ok()?;
+        own.swap_with_slice(&mut texts.split(column.as_ref())?);
+        let packing = Packing::around(&known);
+        self.keys = packing.pack(&known, rows)?;
+        self.packing = packing;
+        self.slots = Vec::new();
+        self.texts[index] = Some(texts);
+        Some(())
     }
 
     /// Packs the known keys again, so that those of the lanes fit, too. It answers with these.

@@ -18,7 +18,7 @@ pub(super) const LANES: usize = 3;
 /// A view holds so many bytes of text itself.
 const SHORT_TEXT: i64 = 12;
 
-/// Whether columns of this type can be keys. Texts must also be short.
+/// Whether columns of this type can be keys.
 pub fn is_key_type(kind: &DataType) -> bool {
     kind.is_integer()
         || matches!(kind, DataType::Date32 | DataType::Timestamp(..) | DataType::Decimal128(..) | DataType::Utf8View)

@@ -82,16 +82,47 @@ fn a_range_of_keys_grows_in_both_directions() {
 }
 
 #[test]
-fn a_long_text_is_refused_unless_it_lies_under_a_null() {
+fn long_texts_are_numbered_with_the_short_ones_that_came_before() {
+    // The long ones have the same first bytes. Two of them have the same length, and one is the beginning of another.
+    let long = ["thirteen byte", "thirteen bytE", "thirteen bytes and some more"];
+    let key = (option::of(select(vec![0_i64, 1])), option::of(select([&TEXTS[..], &long[..]].concat())));
+    let checked = TestRunner::deterministic().run(&vec(vec(key, 1..8), 0..8), |batches| {
+        let (mut groups, mut known) = (groups_of(&columns(&[])), Vec::<Key>::new());
+        for pairs in batches.iter().chain(&batches) {
+            let keys: Vec<Key> = pairs.iter().map(|pair| (pair.0, None, pair.1, None)).collect();
+            let sliced: Vec<ArrayRef> = columns(&keys).iter().map(|column| column.slice(1, keys.len() - 1)).collect();
+            assert_eq!(groups.number(&sliced), Some(searched(&mut known, &keys[1..])));
+        }
+        assert_eq!(groups.into_columns().unwrap(), columns(&known));
+        Ok(())
+    });
+    checked.unwrap();
+}
+
+#[test]
+fn a_long_text_under_a_null_is_no_key() {
     let texts = StringViewArray::from(vec!["short", "thirteen byte", "a text of sixteen bytes and more"]);
-    let column: ArrayRef = Arc::new(texts.clone());
+    let hidden = |valid: [bool; 3]| -> ArrayRef {
+        let nulls = Some(NullBuffer::from(valid.to_vec()));
+        Arc::new(StringViewArray::new(texts.views().clone(), texts.data_buffers().to_vec(), nulls))
+    };
     let mut groups = Groups::new(vec![DataType::Utf8View]);
-    assert_eq!(groups.number(&[column.slice(0, 2)]), None);
-    assert_eq!(groups.number(&[column.slice(2, 1)]), None);
-    assert_eq!(groups.count(), 0);
-    let nulls = Some(NullBuffer::from(vec![true, false, false]));
-    let hidden: ArrayRef = Arc::new(StringViewArray::new(texts.views().clone(), texts.data_buffers().to_vec(), nulls));
-    assert_eq!(groups.number(&[hidden]), Some(vec![0, 1, 1]));
+    assert_eq!(groups.number(&[hidden([true, false, false])]), Some(vec![0, 1, 1]));
+    assert_eq!(groups.number(&[hidden([true, true, false])]), Some(vec![0, 2, 1]));
+}
+
+#[test]
+fn too_many_long_texts_are_refused_and_the_groups_stay() {
+    let column = |count: usize| -> ArrayRef {
+        Arc::new(StringViewArray::from_iter_values((0..count).map(|number| format!("a long text, number {number}"))))
+    };
+    for (width, count) in [(1, super::texts::MOST_TEXTS + 1), (2, 5000)] {
+        let few = vec![column(3); width];
+        let mut groups = groups_of(&few);
+        assert_eq!(groups.number(&few), Some(vec![0, 1, 2]));
+        assert_eq!(groups.number(&vec![column(count); width]), None);
+        assert_eq!(groups.into_columns().unwrap(), few);
+    }
 }
 
 #[test]
