@@ -27,7 +27,7 @@ use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::HashJoinExec;
 
-use self::estimate::Estimates;
+use self::estimate::{Estimates, rows_of_scan};
 use self::region::Region;
 use crate::origins::is_scan;
 use crate::switches::Switches;
@@ -57,6 +57,14 @@ struct JoinOrder {
     least_rows: f64,
 }
 
+impl JoinOrder {
+    fn applies(&self, plan: &Plan, config: &ConfigOptions) -> Result<bool> {
+        let is_on = Switches::of(config).ordered_joins && config.optimizer.join_reordering;
+        let is_large = |node: &Plan| is_scan(node) && rows_of_scan(node).is_some_and(|rows| rows >= self.least_rows);
+        Ok(is_on && plan.exists(|node| Ok(node.is::<HashJoinExec>()))? && plan.exists(|node| Ok(is_large(node)))?)
+    }
+}
+
 impl PhysicalOptimizerRule for JoinOrder {
     fn name(&self) -> &'static str {
         "join_order"
@@ -67,16 +75,10 @@ impl PhysicalOptimizerRule for JoinOrder {
     }
 
     fn optimize(&self, plan: Plan, config: &ConfigOptions) -> Result<Plan> {
-        let is_on = Switches::of(config).ordered_joins && config.optimizer.join_reordering;
-        if !is_on || !plan.exists(|node| Ok(node.is::<HashJoinExec>()))? {
+        if !self.applies(&plan, config)? {
             return Ok(plan);
         }
         let mut estimates = Estimates::default();
-        let has_large_table = plan
-            .exists(|node| Ok(is_scan(node) && estimates.of(node).is_some_and(|scan| scan.rows >= self.least_rows)))?;
-        if !has_large_table {
-            return Ok(plan);
-        }
         let plan = ordered(plan, &mut estimates)?;
         let sided = plan.transform_up(|node| {
             Ok(match sides::chosen(&node, &mut estimates, config)? {

@@ -1,4 +1,4 @@
-//! Logical to physical plan: join strategy by what fits memory, and what the scans will read. Pure, but for the logs of tables.
+//! Logical to physical plan: join strategy by what fits memory, and what the scans will read. Pure.
 
 use std::sync::Arc;
 
@@ -11,7 +11,6 @@ use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionContext;
 
-use crate::delta::prepare_estimates;
 use crate::session::is_for_cluster;
 use crate::spilling_joins::{can_spill, passes_order};
 use crate::{EngineError, Result};
@@ -27,7 +26,6 @@ pub async fn physical_plan(session: &SessionContext, query: &LogicalPlan) -> Res
     if query.exists(|node| Ok(matches!(node, LogicalPlan::RecursiveQuery(_))))? {
         return Err(EngineError::invalid("sql-unsupported", "WITH RECURSIVE that names itself is not supported"));
     }
-    prepare_estimates(query).await?;
     let mut state = session.state();
     if is_for_cluster(state.config()) {
         // The node that this rule makes cannot travel, so workers apply the rule to the plans of their tasks.

@@ -19,7 +19,7 @@
 //! `ledger` has what commits say of themselves, for people and for those who keep tables in order; `log_files` what the files
 //! of a log are good for, and `expire` removes those that are good for nothing. `clustered` says which columns files may be
 //! clustered by. `pins` has the versions that are kept under a name. `mentions` reads an entry line by line, and
-//! `readable` finds by entries how far back a table can be read. `estimates` has the tables of a query ready for the optimizer.
+//! `readable` finds by entries how far back a table can be read.
 
 mod after;
 mod back;
@@ -35,7 +35,6 @@ pub(crate) mod constraints;
 mod create;
 mod damage;
 mod dv;
-mod estimates;
 mod expire;
 mod feed;
 mod fence;
@@ -82,7 +81,6 @@ pub(crate) use commit::{CONFLICT, commit_while};
 pub use commit::{CommitOutcome, CommitRequest, commit};
 pub use committed::{Committed, committed};
 pub(crate) use create::DIFFERENT;
-pub(crate) use estimates::prepare_estimates;
 pub(crate) use expire::remove_objects;
 pub(crate) use feed::{Feed, Obstacle};
 pub use fence::{Settled, settle};

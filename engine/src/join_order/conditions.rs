@@ -50,10 +50,12 @@ impl Values {
         let least = statistics.min_value.get_value().and_then(number);
         let bounds = least.zip(statistics.max_value.get_value().and_then(number));
         let range = bounds.map(|((least, _), (most, width))| (least, most + width));
-        let (distinct, basis) = match (statistics.distinct_count.get_value(), bounds) {
-            (Some(count), _) => (*count as f64, Basis::Count),
-            (None, Some(((least, _), (most, width)))) if width > 0.0 => (most + width - least, Basis::Bounds),
-            (None, _) => (rows, Basis::Rows),
+        let fitting = bounds.filter(|(_, (_, width))| *width > 0.0).and(range).map(|(start, end)| end - start);
+        let (distinct, basis) = match (statistics.distinct_count.get_value(), fitting) {
+            // The count is of the whole table, and the bounds are of the files that are read.
+            (Some(count), _) => ((*count as f64).min(fitting.unwrap_or(rows)), Basis::Count),
+            (None, Some(fitting)) => (fitting, Basis::Bounds),
+            (None, None) => (rows, Basis::Rows),
         };
         let distinct = distinct.min(rows).max(1.0);
         let nulls = statistics.null_count.get_value().map_or(MATCHING_SHARE, |nulls| (*nulls as f64 / rows).min(1.0));

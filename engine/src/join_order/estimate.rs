@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use datafusion::common::JoinType;
+use datafusion::common::stats::Precision;
 use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
@@ -23,7 +24,9 @@ use super::Plan;
 use super::conditions::{UNKNOWN_SHARE, Values, position, share};
 use super::graph::Graph;
 use super::region::Region;
+use crate::delta::DeltaFilesScanExec;
 use crate::origins::is_scan;
+use crate::source::files::FilesScanExec;
 
 /// Estimates end here, so that their products stay finite.
 pub(super) const MOST_ROWS: f64 = 1e30;
@@ -98,10 +101,25 @@ impl Estimate {
     }
 }
 
+/// The rows of a scan. This reads no sketches.
+pub(super) fn rows_of_scan(node: &Plan) -> Option<f64> {
+    let statistics = StatisticsContext::new().compute(node.as_ref(), &StatisticsArgs::new()).ok()?;
+    statistics.num_rows.get_value().map(|rows| *rows as f64)
+}
+
+/// Our scans know more than their statistics say. DataFusion does not get it, so its own choices do not depend on it.
 fn scanned(node: &Plan) -> Option<Estimate> {
     let statistics = StatisticsContext::new().compute(node.as_ref(), &StatisticsArgs::new()).ok()?;
     let rows = (*statistics.num_rows.get_value()? as f64).max(1.0);
-    let columns = statistics.column_statistics.iter().map(|column| Values::of(column, rows)).collect();
+    let (table, files) = (node.downcast_ref::<DeltaFilesScanExec>(), node.downcast_ref::<FilesScanExec>());
+    let (schema, mut columns) = (node.schema(), Vec::new());
+    for (field, stated) in schema.fields().iter().zip(&statistics.column_statistics) {
+        let mut known = files.and_then(|scan| scan.estimate(field)).unwrap_or(stated).clone();
+        if let Some(count) = table.and_then(|scan| scan.distinct_count(field.name())) {
+            known.distinct_count = Precision::Inexact(count);
+        }
+        columns.push(Values::of(&known, rows));
+    }
     Some(Estimate { rows, whole: rows, columns })
 }
 

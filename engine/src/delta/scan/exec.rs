@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use super::layout::Layout;
 use super::pieces::Piece;
 use super::reader::{Reader, is_dynamic};
-use crate::delta::wire;
+use crate::delta::{Snapshot, wire};
 use crate::wire_node::{Expressions, WireNode, only_input, over_one_input, properties};
 use crate::{flow, worklist};
 
@@ -36,6 +36,8 @@ pub struct DeltaFilesScanExec {
     leaves_few: bool,
     limit: Option<usize>,
     statistics: Arc<Statistics>,
+    /// Known where the scan was planned, unless it reads chosen files.
+    table: Option<Snapshot>,
     files: ScannedFiles,
     input: Arc<dyn ExecutionPlan>,
     properties: Arc<PlanProperties>,
@@ -72,12 +74,22 @@ impl DeltaFilesScanExec {
         let properties = Arc::new(properties(layout.output.clone(), &input));
         let metrics = ExecutionPlanMetricsSet::new();
         let (statistics, leaves_few, limit) = (Arc::new(statistics), false, None);
-        Self { layout, predicate, leaves_few, limit, statistics, files, input, properties, metrics }
+        Self { layout, predicate, leaves_few, limit, statistics, table: None, files, input, properties, metrics }
     }
 
     /// The same scan, of which the predicate is expected to be true for few rows, or not.
     pub(super) fn leaving_few(self, leaves_few: bool) -> Self {
         Self { leaves_few, ..self }
+    }
+
+    /// The same scan, which knows its table.
+    pub(super) fn of_table(self, table: Option<Snapshot>) -> Self {
+        Self { table, ..self }
+    }
+
+    /// About how many different values the column has in the whole table. The first call for a snapshot reads its sketches.
+    pub(crate) fn distinct_count(&self, column: &str) -> Option<usize> {
+        self.table.as_ref()?.distinct_count(column)
     }
 
     /// What all Delta scans of a plan open.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field, SchemaRef};
 use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
-use datafusion::common::{DFSchema, Statistics};
+use datafusion::common::DFSchema;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_expr::PhysicalExpr;
@@ -164,14 +164,6 @@ impl TableProvider for DeltaTableProvider {
         TableType::Base
     }
 
-    /// All are inexact. Those of a whole table are there after `prepare_estimates`.
-    fn statistics(&self) -> Option<Statistics> {
-        match &self.files {
-            Files::OfTable(snapshot) => snapshot.estimates(),
-            Files::These(files) => Some(stats::whole::of_files(&self.columns, files)),
-        }
-    }
-
     fn supports_filters_pushdown(&self, filters: &[&Expr]) -> Result<Vec<TableProviderFilterPushDown>> {
         let support = |filter: &&Expr| {
             if filter.is_volatile() {
@@ -221,6 +213,6 @@ impl TableProvider for DeltaTableProvider {
         let work = worklist::leaf(&pieces)?;
         let files = ScannedFiles { read: files.len(), total: all.len() };
         let scan = DeltaFilesScanExec::new(Arc::new(layout), predicate, statistics, files, work);
-        Ok(Arc::new(scan.leaving_few(leaves_few)))
+        Ok(Arc::new(scan.leaving_few(leaves_few).of_table(self.table().cloned())))
     }
 }

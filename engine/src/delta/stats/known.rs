@@ -57,8 +57,8 @@ impl KnownStatistics {
     }
 
     /// As [`whole::of_files`]. `files` are all of the table, each time.
-    pub(crate) fn whole(&self, columns: &Columns, files: &[LiveFile]) -> Statistics {
-        self.1.get_or_init(|| whole::of_files(columns, files)).clone()
+    pub(crate) fn whole(&self, columns: &Columns, files: &[LiveFile]) -> &Statistics {
+        self.1.get_or_init(|| whole::of_files(columns, files))
     }
 
     fn column(&self, columns: &Columns, name: &str, files: &[LiveFile]) -> Arc<OfColumn> {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
-use datafusion::common::Statistics;
 use datafusion::physical_expr::PhysicalExpr;
 use delta_kernel::engine::arrow_data::EngineDataArrowExt;
 use delta_kernel::scan::ScanMetadata;
@@ -57,9 +56,11 @@ impl Snapshot {
         self.inner.statistics.may_match(&self.inner.columns, predicate, files)
     }
 
-    /// Estimates for all its rows and columns, once [`Self::live_files`] were read.
-    pub(in crate::delta) fn estimates(&self) -> Option<Statistics> {
-        Some(self.inner.statistics.whole(&self.inner.columns, self.inner.files.get()?))
+    /// About how many different values the column has, once [`Self::live_files`] were read.
+    pub(in crate::delta) fn distinct_count(&self, column: &str) -> Option<usize> {
+        let position = self.inner.columns.scan.index_of(column).ok()?;
+        let whole = self.inner.statistics.whole(&self.inner.columns, self.inner.files.get()?);
+        whole.column_statistics.get(position)?.distinct_count.get_value().copied()
     }
 
     /// What the kernel's replay of the log gives, a row for each live file. It is not asked for partition columns: their

@@ -1,8 +1,5 @@
 //! Estimates of whole tables, from sketches that were written with their files.
 
-use datafusion::common::ScalarValue;
-use datafusion::common::stats::Precision;
-
 use super::*;
 
 const COLUMNS: [(&str, DataType); 4] =
@@ -16,19 +13,14 @@ fn rows(count: usize) -> String {
 }
 
 #[tokio::test]
-async fn a_join_finds_the_different_values_of_its_tables() {
+async fn a_scan_knows_the_different_values_of_its_table() {
     let lake = lake(1);
     lake.create("t", &COLUMNS, &["p"]).await;
-    let provider = Arc::new(DeltaTableProvider::new(lake.append("t", 1, &rows(4_000)).await));
-    lake.session.register_table("t", provider.clone()).unwrap();
-    let join = lake.session.sql("SELECT 1 FROM t a JOIN t b ON a.id = b.id").await.unwrap();
-    prepare_estimates(join.logical_plan()).await.unwrap();
-    let found = provider.statistics().unwrap();
-    assert_eq!(found.num_rows, Precision::Inexact(4_000));
-    let counts: Vec<_> = found.column_statistics.iter().map(|column| column.distinct_count).collect();
-    assert_eq!(counts, [Precision::Inexact(4_000), Precision::Inexact(2), Precision::Absent, Precision::Inexact(2)]);
-    assert_eq!(found.column_statistics[0].max_value, Precision::Inexact(ScalarValue::Int64(Some(4_000))));
-    assert_eq!(found.column_statistics[1].null_count, Precision::Inexact(2_000));
+    let provider = DeltaTableProvider::new(lake.append("t", 1, &rows(4_000)).await);
+    let plan = provider.scan(&lake.session.state(), None, &[], None).await.unwrap();
+    let scan = plan.downcast_ref::<DeltaFilesScanExec>().unwrap();
+    let counts = ["id", "kind", "share", "p", "other"].map(|column| scan.distinct_count(column));
+    assert_eq!(counts, [Some(4_000), Some(2), None, Some(2), None]);
 }
 
 #[tokio::test]

@@ -153,6 +153,12 @@ impl FilesScanExec {
         Ok(Self { scan, input, properties, metrics, tally })
     }
 
+    /// What the footers of its files say about one of its columns.
+    pub(crate) fn estimate(&self, field: &Field) -> Option<&ColumnStatistics> {
+        let is_same = |known: &Field| known.name() == field.name() && known.data_type() == field.data_type();
+        self.scan.spec.estimates.iter().find(|(known, _)| is_same(known)).map(|(_, estimate)| estimate)
+    }
+
     pub(super) fn scan(&self) -> &Scan {
         &self.scan
     }
@@ -223,13 +229,6 @@ impl ExecutionPlan for FilesScanExec {
         let mut statistics = Statistics::new_unknown(self.schema().as_ref());
         statistics.num_rows = rows.map_or(Precision::Absent, |rows| Precision::Inexact(rows / parts));
         statistics.total_byte_size = Precision::Inexact(bytes / parts);
-        let schema = self.schema();
-        for (field, column) in schema.fields().iter().zip(&mut statistics.column_statistics) {
-            let is_same = |known: &Field| known.name() == field.name() && known.data_type() == field.data_type();
-            if let Some((_, estimate)) = self.scan.spec.estimates.iter().find(|(known, _)| is_same(known)) {
-                column.clone_from(estimate);
-            }
-        }
         Ok(Arc::new(statistics))
     }
 }
