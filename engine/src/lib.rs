@@ -21,6 +21,7 @@
 //!   PostgreSQL's language also `clock_changes` and `overflow`.
 //! - Rules for speed and memory: `cheap_conditions`, `early_keys`, `early_semi_joins`, `plain_comparisons`, `plain_not_in`,
 //!   `plain_text`, [`quick_aggregates`], `short_decimals`, [`spilling_joins`], `text_decimal`, `whole_batches`.
+//! - [`dynamic_filters`]: filters of joins and sorts reach no wrong column.
 //! - `join_order`: the order of joins and their sides, from the statistics of scans.
 //!
 //! Plans on a cluster:
@@ -46,6 +47,7 @@ pub mod column_cache;
 mod curve;
 pub mod delta;
 pub mod driver;
+pub mod dynamic_filters;
 mod early_keys;
 mod early_semi_joins;
 pub mod error;

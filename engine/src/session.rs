@@ -204,7 +204,7 @@ pub(crate) fn builder(
         .with_optimizer_rule(Arc::new(PlainNotIn))
         .with_optimizer_rule(Arc::new(CheapConditions))
         .with_optimizer_rule(Arc::new(ShortDecimals))
-        .with_physical_optimizer_rules(crate::join_order::rules())
+        .with_physical_optimizer_rules(crate::dynamic_filters::guarded(crate::join_order::rules()))
         .with_physical_optimizer_rule(Arc::new(EarlyKeys::default()))
         .with_physical_optimizer_rule(Arc::new(PlainComparisons))
         .with_physical_optimizer_rule(Arc::new(WholeBatches));

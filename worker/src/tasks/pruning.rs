@@ -6,10 +6,9 @@ use std::sync::Arc;
 
 use datafusion::common::config::ConfigOptions;
 use datafusion::error::Result;
-use datafusion::physical_optimizer::PhysicalOptimizerRule;
-use datafusion::physical_optimizer::filter_pushdown::FilterPushdown;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::HashJoinExec;
+use lake_engine::dynamic_filters;
 
 /// The plan with these filters, where the query's master wants them. A plan with a join of several partitions gets none: that
 /// join would fill in its filter only when each of them has come to it.
@@ -20,7 +19,7 @@ pub(super) fn put(plan: Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Resu
     if !options.optimizer.enable_join_dynamic_filter_pushdown || has_divided_join(&plan) {
         return Ok(plan);
     }
-    FilterPushdown::new_post_optimization().optimize(plan, options)
+    dynamic_filters::pushed_down(plan, options)
 }
 
 fn has_divided_join(node: &Arc<dyn ExecutionPlan>) -> bool {
