@@ -22,7 +22,7 @@
 //! - Rules for speed and memory: `cheap_conditions`, `early_keys`, `early_semi_joins`, `plain_comparisons`, `plain_not_in`,
 //!   `plain_text`, [`quick_aggregates`], `short_decimals`, [`spilling_joins`], `text_decimal`, `whole_batches`.
 //! - [`dynamic_filters`]: filters of joins and sorts reach no wrong column.
-//! - `join_order`: the order of joins and their sides, from the statistics of scans.
+//! - [`join_order`]: the order of joins and their sides, from the statistics of scans.
 //!
 //! Plans on a cluster:
 //! - [`worklist`]: the only leaf of our scans. [`codec`] and [`wire_node`]: plan nodes to bytes and back.
@@ -55,7 +55,7 @@ pub mod export;
 pub mod flow;
 pub mod functions;
 pub mod interactive;
-mod join_order;
+pub mod join_order;
 mod lossy_casts;
 pub mod maintain;
 pub mod malformed;

@@ -2,9 +2,11 @@
 //!
 //! A shared side saves the shuffle of the other one, but cannot spill.
 
+use std::sync::Arc;
+
 use ballista_core::config::BallistaConfig;
-use datafusion::common::JoinType;
 use datafusion::common::config::ConfigOptions;
+use datafusion::common::{JoinType, Statistics};
 use datafusion::error::Result;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
@@ -23,6 +25,8 @@ const INNER_TIMES: f64 = 1.25;
 const OTHER_TIMES: f64 = 4.0;
 /// In one process, a side may pass the setting for shared sides so many times, if the other has so many times its rows.
 const TIMES_SMALLER: f64 = 8.0;
+/// On a cluster each task keeps a shared side for itself. Up to this size, that is taken to cost less than any shuffle.
+const BROADCAST_BYTES: f64 = 4.0 * 1024.0 * 1024.0;
 /// What a shared side may take if its conditions leave all rows, against the estimate.
 const WORST_BYTES: f64 = 256.0 * 1024.0 * 1024.0;
 
@@ -51,8 +55,8 @@ pub(super) fn chosen(node: &Plan, estimates: &mut Estimates, config: &ConfigOpti
     // The other kinds give out rows of the shared side, and could not be cut into tasks.
     let can_share = matches!(kind, JoinType::Inner | JoinType::Right | JoinType::RightSemi | JoinType::RightAnti);
     let is_undivided = config.execution.target_partitions <= 1 || !config.optimizer.repartition_joins;
-    let is_shared =
-        is_undivided || ((was_shared || (can_share && build.is_small(&probe, config))) && build.is_accepted(config));
+    let is_wanted = (was_shared && build.bytes() <= WORST_BYTES) || (can_share && build.is_small(&probe, config));
+    let is_shared = is_undivided || (is_wanted && build.is_accepted());
     let mode = if is_shared { PartitionMode::CollectLeft } else { PartitionMode::Partitioned };
     if is_swapped {
         return join.swap_inputs(mode).map(Some);
@@ -79,29 +83,34 @@ impl Side<'_> {
         widths.sum::<usize>().max(1) as f64
     }
 
+    fn bytes(&self) -> f64 {
+        self.estimate.rows * self.width()
+    }
+
     fn is_small(&self, probe: &Self, config: &ConfigOptions) -> bool {
         let setting = config.optimizer.hash_join_single_partition_threshold as f64;
-        let is_far_smaller = !is_for_cluster(config) && self.estimate.rows * TIMES_SMALLER <= probe.estimate.rows;
-        let limit = if is_far_smaller { setting * TIMES_SMALLER } else { setting };
-        self.estimate.rows * self.width() < limit
+        let is_smaller = |times: f64| self.estimate.rows * times <= probe.estimate.rows;
+        let limit = if is_for_cluster(config) {
+            if is_smaller(config.execution.target_partitions as f64) { setting } else { setting.min(BROADCAST_BYTES) }
+        } else if is_smaller(TIMES_SMALLER) {
+            setting * TIMES_SMALLER
+        } else {
+            setting
+        };
+        let stated_rows = || self.stated()?.num_rows.get_value().map(|rows| *rows as f64);
+        self.bytes() < limit
             && (self.estimate.whole * self.width() <= WORST_BYTES
-                || self.bytes_for_datafusion().is_some_and(|bytes| bytes < limit))
+                || stated_rows().is_some_and(|rows| rows * self.width() < limit))
     }
 
-    /// Whether the side stays shared. The leader and `planning` judge that again, by DataFusion's estimate.
-    fn is_accepted(&self, config: &ConfigOptions) -> bool {
-        let Some(bytes) = self.bytes_for_datafusion() else { return false };
-        if is_for_cluster(config) {
-            // To the leader, no rows mean that nothing is known.
-            return bytes > 0.0 && bytes < config.optimizer.hash_join_single_partition_threshold as f64;
-        }
-        bytes < MAX_BUILD_BYTES as f64
+    /// Whether `planning` lets the side be shared. It judges by DataFusion's estimate.
+    fn is_accepted(&self) -> bool {
+        self.stated()
+            .is_some_and(|stated| stated.total_byte_size.get_value().is_none_or(|bytes| *bytes <= MAX_BUILD_BYTES))
     }
 
-    fn bytes_for_datafusion(&self) -> Option<f64> {
-        let statistics = StatisticsContext::new().compute(self.plan.as_ref(), &StatisticsArgs::new()).ok()?;
-        let stated = statistics.total_byte_size.get_value().map_or(0.0, |bytes| *bytes as f64);
-        statistics.num_rows.get_value().map(|rows| stated.max(*rows as f64 * self.width()))
+    fn stated(&self) -> Option<Arc<Statistics>> {
+        StatisticsContext::new().compute(self.plan.as_ref(), &StatisticsArgs::new()).ok()
     }
 }
 

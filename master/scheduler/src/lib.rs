@@ -35,6 +35,7 @@ mod entry;
 mod fused_stages;
 mod handle;
 mod join_filters;
+mod kept_joins;
 mod launch;
 mod leftovers;
 mod links;

@@ -27,7 +27,7 @@ use crate::join_filters::{self, Filters};
 use crate::operators::operators;
 use crate::settings::SchedulerSettings;
 use crate::uncuttable::{divided, is_uncuttable};
-use crate::{fused_stages, sealed, shared_stages};
+use crate::{fused_stages, kept_joins, sealed, shared_stages};
 
 /// What planning needs and can be shared by all queries.
 pub(crate) struct Planner {
@@ -171,11 +171,12 @@ fn cut(
     codec: &dyn PhysicalExtensionCodec,
 ) -> lake_engine::Result<Vec<StagePlan>> {
     let job = JobId::new(id.as_str());
+    let (plan, config) = kept_joins::keep(plan, config)?;
     let writers =
         DefaultDistributedPlanner::new().plan_query_stages(&job, plan, config.options()).map_err(EngineError::from)?;
     let mut plans: join_filters::Stages = BTreeMap::new();
     for writer in &writers {
-        plans.insert(writer.stage_id(), sealed::open(writer.clone())?);
+        plans.insert(writer.stage_id(), sealed::open(kept_joins::open(writer.clone())?)?);
     }
     let switches = Switches::of(config.options());
     let mut filters = match has_filters {

@@ -54,7 +54,8 @@ pub(crate) fn is_uncuttable_join(node: &dyn ExecutionPlan) -> bool {
     false
 }
 
-const fn gives_out_left_rows(join: JoinType) -> bool {
+/// Whether a join of this kind gives out rows of its left side once it has seen all of the right one.
+pub(crate) const fn gives_out_left_rows(join: JoinType) -> bool {
     match join {
         JoinType::Left | JoinType::Full | JoinType::LeftSemi | JoinType::LeftAnti | JoinType::LeftMark => true,
         JoinType::Inner | JoinType::Right | JoinType::RightSemi | JoinType::RightAnti | JoinType::RightMark => false,
