@@ -20,8 +20,6 @@ pub(crate) mod alert;
 pub(crate) mod endpoint;
 pub(crate) mod exports;
 pub(crate) mod histories;
-mod http;
-mod kafka;
 pub(crate) mod models;
 pub(crate) mod older;
 pub(crate) mod profiles;

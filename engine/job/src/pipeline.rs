@@ -9,14 +9,11 @@ use lake_proto::places::Right;
 use lake_proto::{AlertSettings, ErrorClass, Fault};
 use serde::{Deserialize, Serialize};
 
-use crate::location::split_wildcards;
 use crate::sql::Language;
 
 mod contract;
 mod endpoint;
 mod export;
-mod http;
-mod kafka;
 mod mode;
 mod model;
 mod older;
@@ -33,17 +30,12 @@ pub use endpoint::{Endpoint, EndpointParameter, PathPart};
 pub use export::{
     ClickhouseTarget, Export, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget, PostgresTarget,
 };
-pub use http::{HttpFormat, HttpSource, PageSize, Paging, RateLimit};
-pub use kafka::{Authorities, DecimalsIn, KafkaFormat, KafkaProfile, KafkaSource, Mechanism, TimesIn, TopicStart};
 pub use mode::{Condition, Keyed, Late, Merge, Missing, Replaced, Scd2, WriteMode};
 pub use model::{Model, ModelKind};
 pub use older::Older;
 pub use param::ParamType;
 pub use schedule::Schedule;
-pub use source::{
-    Column, ColumnType, CsvOptions, DeltaSource, ExcelOptions, FileFormat, FilesSource, Follower, MaxMalformed,
-    ParseMode, PostgresSource, RESCUED, Relation, Source, SourceInput,
-};
+pub use source::*;
 pub use stream::{OnChange, Start, Stream, Streams, change};
 pub use table::{
     AUDIT, Evolution, Expectation, ExpectationAction, Freshness, MaxViolations, Quarantine, Read, SENSITIVE, Script,
@@ -198,21 +190,13 @@ impl Pipeline {
     /// topics, and web servers, have none.
     pub fn places(&self) -> Vec<(String, Right)> {
         let mut places = Vec::new();
-        let connection = |name: &str, right| {
+        let url_of = |name: &str| {
             let of_cluster = self.connections.get(name).and_then(ConnectionProfile::of_cluster);
-            of_cluster.map(|name| (format!("connection://{name}"), right))
+            of_cluster.map(|name| format!("connection://{name}"))
         };
+        let connection = |name: &str, right: Right| url_of(name).map(|url| (url, right));
         for source in &self.sources {
-            match &source.input {
-                SourceInput::Files(files) => {
-                    let (folder, _) = split_wildcards(&files.path);
-                    places.push((folder.trim_end_matches('/').to_owned(), Right::Read));
-                }
-                SourceInput::Delta(delta) => places.push((delta.path.clone(), Right::Read)),
-                SourceInput::Postgres(postgres) => places.extend(connection(&postgres.connection, Right::Read)),
-                SourceInput::Kafka(kafka) => places.extend(connection(&kafka.connection, Right::Read)),
-                SourceInput::Http(_) => {}
-            }
+            places.extend(source.input.place(url_of).map(|url| (url, Right::Read)));
         }
         for step in self.steps() {
             for read in &step.reads {

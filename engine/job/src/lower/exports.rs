@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::sources::Draft as Source;
+use super::sources::{Draft as Source, http};
 use super::tables::{self, Draft, InputKeys, Reference};
-use super::{Lowering, character, has_pattern, http, origin, streams};
+use super::{Lowering, character, has_pattern, origin, streams};
 use crate::document::{Node, Place};
 use crate::errors::Code;
 use crate::pipeline::{

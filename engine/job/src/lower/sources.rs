@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Lowering, character, http, kafka, origin, tables, unknown_type};
+use super::{Lowering, character, origin, tables, unknown_type};
 use crate::as_of::{AsOf, TIME_RULE};
 use crate::document::{Node, Place};
 use crate::errors::Code;
@@ -11,6 +11,9 @@ use crate::pipeline::{
     RESCUED, Relation, Source, SourceInput, TableName, location_under,
 };
 use crate::{TimePattern, names, spec, sql, units};
+
+pub(super) mod http;
+mod kafka;
 
 const DEFAULT_PARTITIONS: u32 = 8;
 

@@ -3,8 +3,15 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Freshness, HttpSource, KafkaFormat, KafkaSource, Origin, TableName, is_default};
+use super::{Freshness, Origin, TableName, is_default};
 use crate::as_of::AsOf;
+use crate::location::split_wildcards;
+
+mod http;
+mod kafka;
+
+pub use http::{HttpFormat, HttpSource, PageSize, Paging, RateLimit};
+pub use kafka::{Authorities, DecimalsIn, KafkaFormat, KafkaProfile, KafkaSource, Mechanism, TimesIn, TopicStart};
 
 /// The column of csv and json sources that keeps the raw line of rows that did not parse whole.
 pub const RESCUED: &str = "_rescued";
@@ -84,6 +91,20 @@ impl SourceInput {
             Self::Delta(delta) => delta.path.clone(),
             Self::Http(http) => http.address().to_owned(),
             Self::Kafka(kafka) => format!("{}/{}", kafka.connection, kafka.topic),
+        }
+    }
+
+    /// The URL that a run needs the right to read. `of_connection` gives that of a connection, if it is one of the cluster.
+    pub(super) fn place(&self, of_connection: impl Fn(&str) -> Option<String>) -> Option<String> {
+        match self {
+            Self::Files(files) => {
+                let (folder, _) = split_wildcards(&files.path);
+                Some(folder.trim_end_matches('/').to_owned())
+            }
+            Self::Delta(delta) => Some(delta.path.clone()),
+            Self::Postgres(postgres) => of_connection(&postgres.connection),
+            Self::Kafka(kafka) => of_connection(&kafka.connection),
+            Self::Http(_) => None,
         }
     }
 

@@ -144,7 +144,8 @@ impl Trial<'_> {
                 self.declared(source, files, rows).await?
             }
             SourceInput::Http(http) => self.declared(source, &http.rows, rows).await?,
-            SourceInput::Postgres(_) | SourceInput::Delta(_) | SourceInput::Kafka(_) => None,
+            // The rows of the test decide the columns of all other kinds.
+            _ => None,
         };
         let rows = match (rows, known) {
             (Some(rows), known) => Some(self.batch(rows, known.as_ref()).await?),

@@ -1,10 +1,10 @@
 //! `[[source]]` with `kind = "kafka"`. Pure.
 
-use super::Lowering;
-use super::sources::{columns, max_malformed, missing};
+use super::{columns, max_malformed, missing};
 use crate::as_of::{AsOf, TIME_RULE};
 use crate::document::Node;
 use crate::errors::Code;
+use crate::lower::Lowering;
 use crate::pipeline::{KafkaFormat, KafkaSource, ParseMode, TopicStart};
 use crate::spec;
 

@@ -3,8 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Column, MaxMalformed, ParseMode, Setting, is_default};
+use super::{Column, MaxMalformed, ParseMode};
 use crate::as_of::AsOf;
+use crate::pipeline::{Setting, is_default};
 
 /// A topic, of which each record is read once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{FilesSource, Setting};
+use super::FilesSource;
+use crate::pipeline::Setting;
 
 /// A header with one of these in its name has a secret.
 const SECRET_HEADERS: [&str; 7] = ["auth", "cookie", "token", "secret", "password", "credential", "key"];

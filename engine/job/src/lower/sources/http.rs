@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use url::Url;
 
-use super::Lowering;
-use super::profiles::{Literal, setting};
-use super::sources::{missing, reading};
+use super::{missing, reading};
 use crate::document::{Node, Place};
 use crate::errors::Code;
+use crate::lower::Lowering;
+use crate::lower::profiles::{Literal, setting};
 use crate::pipeline::{FileFormat, HttpFormat, HttpSource, PageSize, Paging, RateLimit, Setting};
 use crate::spec;
 
@@ -88,7 +88,7 @@ fn format(written: spec::FileFormat, node: &Node, lowering: &mut Lowering<'_>) -
 }
 
 /// The URL as it is asked for. No message repeats it: it may have a secret.
-pub(super) fn address(text: &str, place: &Place, key: &str, lowering: &mut Lowering<'_>) -> Option<String> {
+pub(crate) fn address(text: &str, place: &Place, key: &str, lowering: &mut Lowering<'_>) -> Option<String> {
     let found = Url::parse(text.trim()).ok();
     let Some(mut url) = found.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host()) else {
         let message = "expected an address such as https://shop.example/api/orders";
@@ -107,7 +107,7 @@ pub(super) fn address(text: &str, place: &Place, key: &str, lowering: &mut Lower
 }
 
 /// The headers in a section, which is at `path`.
-pub(super) fn headers(
+pub(crate) fn headers(
     written: &BTreeMap<String, spec::Value>,
     section: Option<&Node>,
     path: &str,
