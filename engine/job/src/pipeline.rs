@@ -30,7 +30,7 @@ pub use endpoint::{Endpoint, EndpointParameter, PathPart};
 pub use export::{
     ClickhouseTarget, Export, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget, PostgresTarget,
 };
-pub use mode::{Condition, Keyed, Late, Merge, Missing, Replaced, Scd2, WriteMode};
+pub use mode::*;
 pub use model::{Model, ModelKind};
 pub use older::Older;
 pub use param::ParamType;

@@ -26,7 +26,7 @@ pub use export::{Export, ExportCsv, ExportFormat};
 pub use model::Model;
 pub use source::{Column, Columns, Csv, FileFormat, Paging, PagingKind, Source, SourceKind};
 pub use table::{
-    Expectation, FreshWithin, FreshnessAction, FreshnessLimit, LateRows, Names, Refresh, Table, Watermark, WriteMode,
+    Expectation, FreshWithin, FreshnessAction, FreshnessLimit, LateRows, Names, Refresh, Table, Watermark,
 };
 pub use test::{Rows, Test};
 

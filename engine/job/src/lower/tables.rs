@@ -9,7 +9,7 @@ use crate::as_of::AsOf;
 use crate::document::text::Text;
 use crate::document::{Node, Place, SourceFile};
 use crate::errors::{Code, Error};
-use crate::pipeline::{Evolution, OnChange, SENSITIVE, Script, Table, TableInput, TableName, WriteMode};
+use crate::pipeline::{Evolution, ModeName, OnChange, SENSITIVE, Script, Table, TableInput, TableName, WriteMode};
 use crate::{MAX_FILE_BYTES, location, names, params, spec, sql, units};
 
 mod changes;
@@ -100,7 +100,7 @@ pub(crate) fn draft(
     let mode = mode.unwrap_or(WriteMode::Append);
     let refusal = refusal(written, node, &mode);
     let (mode, full_refresh) = if lowering.options.full_refresh { mode::refreshed(mode) } else { (mode, false) };
-    let is_refreshed = written.refresh.is_some() && written.mode == spec::WriteMode::Merge;
+    let is_refreshed = written.refresh.is_some() && written.mode == ModeName::Merge;
     let streams = match is_refreshed {
         true => streams::refreshed(node, &mut references, lowering),
         false => streams::written(written, node, &references, &mode, lowering),
@@ -180,7 +180,7 @@ fn own_location(path: &str, node: &Node, lowering: &mut Lowering<'_>) -> Option<
 /// What happens when the query gives other columns than the table has.
 fn evolution(written: &spec::Table, node: &Node, lowering: &mut Lowering<'_>) -> Evolution {
     let evolve = written.evolve.unwrap_or_default();
-    let replaces_rows = written.mode == spec::WriteMode::Overwrite || lowering.options.full_refresh;
+    let replaces_rows = written.mode == ModeName::Overwrite || lowering.options.full_refresh;
     if evolve == Evolution::Overwrite && !replaces_rows {
         let message = "evolve = \"overwrite\" goes with mode = \"overwrite\" or --full-refresh: otherwise the table keeps \
                        rows with the old columns";

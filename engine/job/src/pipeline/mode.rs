@@ -29,6 +29,23 @@ pub enum WriteMode {
     Scd2(Scd2),
 }
 
+/// How rows are put into a table.
+// The value of `mode` in job.toml, without the keys that go with it. The schema of job.toml has these comments.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ModeName {
+    /// Rows are added.
+    Append,
+    /// The table's rows are replaced.
+    Overwrite,
+    /// Rows that fulfil `replace_where` are replaced.
+    ReplaceWhere,
+    /// Rows are inserted, updated and deleted by `keys`.
+    Merge,
+    /// Every version of a row is kept, with the time in which it held.
+    Scd2,
+}
+
 /// Which rows of its table a run replaces, whatever their keys are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Replaced<'a> {

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::Scalar;
-use crate::pipeline::{Evolution, ExpectationAction, Late, Missing, OnChange};
+use crate::pipeline::{Evolution, ExpectationAction, Late, Missing, ModeName, OnChange};
 
 /// A Delta table and how it is filled.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -26,7 +26,7 @@ pub struct Table {
     /// folder of job.toml. Goes with `columns`.
     pub python_file: Option<String>,
     /// How rows are put in.
-    pub mode: WriteMode,
+    pub mode: ModeName,
     /// mode replace_where: the condition over the table's columns that says which rows are replaced.
     pub replace_where: Option<String>,
     /// Columns that the table is partitioned by.
@@ -91,22 +91,6 @@ pub struct Table {
     /// mode scd2: what becomes of rows that arrive after newer ones of their key.
     #[schemars(extend("default" = "rebuild"))]
     pub late: Option<Late>,
-}
-
-/// How rows are put into a table.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum WriteMode {
-    /// Rows are added.
-    Append,
-    /// The table's rows are replaced.
-    Overwrite,
-    /// Rows that fulfil `replace_where` are replaced.
-    ReplaceWhere,
-    /// Rows are inserted, updated and deleted by `keys`.
-    Merge,
-    /// Every version of a row is kept, with the time in which it held.
-    Scd2,
 }
 
 /// How a table is kept equal to its query.

@@ -5,7 +5,7 @@ use super::{condition, keyed};
 use crate::document::Node;
 use crate::errors::Code;
 use crate::lower::{Lowering, origin};
-use crate::pipeline::WriteMode;
+use crate::pipeline::{ModeName, WriteMode};
 use crate::spec;
 
 /// Keys that not every mode has, with the modes that have them.
@@ -34,11 +34,11 @@ pub(super) fn mode(
     condition(node, "replace_where", "table.replace_where", lowering);
     condition(node, "delete_when", "table.delete_when", lowering);
     match written.mode {
-        spec::WriteMode::Append => Some(WriteMode::Append),
-        spec::WriteMode::Overwrite => Some(WriteMode::Overwrite),
-        spec::WriteMode::ReplaceWhere => replace_where(written, node, lowering),
-        spec::WriteMode::Merge => keyed::merge(written, node, lists, lowering).map(WriteMode::Merge),
-        spec::WriteMode::Scd2 => keyed::scd2(written, node, lists, lowering).map(WriteMode::Scd2),
+        ModeName::Append => Some(WriteMode::Append),
+        ModeName::Overwrite => Some(WriteMode::Overwrite),
+        ModeName::ReplaceWhere => replace_where(written, node, lowering),
+        ModeName::Merge => keyed::merge(written, node, lists, lowering).map(WriteMode::Merge),
+        ModeName::Scd2 => keyed::scd2(written, node, lists, lowering).map(WriteMode::Scd2),
     }
 }
 
@@ -48,13 +48,13 @@ pub(super) fn refreshed(mode: WriteMode) -> (WriteMode, bool) {
     if mode.keyed().is_some() { (mode, true) } else { (WriteMode::Overwrite, false) }
 }
 
-fn refuse_keys_of_others(mode: spec::WriteMode, node: &Node, lowering: &mut Lowering<'_>) {
+fn refuse_keys_of_others(mode: ModeName, node: &Node, lowering: &mut Lowering<'_>) {
     let mode = match mode {
-        spec::WriteMode::Append => "append",
-        spec::WriteMode::Overwrite => "overwrite",
-        spec::WriteMode::ReplaceWhere => "replace_where",
-        spec::WriteMode::Merge => "merge",
-        spec::WriteMode::Scd2 => "scd2",
+        ModeName::Append => "append",
+        ModeName::Overwrite => "overwrite",
+        ModeName::ReplaceWhere => "replace_where",
+        ModeName::Merge => "merge",
+        ModeName::Scd2 => "scd2",
     };
     for (key, modes) in KEYS.iter().filter(|(_, modes)| !modes.contains(&mode)) {
         let modes: Vec<String> = modes.iter().map(|mode| format!("\"{mode}\"")).collect();

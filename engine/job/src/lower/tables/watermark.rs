@@ -4,7 +4,7 @@ use super::duration;
 use crate::document::Node;
 use crate::errors::Code;
 use crate::lower::{Lowering, origin};
-use crate::pipeline::{Expectation, ExpectationAction, Watermark};
+use crate::pipeline::{Expectation, ExpectationAction, ModeName, Watermark};
 use crate::spec;
 
 /// The watermark of a table. Late rows are what violates an expectation, which is added to those of the table.
@@ -20,7 +20,7 @@ pub(super) fn watermark(
         let message = "late rows are counted under the name 'late': give the expectation of that name another one";
         lowering.error(&node.place, Code::DuplicateName, "table.watermark", message);
     }
-    if !written.distinct_by.is_empty() && table.mode != spec::WriteMode::Append {
+    if !written.distinct_by.is_empty() && table.mode != ModeName::Append {
         let message = "'distinct_by' goes with mode = \"append\": the other modes know equal rows by their 'keys'";
         lowering.error(node.place_of("distinct_by"), Code::KeyCombination, "table.watermark.distinct_by", message);
     }
