@@ -12,7 +12,7 @@ def asset(job: str, table: str) -> Asset:
     return Asset(name=f"{job}/{table}", uri=f"lake://{job}/{table}", group="lake")
 
 
-class LakeOperator(BaseOperator):
+class LakeOperator(BaseOperator):  # type: ignore[misc, unused-ignore]
     """Runs a job. Its outlets are the tables that it fills, each with its figures and with what its checks have found."""
 
     template_fields = ("arguments",)

@@ -23,7 +23,7 @@ def assets(job: Job, **options: Any) -> dagster.AssetsDefinition:
         dagster.AssetCheckSpec(name=_word(check), asset=_key(step.name)) for step in job.steps for check in step.checks
     ]
 
-    @dagster.multi_asset(name=_word(job.name), specs=specs, check_specs=checks, can_subset=True, **options)
+    @dagster.multi_asset(name=_word(job.name), specs=specs, check_specs=checks, can_subset=True, **options)  # type: ignore[untyped-decorator, unused-ignore]
     def run(context: dagster.AssetExecutionContext) -> Iterator[Any]:
         chosen = [step.name for step in job.steps if _key(step.name) in context.selected_asset_keys]
         # Without `--only` the run would fill all tables.
