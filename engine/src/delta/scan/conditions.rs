@@ -12,13 +12,15 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::{
-    BinaryExpr, Column, DynamicFilterPhysicalExpr, InListExpr, IsNotNullExpr, IsNullExpr, LikeExpr, Literal, NotExpr,
+    BinaryExpr, CastExpr, Column, DynamicFilterPhysicalExpr, InListExpr, IsNotNullExpr, IsNullExpr, LikeExpr, Literal,
+    NotExpr,
 };
 use datafusion::physical_expr::utils::{collect_columns, reassign_expr_columns, split_conjunction};
 use lake_kernels::blocks::{Block, Marks, Rows};
 
 use super::reader::is_dynamic;
 use crate::cheap_conditions::is_comparison;
+use crate::delta::widening::is_widening;
 
 /// The least and the greatest value that a wanted row may have, by the place of a column among those that are read.
 pub(super) type Ranges = BTreeMap<usize, (i128, i128)>;
@@ -59,7 +61,8 @@ impl Conditions {
                 }
             }
         }
-        Self { columns, ranges, of_one_column, dynamic, is_plain: fixed.iter().all(cannot_fail) }
+        let is_plain = fixed.iter().all(|part| cannot_fail(part, &columns));
+        Self { columns, ranges, of_one_column, dynamic, is_plain }
     }
 
     /// The ranges, with what dynamic filters know by now.
@@ -177,7 +180,13 @@ fn operands(
 }
 
 /// Whether it can neither fail nor depend on chance.
-fn cannot_fail(part: &Arc<dyn PhysicalExpr>) -> bool {
+fn cannot_fail(part: &Arc<dyn PhysicalExpr>, columns: &Schema) -> bool {
+    if let Some(cast) = part.downcast_ref::<CastExpr>() {
+        // Numbers are widened to be compared with those of another type. A far date would not fit into a time.
+        let found = cast.expr().downcast_ref::<Column>().and_then(|column| columns.fields().find(column.name()));
+        let from = found.map(|(_, field)| field.data_type());
+        return from.is_some_and(|from| from.is_numeric() && is_widening(from, cast.cast_type()));
+    }
     let is_plain = match part.downcast_ref::<BinaryExpr>() {
         Some(binary) => is_comparison(*binary.op()) || matches!(binary.op(), Operator::And | Operator::Or),
         None => {
@@ -185,5 +194,5 @@ fn cannot_fail(part: &Arc<dyn PhysicalExpr>) -> bool {
             is_test || part.is::<Column>() || part.is::<Literal>() || part.is::<LikeExpr>() || part.is::<InListExpr>()
         }
     };
-    is_plain && part.children().into_iter().all(cannot_fail)
+    is_plain && part.children().into_iter().all(|child| cannot_fail(child, columns))
 }
