@@ -10,7 +10,9 @@ use std::time::{Duration, Instant};
 
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::error::Result;
-use datafusion::execution::memory_pool::{FairSpillPool, MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation};
+use datafusion::execution::memory_pool::{
+    FairSpillPool, GreedyMemoryPool, MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation,
+};
 use parking_lot::Mutex;
 
 use self::shelf::Shelf;
@@ -19,8 +21,8 @@ use crate::query_share::Share;
 
 /// How often chunks are looked for that have not been used for long.
 const SWEEP_EVERY: Duration = Duration::from_secs(60);
-/// One row group may take this part of the memory while it is loaded, which no pool counts.
-const MEMORY_PER_LOAD: usize = 8;
+/// All chunks that are being loaded may take this part of the memory together, beside what queries and the cache have.
+const MEMORY_FOR_LOADS: usize = 8;
 /// A query that needs room gets this part of the memory on top, so that its next reservations find room.
 const MEMORY_PER_EVICTION: usize = 32;
 
@@ -49,6 +51,8 @@ pub(crate) struct ColumnCache {
 struct Shared {
     memory: usize,
     pool: FairSpillPool,
+    /// Apart from `pool`, so that no query fails for a load.
+    loads: Arc<dyn MemoryPool>,
     shelf: Mutex<Shelf>,
     /// Starts with the first chunk, and ends with the cache. If it ends before, unused chunks stay until room is needed.
     sweeper: OnceLock<SpawnedTask<()>>,
@@ -58,7 +62,8 @@ impl ColumnCache {
     /// For so many bytes of queries and chunks together.
     pub(crate) fn new(memory: usize) -> Self {
         let pool = FairSpillPool::new(memory);
-        Self { shared: Arc::new(Shared { memory, pool, shelf: Mutex::default(), sweeper: OnceLock::new() }) }
+        let loads: Arc<dyn MemoryPool> = Arc::new(GreedyMemoryPool::new(memory / MEMORY_FOR_LOADS));
+        Self { shared: Arc::new(Shared { memory, pool, loads, shelf: Mutex::default(), sweeper: OnceLock::new() }) }
     }
 
     /// The cache of the process that a query's pool belongs to.
@@ -95,15 +100,13 @@ impl ColumnCache {
         self.shared.shelf.lock().get(key, Instant::now())
     }
 
-    /// The bytes that the chunks of one row group may have together.
-    pub(crate) fn largest_load(&self) -> usize {
-        self.shared.memory / MEMORY_PER_LOAD
-    }
-
-    /// Whether chunks of so many bytes would be kept.
-    pub(crate) fn has_room(&self, bytes: usize) -> bool {
+    /// Memory to load chunks of about so many bytes; `None` when they would not be kept, or other loads have that memory.
+    pub(crate) fn admit(&self, bytes: usize) -> Option<MemoryReservation> {
+        let memory = MemoryConsumer::new("columns for the cache").register(&self.shared.loads);
+        memory.try_grow(bytes).ok()?;
         let most = self.most();
-        bytes <= self.largest_load() && self.shared.shelf.lock().has_room(bytes, most, Instant::now())
+        let has_room = self.shared.shelf.lock().has_room(bytes, most, Instant::now());
+        has_room.then_some(memory)
     }
 
     /// Keeps the chunk if there is room. Needs a runtime.
@@ -182,5 +185,20 @@ impl MemoryPool for ColumnCache {
 
     fn memory_limit(&self) -> MemoryLimit {
         self.shared.pool.memory_limit()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn loads_share_a_part_of_the_memory_and_take_none_from_queries() {
+        let cache = ColumnCache::new(800);
+        let first = cache.admit(60).unwrap();
+        assert!(cache.admit(60).is_none() && first.try_resize(101).is_err());
+        assert_eq!(cache.reserved(), 0);
+        drop(first);
+        assert!(cache.admit(100).is_some());
     }
 }

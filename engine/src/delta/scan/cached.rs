@@ -11,20 +11,21 @@ use arrow::datatypes::SchemaRef;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::parquet::metadata::DFParquetMetadata;
 use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::coop::make_cooperative;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_kernels::blocks::{Block, Rows, gather};
 use lake_proto::ErrorClass;
-use object_store::{ObjectStore, ObjectStoreExt};
+use object_store::ObjectStore;
 use parquet::file::metadata::PageIndexPolicy;
 
 use super::conditions::{Conditions, Ranges};
 use super::known::{Known, number};
 use super::layout::Layout;
 use super::reader::{PREPARED_AT_ONCE, Reader};
-use super::readers::{Readers, footer};
+use super::readers::{Readers, explained, footer, opened};
 use crate::EngineError;
 use crate::column_cache::{Chunk, ColumnCache};
 use crate::delta::columns::Mapping;
@@ -55,6 +56,13 @@ enum Step {
     Plain(Vec<PartitionedFile>),
     /// A row group that is in the cache, or is to come into it.
     Cached(Arc<Known>, usize),
+}
+
+/// The columns of a row group.
+struct Group {
+    chunks: Vec<Chunk>,
+    /// Stands for those that were loaded and that the cache did not keep.
+    _memory: Option<MemoryReservation>,
 }
 
 impl CachedScan {
@@ -134,11 +142,11 @@ impl CachedScan {
             return Ok(None);
         }
         // The store decides whether this job may read the file, and says whether it is still the same one.
-        let found = match self.store.head(&meta.location).await.map_err(EngineError::from) {
+        let found = match opened(self.store.as_ref(), meta).await {
             Ok(found) if found.size == meta.size => found,
             // A store that is away is not waited for twice.
             Err(error) if error.class() == ErrorClass::Unavailable => {
-                return Err(error.within(format!("data file '{}'", meta.location)).into());
+                return Err(explained(self.store.as_ref(), meta, error).await.into());
             }
             _ => return Ok(None),
         };
@@ -175,7 +183,7 @@ impl CachedScan {
             return Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema.clone(), none)));
         }
         match self.chunks(&known, group).await? {
-            Some(chunks) => Ok(self.batches(known, group, chunks, ranges)),
+            Some(found) => Ok(self.batches(known, group, found, ranges)),
             None => self.plain(vec![known.only(&[group])]),
         }
     }
@@ -185,41 +193,50 @@ impl CachedScan {
     }
 
     /// A chunk for each column; `None` when there is no room for those that the cache lacks.
-    async fn chunks(&self, known: &Known, group: usize) -> Result<Option<Vec<Chunk>>> {
+    async fn chunks(&self, known: &Known, group: usize) -> Result<Option<Group>> {
         let keys = known.keys(group);
         let mut chunks: Vec<Option<Chunk>> = keys.iter().map(|key| self.cache.get(key)).collect();
         let missing: Vec<usize> =
             chunks.iter().enumerate().filter(|(_, chunk)| chunk.is_none()).map(|(place, _)| place).collect();
+        let mut unkept = None;
         if !missing.is_empty() {
             let bytes = missing.iter().map(|place| known.bytes(group, *place)).fold(0, usize::saturating_add);
-            if !self.cache.has_room(bytes) {
-                return Ok(None);
-            }
-            for place in &missing {
-                self.cache.forget(known.number, &known.part(group, *place));
-            }
-            let Some(loaded) = self.load(known, group, &missing).await? else { return Ok(None) };
+            let Some(memory) = self.cache.admit(bytes) else { return Ok(None) };
+            let Some(loaded) = self.load(known, group, &missing, &memory).await? else { return Ok(None) };
             for (place, blocks) in missing.iter().zip(loaded) {
                 if let (Some(key), Some(slot)) = (keys.get(*place), chunks.get_mut(*place)) {
                     self.cache.put(key.clone(), slot.insert(Chunk::from(blocks)).clone());
                 }
+                // Not before: a scan that begins during the load would take the chunk for one that nobody has read.
+                self.cache.forget(known.number, &known.part(group, *place));
+            }
+            if !keys.iter().all(|key| self.cache.has(key)) {
+                unkept = Some(memory);
             }
         }
         self.reader.hits.add(keys.len() - missing.len());
-        Ok(chunks.into_iter().collect())
+        let chunks: Option<Vec<Chunk>> = chunks.into_iter().collect();
+        Ok(chunks.map(|chunks| Group { chunks, _memory: unkept }))
     }
 
-    /// The blocks of the columns at these places; `None` when they are too large, or not cut as those of other loads.
-    async fn load(&self, known: &Known, group: usize, places: &[usize]) -> Result<Option<Vec<Vec<Block>>>> {
+    /// The blocks of the columns at these places; `None` when `memory` cannot grow to them, or they are not cut as those of other loads.
+    async fn load(
+        &self,
+        known: &Known,
+        group: usize,
+        places: &[usize],
+        memory: &MemoryReservation,
+    ) -> Result<Option<Vec<Vec<Block>>>> {
         let projection = places.iter().filter_map(|place| self.read.get(*place).copied()).collect();
         let layout = Arc::new(Layout { projection, ..self.reader.layout.as_ref().clone() });
         let reader = Reader { layout, predicate: None, ..self.reader.clone() };
         let mut batches = reader.scan(self.readers(), vec![known.whole(group)], &self.context)?;
         let schema = self.columns.project(places)?;
         let mut loaded: Vec<Vec<Block>> = places.iter().map(|_| Vec::new()).collect();
-        let (mut left, mut bytes) = (known.rows(group), 0);
+        let rows = known.rows(group);
+        let (mut left, mut bytes) = (rows, 0_usize);
         while let Some(batch) = batches.try_next().await? {
-            if batch.num_rows() != left.min(self.block_rows()) || bytes > self.cache.largest_load() {
+            if batch.num_rows() != left.min(self.block_rows()) {
                 return Ok(None);
             }
             left -= batch.num_rows();
@@ -231,6 +248,10 @@ impl CachedScan {
                 bytes += block.bytes();
                 blocks.push(block);
             }
+            // The rest is taken to be like the rows so far, so a load that is too large ends after its first batch.
+            if memory.try_resize(bytes.saturating_mul(rows) / (rows - left).max(1)).is_err() {
+                return Ok(None);
+            }
         }
         Ok((left == 0).then_some(loaded))
     }
@@ -240,11 +261,11 @@ impl CachedScan {
         self: Arc<Self>,
         known: Arc<Known>,
         group: usize,
-        chunks: Vec<Chunk>,
+        found: Group,
         ranges: Ranges,
     ) -> SendableRecordBatchStream {
         let (size, live, schema) = (self.block_rows(), known.live(group), self.schema.clone());
-        let (scan, columns) = (self.clone(), chunks.clone());
+        let (scan, columns) = (self.clone(), found.chunks.clone());
         let choose = move |index: usize| -> Option<(usize, Rows)> {
             let blocks: Vec<&Block> = columns.iter().filter_map(|chunk| chunk.get(index)).collect();
             let rows = blocks.first()?.rows();
@@ -262,17 +283,17 @@ impl CachedScan {
                 count += part.1.count();
                 parts.push(part);
             }
-            Some(self.batch(&known, &chunks, &parts))
+            Some(self.batch(&known, &found, &parts))
         });
         make_cooperative(Box::pin(RecordBatchStreamAdapter::new(schema, stream::iter(batches))))
     }
 
     /// `parts` are the numbers of blocks with their chosen rows.
-    fn batch(&self, known: &Known, chunks: &[Chunk], parts: &[(usize, Rows)]) -> Result<RecordBatch> {
+    fn batch(&self, known: &Known, found: &Group, parts: &[(usize, Rows)]) -> Result<RecordBatch> {
         let layout = &self.reader.layout;
         let lacking = || DataFusionError::from(EngineError::internal("a cached row group lacks a column"));
         let count: usize = parts.iter().map(|(_, rows)| rows.count()).sum();
-        let mut chunks = chunks.iter();
+        let mut chunks = found.chunks.iter();
         let mut columns: Vec<ArrayRef> = Vec::with_capacity(layout.projection.len());
         for index in &layout.projection {
             if let Some(partition) = index.checked_sub(layout.file.fields().len()) {

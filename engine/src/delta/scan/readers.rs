@@ -17,7 +17,7 @@ use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use lake_proto::ErrorClass;
-use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
+use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt};
 use parquet::arrow::arrow_reader::ArrowReaderOptions;
 use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::errors::{ParquetError, Result as ParquetResult};
@@ -102,7 +102,7 @@ impl Drop for Reader {
 
 /// A failure to read the data file that the log describes by `meta`, with its name. A file of another size than the log
 /// says was damaged: a store has no better answer to a read beyond its end than to a connection that is gone.
-async fn explained(store: &dyn ObjectStore, meta: &ObjectMeta, error: EngineError) -> EngineError {
+pub(super) async fn explained(store: &dyn ObjectStore, meta: &ObjectMeta, error: EngineError) -> EngineError {
     if error.class() == ErrorClass::Unavailable
         && let Ok(Ok(found)) = tokio::time::timeout(LOOK, store.head(&meta.location)).await
         && found.size != meta.size
@@ -114,6 +114,15 @@ async fn explained(store: &dyn ObjectStore, meta: &ObjectMeta, error: EngineErro
         return EngineError::new(ErrorClass::DataQuality, BAD_FILE, message);
     }
     error.within(format!("data file '{}'", meta.location))
+}
+
+/// What the store says of a data file when it gives its first byte. A `HEAD` would prove less: S3 answers it also for those who
+/// may not use the key of an encrypted file.
+pub(super) async fn opened(store: &dyn ObjectStore, meta: &ObjectMeta) -> crate::Result<ObjectMeta> {
+    let answer = store.get_opts(&meta.location, GetOptions::default().with_range(Some(0..1_u64))).await?;
+    let found = answer.meta.clone();
+    answer.bytes().await?;
+    Ok(found)
 }
 
 /// The footer that `wanted` describes, of a data file that the log describes by `meta`.
