@@ -1,5 +1,8 @@
 //! Scans that use the cache of columns, against scans that do not.
 
+mod columns;
+mod queries;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
@@ -40,10 +43,9 @@ async fn compare(lake: &Lake, table: &Snapshot, sql: &str, times: usize) {
     }
 }
 
-/// A table of one file with 30,000 numbers from `first` on, in three row groups. Its log is the same for every `first`.
-async fn numbers(lake: &Lake, first: u32, hidden: &[u64]) -> Snapshot {
-    let values: ArrayRef = Arc::new(Int64Array::from_iter_values((first..first + 30_000).map(i64::from)));
-    let batch = RecordBatch::try_from_iter([("n", values)]).unwrap();
+/// Writes `n.parquet` of table `t`, in row groups of 10,000 rows.
+fn data_file(lake: &Lake, columns: Vec<(&str, ArrayRef)>) -> std::fs::File {
+    let batch = RecordBatch::try_from_iter(columns).unwrap();
     let properties =
         WriterProperties::builder().set_dictionary_enabled(false).set_max_row_group_row_count(Some(10_000)).build();
     std::fs::create_dir_all(lake.path("t")).unwrap();
@@ -51,6 +53,13 @@ async fn numbers(lake: &Lake, first: u32, hidden: &[u64]) -> Snapshot {
     let mut writer = ArrowWriter::try_new(file.try_clone().unwrap(), batch.schema(), Some(properties)).unwrap();
     writer.write(&batch).unwrap();
     writer.close().unwrap();
+    file
+}
+
+/// A table of one file with 30,000 numbers from `first` on, in three row groups. Its log is the same for every `first`.
+async fn numbers(lake: &Lake, first: u32, hidden: &[u64]) -> Snapshot {
+    let values: ArrayRef = Arc::new(Int64Array::from_iter_values((first..first + 30_000).map(i64::from)));
+    let file = data_file(lake, vec![("n", values)]);
     file.set_modified(SystemTime::UNIX_EPOCH + Duration::from_secs(1_000_000 + u64::from(first))).unwrap();
     let size = file.metadata().unwrap().len();
     let protocol = protocol(&["deletionVectors"], &["deletionVectors"]);

@@ -136,7 +136,7 @@ async fn overwriting_a_table_with_deletion_vectors_removes_the_file_with_its_vec
     assert!(remove.contains("deletionVector"), "{remove}");
 }
 
-fn mapped(name: &str, physical: &str, id: i64, kind: Value) -> Value {
+pub(super) fn mapped(name: &str, physical: &str, id: i64, kind: Value) -> Value {
     json!({"name": name, "type": kind, "nullable": true, "metadata": {
         "delta.columnMapping.id": id, "delta.columnMapping.physicalName": physical}})
 }
