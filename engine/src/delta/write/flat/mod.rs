@@ -18,6 +18,7 @@ use deltalake_core::kernel::Add;
 use object_store::ObjectStore;
 use object_store::buffered::BufWriter;
 use object_store::path::Path;
+use parquet::errors::ParquetError;
 use parquet::file::properties::WriterProperties;
 use tokio::io::AsyncWriteExt;
 use uuid::Uuid;
@@ -82,7 +83,7 @@ impl FlatWriter {
                 self.open = Some(self.next_file()?);
             }
             let file = self.open.as_mut().ok_or_else(|| EngineError::internal("an open data file was lost"))?;
-            file.encoder.write(&rows.slice(start, ROWS_AT_ONCE.min(rows.num_rows() - start)))?;
+            file.encoder.write(&rows.slice(start, ROWS_AT_ONCE.min(rows.num_rows() - start))).map_err(unwritable)?;
             let bytes = file.encoder.take();
             if !bytes.is_empty() {
                 file.upload.put(bytes).await?;
@@ -116,13 +117,14 @@ impl FlatWriter {
         let part_bytes = usize::try_from(PART_BYTES).unwrap_or(usize::MAX);
         let upload =
             BufWriter::with_capacity(store.clone(), path.clone(), part_bytes).with_max_concurrency(UPLOADS_PER_FILE);
-        Ok(OpenFile { path, encoder: FileEncoder::new(schema.clone(), properties.clone())?, upload })
+        let encoder = FileEncoder::new(schema.clone(), properties.clone()).map_err(unwritable)?;
+        Ok(OpenFile { path, encoder, upload })
     }
 
     async fn end_file(&mut self) -> Result<()> {
         self.wait().await?;
         let Some(file) = &mut self.open else { return Ok(()) };
-        let footer = file.encoder.finish()?;
+        let footer = file.encoder.finish().map_err(unwritable)?;
         let Some(OpenFile { path, mut encoder, mut upload }) = self.open.take() else { return Ok(()) };
         self.adds.push(Add {
             path: path.to_string(),
@@ -142,9 +144,17 @@ impl FlatWriter {
     }
 
     async fn wait(&mut self) -> Result<()> {
-        let Some(ending) = self.ending.take() else { return Ok(()) };
-        ending.join().await.map_err(|error| EngineError::internal(error.to_string()))?
+        // The task stays here meanwhile. If it went with a dropped query, its upload would be neither completed nor aborted.
+        let Some(ending) = &mut self.ending else { return Ok(()) };
+        let ended = ending.await;
+        self.ending = None;
+        ended.map_err(|error| EngineError::internal(error.to_string()))?
     }
+}
+
+/// The usual conversion of such an error blames a file that was read.
+fn unwritable(error: ParquetError) -> EngineError {
+    EngineError::internal(format!("cannot encode a data file: {error}"))
 }
 
 #[cfg(test)]

@@ -196,3 +196,11 @@ async fn files_end_at_their_size_and_all_are_stored() {
     assert_eq!(parts.len(), 3);
     assert_eq!(concat_batches(rows.schema_ref(), &parts).unwrap().columns(), rows.columns());
 }
+
+#[tokio::test]
+async fn rows_that_cannot_be_encoded_are_not_called_a_bad_file() {
+    let store = Arc::new(InMemory::new());
+    let mut ours = writer(&store, &every_type(&[Some(1)]), 1000);
+    let error = ours.write(&every_type(&[None])).await.unwrap_err();
+    assert_eq!(error.class(), lake_proto::ErrorClass::Internal, "{error}");
+}
