@@ -100,12 +100,15 @@ pub(crate) async fn commit_while(
     may_write: MayWrite<'_>,
 ) -> Result<CommitOutcome> {
     snapshot.check_writable()?;
-    if let Some(what) = Box::pin(outdated(snapshot)).await? {
+    let (why_outdated, is_committed) =
+        tokio::join!(Box::pin(outdated(snapshot)), Box::pin(snapshot.has_committed(&request.txn)));
+    // This comes first, because the log of an outdated snapshot may not be readable any more.
+    if let Some(what) = why_outdated? {
         let (location, version) = (snapshot.location(), snapshot.version());
         let message = format!("table '{location}' {what} after version {version} was read; run the step again");
         return Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message));
     }
-    if snapshot.has_committed(&request.txn).await? {
+    if is_committed? {
         return Ok(CommitOutcome::AlreadyCommitted(snapshot.version()));
     }
     let root = stores.rooted(snapshot.location())?;

@@ -60,8 +60,11 @@ async fn attempt(run: &Run, index: usize, table: &Table, is_new: &mut bool) -> R
     *is_new = target.is_none();
     step.report(StepEvent::Opened { version: target.as_ref().map(Snapshot::version) });
     if let Some(target) = &target {
-        step.finish_quarantine().await?;
-        if target.has_committed(&step.transaction).await? {
+        // A failure of the question must not cut a commit to the quarantine short, so both run to their end.
+        let (finished, is_committed) =
+            tokio::join!(Box::pin(step.finish_quarantine()), Box::pin(target.has_committed(&step.transaction)));
+        finished?;
+        if is_committed? {
             return Ok(step.skipped(target, target.version()).await);
         }
     }
