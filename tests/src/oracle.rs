@@ -9,6 +9,7 @@ use anyhow::{Context, Result};
 use serde_json::Value;
 
 const SCRIPT: &str = include_str!("oracle.py");
+const TYPED: &str = include_str!("typed.py");
 
 /// A reader with the environment that stores need.
 #[derive(Debug, Clone, Default)]
@@ -118,11 +119,32 @@ impl Oracle {
         Ok(())
     }
 
+    /// Writes a local Parquet file with a column of each type that is not nested.
+    ///
+    /// # Errors
+    /// When it cannot be written.
+    pub fn write_typed(&self, file: &str) -> Result<()> {
+        self.run(TYPED, &["write", file]).map(drop)
+    }
+
+    /// Compares the data files of a local table with the rows of [`Self::write_typed`]: every value, the statistics in the
+    /// footers, and what filters find.
+    ///
+    /// # Errors
+    /// With the first difference.
+    pub fn check_typed(&self, table: &str) -> Result<()> {
+        self.run(TYPED, &["check", table]).map(drop)
+    }
+
     fn ask(&self, arguments: &[&str]) -> Result<Value> {
+        self.run(SCRIPT, arguments)
+    }
+
+    fn run(&self, script: &str, arguments: &[&str]) -> Result<Value> {
         let python = std::env::var("LAKE_TEST_PYTHON")
             .context("LAKE_TEST_PYTHON is not set: run scripts/test, which makes a Python with deltalake")?;
         let output = Command::new(&python)
-            .args(["-c", SCRIPT])
+            .args(["-c", script])
             .args(arguments)
             .envs(&self.environment)
             .output()

@@ -11,6 +11,7 @@ mod clickhouse;
 mod column_cache;
 mod controller;
 mod cut_off;
+mod data_files;
 mod drain;
 mod endpoints;
 mod error_codes;
