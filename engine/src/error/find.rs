@@ -158,7 +158,7 @@ fn classify_datafusion(error: &DataFusionError) -> Option<EngineError> {
         DataFusionError::Context(_, inner) => find_classed(inner.as_ref()),
         DataFusionError::Shared(inner) => find_classed(inner.as_ref()),
         DataFusionError::ResourcesExhausted(text) => {
-            Some(EngineError::new(ErrorClass::Resource, "memory", plain(text)))
+            Some(EngineError::new(ErrorClass::Resource, "memory", words::of_memory(text)))
         }
         _ => None,
     }

@@ -4,6 +4,7 @@ use std::backtrace::Backtrace;
 use std::sync::Arc;
 
 use datafusion::common::{Column, SchemaError};
+use datafusion::execution::memory_pool::{FairSpillPool, MemoryConsumer, MemoryPool};
 use datafusion::sql::sqlparser::parser::ParserError;
 use delta_kernel::Error as KernelError;
 
@@ -147,4 +148,26 @@ fn messages_name_the_thing_and_what_was_expected_and_nothing_of_the_engine() {
         let error = EngineError::from(error);
         assert_eq!((error.code(), error.to_string().as_str()), (code, expected));
     }
+}
+
+#[test]
+fn a_refusal_of_memory_names_the_work_the_sizes_and_the_remedy() {
+    let pool: Arc<dyn MemoryPool> = Arc::new(FairSpillPool::new(3 << 20));
+    for (consumer, work) in [
+        ("HashJoinInput[3]", "a join"),
+        ("ExternalSorterMerge[0]", "a sort"),
+        ("GroupedHashAggregateStream[1] (max(Joined with x))", "an aggregation"),
+        ("other", "the query"),
+    ] {
+        let memory = MemoryConsumer::new(consumer).register(&pool);
+        memory.grow(1 << 20);
+        let error = EngineError::from(memory.try_grow(5 << 20).unwrap_err().context("a stage"));
+        assert_eq!((error.class(), error.code()), (ErrorClass::Resource, "memory"));
+        let (message, start) =
+            (error.to_string(), format!("{work} needs more memory than it may use: it has 1024.0 KB"));
+        assert!(message.starts_with(&start) && message.ends_with("--driver-memory"), "{message}");
+        assert!(message.contains("asked for 5.0 MB more, with 2.0 MB available"), "{message}");
+    }
+    let other = EngineError::from(DataFusionError::ResourcesExhausted("No room".to_owned()));
+    assert_eq!((other.code(), other.to_string().as_str()), ("memory", "no room"));
 }

@@ -16,6 +16,10 @@ use super::plain::{lower_first, plain, unqualified};
 /// Columns that a message lists.
 const COLUMNS_SHOWN: usize = 30;
 
+/// Parts of the names under which operators reserve memory, and what users call them.
+const MEMORY_CONSUMERS: [(&str, &str); 5] =
+    [("Join", "a join"), ("SMJ", "a join"), ("Sort", "a sort"), ("TopK", "a sort"), ("Aggregat", "an aggregation")];
+
 /// Context of an error whose statement has names in backticks.
 pub(crate) const IN_BACKTICKS: &str = "names in backticks";
 
@@ -45,6 +49,26 @@ pub(crate) fn of_datafusion(error: &DataFusionError) -> String {
         DataFusionError::NotImplemented(text) => format!("not supported: {}", plain(text)),
         other => plain(&other.message()),
     }
+}
+
+/// What a memory pool says when it refuses. Clients of the gateway see only the message, so it has the remedy.
+pub(super) fn of_memory(text: &str) -> String {
+    let parts = || {
+        let (_, rest) = text.split_once("Failed to allocate additional ")?;
+        let (asked, rest) = rest.split_once(" for ")?;
+        let (consumer, rest) = rest.split_once(" already allocated")?;
+        let (consumer, held) = consumer.rsplit_once(" with ")?;
+        let (free, _) = rest.split_once(" - ")?.1.split_once(" remain")?;
+        Some((asked, consumer, held, free))
+    };
+    let Some((asked, consumer, held, free)) = parts() else { return plain(text) };
+    // The expressions of the user may follow the name.
+    let name = consumer.split(['[', ' ']).next().unwrap_or(consumer);
+    let work = MEMORY_CONSUMERS.iter().find(|(part, _)| name.contains(*part)).map_or("the query", |(_, work)| *work);
+    format!(
+        "{work} needs more memory than it may use: it has {held} and asked for {asked} more, with {free} available; let it \
+         work on fewer rows or columns, or raise --memory of the worker or gateway, --query-memory, or --driver-memory"
+    )
 }
 
 /// What Arrow says.
