@@ -7,6 +7,7 @@
 
 mod buckets;
 mod joining;
+mod kept;
 mod side;
 #[cfg(test)]
 mod tests;
@@ -25,16 +26,21 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Exe
 
 use self::joining::Joining;
 pub(crate) use self::joining::holding;
+use self::kept::Kept;
 pub(crate) use self::side::Side;
 
-/// The plan, with joins that spill where they can.
+/// The plan, with joins that spill where they can. The others fail before they take more memory than there is.
 ///
 /// # Errors
 /// Those of nodes that are made anew with other inputs.
 pub fn put(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let changed = plan.transform_up(|node| match node.downcast_ref::<HashJoinExec>() {
         Some(join) if can_spill(join) => Ok(Transformed::yes(SpillingJoinExec::of(join.builder().build()?))),
-        _ => Ok(Transformed::no(node)),
+        Some(join) => {
+            let sides = vec![Kept::of(Arc::clone(join.left())), Arc::clone(join.right())];
+            Ok(Transformed::yes(join.builder().with_new_children(sides)?.build_exec()?))
+        }
+        None => Ok(Transformed::no(node)),
     });
     changed.data()
 }

@@ -17,12 +17,13 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt, future};
 
 use super::buckets::{Bucket, Division};
+use super::kept::{LEAST_BYTES, compact, copy_bytes};
 use super::side::Side;
 
 /// What the table of keys takes for a row.
 const ROW_BYTES: usize = 32;
-/// So much is granted also when others have all memory. They give it up when they next ask for more.
-const LEAST_BYTES: usize = 4 << 20;
+/// The copy of a side leaves one of so many parts of all memory to others.
+const SPARE_PARTS: usize = 8;
 /// Rows that are still too many after so many divisions have one key, or a few.
 const DEEPEST: u64 = 3;
 
@@ -65,7 +66,10 @@ impl Joining {
     async fn open(self, mut left: SendableRecordBatchStream, right: SendableRecordBatchStream) -> Result<Batches> {
         let memory = MemoryConsumer::new("HashJoinInput").register(self.context.memory_pool());
         let (mut batches, mut counter, columns) = (Vec::new(), RecordBatchMemoryCounter::new(), left.schema());
+        let mut copied = 0;
         while let Some(batch) = self.next(&mut left).await? {
+            let batch = compact(batch)?;
+            copied += copy_bytes(&batch);
             let bytes = counter.count_batch(&batch) + batch.num_rows() * ROW_BYTES;
             batches.push(Ok(batch));
             if !self.reserve(&memory, bytes)? {
@@ -73,7 +77,14 @@ impl Joining {
                 return self.divided(Box::pin(RecordBatchStreamAdapter::new(columns, left)), right).await;
             }
         }
+        let Some(copy) = self.reserve_copy(copied) else {
+            let left = holding(stream::iter(batches).boxed(), memory);
+            return self.divided(Box::pin(RecordBatchStreamAdapter::new(columns, left)), right).await;
+        };
         let left = Box::pin(RecordBatchStreamAdapter::new(columns, stream::iter(batches)));
+        // The join reads its right side when it has made the copy and dropped the batches.
+        let (columns, right) = (right.schema(), holding(stream::empty().boxed(), copy).chain(right));
+        let right = Box::pin(RecordBatchStreamAdapter::new(columns, right));
         Ok(holding(self.in_memory(left, right)?.boxed(), memory))
     }
 
@@ -104,6 +115,22 @@ impl Joining {
             MemoryLimit::Infinite | MemoryLimit::Unknown => true,
         };
         Ok(leaves_enough && memory.try_grow(bytes).is_ok())
+    }
+
+    /// Memory for the copy that the join makes of its left side; none when it must divide its rows instead. Joins that collect
+    /// at the same time have all counted on the same free memory.
+    fn reserve_copy(&self, bytes: usize) -> Option<MemoryReservation> {
+        let pool = self.context.memory_pool();
+        let copy = MemoryConsumer::new("HashJoinCopy").register(pool);
+        if bytes <= LEAST_BYTES {
+            return Some(copy);
+        }
+        let leaves_enough = match pool.memory_limit() {
+            MemoryLimit::Finite(limit) => bytes + limit / SPARE_PARTS <= limit.saturating_sub(pool.reserved()),
+            MemoryLimit::Infinite | MemoryLimit::Unknown => true,
+        };
+        let is_reserved = leaves_enough && copy.try_grow(bytes).is_ok();
+        (is_reserved || self.depth == DEEPEST).then_some(copy)
     }
 
     fn in_memory(

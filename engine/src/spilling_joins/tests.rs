@@ -1,6 +1,10 @@
 use std::path::Path;
 
+use arrow::array::{ArrayRef, Int64Array, RecordBatch};
 use arrow::util::pretty::pretty_format_batches;
+use datafusion::common::NullEquality;
+use datafusion::datasource::memory::MemorySourceConfig;
+use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::{collect, displayable};
 use datafusion::prelude::SessionContext;
 
@@ -92,5 +96,50 @@ async fn a_join_whose_answer_depends_on_all_keys_or_on_their_order_is_left_alone
     ] {
         let plan = put(planned(&session, &format!("{SIDES} {query}")).await).unwrap();
         assert_eq!(plan.exists(|node| Ok(node.is::<SpillingJoinExec>())).unwrap(), spills, "{query}");
+    }
+}
+
+/// A join of 10 MB of rows, in 20 batches, with one row. It is made by hand, so that the large side is the one that is kept.
+fn lopsided(kind: JoinType) -> Arc<dyn ExecutionPlan> {
+    let side = |batches: i64, rows: i64| -> Arc<dyn ExecutionPlan> {
+        let batch = |number: i64| {
+            let keys = || -> ArrayRef { Arc::new(Int64Array::from_iter_values(number * rows..(number + 1) * rows)) };
+            RecordBatch::try_from_iter((0..64).map(|column| (format!("c{column}"), keys()))).unwrap()
+        };
+        let batches: Vec<RecordBatch> = (0..batches).map(batch).collect();
+        let columns = batches[0].schema();
+        MemorySourceConfig::try_new_exec(&[batches], columns, None).unwrap()
+    };
+    let key: Arc<dyn PhysicalExpr> = Arc::new(Column::new("c0", 0));
+    let (on, mode, nulls) =
+        (vec![(Arc::clone(&key), key)], PartitionMode::CollectLeft, NullEquality::NullEqualsNothing);
+    Arc::new(HashJoinExec::try_new(side(20, 1024), side(1, 1), on, None, &kind, None, mode, nulls, false).unwrap())
+}
+
+#[tokio::test]
+async fn a_join_that_cannot_spill_is_refused_when_the_copy_of_its_side_has_no_room() {
+    let directory = tempfile::tempdir().unwrap();
+    let (little, roomy) = (session_of(1, LITTLE, directory.path()), session_of(1, MUCH, directory.path()));
+    let plain = lopsided(JoinType::RightSemi);
+    let expected = answer(&little, &plain).await.unwrap();
+    let plan = put(lopsided(JoinType::RightSemi)).unwrap();
+    let text = |plan: &Arc<dyn ExecutionPlan>| displayable(plan.as_ref()).indent(false).to_string();
+    assert_eq!(text(&plan), text(&plain));
+    assert_eq!(answer(&roomy, &plan).await.unwrap(), expected);
+    drop(plain);
+    let error = EngineError::from(answer(&little, &put(lopsided(JoinType::RightSemi)).unwrap()).await.unwrap_err());
+    assert!(error.to_string().starts_with("a join needs more memory"), "{error}");
+}
+
+#[tokio::test]
+async fn a_join_spills_when_the_copy_of_its_side_would_leave_others_too_little() {
+    let directory = tempfile::tempdir().unwrap();
+    let roomy = session_of(1, MUCH, directory.path());
+    let expected = answer(&roomy, &lopsided(JoinType::LeftSemi)).await.unwrap();
+    // In both, the side leaves more than it takes.
+    for (memory, is_spilled) in [(22 << 20, true), (26 << 20, false)] {
+        let (session, plan) = (session_of(1, memory, directory.path()), put(lopsided(JoinType::LeftSemi)).unwrap());
+        assert_eq!(answer(&session, &plan).await.unwrap(), expected);
+        assert_eq!((spills(&plan) > 0, session.runtime_env().memory_pool.reserved()), (is_spilled, 0));
     }
 }
