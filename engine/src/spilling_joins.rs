@@ -29,7 +29,7 @@ pub(crate) use self::joining::holding;
 use self::kept::Kept;
 pub(crate) use self::side::Side;
 
-/// The plan, with joins that spill where they can. The others fail before they take more memory than there is.
+/// The plan, with joins that spill where they can.
 ///
 /// # Errors
 /// Those of nodes that are made anew with other inputs.

@@ -17,11 +17,13 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt, future};
 
 use super::buckets::{Bucket, Division};
-use super::kept::{LEAST_BYTES, compact, copy_bytes};
+use super::kept::{compact, copy_bytes};
 use super::side::Side;
 
 /// What the table of keys takes for a row.
 const ROW_BYTES: usize = 32;
+/// So much is granted also when others have all memory. They give it up when they next ask for more.
+const LEAST_BYTES: usize = 4 << 20;
 /// The copy of a side leaves one of so many parts of all memory to others.
 const SPARE_PARTS: usize = 8;
 /// Rows that are still too many after so many divisions have one key, or a few.

@@ -10,7 +10,6 @@ use arrow::array::{Array, ArrayRef, AsArray, GenericByteViewArray, RecordBatch};
 use arrow::datatypes::{ByteViewType, DataType};
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::error::Result;
-use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::metrics::MetricsSet;
@@ -18,8 +17,6 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::StreamExt;
 
-/// So much is granted also when others have all memory. They give it up when they next ask for more.
-pub(super) const LEAST_BYTES: usize = 4 << 20;
 /// Scans and filters answer no more buffers than these for a column.
 const FEW_BUFFERS: usize = 8;
 /// So much text is copied to be rid of one buffer. Long texts that many rows share stay shared.
@@ -62,7 +59,7 @@ pub(super) fn copy_bytes(batch: &RecordBatch) -> usize {
     batch.columns().iter().map(bytes).sum()
 }
 
-/// The left input of a join that cannot spill. It fails when there is no room for the copy.
+/// The left input of a join that cannot spill, with its texts in few buffers.
 ///
 /// To all that look at the plan it is that input itself: masters find the figures of an operator by its place.
 #[derive(Debug)]
@@ -119,19 +116,8 @@ impl ExecutionPlan for Kept {
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let memory = MemoryConsumer::new("HashJoinCopy").register(context.memory_pool());
         let rows = self.0.execute(partition, context)?;
-        let (columns, mut bytes) = (rows.schema(), 0);
-        // The join drops the stream, and the reservation with it, just before it makes the copy.
-        let rows = rows.map(move |batch| -> Result<RecordBatch> {
-            let batch = compact(batch?)?;
-            bytes += copy_bytes(&batch);
-            if bytes > LEAST_BYTES {
-                memory.try_resize(bytes)?;
-            }
-            Ok(batch)
-        });
-        Ok(Box::pin(RecordBatchStreamAdapter::new(columns, rows)))
+        Ok(Box::pin(RecordBatchStreamAdapter::new(rows.schema(), rows.map(|batch| compact(batch?)))))
     }
 
     fn metrics(&self) -> Option<MetricsSet> {

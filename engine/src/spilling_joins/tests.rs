@@ -117,18 +117,16 @@ fn lopsided(kind: JoinType) -> Arc<dyn ExecutionPlan> {
 }
 
 #[tokio::test]
-async fn a_join_that_cannot_spill_is_refused_when_the_copy_of_its_side_has_no_room() {
+async fn a_join_that_cannot_spill_needs_no_more_of_the_pool_than_that_of_datafusion() {
     let directory = tempfile::tempdir().unwrap();
-    let (little, roomy) = (session_of(1, LITTLE, directory.path()), session_of(1, MUCH, directory.path()));
+    let little = session_of(1, LITTLE, directory.path());
     let plain = lopsided(JoinType::RightSemi);
     let expected = answer(&little, &plain).await.unwrap();
     let plan = put(lopsided(JoinType::RightSemi)).unwrap();
     let text = |plan: &Arc<dyn ExecutionPlan>| displayable(plan.as_ref()).indent(false).to_string();
     assert_eq!(text(&plan), text(&plain));
-    assert_eq!(answer(&roomy, &plan).await.unwrap(), expected);
     drop(plain);
-    let error = EngineError::from(answer(&little, &put(lopsided(JoinType::RightSemi)).unwrap()).await.unwrap_err());
-    assert!(error.to_string().starts_with("a join needs more memory"), "{error}");
+    assert_eq!(answer(&little, &plan).await.unwrap(), expected);
 }
 
 #[tokio::test]
