@@ -22,6 +22,7 @@
 //! - Rules for speed and memory: `cheap_conditions`, `early_keys`, `early_semi_joins`, `plain_comparisons`, `plain_not_in`,
 //!   `plain_text`, [`quick_aggregates`], `short_decimals`, [`spilling_joins`], `text_decimal`, `whole_batches`.
 //! - [`dynamic_filters`]: filters of joins and sorts reach no wrong column.
+//! - `latest_rows`: the first row of each key without a window.
 //! - [`join_order`]: the order of joins and their sides, from the statistics of scans.
 //!
 //! Plans on a cluster:
@@ -56,6 +57,7 @@ pub mod flow;
 pub mod functions;
 pub mod interactive;
 pub mod join_order;
+mod latest_rows;
 mod lossy_casts;
 pub mod maintain;
 pub mod malformed;

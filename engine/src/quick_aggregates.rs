@@ -32,12 +32,13 @@ use crate::switches::Switches;
 const FUNCTIONS: [&str; 9] =
     ["avg", "count", "max", "min", "spark_avg", "spark_sum", "spark_try_avg", "spark_try_sum", "sum"];
 
-/// The plan, with our node in the place of each aggregation that it can compute.
+/// The plan, with our node in the place of each aggregation that it can compute. It also gets the nodes of `latest_rows`, which
+/// have the same switch.
 ///
 /// # Errors
 /// Those of nodes that are made anew with other inputs.
 pub fn put(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let changed = plan.transform_up(|node| match QuickAggregateExec::of(&node) {
+    let changed = crate::latest_rows::put(plan)?.transform_up(|node| match QuickAggregateExec::of(&node) {
         Some(quick) => Ok(Transformed::yes(quick)),
         None => Ok(Transformed::no(node)),
     });

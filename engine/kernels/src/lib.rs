@@ -10,5 +10,6 @@ pub mod blocks;
 pub mod csv;
 pub mod decimals;
 pub mod distinct;
+pub mod first_rows;
 pub mod numerals;
 pub mod pages;

@@ -29,6 +29,7 @@ mod guard;
 mod ha_client;
 mod history;
 mod init;
+mod latest_rows;
 mod leaders;
 mod mapped_ports;
 mod masters;
