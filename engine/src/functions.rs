@@ -3,7 +3,9 @@
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::functions_nested::all_default_nested_functions;
 
-use crate::{clock_changes, curve, models, overflow, short_decimals, spark, text_decimal, window_calls, zoned_times};
+use crate::right_answers::{window_calls, zoned_times};
+use crate::speed::{short_decimals, text_decimal};
+use crate::{clock_changes, curve, models, overflow, spark};
 
 /// By their names in plans. Every process that decodes plans must know them.
 pub fn functions() -> BallistaFunctionRegistry {

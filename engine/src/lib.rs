@@ -17,10 +17,8 @@
 //! - `spark_sql` plans the queries of jobs, those of version 2 by way of `spark`. `planning` makes physical plans.
 //! - `new_rows`, `older_versions`, `scores` and `titles`: how queries name streams, older versions, models and columns.
 //! - [`functions`] are those that plans call, also of `models` and [`python`]. `zone` has time zones.
-//! - Rules for right answers: `lossy_casts`, `short_times`, `value_lists`, `window_calls`, `zoned_times`; for statements in
-//!   PostgreSQL's language also `clock_changes` and `overflow`.
-//! - Rules for speed and memory: `cheap_conditions`, `early_keys`, `early_semi_joins`, `plain_comparisons`, `plain_not_in`,
-//!   `plain_text`, [`quick_aggregates`], `short_decimals`, [`spilling_joins`], `text_decimal`, `whole_batches`.
+//! - Rules for right answers: those in `right_answers`; for statements in PostgreSQL's language also `clock_changes` and `overflow`.
+//! - Rules for speed and memory: those in `speed`, [`quick_aggregates`] and [`spilling_joins`].
 //! - [`dynamic_filters`]: filters of joins and sorts reach no wrong column.
 //! - `latest_rows`: the first row of each key without a window.
 //! - [`join_order`]: the order of joins and their sides, from the statistics of scans.
@@ -41,7 +39,6 @@
 
 pub mod batches;
 mod catalog;
-mod cheap_conditions;
 mod clock_changes;
 pub mod codec;
 pub mod column_cache;
@@ -49,8 +46,6 @@ mod curve;
 pub mod delta;
 pub mod driver;
 pub mod dynamic_filters;
-mod early_keys;
-mod early_semi_joins;
 pub mod error;
 pub mod export;
 pub mod flow;
@@ -58,7 +53,6 @@ pub mod functions;
 pub mod interactive;
 pub mod join_order;
 mod latest_rows;
-mod lossy_casts;
 pub mod maintain;
 pub mod malformed;
 mod missing_columns;
@@ -70,36 +64,28 @@ pub mod origins;
 mod overflow;
 mod pending_commits;
 mod places;
-mod plain_comparisons;
-mod plain_not_in;
-mod plain_text;
 mod planning;
 pub mod python;
 mod query_share;
 pub mod quick_aggregates;
 pub mod repeatable;
+mod right_answers;
 pub mod runner;
 mod scores;
 pub mod session;
-mod short_decimals;
-mod short_times;
 pub mod source;
 mod spark;
 mod spark_sql;
+mod speed;
 pub mod spilling_joins;
 pub mod sql_type;
 pub mod stores;
 pub mod switches;
-mod text_decimal;
 mod titles;
-mod value_lists;
 mod volatile;
-mod whole_batches;
-mod window_calls;
 pub mod wire_node;
 pub mod worklist;
 mod write;
 mod zone;
-mod zoned_times;
 
 pub use error::{EngineError, Result};

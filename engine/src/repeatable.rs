@@ -45,8 +45,9 @@ use datafusion::physical_plan::unnest::UnnestExec;
 use crate::delta::DeltaFilesScanExec;
 use crate::source::files::FilesScanExec;
 use crate::source::postgres::PostgresScanExec;
+use crate::speed::whole_batches;
+use crate::spilling_joins;
 use crate::volatile::{calls_volatile, window_aggregate, window_function, windows};
-use crate::{spilling_joins, whole_batches};
 
 /// Aggregates whose result does not depend on the order of their input.
 const ANY_ORDER: [&str; 20] = [

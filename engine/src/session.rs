@@ -18,23 +18,24 @@ use datafusion::prelude::{SessionConfig, SessionContext};
 use lake_job::Language;
 use lake_proto::{QueryId, v1};
 
-use crate::cheap_conditions::CheapConditions;
 use crate::column_cache::ColumnCache;
-use crate::early_keys::EarlyKeys;
-use crate::early_semi_joins::EarlySemiJoins;
 use crate::moment::Moment;
-use crate::plain_comparisons::PlainComparisons;
-use crate::plain_not_in::PlainNotIn;
-use crate::plain_text::PlainText;
-use crate::short_decimals::ShortDecimals;
-use crate::short_times::ShortTimes;
+use crate::right_answers::short_times::ShortTimes;
+use crate::right_answers::window_calls::WindowCalls;
+use crate::right_answers::{lossy_casts, zoned_times};
 use crate::spark::{self, Correlated, CountedSets, MarkedRows};
+use crate::speed::cheap_conditions::CheapConditions;
+use crate::speed::early_keys::EarlyKeys;
+use crate::speed::early_semi_joins::EarlySemiJoins;
+use crate::speed::plain_comparisons::PlainComparisons;
+use crate::speed::plain_not_in::PlainNotIn;
+use crate::speed::plain_text::PlainText;
+use crate::speed::short_decimals::ShortDecimals;
+use crate::speed::text_decimal::TextDecimals;
+use crate::speed::whole_batches::WholeBatches;
 use crate::stores::Stores;
 use crate::switches::Switches;
-use crate::text_decimal::TextDecimals;
-use crate::whole_batches::WholeBatches;
-use crate::window_calls::WindowCalls;
-use crate::{Result, lossy_casts, models, zoned_times};
+use crate::{Result, models};
 
 /// Spill files that one merge reads at once; more of them are merged in several passes. Each has a reader with buffers
 /// of its own.

@@ -18,8 +18,9 @@ use datafusion::physical_expr::utils::collect_columns;
 use super::files::LiveFile;
 use super::stats;
 use super::table::Snapshot;
+use crate::right_answers::lossy_casts;
 use crate::sql_type::sql_type;
-use crate::{EngineError, Result, lossy_casts, spark_sql};
+use crate::{EngineError, Result, spark_sql};
 
 /// A `replace_where`, split over the files of one snapshot.
 #[derive(Debug, Clone)]

@@ -23,7 +23,8 @@ pub(crate) use self::known::KnownStatistics;
 use self::parsed::parsed;
 use super::columns::{Columns, TableColumn};
 use super::files::{LiveFile, partition_value};
-use crate::{Result, lossy_casts};
+use crate::Result;
+use crate::right_answers::lossy_casts;
 
 mod known;
 mod parsed;

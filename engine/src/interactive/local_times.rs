@@ -15,7 +15,7 @@ use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{BinaryExpr, Cast, Expr, ExprSchemable, LogicalPlan, Operator, TryCast, cast};
 
-use crate::cheap_conditions::compares;
+use crate::speed::cheap_conditions::compares;
 
 const UTC: &str = "UTC";
 

@@ -18,7 +18,7 @@ use datafusion::logical_expr::{
 
 use super::functions::{case, common_type, is_converted, timestamp, variant_type, wall_clock, write_type};
 use super::known::Known;
-use crate::cheap_conditions::compares;
+use crate::speed::cheap_conditions::compares;
 use crate::zone::MICROS_PER_SECOND;
 
 /// CASE and functions that choose one of several values or compare them, by their names in plans.

@@ -8,7 +8,7 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Between, BinaryExpr, Case, Cast, Expr, ExprSchemable, Operator, cast, lit, try_cast};
 
 use super::refused;
-use crate::cheap_conditions::compares;
+use crate::speed::cheap_conditions::compares;
 use crate::sql_type::sql_type;
 use crate::{EngineError, Result};
 

@@ -19,8 +19,8 @@ use datafusion::physical_expr::utils::{collect_columns, reassign_expr_columns, s
 use lake_kernels::blocks::{Block, Marks, Rows};
 
 use super::reader::is_dynamic;
-use crate::cheap_conditions::is_comparison;
 use crate::delta::widening::is_widening;
+use crate::speed::cheap_conditions::is_comparison;
 
 /// The least and the greatest value that a wanted row may have, by the place of a column among those that are read.
 pub(super) type Ranges = BTreeMap<usize, (i128, i128)>;

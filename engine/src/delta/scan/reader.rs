@@ -36,9 +36,10 @@ use crate::delta::dv;
 use crate::delta::files::partition_value;
 use crate::delta::paths::locate;
 use crate::error::{BAD_FILE, damage};
+use crate::right_answers::lossy_casts;
 use crate::stores::Stores;
 use crate::switches::Switches;
-use crate::{EngineError, Result, lossy_casts};
+use crate::{EngineError, Result};
 
 /// Deletion vectors and footers loaded at once before a task's first row.
 pub(super) const PREPARED_AT_ONCE: usize = 8;

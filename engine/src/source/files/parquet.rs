@@ -37,7 +37,8 @@ use super::input::OpenFile;
 use super::listing::SourceFile;
 use super::{bounds, schema};
 use crate::error::{damage, find_classed, words};
-use crate::{EngineError, Result, lossy_casts};
+use crate::right_answers::lossy_casts;
+use crate::{EngineError, Result};
 
 /// Read at once from a file's end; most footers fit.
 const FOOTER_BYTES: usize = 64 * 1024;

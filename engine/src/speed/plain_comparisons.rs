@@ -18,7 +18,7 @@ use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
 
-use crate::cheap_conditions::is_comparison;
+use crate::speed::cheap_conditions::is_comparison;
 use crate::switches::Switches;
 
 /// Plans that travel can be nested a hundred times at most.

@@ -27,7 +27,7 @@ use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRul
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::{CastExpr, DynamicFilterPhysicalExpr, Literal, TryCastExpr, lit};
 
-use crate::value_lists;
+use crate::right_answers::value_lists;
 
 /// DataFusion's optimizer, but it leaves such casts where they are, and the lists of [`value_lists`].
 pub(crate) fn optimizer() -> Optimizer {
