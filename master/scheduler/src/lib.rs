@@ -52,6 +52,7 @@ mod settings;
 mod shared_stages;
 mod spans;
 mod spent;
+mod stated_orders;
 mod status;
 mod uncuttable;
 

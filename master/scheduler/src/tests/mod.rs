@@ -12,3 +12,4 @@ mod leaders;
 mod plans;
 mod protocol;
 mod shared_stages;
+mod stated_orders;
