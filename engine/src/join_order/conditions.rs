@@ -69,6 +69,11 @@ impl Values {
         start - slack <= other_start && other_end <= end + slack
     }
 
+    /// The length of the range.
+    pub(super) fn span(&self) -> Option<f64> {
+        self.range.map(|(start, end)| end - start)
+    }
+
     fn share_of_one(&self) -> f64 {
         if self.basis == Basis::Rows && self.domain > ROWS_OF_LISTS { MATCHING_SHARE } else { 1.0 / self.distinct }
     }

@@ -30,6 +30,8 @@ use crate::source::files::FilesScanExec;
 
 /// Estimates end here, so that their products stay finite.
 pub(super) const MOST_ROWS: f64 = 1e30;
+/// The share of an outer join's rows that are taken to have no match. A query that asks for them expects some.
+const UNMATCHED_SHARE: f64 = 0.5;
 
 /// What a node gives.
 #[derive(Debug, Clone)]
@@ -180,21 +182,26 @@ fn over_two(node: &Plan, left: &Estimate, right: &Estimate) -> Option<Estimate> 
 /// Of a join in which so many pairs of rows match.
 fn joined(kind: JoinType, left: &Estimate, right: &Estimate, matches: f64) -> Estimate {
     let of_one = |side: &Estimate, rows: f64| Estimate { rows, ..side.clone() };
-    let of_both = |rows: f64| Estimate {
+    let of_both = |rows: f64, left_nulls: f64, right_nulls: f64| Estimate {
         rows,
         whole: left.whole.max(right.whole),
-        columns: [left.columns.as_slice(), right.columns.as_slice()].concat(),
+        columns: [padded(left, left_nulls), padded(right, right_nulls)].concat(),
     };
     match kind {
-        JoinType::Inner => of_both(matches),
-        JoinType::Left => of_both(matches.max(left.rows)),
-        JoinType::Right => of_both(matches.max(right.rows)),
-        JoinType::Full => of_both(matches.max(left.rows).max(right.rows)),
+        JoinType::Inner => of_both(matches, 0.0, 0.0),
+        JoinType::Left => of_both(matches.max(left.rows), 0.0, UNMATCHED_SHARE),
+        JoinType::Right => of_both(matches.max(right.rows), UNMATCHED_SHARE, 0.0),
+        JoinType::Full => of_both(matches.max(left.rows).max(right.rows), UNMATCHED_SHARE, UNMATCHED_SHARE),
         JoinType::LeftSemi => of_one(left, matches.min(left.rows)),
         JoinType::RightSemi => of_one(right, matches.min(right.rows)),
         JoinType::LeftAnti | JoinType::LeftMark => left.clone(),
         JoinType::RightAnti | JoinType::RightMark => right.clone(),
     }
+}
+
+/// The columns of a side, with at least this share of NULLs.
+fn padded(side: &Estimate, nulls: f64) -> Vec<Values> {
+    side.columns.iter().map(|values| Values { nulls: values.nulls.max(nulls), ..*values }).collect()
 }
 
 fn projected(estimate: Estimate, chosen: Option<&[usize]>) -> Estimate {

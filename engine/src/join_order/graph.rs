@@ -18,6 +18,10 @@ const BUILD_COST: f64 = 2.0;
 const PROBE_COST: f64 = 0.5;
 /// Parts of a condition over several relations are often conditions of single ones, too, and would count twice.
 const LEAST_SHARE: f64 = 0.05;
+/// So many times longer is the range of a key of which another column uses only a stretch, as sales do of a calendar.
+const TIMES_WIDER: f64 = 10.0;
+/// So many times more values has a key of which another column uses only a sample.
+const TIMES_DENSER: f64 = 4.0;
 
 /// Relations, each as the bit of its number.
 pub(super) type Set = u64;
@@ -46,10 +50,18 @@ struct Relation {
 /// Columns that are all equal.
 struct Class {
     relations: Set,
-    /// Of each column its relation, and the number of its values.
-    members: Vec<(Set, f64)>,
-    /// Whether nothing is known of these numbers.
+    members: Vec<Member>,
+    /// Whether nothing is known of the numbers of their values.
     is_guessed: bool,
+}
+
+/// A column of a class.
+struct Member {
+    relation: Set,
+    /// The number of its values.
+    distinct: f64,
+    /// The length of their range.
+    span: Option<f64>,
 }
 
 impl Graph {
@@ -183,7 +195,7 @@ impl Graph {
     fn rows(&self, set: Set) -> f64 {
         let (mut rows, mut joined): (f64, Set) = (1.0, 0);
         for relation in self.relations.iter().filter(|relation| relation.set & set != 0) {
-            rows = (rows * relation.rows / self.keys(relation, joined)).min(MOST_ROWS);
+            rows = (rows * relation.rows / self.keys(relation, joined) * self.overlap(relation, set)).min(MOST_ROWS);
             joined |= relation.set;
         }
         (rows * left_by(&self.conditions, set)).max(1.0)
@@ -201,27 +213,58 @@ impl Graph {
         }
         by_partner.values().product()
     }
+
+    /// How many times more rows match than by chance. A query asks a calendar for days that have sales. So the rows that other
+    /// joins leave of a wide relation are taken to lie in the stretch that is used, like those that its own condition leaves.
+    fn overlap(&self, relation: &Relation, set: Set) -> f64 {
+        let (own, others) = (relation.set, set & !relation.set);
+        let plain = self.between(own, others).filter(|class| !class.is_wider(own, others));
+        let kept: f64 = plain.map(|class| (class.distinct(others) / class.distinct(own)).min(1.0)).product();
+        let times = |class: &Class| class.distinct(own) / (relation.rows * kept).max(class.distinct(others));
+        self.between(own, others).filter(|class| class.is_wider(own, others)).map(times).fold(1.0, f64::max)
+    }
 }
 
 impl Class {
     /// Values that were not counted may be far fewer than their bounds allow. They are taken to refer to the smallest column
     /// that can have them all.
+    ///
+    /// A column may use a sample from all over a key. A condition on the key's table then leaves the same share of both, so
+    /// the key counts with the values that it had before.
     fn of(columns: &[(Set, Values)]) -> Self {
         let distinct = |values: &Values| {
             let others = columns.iter().filter(|(_, other)| values.basis != Basis::Count && other.covers(values));
             others.map(|(_, other)| other.domain).fold(values.distinct, f64::min)
         };
+        let member = |(relation, values): &(Set, Values)| {
+            let is_sample = |other: &Values| other.domain * TIMES_DENSER <= values.domain && other.covers(values);
+            let is_sampled = values.basis == Basis::Count && columns.iter().any(|(_, other)| is_sample(other));
+            let distinct = match values.span() {
+                Some(span) if is_sampled => values.domain.min(span).max(values.distinct),
+                _ => distinct(values),
+            };
+            Member { relation: *relation, distinct, span: values.span() }
+        };
         Self {
             relations: columns.iter().fold(0, |all, (relation, _)| all | relation),
-            members: columns.iter().map(|(relation, values)| (*relation, distinct(values))).collect(),
+            members: columns.iter().map(member).collect(),
             is_guessed: columns.iter().all(|(_, values)| values.basis == Basis::Rows),
         }
     }
 
     /// The values that are left when these relations are joined.
     fn distinct(&self, set: Set) -> f64 {
-        let members = self.members.iter().filter(|(relation, _)| relation & set != 0);
-        members.map(|(_, distinct)| *distinct).fold(MOST_ROWS, f64::min)
+        self.among(set).map(|member| member.distinct).fold(MOST_ROWS, f64::min)
+    }
+
+    /// Whether one of the other relations uses only a stretch of the values that this one has.
+    fn is_wider(&self, relation: Set, others: Set) -> bool {
+        let span = |set: Set| self.among(set).filter_map(|member| member.span).reduce(f64::min);
+        span(relation).zip(span(others)).is_some_and(|(own, used)| own > used * TIMES_WIDER)
+    }
+
+    fn among(&self, set: Set) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(move |member| member.relation & set != 0)
     }
 }
 

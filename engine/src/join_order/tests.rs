@@ -140,6 +140,52 @@ fn each_row_finds_one_by_a_sparse_key_or_a_key_of_two_columns() {
     }
 }
 
+/// The table after a condition on another column has left so many rows.
+fn filtered(mut table: Estimate, rows: f64) -> Estimate {
+    for values in &mut table.columns {
+        values.distinct = values.distinct.min(rows);
+    }
+    Estimate { rows, ..table }
+}
+
+#[test]
+fn days_that_a_join_leaves_of_a_calendar_are_days_with_stock() {
+    // The calendar has days and weeks. The join with the weeks leaves 700 days.
+    let (calendar, weeks) = (table(70_000.0, &[70_000.0, 10_000.0]), filtered(table(10_000.0, &[10_000.0]), 100.0));
+    for (days_with_stock, expected) in [(1400.0, 500_000.0), (350.0, 1_000_000.0), (70_000.0, 10_000.0)] {
+        let stock = table(1_000_000.0, &[days_with_stock]);
+        let rows = Graph::new(&[&stock, &calendar, &weeks], &[(0, 1), (2, 3)]).estimate().rows;
+        assert!((rows - expected).abs() < 1.0, "{days_with_stock}: {rows}");
+    }
+}
+
+#[test]
+fn a_condition_leaves_its_share_of_rows_that_use_a_sample_of_the_keys() {
+    let counted = |rows: f64, distinct: f64, end: f64| {
+        let values = Values { basis: Basis::Count, range: Some((0.0, end)), ..Values::unknown(distinct) };
+        Estimate { rows, whole: rows, columns: vec![values] }
+    };
+    let profiles = filtered(counted(10_000.0, 10_000.0, 10_000.0), 2000.0);
+    // Keys from a short stretch are taken to be those that the condition asks for.
+    for (end, expected) in [(10_000.0, 10_000.0), (500.0, 50_000.0)] {
+        let rows = Graph::new(&[&counted(50_000.0, 500.0, end), &profiles], &[(0, 1)]).estimate().rows;
+        assert!((rows - expected).abs() < 1.0, "{end}: {rows}");
+    }
+}
+
+#[tokio::test]
+async fn rows_without_a_match_are_not_taken_for_the_smaller_side() {
+    let folder = tempfile::tempdir().unwrap();
+    let sql = "SELECT count(*), sum(town) FROM \
+               (SELECT buyer FROM sales LEFT JOIN stock ON buyer = amount WHERE amount IS NULL) unmatched \
+               JOIN buyers ON buyer = id WHERE town = 7";
+    let [(_, expected), (ordered, found)] = both_ways(&shop(folder.path()).await, sql).await;
+    let last = ordered.lines().find(|line| line.contains("HashJoinExec")).unwrap();
+    assert!(last.contains("on=[(id@"), "{ordered}");
+    assert!(expected.contains("| 14 "), "{expected}");
+    assert_eq!(found, expected);
+}
+
 #[test]
 fn an_order_stays_when_no_other_is_clearly_cheaper() {
     let (sales, shops, items) = (table(6000.0, &[10.0, 20.0]), table(10.0, &[10.0]), table(20.0, &[20.0]));
