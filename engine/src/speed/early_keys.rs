@@ -98,7 +98,8 @@ impl EarlyKeys {
     }
 
     /// The node over fewer rows. None where that saves nothing: rows that are not kept for a while, in groups or for a
-    /// join, are looked up by the join itself as quickly.
+    /// join, are looked up by the join itself as quickly. Rows that an outer join looks up first count as kept, because no
+    /// order of joins puts it last.
     fn limited(
         &self,
         node: &Arc<dyn ExecutionPlan>,
@@ -122,7 +123,8 @@ impl EarlyKeys {
             if join.is_some_and(|join| is_key(join, input, column)) {
                 return Ok(None);
             }
-            let are_kept = are_kept || node.is::<AggregateExec>() || (join.is_some() && input == 0);
+            let is_costly = join.is_some_and(|join| input == 0 || *join.join_type() == JoinType::Right);
+            let are_kept = are_kept || node.is::<AggregateExec>() || is_costly;
             let Some(child) = children.get_mut(input) else { continue };
             if let Some(fewer) = self.limited(child, column, keys, are_kept)? {
                 (*child, is_changed) = (fewer, true);

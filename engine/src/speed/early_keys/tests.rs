@@ -12,7 +12,7 @@ use super::*;
 type Rows = Vec<(Option<i64>, i64)>;
 
 /// `KIND` is a kind of join, and `EQ` one of the ways to compare keys.
-const QUERIES: [&str; 6] = [
+const QUERIES: [&str; 7] = [
     "SELECT f.k, m.v, t.n FROM (SELECT k FROM few WHERE v = 1) f JOIN many m ON m.k EQ f.k \
      KIND JOIN (SELECT k, count(*) AS n FROM many GROUP BY k) t ON t.k EQ f.k",
     "SELECT o.k, o.v, x.v FROM other o KIND JOIN \
@@ -25,6 +25,8 @@ const QUERIES: [&str; 6] = [
      AND EXISTS (SELECT n FROM (SELECT k, v, count(*) AS n FROM other GROUP BY k, v) t WHERE t.k = m.k AND t.v = m.v)",
     "SELECT f.k FROM (SELECT k FROM few WHERE v = 1) f \
      WHERE f.k NOT IN (SELECT k FROM (SELECT k, count(*) AS n FROM many GROUP BY k) t WHERE n > 1)",
+    "SELECT f.k, x.v, x.w FROM (SELECT k FROM few WHERE v = 1) f JOIN \
+     (SELECT m.k, m.v, o.k AS w FROM other o KIND JOIN many m ON o.v = m.v) x ON x.k EQ f.k",
 ];
 const KINDS: [&str; 4] = ["INNER", "LEFT", "RIGHT", "FULL"];
 
@@ -92,6 +94,9 @@ async fn keys_are_read_early_only_where_rows_without_a_match_would_be_kept() {
         (query(4, 0, false), 3),
         // One NULL on the right decides about all rows.
         (query(5, 0, false), 1),
+        // An outer join looks all rows up first. An inner one can come last.
+        (query(6, 2, false), 2),
+        (query(6, 0, false), 1),
         // The join itself has the keys.
         ("SELECT m.v FROM (SELECT k FROM few WHERE v = 1) f JOIN many m ON m.k = f.k".to_owned(), 1),
     ] {
