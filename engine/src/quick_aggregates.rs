@@ -6,6 +6,8 @@
 //! The node is put in where a plan runs. It never travels, so masters and the codec do not know it.
 
 mod grouping;
+mod rollup;
+mod sets;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -26,6 +28,7 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Inp
 use lake_kernels::aggregates::is_key_type;
 
 use self::grouping::Grouping;
+use self::rollup::Rollup;
 use crate::switches::Switches;
 
 /// Functions whose states can be merged at any time.
@@ -47,7 +50,7 @@ pub fn put(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
 
 fn is_covered(aggregate: &AggregateExec) -> bool {
     let (keys, columns) = (aggregate.group_expr(), aggregate.input().schema());
-    let has_keys = keys.is_single()
+    let has_keys = (keys.is_single() || *aggregate.mode() == AggregateMode::Partial)
         && !keys.expr().is_empty()
         && keys.expr().iter().all(|(key, _)| key.data_type(&columns).is_ok_and(|kind| is_key_type(&kind)));
     let is_unordered = *aggregate.input_order_mode() == InputOrderMode::Linear
@@ -129,6 +132,9 @@ impl ExecutionPlan for QuickAggregateExec {
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         if !Switches::of(context.session_config().options()).quick_aggregates {
             return self.aggregate.execute(partition, context);
+        }
+        if self.aggregate.group_expr().has_grouping_set() {
+            return Ok(Rollup::new(Arc::clone(&self.aggregate), partition, context, &self.metrics)?.rows());
         }
         Ok(Grouping::new(Arc::clone(&self.aggregate), partition, context, self.metrics.clone())?.rows())
     }

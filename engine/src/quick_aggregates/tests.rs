@@ -2,6 +2,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use arrow::util::pretty::pretty_format_batches;
+use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::physical_plan::{collect, displayable};
 use datafusion::prelude::SessionContext;
 
@@ -88,6 +89,64 @@ async fn groups_are_those_of_datafusion() {
             assert!(!compared(&session, sql).await.is_empty(), "{sql}");
         }
     }
+}
+
+/// Whether our node computes the grouping sets of the query.
+async fn rolls_up(session: &SessionContext, sql: &str) -> bool {
+    let plan = put(planned(session, sql).await).unwrap();
+    let has_sets = |quick: &QuickAggregateExec| quick.aggregate.group_expr().has_grouping_set();
+    plan.exists(|node| Ok(node.downcast_ref::<QuickAggregateExec>().is_some_and(has_sets))).unwrap()
+}
+
+#[tokio::test]
+async fn grouping_sets_are_those_of_datafusion() {
+    let folder = tempfile::tempdir().unwrap();
+    for (partitions, is_on) in [(1, true), (2, true), (2, false)] {
+        let session = session_of(partitions, MUCH, is_on, folder.path());
+        session.sql(ROWS).await.unwrap().collect().await.unwrap();
+        for (key, sets) in [
+            ("sold", "ROLLUP (few, flag, sold)"),
+            ("late", "CUBE (few, flag, late)"),
+            ("sparse", "ROLLUP (few, flag, sparse)"),
+            ("price", "few, ROLLUP (flag, price)"),
+            ("many", "GROUPING SETS ((few, flag), (many), (flag), (many), (), ())"),
+        ] {
+            // No row passes the second condition.
+            for rows in ["t", "t WHERE run % 7 = 9"] {
+                let sql =
+                    format!("SELECT few, flag, {key}, grouping(flag), {FUNCTIONS_OF_ROWS} FROM {rows} GROUP BY {sets}");
+                assert!(rolls_up(&session, &sql).await, "{sql}");
+                compared(&session, &sql).await;
+            }
+        }
+        let distinct = "SELECT few, count(DISTINCT many), sum(run) FROM t GROUP BY ROLLUP (few, flag)";
+        assert!(!rolls_up(&session, distinct).await);
+    }
+}
+
+#[tokio::test]
+async fn grouping_sets_without_memory_hand_on_their_groups_early() {
+    let folder = tempfile::tempdir().unwrap();
+    let session = session_of(1, MUCH, true, folder.path());
+    session.sql(ROWS).await.unwrap().collect().await.unwrap();
+    let sql = format!("SELECT few, flag, sold, {FUNCTIONS_OF_ROWS} FROM t GROUP BY ROLLUP (few, flag, sold)");
+    let expected = answer(&session, &planned(&session, &sql).await).await;
+    // Only the partial aggregation runs without memory.
+    let mut partial = put(planned(&session, &sql).await).unwrap();
+    let is_partial = |node: &Arc<dyn ExecutionPlan>| {
+        node.downcast_ref::<QuickAggregateExec>().is_some_and(|quick| quick.aggregate.group_expr().has_grouping_set())
+    };
+    let whole = Arc::clone(&partial);
+    while !is_partial(&partial) {
+        partial = Arc::clone(partial.children()[0]);
+    }
+    let states = collect(Arc::clone(&partial), session_of(1, 1, true, folder.path()).task_ctx()).await.unwrap();
+    assert!(states.iter().map(|batch| batch.num_rows()).sum::<usize>() > 2 * expected.len());
+    let states: Arc<dyn ExecutionPlan> = MemorySourceConfig::try_new_exec(&[states], partial.schema(), None).unwrap();
+    let plan = whole.transform_down(|node| {
+        Ok(if is_partial(&node) { Transformed::yes(Arc::clone(&states)) } else { Transformed::no(node) })
+    });
+    assert_eq!(answer(&session, &plan.unwrap().data).await, expected);
 }
 
 #[tokio::test]
