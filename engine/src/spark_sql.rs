@@ -20,7 +20,7 @@ use datafusion::sql::sqlparser::ast::{
     Expr as Sql, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Query, Statement as Parsed, Value,
 };
 use lake_job::walk::{Tree, each_expression_mut};
-use lake_job::{Language, strftime};
+use lake_job::{Language, bind_distinct, strftime};
 
 use crate::missing_columns::{Missing, missing};
 use crate::session::{session_at, spark_at};
@@ -64,7 +64,10 @@ pub async fn query(session: &SessionContext, text: &str) -> Result<DataFrame> {
         let plan = spark::plan(&state, text).await?;
         return session.execute_logical_plan(plan).await;
     }
-    let statement = state.sql_to_statement(text, &state.config().options().sql_parser.dialect)?;
+    let mut statement = state.sql_to_statement(text, &state.config().options().sql_parser.dialect)?;
+    if let Statement::Statement(parsed) = &mut statement {
+        bind_distinct(parsed.as_mut());
+    }
     let plan = planned(&state, statement).await?;
     session.execute_logical_plan(plan).await
 }
@@ -134,6 +137,7 @@ pub(crate) fn expression(state: &SessionState, text: &str, schema: &DFSchema) ->
         return spark::expression(state, text, schema);
     }
     let mut parsed = state.sql_to_expr_with_alias(text, &state.config().options().sql_parser.dialect)?;
+    bind_distinct(&mut parsed.expr);
     use_strftime(&mut parsed.expr)?;
     loop {
         let planned = state.create_logical_expr_from_sql_expr(parsed.clone(), schema);
@@ -238,6 +242,12 @@ mod tests {
             Ok(frame) => pretty_format_batches(&frame.collect().await.unwrap()).unwrap().to_string(),
             Err(error) => error.strip_backtrace(),
         }
+    }
+
+    #[tokio::test]
+    async fn is_distinct_from_binds_more_tightly_than_and() {
+        let found = answer("SELECT true IS DISTINCT FROM true AND false AS v").await;
+        assert!(found.contains("| false |"), "{found}");
     }
 
     #[tokio::test]

@@ -4,6 +4,7 @@
 //! Never here: columns and types; the engine plans with real schemas.
 
 mod columns;
+mod distinct;
 mod models;
 mod older;
 mod pipes;
@@ -24,6 +25,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
 pub use self::columns::{MAKE_ROWS, Unnamed, unnamed_columns};
+pub use self::distinct::bind_distinct;
 pub(crate) use self::models::MODELS;
 pub use self::models::{ASK_MODELS, DRIFT, DRIFT_BY_FEATURE, PREDICT};
 pub(crate) use self::older::older_of;
@@ -152,7 +154,8 @@ fn first_statement(parser: &mut Parser<'_>, expected: &str) -> Result<(TokenWith
         return Err(statement(&format!("expected {expected}, found no statement"), None));
     }
     let first = parser.peek_token();
-    let parsed = parser.parse_statement().map_err(|error| syntax(&error, parser))?;
+    let mut parsed = parser.parse_statement().map_err(|error| syntax(&error, parser))?;
+    bind_distinct(&mut parsed);
     Ok((first, parsed))
 }
 
@@ -191,7 +194,8 @@ fn expression(language: Language, text: &str) -> Result<Expr, Problem> {
     if parser.peek_token().token == Token::EOF {
         return Err(not_sql("expected a condition, found none", Location::empty()));
     }
-    let expression: Expr = parser.parse_expr().map_err(|error| syntax(&error, &parser))?;
+    let mut expression: Expr = parser.parse_expr().map_err(|error| syntax(&error, &parser))?;
+    bind_distinct(&mut expression);
     let after = parser.peek_token();
     if after.token != Token::EOF {
         return Err(not_sql(format!("expected one condition, found {} after it", after.token), after.span.start));

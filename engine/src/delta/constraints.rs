@@ -76,6 +76,7 @@ pub(crate) fn condition(state: &SessionState, schema: &DFSchema, text: &str) -> 
     let mut state = state.clone();
     state.config_mut().options_mut().sql_parser.parse_float_as_decimal = true;
     let mut parsed = state.sql_to_expr_with_alias(text, &Dialect::Spark)?;
+    lake_job::bind_distinct(&mut parsed.expr);
     use_strftime(&mut parsed.expr)?;
     let is_known = |name: &str| {
         state.scalar_functions().contains_key(name)

@@ -56,6 +56,7 @@ pub(crate) fn sql(text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]
     if !statements.is_empty() {
         return Err(Problem::new("42601", "cannot insert multiple commands into a prepared statement"));
     }
+    lake_job::bind_distinct(&mut statement);
     let names = naming::name(&mut statement);
     let parameters = rewrite::parameters(&statement, types);
     let is_of_catalog = catalog_rules::is_of_catalog(&statement);
