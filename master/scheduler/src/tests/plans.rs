@@ -50,6 +50,18 @@ async fn a_join_with_a_small_table_broadcasts_it() {
 }
 
 #[tokio::test]
+async fn a_side_that_is_broadcast_keeps_its_limit() {
+    let mut cluster = Cluster::start(&[1, 1]).await;
+    // Whichever rows the limit takes, each has one match.
+    let sql = "SELECT count(*) FROM orders o JOIN (SELECT id FROM orders WHERE amount > 1 LIMIT 5) l ON o.id = l.id";
+    for is_fused in [false, true] {
+        cluster.fuse_stages(is_fused);
+        assert_eq!(cluster.answer(sql, HUGE).await.unwrap(), cluster.expected(sql).await, "fused: {is_fused}");
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn a_window_is_shuffled_by_its_partition() {
     let expected = ["1: 2 tasks", "2: 2 tasks reads 1 (2x2) result"];
     assert_eq!(graph("SELECT row_number() OVER (PARTITION BY item ORDER BY id) FROM orders").await, expected);
