@@ -120,9 +120,10 @@ impl Checker<'_> {
         let required = schema.get("required").and_then(Json::as_array);
         for key in required.into_iter().flatten().filter_map(Json::as_str) {
             if node.get(key).is_none() {
-                let message = match path {
-                    "" => format!("section [{key}] is missing"),
-                    _ => format!("key '{key}' is missing"),
+                let message = match (path, properties.get(key).and_then(words)) {
+                    ("", _) => format!("section [{key}] is missing"),
+                    (_, Some(values)) => format!("key '{key}' is missing, expected one of {}", values.join(", ")),
+                    (_, None) => format!("key '{key}' is missing"),
                 };
                 self.report.push(node.place.error(Code::MissingKey, join(path, key), message));
             }
@@ -135,6 +136,10 @@ impl Checker<'_> {
             choices(schema).any(|schema| schema.get("properties").is_some_and(|keys| keys.get(key).is_some()))
         });
         let mut error = place.error(Code::UnknownKey, join(path, key), format!("unknown key '{key}'"));
+        if let Some(advice) = instead_of(path, key) {
+            error.message.push_str(advice);
+            return error;
+        }
         match nested {
             Some((section, _)) if !path.is_empty() => {
                 error.message.push_str(&format!(", it belongs in '{section}': {section} = {{ {key} = ... }}"));
@@ -198,8 +203,29 @@ impl Checker<'_> {
                 }
             }
         }
-        let message = format!("expected {}, found {}", expected.join(" or "), node.kind());
+        let message = format!("expected {}, found {}{}", expected.join(" or "), node.kind(), example_of(path));
         self.report.push(node.place.error(Code::WrongType, path, message));
+    }
+}
+
+/// The end of the message about a key that Spark's readers have.
+fn instead_of(path: &str, key: &str) -> Option<&'static str> {
+    match (path, key) {
+        ("source", "inferSchema") => Some("; leave it out: without `schema` the types are found in the files"),
+        ("source", "option" | "options" | "sep" | "nullValue") => {
+            Some("; write options of CSV files as csv = { delimiter = \";\", null_value = \"n/a\" }")
+        }
+        _ => None,
+    }
+}
+
+/// The end of the message about a wrong type, where the name of the right one does not show how to write it.
+fn example_of(path: &str) -> &'static str {
+    match path {
+        "source" => "; begin each one with [[source]]",
+        "table" => "; begin each one with [[table]]",
+        "source.schema" => "; write schema = { id = \"bigint\", name = \"string\" }",
+        _ => "",
     }
 }
 

@@ -153,7 +153,12 @@ pub(crate) fn parse(file: &Arc<SourceFile>, report: &mut Report) -> Option<Node>
     let (table, errors) = DeTable::parse_recoverable(&file.text);
     for error in errors {
         let offset = error.span().map_or(0, |span| span.start);
-        report.push(Place::File(file.clone(), offset).error(Code::TomlSyntax, "", error.message()));
+        let mut message = error.message().to_owned();
+        let is_heading = file.text.get(..offset).is_some_and(|before| before.ends_with('['));
+        if is_heading && message == "duplicate key" {
+            message.push_str("; only sections in double brackets can be repeated, such as [[source]] and [[table]]");
+        }
+        report.push(Place::File(file.clone(), offset).error(Code::TomlSyntax, "", message));
     }
     if report.count() > before {
         return None;

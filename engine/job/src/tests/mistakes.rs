@@ -47,6 +47,20 @@ fn syntax() {
 }
 
 #[test]
+fn first_mistakes_are_answered_with_what_to_write() {
+    for (keys, words) in [
+        ("inferSchema = true", "the types are found in the files"),
+        ("options = { sep = \";\" }", "csv = { delimiter"),
+        ("schema = \"id INT\"", "write schema = { id = "),
+    ] {
+        assert_one(&source(&format!("format = \"csv\"\npath = \"x\"\n{keys}")), "job.toml:9:", words);
+    }
+    assert_one(&table("name = \"a.b\"\nfrom = \"rows\"\n"), "job.toml:9:", "expected one of append, overwrite");
+    assert_one(&job("[source]\n[source]\n"), "job.toml:6:", "double brackets");
+    assert_one(&job("[table]\nname = \"a.b\"\n"), "job.toml:5:", "begin each one with [[table]]");
+}
+
+#[test]
 fn keys_and_types() {
     let good = "name = \"a.b\"\nfrom = \"rows\"\nmode = \"append\"\n";
     for (text, beginning, words) in [
