@@ -16,6 +16,7 @@ use arrow::datatypes::SchemaRef;
 use chrono::{DateTime, Utc};
 use datafusion::catalog::{MemorySchemaProvider, TableProvider};
 use datafusion::common::TableReference;
+use datafusion::common::utils::datafusion_strsim::levenshtein;
 use datafusion::datasource::empty::EmptyTable;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::prelude::{SessionConfig, SessionContext};
@@ -367,7 +368,14 @@ async fn missing(pipeline: &Pipeline, name: &TableName, stores: &Arc<Stores>) ->
         return EngineError::invalid("sql-unsupported", message);
     }
     let address = pipeline.table_location(name);
-    EngineError::not_found("table", format!("table {name} does not exist: there is no Delta table at {address}"))
+    let mut message = format!("table {name} does not exist: there is no Delta table at {address}");
+    let wanted = name.to_string();
+    let others = pipeline.tables.iter().map(|table| table.name.to_string());
+    let closest = others.map(|other| (levenshtein(&wanted, &other), other)).min();
+    if let Some((1 | 2, meant)) = closest {
+        let _ = write!(message, "; did you mean '{meant}'?");
+    }
+    EngineError::not_found("table", message)
 }
 
 #[cfg(test)]

@@ -75,6 +75,9 @@ fn line(text: &str) -> String {
     if let Some(said) = wrong_arguments(&text).or_else(|| unplanned_subquery(&text)) {
         return said;
     }
+    if text.starts_with("cannot cast string '") && text.ends_with(" type") {
+        return format!("{text}; try_cast gives NULL for it");
+    }
     match text.strip_prefix("cannot coerce arithmetic expression ") {
         Some(types) => {
             let types = types.strip_suffix(" to valid types").unwrap_or(types);
@@ -349,7 +352,7 @@ mod tests {
             ),
             (
                 "Arrow error: Cast error: Cannot cast string 'Int64' to value of Int64 type\n\nbacktrace:    0: x",
-                "cannot cast string 'Int64' to value of bigint type",
+                "cannot cast string 'Int64' to value of bigint type; try_cast gives NULL for it",
             ),
             ("", ""),
         ] {

@@ -140,7 +140,7 @@ fn messages_name_the_thing_and_what_was_expected_and_nothing_of_the_engine() {
         (
             DataFusionError::from(ArrowError::CastError("Cannot cast string 'x' to value of Int64 type".to_owned())),
             "sql-runtime",
-            "cannot cast string 'x' to value of bigint type",
+            "cannot cast string 'x' to value of bigint type; try_cast gives NULL for it",
         ),
         (DataFusionError::from(ArrowError::DivideByZero), "sql-runtime", "division by zero"),
         (DataFusionError::Internal("Field Utf8 is missing".to_owned()), "engine", "field string is missing"),

@@ -118,7 +118,9 @@ fn is_named(relation: &ObjectName, (schema, table): &(String, String)) -> bool {
 pub(super) fn no_table(wanted: &str, entries: &[Entry]) -> String {
     let problem = format!("there is no table '{wanted}'");
     if entries.is_empty() {
-        return format!("{problem}: expected a job to fill the warehouse, which is empty");
+        return format!(
+            "{problem}: expected a job to fill the warehouse, which is empty; is it the `root` in job.toml?"
+        );
     }
     match closest(wanted, entries) {
         Some(name) => format!("{problem}; did you mean '{name}'?"),

@@ -62,6 +62,15 @@ async fn a_replace_where_means_to_the_rows_of_a_table_what_it_means_to_new_ones(
 }
 
 #[tokio::test]
+async fn a_misspelt_table_is_answered_with_the_name_in_the_job() {
+    for (name, is_near) in [("bronze.number", true), ("other.things", false)] {
+        let missing = run(&folder(), &query(&format!("SELECT * FROM {name}")), 1).await.unwrap_err();
+        assert_eq!(missing.code(), "table", "{missing}");
+        assert_eq!(missing.to_string().contains("did you mean 'bronze.numbers'?"), is_near, "{missing}");
+    }
+}
+
+#[tokio::test]
 async fn a_delta_table_anywhere_is_a_source_at_its_newest_version() {
     let folder = folder();
     run(&folder, "from = \"numbers\"\nmode = \"append\"", 1).await.unwrap();
