@@ -102,10 +102,10 @@ impl Gateway {
             let (name, above_bytes) = ("lake gateway".to_owned(), config.cluster_above_bytes);
             warehouse.use_cluster(ClusterOptions { masters, certified: bundle::to_workers, name, above_bytes });
         }
-        let (listener, address) = bind(&addresses, &config.host, config.port).await?;
-        let (flight_listener, flight) = bind(&addresses, &config.host, config.flight_port).await?;
-        let (connect_listener, connect) = bind(&addresses, &config.host, config.connect_port).await?;
-        let (http_listener, http) = bind(&addresses, &config.host, config.http_port).await?;
+        let (listener, address) = bind(&addresses, &config.host, config.port, "--port").await?;
+        let (flight_listener, flight) = bind(&addresses, &config.host, config.flight_port, "--flight-port").await?;
+        let (connect_listener, connect) = bind(&addresses, &config.host, config.connect_port, "--connect-port").await?;
+        let (http_listener, http) = bind(&addresses, &config.host, config.http_port, "--http-port").await?;
         let places = Arc::new(Semaphore::new(config.max_connections.min(Semaphore::MAX_PERMITS)));
         let (stopping, tally) = (CancellationToken::new(), Arc::new(Tally::default()));
         let sockets = config.max_connections.saturating_add(SPARE_SOCKETS);
@@ -194,8 +194,13 @@ async fn check_users(file: &Path) -> Result<(), Fault> {
     checked.map(drop).map_err(|fault| Fault { message: format!("{}: {}", file.display(), fault.message), ..fault })
 }
 
-/// Listens on a port of the first of these addresses that has it free.
-async fn bind(addresses: &[SocketAddr], host: &str, port: u16) -> Result<(TcpListener, SocketAddr), Fault> {
+/// Listens on a port of the first of these addresses that has it free. `option` is the one that sets the port.
+async fn bind(
+    addresses: &[SocketAddr],
+    host: &str,
+    port: u16,
+    option: &str,
+) -> Result<(TcpListener, SocketAddr), Fault> {
     let mut addresses = addresses.to_vec();
     for address in &mut addresses {
         address.set_port(port);
@@ -203,7 +208,8 @@ async fn bind(addresses: &[SocketAddr], host: &str, port: u16) -> Result<(TcpLis
     let bound = TcpListener::bind(addresses.as_slice()).await;
     let bound = bound.and_then(|listener| listener.local_addr().map(|address| (listener, address)));
     bound.map_err(|error| {
-        let hint = if error.kind() == io::ErrorKind::AddrInUse { "; use another port or 0" } else { "" };
+        let is_taken = error.kind() == io::ErrorKind::AddrInUse;
+        let hint = if is_taken { format!("; give {option} another port, or 0 for a free one") } else { String::new() };
         unbound(format!("cannot listen on {host}:{port}: {error}{hint}"))
     })
 }

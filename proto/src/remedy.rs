@@ -14,7 +14,10 @@ pub fn remedy(fault: &Fault) -> &'static str {
 /// The same, where the code says more than the class. It begins in lower case and has no full stop.
 pub fn by_code(fault: &Fault) -> Option<&'static str> {
     let words = match fault.code.as_str() {
-        "no-master" => "check that a lake-master is running there and that --master (LAKE_MASTER) names it",
+        "no-master" => {
+            "start a master, or name its gRPC port (7077, not that of its pages) with --master or LAKE_MASTER; \
+             'lake submit --deploy-mode local' runs a job without one"
+        }
         "master-url" => "give --master as lake://host:port[,host:port...]",
         "job-file" => "check the path of job.toml",
         "table" => "check the name against the tables of the job and the folders of its warehouse",
@@ -180,7 +183,7 @@ mod tests {
             assert!(!remedy(&Fault::new(class, "other", "")).is_empty());
         }
         let fault = Fault::new(ErrorClass::Unavailable, "no-master", "");
-        assert!(remedy(&fault).contains("LAKE_MASTER"));
+        assert!(remedy(&fault).contains("LAKE_MASTER") && remedy(&fault).contains("--deploy-mode local"));
         let fault = Fault::new(ErrorClass::DataQuality, "merge-ambiguous", "");
         assert!(remedy(&fault).contains("sequence_by"));
         for (class, code) in [

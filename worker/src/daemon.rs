@@ -248,9 +248,9 @@ struct Sockets {
 
 impl Sockets {
     async fn bind(config: &Config) -> Result<Self, Fault> {
-        let grpc = bind(&config.host, config.port).await?;
-        let flight = bind(&config.host, config.flight_port).await?;
-        let web = bind(&config.host, config.webui_port).await?;
+        let grpc = bind(&config.host, config.port, "--port").await?;
+        let flight = bind(&config.host, config.flight_port, "--flight-port").await?;
+        let web = bind(&config.host, config.webui_port, "--webui-port").await?;
         let address = grpc.local_addr().map_err(|error| internal(error.to_string()))?;
         config::check_bound(config, address.ip())?;
         Ok(Self { grpc, flight, web })
@@ -337,9 +337,11 @@ fn hosts_of(config: &Config) -> Hosts {
     Hosts::new(own.chain(config.webui_allowed_hosts.iter().cloned()), |_| false)
 }
 
-async fn bind(host: &str, port: u16) -> Result<TcpListener, Fault> {
+/// `option` is the one that sets the port.
+async fn bind(host: &str, port: u16, option: &str) -> Result<TcpListener, Fault> {
     TcpListener::bind((host, port)).await.map_err(|error| {
-        let hint = if error.kind() == io::ErrorKind::AddrInUse { "; use another port or 0" } else { "" };
+        let is_taken = error.kind() == io::ErrorKind::AddrInUse;
+        let hint = if is_taken { format!("; give {option} another port, or 0 for a free one") } else { String::new() };
         Fault::new(ErrorClass::Resource, "bind", format!("cannot listen on {host}:{port}: {error}{hint}"))
     })
 }

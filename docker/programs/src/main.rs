@@ -66,7 +66,8 @@ fn main() -> ExitCode {
         }
         Called::Wrongly(found) => {
             eprintln!(
-                "error[invalid-job/usage]: lake has no command '{found}'\n  next: 'lake help' shows its commands"
+                "error[invalid-job/usage]: lake has no command '{found}'\n  next: 'lake help' shows its commands; \
+                 'lake submit' runs a job"
             );
             ExitCode::from(2)
         }

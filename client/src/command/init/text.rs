@@ -165,7 +165,7 @@ fn add_bronze(text: &mut String, source: &Source) {
         let _ = writeln!(text, "from = {} # every row as it came", string(name));
         return;
     }
-    text.push_str("# A Delta table takes no blanks, commas or brackets in the names of its columns.\n");
+    text.push_str("# Names without blanks, commas and brackets, which some programs refuse in a Delta table.\n");
     let mut lines = selected(columns.iter().map(|column| column.name.as_str()).zip(kept.iter().map(String::as_str)));
     if source.looked.malformed.is_some()
         && let Some(last) = lines.last_mut()
