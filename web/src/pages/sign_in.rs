@@ -26,7 +26,8 @@ pub fn sign_in(problem: &str) -> String {
     let button = element("button", &[("type", "submit")], &[text("Sign in")]);
     let form = [("method", "post"), ("action", route::SIGN_IN)];
     let form = element("form", &form, &[label, void("input", &token), text(" "), button]);
-    let hint = "An administrator makes one with 'lake-submit token create --role view'.";
+    let hint = "If you started the master, open the link that it printed, or paste the token from security/admin.token \
+                in its data directory. An administrator makes tokens for others with 'lake submit token create --role view'.";
     let body = [
         element("h1", &[], &[text("Sign in")]),
         element("p", &[("class", "notice")], &[text(problem)]),

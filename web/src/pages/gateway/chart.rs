@@ -1,16 +1,15 @@
-//! Two columns of an answer as bars: the text of one beside the figures of the other. Pure.
+//! Two columns of an answer as bars: the text of one above the figures of the other. Pure.
+//!
+//! Lengths are shares of the width, so that the bars are whole on a phone and the words keep their size.
 
 use super::Grid;
-use crate::pages::draw::{caption, cut, line, rectangle, svg};
-use crate::pages::html::Html;
-use crate::pages::layout::{Point, Size};
+use crate::pages::draw::{coordinate, cut, hint_of};
+use crate::pages::html::{Html, element, text};
 
 const MOST_BARS: usize = 50;
-const WIDTH: f64 = 860.0;
-const LABELS: f64 = 230.0;
-/// For the longest bar. Its figure stands behind it.
-const LENGTH: f64 = 500.0;
-const ROW: f64 = 20.0;
+/// In percent: a bar of nothing can still be seen.
+const THINNEST: f64 = 0.3;
+const ROW: f64 = 30.0;
 
 /// The first rows; nothing when there is no such column or no figure in it.
 pub(super) fn chart(grid: &Grid, names: usize, figures: usize) -> Option<Html> {
@@ -26,20 +25,28 @@ pub(super) fn chart(grid: &Grid, names: usize, figures: usize) -> Option<Html> {
     sizes().next()?;
     let (least, most) = (sizes().fold(0.0, f64::min), sizes().fold(0.0, f64::max));
     let span = if most > least { most - least } else { 1.0 };
-    let x = |size: f64| LABELS + LENGTH * ((size - least) / span);
-    let height = ROW * (rows.len() as f64);
-    let mut parts = vec![line("grid", Point { x: x(0.0), y: 0.0 }, Point { x: x(0.0), y: height })];
+    let share = |size: f64| 100.0 * (size / span);
+    let mut parts = Vec::new();
     let mut top = 0.0;
     for (label, words, size) in &rows {
-        let (from, to) = (x(size.unwrap_or(0.0).min(0.0)), x(size.unwrap_or(0.0).max(0.0)));
-        parts.push(caption("lane", Point { x: 0.0, y: top + 14.0 }, &cut(label, 32)));
-        if size.is_some() {
-            let extent = Size { width: (to - from).max(1.0), height: ROW - 6.0 };
-            parts.push(rectangle("column", Point { x: from, y: top + 3.0 }, extent, &format!("{label}: {words}")));
+        let (baseline, below) = (coordinate(top + 12.0), coordinate(top + 16.0));
+        parts.push(element("text", &[("class", "lane"), ("x", "0"), ("y", &baseline)], &[text(&cut(label, 28))]));
+        parts.push(element(
+            "text",
+            &[("class", "mark last"), ("x", "100%"), ("y", &baseline)],
+            &[text(&cut(words, 20))],
+        ));
+        if let Some(size) = *size {
+            let (x, width) = (percent(share(size.min(0.0) - least)), percent(share(size.abs()).max(THINNEST)));
+            let bar = [("class", "column"), ("x", &x), ("y", &below), ("width", &width), ("height", "8")];
+            parts.push(element("rect", &bar, &hint_of(&format!("{label}: {words}"))));
         }
-        parts.push(caption("remark", Point { x: to + 6.0, y: top + 14.0 }, &cut(words, 20)));
         top += ROW;
     }
-    let title = format!("{} by {}", figure.name, name.name);
-    Some(svg("runs", "img", &title, Size { width: WIDTH, height }, &parts))
+    let (title, height) = (format!("{} by {}", figure.name, name.name), coordinate(top));
+    Some(element("svg", &[("class", "answer"), ("height", &height), ("role", "img"), ("aria-label", &title)], &parts))
+}
+
+fn percent(share: f64) -> String {
+    format!("{}%", coordinate(share))
 }

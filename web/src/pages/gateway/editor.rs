@@ -90,8 +90,7 @@ fn drawn(editor: &Editor, grid: &Grid) -> Html {
         choice("by ", "names", |_| true, chosen.map(|(names, _)| names)),
         element("button", &[("name", "chart"), ("value", "1"), ("form", FORM)], &[text("Run and draw")]),
     ];
-    let chart = chosen.and_then(|(names, figures)| chart(grid, names, figures));
-    let chart = chart.map(|chart| element("div", &[("class", "scroll")], &[chart])).unwrap_or_default();
+    let chart = chosen.and_then(|(names, figures)| chart(grid, names, figures)).unwrap_or_default();
     [element("div", &[("class", "tools")], &tools), chart].into_iter().collect()
 }
 

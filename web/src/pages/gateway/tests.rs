@@ -23,6 +23,13 @@ fn answered(sql: &str, outcome: Outcome) -> String {
 }
 
 #[test]
+fn bars_share_the_width_of_any_screen() {
+    let page = answered("", Outcome::Rows(grid(&[("a", Some("-1")), ("b", Some("3"))])));
+    assert!(page.contains("x=\"0%\" y=\"16\" width=\"25%\""), "{page}");
+    assert!(page.contains("x=\"25%\" y=\"46\" width=\"75%\""), "{page}");
+}
+
+#[test]
 fn a_name_beside_a_figure_is_drawn_and_nothing_of_it_becomes_markup() {
     let rows = grid(&[(HOSTILE, Some("-2.5")), ("b", Some("5")), ("c", None)]);
     let page = answered("\nselect '</textarea>'", Outcome::Rows(rows));
