@@ -27,7 +27,8 @@ pub fn sign_in(problem: &str) -> String {
     let form = [("method", "post"), ("action", route::SIGN_IN)];
     let form = element("form", &form, &[label, void("input", &token), text(" "), button]);
     let hint = "If you started the master, open the link that it printed, or paste the token from security/admin.token \
-                in its data directory. An administrator makes tokens for others with 'lake submit token create --role view'.";
+                in its data directory. An administrator makes tokens for others with \
+                'lake submit token create --role view'.";
     let body = [
         element("h1", &[], &[text("Sign in")]),
         element("p", &[("class", "notice")], &[text(problem)]),
