@@ -22,6 +22,7 @@ use crate::column_cache::ColumnCache;
 use crate::moment::Moment;
 use crate::right_answers::short_times::ShortTimes;
 use crate::right_answers::window_calls::WindowCalls;
+use crate::right_answers::written_decimals::WrittenDecimals;
 use crate::right_answers::{lossy_casts, zoned_times};
 use crate::spark::{self, Correlated, CountedSets, MarkedRows};
 use crate::speed::cheap_conditions::CheapConditions;
@@ -195,7 +196,7 @@ pub(crate) fn builder(
     analyzer.rules.insert(0, Arc::new(PlainText));
     analyzer.add_function_rewrite(Arc::new(Moment(moment)));
     analyzer.add_function_rewrite(Arc::new(WindowCalls));
-    analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(ShortTimes)])));
+    analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(ShortTimes), Arc::new(WrittenDecimals)])));
     let mut builder = SessionStateBuilder::new()
         .with_config(config.with_extension(stores))
         .with_runtime_env(runtime)
