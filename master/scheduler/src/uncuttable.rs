@@ -42,6 +42,28 @@ pub(crate) fn divided(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
     Ok(divided.data)
 }
 
+/// The plan with one partition above each such hash join whose right side has only one. That join can be cut, but Ballista's
+/// planner divides it among all cores, while what is above it counts on all rows: a `count(*)` would answer once for each core.
+///
+/// # Errors
+/// Those of nodes that are made anew with other inputs.
+pub(crate) fn gathered(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    let gathered = plan.transform_up(|node| {
+        let gets_divided = node.downcast_ref::<HashJoinExec>().is_some_and(|join| {
+            let collects = *join.partition_mode() == PartitionMode::CollectLeft && !join.null_aware;
+            collects && gives_out_left_rows(*join.join_type()) && !is_divided(join.right())
+        });
+        if !gets_divided {
+            return Ok(Transformed::no(node));
+        }
+        // The join's own limit will be one for each partition. It promises no order.
+        let limit = node.fetch();
+        let whole: Arc<dyn ExecutionPlan> = Arc::new(CoalescePartitionsExec::new(node).with_fetch(limit));
+        Ok(Transformed::yes(whole))
+    })?;
+    Ok(gathered.data)
+}
+
 /// Whether the node itself is such a join.
 pub(crate) fn is_uncuttable_join(node: &dyn ExecutionPlan) -> bool {
     if let Some(join) = node.downcast_ref::<HashJoinExec>() {

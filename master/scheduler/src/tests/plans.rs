@@ -62,6 +62,23 @@ async fn a_side_that_is_broadcast_keeps_its_limit() {
 }
 
 #[tokio::test]
+async fn an_outer_join_of_one_partition_hands_all_its_rows_to_one_task() {
+    let mut cluster = Cluster::start(&[1, 1]).await;
+    let joined = "(SELECT id FROM customers ORDER BY id LIMIT 9) c \
+                  LEFT JOIN (SELECT id FROM orders ORDER BY id LIMIT 900) o ON c.id = o.id";
+    for sql in [
+        format!("SELECT count(*), sum(o.id) FROM {joined}"),
+        format!("SELECT o.id FROM {joined} ORDER BY o.id DESC LIMIT 3"),
+    ] {
+        for is_fused in [false, true] {
+            cluster.fuse_stages(is_fused);
+            assert_eq!(cluster.answer(&sql, HUGE).await.unwrap(), cluster.expected(&sql).await, "{sql}: {is_fused}");
+        }
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn a_window_is_shuffled_by_its_partition() {
     let expected = ["1: 2 tasks", "2: 2 tasks reads 1 (2x2) result"];
     assert_eq!(graph("SELECT row_number() OVER (PARTITION BY item ORDER BY id) FROM orders").await, expected);
