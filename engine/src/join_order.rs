@@ -38,14 +38,6 @@ const LEAST_ROWS: f64 = 100_000.0;
 type Plan = Arc<dyn ExecutionPlan>;
 type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
 
-/// Whether the rule looks at the joins of such a plan. The leader then keeps their sides and modes.
-///
-/// # Errors
-/// None in practice: the plan is only walked.
-pub fn is_ordered(plan: &Arc<dyn ExecutionPlan>, config: &ConfigOptions) -> Result<bool> {
-    JoinOrder { least_rows: LEAST_ROWS }.applies(plan, config)
-}
-
 /// DataFusion's rules for physical plans, with this one among them.
 pub(crate) fn rules() -> Vec<Rule> {
     rules_with(JoinOrder { least_rows: LEAST_ROWS })

@@ -36,7 +36,6 @@ mod fused_stages;
 mod handle;
 mod join_filters;
 mod kept_joins;
-mod kept_limits;
 mod launch;
 mod leftovers;
 mod links;

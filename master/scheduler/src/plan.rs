@@ -27,7 +27,7 @@ use crate::join_filters::{self, Filters};
 use crate::operators::operators;
 use crate::settings::SchedulerSettings;
 use crate::uncuttable::{divided, gathered, is_uncuttable};
-use crate::{fused_stages, kept_joins, kept_limits, sealed, shared_stages, stated_orders};
+use crate::{fused_stages, kept_joins, sealed, shared_stages, stated_orders};
 
 /// What planning needs and can be shared by all queries.
 pub(crate) struct Planner {
@@ -171,7 +171,7 @@ fn cut(
     codec: &dyn PhysicalExtensionCodec,
 ) -> lake_engine::Result<Vec<StagePlan>> {
     let job = JobId::new(id.as_str());
-    let plan = kept_limits::keep(stated_orders::state(gathered(plan)?)?)?;
+    let plan = stated_orders::state(gathered(plan)?)?;
     let (plan, config) = kept_joins::keep(plan, config)?;
     let writers =
         DefaultDistributedPlanner::new().plan_query_stages(&job, plan, config.options()).map_err(EngineError::from)?;

@@ -79,6 +79,20 @@ async fn an_outer_join_of_one_partition_hands_all_its_rows_to_one_task() {
 }
 
 #[tokio::test]
+async fn a_join_that_shares_a_side_hands_on_the_partitions_of_the_other() {
+    let cluster = Cluster::start(&[1, 1]).await;
+    let sql = "SELECT count(*), sum(o.id) FROM (SELECT id FROM customers ORDER BY id LIMIT 9) c \
+               JOIN (SELECT id FROM orders ORDER BY id LIMIT 900) o ON c.id = o.id";
+    let mut request = cluster.request(sql, HUGE).await;
+    // By this size, Ballista's planner would divide the join, and each core would answer with a count.
+    let key = "ballista.optimizer.broadcast_join_threshold_bytes".to_owned();
+    request.settings.push(v1::Setting { key, value: "0".to_owned() });
+    let events = cluster.submit(request).await;
+    assert_eq!(read_answer(events).await.unwrap(), cluster.expected(sql).await);
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn a_window_is_shuffled_by_its_partition() {
     let expected = ["1: 2 tasks", "2: 2 tasks reads 1 (2x2) result"];
     assert_eq!(graph("SELECT row_number() OVER (PARTITION BY item ORDER BY id) FROM orders").await, expected);

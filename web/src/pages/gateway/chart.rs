@@ -30,11 +30,11 @@ pub(super) fn chart(grid: &Grid, names: usize, figures: usize) -> Option<Html> {
     let mut top = 0.0;
     for (label, words, size) in &rows {
         let (baseline, below) = (coordinate(top + 12.0), coordinate(top + 16.0));
-        parts.push(element("text", &[("class", "lane"), ("x", "0"), ("y", &baseline)], &[text(&cut(label, 28))]));
+        parts.push(element("text", &[("class", "lane"), ("x", "0"), ("y", &baseline)], &[text(cut(label, 28))]));
         parts.push(element(
             "text",
             &[("class", "mark last"), ("x", "100%"), ("y", &baseline)],
-            &[text(&cut(words, 20))],
+            &[text(cut(words, 20))],
         ));
         if let Some(size) = *size {
             let (x, width) = (percent(share(size.min(0.0) - least)), percent(share(size.abs()).max(THINNEST)));
