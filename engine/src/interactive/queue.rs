@@ -68,8 +68,8 @@ impl Queue {
         Self { places: places.max(1), longest_wait, line: Mutex::default() }
     }
 
-    /// Waits until a query of this user may run. `report` gets its number in the queue when that changes, and 0 at the end of a
-    /// wait that it was called for.
+    /// Waits until a query of this user may run. `report` gets its number in the queue soon after that has changed, and 0 at the
+    /// end of a wait that it was called for.
     ///
     /// # Errors
     /// `resource` (code `query-queue`) when that takes too long, or too many wait already.
@@ -79,16 +79,15 @@ impl Queue {
         }
         let (place, mut number) = self.join(user);
         let waiting = async {
-            if timeout(UNNOTICED, number.wait_for(|number| *number == 0)).await.is_ok() {
-                return;
-            }
-            loop {
-                let now = *number.borrow_and_update();
-                report(now);
-                // Its sender is in the line as long as the place is there.
-                if now == 0 || number.changed().await.is_err() {
-                    return;
+            let mut reported = None;
+            while timeout(UNNOTICED, number.wait_for(|number| *number == 0)).await.is_err() {
+                let now = *number.borrow();
+                if now > 0 && reported.replace(now) != Some(now) {
+                    report(now);
                 }
+            }
+            if reported.is_some() {
+                report(0);
             }
         };
         if self.longest_wait.is_zero() {
@@ -137,7 +136,11 @@ impl Line {
         let free = places.saturating_sub(running.len());
         for (at, (_, query)) in order.into_iter().enumerate() {
             let number = (at + 1).saturating_sub(free);
-            query.number.send_if_modified(|known| std::mem::replace(known, number) != number);
+            // Only a query that may run is woken. Waking all at each move would cost the square of their number.
+            query.number.send_if_modified(|known| {
+                *known = number;
+                number == 0
+            });
         }
     }
 }
