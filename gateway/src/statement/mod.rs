@@ -4,13 +4,14 @@
 //! one), [`commands`] (what concerns the connection alone, such as SET and BEGIN), [`cursors`], [`copy`], [`query`] (SQL as
 //! the engine takes it), [`rewrite`] and [`catalog_rules`] (what PostgreSQL writes otherwise), [`naming`] (columns without a
 //! name), [`integers`] (the types of whole numbers in an answer), [`patterns`] (those of `to_char`), [`settings`] (calls of
-//! `set_config`), [`search_path`] (tables without a schema).
+//! `set_config`), [`search_path`] (tables without a schema), [`long_numbers`] (those that a double would change).
 
 pub(crate) mod catalog_rules;
 pub(crate) mod commands;
 pub(crate) mod copy;
 pub(crate) mod cursors;
 pub(crate) mod integers;
+pub(crate) mod long_numbers;
 pub(crate) mod naming;
 pub(crate) mod patterns;
 pub(crate) mod pieces;

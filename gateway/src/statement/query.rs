@@ -9,7 +9,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use lake_job::walk::each_expression;
 use pgwire::api::Type;
 
-use super::{catalog_rules, integers, naming, patterns, place, rewrite};
+use super::{catalog_rules, integers, long_numbers, naming, patterns, place, rewrite};
 use crate::problem::Problem;
 
 /// Functions that look into the list of tables and schemas, or into rights to them.
@@ -67,6 +67,7 @@ pub(crate) fn sql(text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]
     integers::cast(&mut statement);
     if !is_of_catalog {
         integers::widen_sums(&mut statement);
+        long_numbers::keep_digits(&mut statement);
     }
     let needs_listing = !is_of_catalog && looks_into_listing(&statement);
     Ok(Sql { statement: rewrite::with_rules(statement), names, types: parameters, needs_listing })
