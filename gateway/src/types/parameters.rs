@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use arrow::array::timezone::Tz;
 use arrow::datatypes::{DataType, Field, IntervalMonthDayNano, IntervalUnit, TimeUnit};
+use chrono::{DateTime, Offset, TimeZone};
 use datafusion::common::ScalarValue;
 use pgwire::api::Type;
 use pgwire::api::results::FieldFormat;
@@ -48,7 +50,8 @@ pub(crate) fn value(
 }
 
 /// The value as the statement wants it. Numbers stay as they are: 1.5 is no whole number, and the engine can compare both.
-/// So does a timestamp that is no whole day. One without an offset is in `zone`.
+/// So does a timestamp that is no whole day. One without an offset is in `zone`, and one that loses its offset gets the clock
+/// of `zone`.
 ///
 /// # Errors
 /// When it does not fit.
@@ -61,8 +64,21 @@ pub(crate) fn fit(value: ScalarValue, wanted: Option<&DataType>, zone: &str) -> 
     if matches!((&found, wanted), (DataType::Timestamp(_, None), DataType::Timestamp(_, Some(_)))) {
         return converted(&converted(&value, &arrow_type(&Type::TIMESTAMPTZ, zone)?)?, wanted);
     }
+    if let (ScalarValue::TimestampMicrosecond(Some(micros), Some(_)), DataType::Timestamp(_, None)) = (&value, wanted) {
+        let local = on_clock(*micros, zone)
+            .ok_or_else(|| Problem::new("22008", format!("a parameter is no time in the zone {zone}")))?;
+        return converted(&ScalarValue::TimestampMicrosecond(Some(local), None), wanted);
+    }
     let cast = converted(&value, wanted)?;
     Ok(if is_cut(&value, &cast) { value } else { cast })
+}
+
+/// What clocks in `zone` show at a moment. Arrow's cast would give the clock of UTC.
+fn on_clock(micros: i64, zone: &str) -> Option<i64> {
+    let zone: Tz = zone.parse().ok()?;
+    let moment = DateTime::from_timestamp_micros(micros)?.naive_utc();
+    let ahead = zone.offset_from_utc_datetime(&moment).fix().local_minus_utc();
+    micros.checked_add(i64::from(ahead) * 1_000_000)
 }
 
 /// Whether the cast has taken digits from a number, or the time of day from a timestamp.
@@ -444,5 +460,18 @@ mod tests {
         assert_eq!(fit(nine.clone(), Some(&DataType::Date32), "UTC").unwrap(), nine);
         let midnight = typed("2026-01-31 00:00:00+00:00", &Type::TIMESTAMPTZ).unwrap();
         assert_eq!(fit(nine, Some(&midnight.data_type()), "+09:00").unwrap(), midnight);
+    }
+
+    #[test]
+    fn a_moment_beside_a_timestamp_without_a_zone_is_on_the_clock_of_the_session() {
+        for (zone, moment, clock) in [
+            ("UTC", "2026-01-31 00:00:00+00:00", "2026-01-31 00:00:00"),
+            ("-05:30", "2026-01-31 00:00:00+00:00", "2026-01-30 18:30:00"),
+            ("Europe/Berlin", "2026-01-31 00:00:00+00:00", "2026-01-31 01:00:00"),
+            ("Europe/Berlin", "2026-07-31 00:00:00+00:00", "2026-07-31 02:00:00"),
+        ] {
+            let (moment, clock) = (typed(moment, &Type::TIMESTAMPTZ).unwrap(), typed(clock, &Type::TIMESTAMP).unwrap());
+            assert_eq!(fit(moment, Some(&clock.data_type()), zone).unwrap(), clock, "{zone}");
+        }
     }
 }
