@@ -43,12 +43,14 @@ pub(crate) enum Gap {
     Lost { partition: i32, from: i64, end: i64 },
 }
 
-/// What there is behind the positions that a table knows. Partitions that it does not know are new, and begin with their first
-/// record.
+/// What there is behind the positions that a table knows. A table that knows none begins with the first records. Otherwise
+/// partitions that it does not know are new, and all of their records are due, from offset 0. Compaction leaves holes, and does
+/// not move the first offset.
 pub(crate) fn behind(known: &BTreeMap<i32, i64>, topic: &Topic, missing: Missing) -> Result<Vec<Range>, Gap> {
     let mut ranges = Vec::with_capacity(topic.partitions.len());
     for (&partition, offsets) in &topic.partitions {
-        let from = known.get(&partition).copied().unwrap_or(offsets.first);
+        let begin = if known.is_empty() { offsets.first } else { 0 };
+        let from = known.get(&partition).copied().unwrap_or(begin);
         let is_there = (offsets.first..=offsets.end).contains(&from);
         let from = match missing {
             _ if is_there => from,
@@ -131,6 +133,15 @@ mod tests {
             assert_eq!(behind(&known, &topic, Missing::First), Ok(vec![range(0, first, offsets.2)]));
             assert_eq!(behind(&known, &topic, Missing::Later), Ok(vec![range(0, later, offsets.2)]));
         }
+    }
+
+    #[test]
+    fn a_new_partition_that_has_lost_records_is_a_gap_unless_nothing_was_read_before() {
+        let (known, topic) = (BTreeMap::from([(0, 7)]), topic(&[(0, 2, 9), (1, 4, 6)]));
+        assert_eq!(behind(&known, &topic, Missing::Refused), Err(Gap::Removed { partition: 1, from: 0, first: 4 }));
+        assert_eq!(behind(&known, &topic, Missing::First), Ok(vec![range(0, 7, 9), range(1, 4, 6)]));
+        assert_eq!(behind(&known, &topic, Missing::Later), Ok(vec![range(0, 7, 9), range(1, 6, 6)]));
+        assert_eq!(behind(&BTreeMap::new(), &topic, Missing::Refused), Ok(vec![range(0, 2, 9), range(1, 4, 6)]));
     }
 
     #[test]
