@@ -183,7 +183,7 @@ fn event(columns: &str, payload: &str) -> String {
 }
 
 /// A column with a value: its name in the schema's words, what Debezium writes, and the type and text of the column.
-const TYPED: [(&str, &str, &str, &str); 25] = [
+const TYPED: [(&str, &str, &str, &str); 26] = [
     (r#""type":"int64""#, "1", "bigint", "1"),
     (r#""type":"int16""#, "7", "smallint", "7"),
     (r#""type":"boolean""#, "true", "boolean", "true"),
@@ -224,6 +224,7 @@ const TYPED: [(&str, &str, &str, &str); 25] = [
     (r#""type":"int32","name":"io.debezium.time.Date""#, "20455", "date", "2026-01-02"),
     (r#""type":"string","name":"io.debezium.time.IsoDate""#, r#""2026-01-02Z""#, "date", "2026-01-02"),
     (r#""type":"int64","name":"io.debezium.time.MicroTime""#, "11045123456", "string", "03:04:05.123456"),
+    (r#""type":"int64","name":"io.debezium.time.MicroTime""#, "-3020399000000", "string", "-838:59:59.000000"),
     (r#""type":"int32","name":"org.apache.kafka.connect.data.Time""#, "11045123", "string", "03:04:05.123000"),
     (r#""type":"string","name":"io.debezium.time.IsoTime""#, r#""03:04:05.12Z""#, "string", "03:04:05.120000"),
     (r#""type":"int64","name":"io.debezium.time.MicroDuration""#, "-90500000", "string", "-00:01:30.5"),

@@ -141,11 +141,12 @@ fn own_scale(raw: &str) -> Option<String> {
     Some(decimal(unscaled(&value)?, scale))
 }
 
-/// `HH:MM:SS.ffffff`, as times of a followed table are.
+/// `HH:MM:SS.ffffff`, as times of a followed table are. Those of MySQL may be negative, and have up to 838 hours.
 fn time_of_day(micros: i64) -> Option<String> {
-    let (seconds, fraction) = (micros / MICROS_PER_SECOND, micros % MICROS_PER_SECOND);
-    let text = || format!("{:02}:{:02}:{:02}.{fraction:06}", seconds / 3600, seconds / 60 % 60, seconds % 60);
-    (0..=MICROS_PER_DAY).contains(&micros).then(text)
+    let sign = if micros < 0 { "-" } else { "" };
+    let (seconds, fraction) = (micros.unsigned_abs() / 1_000_000, micros.unsigned_abs() % 1_000_000);
+    let hours = seconds / 3600;
+    (hours <= 838).then(|| format!("{sign}{hours:02}:{:02}:{:02}.{fraction:06}", seconds / 60 % 60, seconds % 60))
 }
 
 /// `03:04:05.12Z` as [`time_of_day`].
