@@ -1,7 +1,7 @@
 //! How Spark's SQL is read: its words, numbers and texts. Pure.
 //!
 //! The parser has a dialect for it, which lacks types of numbers (`1.5D`), intervals of several units, codes of characters
-//! in texts, and takes all that follows a `DIV` for its right side.
+//! in texts, and takes all that follows a `DIV` or an `IS DISTINCT FROM` for its right side.
 
 use std::any::TypeId;
 
@@ -201,6 +201,15 @@ impl Dialect for Spark {
     }
 
     fn parse_infix(&self, parser: &mut Parser<'_>, left: &Expr, precedence: u8) -> Option<Result<Expr, ParserError>> {
+        // The parser would nest deeper with each comparison of a chain, and reach its limit.
+        let is_distinct = parser.parse_keywords(&[Keyword::IS, Keyword::DISTINCT, Keyword::FROM]);
+        if is_distinct || parser.parse_keywords(&[Keyword::IS, Keyword::NOT, Keyword::DISTINCT, Keyword::FROM]) {
+            let comparison = |right: Expr| {
+                let (left, right) = (Box::new(left.clone()), Box::new(right));
+                if is_distinct { Expr::IsDistinctFrom(left, right) } else { Expr::IsNotDistinctFrom(left, right) }
+            };
+            return Some(parser.parse_subexpr(self.prec_value(Precedence::And)).map(comparison));
+        }
         if !parser.parse_keyword(Keyword::DIV) {
             return None;
         }
@@ -347,6 +356,19 @@ mod tests {
         assert_eq!(shown("a DIV b + c"), "(a DIV b) + (c)");
         assert_eq!(shown("a DIV b DIV c"), "(a DIV b) DIV (c)");
         assert_eq!(shown("a + b || c"), "(a + b) || (c)");
+    }
+
+    #[test]
+    fn comparisons_of_many_columns_do_not_nest() {
+        for (comparison, between) in [("a IS DISTINCT FROM b", " OR "), ("a IS NOT DISTINCT FROM b", " AND ")] {
+            let mut chain = spark_expression(&[comparison; 100].join(between)).unwrap();
+            for _ in 1..100 {
+                let Expr::BinaryOp { left, right, .. } = chain else { panic!("{comparison}") };
+                assert_eq!(right.to_string(), comparison);
+                chain = *left;
+            }
+            assert_eq!(chain.to_string(), comparison);
+        }
     }
 
     #[test]
