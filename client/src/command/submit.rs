@@ -20,7 +20,7 @@ use tracing::field::Empty;
 use tracing::{Instrument, Span};
 use uuid::Uuid;
 
-use self::connecting::Connecting;
+use self::connecting::{Connecting, SILENCE};
 use self::last_word::LastWord;
 use super::{load, print, print_either, say};
 use crate::client::Client;
@@ -279,7 +279,12 @@ impl Run<'_> {
         if let Some(json) = load::written(options, pipeline).and_then(|job| serde_json::to_vec(&job).ok()) {
             submission.pipeline = attached(&submission.pipeline, &json).into();
         }
-        let client = connecting.client().await?;
+        let tell = move || {
+            if options.output == Output::Text {
+                say(format_args!("note: waiting for a master at {}", options.master));
+            }
+        };
+        let client = connecting.client(SILENCE, tell).await?;
         let answer = client.submit(submission).await?;
         self.outcome.submitted(&answer);
         Ok((client, answer))

@@ -2,12 +2,18 @@
 //!
 //! Its failure is reported only when the job is submitted: what is wrong with the job comes first, and at once.
 
+use std::time::Duration;
+
 use lake_proto::Fault;
 use tokio::task::JoinSet;
+use tokio::time::timeout;
 
 use crate::client::Client;
 use crate::command::client;
 use crate::options::Options;
+
+/// How long a person waits for a master without being told so.
+pub(super) const SILENCE: Duration = Duration::from_secs(5);
 
 /// A client that is on its way to a master. It gives up when it is dropped.
 pub(super) struct Connecting(JoinSet<Result<Client, Fault>>);
@@ -20,12 +26,19 @@ impl Connecting {
         Self(task)
     }
 
-    /// Waits until the connection is open.
+    /// Waits until the connection is open, and calls `tell` once when that takes longer than `silence`.
     ///
     /// # Errors
     /// Those of the masters' URL and of the token; as [`Client::connect`].
-    pub(super) async fn client(mut self) -> Result<Client, Fault> {
-        let ended = self.0.join_next().await.and_then(Result::ok);
+    pub(super) async fn client(mut self, silence: Duration, tell: impl FnOnce()) -> Result<Client, Fault> {
+        let early = timeout(silence, self.0.join_next()).await;
+        let ended = if let Ok(ended) = early {
+            ended
+        } else {
+            tell();
+            self.0.join_next().await
+        };
+        let ended = ended.and_then(Result::ok);
         ended.unwrap_or_else(|| Err(Fault::internal("the search for a master has ended without an answer")))
     }
 }
@@ -38,11 +51,8 @@ async fn connected(options: Options) -> Result<Client, Fault> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use clap::Parser;
     use tokio::net::TcpListener;
-    use tokio::time::timeout;
 
     use super::*;
 
@@ -59,7 +69,21 @@ mod tests {
 
     #[tokio::test]
     async fn a_failure_is_kept_until_the_client_is_asked_for() {
-        let failure = Connecting::begin(&options("no-url")).client().await.err();
+        let failure =
+            Connecting::begin(&options("no-url")).client(Duration::from_secs(60), || panic!("no wait")).await.err();
+        assert_eq!(failure.unwrap().code, "master-url");
+    }
+
+    #[tokio::test]
+    async fn a_long_wait_is_told_and_goes_on() {
+        let (tell, told) = tokio::sync::oneshot::channel::<()>();
+        let mut task = JoinSet::new();
+        task.spawn(async move {
+            told.await.unwrap();
+            connected(options("no-url")).await
+        });
+        let failure = Connecting(task).client(Duration::ZERO, move || tell.send(()).unwrap());
+        let failure = timeout(Duration::from_secs(30), failure).await.unwrap().err();
         assert_eq!(failure.unwrap().code, "master-url");
     }
 }
