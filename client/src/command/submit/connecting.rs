@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_long_wait_is_told_and_goes_on() {
+    async fn a_long_wait_is_announced_and_goes_on() {
         let (tell, told) = tokio::sync::oneshot::channel::<()>();
         let mut task = JoinSet::new();
         task.spawn(async move {
