@@ -14,6 +14,7 @@ use object_store::ObjectStoreExt;
 use object_store::path::Path;
 use url::Url;
 
+use crate::Result;
 use crate::delta::commit::MayWrite;
 use crate::delta::pending::{self, Fate, Note, Pending, Replaces, Slice};
 use crate::delta::replace::parse_predicate;
@@ -26,7 +27,6 @@ use crate::runner::local::LocalRunner;
 use crate::session::{self, local_config};
 use crate::stores::Stores;
 use crate::write::{Writer, feed, write_survivors};
-use crate::{Result, spark_sql};
 
 /// Attempts to commit to a quarantine that others write too.
 const ATTEMPTS: usize = 10;
@@ -171,7 +171,7 @@ async fn replace_slice(
     let moment = DateTime::from_timestamp_micros(slice.moment_us).unwrap_or_default();
     let (runtime, stores) = (session::runtime(MEMORY_BYTES, &std::env::temp_dir())?, there.stores().clone());
     let (config, time_zone) = (local_config(1), slice.time_zone.as_deref());
-    let session = spark_sql::session_in(slice.language, time_zone, config, runtime.clone(), stores, moment)?;
+    let session = session::session_in(slice.language, time_zone, config, runtime.clone(), stores, moment)?;
     let state = session::state_at(&session, moment);
     let predicate = parse_predicate(&state, there, &slice.predicate)?;
     let mut replacement = split_replace(there, &state, &predicate, &slice.predicate).await?;

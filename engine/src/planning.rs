@@ -12,11 +12,8 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionContext;
 
 use crate::session::is_for_cluster;
-use crate::spilling_joins::{can_spill, passes_order};
+use crate::spilling_joins::{MAX_BUILD_BYTES, can_spill, passes_order};
 use crate::{EngineError, Result};
-
-/// Above this estimate per partition, a hash join that cannot spill sorts and merges instead.
-pub(crate) const MAX_BUILD_BYTES: usize = 1 << 30;
 
 /// The physical plan: hash joins, unless a build side that cannot spill is expected not to fit a task's memory.
 ///

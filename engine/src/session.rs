@@ -169,6 +169,24 @@ pub fn session_at(
     SessionContext::new_with_state(builder(config, runtime, stores, moment).build())
 }
 
+/// A session whose SQL is in `language`, with times in `time_zone`, in which `now()` gives `moment`.
+///
+/// # Errors
+/// `invalid-job` when there is no such time zone.
+pub fn session_in(
+    language: Language,
+    time_zone: Option<&str>,
+    config: SessionConfig,
+    runtime: Arc<RuntimeEnv>,
+    stores: Arc<Stores>,
+    moment: DateTime<Utc>,
+) -> crate::Result<SessionContext> {
+    match language {
+        Language::DataFusion => Ok(session_at(config, runtime, stores, moment)),
+        Language::Spark => spark_at(config, runtime, stores, moment, time_zone),
+    }
+}
+
 /// A session as [`session_at`] has it, but its SQL is Spark's, and times without a zone are in `time_zone`.
 ///
 /// # Errors

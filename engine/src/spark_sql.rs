@@ -5,16 +5,13 @@
 //! differs in case alone, that place gets the column's spelling and the query is planned again.
 
 use std::ops::ControlFlow;
-use std::sync::Arc;
 
-use chrono::{DateTime, Utc};
 use datafusion::common::{Column, DFSchema, DataFusionError, Location, plan_err};
 use datafusion::error::Result;
 use datafusion::execution::context::SQLOptions;
-use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan};
-use datafusion::prelude::{DataFrame, SessionConfig, SessionContext};
+use datafusion::prelude::{DataFrame, SessionContext};
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
     Expr as Sql, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Query, Statement as Parsed, Value,
@@ -23,9 +20,7 @@ use lake_job::walk::{Tree, each_expression_mut};
 use lake_job::{Language, bind_distinct, strftime};
 
 use crate::missing_columns::{Missing, missing};
-use crate::session::{session_at, spark_at};
 use crate::spark::UsingJoins;
-use crate::stores::Stores;
 use crate::{new_rows, spark, titles};
 
 /// Functions whose arguments after the first are patterns of dates.
@@ -34,24 +29,6 @@ const WITH_PATTERNS: [&str; 4] = ["date_format", "to_date", "to_timestamp", "try
 /// Whose SQL the session has.
 pub(crate) fn language(state: &SessionState) -> Language {
     if spark::is_spoken(state) { Language::Spark } else { Language::DataFusion }
-}
-
-/// A session whose SQL is in `language`, with times in `time_zone`, in which `now()` gives `moment`.
-///
-/// # Errors
-/// `invalid-job` when there is no such time zone.
-pub fn session_in(
-    language: Language,
-    time_zone: Option<&str>,
-    config: SessionConfig,
-    runtime: Arc<RuntimeEnv>,
-    stores: Arc<Stores>,
-    moment: DateTime<Utc>,
-) -> crate::Result<SessionContext> {
-    match language {
-        Language::DataFusion => Ok(session_at(config, runtime, stores, moment)),
-        Language::Spark => spark_at(config, runtime, stores, moment, time_zone),
-    }
 }
 
 /// A query over the session's tables.
@@ -220,8 +197,11 @@ pub(crate) fn use_strftime(sql: &mut dyn Tree) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray};
     use arrow::util::pretty::pretty_format_batches;
+    use datafusion::prelude::SessionConfig;
 
     use super::*;
 

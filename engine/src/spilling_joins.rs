@@ -29,6 +29,9 @@ pub(crate) use self::joining::holding;
 use self::kept::Kept;
 pub(crate) use self::side::Side;
 
+/// Above this estimate per partition, a hash join that cannot spill sorts and merges instead.
+pub(crate) const MAX_BUILD_BYTES: usize = 1 << 30;
+
 /// The plan, with joins that spill where they can.
 ///
 /// # Errors

@@ -39,7 +39,7 @@ use crate::source::{self, Opened, Shown};
 use crate::stores::{Profiles, Stores, parse_url};
 use crate::switches::switched;
 use crate::write::Staged;
-use crate::{EngineError, Result, new_rows, older_versions, spark_sql};
+use crate::{EngineError, Result, new_rows, older_versions, session};
 
 /// Columns of tables that an earlier step of the same job would create, or leave with other columns than they have.
 pub(super) type Planned = BTreeMap<TableName, SchemaRef>;
@@ -66,7 +66,7 @@ impl Planning<'_> {
     pub(super) fn session(&self, config: SessionConfig) -> Result<SessionContext> {
         let config = switched(config, &self.pipeline.engine)?;
         let (language, time_zone) = (self.pipeline.language(), self.pipeline.time_zone.as_deref());
-        spark_sql::session_in(language, time_zone, config, self.runtime.clone(), self.stores.clone(), self.moment)
+        session::session_in(language, time_zone, config, self.runtime.clone(), self.stores.clone(), self.moment)
             .map(with_file_names)
     }
 }

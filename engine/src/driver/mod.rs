@@ -59,8 +59,9 @@ pub use upgrade::{Difference, Upgrade, Upgraded, UpgradedStep, Verified, upgrade
 pub use crate::planning::{estimated_scan_bytes, physical_plan};
 pub use crate::runner::Masters;
 pub use crate::session::Resources;
+pub use crate::session::session_in;
 pub use crate::source::script::Python;
-pub use crate::spark_sql::{query as sql_query, session_in};
+pub use crate::spark_sql::query as sql_query;
 
 #[cfg(test)]
 pub(crate) mod tests;

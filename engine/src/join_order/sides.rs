@@ -14,7 +14,7 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 
 use super::Plan;
 use super::estimate::{Estimate, Estimates};
-use crate::planning::MAX_BUILD_BYTES;
+use crate::spilling_joins::MAX_BUILD_BYTES;
 
 /// Bytes of a value whose type has no fixed width, and those that a hash table takes for a row.
 const TEXT_BYTES: usize = 32;

@@ -24,7 +24,7 @@ const MUCH: usize = 1 << 30;
 
 fn session_of(language: Language, config: SessionConfig, memory: usize, directory: &Path) -> SessionContext {
     let (runtime, stores) = (session::runtime(memory, directory).unwrap(), Arc::new(Stores::default()));
-    spark_sql::session_in(language, None, config, runtime, stores, DateTime::UNIX_EPOCH).unwrap()
+    session::session_in(language, None, config, runtime, stores, DateTime::UNIX_EPOCH).unwrap()
 }
 
 fn register(session: &SessionContext, name: &str, partitions: Vec<Vec<RecordBatch>>) {

@@ -14,7 +14,7 @@ use lake_proto::v1;
 use lake_scheduler_core::{PartitionSize, ShareLimits, StageId, TaskShare, task_shares};
 
 use self::sides::Side;
-use crate::launch::MapOutput;
+use crate::map_output::MapOutput;
 use crate::plan::StagePlan;
 
 /// The switch, as it travels with a query.

@@ -25,11 +25,10 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
-use datafusion::physical_plan::{ExecutionPlan, replace_children_if_necessary};
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary};
 use lake_engine::repeatable::is_repeatable;
 
 use crate::join_filters::Stages;
-use crate::plan::partitions;
 
 /// Up to so many tasks each compute a small side for themselves. Each of them opens its files.
 const MOST_COPIES: usize = 8;
@@ -92,7 +91,7 @@ impl Query<'_> {
 
     /// The plan of a stage with the inputs that its tasks read whole, where these are better computed than read.
     fn with_small_inputs(&self, body: Plan) -> Result<Plan> {
-        let tasks = partitions(&body);
+        let tasks = body.output_partitioning().partition_count();
         let changed = body.transform_up(|node| {
             if let Some(read) = node.downcast_ref::<UnresolvedShuffleExec>().filter(|read| read.broadcast) {
                 return Ok(self.computed(read, tasks)?.map_or_else(|| Transformed::no(node), Transformed::yes));
@@ -117,7 +116,7 @@ impl Query<'_> {
             let may_be_copied = is_repeatable(&plan) && !has_divided_join(&plan);
             return Ok((tasks == 1 || may_be_copied).then_some(plan));
         }
-        if tasks == 1 && partitions(&body) <= MOST_FINISHING && only_finishes_groups(&body) {
+        if tasks == 1 && body.output_partitioning().partition_count() <= MOST_FINISHING && only_finishes_groups(&body) {
             return exchanged(read, writer, body).map(Some);
         }
         Ok(None)
@@ -169,7 +168,8 @@ fn only_finishes_groups(node: &Plan) -> bool {
 }
 
 fn has_divided_join(node: &Plan) -> bool {
-    (node.is::<HashJoinExec>() && partitions(node) > 1) || node.children().into_iter().any(has_divided_join)
+    (node.is::<HashJoinExec>() && node.output_partitioning().partition_count() > 1)
+        || node.children().into_iter().any(has_divided_join)
 }
 
 /// What the plan reads of other stages.

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use ballista_core::JobId;
 use ballista_core::execution_plans::{ShuffleReaderExec, compute_global_output_partition_ids};
-use ballista_core::serde::scheduler::{ExecutorMetadata, PartitionId, PartitionLocation, PartitionStats};
+use ballista_core::serde::scheduler::{PartitionId, PartitionLocation, PartitionStats};
 use ballista_scheduler::planner::remove_unresolved_shuffles;
 use ballista_scheduler::state::task_builder::restrict_plan_to_partitions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -24,6 +24,7 @@ use parking_lot::Mutex;
 
 use crate::adapted::{Adaptation, Work};
 use crate::join_filters::{self, Written};
+use crate::map_output::MapOutput;
 use crate::plan::{Read, Shape, StagePlan, partitions};
 
 /// Tasks of one stage that are launched together, and what they read.
@@ -68,13 +69,6 @@ struct Files {
     stage: StageId,
     /// For each partition: positions of map outputs, each with a position among the files of that output.
     by_partition: Vec<Vec<(usize, usize)>>,
-}
-
-/// What one done task left, and who serves it.
-pub(crate) struct MapOutput {
-    pub(crate) task: TaskIndex,
-    pub(crate) holder: Arc<ExecutorMetadata>,
-    pub(crate) outputs: Arc<[v1::ShuffleOutput]>,
 }
 
 /// Locations of one input: output partition → files.

@@ -39,6 +39,7 @@ mod kept_joins;
 mod launch;
 mod leftovers;
 mod links;
+mod map_output;
 mod message;
 mod operators;
 mod overview;

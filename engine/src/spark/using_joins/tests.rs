@@ -18,7 +18,7 @@ async fn answer(language: Language, query: &str) -> String {
     let spill = tempfile::tempdir().unwrap();
     let runtime = session::runtime(64 << 20, spill.path()).unwrap();
     let stores = Arc::new(Stores::new(Profiles::default()));
-    let session = spark_sql::session_in(language, None, session::local_config(1), runtime, stores, Utc::now()).unwrap();
+    let session = session::session_in(language, None, session::local_config(1), runtime, stores, Utc::now()).unwrap();
     let rows = match spark_sql::query(&session, &format!("{TABLES}{query}")).await {
         Ok(frame) => match frame.collect().await {
             Ok(rows) => rows,

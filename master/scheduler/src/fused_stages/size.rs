@@ -1,10 +1,10 @@
 //! How much the scans below a node read, through all stages. No condition counts, so no guess makes a size smaller. Pure.
 
 use ballista_core::execution_plans::UnresolvedShuffleExec;
+use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 
 use super::{Plan, Query, body};
-use crate::plan::partitions;
 
 /// Rows that tasks may scan in the place of a stage, all copies together.
 const MOST_ROWS: usize = 160_000;
@@ -53,7 +53,7 @@ pub(super) fn of(node: &Plan, query: &Query<'_>) -> Option<Size> {
         return of(&body(query.own_input(read)?).ok()?, query);
     }
     // DataFusion refuses to gather no partitions.
-    if partitions(node) == 0 {
+    if node.output_partitioning().partition_count() == 0 {
         return None;
     }
     if SCANS.contains(&node.name()) {

@@ -10,8 +10,9 @@ use tokio::time::Instant;
 
 use super::{Owner, account};
 use crate::adapted::Adaptation;
-use crate::launch::{Inputs, LaunchBatch, MapOutput};
+use crate::launch::{Inputs, LaunchBatch};
 use crate::links::Link;
+use crate::map_output::MapOutput;
 use crate::status::TaskOutput;
 
 impl Owner {
