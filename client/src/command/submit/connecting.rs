@@ -12,7 +12,7 @@ use crate::client::Client;
 use crate::command::client;
 use crate::options::Options;
 
-/// How long a person waits for a master without being told so.
+/// How long a person waits for a master before a note says so.
 pub(super) const SILENCE: Duration = Duration::from_secs(5);
 
 /// A client that is on its way to a master. It gives up when it is dropped.
@@ -76,10 +76,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_long_wait_is_announced_and_goes_on() {
-        let (tell, told) = tokio::sync::oneshot::channel::<()>();
+        let (tell, announced) = tokio::sync::oneshot::channel::<()>();
         let mut task = JoinSet::new();
         task.spawn(async move {
-            told.await.unwrap();
+            announced.await.unwrap();
             connected(options("no-url")).await
         });
         let failure = Connecting(task).client(Duration::ZERO, move || tell.send(()).unwrap());
