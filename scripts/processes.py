@@ -42,10 +42,18 @@ def unit_tests(crate):
                 if artifact.get("executable") and artifact["target"]["name"] == crate)
 
 
+GIVEN_PORTS: set[int] = set()
+
+
 def free_port():
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        return free.getsockname()[1]
+    """Never the same twice: the system may offer a port again before its daemon listens there."""
+    while True:
+        with socket.socket() as free:
+            free.bind(("127.0.0.1", 0))
+            port = free.getsockname()[1]
+        if port not in GIVEN_PORTS:
+            GIVEN_PORTS.add(port)
+            return port
 
 
 def memory_mb(pid):
