@@ -160,7 +160,7 @@ def queried(place: Place, tpch: pathlib.Path) -> Figures:
              "--peer", PYTHON, JOBS / "clients.py", "queries", lake.ports["postgres"]])
     queries = json.loads(out.read_text())["queries"]
     place.runs["tpch"] = queries
-    asked, as_job = [sum(min(query[whose]) for query in queries) for whose in ("peer_s", "cluster_s")]
+    asked, as_job = [sum(statistics.median(query[whose]) for query in queries) for whose in ("peer_s", "cluster_s")]
     return {"tpch_s": asked, "tpch_as_job_s": as_job, "tpch_ratio_to_job": asked / as_job}
 
 

@@ -39,8 +39,9 @@ def compaction(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
         plain.append(json.loads(done.stdout.strip().splitlines()[-1])["seconds"])
         shutil.rmtree(scratch / "plain")
     commits, failures = written_meanwhile(table, scratch)
+    ours, theirs = statistics.median(lake), statistics.median(plain)
     return {"what": f"{count:,} files of {ROWS_OF_A_FILE:,} rows merged, beside a copy of the rows by DataFusion",
-            "lake_s": min(lake), "datafusion_s": min(plain), "speed_beside_datafusion": min(plain) / min(lake),
+            "lake_s": ours, "datafusion_s": theirs, "ratio": ours / theirs,
             "commits_meanwhile": float(commits), "failures_meanwhile": float(failures),
             "runs": {"lake": lake, "datafusion": plain}}
 

@@ -29,7 +29,7 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// The 22 TPC-H queries, each on the cluster and in this process, best of `runs`, answers compared.
+    /// The 22 TPC-H queries, each on the cluster and in this process, medians of `runs`, answers compared.
     Tpch {
         /// Master URL.
         #[arg(long)]

@@ -89,9 +89,9 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<()> {
                 }
             }
         }
-        let local = (!row.local.is_empty()).then(|| best(&row.local));
-        let beside = if row.peer.is_empty() { String::new() } else { format!("  peer {:8.3} s", best(&row.peer)) };
-        println!("q{query:02}  {}{beside}  {} rows", side_by_side(local, best(&row.cluster)), row.rows);
+        let local = (!row.local.is_empty()).then(|| median(&row.local));
+        let beside = if row.peer.is_empty() { String::new() } else { format!("  peer {:8.3} s", median(&row.peer)) };
+        println!("q{query:02}  {}{beside}  {} rows", side_by_side(local, median(&row.cluster)), row.rows);
         figures.push(row);
     }
     cluster.detach().await?;
@@ -99,8 +99,8 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<()> {
 }
 
 fn report(figures: &[Figures], options: &Options) -> anyhow::Result<()> {
-    let local = (!options.without_datafusion).then(|| figures.iter().map(|row| best(&row.local)).sum::<f64>());
-    let cluster: f64 = figures.iter().map(|row| best(&row.cluster)).sum();
+    let local = (!options.without_datafusion).then(|| figures.iter().map(|row| median(&row.local)).sum::<f64>());
+    let cluster: f64 = figures.iter().map(|row| median(&row.cluster)).sum();
     println!("sum  {}  all answers equal", side_by_side(local, cluster));
     let queries: Vec<_> = figures
         .iter()
@@ -130,6 +130,9 @@ async fn timed(
     Ok((started.elapsed().as_secs_f64(), batches))
 }
 
-fn best(seconds: &[f64]) -> f64 {
-    seconds.iter().copied().fold(f64::INFINITY, f64::min)
+fn median(seconds: &[f64]) -> f64 {
+    let mut ordered = seconds.to_vec();
+    ordered.sort_by(f64::total_cmp);
+    let at = |place: usize| ordered.get(place).copied().unwrap_or(f64::NAN);
+    f64::midpoint(at(ordered.len().saturating_sub(1) / 2), at(ordered.len() / 2))
 }
