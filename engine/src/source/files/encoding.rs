@@ -77,6 +77,10 @@ pub(super) fn packing(head: &[u8], key: &str) -> Result<Packing, String> {
     {
         return Ok(Packing::Stream(FileCompressionType::BZIP2));
     }
+    // A frame that decoders skip: pzstd puts one before each of its parts.
+    if matches!(head, [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..]) {
+        return Ok(Packing::Stream(FileCompressionType::ZSTD));
+    }
     let packed = PACKED.iter().find(|(begin, _)| head.starts_with(begin)).map(|(_, packing)| *packing);
     let key = key.to_ascii_lowercase();
     match UNREADABLE_ENDINGS.iter().find(|(ending, _)| key.ends_with(ending)) {

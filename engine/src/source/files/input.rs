@@ -16,6 +16,7 @@ use object_store::{GetOptions, GetRange, ObjectStore};
 use tokio::sync::mpsc;
 
 use super::encoding::{self, Converter, HEAD_BYTES, Packing};
+use super::gunzip::Gunzipped;
 use super::listing::SourceFile;
 use super::unzip::Unzipped;
 use crate::error::{find_classed, find_own};
@@ -298,6 +299,7 @@ fn convert(
     let whole = io::Cursor::new(head).chain(stored);
     let mut reader: Box<dyn Read + Send> = match packing {
         Packing::None => Box::new(whole),
+        Packing::Stream(compression) if compression == FileCompressionType::GZIP => Box::new(Gunzipped::new(whole)),
         Packing::Stream(compression) => compression.convert_read(whole)?,
         Packing::Zlib => Box::new(ZlibDecoder::new(whole)),
         Packing::Zip => Box::new(Unzipped::new(whole)),
@@ -333,6 +335,10 @@ fn unreadable(file: &OpenFile, error: &io::Error) -> EngineError {
     }
     match error.kind() {
         io::ErrorKind::Unsupported => file.bad(error),
+        // The decoder of zstd has only its words for this. Each task would hold up to 2 GiB that no pool counts.
+        _ if error.to_string().contains("requires too much memory") => {
+            file.bad("it is compressed with a window of more than 128 MiB; compress it with zstd --long=27 or less")
+        }
         _ => file.bad(format!("its compressed data is damaged or cut off ({error})")),
     }
 }

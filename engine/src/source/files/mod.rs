@@ -3,7 +3,7 @@
 //! [`provider`] lists and learns the schema, [`FilesProvider`] plans pieces, [`FilesScanExec`] reads them in tasks.
 //! Rooms: `listing` and `glob` (which files), `folders` and `gaps` (columns that folders name), `discover` (the columns),
 //! `infer` (samples), `kind` (what values are), `union` (one schema of several files), `pieces` (how work is cut), `input` (bytes, fetched ahead),
-//! `encoding` and `unzip` (what the bytes are text of), `lines` (bytes to batches), `values` and `columns` (text to
+//! `encoding`, `gunzip` and `unzip` (what the bytes are text of), `lines` (bytes to batches), `values` and `columns` (text to
 //! types), `text` (what a faulty row becomes), `totals` (rows that add up the others), `days` (dates that spreadsheets
 //! saved as numbers), one per format, `exec` and `wire` (the node and its bytes), `source` (files as a job names them),
 //! `temporary` (files of our own that are read like them), `file_names` (the file that a row is from).
@@ -21,6 +21,7 @@ mod file_names;
 mod folders;
 mod gaps;
 mod glob;
+mod gunzip;
 mod infer;
 mod input;
 pub(in crate::source) mod json;

@@ -67,6 +67,15 @@ async fn compressed_files_that_are_no_text_say_what_they_are() {
 }
 
 #[tokio::test]
+async fn a_window_that_takes_too_much_memory_is_not_called_damage() {
+    let fixture = Fixture::new();
+    // A frame of zstd with a window of 2 GiB, and one block of four bytes that are not compressed.
+    fixture.write("in.csv.zst", b"\x28\xb5\x2f\xfd\0\xa8\x21\0\0a\n1\n");
+    let error = error_of(&fixture, &fixture.source(FileFormat::Csv, "in.csv.zst", ParseMode::Drop)).await;
+    assert!(error.code() == "bad-file" && error.to_string().contains("--long=27"), "{error}");
+}
+
+#[tokio::test]
 async fn a_damaged_page_behind_a_good_footer_is_a_bad_file() {
     let fixture = Fixture::new();
     let mut parquet = parquet_bytes(&numbers(10_000), 10_000);

@@ -228,6 +228,27 @@ async fn compressed_files_are_read_to_their_very_end_even_when_joined_from_sever
     }
 }
 
+#[tokio::test]
+async fn what_compressors_put_around_their_parts_is_passed_over() {
+    let fixture = Fixture::new();
+    let (mut gzip, mut zstd) = (Vec::new(), Vec::new());
+    for text in ["a,b\n1,x\n", "2,y\n3,z\n"] {
+        gzip.extend(compressed(FileCompressionType::GZIP, text).await);
+        gzip.resize(gzip.len() + 100_000, 0);
+        zstd.extend_from_slice(b"\x50\x2a\x4d\x18\x04\0\0\0skip");
+        zstd.extend(compressed(FileCompressionType::ZSTD, text).await);
+    }
+    fixture.write("in.csv.gz", &gzip).write("in.csv.zst", &zstd);
+    for name in ["in.csv.gz", "in.csv.zst"] {
+        let csv = fixture.source(FileFormat::Csv, name, ParseMode::FailFast);
+        assert_eq!(fixture.rows(&csv, "SELECT sum(a) AS s FROM src").await.unwrap(), ["s", "6"], "{name}");
+    }
+    gzip.extend_from_slice(b"4,rows that are in no member\n");
+    fixture.write("more.csv.gz", &gzip);
+    let csv = fixture.source(FileFormat::Csv, "more.csv.gz", ParseMode::FailFast);
+    assert_eq!(fixture.rows(&csv, "SELECT sum(a) AS s FROM src").await.unwrap_err().code(), "bad-file");
+}
+
 async fn compressed(compression: FileCompressionType, text: &str) -> Vec<u8> {
     let text = stream::iter([Ok(bytes::Bytes::from(text.to_owned()))]).boxed();
     let parts: Vec<_> = compression.convert_to_compress_stream(text).unwrap().try_collect().await.unwrap();
