@@ -7,6 +7,9 @@ use crate::source::postgres::identifier;
 use crate::sql_type::sql_type;
 use crate::{EngineError, Result};
 
+/// Bytes that a server keeps of a name.
+const NAME_BYTES: usize = 63;
+
 /// A column of a table that is there.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Column {
@@ -102,7 +105,16 @@ pub(super) fn of_new_table(rows: &Schema) -> Result<Vec<Assigned>> {
 /// By the exact name, or else as SQL compares names.
 fn find<'a>(columns: &'a [Column], name: &str) -> Option<&'a Column> {
     let exact = columns.iter().find(|column| column.name == name);
-    exact.or_else(|| columns.iter().find(|column| column.name.to_lowercase() == name.to_lowercase()))
+    exact.or_else(|| columns.iter().find(|column| is_same_name(&column.name, name)))
+}
+
+fn is_same_name(one: &str, other: &str) -> bool {
+    kept_name(one).to_lowercase() == kept_name(other).to_lowercase()
+}
+
+/// The part of a name that a server keeps. It cuts off the rest without an error.
+pub(super) fn kept_name(name: &str) -> &str {
+    (0..=NAME_BYTES).rev().find_map(|end| name.get(..end)).unwrap_or(name)
 }
 
 fn shown(field: &Field) -> String {
@@ -130,7 +142,7 @@ pub(super) fn list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
 /// `invalid-job` (code `export-column`) for one that the rows do not have.
 pub(super) fn keys(assigned: &[Assigned], keys: &[String]) -> Result<Vec<String>> {
     let find = |key: &String| {
-        let found = assigned.iter().find(|given| given.column.to_lowercase() == key.to_lowercase());
+        let found = assigned.iter().find(|given| is_same_name(&given.column, key));
         found.map(|given| given.column.clone()).ok_or_else(|| {
             let names: Vec<&str> = assigned.iter().map(|given| given.column.as_str()).collect();
             let message = format!("'keys' names column '{key}', and the columns are {}", names.join(", "));
