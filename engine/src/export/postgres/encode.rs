@@ -41,8 +41,8 @@ pub(super) fn encode(batch: &RecordBatch, wires: &[Wire], out: &mut Vec<u8>) -> 
     let count = i16::try_from(columns.len()).map_err(|_| EngineError::internal("a row has too many columns"))?;
     for row in 0..batch.num_rows() {
         out.extend_from_slice(&count.to_be_bytes());
-        for column in &columns {
-            column.put(row, out)?;
+        for (column, field) in columns.iter().zip(batch.schema_ref().fields().iter()) {
+            column.put(row, out).map_err(|error| error.within(format!("column '{}'", field.name())))?;
         }
     }
     Ok(())
@@ -120,7 +120,7 @@ impl<'a> Column<'a> {
             Values::Float4(values) => out.extend_from_slice(&values.value(row).to_be_bytes()),
             Values::Float8(values) => out.extend_from_slice(&values.value(row).to_be_bytes()),
             Values::Numeric(values, scale) => put_numeric(values.value(row), *scale, out),
-            Values::Text(values) => out.extend_from_slice(values.value(row).as_bytes()),
+            Values::Text(values) => put_text(values.value(row), out)?,
             Values::Bytea(values) => out.extend_from_slice(values.value(row)),
             Values::Date(values) => {
                 let days = values.value(row).checked_sub(EPOCH_DAYS).ok_or_else(out_of_range)?;
@@ -146,6 +146,17 @@ impl<'a> Column<'a> {
 fn out_of_range() -> EngineError {
     let message = "a date or time lies before those that PostgreSQL knows: filter or correct it";
     EngineError::new(ErrorClass::DataQuality, super::REFUSED_VALUE, message)
+}
+
+/// The server refuses the character 0 too, but names no column of the rows.
+fn put_text(text: &str, out: &mut Vec<u8>) -> Result<()> {
+    if text.contains('\0') {
+        let message = "a text has the character 0, which PostgreSQL does not store: remove it in the query of the export, \
+                       with replace(…, chr(0), '')";
+        return Err(EngineError::new(ErrorClass::DataQuality, super::REFUSED_VALUE, message));
+    }
+    out.extend_from_slice(text.as_bytes());
+    Ok(())
 }
 
 /// An array of one dimension that begins at 1; one without elements has no dimension.

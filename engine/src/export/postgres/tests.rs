@@ -210,3 +210,11 @@ async fn names_that_the_server_cuts_off_are_found_again_by_the_next_run() {
         assert_eq!(database.rows(&long), "(1,new)");
     }
 }
+
+#[tokio::test]
+async fn a_text_with_the_character_0_is_refused_with_its_column() {
+    let database = Database::new("");
+    let error = database.send(&to(ExportMode::Append), 1, words(&[(1, "a"), (2, "b\0")])).await.unwrap_err();
+    let text = error.to_string();
+    assert!(error.code() == "export-value" && text.contains("column 'word'") && text.contains("chr(0)"), "{text}");
+}
