@@ -175,7 +175,9 @@ fn bound_of(stats: &Value, physical: &str, kind: &DataType, bound: Bound) -> Opt
         }
         (DataType::Timestamp(TimeUnit::Microsecond, _), Value::String(text)) => {
             let value = ScalarValue::try_from_string(text.clone(), kind).ok()?;
-            Some(widened(value, bound))
+            let value = widened(value, bound);
+            let has_offset = matches!(text.as_bytes(), [.., b'+' | b'-', _, _, b':', _, _]);
+            Some(if has_offset { with_seconds_of_offset(value, bound) } else { value })
         }
         _ => None,
     }
@@ -188,6 +190,22 @@ fn widened(value: ScalarValue, bound: Bound) -> ScalarValue {
             ScalarValue::TimestampMicrosecond(Some(micros.saturating_add(999)), zone)
         }
         (value, _) => value,
+    }
+}
+
+/// Spark 3 writes bounds in the zone of its session, and cuts an offset such as +00:53:28 to minutes.
+fn with_seconds_of_offset(value: ScalarValue, bound: Bound) -> ScalarValue {
+    /// The beginning of 1973: since then all offsets are whole minutes.
+    const WHOLE_MINUTES_SINCE: i64 = 94_694_400_000_000;
+    let minute: i64 = match bound {
+        Bound::Min => -60_000_000,
+        Bound::Max => 60_000_000,
+    };
+    match value {
+        ScalarValue::TimestampMicrosecond(Some(micros), Some(zone)) if micros < WHOLE_MINUTES_SINCE => {
+            ScalarValue::TimestampMicrosecond(Some(micros.saturating_add(minute)), Some(zone))
+        }
+        other => other,
     }
 }
 

@@ -83,6 +83,20 @@ fn bounds_that_may_be_rounded_or_hide_nan_are_not_trusted() {
 }
 
 #[test]
+fn old_bounds_whose_offset_has_lost_its_seconds_keep_their_file() {
+    let kind = DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into()));
+    let has = |bound: &str, instant: &str| {
+        let instant = ScalarValue::try_from_string(instant.to_owned(), &kind).unwrap();
+        matches(&bounds("t", json!(bound), json!(bound)), "t", Operator::Eq, instant)
+    };
+    // The offsets were +00:53:28 and -04:56:02.
+    assert!(has("1850-01-01T12:00:00.000+00:53", "1850-01-01T11:06:32Z"));
+    assert!(has("1850-01-01T12:00:00.000-04:56", "1850-01-01T16:56:02Z"));
+    assert!(!has("1850-01-01T12:00:00.000+00:53", "1850-01-01T11:05:00Z"));
+    assert!(!has("2024-01-01T12:00:00.000+01:00", "2024-01-01T11:00:01Z"));
+}
+
+#[test]
 fn loose_null_counts_count_only_at_their_ends() {
     let columns = columns();
     let predicate = is_null(col("n", &columns.scan).unwrap()).unwrap();
