@@ -49,7 +49,7 @@ pub(crate) fn of_administrator(line: &str) -> String {
     format!("{line}{ADMINISTRATOR}")
 }
 
-/// The user of this name; `None` when there is none.
+/// The user of this name; `None` when there is none. Of several lines the last counts, because a new password is appended.
 ///
 /// # Errors
 /// `invalid-job` (code `user`) for the first line that cannot be read, with its number.
@@ -73,7 +73,7 @@ pub(crate) fn find(text: &str, name: &str) -> Result<Option<Known>, Fault> {
             None => (verifier, User::Named(known.to_owned())),
         };
         let verifier = parse(verifier).ok_or_else(wrong)?;
-        if known == name && found.is_none() {
+        if known == name {
             found = Some(Known { verifier, user });
         }
     }
@@ -114,6 +114,14 @@ mod tests {
         assert!(accepts(&ann, "one") && !accepts(&ann, "two") && accepts(&bob, "two"));
         assert!(find(&text, "eve").unwrap().is_none());
         assert!(find(&format!("\u{feff}{}\r\n", line("ann", "one").unwrap()), "ann").unwrap().is_some());
+    }
+
+    #[test]
+    fn a_line_that_is_appended_replaces_the_password_and_the_rights() {
+        let text = format!("{}\n{}\n", of_administrator(&line("ann", "old").unwrap()), line("ann", "new").unwrap());
+        let ann = find(&text, "ann").unwrap().unwrap();
+        assert!(accepts(&ann.verifier, "new") && !accepts(&ann.verifier, "old"));
+        assert_eq!(ann.user, User::Named("ann".to_owned()));
     }
 
     #[test]
