@@ -23,6 +23,22 @@ pub(crate) struct Known {
     pub(crate) user: User,
 }
 
+/// What the line of a user says. It is another one after each change of password or rights.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Account {
+    pub(crate) user: User,
+    /// That of the verifier, which is new with each password.
+    pub(crate) salt: Vec<u8>,
+}
+
+impl Known {
+    /// `None` for the stand-in of a name that is not in the file.
+    pub(crate) fn account(&self) -> Option<Account> {
+        let ScramSecret::Verifier { salt, .. } = &self.verifier else { return None };
+        (self.user != User::Unknown).then(|| Account { user: self.user.clone(), salt: salt.clone() })
+    }
+}
+
 /// Whether this is the password of a verifier, for clients that send it. Takes some milliseconds.
 pub(crate) fn accepts(verifier: &ScramSecret, password: &str) -> bool {
     let ScramSecret::Verifier { salt, iterations, server_key, .. } = verifier else { return false };

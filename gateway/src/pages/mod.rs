@@ -87,12 +87,12 @@ impl Pages {
         Ok(())
     }
 
-    /// Who asks, and with whose rights their statements run.
-    fn visitor(&self, headers: &HeaderMap) -> Option<(Visitor, User)> {
-        match &self.users {
-            None => Some((self.visits.anyone(), User::Unknown)),
-            Some(_) => self.visits.find(headers),
-        }
+    /// Who asks, and with whose rights their statements run. A sign-in counts while the line of its user stays as it was.
+    async fn visitor(&self, headers: &HeaderMap) -> Option<(Visitor, User)> {
+        let Some(users) = &self.users else { return Some((self.visits.anyone(), User::Unknown)) };
+        let (visitor, account) = self.visits.find(headers)?;
+        let current = users.account(visitor.user.as_deref()?).await?;
+        (current == account).then_some((visitor, current.user))
     }
 
     async fn session(&self, visitor: &Visitor, user: User) -> Result<Session, Problem> {
@@ -138,7 +138,8 @@ async fn admit(State(pages): State<Arc<Pages>>, mut request: Request, next: Next
     }
     let path = request.uri().path();
     let is_for_anyone = path == route::SIGN_IN || assets().any(|asset| asset.path == path);
-    match pages.visitor(request.headers()) {
+    let headers = request.headers().clone();
+    match pages.visitor(&headers).await {
         Some((visitor, user)) => {
             request.extensions_mut().insert(visitor);
             request.extensions_mut().insert(user);
@@ -169,9 +170,12 @@ async fn sign_in(
     }
     let Some(users) = &pages.users else { return Redirect::to(route::EDITOR).into_response() };
     let SignIn { user: name, password } = given;
-    match users.log_in(Credentials { name: name.clone(), password }).await {
-        Ok(Some(user)) => {
-            let cookie = pages.visits.begin(name, user, &headers);
+    // It is read first, so that a password which is replaced meanwhile does not pass for the new one.
+    let account = users.account(&name).await;
+    let logged_in = users.log_in(Credentials { name: name.clone(), password }).await;
+    match logged_in.map(|user| user.and(account)) {
+        Ok(Some(account)) => {
+            let cookie = pages.visits.begin(name, account, &headers);
             let cookie = if remote.is_encrypted { format!("{cookie}; Secure") } else { cookie };
             ([(header::SET_COOKIE, cookie)], Redirect::to(route::EDITOR)).into_response()
         }

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use axum::http::HeaderMap;
-use lake_engine::interactive::User;
 use lake_http::{cookie_name, cookie_values};
 use lake_security::session::LENGTH;
 use lake_web::pages::gateway::Visitor;
 use parking_lot::Mutex;
 use uuid::Uuid;
+
+use crate::users::Account;
 
 /// Another one than that of masters: browsers send cookies to all ports of a host.
 const COOKIE: &str = "lake-gateway-session";
@@ -26,7 +27,7 @@ pub(super) struct Visits {
 struct Visit {
     began: Instant,
     visitor: Visitor,
-    user: User,
+    account: Account,
 }
 
 impl Default for Visits {
@@ -42,7 +43,7 @@ impl Visits {
     }
 
     /// Begins a visit of the user with this name; the cookie for it. Other sites cannot have it sent, and scripts cannot read it.
-    pub(super) fn begin(&self, name: String, user: User, request: &HeaderMap) -> String {
+    pub(super) fn begin(&self, name: String, account: Account, request: &HeaderMap) -> String {
         let (session, visitor) = (secret(), Visitor { user: Some(name), token: secret() });
         let mut open = self.open.lock();
         open.retain(|_, visit| visit.began.elapsed() < LENGTH);
@@ -52,17 +53,17 @@ impl Visits {
                 open.remove(&oldest);
             }
         }
-        open.insert(session.clone(), Visit { began: Instant::now(), visitor, user });
+        open.insert(session.clone(), Visit { began: Instant::now(), visitor, account });
         let cookie = cookie_name(request, COOKIE);
         format!("{cookie}={session}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict", LENGTH.as_secs())
     }
 
-    /// Who has signed in, and with whose rights their statements run.
-    pub(super) fn find(&self, headers: &HeaderMap) -> Option<(Visitor, User)> {
+    /// Who has signed in, and what the file of users said of them then.
+    pub(super) fn find(&self, headers: &HeaderMap) -> Option<(Visitor, Account)> {
         let open = self.open.lock();
         let mut visits = cookie_values(headers, COOKIE).into_iter().filter_map(|session| open.get(session));
         let visit = visits.find(|visit| visit.began.elapsed() < LENGTH)?;
-        Some((visit.visitor.clone(), visit.user.clone()))
+        Some((visit.visitor.clone(), visit.account.clone()))
     }
 
     pub(super) fn end(&self, headers: &HeaderMap) {
@@ -79,18 +80,20 @@ fn secret() -> String {
 #[cfg(test)]
 mod tests {
     use axum::http::header;
+    use lake_engine::interactive::User;
 
     use super::*;
 
     #[test]
     fn a_cookie_leads_to_its_user_until_the_visit_ends() {
         let visits = Visits::default();
-        let cookie = visits.begin("ann".to_owned(), User::Administrator, &HeaderMap::new());
+        let account = Account { user: User::Administrator, salt: vec![1] };
+        let cookie = visits.begin("ann".to_owned(), account.clone(), &HeaderMap::new());
         let cookie = cookie.split(';').next().unwrap();
         let headers = |cookies: &str| HeaderMap::from_iter([(header::COOKIE, cookies.parse().unwrap())]);
         let own = headers(&format!("a=b; lake-gateway-session=of-another; {cookie}"));
-        let (visitor, user) = visits.find(&own).unwrap();
-        assert_eq!((visitor.user.as_deref(), user), (Some("ann"), User::Administrator));
+        let (visitor, found) = visits.find(&own).unwrap();
+        assert_eq!((visitor.user.as_deref(), found), (Some("ann"), account));
         for other in ["a=b", "lake-gateway-session=", "lake-gateway-session=ann"] {
             assert_eq!(visits.find(&headers(other)), None, "{other}");
         }

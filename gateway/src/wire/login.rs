@@ -15,7 +15,7 @@ use tokio::task::spawn_blocking;
 
 use crate::credentials::Credentials;
 use crate::problem::Problem;
-use crate::users::{self, Known};
+use crate::users::{self, Account, Known};
 
 const KEY_BYTES: usize = 32;
 
@@ -52,6 +52,11 @@ impl Users {
     /// When the file cannot be read.
     pub(crate) async fn user(&self, name: &str) -> Result<User, Problem> {
         Ok(self.known(name).await?.user)
+    }
+
+    /// What the file says of this name now; `None` when it has no such user, or cannot be read.
+    pub(crate) async fn account(&self, name: &str) -> Option<Account> {
+        self.known(name).await.ok()?.account()
     }
 
     async fn known(&self, user: &str) -> Result<Known, Problem> {

@@ -1027,6 +1027,27 @@ fn pages_have_the_rights_of_who_signed_in_and_an_administrator_cancels_for_other
 }
 
 #[test]
+fn a_browser_is_signed_out_when_its_user_is_removed_or_gets_another_password() -> Result<()> {
+    let workspace = Workspace::new()?;
+    let (root, ann, bob) = (user(&["root", "--admin"])?, user(&["ann"])?, user(&["bob"])?);
+    let users = workspace.file("users", [root.clone(), ann.clone(), bob].concat())?.display().to_string();
+    let mut gateway = Gateway::start(&["--users", &users])?;
+    let address = gateway.process.listening("http")?;
+    let cookies = [sign_in(&address, "root")?, sign_in(&address, "ann")?, sign_in(&address, "bob")?];
+    let statuses = || -> Result<Vec<u16>> {
+        let mut statuses = Vec::new();
+        for cookie in &cookies {
+            statuses.push(request(&address, "GET /queries", &[("Cookie", cookie.as_str())], "")?.status);
+        }
+        Ok(statuses)
+    };
+    assert_eq!(statuses()?, [200, 200, 200]);
+    workspace.file("users", [root, ann, user(&["ann"])?].concat())?;
+    assert_eq!(statuses()?, [200, 401, 401]);
+    Ok(())
+}
+
+#[test]
 fn other_hosts_need_users_and_users_their_password() -> Result<()> {
     let workspace = Workspace::new()?;
     let lake = binary("lake")?;
