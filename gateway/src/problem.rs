@@ -6,6 +6,10 @@ use pgwire::error::{ErrorInfo, PgWireError, SEVERITY_ERROR, SEVERITY_FATAL};
 
 /// What stands between the problem and the remedy in the engine's messages.
 const REMEDIES: [&str; 2] = [": expected ", "; did you mean "];
+/// A prepared statement would give other columns, as class and code.
+const OUTDATED: &str = "conflict/columns-changed";
+/// PostgreSQL's routine that reports this. With it and `0A000`, JDBC and asyncpg prepare their statement again by themselves.
+const OUTDATED_ROUTINE: &str = "RevalidateCachedQuery";
 
 /// A refusal.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -89,7 +93,7 @@ impl From<Problem> for PgWireError {
         info.severity_nonlocalized = Some(severity.to_owned());
         info.hint = problem.hint;
         info.position = problem.place.map(|place| place.to_string());
-        info.routine = problem.code;
+        info.routine = problem.code.map(|code| if code == OUTDATED { OUTDATED_ROUTINE.to_owned() } else { code });
         Self::UserError(Box::new(info))
     }
 }
@@ -110,6 +114,7 @@ fn state(fault: &Fault) -> &'static str {
         (ErrorClass::NotFound, _) => "42P01",
         (ErrorClass::Conflict, "table-exists" | "view-exists") => "42P07",
         (ErrorClass::Conflict, "schema-exists") => "42P06",
+        (ErrorClass::Conflict, "columns-changed") => "0A000",
         (ErrorClass::Conflict, _) => "40001",
         (ErrorClass::Resource, "memory") => "53200",
         (ErrorClass::Resource, "disk-full") => "53100",
@@ -152,6 +157,13 @@ mod tests {
         }
         let too_large = Fault::new(ErrorClass::InvalidJob, "sql-runtime", "Int32Array overflow on abs(-2147483648)");
         assert_eq!(Problem::from(too_large).state, "22003");
+    }
+
+    #[test]
+    fn a_statement_whose_columns_have_changed_is_refused_so_that_drivers_prepare_it_again() {
+        let problem = Problem::from(Fault::new(ErrorClass::Conflict, "columns-changed", "x"));
+        let PgWireError::UserError(info) = PgWireError::from(problem) else { panic!("not for the client") };
+        assert_eq!((info.code.as_str(), info.routine.as_deref()), ("0A000", Some("RevalidateCachedQuery")));
     }
 
     #[test]
