@@ -23,7 +23,7 @@ use axum::{Extension, Json, Router};
 use chrono::Utc;
 use lake_engine::EngineError;
 use lake_engine::interactive::{Answer, Prepared, Session, User, Warehouse};
-use lake_http::status_of;
+use lake_http::{prefix, status_of};
 use lake_job::{Endpoint, LoadOptions, PathPart};
 use lake_proto::{ErrorClass, Fault};
 use parking_lot::Mutex;
@@ -71,6 +71,8 @@ struct Ready {
 struct Caller {
     name: String,
     user: User,
+    /// Where the endpoints are for this caller, who may come through a proxy.
+    root: String,
 }
 
 /// An answer that is none.
@@ -149,7 +151,7 @@ impl Endpoints {
         };
         let zone = endpoint.time_zone.as_deref().unwrap_or("UTC").parse::<Tz>().map_err(EngineError::from)?;
         let page = Box::pin(Page::read(rows, asked.offset, asked.limit, &zone)).await?;
-        let next = page.is_cut.then(|| asked.next(endpoint, ROOT, page.rows));
+        let next = page.is_cut.then(|| asked.next(endpoint, &caller.root, page.rows));
         let headers = [
             (header::CONTENT_TYPE, HeaderValue::from_static("application/json")),
             // Whether rows are new is known here alone.
@@ -219,8 +221,8 @@ async fn ask(
     Ok(answer?)
 }
 
-async fn describe(State(endpoints): State<Arc<Endpoints>>) -> Json<Value> {
-    Json(openapi::document(&endpoints.all, ROOT, endpoints.users.is_some()))
+async fn describe(State(endpoints): State<Arc<Endpoints>>, Extension(caller): Extension<Caller>) -> Json<Value> {
+    Json(openapi::document(&endpoints.all, &caller.root, endpoints.users.is_some()))
 }
 
 /// The answer to every path of the port that nothing else has. Applications read those below [`ROOT`] as JSON.
@@ -235,12 +237,13 @@ async fn missing(uri: Uri) -> Response {
 
 /// Lets through the users of the gateway, and says who it is.
 async fn admit(State(endpoints): State<Arc<Endpoints>>, mut request: Request, next: Next) -> Response {
+    let root = format!("{}{ROOT}", prefix(request.headers()).unwrap_or_default());
     let header = request.headers().get(header::AUTHORIZATION).and_then(|header| header.to_str().ok());
     let caller = match (&endpoints.users, header.and_then(Credentials::parse)) {
-        (None, _) => Some(Caller { name: String::new(), user: User::Unknown }),
+        (None, _) => Some(Caller { name: String::new(), user: User::Unknown, root }),
         (Some(users), Some(credentials)) => {
             let name = credentials.name.clone();
-            users.log_in(credentials).await.unwrap_or_default().map(|user| Caller { name, user })
+            users.log_in(credentials).await.unwrap_or_default().map(|user| Caller { name, user, root })
         }
         (Some(_), None) => None,
     };

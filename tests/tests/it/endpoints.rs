@@ -70,6 +70,11 @@ fn an_application_asks_by_key_and_page_until_it_asks_too_often() -> Result<()> {
 
     let (_, description) = ask("openapi.json")?;
     assert_eq!(description["paths"]["/data/buckets/{bucket}"]["get"]["parameters"][0]["in"], "path");
+
+    for (path, expected) in [("buckets", "\"/lake/data/buckets?limit=4"), ("openapi.json", "\"/lake/data/buckets\"")] {
+        let below = request(&address, &format!("GET /data/{path}"), &[("X-Forwarded-Prefix", "/lake")], "")?;
+        assert!(below.text()?.contains(expected), "{}", below.text()?);
+    }
     assert!(gateway.terminate()?.success());
     Ok(())
 }

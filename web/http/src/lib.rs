@@ -21,6 +21,7 @@ pub use caller::{CSRF_HEADER, Caller, caller};
 pub use cookies::{cookie_name, cookie_values};
 pub use guard::{Guard, harden, refusal_in_text, status_of};
 pub use hosts::{Hosts, host_of, own_host_name};
+pub use prefix::prefix;
 pub use serve::serve;
 pub use tls::Certificate;
 

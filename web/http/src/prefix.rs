@@ -33,8 +33,9 @@ pub(crate) async fn below_prefix(request: Request, next: Next) -> Response {
     Response::from_parts(parts, Body::from(moved(&String::from_utf8_lossy(&page), &prefix)))
 }
 
-/// Without a slash at its end. Only plain segments count, so that it can lead to no other host and needs no escaping.
-fn prefix(headers: &HeaderMap) -> Option<String> {
+/// The path that a proxy has taken off a request, without a slash at its end. Only plain segments count, so that it can lead to
+/// no other host and needs no escaping.
+pub fn prefix(headers: &HeaderMap) -> Option<String> {
     let prefix = HEADERS.iter().find_map(|name| headers.get(*name))?.to_str().ok()?.trim_end_matches('/');
     let is_plain = |segment: &str| {
         !matches!(segment, "" | "." | "..")
