@@ -52,7 +52,7 @@ pub use self::logs::{Logs, TAIL_BYTES, Tail, logs, offset_of, stream_of};
 pub use self::page_header::PageHeader;
 pub use self::query::{Query, Wanted as WantedAttempts, query};
 pub use self::schedules::{Scheduled, schedules};
-pub use self::sign_in::{LINK_FIELD, SIGN_IN_FIELD, sign_in};
+pub use self::sign_in::{BACK_FIELD, LINK_FIELD, SIGN_IN_FIELD, after_sign_in, sign_in};
 pub use self::tables::{Wanted as WantedTables, WantedLineage, WantedTable, lineage, table, tables};
 pub use self::worker::{RunningAttempt, Worker, running_on, worker};
 pub use crate::secret::shown_value;

@@ -25,10 +25,10 @@ use axum::routing::{get, post};
 use axum::{Extension, Form, Router};
 use futures::{StreamExt as _, stream};
 use lake_engine::interactive::{Recorded, User};
-use lake_http::{CSRF_HEADER, Remote, caller, refusal_in_text, status_of};
+use lake_http::{CSRF_HEADER, Remote, caller, opened_page, refusal_in_text, status_of};
 use lake_proto::{ErrorClass, Fault};
-use lake_web::pages::assets;
 use lake_web::pages::gateway::{self as page, Editor, LIMITS, Outcome, Statement, Visitor, route};
+use lake_web::pages::{after_sign_in, assets};
 use serde::Deserialize;
 
 use self::ask::{Reading, Reply, Session, failure};
@@ -71,6 +71,9 @@ struct Sealed {
 struct SignIn {
     user: String,
     password: String,
+    /// The page that was asked for.
+    #[serde(default)]
+    back: String,
 }
 
 impl Pages {
@@ -145,17 +148,17 @@ async fn admit(State(pages): State<Arc<Pages>>, mut request: Request, next: Next
             request.extensions_mut().insert(user);
         }
         None if is_for_anyone => {}
-        None => return refuse_sign_in("Sign in as a user of the gateway."),
+        None => return refuse_sign_in("Sign in as a user of the gateway.", opened_page(&headers, request.uri())),
     }
     next.run(request).await
 }
 
 async fn show_sign_in() -> Html<String> {
-    Html(page::sign_in("Sign in as a user of the gateway."))
+    Html(page::sign_in("Sign in as a user of the gateway.", ""))
 }
 
-fn refuse_sign_in(problem: &str) -> Response {
-    (StatusCode::UNAUTHORIZED, Html(page::sign_in(problem))).into_response()
+fn refuse_sign_in(problem: &str, back: &str) -> Response {
+    (StatusCode::UNAUTHORIZED, Html(page::sign_in(problem, back))).into_response()
 }
 
 async fn sign_in(
@@ -166,10 +169,10 @@ async fn sign_in(
 ) -> Response {
     // Another site could sign a visitor in as a user of its own.
     if let Err(fault) = caller(&headers, host(&headers)) {
-        return refuse_sign_in(&fault.message);
+        return refuse_sign_in(&fault.message, "");
     }
     let Some(users) = &pages.users else { return Redirect::to(route::EDITOR).into_response() };
-    let SignIn { user: name, password } = given;
+    let SignIn { user: name, password, back } = given;
     // It is read first, so that a password which is replaced meanwhile does not pass for the new one.
     let account = users.account(&name).await;
     let logged_in = users.log_in(Credentials { name: name.clone(), password }).await;
@@ -177,10 +180,10 @@ async fn sign_in(
         Ok(Some(account)) => {
             let cookie = pages.visits.begin(name, account, &headers);
             let cookie = if remote.is_encrypted { format!("{cookie}; Secure") } else { cookie };
-            ([(header::SET_COOKIE, cookie)], Redirect::to(route::EDITOR)).into_response()
+            ([(header::SET_COOKIE, cookie)], Redirect::to(after_sign_in(&back))).into_response()
         }
-        Ok(None) => refuse_sign_in("There is no such user, or the password is another one."),
-        Err(problem) => refuse_sign_in(&problem.message),
+        Ok(None) => refuse_sign_in("There is no such user, or the password is another one.", &back),
+        Err(problem) => refuse_sign_in(&problem.message, &back),
     }
 }
 

@@ -7,17 +7,17 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{Html, IntoResponse, Redirect, Response};
-use lake_http::{Remote, caller};
+use lake_http::{Remote, caller, opened_page};
 use lake_proto::Fault;
 use lake_web::api::csrf::token_of_form;
-use lake_web::pages::{LINK_FIELD, SIGN_IN_FIELD, route, sign_in};
+use lake_web::pages::{BACK_FIELD, LINK_FIELD, SIGN_IN_FIELD, after_sign_in, sign_in};
 
 use crate::gate::cookie;
 use crate::master::Master;
 
 /// The form.
 pub(super) async fn form() -> Html<String> {
-    Html(sign_in("Show a token of the cluster."))
+    Html(sign_in("Show a token of the cluster.", ""))
 }
 
 /// Answers a token, or the secret of a link, with a session.
@@ -27,15 +27,16 @@ pub(super) async fn take(
     headers: HeaderMap,
     body: Bytes,
 ) -> Response {
+    let back = token_of_form(&body, BACK_FIELD).unwrap_or_default();
     match session(&master, remote, &headers, &body) {
         Ok(session) => {
-            let mut response = Redirect::to(route::CLUSTER).into_response();
+            let mut response = Redirect::to(after_sign_in(&back)).into_response();
             if let Some(cookie) = cookie(&session, remote, &headers) {
                 response.headers_mut().insert(header::SET_COOKIE, cookie);
             }
             response
         }
-        Err(fault) => (StatusCode::UNAUTHORIZED, Html(sign_in(&fault.message))).into_response(),
+        Err(fault) => (StatusCode::UNAUTHORIZED, Html(sign_in(&fault.message, &back))).into_response(),
     }
 }
 
@@ -54,7 +55,7 @@ fn session(master: &Master, remote: Remote, headers: &HeaderMap, body: &[u8]) ->
 pub(super) fn refusal(headers: &HeaderMap, uri: &Uri, status: StatusCode, fault: &Fault) -> Response {
     let accepted = headers.get(header::ACCEPT).and_then(|accepted| accepted.to_str().ok()).unwrap_or_default();
     if status == StatusCode::UNAUTHORIZED && accepted.contains("text/html") {
-        return (status, Html(sign_in(&fault.message))).into_response();
+        return (status, Html(sign_in(&fault.message, opened_page(headers, uri)))).into_response();
     }
     super::refusal(uri, status, fault)
 }

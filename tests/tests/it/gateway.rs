@@ -1065,7 +1065,10 @@ fn other_hosts_need_users_and_users_their_password() -> Result<()> {
         assert!(rows.is_empty() && message.contains(&expected), "{message}");
     }
     let address = gateway.process.listening("http")?;
-    assert_eq!(request(&address, "GET /tables", &[], "")?.status, 401);
+    let form = request(&address, "GET /tables", &[], "")?;
+    assert!(form.status == 401 && form.text()?.contains("name=\"back\" value=\"/tables\""), "{}", form.text()?);
+    let back = submit(&address, "/sign-in", "", "user=ann&password=right&back=%2Ftables", "")?;
+    assert_eq!(back.header("location"), Some("/tables"));
     assert_eq!(submit(&address, "/sign-in", "", "user=ann&password=wrong", "")?.status, 401);
     let cookie = sign_in(&address, "ann")?;
     let queries = request(&address, "GET /queries", &[("Cookie", cookie.as_str())], "")?;

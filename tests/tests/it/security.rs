@@ -221,6 +221,12 @@ fn pages_and_apis_of_a_protected_master_are_for_holders_of_a_token() -> Result<(
     let several = format!("{name}=t1.9.x; lake-session-1={value}");
     assert_eq!(request(&pages, "GET /", &[("Cookie", several.as_str())], "")?.status, 200);
 
+    // A link, as alerts have it, leads to its page after the sign-in.
+    let form = request(&pages, "GET /history?text=a", &[("Accept", "text/html")], "")?;
+    assert!(form.text()?.contains("name=\"back\" value=\"/history?text=a\""), "{}", form.text()?);
+    let back = request(&pages, "POST /sign-in", &from_page, &format!("token={token}&back=%2Fhistory%3Ftext%3Da"))?;
+    assert_eq!(back.header("location"), Some("/history?text=a"));
+
     // Below a path of a proxy, every link of a page leads there.
     let prefix = ("X-Forwarded-Prefix", "/lake");
     let below = request(&pages, "POST /sign-in", &[from_page[0], from_page[1], prefix], &format!("token={token}"))?;

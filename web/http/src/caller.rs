@@ -84,6 +84,12 @@ fn cross_site(message: String) -> Fault {
     Fault::new(ErrorClass::Denied, "cross-site", message)
 }
 
+/// The path and query of the page that a browser opens. It is empty for a form that is sent, whose path may be no page.
+pub fn opened_page<'a>(headers: &HeaderMap, uri: &'a http::Uri) -> &'a str {
+    let asked = uri.path_and_query().filter(|_| !headers.contains_key(http::header::ORIGIN));
+    asked.map_or("", |asked| asked.as_str())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

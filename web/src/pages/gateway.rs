@@ -19,6 +19,7 @@ use crate::pages::draw::cut;
 use crate::pages::frame::{document, navigation};
 use crate::pages::html::{Html, element, scroll, span, text, void};
 use crate::pages::link::{asked, segment};
+use crate::pages::sign_in::way_back;
 
 /// Where these pages are, in the words of the router.
 pub mod route {
@@ -118,8 +119,9 @@ impl Visitor {
     }
 }
 
-/// The form in which a browser shows who uses it, in the fields `user` and `password`. `problem` says why the visitor sees it.
-pub fn sign_in(problem: &str) -> String {
+/// The form in which a browser shows who uses it, in the fields `user` and `password`. `problem` says why the visitor sees it,
+/// and `back` is the page that they have asked for, or empty.
+pub fn sign_in(problem: &str, back: &str) -> String {
     let field = |label: &'static str, name: &str, kind: &str, filled: &str| {
         let attributes = [("type", kind), ("id", name), ("name", name), ("autocomplete", filled), ("required", "")];
         let label = element("label", &[("for", name)], &[text(label)]);
@@ -129,6 +131,7 @@ pub fn sign_in(problem: &str) -> String {
         field("Name", "user", "text", "username"),
         field("Password", "password", "password", "current-password"),
         element("button", &[], &[text("Sign in")]),
+        way_back(back),
     ];
     let body = [
         element("h1", &[], &[text("Sign in")]),

@@ -4,17 +4,19 @@
 
 use lake_assets::{HEAD, MARK};
 
-use crate::pages::html::{Html, element, text, void};
+use crate::pages::html::{Html, element, link, text, void};
 use crate::pages::link::route;
 
 /// The field of the form that has the token.
 pub const SIGN_IN_FIELD: &str = "token";
 /// Its name when it has the secret of a link, as the script of the page sends it.
 pub const LINK_FIELD: &str = "link";
+/// The field that has the page which the visitor has asked for.
+pub const BACK_FIELD: &str = "back";
 const SCRIPT: &str = "<script src=\"/sign-in.js\" defer></script>";
 
-/// The whole document. `problem` says why the visitor sees it.
-pub fn sign_in(problem: &str) -> String {
+/// The whole document. `problem` says why the visitor sees it, and `back` is the page that they have asked for, or empty.
+pub fn sign_in(problem: &str, back: &str) -> String {
     let token = [
         ("type", "password"),
         ("id", SIGN_IN_FIELD),
@@ -25,7 +27,7 @@ pub fn sign_in(problem: &str) -> String {
     let label = element("label", &[("for", SIGN_IN_FIELD)], &[text("Token ")]);
     let button = element("button", &[("type", "submit")], &[text("Sign in")]);
     let form = [("method", "post"), ("action", route::SIGN_IN)];
-    let form = element("form", &form, &[label, void("input", &token), text(" "), button]);
+    let form = element("form", &form, &[label, void("input", &token), text(" "), button, way_back(back)]);
     let hint = "If you started the master, open the link that it printed, or paste the token from security/admin.token \
                 in its data directory. An administrator makes tokens for others with \
                 'lake submit token create --role view'.";
@@ -44,16 +46,45 @@ pub fn sign_in(problem: &str) -> String {
     markup.into_string()
 }
 
+/// Where a visitor goes after signing in: to `back` when that is a path of this site, and otherwise to the front page.
+pub fn after_sign_in(back: &str) -> &str {
+    // Browsers read a backslash as a slash, and two slashes as the beginning of another site.
+    let is_plain = back.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
+    if is_plain && back.starts_with('/') && !back.starts_with("//") { back } else { route::CLUSTER }
+}
+
+/// The part of a form that leads to the page which was asked for. A browser that comes from another site, such as a chat, keeps
+/// its cookie to itself. It sends it for a link of our own.
+pub(crate) fn way_back(back: &str) -> Html {
+    if after_sign_in(back) != back {
+        return Html::default();
+    }
+    let field = void("input", &[("type", "hidden"), ("name", BACK_FIELD), ("value", back)]);
+    element("p", &[], &[field, text("If you are signed in already, "), link(back, "open the page"), text(".")])
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn the_form_sends_the_token_in_its_field_and_the_reason_is_escaped() {
-        let page = sign_in("<b>why</b>");
+        let page = sign_in("<b>why</b>", "");
         assert!(page.contains("<form method=\"post\" action=\"/sign-in\">"), "{page}");
         assert!(page.contains("name=\"token\"") && page.contains("type=\"password\""), "{page}");
         assert!(page.contains("&lt;b&gt;why") && !page.contains("<b>why"), "{page}");
+    }
+
+    #[test]
+    fn the_form_leads_back_to_a_page_of_this_site_and_to_no_other() {
+        let page = sign_in("why", "/history?text=a");
+        assert!(page.contains("name=\"back\" value=\"/history?text=a\""), "{page}");
+        assert!(page.contains("href=\"/history?text=a\""), "{page}");
+        assert_eq!(after_sign_in("/history?text=a"), "/history?text=a");
+        for other in ["", "//other", "/\\other", "/\t/other", "http://other", "/a\nb"] {
+            assert_eq!(after_sign_in(other), "/", "{other}");
+            assert!(!sign_in("why", other).contains("name=\"back\""), "{other}");
+        }
     }
 
     #[test]
