@@ -19,6 +19,7 @@ def run(visitor: Visitor, master: str, large: str, waiting: str) -> None:
         page = window.open(f"{master}/applications/{large}")
         what_failed(page)
         where_the_time_went(page)
+        what_ran_when(page)
         assert_usable(page, look)
         violating_rows(page)
         layers(page)
@@ -98,6 +99,13 @@ def what_failed(page: Page) -> None:
 def where_the_time_went(page: Page) -> None:
     expect(page.locator("#time .legend")).to_contain_text(re.compile("read|computed|wrote"))
     expect(page.locator("#time .why li, #time .empty").first).to_be_visible()
+
+
+def what_ran_when(page: Page) -> None:
+    """All bars are in sight without a swipe."""
+    bars = page.locator("#timeline > .scroll .bar:visible")
+    expect(bars.first).to_be_visible()
+    assert bars.evaluate_all("all => all.every(bar => bar.getBoundingClientRect().right <= innerWidth)")
 
 
 def violating_rows(page: Page) -> None:
