@@ -70,7 +70,20 @@ def rows(visitor: Visitor, gateway: str) -> None:
         expect(page.locator("#columns h2")).to_contain_text("1,000 rows")
         window.go(page, f"{gateway}/")
         assert_usable(page, look)
+        values_as_they_are(page)
         window.close()
+
+
+def values_as_they_are(page: Page) -> None:
+    """Texts keep their blanks, and a click on a column sorts by all digits and by exponents."""
+    values = "(9007199254740993, 5e0, 'a  b'), (9007199254740992, 1e-30, 'a b'), (7, 1e30, ' a')"
+    page.get_by_label("Statement", exact=True).fill(f"SELECT * FROM (VALUES {values}) AS given (id, share, note)")
+    page.get_by_role("button", name="Run", exact=True).click()
+    notes = page.locator("#answer tbody td:last-child")
+    expect(notes).to_have_count(3)
+    for column, expected in (("id", ["a  b", "a b", " a"]), ("id", [" a", "a b", "a  b"]), ("share", [" a", "a  b", "a b"])):
+        page.locator("#answer thead").get_by_role("button", name=column).click()
+        assert notes.all_inner_texts() == expected, f"by {column}: {notes.all_inner_texts()}"
 
 
 def assert_usable(page: Page, look: str) -> None:

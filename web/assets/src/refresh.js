@@ -45,15 +45,19 @@ function rank(cell) {
   if (moment) return `${moment} ${cell.textContent}`;
   const text = (cell?.firstChild?.textContent ?? "").trim();
   if (!cell?.classList.contains("n")) return text;
+  // Values of an answer: an id has more digits than a double, and a double may have an exponent or be no number.
+  if (/^-?\d+$/.test(text)) return BigInt(text);
+  if (text === "NaN") return Infinity;
+  if (text !== "" && !isNaN(text)) return Number(text);
   const parts = [...text.replaceAll(",", "").matchAll(/(-?\d+(?:\.\d+)?)\s*([A-Za-z]*)/g)];
   return parts.reduce((sum, [, figure, unit]) => sum + figure * (UNITS[unit] ?? 1), parts.length === 0 ? -Infinity : 0);
 }
 
 function compare(one, other) {
-  if (typeof one !== "number" || typeof other !== "number") {
+  if (typeof one === "string" || typeof other === "string") {
     return String(one).localeCompare(String(other), undefined, { numeric: true });
   }
-  return one === other ? 0 : one - other;
+  return Number(one > other) - Number(one < other);
 }
 
 function sort(table, column, isDescending) {
