@@ -85,6 +85,10 @@ fn check(node: &LogicalPlan) -> Result<()> {
     if is_over_total && !keeps_one_row(node) && !matches!(node, LogicalPlan::Subquery(_)) {
         return refusal(TOTAL);
     }
+    // Below EXISTS DataFusion drops such a LIMIT, so a condition above it would see all rows.
+    if matches!(node, LogicalPlan::Filter(_) | LogicalPlan::Join(_)) && has_limit_over_conditions(node)? {
+        return refusal("a condition or a join above a LIMIT");
+    }
     let has_conditions = |rows: &LogicalPlan| !conditions(rows).is_empty();
     let (is_wrong, what) = match node {
         LogicalPlan::Join(join) => {
@@ -100,6 +104,17 @@ fn check(node: &LogicalPlan) -> Result<()> {
         _ => return Ok(()),
     };
     if is_wrong { refusal(what) } else { Ok(()) }
+}
+
+/// A [`Total`] has one row, which needs no limit.
+fn has_limit_over_conditions(rows: &LogicalPlan) -> Result<bool> {
+    let mut found = false;
+    rows.apply(|node| {
+        found |= matches!(node, LogicalPlan::Limit(_)) && !conditions(node).is_empty() && Total::of(node).is_none();
+        let is_lateral = matches!(node, LogicalPlan::Subquery(_));
+        Ok(if is_lateral { TreeNodeRecursion::Jump } else { TreeNodeRecursion::Continue })
+    })?;
+    Ok(found)
 }
 
 fn refusal<T>(what: &str) -> Result<T> {

@@ -170,6 +170,7 @@ async fn an_aggregate_in_a_subquery_has_its_row_also_without_a_match() {
         ("0 IN (SELECT count(*) FROM buyers b WHERE b.id = s.id LIMIT 5)", "id, 1"),
         ("NOT EXISTS (SELECT count(*) FROM buyers b WHERE b.id = s.id LIMIT 0)", "id, 1, 2"),
         ("EXISTS (SELECT 1 FROM (SELECT count(*) AS n FROM buyers b WHERE b.id = s.id) t WHERE n = 0)", "id, 1"),
+        ("EXISTS (SELECT 1 FROM buyers b WHERE b.id = s.id LIMIT 1)", "id, 2"),
         ("(SELECT count(*) FROM buyers b WHERE b.id = s.id LIMIT 1) = 0", "id, 1"),
         ("(SELECT max(b.id) FROM buyers b WHERE b.id = s.id HAVING count(*) = 0) IS NULL", "id, 1, 2"),
     ]
@@ -225,6 +226,11 @@ async fn a_subquery_is_refused_where_its_condition_would_come_too_late() {
         for (subquery, what) in [
             (numbered("ORDER BY name DESC"), "a window function"),
             (format!("SELECT 1 {chosen} LIMIT 1 OFFSET 1"), "OFFSET"),
+            (format!("SELECT 1 FROM (SELECT name {chosen} LIMIT 1) t WHERE name = 'Ben'"), "above a LIMIT"),
+            (
+                format!("SELECT 1 FROM (SELECT b.id {chosen} LIMIT 1) t GROUP BY t.id HAVING count(*) > 1"),
+                "above a LIMIT",
+            ),
             (format!("SELECT 1 FROM (SELECT count(*) AS n {chosen}) t, buyers a"), "without GROUP BY in this place"),
             (format!("SELECT 1 FROM buyers a LEFT JOIN (SELECT b.id {chosen}) t ON a.id = t.id"), "an outer join"),
         ] {
