@@ -14,6 +14,7 @@
 //!
 //! The types of `$1` and so on are in `parameters`, `inserts` reads an INSERT, and `dropping` takes tables and schemas away.
 //! `local_times` has expressions count in the time zone of the session, and `rounding` has casts to integers round.
+//! `doubles` makes doubles of decimal constants that meet one.
 //! `describing` answers SHOW CREATE TABLE and DESCRIBE DETAIL, and `dependents` finds views that lose a table.
 //! Never here: protocols of clients, how an answer is printed.
 
@@ -27,6 +28,7 @@ mod definitions;
 mod delta_lake;
 mod dependents;
 mod describing;
+mod doubles;
 mod dropping;
 mod grants;
 mod inserts;

@@ -58,6 +58,10 @@ pub(crate) fn value(
 pub(crate) fn fit(value: ScalarValue, wanted: Option<&DataType>, zone: &str) -> Result<ScalarValue, Problem> {
     let found = value.data_type();
     let Some(wanted) = wanted.filter(|wanted| found != **wanted) else { return Ok(value) };
+    // The engine would make a decimal of the double, which has no room for a large one.
+    if matches!((&found, wanted), (DataType::Decimal128(..), DataType::Float64)) {
+        return converted(&converted(&value, &DataType::Utf8)?, wanted);
+    }
     if found.is_numeric() && wanted.is_numeric() {
         return Ok(value);
     }
@@ -422,6 +426,7 @@ mod tests {
         assert_eq!(fit(ScalarValue::from("x"), Some(&DataType::Int64), "UTC").unwrap_err().state, "22P02");
         let half = typed("1.5", &Type::NUMERIC).unwrap();
         assert_eq!(fit(half.clone(), Some(&DataType::Int64), "UTC").unwrap(), half);
+        assert_eq!(fit(half, Some(&DataType::Float64), "UTC").unwrap(), ScalarValue::Float64(Some(1.5)));
     }
 
     #[test]
