@@ -24,6 +24,7 @@ use super::journal::Watch;
 use super::names::{Names, Own};
 use super::parameters;
 use super::queue::Place;
+use super::rounding::rounded;
 use super::statement::{Asked, PUBLIC, Reading, refused};
 use super::transaction::Transaction;
 use super::view::{Planned, plan, with_columns};
@@ -294,7 +295,8 @@ impl Session {
             Some(query) => {
                 let mut planned = Box::pin(self.planned(&prepared.asked, query)).await?;
                 if !parameters.is_empty() {
-                    planned.plan = planned.plan.with_param_values(parameters)?;
+                    // Only its value says whether a parameter has a fraction.
+                    planned.plan = rounded(planned.plan.with_param_values(parameters)?, &planned.context.state())?;
                 }
                 Some(planned)
             }

@@ -5,7 +5,7 @@
 //! the engine takes it), [`rewrite`] and [`catalog_rules`] (what PostgreSQL writes otherwise), [`naming`] (columns without a
 //! name), [`integers`] (the types of whole numbers in an answer), [`patterns`] (those of `to_char`), [`settings`] (calls of
 //! `set_config`), [`search_path`] (tables without a schema), [`long_numbers`] (those that a double would change),
-//! [`alike_aggregates`] (those that differ only in casts).
+//! [`alike_aggregates`] (those that differ only in casts), [`numerics`] (decimal parameters in arithmetic).
 
 pub(crate) mod alike_aggregates;
 pub(crate) mod catalog_rules;
@@ -15,6 +15,7 @@ pub(crate) mod cursors;
 pub(crate) mod integers;
 pub(crate) mod long_numbers;
 pub(crate) mod naming;
+pub(crate) mod numerics;
 pub(crate) mod patterns;
 pub(crate) mod pieces;
 pub(crate) mod place;

@@ -9,7 +9,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use lake_job::walk::each_expression;
 use pgwire::api::Type;
 
-use super::{alike_aggregates, catalog_rules, integers, long_numbers, naming, patterns, place, rewrite};
+use super::{alike_aggregates, catalog_rules, integers, long_numbers, naming, numerics, patterns, place, rewrite};
 use crate::problem::Problem;
 
 /// Functions that look into the list of tables and schemas, or into rights to them.
@@ -64,6 +64,7 @@ pub(crate) fn sql(text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]
     rewrite::rewrite(&mut statement);
     patterns::translate(&mut statement)?;
     rewrite::with_types(&mut statement, types);
+    numerics::keep_fractions(&mut statement, types);
     integers::cast(&mut statement);
     if !is_of_catalog {
         alike_aggregates::name_apart(&mut statement);

@@ -41,13 +41,13 @@ use lake_tests::s3::S3;
 use lake_tests::submit::Submit;
 use lake_tests::{DEADLINE, wait_for};
 use prost::Message as _;
-use prost::bytes::Bytes;
+use prost::bytes::{Bytes, BytesMut};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 use tokio_postgres::error::SqlState;
-use tokio_postgres::types::Type;
+use tokio_postgres::types::{IsNull, ToSql, Type};
 use tokio_postgres::{Client, NoTls};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Status, Streaming};
@@ -240,6 +240,49 @@ fn a_driver_gets_typed_values_parts_of_an_answer_and_an_end_to_its_statement() -
 }
 
 /// A connection of a client of Flight SQL.
+/// A parameter that is sent as text, whatever its type is.
+#[derive(Debug)]
+struct Written(&'static str);
+
+impl ToSql for Written {
+    fn to_sql(&self, _: &Type, out: &mut BytesMut) -> Result<IsNull, Box<dyn std::error::Error + Sync + Send>> {
+        out.extend_from_slice(self.0.as_bytes());
+        Ok(IsNull::No)
+    }
+
+    fn accepts(_: &Type) -> bool {
+        true
+    }
+
+    fn encode_format(&self, _: &Type) -> tokio_postgres::types::Format {
+        tokio_postgres::types::Format::Text
+    }
+
+    tokio_postgres::types::to_sql_checked!();
+}
+
+#[test]
+fn an_integer_times_a_parameter_has_the_type_that_the_driver_declared() -> Result<()> {
+    let gateway = Gateway::start(&[])?;
+    Runtime::new()?.block_on(async {
+        let mut tasks = JoinSet::new();
+        let client = gateway.connect(&mut tasks).await?;
+        let query = "select id * $1 as a, (id * $1)::text as b, (id * $1)::int8 as c from bronze.numbers \
+                     where id > $1 order by id limit 1";
+        for declared in [Type::NUMERIC, Type::FLOAT8] {
+            let statement = client.prepare_typed(query, std::slice::from_ref(&declared)).await?;
+            assert_eq!(statement.columns().first().context("no columns")?.type_(), &declared);
+            let row = client.query_one(&statement, &[&Written("2.25")]).await?;
+            assert_eq!((row.try_get::<_, &str>(1)?, row.try_get::<_, i64>(2)?), ("6.75", 7), "{declared}");
+        }
+        // Without a type it is an integer, as in PostgreSQL.
+        let refused = client.query("select id * $1 from bronze.numbers", &[&Written("2.25")]).await;
+        let error = refused.err().context("a fraction was taken for an integer")?;
+        assert_eq!(error.code(), Some(&SqlState::INVALID_TEXT_REPRESENTATION), "{error:?}");
+        Ok(())
+    })
+}
+
 async fn flight(gateway: &mut Gateway) -> Result<FlightSqlServiceClient<Channel>> {
     let address = gateway.process.listening("flight")?;
     Ok(FlightSqlServiceClient::new(Endpoint::from_shared(format!("http://{address}"))?.connect().await?))
