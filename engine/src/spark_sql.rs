@@ -6,18 +6,21 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::common::{Column, DFSchema, DataFusionError, Location, plan_err};
+use datafusion::common::{Column, DFSchema, DataFusionError, Location, not_impl_err, plan_err};
 use datafusion::error::Result;
 use datafusion::execution::context::SQLOptions;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::prelude::{DataFrame, SessionContext};
-use datafusion::sql::parser::Statement;
+use datafusion::sql::parser::{DFParser, DFParserBuilder, Statement};
 use datafusion::sql::sqlparser::ast::{
     Expr as Sql, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Query, Statement as Parsed, Value,
 };
+use datafusion::sql::sqlparser::dialect::GenericDialect;
+use datafusion::sql::sqlparser::parser::ParserError;
+use datafusion::sql::sqlparser::tokenizer::Tokenizer;
 use lake_job::walk::{Tree, each_expression_mut};
-use lake_job::{Language, bind_distinct, strftime};
+use lake_job::{Language, bind_distinct, strftime, unchained};
 
 use crate::missing_columns::{Missing, missing};
 use crate::spark::UsingJoins;
@@ -41,12 +44,28 @@ pub async fn query(session: &SessionContext, text: &str) -> Result<DataFrame> {
         let plan = spark::plan(&state, text).await?;
         return session.execute_logical_plan(plan).await;
     }
-    let mut statement = state.sql_to_statement(text, &state.config().options().sql_parser.dialect)?;
+    let mut statement = only_statement(text)?;
     if let Statement::Statement(parsed) = &mut statement {
         bind_distinct(parsed.as_mut());
     }
     let plan = planned(&state, statement).await?;
     session.execute_logical_plan(plan).await
+}
+
+fn only_statement(text: &str) -> Result<Statement> {
+    let mut statements = parser(text)?.parse_statements()?;
+    match statements.pop_front() {
+        Some(statement) if statements.is_empty() => Ok(statement),
+        Some(_) => not_impl_err!("expected one statement, found another one"),
+        None => plan_err!("expected a query, found no statement"),
+    }
+}
+
+/// The session's own parser takes only texts, and so no long chain of `IS DISTINCT FROM`.
+fn parser(text: &str) -> Result<DFParser<'static>> {
+    static DIALECT: GenericDialect = GenericDialect {};
+    let tokens = Tokenizer::new(&DIALECT, text).tokenize_with_location().map_err(ParserError::from)?;
+    DFParserBuilder::new(unchained(&DIALECT, tokens)).with_dialect(&DIALECT).build()
 }
 
 /// The plan of a query that was parsed in the session's language.
@@ -113,7 +132,7 @@ pub(crate) fn expression(state: &SessionState, text: &str, schema: &DFSchema) ->
     if spark::is_spoken(state) {
         return spark::expression(state, text, schema);
     }
-    let mut parsed = state.sql_to_expr_with_alias(text, &state.config().options().sql_parser.dialect)?;
+    let mut parsed = parser(text)?.parse_into_expr()?;
     bind_distinct(&mut parsed.expr);
     use_strftime(&mut parsed.expr)?;
     loop {
@@ -228,6 +247,14 @@ mod tests {
     async fn is_distinct_from_binds_more_tightly_than_and() {
         let found = answer("SELECT true IS DISTINCT FROM true AND false AS v").await;
         assert!(found.contains("| false |"), "{found}");
+    }
+
+    #[tokio::test]
+    async fn many_columns_may_be_compared_in_one_condition() {
+        let chain = ["1 IS DISTINCT FROM 1"; 30].join(" OR ");
+        let found = answer(&format!("SELECT {chain} OR 1 IS DISTINCT FROM NULL AS v")).await;
+        assert!(found.contains("| true |"), "{found}");
+        expression(&session().state(), &chain, &DFSchema::empty()).unwrap();
     }
 
     #[tokio::test]

@@ -56,7 +56,7 @@ pub use sql::walk;
 pub use sql::{ASK_MODELS, DRIFT, DRIFT_BY_FEATURE};
 pub use sql::{
     EVERY_COLUMN, Language, MAKE_ROWS, PREDICT, Unnamed, bind_distinct, check_query, older, parse_statement,
-    spark_expression, spark_query, stream_of, streamed, table_places, tokens, unnamed_columns, with_older,
+    spark_expression, spark_query, stream_of, streamed, table_places, tokens, unchained, unnamed_columns, with_older,
 };
 pub use time_pattern::{TimePattern, strftime};
 pub use version::with_version;

@@ -3,6 +3,7 @@
 //!
 //! Never here: columns and types; the engine plans with real schemas.
 
+mod chains;
 mod columns;
 mod distinct;
 mod models;
@@ -24,6 +25,7 @@ use sqlparser::dialect::{Dialect, GenericDialect, PostgreSqlDialect};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
+pub use self::chains::unchained;
 pub use self::columns::{MAKE_ROWS, Unnamed, unnamed_columns};
 pub use self::distinct::bind_distinct;
 pub(crate) use self::models::MODELS;
@@ -276,6 +278,10 @@ fn parser(language: Language, text: &str) -> Result<Parser<'static>, Problem> {
 }
 
 fn parser_of(language: Language, tokens: Vec<TokenWithSpan>) -> Parser<'static> {
+    let tokens = match language {
+        Language::DataFusion => unchained(dialect(language), tokens),
+        Language::Spark => tokens,
+    };
     Parser::new(dialect(language)).with_tokens_with_locations(stars::named(tokens))
 }
 

@@ -49,6 +49,7 @@ pub(crate) struct Sql {
 /// When it does not parse, with its place, and when there is not exactly one statement.
 pub(crate) fn sql(text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]) -> Result<Sql, Problem> {
     let tokens = lake_job::with_older(understood(with_role(tokens))).map_err(|error| place::syntax(text, &error))?;
+    let tokens = lake_job::unchained(&PostgreSqlDialect {}, tokens);
     let mut parser = Parser::new(&PostgreSqlDialect {}).with_tokens_with_locations(tokens);
     let mut statements = parser.parse_statements().map_err(|error| place::syntax(text, &error))?;
     let mut statement =
@@ -185,6 +186,12 @@ mod tests {
     #[test]
     fn a_number_keeps_its_name_when_it_gets_its_type() {
         assert_eq!(rewritten("SELECT 1"), "SELECT CAST(1 AS INTEGER) AS \"?column?\"");
+    }
+
+    #[test]
+    fn many_columns_may_be_compared_in_one_condition() {
+        let text = format!("SELECT a FROM t WHERE {}", ["a IS DISTINCT FROM b"; 30].join(" OR "));
+        assert_eq!(rewritten(&text).replace(['(', ')'], ""), text);
     }
 
     #[test]
