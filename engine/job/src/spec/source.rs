@@ -87,6 +87,9 @@ pub struct Source {
     /// kafka: `_rescued` has partition and offset of a malformed record beside its text, as a JSON object.
     #[schemars(extend("default" = false))]
     pub rescue_offsets: Option<bool>,
+    /// kafka, debezium: `_sequence` rises with the offset, so that rows of later snapshots win against earlier changes.
+    #[schemars(extend("default" = false))]
+    pub order_by_offset: Option<bool>,
 }
 
 /// What a source is.

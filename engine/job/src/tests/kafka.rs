@@ -80,6 +80,11 @@ fn what_a_topic_cannot_have_is_refused_where_it_stands() {
             "job.toml:12:1: error[key-combination]: source.rescue_offsets",
             "permissive",
         ),
+        (
+            format!("{TOPIC}\norder_by_offset = true\nformat = \"json\""),
+            "job.toml:12:1: error[key-combination]: source.order_by_offset",
+            "debezium",
+        ),
         (format!("{TOPIC}\nstart = \"soon\""), "job.toml:12:9: error[invalid-value]: source.start", "\"latest\""),
         (format!("{TOPIC}\npath = \"/in\""), "job.toml:12:1: error[key-combination]: source.path", "\"kafka\""),
         (

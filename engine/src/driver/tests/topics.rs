@@ -272,3 +272,29 @@ async fn a_change_that_was_under_way_during_the_first_snapshot_is_newer_than_its
     job.run(3).await.unwrap();
     assert_eq!(people().await, ["1|again", "2|new"]);
 }
+
+#[tokio::test]
+async fn by_offset_an_incremental_snapshot_wins_against_earlier_changes_and_loses_against_later_ones() {
+    let (folder, broker) = (tempfile::tempdir().unwrap(), broker(1).await);
+    let keys = "format = \"debezium\"\nschema = { id = \"bigint\", name = \"string\" }\n\
+                [[table]]\nname = \"silver.people\"\nfrom = \"events\"\nmode = \"merge\"\nkeys = [\"id\"]\n";
+    let (by_position, by_offset) = (body(&broker, keys), body(&broker, &format!("order_by_offset = true\n{keys}")));
+    let job = Job { folder: &folder, version: 2, body: &by_offset };
+    let change = |op: &str, lsn: &str, id: i32, name: &str| {
+        format!(r#"{{"before":null,"after":{{"id":{id},"name":"{name}"}},"source":{{"lsn":{lsn}}},"op":"{op}"}}"#)
+    };
+    let people = async || -> Vec<String> {
+        job.rows("silver.people").await.iter().map(|row| row.split('|').take(2).collect::<Vec<_>>().join("|")).collect()
+    };
+    // The table was filled before the source had the key.
+    send(&broker, 0, &[&change("c", "800", 1, "stale"), &change("c", "808", 2, "stale")]).await;
+    Job { folder: &folder, version: 2, body: &by_position }.run(1).await.unwrap();
+    send(&broker, 0, &[&change("r", "null", 1, "mended"), &change("r", "null", 2, "mended")]).await;
+    job.run(2).await.unwrap();
+    assert_eq!(people().await, ["1|mended", "2|mended"]);
+
+    // Its transaction was under way during the snapshot.
+    send(&broker, 0, &[&change("u", "816", 2, "new")]).await;
+    job.run(3).await.unwrap();
+    assert_eq!(people().await, ["1|mended", "2|new"]);
+}

@@ -44,4 +44,7 @@ pub(super) fn write(text: &mut String, source: &KafkaSource) {
     if let Some(decimals) = source.decimals {
         pair(text, "decimals", &quoted(&word(&decimals)));
     }
+    if source.order_by_offset {
+        pair(text, "order_by_offset", "true");
+    }
 }

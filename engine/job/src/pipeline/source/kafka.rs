@@ -37,6 +37,9 @@ pub struct KafkaSource {
     /// Whether `_rescued` has partition and offset of a record beside its text.
     #[serde(default, skip_serializing_if = "is_default")]
     pub rescue_offsets: bool,
+    /// Debezium: whether `_sequence` rises with the offset, also where changes have a position in the database's log.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub order_by_offset: bool,
 }
 
 /// What the values of a topic's records are.

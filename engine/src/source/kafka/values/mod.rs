@@ -108,13 +108,15 @@ impl Values {
         self.schemas.insert(id, None);
     }
 
-    /// The position in the database's log of the snapshot that this record is a row of, where Debezium has written it.
+    /// The position in the database's log of the snapshot that this record is a row of, where Debezium has written it
+    /// and changes are ordered by such positions.
     ///
     /// # Errors
     /// `internal` when its schema was not learnt.
     pub(super) fn snapshot_of(&self, record: &Record) -> Result<Option<i64>> {
+        let has_positions = self.source.format == KafkaFormat::Debezium && !self.source.order_by_offset;
         match Valued::of(record) {
-            Some(valued) if self.source.format == KafkaFormat::Debezium => debezium::snapshot_of(self, valued),
+            Some(valued) if has_positions => debezium::snapshot_of(self, valued),
             _ => Ok(None),
         }
     }

@@ -22,6 +22,7 @@ fn source(format: KafkaFormat, mode: ParseMode, columns: &[(&str, ColumnType)]) 
         times: None,
         decimals: None,
         rescue_offsets: false,
+        order_by_offset: false,
     }
 }
 
@@ -311,6 +312,21 @@ fn without_a_position_the_offset_orders_changes() {
     let event = r#"{"before":{"id":1},"after":{"id":1},"source":{},"op":"u"}"#;
     let found = changes(&[event, event]);
     assert_eq!(found, ["1|-|delete|0|-", "1|-|update|1|-", "1|-|delete|2|-", "1|-|update|3|-"]);
+}
+
+#[test]
+fn changes_that_are_ordered_by_offset_come_behind_all_positions_of_a_log() {
+    let plain = source(KafkaFormat::Debezium, ParseMode::FailFast, &[("id", ColumnType::Int)]);
+    let values = Values::new(&KafkaSource { order_by_offset: true, ..plain }, &[]).unwrap();
+    let records = records(&[
+        r#"{"before":null,"after":{"id":1},"source":{"lsn":800},"op":"r"}"#,
+        r#"{"before":{"id":1},"after":{"id":1},"source":{"lsn":720},"op":"u"}"#,
+        r#"{"id":1,"__deleted":"false","__op":"r","__lsn":null}"#,
+    ]);
+    assert_eq!(values.snapshot_of(&records[0]).unwrap(), None);
+    let batch = read(&values, &records);
+    let found = batch.column(2).as_primitive::<Int64Type>().values().to_vec();
+    assert_eq!(found, [1_i64, 2, 3, 5].map(|number| (1_i64 << 62) + number));
 }
 
 #[test]

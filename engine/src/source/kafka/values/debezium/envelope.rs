@@ -10,6 +10,9 @@ use super::schema::Origin;
 use crate::source::files::text::shown;
 use crate::source::kafka::record::Record;
 
+/// No log gets so long. A table that has positions of its log can therefore go on with offsets.
+const BEHIND_POSITIONS: i64 = 1 << 62;
+
 /// Values by the names of their columns.
 pub(super) type Members<'a> = BTreeMap<String, &'a RawValue>;
 
@@ -59,6 +62,19 @@ pub(super) fn changes<'a>(
     let change = Change { record: at, schema, ..Change::default() };
     let is_envelope = payload.contains_key("op") && payload.contains_key("after") && payload.contains_key("source");
     if is_envelope { enveloped(change, record, &payload) } else { flattened(change, record, payload) }
+}
+
+/// The changes of a record in the order of its partition, whatever positions they have in the log.
+///
+/// No position is right for a row of an incremental snapshot. It is newer than the changes before it, and older than those of a
+/// transaction that commits later, which may have any earlier position.
+pub(super) fn by_offset<'a>(mut changes: Vec<Change<'a>>, record: &Record) -> Vec<Change<'a>> {
+    let last = BEHIND_POSITIONS.saturating_add(sequence(None, record));
+    for (change, below) in changes.iter_mut().rev().zip(0_i64..) {
+        change.sequence = Some(last.saturating_sub(below));
+        change.snapshot = None;
+    }
+    changes
 }
 
 fn members(json: &str) -> Option<Members<'_>> {

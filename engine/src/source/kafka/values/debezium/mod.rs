@@ -86,6 +86,7 @@ pub(super) fn read(values: &Values, plan: &TextPlan, records: &[Valued<'_>]) -> 
     let mut changes: Vec<Change<'_>> = Vec::new();
     for (at, record) in records.iter().enumerate() {
         match changes_of(at, record, &in_avro) {
+            Ok(found) if values.source.order_by_offset => changes.extend(envelope::by_offset(found, record.record)),
             Ok(found) => changes.extend(found),
             Err(found) => {
                 faults.push(Fault { row: changes.len(), column: None, found });
