@@ -132,6 +132,32 @@ async fn records_that_are_gone_and_topics_that_are_new_stop_the_job_until_a_pers
 }
 
 #[tokio::test]
+async fn a_partition_that_was_cut_back_and_has_grown_again_stops_the_job_and_a_new_leader_alone_does_not() {
+    let (folder, broker) = (tempfile::tempdir().unwrap(), broker(1).await);
+    let body = body(&broker, TEXT);
+    let job = Job { folder: &folder, version: 2, body: &body };
+    send(&broker, 0, &["a"]).await;
+    assert_eq!(job.outcomes(1).await, [committed(1)]);
+    assert!(broker.bump_leader_epoch("orders", 0));
+    send(&broker, 0, &["b"]).await;
+    assert_eq!(job.outcomes(2).await, [committed(1)]);
+
+    // The next leader has only the first record.
+    broker.with_state(|cluster| {
+        let partition = &mut cluster.topics.get_mut("orders").unwrap().partitions[0];
+        partition.log.truncate(1);
+        partition.next_offset = 1;
+        partition.leader_epoch += 1;
+    });
+    send(&broker, 0, &["c", "d"]).await;
+    assert_eq!(job.code(3).await, "source-gap");
+    job.run_with(3, |options: &mut LoadOptions| options.start_at = Start::Now).await.unwrap();
+    send(&broker, 0, &["e"]).await;
+    assert_eq!(job.outcomes(4).await, [committed(1)]);
+    assert_eq!(job.rows("bronze.events").await, ["a", "b", "e"]);
+}
+
+#[tokio::test]
 async fn a_table_begins_where_the_source_says() {
     let (folder, broker) = (tempfile::tempdir().unwrap(), broker(1).await);
     send(&broker, 0, &["old"]).await;

@@ -51,6 +51,8 @@ pub(crate) struct Topic {
     /// Another one when the topic was made anew. Old brokers give all topics the same.
     pub(crate) id: String,
     pub(crate) partitions: BTreeMap<i32, Offsets>,
+    /// The epochs of the partitions' leaders, where they are known. No record before the ends was written in a later one.
+    pub(crate) epochs: BTreeMap<i32, i32>,
 }
 
 /// What of a partition can be read.
@@ -131,6 +133,21 @@ impl Client {
         self.open_range(topic, range, SAMPLE_BYTES).await
     }
 
+    /// The latest leader epoch in which one of these records was written; `None` when none is there any more.
+    ///
+    /// # Errors
+    /// As [`Self::topic`].
+    pub(super) async fn epoch_of(&self, topic: &str, range: Range) -> Result<Option<i32>> {
+        let mut reader = Box::pin(self.sample(topic, range)).await?;
+        loop {
+            match Box::pin(reader.next()).await {
+                Ok(Some(_)) => {}
+                Err(error) if error.code() != "source-gap" => return Err(error),
+                Ok(None) | Err(_) => return Ok(reader.epoch),
+            }
+        }
+    }
+
     async fn open_range(&self, topic: &str, range: Range, answer_bytes: i32) -> Result<Reader> {
         let Range { partition, from, until } = range;
         let start = (TopicPartition::new(topic, partition), from);
@@ -140,7 +157,7 @@ impl Client {
         while let Err(error) = Box::pin(consumer.assign(topic, vec![partition])).await {
             tries.wait(&error).await?;
         }
-        Ok(Reader { consumer, topic: topic.to_owned(), partition, next: from, until, tries })
+        Ok(Reader { consumer, topic: topic.to_owned(), partition, next: from, until, epoch: None, tries })
     }
 
     async fn describe(&self, name: &str) -> Result<Topic, KrafkaError> {
@@ -151,7 +168,20 @@ impl Client {
             let first = first.get(partition).copied().unwrap_or(0);
             (*partition, Offsets { first, end: first.max(*end) })
         };
-        Ok(Topic { id, partitions: end.iter().map(offsets).collect() })
+        let epochs = self.epochs(name).await?;
+        Ok(Topic { id, partitions: end.iter().map(offsets).collect(), epochs })
+    }
+
+    /// Asks no broker. A leader refuses to give offsets to a client that knows an older epoch, so these are as new as the
+    /// offsets that were asked for last.
+    async fn epochs(&self, name: &str) -> Result<BTreeMap<i32, i32>, KrafkaError> {
+        let known = Box::pin(self.asking.fetch_metadata(None)).await?;
+        let partitions =
+            known.topics.iter().filter(|topic| topic.name == name).flat_map(|topic| topic.partitions.values());
+        Ok(partitions
+            .filter(|found| found.leader_epoch >= 0)
+            .map(|found| (found.partition, found.leader_epoch))
+            .collect())
     }
 
     async fn id(&self, name: &str) -> Result<String, KrafkaError> {
@@ -259,6 +289,8 @@ pub(super) struct Reader {
     partition: i32,
     next: i64,
     until: i64,
+    /// The latest leader epoch of the records that were read.
+    epoch: Option<i32>,
     tries: Tries,
 }
 
@@ -281,6 +313,8 @@ impl Reader {
             };
             // A leader that has lost records begins before what was read.
             let wanted = self.next..self.until;
+            let epochs = records.iter().filter(|found| wanted.contains(&found.offset)).map(|found| found.leader_epoch);
+            self.epoch = self.epoch.max(epochs.max().flatten());
             let records: Vec<Record> =
                 records.into_iter().filter(|found| wanted.contains(&found.offset)).map(record).collect();
             let behind = records.last().map(|last| last.offset + 1);

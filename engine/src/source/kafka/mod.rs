@@ -95,6 +95,20 @@ impl Opened<'_> {
         Ok(start.collect())
     }
 
+    /// Whether a partition was cut back and has grown again, since it was read up to `position` in this leader epoch. Only a new
+    /// leader cuts, and it writes its own epoch into its records.
+    ///
+    /// # Errors
+    /// As [`open`].
+    pub(crate) async fn was_cut(&self, partition: i32, position: i64, epoch: i32) -> Result<bool> {
+        if self.topic.epochs.get(&partition) == Some(&epoch) {
+            return Ok(false);
+        }
+        let Some(last) = ranges::before(&self.topic, partition, position) else { return Ok(false) };
+        let written_in = Box::pin(self.client.epoch_of(&self.source.topic, last)).await?;
+        Ok(written_in.is_some_and(|written_in| written_in > epoch))
+    }
+
     /// The records in these ranges as rows. `are_applied`: they are changes for a table that has one row for each key.
     ///
     /// # Errors

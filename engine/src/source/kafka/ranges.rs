@@ -41,6 +41,8 @@ pub(crate) enum Gap {
     Removed { partition: i32, from: i64, first: i64 },
     /// The partition ends before what was read of it.
     Lost { partition: i32, from: i64, end: i64 },
+    /// Other records have taken offsets before `from` since these were read.
+    Cut { partition: i32, from: i64 },
 }
 
 /// What there is behind the positions that a table knows. A table that knows none begins with the first records. Otherwise
@@ -64,6 +66,14 @@ pub(crate) fn behind(known: &BTreeMap<i32, i64>, topic: &Topic, missing: Missing
         ranges.push(Range { partition, from, until: offsets.end });
     }
     Ok(ranges)
+}
+
+/// The last offsets before a position, where they are still there. Several, because some offsets have no record.
+pub(super) fn before(topic: &Topic, partition: i32, position: i64) -> Option<Range> {
+    const LAST: i64 = 100;
+    let offsets =
+        topic.partitions.get(&partition).filter(|offsets| offsets.first < position && position <= offsets.end)?;
+    Some(Range { partition, from: offsets.first.max(position - LAST), until: position })
 }
 
 /// The first and the last records of a few partitions: they say what columns there are, also when these change.
@@ -107,7 +117,7 @@ mod tests {
 
     fn topic(partitions: &[(i32, i64, i64)]) -> Topic {
         let offsets = |&(partition, first, end): &(i32, i64, i64)| (partition, Offsets { first, end });
-        Topic { id: "t".to_owned(), partitions: partitions.iter().map(offsets).collect() }
+        Topic { id: "t".to_owned(), partitions: partitions.iter().map(offsets).collect(), epochs: BTreeMap::new() }
     }
 
     fn range(partition: i32, from: i64, until: i64) -> Range {
@@ -142,6 +152,13 @@ mod tests {
         assert_eq!(behind(&known, &topic, Missing::First), Ok(vec![range(0, 7, 9), range(1, 4, 6)]));
         assert_eq!(behind(&known, &topic, Missing::Later), Ok(vec![range(0, 7, 9), range(1, 6, 6)]));
         assert_eq!(behind(&BTreeMap::new(), &topic, Missing::Refused), Ok(vec![range(0, 2, 9), range(1, 4, 6)]));
+    }
+
+    #[test]
+    fn only_offsets_that_are_there_are_looked_at_before_a_position() {
+        let topic = topic(&[(0, 5, 1_000)]);
+        let found = [5, 6, 1_000, 1_001].map(|position| before(&topic, 0, position));
+        assert_eq!(found, [None, Some(range(0, 5, 6)), Some(range(0, 900, 1_000)), None]);
     }
 
     #[test]

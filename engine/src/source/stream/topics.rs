@@ -1,7 +1,8 @@
 //! The records of a topic that a step has not read. Edge.
 //!
 //! The step's table remembers the next offset of each partition, under the id that brokers gave the topic: offsets mean nothing
-//! for a topic that was made anew.
+//! for a topic that was made anew. Beside each offset it remembers the epoch of the partition's leader, which shows that a later
+//! leader has cut the partition back.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,6 +17,8 @@ use crate::{EngineError, Result};
 /// What to do when records were not read and are gone.
 const REMEDY: &str = "run the job with --start-at beginning to go on with the first record that is there, with --start-at now to \
                       go on with later ones, or with --full-refresh to fill the table anew";
+/// A transaction has one number. That of an epoch has the epoch above this, and the end of its position below.
+const EPOCH_UNIT: i64 = 1 << 32;
 
 /// New records of a topic, pinned.
 pub(crate) struct NewRecords {
@@ -30,8 +33,8 @@ pub(crate) struct NewRecords {
 ///
 /// # Errors
 /// `invalid-job`: it is not known what was read (code `no-cursor`), or the topic was made anew (code `source-replaced`);
-/// `not-found` when there is no such topic (code `source-topic`), or records were removed before they were read (code
-/// `source-gap`); as opening and reading a topic.
+/// `not-found` when there is no such topic (code `source-topic`), or records were removed before they were read or
+/// replaced afterwards (code `source-gap`); as opening and reading a topic.
 pub(crate) async fn new_records(
     source: &KafkaSource,
     name: &str,
@@ -61,16 +64,26 @@ async fn find(
             format!("topic '{}' is not the one that was read before: it was made anew; {REMEDY}", source.topic);
         return Err(EngineError::invalid("source-replaced", message));
     }
-    let from = if known.is_empty() { Box::pin(begin(&opened, name, reader, time_zone)).await? } else { known.clone() };
+    let mut from =
+        if known.is_empty() { Box::pin(begin(&opened, name, reader, time_zone)).await? } else { known.clone() };
     let missing = match start {
         Start::Last | Start::Anew => Missing::Refused,
         Start::Now => Missing::Later,
         Start::Beginning => Missing::First,
     };
+    let epochs = epochs(reader, &id, &opened.topic, &known).await?;
+    from.extend(Box::pin(after_cuts(&opened, &source.topic, &known, &epochs, missing)).await?);
     let ranges = behind(&from, &opened.topic, missing).map_err(|gap| gone(&source.topic, gap))?;
     let mut transactions: Vec<(String, i64)> = Vec::new();
-    for range in ranges.iter().filter(|range| known.get(&range.partition) != Some(&range.until)) {
-        transactions.push((of_partition(&id, &opened.topic, range.partition), range.until));
+    for range in &ranges {
+        let has_moved = known.get(&range.partition) != Some(&range.until);
+        if has_moved {
+            transactions.push((of_partition(&id, &opened.topic, range.partition), range.until));
+        }
+        let Some(&epoch) = opened.topic.epochs.get(&range.partition) else { continue };
+        if has_moved || (epoch > 0 && epochs.get(&range.partition) != Some(&epoch)) {
+            transactions.push((of_epoch(&id, &opened.topic, range.partition), packed(epoch, range.until)));
+        }
     }
     if !transactions.is_empty() {
         // It says, also after the topic was made anew, that it was read before.
@@ -135,6 +148,62 @@ async fn positions(reader: &Reader<'_>, id: &str, topic: &Topic) -> Result<BTree
     Ok(known)
 }
 
+/// The leader epochs in which the `known` positions were reached, where the table has them. Partitions that still have their
+/// first leader are left out.
+async fn epochs(
+    reader: &Reader<'_>,
+    id: &str,
+    topic: &Topic,
+    known: &BTreeMap<i32, i64>,
+) -> Result<BTreeMap<i32, i32>> {
+    let mut epochs = BTreeMap::new();
+    for (&partition, &position) in known {
+        if topic.epochs.get(&partition) == Some(&0) {
+            continue;
+        }
+        let number = reader.position(&of_epoch(id, topic, partition)).await?;
+        epochs.extend(number.and_then(|number| unpacked(number, position)).map(|epoch| (partition, epoch)));
+    }
+    Ok(epochs)
+}
+
+/// Where the partitions go on that were cut back since they were read.
+async fn after_cuts(
+    opened: &Opened<'_>,
+    topic: &str,
+    known: &BTreeMap<i32, i64>,
+    epochs: &BTreeMap<i32, i32>,
+    missing: Missing,
+) -> Result<BTreeMap<i32, i64>> {
+    let mut starts = BTreeMap::new();
+    for (&partition, offsets) in &opened.topic.partitions {
+        let (Some(&from), Some(&epoch)) = (known.get(&partition), epochs.get(&partition)) else { continue };
+        if !Box::pin(opened.was_cut(partition, from, epoch)).await? {
+            continue;
+        }
+        let start = match missing {
+            Missing::Refused => return Err(gone(topic, Gap::Cut { partition, from })),
+            Missing::First => offsets.first,
+            Missing::Later => offsets.end,
+        };
+        starts.insert(partition, start);
+    }
+    Ok(starts)
+}
+
+fn packed(epoch: i32, position: i64) -> i64 {
+    i64::from(epoch) * EPOCH_UNIT + position % EPOCH_UNIT
+}
+
+/// The epoch, if it was remembered with this position. An earlier release moves the position alone.
+fn unpacked(number: i64, position: i64) -> Option<i32> {
+    i32::try_from(number / EPOCH_UNIT).ok().filter(|epoch| packed(*epoch, position) == number)
+}
+
+fn of_epoch(id: &str, topic: &Topic, partition: i32) -> String {
+    format!("{}/epoch", of_partition(id, topic, partition))
+}
+
 fn of_partition(id: &str, topic: &Topic, partition: i32) -> String {
     format!("{id}/{}/{partition}", topic.id)
 }
@@ -150,6 +219,23 @@ fn gone(topic: &str, gap: Gap) -> EngineError {
             "partition {partition} of topic '{topic}' ends before record {end}, and was read up to {from}: its brokers have lost \
              records, or it was made anew; {REMEDY}"
         ),
+        Gap::Cut { partition, from } => format!(
+            "partition {partition} of topic '{topic}' was read up to {from}, and a new leader has cut it back and given offsets \
+             before that to other records: keep unclean.leader.election.enable = false, and now {REMEDY}"
+        ),
     };
     EngineError::not_found("source-gap", message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_epoch_counts_only_with_the_position_that_it_was_remembered_with() {
+        for (epoch, position) in [(0, 0), (3, 17), (i32::MAX, i64::MAX - 1)] {
+            assert_eq!(unpacked(packed(epoch, position), position), Some(epoch));
+            assert_eq!(unpacked(packed(epoch, position), position + 1), None);
+        }
+    }
 }
