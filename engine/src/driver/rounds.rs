@@ -174,6 +174,7 @@ impl Rounds {
         let identity = Identity { run_id: self.run.identity.run_id.clone(), run_number: self.number, moment };
         let is_further = self.ended > 0;
         let round = self.run.round(identity, self.ledger.clone(), is_further);
+        self.run.logs.begin_round();
         self.run.progress.round_begins();
         let steps = match Box::pin(round.execute(Vec::new())).await {
             Ok(steps) => steps,

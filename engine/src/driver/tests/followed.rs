@@ -295,6 +295,40 @@ async fn tables_share_one_connection_from_round_to_round_and_replace_it_when_it_
 }
 
 #[tokio::test]
+async fn a_transaction_between_two_steps_of_a_round_reaches_both_tables_in_the_next_round() {
+    let folder = tempfile::tempdir().unwrap();
+    let (server, whole) = three_followers(&folder);
+    let pipeline = Job { folder: &folder, version: 2, body: &whole }.pipeline(|_| {});
+    let stores = Arc::new(Stores::new(profiles(&pipeline)));
+    let mut followed: Vec<(&PostgresSource, u64)> = Vec::new();
+    for source in &pipeline.sources {
+        let SourceInput::Postgres(source) = &source.input else { panic!("no table of PostgreSQL") };
+        let following = Box::pin(wal::follow(source, "wal", &stores, "kept", None)).await.unwrap();
+        followed.push((source, Box::pin(following.now()).await.unwrap()));
+    }
+    let (kept, mut id) = (wal::Kept::default(), 1);
+    for (round, expected) in [1, 2, 2, 2].into_iter().enumerate() {
+        if round == 2 {
+            // From here on the connection would pass for a standby, and is closed in each round.
+            server.psql(DATABASE, "ALTER SYSTEM SET synchronous_commit = local");
+            server.psql(DATABASE, "ALTER SYSTEM SET synchronous_standby_names = '*'");
+            server.psql(DATABASE, "SELECT pg_reload_conf()");
+        }
+        kept.begin_round();
+        for (source, position) in &mut followed {
+            id += 1;
+            let both = format!("INSERT INTO orders VALUES ({id}, 'Ulm'); INSERT INTO items VALUES ({id}, 'ink')");
+            server.psql(DATABASE, &format!("BEGIN; {both}; COMMIT"));
+            let following = Box::pin(wal::follow(source, "wal", &stores, "kept", Some(&kept))).await.unwrap();
+            let mut log = Box::pin(following.log(*position, wal::Clock::default(), true)).await.unwrap();
+            assert_eq!(Box::pin(log.next()).await.unwrap().unwrap().num_rows(), expected, "{id}");
+            *position = Box::pin(log.keep(&kept)).await.position;
+        }
+        assert_eq!(followed[0].1, followed[1].1);
+    }
+}
+
+#[tokio::test]
 async fn a_job_that_keeps_running_goes_on_when_its_database_is_back_after_a_crash() {
     let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text); INSERT INTO orders VALUES (1, 'Rom')");
     let folder = tempfile::tempdir().unwrap();

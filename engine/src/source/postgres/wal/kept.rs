@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use pgwire_replication::{Lsn, ReplicationClient};
@@ -23,6 +24,8 @@ pub(crate) struct Kept {
     shared: Mutex<BTreeMap<String, Place>>,
     /// The sessions that those steps have left.
     sessions: Mutex<BTreeMap<String, Vec<Session>>>,
+    /// How many rounds have begun.
+    round: AtomicU64,
     is_for_one_run: bool,
 }
 
@@ -53,6 +56,15 @@ impl Kept {
 
     pub(crate) fn is_for_one_run(&self) -> bool {
         self.is_for_one_run
+    }
+
+    /// Lets the next step that shares a log read on to its end. The other steps of the round end where that one does.
+    pub(crate) fn begin_round(&self) {
+        self.round.fetch_add(1, Ordering::SeqCst);
+    }
+
+    pub(super) fn round(&self) -> u64 {
+        self.round.load(Ordering::SeqCst)
     }
 
     /// Closes all connections. Whether there were any.

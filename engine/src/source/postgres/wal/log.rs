@@ -86,7 +86,14 @@ impl Log {
         changes: Changes,
         began: u64,
     ) -> Result<Self> {
-        let until = position(&session.value("SELECT pg_current_wal_flush_lsn()").await?)?;
+        let end_of_round = match &entry {
+            Entry::Shared(turn, _) if !turn.is_first => Some(turn.tape.reached),
+            Entry::Shared(..) | Entry::Kept(_) | Entry::New(_) => None,
+        };
+        let until = match end_of_round {
+            Some(end) => end,
+            None => position(&session.value("SELECT pg_current_wal_flush_lsn()").await?)?,
+        };
         let mut turn = None;
         let (client, tunnel, changes, reached) = match entry {
             Entry::Shared(own, link) => {
@@ -165,16 +172,15 @@ impl Log {
 
     /// Leaves what was read to the next step and the sessions to the next round, after the last changes.
     pub(crate) async fn keep(mut self, kept: &Kept) -> End {
-        if kept.is_for_one_run() {
+        let stays_open = !kept.is_for_one_run() && matches!(passes_for_standby(&self.session).await, Ok(false));
+        let Some(client) = self.client.take_if(|_| stays_open) else {
             let turn = self.turn.take();
             let end = Box::pin(self.close()).await;
             if let Some(turn) = turn {
                 turn.pass_on(None);
             }
             return end;
-        }
-        let is_harmless = matches!(passes_for_standby(&self.session).await, Ok(false));
-        let Some(client) = self.client.take_if(|_| is_harmless) else { return Box::pin(self.close()).await };
+        };
         let end = self.end();
         if let Some(turn) = self.turn {
             turn.pass_on(Some(Link { client, tunnel: self.tunnel }));

@@ -213,15 +213,15 @@ impl Following<'_> {
         Ok(position)
     }
 
-    /// The changes behind `position`, up to where the log ends now. `are_applied`: they go into a table that has one row for
-    /// each key, which needs all values of a row.
+    /// The changes behind `position`, up to where the log ends now, or ended for another step of the round. `are_applied`:
+    /// they go into a table that has one row for each key, which needs all values of a row.
     ///
     /// # Errors
     /// As [`Log::open`] and [`client::route`].
     pub(crate) async fn log(self, position: u64, clock: Clock, are_applied: bool) -> Result<Log> {
         let is_shared = self.source.changes.as_ref().is_some_and(|followers| followers.len() > 1);
         let shared = match self.kept.filter(|_| is_shared) {
-            Some(kept) => Some(Box::pin(kept.place(self.slot_name).enter(&self, position)).await?),
+            Some(kept) => Some(Box::pin(kept.place(self.slot_name).enter(&self, position, kept.round())).await?),
             None => None,
         };
         let changes = Changes::new(self.table, clock, are_applied);

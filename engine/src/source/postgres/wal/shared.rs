@@ -25,8 +25,10 @@ pub(super) struct Place(Arc<Mutex<Option<Left>>>);
 
 struct Left {
     tape: Tape,
-    /// `None` = the log was read once for this run, and all steps end where the tape does.
+    /// `None` = the log was read once for this run or round.
     link: Option<Link>,
+    /// The round whose steps end where the tape does, so that all their tables have the same transactions.
+    round: u64,
 }
 
 /// A replication connection between two transactions. Dropping it frees its slot.
@@ -40,6 +42,9 @@ pub(super) struct Turn {
     place: OwnedMutexGuard<Option<Left>>,
     pub(super) tape: Tape,
     reader: Reader,
+    round: u64,
+    /// No step of the round has read this tape to the end of the log.
+    pub(super) is_first: bool,
 }
 
 impl Place {
@@ -48,37 +53,40 @@ impl Place {
     ///
     /// # Errors
     /// As [`client::route`] and [`log::start`].
-    pub(super) async fn enter(self, following: &Following<'_>, position: u64) -> Result<Entry> {
+    pub(super) async fn enter(self, following: &Following<'_>, position: u64, round: u64) -> Result<Entry> {
         let (session, name, table) = (&following.session, following.slot_name, following.table.id);
         let mut place = self.0.lock_owned().await;
-        let mut left = place.take().filter(|left| left.tape.has(table, position));
+        // A tape without a connection does not go on into another round.
+        let mut left =
+            place.take().filter(|left| left.tape.has(table, position) && (left.link.is_some() || left.round == round));
         let is_running = left.as_ref().and_then(|left| left.link.as_ref()).map(|link| link.client.is_running());
         if let Some(is_running) = is_running {
             // The server may have ended the connection before this process has found that out.
             let is_active = slot::find(session, name).await?.is_some_and(|slot| slot.is_active);
             left = left.filter(|_| is_running && is_active);
         }
-        let Left { tape, link } = match left {
-            Some(left) => left,
+        let is_first = left.as_ref().is_none_or(|left| left.round != round);
+        let (tape, link) = match left {
+            Some(left) => (left.tape, left.link),
             None => {
                 let confirmed = following.slot.map_or(position, |slot| slot.confirmed.min(position));
                 let first = if position - confirmed <= LONGEST_DETOUR { confirmed } else { position };
-                Left { tape: Tape::new(first), link: Some(Box::pin(connect(following, first)).await?) }
+                (Tape::new(first), Some(Box::pin(connect(following, first)).await?))
             }
         };
         let reader = tape.reader(table, position);
-        Ok(Entry::Shared(Box::new(Turn { place, tape, reader }), link.map(Box::new)))
+        Ok(Entry::Shared(Box::new(Turn { place, tape, reader, round, is_first }), link.map(Box::new)))
     }
 
     /// As [`super::Kept::acknowledge`].
     pub(super) fn acknowledge(&self, position: Option<u64>) -> bool {
         let Ok(mut place) = self.0.try_lock() else { return false };
-        let Some(Left { mut tape, link: Some(link) }) = place.take() else { return false };
+        let Some(Left { mut tape, link: Some(link), round }) = place.take() else { return false };
         let is_possible = |position: &u64| link.client.is_running() && *position <= tape.reached;
         let Some(position) = position.filter(is_possible) else { return false };
         link.client.update_applied_lsn(Lsn::from_u64(position));
         tape.forget_before(position);
-        *place = Some(Left { tape, link: Some(link) });
+        *place = Some(Left { tape, link: Some(link), round });
         true
     }
 
@@ -117,8 +125,8 @@ impl Turn {
 
     /// Leaves the tape to the next step, with the connection that goes on behind it.
     pub(super) fn pass_on(self, link: Option<Link>) {
-        let Self { mut place, tape, .. } = self;
-        *place = Some(Left { tape, link });
+        let Self { mut place, tape, round, .. } = self;
+        *place = Some(Left { tape, link, round });
     }
 }
 
