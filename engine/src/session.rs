@@ -21,9 +21,10 @@ use lake_proto::{QueryId, v1};
 use crate::column_cache::ColumnCache;
 use crate::moment::Moment;
 use crate::right_answers::short_times::ShortTimes;
+use crate::right_answers::unique_keys::{self, KeylessTables};
 use crate::right_answers::window_calls::WindowCalls;
 use crate::right_answers::written_decimals::WrittenDecimals;
-use crate::right_answers::{lossy_casts, zoned_times};
+use crate::right_answers::{lossy_casts, null_safe_joins, zoned_times};
 use crate::spark::{self, Correlated, CountedSets, MarkedRows};
 use crate::speed::cheap_conditions::CheapConditions;
 use crate::speed::early_keys::EarlyKeys;
@@ -231,10 +232,13 @@ pub(crate) fn builder(
     let functions = builder.scalar_functions().get_or_insert_default();
     functions.extend(zoned_times::functions().into_iter().chain([models::unanswered()]));
     builder.aggregate_functions().get_or_insert_default().extend(models::drifts());
+    builder.relation_planners().get_or_insert_default().insert(0, Arc::new(KeylessTables));
     builder.relation_planners().get_or_insert_default().push(Arc::new(CountedSets(Language::DataFusion)));
     *builder.analyzer() = Some(analyzer);
     let mut optimizer = lossy_casts::optimizer();
     spark::keep_late_conditions(&mut optimizer);
+    null_safe_joins::guard(&mut optimizer);
+    unique_keys::guard(&mut optimizer);
     optimizer.rules.insert(0, Arc::new(MarkedRows(Language::DataFusion)));
     *builder.optimizer() = Some(optimizer);
     builder

@@ -23,6 +23,7 @@ use lake_job::walk::{Tree, each_expression_mut};
 use lake_job::{Language, bind_distinct, strftime, unchained};
 
 use crate::missing_columns::{Missing, missing};
+use crate::right_answers::unique_keys;
 use crate::spark::UsingJoins;
 use crate::{new_rows, spark, titles};
 
@@ -110,9 +111,15 @@ async fn planned_with_joins(state: &SessionState, parsed: &mut Parsed, joins: &m
 async fn planned_as_written(state: &SessionState, mut parsed: Box<Parsed>, joins: &UsingJoins) -> Result<LogicalPlan> {
     use_strftime(parsed.as_mut())?;
     spark::nest_counted_sets(parsed.as_mut())?;
+    let mut with_keys: Option<Box<SessionState>> = None;
     loop {
-        match state.statement_to_plan(Statement::Statement(parsed.clone())).await {
+        let planner = with_keys.as_deref().unwrap_or(state);
+        let planned = planner.statement_to_plan(Statement::Statement(parsed.clone())).await;
+        match planned {
             Err(error) if respell(parsed.as_mut(), &error) || joins.resolve(parsed.as_mut(), &error) => {}
+            Err(error) if with_keys.is_none() && unique_keys::may_need_keys(&error) => {
+                with_keys = Some(unique_keys::with_keys(state));
+            }
             planned => return only_reading(planned?),
         }
     }

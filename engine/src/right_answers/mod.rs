@@ -1,7 +1,11 @@
 //! Rules of planning without which some answers would be wrong. Pure.
 
 pub(crate) mod lossy_casts;
+pub(crate) mod null_safe_joins;
 pub(crate) mod short_times;
+#[cfg(test)]
+mod tests;
+pub(crate) mod unique_keys;
 pub(crate) mod value_lists;
 pub(crate) mod window_calls;
 pub(crate) mod written_decimals;

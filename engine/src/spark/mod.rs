@@ -154,9 +154,10 @@ pub(crate) fn session_of(
     }
     let operators = operators::Operators { time_zone: Arc::from(time_zone), functions: known };
     builder.expr_planners().get_or_insert_default().insert(0, Arc::new(operators));
-    builder.relation_planners().get_or_insert_default().insert(0, Arc::new(views::Views));
-    builder.relation_planners().get_or_insert_default().insert(1, Arc::new(unions::Unions));
-    builder.relation_planners().get_or_insert_default().insert(2, Arc::new(CountedSets(Language::Spark)));
+    // The first place is that of `KeylessTables`.
+    builder.relation_planners().get_or_insert_default().insert(1, Arc::new(views::Views));
+    builder.relation_planners().get_or_insert_default().insert(2, Arc::new(unions::Unions));
+    builder.relation_planners().get_or_insert_default().insert(3, Arc::new(CountedSets(Language::Spark)));
     if let Some(optimizer) = builder.optimizer() {
         let marking = MarkedRows(Language::Spark);
         optimizer.rules.retain(|rule| rule.name() != marking.name());

@@ -1,0 +1,95 @@
+//! Queries for which DataFusion's own rules give wrong rows, in the SQL of both versions.
+
+use std::sync::Arc;
+
+use arrow::util::display::{ArrayFormatter, FormatOptions};
+use chrono::Utc;
+use lake_job::Language;
+
+use crate::stores::{Profiles, Stores};
+use crate::{session, spark_sql};
+
+const TABLES: &str = "WITH
+    a AS (SELECT * FROM (VALUES (1, 1, 1), (2, NULL, 1), (3, 2, NULL), (4, NULL, NULL)) AS v(id, k, g)),
+    b AS (SELECT * FROM (VALUES (1, 1, 1), (2, NULL, NULL), (3, 2, 2), (4, 2, NULL)) AS v(id, k, g)),
+    c AS (SELECT * FROM (VALUES (1, 1), (2, NULL)) AS v(id, g))";
+
+async fn answer(language: Language, sql: &str) -> String {
+    let directory = tempfile::tempdir().unwrap();
+    let runtime = session::runtime(64 << 20, directory.path()).unwrap();
+    let stores = Arc::new(Stores::new(Profiles::default()));
+    let session = session::session_in(language, None, session::local_config(2), runtime, stores, Utc::now()).unwrap();
+    let frame = spark_sql::query(&session, &format!("{TABLES} {sql}")).await.unwrap();
+    let options = FormatOptions::default().with_null("NULL");
+    let mut rows: Vec<String> = Vec::new();
+    for batch in frame.collect().await.unwrap() {
+        let columns = batch.columns().iter().map(|column| ArrayFormatter::try_new(column.as_ref(), &options).unwrap());
+        let columns: Vec<ArrayFormatter<'_>> = columns.collect();
+        for row in 0..batch.num_rows() {
+            let values: Vec<String> = columns.iter().map(|column| column.value(row).to_string()).collect();
+            rows.push(values.join(" "));
+        }
+    }
+    rows.join(", ")
+}
+
+#[tokio::test]
+async fn null_equals_null_only_in_the_keys_that_ask_for_it() {
+    let safe = "(a.k IS NOT DISTINCT FROM b.k)";
+    for (tables, expected) in [
+        (format!("a JOIN b ON {safe} JOIN c ON a.g = c.g"), "1 1, 2 2"),
+        (format!("a JOIN b ON {safe} CROSS JOIN c WHERE c.id = 1"), "1 1, 2 2, 3 3, 3 4, 4 2"),
+        ("a JOIN b ON a.k = b.k JOIN c ON (a.g IS NOT DISTINCT FROM c.g)".to_owned(), "1 1, 3 3, 3 4"),
+        (format!("a JOIN b ON {safe} WHERE a.g = b.g"), "1 1"),
+        (format!("a LEFT JOIN b ON {safe} WHERE a.g = b.g"), "1 1"),
+    ] {
+        let sql = format!("SELECT a.id AS x, b.id AS y FROM {tables} ORDER BY x, y");
+        for language in [Language::DataFusion, Language::Spark] {
+            assert_eq!(answer(language, &sql).await, expected, "{sql}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_key_of_groups_is_not_unique_among_the_items_of_their_lists() {
+    for (language, items) in [(Language::DataFusion, "unnest([2, 1, 2])"), (Language::Spark, "explode(array(2, 1, 2))")]
+    {
+        let items = format!("(SELECT id, {items} AS e FROM (SELECT id FROM c GROUP BY id) AS q) AS u");
+        for (sql, expected) in [
+            (format!("SELECT DISTINCT id FROM {items} ORDER BY id"), "1, 2"),
+            (format!("SELECT id, e FROM {items} ORDER BY id, e"), "1 1, 1 2, 1 2, 2 1, 2 2, 2 2"),
+            (format!("SELECT count(*) AS n FROM {items} GROUP BY id, e ORDER BY n"), "1, 1, 2, 2"),
+            (format!("SELECT id, sum(e) AS n FROM {items} GROUP BY id ORDER BY id"), "1 5, 2 5"),
+            (format!("SELECT sum(e) OVER (ORDER BY id) AS n FROM {items} ORDER BY n"), "5, 5, 5, 10, 10, 10"),
+            (format!("SELECT count(*) AS n FROM b JOIN {items} ON b.id = u.id"), "6"),
+            (format!("SELECT count(*) AS n FROM b LEFT JOIN {items} ON b.id = u.id"), "8"),
+        ] {
+            assert_eq!(answer(language, &sql).await, expected, "{sql}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_key_of_groups_is_not_unique_after_a_join_or_a_cast() {
+    let pairs = "SELECT q.k, b.id, count(*) AS n FROM (SELECT k FROM a GROUP BY k) AS q JOIN b ON q.k = b.k
+                 GROUP BY q.k, b.id";
+    let parts = "(SELECT CAST(id AS DOUBLE) / 10 AS x, max(id) AS m FROM a GROUP BY 1) AS q";
+    for (sql, expected) in [
+        (format!("SELECT DISTINCT k FROM ({pairs}) AS u ORDER BY k"), "1, 2"),
+        (format!("SELECT count(*) AS n FROM c JOIN ({pairs}) AS u ON c.id = u.k"), "3"),
+        (format!("SELECT k, id FROM ({pairs}) AS u ORDER BY k, id DESC"), "1 1, 2 4, 2 3"),
+        (format!("SELECT sum(m) AS n FROM {parts} GROUP BY CAST(x AS INT), m > 0"), "10"),
+        (format!("SELECT count(DISTINCT m) AS n FROM {parts} GROUP BY CAST(x AS INT)"), "4"),
+        (format!("SELECT count(*) AS n FROM {parts} GROUP BY CAST(x AS INT), m"), "1, 1, 1, 1"),
+    ] {
+        for language in [Language::DataFusion, Language::Spark] {
+            assert_eq!(answer(language, &sql).await, expected, "{sql}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn version_1_may_select_a_column_beside_a_unique_key_of_its_groups() {
+    let sql = "SELECT id, n FROM (SELECT id, count(*) AS n FROM c GROUP BY id) AS q GROUP BY id ORDER BY id";
+    assert_eq!(answer(Language::DataFusion, sql).await, "1 1, 2 1");
+}
