@@ -3,7 +3,7 @@
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::functions_nested::all_default_nested_functions;
 
-use crate::right_answers::{window_calls, zoned_times};
+use crate::right_answers::{float_extremes, window_calls, zoned_times};
 use crate::speed::{short_decimals, text_decimal};
 use crate::{clock_changes, curve, models, overflow, spark};
 
@@ -25,7 +25,8 @@ pub fn functions() -> BallistaFunctionRegistry {
     for function in spark.higher_order {
         functions.higher_order_functions.entry(function.name().to_owned()).or_insert(function);
     }
-    for function in spark.aggregate.into_iter().chain([models::train()]).chain(models::drifts()) {
+    let aggregates = spark.aggregate.into_iter().chain(float_extremes::functions());
+    for function in aggregates.chain([models::train()]).chain(models::drifts()) {
         functions.aggregate_functions.entry(function.name().to_owned()).or_insert(function);
     }
     for function in spark.window.into_iter().chain(window_calls::functions()) {

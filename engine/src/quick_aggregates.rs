@@ -32,8 +32,19 @@ use self::rollup::Rollup;
 use crate::switches::Switches;
 
 /// Functions whose states can be merged at any time.
-const FUNCTIONS: [&str; 9] =
-    ["avg", "count", "max", "min", "spark_avg", "spark_sum", "spark_try_avg", "spark_try_sum", "sum"];
+const FUNCTIONS: [&str; 11] = [
+    "avg",
+    "count",
+    "lake_float_max",
+    "lake_float_min",
+    "max",
+    "min",
+    "spark_avg",
+    "spark_sum",
+    "spark_try_avg",
+    "spark_try_sum",
+    "sum",
+];
 
 /// The plan, with our node in the place of each aggregation that it can compute. It also gets the nodes of `latest_rows`, which
 /// have the same switch.

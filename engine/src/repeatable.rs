@@ -50,7 +50,7 @@ use crate::spilling_joins;
 use crate::volatile::{calls_volatile, window_aggregate, window_function, windows};
 
 /// Aggregates whose result does not depend on the order of their input.
-const ANY_ORDER: [&str; 20] = [
+const ANY_ORDER: [&str; 22] = [
     "approx_distinct",
     "bit_and",
     "bit_or",
@@ -61,6 +61,8 @@ const ANY_ORDER: [&str; 20] = [
     "drift",
     "drift_by_feature",
     "grouping",
+    "lake_float_max",
+    "lake_float_min",
     "lake_train",
     "max",
     "median",

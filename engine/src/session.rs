@@ -20,6 +20,7 @@ use lake_proto::{QueryId, v1};
 
 use crate::column_cache::ColumnCache;
 use crate::moment::Moment;
+use crate::right_answers::float_extremes::FloatExtremes;
 use crate::right_answers::short_times::ShortTimes;
 use crate::right_answers::unique_keys::{self, KeylessTables};
 use crate::right_answers::window_calls::WindowCalls;
@@ -225,6 +226,7 @@ pub(crate) fn builder(
         .with_optimizer_rule(Arc::new(PlainNotIn))
         .with_optimizer_rule(Arc::new(CheapConditions))
         .with_optimizer_rule(Arc::new(ShortDecimals))
+        .with_optimizer_rule(Arc::new(FloatExtremes))
         .with_physical_optimizer_rules(crate::dynamic_filters::guarded(crate::join_order::rules()))
         .with_physical_optimizer_rule(Arc::new(EarlyKeys::default()))
         .with_physical_optimizer_rule(Arc::new(PlainComparisons))

@@ -1,5 +1,6 @@
 //! Rules of planning without which some answers would be wrong. Pure.
 
+pub(crate) mod float_extremes;
 pub(crate) mod lossy_casts;
 pub(crate) mod null_safe_joins;
 pub(crate) mod short_times;

@@ -93,3 +93,26 @@ async fn version_1_may_select_a_column_beside_a_unique_key_of_its_groups() {
     let sql = "SELECT id, n FROM (SELECT id, count(*) AS n FROM c GROUP BY id) AS q GROUP BY id ORDER BY id";
     assert_eq!(answer(Language::DataFusion, sql).await, "1 1, 2 1");
 }
+
+const DOUBLES: &str = "(SELECT id, g, CAST(x AS DOUBLE) AS x FROM (VALUES (1, 1, '9'), (2, 1, 'NaN'), (3, 1, '2'),
+    (4, 1, '3'), (5, 2, 'Infinity'), (6, 3, '1e20'), (7, 3, '1'), (8, 3, '2'), (9, 4, NULL), (10, 4, NULL))
+    AS v(id, g, x)) AS d";
+
+#[tokio::test]
+async fn nan_is_the_greatest_number_of_a_group_and_infinity_may_be_its_least() {
+    let sql = format!(
+        "SELECT min(x) AS l, max(x) AS h, max(CAST(-x AS FLOAT)) FILTER (WHERE id > 2) AS f FROM {DOUBLES}
+         WHERE g <> 3 GROUP BY g ORDER BY g"
+    );
+    for language in [Language::DataFusion, Language::Spark] {
+        assert_eq!(answer(language, &sql).await, "2.0 NaN -2.0, inf inf -inf, NULL NULL NULL");
+    }
+}
+
+#[tokio::test]
+async fn a_double_that_has_left_a_moving_frame_leaves_no_trace() {
+    let frame = "OVER (ORDER BY id ROWS BETWEEN 1 PRECEDING AND CURRENT ROW)";
+    let sums = format!("SELECT id, sum(x) {frame} AS s, avg(x) {frame} AS m FROM {DOUBLES}");
+    let sql = format!("SELECT s, m FROM ({sums}) AS q WHERE id IN (3, 4, 8, 9, 10) ORDER BY id");
+    assert_eq!(answer(Language::Spark, &sql).await, "NaN NaN, 5.0 2.5, 3.0 1.5, 2.0 2.0, NULL NULL");
+}

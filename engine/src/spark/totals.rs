@@ -1,4 +1,5 @@
-//! `sum` of integers and `avg` of decimals, where DataFusion's give another answer than Spark 4. Pure.
+//! `sum` of integers, `avg` of decimals, and both of doubles over a frame that moves, where DataFusion's give another answer
+//! than Spark 4. Pure.
 //!
 //! An average is replaced where types are known first. A sum stays DataFusion's until queries are optimized: a rule of that
 //! makes groups of what is counted once each (`count(DISTINCT a), sum(b)`), and knows no other sum.
@@ -10,6 +11,7 @@ use datafusion::common::DFSchema;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
+use datafusion::logical_expr::expr::WindowFunctionParams;
 use datafusion::logical_expr::expr_rewriter::{FunctionRewrite, NamePreserver};
 use datafusion::logical_expr::{AggregateUDF, Expr, ExprSchemable, LogicalPlan, WindowFunctionDefinition, cast};
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
@@ -87,7 +89,9 @@ fn replaced(expression: Expr, schema: &DFSchema, find: Find) -> Transformed<Expr
         }
         Expr::WindowFunction(mut call) => {
             let found = match &call.fun {
-                WindowFunctionDefinition::AggregateUDF(function) => find(function, &call.params.args, schema),
+                WindowFunctionDefinition::AggregateUDF(function) => {
+                    find(function, &call.params.args, schema).or_else(|| moving(function, &call.params, schema))
+                }
                 WindowFunctionDefinition::WindowUDF(_) => None,
             };
             let Some(found) = found else { return Transformed::no(Expr::WindowFunction(call)) };
@@ -105,4 +109,15 @@ fn average(function: &AggregateUDF, arguments: &[Expr], schema: &DFSchema) -> Op
 
 fn sum(function: &AggregateUDF, arguments: &[Expr], schema: &DFSchema) -> Option<Arc<AggregateUDF>> {
     (function.name() == "sum" && arguments.first()?.get_type(schema).ok()?.is_signed_integer()).then(checked_sum)
+}
+
+fn moving(function: &AggregateUDF, call: &WindowFunctionParams, schema: &DFSchema) -> Option<Arc<AggregateUDF>> {
+    if call.window_frame.is_ever_expanding() || call.args.first()?.get_type(schema).ok()? != DataType::Float64 {
+        return None;
+    }
+    match function.name() {
+        "sum" => Some(checked_sum()),
+        "avg" => Some(rounded_average()),
+        _ => None,
+    }
 }

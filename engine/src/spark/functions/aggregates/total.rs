@@ -21,10 +21,12 @@ use datafusion::logical_expr::{
 };
 
 use self::finish::{COUNTED, Finish, Measure};
+use self::moving::Moving;
 use crate::spark::functions::arguments::{Kind, cast_type};
 use crate::spark::functions::call::OnError;
 
 mod finish;
+mod moving;
 
 /// `sum` of integers; queries do not call it by a name of its own.
 pub(in crate::spark) fn checked_sum() -> Arc<AggregateUDF> {
@@ -152,6 +154,9 @@ impl AggregateUDFImpl for Total {
     }
 
     fn create_sliding_accumulator(&self, arguments: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
+        if *arguments.return_type() == DataType::Float64 && !arguments.is_distinct {
+            return Ok(Box::new(Moving::new(self.measure)));
+        }
         self.one(arguments, |function, arguments| function.create_sliding_accumulator(arguments))
     }
 
