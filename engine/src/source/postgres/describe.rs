@@ -175,7 +175,7 @@ async fn storage(session: &Session, oid: u32) -> Result<Table> {
 
 /// FROM item of a query that is one statement with rows.
 async fn check_query(session: &Session, query: &str) -> Result<String> {
-    let query = query.trim().trim_end_matches(';').trim_end();
+    let query = sql::without_end(query.trim().trim_end_matches(';')).trim_end();
     // Alone first: the server's positions then point into what the user wrote, and two statements are refused.
     let prepared = session.client().prepare(query).await;
     let prepared = prepared.map_err(|error| session.explain(&error, Some(query)))?;

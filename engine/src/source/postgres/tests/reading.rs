@@ -190,7 +190,7 @@ async fn estimates_and_nullability_come_from_the_server() {
     let provider = database.provider(&table("e")).await.unwrap();
     assert_eq!(provider.relation.rows, 10_000);
     assert!(!provider.schema().field(0).is_nullable() && provider.schema().field(1).is_nullable());
-    let provider = database.provider(&query("SELECT * FROM e WHERE id < 100;")).await.unwrap();
+    let provider = database.provider(&query("SELECT * FROM e WHERE id < 100; -- AND id > 5")).await.unwrap();
     assert!((50..200).contains(&provider.relation.rows), "{}", provider.relation.rows);
     assert!(provider.schema().field(0).is_nullable());
 }
