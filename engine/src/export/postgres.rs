@@ -38,7 +38,7 @@ use self::positions::Kept;
 use self::target::Target;
 use self::types::Wire;
 use super::{Advance, Known, Permission, Run, Sent};
-use crate::source::postgres::{Session, connected};
+use crate::source::postgres::{Session, connected, get};
 use crate::stores::Stores;
 use crate::{EngineError, Result};
 
@@ -261,6 +261,7 @@ impl Transfer<'_> {
         if let Some(changes) = &prepared.changes {
             self.run(&changes.keep_latest).await?;
         }
+        Box::pin(self.check_keys(&prepared)).await?;
         permission.await?;
         let target = &prepared.target;
         // From here on others may wait for this session: the server ends it when this process hangs.
@@ -293,6 +294,26 @@ impl Transfer<'_> {
         }
         self.run(&prepared.insert).await?;
         Ok(sent)
+    }
+
+    /// Refuses staged rows that the next upsert would not find.
+    async fn check_keys(&self, prepared: &Prepared) -> Result<()> {
+        if prepared.keys.is_empty() {
+            return Ok(());
+        }
+        let sql = insert::has_null_keys(&prepared.assigned, &prepared.keys);
+        let row = self.session.client().query_one(&sql, &[&prepared.target.name]).await;
+        let has_null: bool = get(&row.map_err(|error| errors::of(self.session, &error))?, 0)?;
+        if !has_null {
+            return Ok(());
+        }
+        let message = format!(
+            "rows have NULL in 'keys' ({}), so each run would add them to table {} again: filter them, give them a value with \
+             coalesce, or make the unique index with NULLS NOT DISTINCT",
+            prepared.keys.join(", "),
+            prepared.target.shown
+        );
+        Err(EngineError::new(ErrorClass::DataQuality, "export-keys", message))
     }
 
     /// Brings the rows to the server, where only this session sees them.

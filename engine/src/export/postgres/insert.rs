@@ -35,6 +35,20 @@ pub(super) fn insert(target: &str, assigned: &[Assigned], keys: &[String]) -> St
     statement
 }
 
+/// Asks whether staged rows have NULL in a key while the target, whose name is the parameter, takes each NULL for another value.
+/// Each run would insert such rows again. There is at least one key.
+pub(super) fn has_null_keys(assigned: &[Assigned], keys: &[String]) -> String {
+    let of_keys = assigned.iter().enumerate().filter(|(_, given)| keys.contains(&given.column));
+    let is_null: Vec<String> = of_keys.map(|(index, _)| format!("c{index} IS NULL")).collect();
+    // Servers before version 15 do not have `indnullsnotdistinct`.
+    format!(
+        "SELECT EXISTS (SELECT FROM {STAGED} WHERE {}) AND NOT EXISTS (SELECT FROM pg_catalog.pg_index i \
+         WHERE i.indrelid = to_regclass($1)::oid AND i.indnkeyatts = {} AND to_jsonb(i) ->> 'indnullsnotdistinct' = 'true')",
+        is_null.join(" OR "),
+        is_null.len()
+    )
+}
+
 /// The column of [`STAGED`] at this position, as the target reads it.
 pub(super) fn value(index: usize, given: &Assigned) -> String {
     match &given.read_as {

@@ -218,3 +218,20 @@ async fn a_text_with_the_character_0_is_refused_with_its_column() {
     let text = error.to_string();
     assert!(error.code() == "export-value" && text.contains("column 'word'") && text.contains("chr(0)"), "{text}");
 }
+
+#[tokio::test]
+async fn a_null_key_is_upserted_only_where_the_next_run_finds_its_row() {
+    let database = Database::new("CREATE TABLE customers (id bigint UNIQUE, word text)");
+    let to = to(ExportMode::Upsert);
+    let keyless = |word: &str| {
+        let ids: ArrayRef = Arc::new(Int64Array::new_null(1));
+        RecordBatch::try_from_iter([("id", ids), ("word", words(&[(1, word)]).column(1).clone())]).unwrap()
+    };
+    let error = database.send(&to, 1, keyless("a")).await.unwrap_err();
+    assert_eq!((error.class(), error.code()), (ErrorClass::DataQuality, "export-keys"), "{error}");
+    database.psql("CREATE UNIQUE INDEX ON customers (id) NULLS NOT DISTINCT");
+    for (number, word) in [(2, "b"), (3, "c")] {
+        database.send(&to, number, keyless(word)).await.unwrap();
+    }
+    assert_eq!(database.rows("customers"), "(,c)");
+}
