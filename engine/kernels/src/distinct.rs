@@ -5,13 +5,13 @@
 use arrow::array::{Array, AsArray, StringArray, StringViewArray};
 use arrow::datatypes::{ArrowPrimitiveType, DataType, Date32Type, Int8Type, Int16Type, Int32Type, Int64Type};
 
+use crate::INLINE_BYTES;
+
 const REGISTERS: usize = 64;
 /// A register is written as the letter at its value.
 const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 /// Texts that are longer on average are hardly keys, and a hash sees too little of them.
 const LONG_TEXT_BYTES: usize = 40;
-/// A view has a text of this length in itself, behind four bytes.
-const INLINE_BYTES: usize = 12;
 const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// The values that were seen, but for NULL. Its standard error is 13 %.

@@ -13,3 +13,6 @@ pub mod distinct;
 pub mod first_rows;
 pub mod numerals;
 pub mod pages;
+
+/// A view of Arrow holds so many bytes of text itself, behind four bytes of length.
+const INLINE_BYTES: usize = arrow::array::MAX_INLINE_VIEW_LEN as usize;

@@ -10,13 +10,13 @@ use arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
 use arrow::datatypes::{ArrowNativeType, DataType};
 use arrow::error::ArrowError;
 
+use crate::INLINE_BYTES;
+
 /// A number for each row. An empty lane stands for zeros.
 pub(super) type Lane = Vec<i64>;
 
 /// The lanes of a column.
 pub(super) const LANES: usize = 3;
-/// A view holds so many bytes of text itself.
-const SHORT_TEXT: i64 = 12;
 
 /// Whether columns of this type can be keys.
 pub fn is_key_type(kind: &DataType) -> bool {
@@ -60,7 +60,7 @@ pub(super) fn split(column: &dyn Array) -> Option<[Lane; LANES]> {
         }
     }
     // The sign is set when a text is too long.
-    let is_long = is_text && low.iter().fold(0_i64, |found, part| found | (SHORT_TEXT - (part & 15))) < 0;
+    let is_long = is_text && low.iter().fold(0_i64, |found, part| found | (INLINE_BYTES as i64 - (part & 15))) < 0;
     (!is_long).then_some([low, high, missing])
 }
 

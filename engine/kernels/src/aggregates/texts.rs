@@ -14,6 +14,7 @@ use hashbrown::{DefaultHashBuilder, HashTable};
 
 use super::groups::SPREAD;
 use super::lanes::{LANES, Lane};
+use crate::INLINE_BYTES;
 
 /// A list of more texts does not stay in the cache, and its numbers save nothing.
 pub(super) const MOST_TEXTS: usize = 1 << 16;
@@ -21,8 +22,6 @@ pub(super) const MOST_TEXTS: usize = 1 << 16;
 const MOST_BYTES: usize = 1 << 24;
 /// The numbers of `2^RECENT_BITS` views of a batch are remembered.
 const RECENT_BITS: u32 = 10;
-/// A view holds so many bytes of text itself.
-const INLINE_BYTES: usize = 12;
 
 /// Numbers texts from 1 on, in the order in which they first come.
 #[derive(Debug)]

@@ -6,7 +6,7 @@
 use arrow::array::ByteView;
 use arrow::buffer::Buffer;
 
-const MOST_INLINE_BYTES: usize = 12;
+use crate::INLINE_BYTES;
 
 #[inline]
 pub(super) fn length(view: u128) -> usize {
@@ -16,7 +16,7 @@ pub(super) fn length(view: u128) -> usize {
 /// The text of a view that does not hold it.
 #[inline]
 pub(super) fn long_text(view: u128, buffers: &[Buffer]) -> Option<&[u8]> {
-    if length(view) <= MOST_INLINE_BYTES {
+    if length(view) <= INLINE_BYTES {
         return None;
     }
     let ByteView { buffer_index, offset, .. } = ByteView::from(view);
