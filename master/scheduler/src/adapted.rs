@@ -10,15 +10,12 @@ mod sides;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use lake_proto::v1;
+use lake_engine::switches::Switches;
 use lake_scheduler_core::{PartitionSize, ShareLimits, StageId, TaskShare, task_shares};
 
 use self::sides::Side;
 use crate::map_output::MapOutput;
 use crate::plan::StagePlan;
-
-/// The switch, as it travels with a query.
-const SWITCH: &str = "lake.adapted_stages";
 
 /// What one leader decides about one stage. By default the stage stays as it was planned.
 #[derive(Default)]
@@ -45,15 +42,14 @@ pub(crate) struct Work<'a> {
 }
 
 impl Adaptation {
-    /// For `stage`, one of the `stages` of a query with these `settings`.
+    /// For `stage`, one of the `stages` of a query with these `switches`.
     pub(crate) fn new(
         stage: &StagePlan,
         stages: &BTreeMap<StageId, Arc<StagePlan>>,
-        settings: &[v1::Setting],
+        switches: Switches,
         limits: ShareLimits,
     ) -> Self {
-        let switch = settings.iter().rfind(|setting| setting.key == SWITCH);
-        if switch.is_some_and(|switch| switch.value == "false") {
+        if !switches.adapted_stages {
             return Self::default();
         }
         let sides = sides::of(stage, stages).unwrap_or_default();

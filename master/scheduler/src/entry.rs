@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use lake_engine::switches::Switches;
 use lake_metrics::Tally;
 use lake_proto::{AppId, Fault, QueryId, WorkerId, v1};
 use lake_scheduler_core::{Attempt, QueryEnd, ResultPiece, StageId, StageView, TaskIndex};
@@ -27,6 +28,7 @@ pub(crate) struct Entry {
     pub(crate) app: AppId,
     pub(crate) label: String,
     pub(crate) stages: BTreeMap<StageId, Arc<StagePlan>>,
+    pub(crate) switches: Switches,
     /// What the stages read that have begun and have tasks that wait.
     pub(crate) inputs: BTreeMap<StageId, Arc<Inputs>>,
     /// Of the stages that have begun. None is ever replaced, so a retry reads what the first attempt has read.
@@ -63,6 +65,7 @@ impl Entry {
             app: submission.plan.definition.app,
             label: submission.label,
             stages: submission.plan.stages,
+            switches: submission.plan.switches,
             inputs: BTreeMap::new(),
             adaptations: BTreeMap::new(),
             prepare: submission.prepare,

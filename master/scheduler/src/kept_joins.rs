@@ -41,7 +41,7 @@ pub(crate) fn keep(plan: Plan, config: &SessionConfig) -> Result<(Plan, SessionC
         let Some(join) = node.downcast_ref::<HashJoinExec>() else { return Ok(Transformed::no(node)) };
         let sides = if *join.partition_mode() == PartitionMode::Partitioned || is_better_divided(join, config) {
             vec![unshared(join.left()), unshared(join.right())]
-        } else if is_broadcast(join) {
+        } else if can_keep_shared_side(join) {
             vec![shared(join.left()), Arc::clone(join.right())]
         } else {
             return Ok(Transformed::no(node));
@@ -97,7 +97,7 @@ fn is_better_divided(join: &HashJoinExec, config: &SessionConfig) -> bool {
 }
 
 /// The planner divides the other joins that share a side, whatever its size.
-fn is_broadcast(join: &HashJoinExec) -> bool {
+fn can_keep_shared_side(join: &HashJoinExec) -> bool {
     *join.partition_mode() == PartitionMode::CollectLeft && (join.null_aware || !gives_out_left_rows(*join.join_type()))
 }
 

@@ -40,6 +40,7 @@ pub(crate) struct Planner {
 pub(crate) struct QueryPlan {
     pub(crate) definition: QueryDefinition,
     pub(crate) stages: BTreeMap<StageId, Arc<StagePlan>>,
+    pub(crate) switches: Switches,
 }
 
 /// One stage as a plan whose shuffle reads are not yet resolved.
@@ -122,7 +123,8 @@ impl Planner {
             operators: operators(&stage.plan),
         });
         let definition = QueryDefinition { id: id.clone(), app: app.clone(), cores_cap, stages: definitions.collect() };
-        Ok(QueryPlan { definition, stages: stages.into_iter().map(|stage| (stage.id, Arc::new(stage))).collect() })
+        let stages = stages.into_iter().map(|stage| (stage.id, Arc::new(stage))).collect();
+        Ok(QueryPlan { definition, stages, switches })
     }
 
     fn context(&self, id: &QueryId, settings: &[v1::Setting]) -> TaskContext {

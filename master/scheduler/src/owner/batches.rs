@@ -55,7 +55,7 @@ impl Owner {
             entry.spans.launches(&entry.prepare.app_id, query, stage, plan.tasks(), launch.attempt.task);
         }
         let limits = self.services.settings.shares;
-        let undecided = || Arc::new(Adaptation::new(&plan, &entry.stages, &entry.prepare.settings, limits));
+        let undecided = || Arc::new(Adaptation::new(&plan, &entry.stages, entry.switches, limits));
         let adaptation = Arc::clone(entry.adaptations.entry(stage).or_insert_with(undecided));
         let lineage = self.machine.lineage(query, stage);
         self.services.encode(LaunchBatch { query: query.clone(), stage: plan, inputs, adaptation, lineage, launches });
