@@ -193,6 +193,20 @@ mod tests {
         assert_eq!(queue.counts(), (0, 0));
     }
 
+    #[test]
+    fn a_free_place_wakes_only_the_query_that_gets_it() {
+        let queue = Arc::new(Queue::new(1, Duration::ZERO));
+        let (running, _) = queue.join(&User::Unknown);
+        let waiting: Vec<_> = (0..3).map(|_| queue.join(&User::Unknown)).collect();
+        let woken = || -> Vec<bool> { waiting.iter().map(|(_, number)| number.has_changed().unwrap()).collect() };
+        assert_eq!(woken(), [false, false, false]);
+        drop(running);
+        assert_eq!(woken(), [true, false, false]);
+        // The others have moved up all the same.
+        let numbers: Vec<usize> = waiting.iter().map(|(_, number)| *number.borrow()).collect();
+        assert_eq!(numbers, [0, 1, 2]);
+    }
+
     #[tokio::test]
     async fn a_query_reports_its_number_and_waits_no_longer_than_the_limit() {
         let queue = Arc::new(Queue::new(1, UNNOTICED + Duration::from_millis(1)));
