@@ -90,6 +90,16 @@ def is_spare(pid: int) -> bool:
     return words[1:2] == [b"spare"] and name != b"lake-driver\n"
 
 
+@contextlib.contextmanager
+def ended_on_failure(started: contextlib.AbstractContextManager[object]) -> Iterator[None]:
+    """For the start of programs: `with` does not end an object whose constructor has failed or was interrupted."""
+    try:
+        yield
+    except BaseException:
+        started.__exit__(*sys.exc_info())
+        raise
+
+
 class Daemon:
     """A process that says where it listens; ended by its id."""
 
@@ -169,7 +179,8 @@ class Gateway(Daemon):
         ports = [word for door in ("", "flight-", "connect-", "http-") for word in (f"--{door}port", 0)]
         super().__init__([(programs or BIN) / "lake-gateway", "--warehouse", warehouse, "--work-dir", folder / "work", *ports,
                           *options], folder / "gateway.log")
-        self.listening("postgres", "flight", "connect", "http")
+        with ended_on_failure(self):
+            self.listening("postgres", "flight", "connect", "http")
 
     def __enter__(self):
         return self
@@ -200,13 +211,14 @@ class Cluster:
         self.http = f"{self.host(0)}:{self.ports[0][1]}"
         self.masters = [None] * masters
         self.workers = []
-        for at in range(masters):
-            self.start_master(at)
-        for _ in range(workers):
-            self.start_worker()
-        for worker in self.workers:
-            worker.listening("grpc", "flight", "http")
-        self.wait_for_workers(workers)
+        with ended_on_failure(self):
+            for at in range(masters):
+                self.start_master(at)
+            for _ in range(workers):
+                self.start_worker()
+            for worker in self.workers:
+                worker.listening("grpc", "flight", "http")
+            self.wait_for_workers(workers)
 
     def host(self, at):
         return self.network.host(at) if self.network else "127.0.0.1"
@@ -483,7 +495,8 @@ class Postgres:
                    "-k", self.folder, *self.settings]
         self.process = subprocess.Popen([str(part) for part in command], stdout=self.log, stderr=self.log)
         ready = [self.bin / "pg_isready", "-q", "-h", "127.0.0.1", "-p", str(self.port)]
-        wait_for(f"PostgreSQL; see {self.log.name}", lambda: subprocess.run(ready).returncode == 0)
+        with ended_on_failure(self):
+            wait_for(f"PostgreSQL; see {self.log.name}", lambda: subprocess.run(ready).returncode == 0)
 
     def crash(self):
         """PostgreSQL's immediate shutdown: its children end too, and nothing is flushed."""
