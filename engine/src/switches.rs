@@ -42,14 +42,10 @@ pub struct Switches {
     pub early_keys: bool,
     /// Rows are left out by `IN (SELECT … HAVING …)` before they are joined.
     pub early_semi_joins: bool,
-    /// Where conditions leave few rows, the other columns are decoded for these alone.
-    pub late_columns: bool,
     /// Comparisons of numbers are made for whole batches.
     pub plain_comparisons: bool,
     /// `NOT IN (SELECT …)` counts the NULLs of its subquery apart, so that it can be cut into tasks.
     pub plain_not_in: bool,
-    /// Keys of joins are looked for while Parquet files are decoded.
-    pub pushdown_join_filters: bool,
     /// Stages of a query that do the same are run once.
     pub shared_stages: bool,
     /// Sums and products of decimals are computed in 64 bits where these hold all numbers of a batch.
@@ -69,10 +65,8 @@ impl Default for Switches {
             divided_joins: false,
             early_keys: true,
             early_semi_joins: true,
-            late_columns: false,
             plain_comparisons: true,
             plain_not_in: false,
-            pushdown_join_filters: false,
             shared_stages: true,
             short_decimals: true,
         }
@@ -115,10 +109,8 @@ impl ExtensionOptions for Switches {
             "divided_joins" => &mut self.divided_joins,
             "early_keys" => &mut self.early_keys,
             "early_semi_joins" => &mut self.early_semi_joins,
-            "late_columns" => &mut self.late_columns,
             "plain_comparisons" => &mut self.plain_comparisons,
             "plain_not_in" => &mut self.plain_not_in,
-            "pushdown_join_filters" => &mut self.pushdown_join_filters,
             "shared_stages" => &mut self.shared_stages,
             "short_decimals" => &mut self.short_decimals,
             _ => return config_err!("there is no setting lake.{key}"),
@@ -145,10 +137,8 @@ impl ExtensionOptions for Switches {
             entry("divided_joins", self.divided_joins),
             entry("early_keys", self.early_keys),
             entry("early_semi_joins", self.early_semi_joins),
-            entry("late_columns", self.late_columns),
             entry("plain_comparisons", self.plain_comparisons),
             entry("plain_not_in", self.plain_not_in),
-            entry("pushdown_join_filters", self.pushdown_join_filters),
             entry("shared_stages", self.shared_stages),
             entry("short_decimals", self.short_decimals),
         ]
@@ -200,10 +190,8 @@ mod tests {
             ("divided_joins", "true"),
             ("early_keys", "false"),
             ("early_semi_joins", "false"),
-            ("late_columns", "true"),
             ("plain_comparisons", "false"),
             ("plain_not_in", "true"),
-            ("pushdown_join_filters", "true"),
             ("shared_stages", "false"),
             ("short_decimals", "false"),
         ]);
@@ -222,10 +210,8 @@ mod tests {
             divided_joins: true,
             early_keys: false,
             early_semi_joins: false,
-            late_columns: true,
             plain_comparisons: false,
             plain_not_in: true,
-            pushdown_join_filters: true,
             shared_stages: false,
             short_decimals: false,
         };

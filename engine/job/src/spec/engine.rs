@@ -39,18 +39,12 @@ pub struct Engine {
     /// Rows are left out by `IN (SELECT … HAVING …)` before they are joined.
     #[schemars(extend("default" = true))]
     pub early_semi_joins: Option<bool>,
-    /// Where conditions leave few rows of a Delta table, the other columns are decoded for these alone.
-    #[schemars(extend("default" = false))]
-    pub late_columns: Option<bool>,
     /// Comparisons of numbers are made for whole batches.
     #[schemars(extend("default" = true))]
     pub plain_comparisons: Option<bool>,
     /// `NOT IN (SELECT …)` counts the NULLs of its subquery apart, so that all tasks can work on it.
     #[schemars(extend("default" = false))]
     pub plain_not_in: Option<bool>,
-    /// Keys of a join are looked for while the Delta tables of its larger side are decoded.
-    #[schemars(extend("default" = false))]
-    pub pushdown_join_filters: Option<bool>,
     /// On a cluster, stages of a query that do the same are run once.
     #[schemars(extend("default" = true))]
     pub shared_stages: Option<bool>,
@@ -88,10 +82,8 @@ impl Engine {
             ("divided_joins", text(self.divided_joins)),
             ("early_keys", text(self.early_keys)),
             ("early_semi_joins", text(self.early_semi_joins)),
-            ("late_columns", text(self.late_columns)),
             ("plain_comparisons", text(self.plain_comparisons)),
             ("plain_not_in", text(self.plain_not_in)),
-            ("pushdown_join_filters", text(self.pushdown_join_filters)),
             ("shared_stages", text(self.shared_stages)),
             ("short_decimals", text(self.short_decimals)),
             ("enable_window_topn", text(self.enable_window_topn)),

@@ -23,7 +23,6 @@ use crate::delta::files::LiveFile;
 use crate::delta::stats;
 use crate::delta::table::Snapshot;
 use crate::stores::Stores;
-use crate::switches::Switches;
 use crate::worklist;
 
 /// A column of [`DeltaTableProvider::numbered`]: which file a row is in.
@@ -201,9 +200,7 @@ impl TableProvider for DeltaTableProvider {
         let on_rows = on_rows.map(|filter| layout.to_source(filter, columns)).collect::<Result<Vec<_>>>()?;
         let predicate = conjunction_opt(on_rows.into_iter().flatten());
         let statistics = stats::estimate(columns, &files, projection);
-        let late_columns = Switches::of(session.config_options()).late_columns;
-        let leaves_few = share::is_lookup(conditions, &layout.output, &statistics)
-            || late_columns && share::is_small(conditions, &layout.output, &statistics);
+        let leaves_few = share::is_lookup(conditions, &layout.output, &statistics);
         let footers = Footers {
             stores: &self.stores,
             table: &self.location,

@@ -38,7 +38,6 @@ use crate::delta::paths::locate;
 use crate::error::{BAD_FILE, damage};
 use crate::right_answers::lossy_casts;
 use crate::stores::Stores;
-use crate::switches::Switches;
 use crate::{EngineError, Result};
 
 /// Deletion vectors and footers loaded at once before a task's first row.
@@ -164,11 +163,9 @@ impl Reader {
             .with_parquet_file_reader_factory(Arc::new(readers));
         if let Some(predicate) = &self.predicate {
             let predicate = lossy_casts::keep(predicate, &self.layout.source_schema())?;
-            let switches = Switches::of(context.session_config().options());
             // The numbers of rows are not in the file, so they cannot be looked at while it is decoded.
             let is_numbered = self.layout.row_number.is_some();
-            source = match !is_numbered && (self.leaves_few || switches.pushdown_join_filters && is_dynamic(&predicate))
-            {
+            source = match !is_numbered && self.leaves_few {
                 true => source.with_predicate(dynamic_first(&predicate)).with_pushdown_filters(true),
                 false => source.with_predicate(predicate),
             };

@@ -1,41 +1,20 @@
-//! How many rows conditions are expected to leave, by the ranges of their columns. Pure.
-
-use std::collections::BTreeMap;
+//! Whether conditions look up one key, by the ranges of their columns. Pure.
 
 use arrow::datatypes::Schema;
 use datafusion::common::{ScalarValue, Statistics};
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{BinaryExpr, Expr, Operator};
 
-/// For fewer rows than this share, columns are better decoded row by row than whole.
-const FEW: f64 = 0.1;
 /// Whole numbers that lie so far apart are taken for keys.
 const WIDTH_OF_KEYS: f64 = 10_000.0;
 
 /// Whether a condition asks for one key. `statistics` are those of the columns in `schema`.
 pub(super) fn is_lookup(conditions: &[Expr], schema: &Schema, statistics: &Statistics) -> bool {
-    let comparisons = conditions.iter().flat_map(split_conjunction).filter_map(comparison);
-    comparisons.filter(|(_, operator, _)| *operator == Operator::Eq).any(|(column, _, _)| {
+    let mut columns = conditions.iter().flat_map(split_conjunction).filter_map(compared_column);
+    columns.any(|column| {
         let is_whole = schema.field_with_name(column).is_ok_and(|field| field.data_type().is_integer());
         is_whole && bounds(column, schema, statistics).is_some_and(|(least, most)| most - least >= WIDTH_OF_KEYS)
     })
-}
-
-/// Whether few rows are expected to be left. `statistics` are those of the columns in `schema`. What is no comparison of
-/// a column with a constant may be true for all rows.
-pub(super) fn is_small(conditions: &[Expr], schema: &Schema, statistics: &Statistics) -> bool {
-    let mut ranges: BTreeMap<&str, Range> = BTreeMap::new();
-    for condition in conditions.iter().flat_map(split_conjunction) {
-        let Some((column, operator, constant)) = comparison(condition) else { continue };
-        let Some((least, most)) = bounds(column, schema, statistics) else { continue };
-        let range = ranges.entry(column).or_insert(Range { width: most - least, from: least, to: most });
-        match operator {
-            Operator::Gt | Operator::GtEq => range.from = range.from.max(constant),
-            Operator::Lt | Operator::LtEq => range.to = range.to.min(constant),
-            _ => {}
-        }
-    }
-    ranges.values().map(Range::share).product::<f64>() < FEW
 }
 
 /// The least and the greatest value of a column.
@@ -44,29 +23,12 @@ fn bounds(column: &str, schema: &Schema, statistics: &Statistics) -> Option<(f64
     Some((number(found.min_value.get_value()?)?, number(found.max_value.get_value()?)?))
 }
 
-/// What is left of the values of a column.
-struct Range {
-    /// Of all of them.
-    width: f64,
-    from: f64,
-    to: f64,
-}
-
-impl Range {
-    fn share(&self) -> f64 {
-        if self.width > 0.0 { ((self.to - self.from) / self.width).clamp(0.0, 1.0) } else { 1.0 }
-    }
-}
-
-/// The column on the left, and the constant on the right.
-fn comparison(condition: &Expr) -> Option<(&str, Operator, f64)> {
-    let Expr::BinaryExpr(BinaryExpr { left, op, right }) = condition else { return None };
-    if !matches!(op, Operator::Eq | Operator::Lt | Operator::LtEq | Operator::Gt | Operator::GtEq) {
-        return None;
-    }
+/// The column of `column = constant` or `constant = column`.
+fn compared_column(condition: &Expr) -> Option<&str> {
+    let Expr::BinaryExpr(BinaryExpr { left, op: Operator::Eq, right }) = condition else { return None };
     match (column(left), column(right)) {
-        (Some(column), None) => Some((column, *op, constant(right)?)),
-        (None, Some(column)) => Some((column, op.swap()?, constant(left)?)),
+        (Some(column), None) => constant(right).map(|_| column),
+        (None, Some(column)) => constant(left).map(|_| column),
         _ => None,
     }
 }
@@ -122,41 +84,6 @@ mod tests {
             (col("id").eq(lit(7_i64)).or(col("size").eq(lit(7_i64))), false),
         ] {
             assert_eq!(is_lookup(std::slice::from_ref(&condition), &schema, &statistics), expected, "{condition}");
-        }
-    }
-
-    #[test]
-    fn ranges_of_several_columns_leave_few_rows_together() {
-        let schema = Schema::new(vec![
-            Field::new("day", DataType::Date32, true),
-            Field::new("price", DataType::Decimal128(15, 2), true),
-            Field::new("name", DataType::Utf8, true),
-        ]);
-        let between = |least, most| ColumnStatistics {
-            min_value: Precision::Inexact(least),
-            max_value: Precision::Inexact(most),
-            ..ColumnStatistics::new_unknown()
-        };
-        let price = |value| ScalarValue::Decimal128(Some(value), 15, 2);
-        let day = |value| lit(ScalarValue::Date32(Some(value)));
-        let statistics = Statistics {
-            column_statistics: vec![
-                between(ScalarValue::Date32(Some(1_000)), ScalarValue::Date32(Some(2_000))),
-                between(price(0), price(10_000)),
-                ColumnStatistics::new_unknown(),
-            ],
-            ..Statistics::new_unknown(&schema)
-        };
-        let year = || col("day").gt_eq(day(1_200)).and(col("day").lt(day(1_350)));
-        for (conditions, expected) in [
-            (vec![], false),
-            (vec![year()], false),
-            (vec![year(), lit(price(5_000)).gt(col("price"))], true),
-            (vec![year(), col("price").gt(lit(price(1_000)))], false),
-            (vec![col("day").gt(day(3_000))], true),
-            (vec![col("name").gt(lit("a")), col("day").not_eq(day(1_200))], false),
-        ] {
-            assert_eq!(is_small(&conditions, &schema, &statistics), expected, "{conditions:?}");
         }
     }
 }

@@ -96,7 +96,7 @@ async fn a_join_finds_the_same_rows_when_its_keys_are_looked_for_in_the_files() 
     let sql =
         "SELECT t.s FROM (VALUES (5), (150), (1000)) AS few(k) JOIN t ON t.n = few.k WHERE t.n < 900 ORDER BY t.s";
     for is_on in [false, true] {
-        lake.session.sql(&format!("SET lake.pushdown_join_filters = {is_on}")).await.unwrap();
+        lake.session.sql(&format!("SET datafusion.execution.parquet.pushdown_filters = {is_on}")).await.unwrap();
         let plan = lake.plan(DeltaTableProvider::new(snapshot.clone()), sql).await;
         let text = displayable(plan.as_ref()).indent(false).to_string();
         let scan = text.lines().find(|line| line.contains("DeltaFilesScanExec")).unwrap();
@@ -115,14 +115,12 @@ async fn zero_is_one_key_of_a_join_with_and_without_a_sign() {
     let snapshot = lake.append("t", 1, rows).await;
     let sql = "SELECT t.s FROM (VALUES (CAST(0 AS DOUBLE)), (CAST(5 AS DOUBLE))) AS few(k) JOIN t ON t.f = few.k \
                ORDER BY t.s";
-    for switch in ["lake.pushdown_join_filters", "datafusion.execution.parquet.pushdown_filters"] {
-        for is_on in [true, false] {
-            lake.session.sql(&format!("SET {switch} = {is_on}")).await.unwrap();
-            let plan = lake.plan(DeltaTableProvider::new(snapshot.clone()), sql).await;
-            let text = displayable(plan.as_ref()).indent(false).to_string();
-            let rows = collect(plan, lake.session.task_ctx()).await.unwrap();
-            assert_eq!(lines(&rows), ["row 0", "row 5"], "{switch} = {is_on}: {text}");
-        }
+    for is_on in [true, false] {
+        lake.session.sql(&format!("SET datafusion.execution.parquet.pushdown_filters = {is_on}")).await.unwrap();
+        let plan = lake.plan(DeltaTableProvider::new(snapshot.clone()), sql).await;
+        let text = displayable(plan.as_ref()).indent(false).to_string();
+        let rows = collect(plan, lake.session.task_ctx()).await.unwrap();
+        assert_eq!(lines(&rows), ["row 0", "row 5"], "{is_on}: {text}");
     }
 }
 
@@ -131,7 +129,7 @@ async fn few_rows_are_the_same_when_other_columns_are_decoded_for_them_alone() {
     let lake = lake(1);
     let snapshot = numbers(&lake).await;
     for is_on in [false, true] {
-        lake.session.sql(&format!("SET lake.late_columns = {is_on}")).await.unwrap();
+        lake.session.sql(&format!("SET datafusion.execution.parquet.pushdown_filters = {is_on}")).await.unwrap();
         let few = lake.query(&snapshot, "SELECT p, s FROM t WHERE n > 98 AND n < 101 ORDER BY n").await;
         assert_eq!(few, ["a|row 99", "b|row 100"], "{is_on}");
         assert_eq!(lake.query(&snapshot, "SELECT s FROM t WHERE n > 299 AND s LIKE 'n%'").await, ["null"], "{is_on}");
