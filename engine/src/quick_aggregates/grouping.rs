@@ -65,6 +65,8 @@ impl Grouping {
         let consumer = MemoryConsumer::new(format!("QuickAggregate[{partition}]")).with_can_spill(true);
         let memory = consumer.register(context.memory_pool());
         let baseline = BaselineMetrics::new(&metrics, partition);
+        // Plans and figures show this operator as DataFusion's, so only the log says which one runs.
+        tracing::debug!(partition, "quick aggregation started");
         Ok(Self { operator: Operator { aggregate, context, metrics, baseline }, input, table, memory })
     }
 

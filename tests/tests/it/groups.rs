@@ -35,12 +35,15 @@ FROM numbers GROUP BY nullif(bucket, 3), id % 7
 
 #[test]
 fn sums_of_spark_are_the_same_with_and_without_quick_aggregates() -> Result<()> {
-    let cluster = Cluster::builder().start(2)?;
+    let mut cluster = Cluster::builder().worker_argument("--log-level=info,lake_engine=debug").start(2)?;
     let mut answers = Vec::new();
-    for is_on in ["true", "false"] {
+    // Off comes first, because the logs keep the lines of both runs.
+    for is_on in [false, true] {
         let workspace = Workspace::with_numbers(20_000)?;
-        let job = workspace.file("job.toml", JOB.replace("IS_ON", is_on))?;
+        let job = workspace.file("job.toml", JOB.replace("IS_ON", &is_on.to_string()))?;
         cluster.submit().arg(&job).run()?.succeeded()?;
+        let logs = [cluster.worker(0)?.stderr(), cluster.worker(1)?.stderr()].concat();
+        assert_eq!(logs.contains("quick aggregation started"), is_on, "{logs}");
         answers.push(Oracle::new().rows(&workspace.table("gold.totals"))?);
     }
     assert_eq!(answers[0].len(), 70);

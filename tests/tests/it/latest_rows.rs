@@ -3,7 +3,9 @@
 use anyhow::Result;
 use lake_tests::cluster::Cluster;
 use lake_tests::fixture::Workspace;
+use lake_tests::history::written;
 use lake_tests::oracle::Oracle;
+use lake_tests::submit::app_id;
 
 const JOB: &str = r#"
 [job]
@@ -39,9 +41,18 @@ fn a_table_gets_the_latest_row_of_each_key() -> Result<()> {
     let cluster = Cluster::builder().start(2)?;
     let workspace = Workspace::with_numbers(20_000)?;
     let job = workspace.file("job.toml", JOB)?;
-    cluster.submit().arg(&job).run()?.succeeded()?;
+    let driver = cluster.submit_detached(|submit| submit.arg(&job))?;
+    let app = app_id(&cluster.wait_finished(&driver)?)?;
     let latest = Oracle::new().rows(&workspace.table("silver.latest"))?;
     assert_eq!(latest.len(), 700);
     assert_eq!(latest, Oracle::new().rows(&workspace.table("silver.expected"))?);
+
+    // Our operator has the name of the window, which would give out all 20,000 rows.
+    let record = written(&cluster.masters.data_directory(0).join("history"), &app)?;
+    let operators =
+        record.queries_of("silver.latest").flat_map(|query| &query.stages).flat_map(|stage| &stage.operators);
+    let windows = operators.filter(|operator| operator.name == "BoundedWindowAggExec");
+    let rows: Vec<u64> = windows.map(|window| window.metrics.output_rows).collect();
+    assert_eq!(rows, [700], "{:?}", record.queries);
     Ok(())
 }
