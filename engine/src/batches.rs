@@ -26,6 +26,32 @@ pub fn shaped(batch: &RecordBatch, columns: &SchemaRef) -> Result<RecordBatch, A
     RecordBatch::try_new_with_options(columns.clone(), arrays, &options)
 }
 
+/// The same rows with texts as the keys of all maps, because JSON has no others.
+///
+/// # Errors
+/// When a key has no text.
+pub fn with_text_keys(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {
+    let fields: Fields = batch.schema_ref().fields().iter().map(keyed_by_texts).collect();
+    shaped(batch, &Arc::new(Schema::new(fields)))
+}
+
+fn keyed_by_texts(field: &FieldRef) -> FieldRef {
+    let typed = |field: &Field, kind: DataType| Arc::new(field.clone().with_data_type(kind));
+    let kind = match field.data_type() {
+        DataType::List(item) => DataType::List(keyed_by_texts(item)),
+        DataType::LargeList(item) => DataType::LargeList(keyed_by_texts(item)),
+        DataType::Struct(members) => DataType::Struct(members.iter().map(keyed_by_texts).collect()),
+        DataType::Map(entries, is_sorted) => {
+            let DataType::Struct(pair) = entries.data_type() else { return field.clone() };
+            let [key, value] = pair.as_ref() else { return field.clone() };
+            let pair = Fields::from(vec![typed(key, DataType::Utf8), keyed_by_texts(value)]);
+            DataType::Map(typed(entries, DataType::Struct(pair)), *is_sorted)
+        }
+        _ => return field.clone(),
+    };
+    typed(field, kind)
+}
+
 /// All of them as one stream.
 ///
 /// # Errors

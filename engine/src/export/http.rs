@@ -19,6 +19,7 @@ use tokio::time::sleep;
 
 use super::web::{Reply, Server};
 use super::{Permission, Run, Sent};
+use crate::batches::with_text_keys;
 use crate::source::http::client::asked_pause;
 use crate::source::http::retry;
 use crate::stores::Stores;
@@ -93,7 +94,7 @@ impl Batches<'_> {
         let mut body = Vec::new();
         let mut writer = WriterBuilder::new().with_explicit_nulls(true).build::<_, JsonArray>(&mut body);
         for batch in rows {
-            writer.write(batch)?;
+            writer.write(&with_text_keys(batch)?)?;
         }
         writer.finish()?;
         self.number += 1;

@@ -12,6 +12,7 @@ use arrow::json;
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 use futures::{Stream, StreamExt};
 use lake_engine::EngineError;
+use lake_engine::batches::with_text_keys;
 use lake_proto::{ErrorClass, Fault};
 use parquet::arrow::ArrowWriter;
 
@@ -112,7 +113,7 @@ impl Sink {
                 }
                 add_texts(rows, batch)
             }
-            Kind::Json(writer) => writer.write(batch),
+            Kind::Json(writer) => writer.write(&with_text_keys(batch)?),
             Kind::Csv(writer) => writer.write(&without_nested(batch)?),
             Kind::Parquet { out, writer } => {
                 if let Some(out) = out.take() {

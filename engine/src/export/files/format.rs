@@ -10,6 +10,7 @@ use parquet::basic::Compression;
 use parquet::file::properties::WriterProperties;
 
 use super::workbook::Workbook;
+use crate::batches::with_text_keys;
 use crate::sql_type::sql_type;
 use crate::{EngineError, Result};
 
@@ -57,7 +58,7 @@ impl Encoder {
             Self::Json => {
                 let mut writer =
                     WriterBuilder::new().with_explicit_nulls(true).build::<&mut Vec<u8>, LineDelimited>(out);
-                writer.write(batch)?;
+                writer.write(&with_text_keys(batch)?)?;
                 writer.finish()?;
             }
             Self::Parquet(writer) => {
@@ -118,7 +119,7 @@ fn is_binary(kind: &DataType) -> bool {
 mod tests {
     use std::sync::Arc;
 
-    use arrow::array::{ArrayRef, Int64Array, StringArray};
+    use arrow::array::{ArrayRef, Int64Array, Int64Builder, ListBuilder, MapBuilder, StringArray, StringBuilder};
     use arrow::datatypes::{Field, Fields};
     use bytes::Bytes;
     use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
@@ -153,6 +154,18 @@ mod tests {
         let bytes = Bytes::from(file(ExportFormat::Parquet, &batches));
         let reader = ParquetRecordBatchReaderBuilder::try_new(bytes).unwrap().build().unwrap();
         assert_eq!(reader.map(|batch| batch.unwrap().num_rows()).sum::<usize>(), 3);
+    }
+
+    #[test]
+    fn keys_of_maps_are_texts_in_json() {
+        let mut lists = ListBuilder::new(MapBuilder::new(None, Int64Builder::new(), StringBuilder::new()));
+        let maps = lists.values();
+        maps.keys().append_value(7);
+        maps.values().append_value("x");
+        maps.append(true).unwrap();
+        lists.append(true);
+        let rows = RecordBatch::try_from_iter([("l", Arc::new(lists.finish()) as ArrayRef)]).unwrap();
+        assert_eq!(file(ExportFormat::Json, &[rows]), b"{\"l\":[{\"7\":\"x\"}]}\n");
     }
 
     #[test]
