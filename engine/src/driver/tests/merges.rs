@@ -114,6 +114,19 @@ async fn an_empty_text_is_no_key_where_the_table_has_null_for_it() {
 }
 
 #[tokio::test]
+async fn an_empty_text_in_a_partition_column_is_no_change_when_it_comes_again() {
+    for mode in ["merge", "scd2"] {
+        let folder = folder();
+        let sql = "sql = \"SELECT 1 AS id, '' AS city\"\npartition_by = [\"city\"]";
+        let step = format!("{sql}\nmode = \"{mode}\"\nkeys = [\"id\"]");
+        run(&folder, &step, 1).await.unwrap();
+        let again = counts(&run(&folder, &step, 2).await.unwrap());
+        assert_eq!((again.inserted, again.updated), (0, 0), "{mode}");
+        assert_eq!(rows(&folder).await.len(), 1, "{mode}");
+    }
+}
+
+#[tokio::test]
 async fn only_files_with_changed_keys_are_written_again() {
     let folder = folder();
     for (number, values) in [(1, "(1, 1, 'a', 'i'), (2, 1, 'b', 'i')"), (2, "(11, 1, 'c', 'i'), (12, 1, 'd', 'i')")] {

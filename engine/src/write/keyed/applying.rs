@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, SchemaRef};
 use datafusion::common::{DFSchema, ScalarValue};
+use datafusion::functions::core::expr_fn::nullif;
 use datafusion::logical_expr::{Expr, ident, lit};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExecBuilder;
@@ -260,6 +261,10 @@ impl<R: Rule> Applying<'_, R> {
         for field in self.writer.spec.schema().fields() {
             let is_given = rows.schema().fields().iter().any(|given| given.name() == field.name());
             let value = match self.mode.rule.value(field.name(), &sequence, self.writer.moment) {
+                // Otherwise the row would differ from the table's in every run.
+                _ if is_given && matches!(origin, Origin::Change) && self.has_null_for_empty(field) => {
+                    nullif(ident(field.name().clone()), lit("")).alias(field.name().clone())
+                }
                 _ if is_given => ident(field.name().clone()),
                 Some(value) => value.alias(field.name().clone()),
                 None => lit(ScalarValue::try_from(field.data_type())?).alias(field.name().clone()),
@@ -279,6 +284,11 @@ impl<R: Rule> Applying<'_, R> {
             columns.push(names.alias(LEFT_OUT));
         }
         Ok(rows.select(columns)?)
+    }
+
+    /// Whether the table has NULL in the place of an empty text in this column.
+    fn has_null_for_empty(&self, column: &Field) -> bool {
+        *column.data_type() == DataType::Utf8 && self.writer.spec.partition_by().contains(column.name())
     }
 
     fn with_keys_of_input(&self, rows: DataFrame, keys: &[String]) -> Result<DataFrame> {
