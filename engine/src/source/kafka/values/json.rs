@@ -4,8 +4,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arrow::array::RecordBatch;
+use arrow::array::{ArrayRef, RecordBatch};
 use arrow::datatypes::Schema;
+use serde::de::IgnoredAny;
 
 use super::{Valued, Values};
 use crate::Result;
@@ -42,6 +43,9 @@ pub(super) fn read(values: &Values, plan: TextPlan, records: &[Valued<'_>]) -> R
     let plan = Arc::new(plan);
     // What is declared is all that the job wants.
     let decoded = LineDecoder::new(plan.clone(), !values.is_declared()).decode(&lines, &mut faults)?;
+    if values.is_declared() {
+        faults.extend(in_another_case(&values.columns, &decoded, &lines));
+    }
     let text = |fault: &Fault| {
         let (record, line) = (records.get(fault.row)?, lines.get(fault.row).copied()?);
         Some((fault.row, values.rescued(record, line)))
@@ -49,6 +53,31 @@ pub(super) fn read(values: &Values, plan: TextPlan, records: &[Valued<'_>]) -> R
     let raws: BTreeMap<usize, String> = faults.iter().filter_map(text).collect();
     let raw = |row: usize| raws.get(&row).map(String::as_str).unwrap_or_default();
     plan.assemble(lines.len(), &decoded, &faults, raw, |row| values.place(records.get(row)))
+}
+
+/// Records that spell a declared column in another case, which would leave it NULL throughout. Only columns without any value
+/// are looked for, and only when the first record is such a one, because each record is parsed again.
+fn in_another_case(columns: &Schema, decoded: &[Option<ArrayRef>], lines: &[&str]) -> Vec<Fault> {
+    let mut empty: Vec<&str> = Vec::new();
+    for (field, values) in columns.fields().iter().zip(decoded) {
+        if values.as_ref().is_some_and(|values| values.null_count() == values.len()) {
+            empty.push(field.name());
+        }
+    }
+    if empty.is_empty() || lines.first().and_then(|line| other_spelling(&empty, line)).is_none() {
+        return Vec::new();
+    }
+    let found = lines.iter().map(|line| other_spelling(&empty, line)).enumerate();
+    found.filter_map(|(row, found)| Some(Fault { row, column: None, found: found? })).collect()
+}
+
+/// What is wrong with a record that has one of these columns only in another case.
+fn other_spelling(columns: &[&str], line: &str) -> Option<String> {
+    let members: BTreeMap<String, IgnoredAny> = serde_json::from_str(line).ok()?;
+    columns.iter().copied().filter(|column| !members.contains_key(*column)).find_map(|column| {
+        let other = members.keys().find(|name| name.eq_ignore_ascii_case(column))?;
+        Some(format!("declared column '{column}' is '{other}' in the record; declare it as '{other}'"))
+    })
 }
 
 /// The JSON without the id of a schema that some writers put before it. The object names its members itself.

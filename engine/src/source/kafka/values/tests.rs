@@ -88,6 +88,15 @@ fn a_malformed_record_is_kept_with_its_partition_and_offset_where_the_source_ask
 }
 
 #[test]
+fn json_that_spells_a_declared_column_in_another_case_is_malformed() {
+    let strict = source(KafkaFormat::Json, ParseMode::FailFast, &[("id", ColumnType::BigInt)]);
+    let values = Values::new(&strict, &[]).unwrap();
+    let error = values.read(&records(&[r#"{"ID":1}"#]), &Arc::default()).unwrap_err();
+    assert!(error.to_string().contains("declare it as 'ID'"), "{error}");
+    assert_eq!(rows(&read(&values, &records(&[r#"{"ID":1,"id":null}"#, "{}"]))), ["-", "-"]);
+}
+
+#[test]
 fn a_record_that_fails_the_step_is_named_by_its_place() {
     let strict = source(KafkaFormat::Json, ParseMode::FailFast, &[("id", ColumnType::BigInt)]);
     let error = Values::new(&strict, &[]).unwrap().read(&records(&["{}", "{"]), &Arc::default()).unwrap_err();
