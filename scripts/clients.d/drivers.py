@@ -110,7 +110,7 @@ def with_sqlalchemy(server: Server) -> Found:
     columns = [(column["name"], str(column["type"]), column["comment"]) for column in known.get_columns("sales", schema="gold")]
     frame = pandas.read_sql(SALES, engine, parse_dates=["day"])
     with engine.begin() as connection:
-        frame[["id", "customer", "share"]].to_sql("copied", connection, schema="gold", index=False, if_exists="replace")
+        frame[["id", "customer", "share"]].to_sql("copied", connection, schema="gold", if_exists="replace")
     copied = pandas.read_sql("SELECT * FROM gold.copied ORDER BY id", engine)
     return {
         "has gold": "gold" in known.get_schema_names(), "tables": sorted(known.get_table_names("gold")),

@@ -108,6 +108,7 @@ impl Connection {
                 if name.is_some() { "CLOSE CURSOR" } else { "CLOSE CURSOR ALL" }
             }
             Command::Unlisten => "UNLISTEN",
+            Command::CreateIndex => "CREATE INDEX",
         };
         self.follow_variables().await?;
         Ok(Answer::done(tag))

@@ -33,6 +33,8 @@ pub(crate) enum Command {
     Close(Option<String>),
     /// Nothing is ever notified here.
     Unlisten,
+    /// An index changes no answer, and tables have none. pandas asks for one with each new table.
+    CreateIndex,
 }
 
 /// Names of PostgreSQL for kinds of isolation. All read one state of each table for a statement.
@@ -57,6 +59,13 @@ pub(crate) fn command(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Com
     let mut words = Words::of(text, tokens);
     if OF_ENGINE.iter().any(|phrase| words.clone().take_all(phrase)) {
         return Ok(None);
+    }
+    if words.take_all(&["create", "index"]) {
+        return Ok(Some(Command::CreateIndex));
+    }
+    if words.take_all(&["create", "unique", "index"]) {
+        let hint = "tables have no keys: write with MERGE to keep one row for each value";
+        return Err(Problem::unsupported("a unique index is not supported").with_hint(hint));
     }
     let command = if words.take("set") {
         set(&mut words)?
@@ -274,6 +283,13 @@ mod tests {
         ] {
             assert_eq!(read(text), Ok(Some(expected)), "{text}");
         }
+    }
+
+    #[test]
+    fn an_index_is_accepted_unless_it_promises_unique_values() {
+        assert_eq!(read("CREATE INDEX ix_sales_index ON gold.sales (index)"), Ok(Some(Command::CreateIndex)));
+        assert_eq!(read("create unique index on gold.sales (id)").unwrap_err().state, "0A000");
+        assert_eq!(read("CREATE TABLE index (id int)"), Ok(None));
     }
 
     #[test]
