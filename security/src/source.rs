@@ -26,6 +26,11 @@ const FILE_VARIABLE: &str = "LAKE_TOKEN_FILE";
 pub fn given(file: Option<&Path>) -> Result<Option<Token>, Fault> {
     let named = env::var_os(FILE_VARIABLE).filter(|file| !file.is_empty()).map(PathBuf::from);
     match file.or(named.as_deref()) {
+        // Other messages have the name of the file, and would bring the token into logs.
+        Some(file) if file.to_string_lossy().parse::<Token>().is_ok() => {
+            let message = format!("expected the name of a token file, found a token: give that in {VARIABLE}");
+            Err(Fault::new(ErrorClass::InvalidJob, "token-file", message))
+        }
         Some(file) => in_file(file)?.ok_or_else(|| unreadable(file, "it is not there")).map(Some),
         None => env::var(VARIABLE).ok().filter(|token| !token.is_empty()).map(|token| token.parse()).transpose(),
     }
@@ -113,6 +118,14 @@ mod tests {
         fs::remove_dir_all(&folder).unwrap();
         assert_eq!((wrong.code.as_str(), missing.code.as_str()), ("token-form", "token-file"));
         assert!(wrong.message.contains(&file.display().to_string()), "{wrong}");
+    }
+
+    #[test]
+    fn a_token_in_the_place_of_its_file_is_refused_without_being_repeated() {
+        let authority = Authority::found("c1", 1_800_000_000).unwrap();
+        let text = Token::create(Role::Submit, authority.pin()).unwrap().reveal();
+        let fault = given(Some(Path::new(&text))).unwrap_err();
+        assert!(fault.code == "token-file" && !fault.message.contains(&text), "{fault}");
     }
 
     #[test]

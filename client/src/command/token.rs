@@ -16,6 +16,7 @@ use lake_proto::v1::{
 use lake_proto::visible::one_line;
 use lake_proto::{ErrorClass, Fault};
 use lake_security::source;
+use lake_security::token::Token;
 use tokio::time::sleep;
 use tonic::transport::Channel;
 
@@ -61,7 +62,7 @@ enum Verb {
     List,
     /// Refuse a token from now on, and the workers that have joined with it.
     Revoke {
-        /// Its id, as `token list` shows it.
+        /// Its id, as `token list` shows it, or the token itself.
         id: String,
     },
     /// Let the jobs of tokens use a place.
@@ -141,6 +142,8 @@ async fn carry_out(options: &TokenOptions) -> Result<(), Fault> {
             print(&format!("jobs of {} have no grant on {} any more", one_line(from), one_line(place)))
         }
         Verb::Revoke { id } => {
+            // A whole token would be in messages and in the audit log, and stay valid.
+            let id = &id.parse::<Token>().map_or_else(|_| id.clone(), |token| token.id().to_owned());
             let revoke = |channel: Channel| async move {
                 SecurityClient::new(channel).revoke_token(RevokeTokenRequest { id: id.clone() }).await
             };

@@ -237,8 +237,8 @@ fn pages_and_apis_of_a_protected_master_are_for_holders_of_a_token() -> Result<(
     assert!(page.contains("href=\"/lake/style.css\""), "{page}");
     assert_eq!(page.matches("=\"/").count(), page.matches("=\"/lake/").count(), "{page}");
 
-    let id = token.split('.').nth(3).context("a token has an id")?;
-    submit(folder, "operator").args(["token", "revoke", "--master", &url, id]).run()?.succeeded()?;
+    // The token stands for its id.
+    submit(folder, "operator").args(["token", "revoke", "--master", &url, &token]).run()?.succeeded()?;
     assert_eq!(request(&pages, "GET /", &[("Cookie", session.as_str())], "")?.status, 401);
     Ok(())
 }
