@@ -8,7 +8,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::Response;
-use lake_http::{Remote, cookie_name, cookie_values, status_of};
+use lake_http::{Remote, cookie_name, cookie_values, is_from_tls, status_of};
 use lake_proto::{ErrorClass, Fault};
 use lake_security::access::Caller;
 use lake_security::calls::{Rule, rule};
@@ -158,10 +158,10 @@ fn shown(headers: &HeaderMap) -> Result<Shown, Fault> {
 }
 
 /// The header with which a browser keeps a session. Other sites cannot have it sent, and scripts cannot read it.
-/// With `remote` behind TLS, the browser never sends it in clear.
+/// With TLS, also that of a proxy, the browser never sends it in clear.
 pub(crate) fn cookie(session: &str, remote: Remote, request: &HeaderMap) -> Option<HeaderValue> {
     let (name, seconds) = (cookie_name(request, COOKIE), LENGTH.as_secs());
-    let secure = if remote.is_encrypted { "; Secure" } else { "" };
+    let secure = if remote.is_encrypted || is_from_tls(request) { "; Secure" } else { "" };
     let cookie = format!("{name}={session}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Strict{secure}");
     HeaderValue::from_str(&cookie).ok()
 }
@@ -193,6 +193,17 @@ mod tests {
         assert_eq!(found(header::COOKIE, "a=b"), Ok("nothing".to_owned()));
         for wrong in ["Basic dXNlcg==", "Bearer lake1", "bearer"] {
             assert_eq!(found(header::AUTHORIZATION, wrong), Err("token-form".to_owned()), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_session_behind_a_proxy_with_tls_is_never_sent_in_clear() {
+        let remote = Remote { address: std::net::Ipv4Addr::LOCALHOST.into(), is_here: true, is_encrypted: false };
+        for (origin, is_secure) in [("https://lake.example.org", true), ("http://lake.example.org", false)] {
+            let mut headers = HeaderMap::new();
+            headers.insert(header::ORIGIN, HeaderValue::from_static(origin));
+            let set = cookie("t1.9.x", remote, &headers).unwrap();
+            assert_eq!(set.to_str().unwrap().ends_with("; Secure"), is_secure, "{origin}");
         }
     }
 

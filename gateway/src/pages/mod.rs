@@ -25,7 +25,7 @@ use axum::routing::{get, post};
 use axum::{Extension, Form, Router};
 use futures::{StreamExt as _, stream};
 use lake_engine::interactive::{Recorded, User};
-use lake_http::{CSRF_HEADER, Remote, caller, opened_page, refusal_in_text, status_of};
+use lake_http::{CSRF_HEADER, Remote, caller, is_from_tls, opened_page, refusal_in_text, status_of};
 use lake_proto::{ErrorClass, Fault};
 use lake_web::pages::gateway::{self as page, Editor, LIMITS, Outcome, Statement, Visitor, route};
 use lake_web::pages::{after_sign_in, assets};
@@ -179,7 +179,8 @@ async fn sign_in(
     match logged_in.map(|user| user.and(account)) {
         Ok(Some(account)) => {
             let cookie = pages.visits.begin(name, account, &headers);
-            let cookie = if remote.is_encrypted { format!("{cookie}; Secure") } else { cookie };
+            let cookie =
+                if remote.is_encrypted || is_from_tls(&headers) { format!("{cookie}; Secure") } else { cookie };
             ([(header::SET_COOKIE, cookie)], Redirect::to(after_sign_in(&back))).into_response()
         }
         Ok(None) => refuse_sign_in("There is no such user, or the password is another one.", &back),

@@ -4,7 +4,7 @@
 //! of another cluster. A server looks at all of them, because the masters of one cluster share their sessions.
 
 use http::HeaderMap;
-use http::header::{COOKIE, HOST};
+use http::header::{COOKIE, HOST, ORIGIN};
 
 /// The name for the port that the request names: `base`, or `base-8080`.
 pub fn cookie_name(headers: &HeaderMap, base: &str) -> String {
@@ -23,6 +23,11 @@ pub fn cookie_values<'a>(headers: &'a HeaderMap, base: &str) -> Vec<&'a str> {
     let own = cookie_name(headers, base);
     found.sort_by_key(|(name, _)| *name != own.as_str());
     found.into_iter().map(|(_, value)| value).collect()
+}
+
+/// Whether a form was sent from a page with TLS. A proxy may have ended that before the request got here.
+pub fn is_from_tls(headers: &HeaderMap) -> bool {
+    headers.get(ORIGIN).is_some_and(|origin| origin.as_bytes().starts_with(b"https://"))
 }
 
 #[cfg(test)]

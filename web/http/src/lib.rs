@@ -18,7 +18,7 @@ mod stall;
 mod tls;
 
 pub use caller::{CSRF_HEADER, Caller, caller, opened_page};
-pub use cookies::{cookie_name, cookie_values};
+pub use cookies::{cookie_name, cookie_values, is_from_tls};
 pub use guard::{Guard, harden, refusal_in_text, status_of};
 pub use hosts::{Hosts, host_of, own_host_name};
 pub use prefix::prefix;
