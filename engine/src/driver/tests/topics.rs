@@ -139,8 +139,9 @@ async fn a_partition_that_was_cut_back_and_has_grown_again_stops_the_job_and_a_n
     send(&broker, 0, &["a"]).await;
     assert_eq!(job.outcomes(1).await, [committed(1)]);
     assert!(broker.bump_leader_epoch("orders", 0));
+    assert_eq!(job.outcomes(2).await, [unchanged()]);
     send(&broker, 0, &["b"]).await;
-    assert_eq!(job.outcomes(2).await, [committed(1)]);
+    assert_eq!(job.outcomes(3).await, [committed(1)]);
 
     // The next leader has only the first record.
     broker.with_state(|cluster| {
@@ -150,10 +151,10 @@ async fn a_partition_that_was_cut_back_and_has_grown_again_stops_the_job_and_a_n
         partition.leader_epoch += 1;
     });
     send(&broker, 0, &["c", "d"]).await;
-    assert_eq!(job.code(3).await, "source-gap");
-    job.run_with(3, |options: &mut LoadOptions| options.start_at = Start::Now).await.unwrap();
+    assert_eq!(job.code(4).await, "source-gap");
+    job.run_with(4, |options: &mut LoadOptions| options.start_at = Start::Now).await.unwrap();
     send(&broker, 0, &["e"]).await;
-    assert_eq!(job.outcomes(4).await, [committed(1)]);
+    assert_eq!(job.outcomes(5).await, [committed(1)]);
     assert_eq!(job.rows("bronze.events").await, ["a", "b", "e"]);
 }
 

@@ -72,11 +72,14 @@ async fn find(
         Start::Beginning => Missing::First,
     };
     let epochs = epochs(reader, &id, &opened.topic, &known).await?;
-    from.extend(Box::pin(after_cuts(&opened, &source.topic, &known, &epochs, missing)).await?);
+    let starts = Box::pin(after_cuts(&opened, &source.topic, &known, &epochs, missing)).await?;
+    from.extend(&starts);
     let ranges = behind(&from, &opened.topic, missing).map_err(|gap| gone(&source.topic, gap))?;
     let mut transactions: Vec<(String, i64)> = Vec::new();
+    let mut has_news = !starts.is_empty();
     for range in &ranges {
         let has_moved = known.get(&range.partition) != Some(&range.until);
+        has_news |= has_moved;
         if has_moved {
             transactions.push((of_partition(&id, &opened.topic, range.partition), range.until));
         }
@@ -85,7 +88,8 @@ async fn find(
             transactions.push((of_epoch(&id, &opened.topic, range.partition), packed(epoch, range.until)));
         }
     }
-    if !transactions.is_empty() {
+    // A new leader alone runs no step: a query such as `SELECT count(*)` gives a row also without records.
+    if has_news {
         // It says, also after the topic was made anew, that it was read before.
         transactions.push((id, i64::try_from(ranges.len()).unwrap_or(i64::MAX)));
     }
@@ -93,7 +97,7 @@ async fn find(
         ranges.iter().map(|range| format!("{}:{}-{}", range.partition, range.from, range.until)).collect();
     let position = format!("kafka {} {} {}", source.connection, opened.topic.id, pinned.join(" "));
     let rows = Box::pin(opened.rows(ranges, reader.streams.on_change == OnChange::Apply)).await?;
-    let cursor = (!transactions.is_empty()).then_some(Cursor::Table(transactions));
+    let cursor = has_news.then_some(Cursor::Table(transactions));
     Ok(NewRecords { rows, position, cursor })
 }
 
