@@ -239,7 +239,6 @@ fn a_driver_gets_typed_values_parts_of_an_answer_and_an_end_to_its_statement() -
     })
 }
 
-/// A connection of a client of Flight SQL.
 /// A parameter that is sent as text, whatever its type is.
 #[derive(Debug)]
 struct Written(&'static str);
@@ -283,6 +282,7 @@ fn an_integer_times_a_parameter_has_the_type_that_the_driver_declared() -> Resul
     })
 }
 
+/// A connection of a client of Flight SQL.
 async fn flight(gateway: &mut Gateway) -> Result<FlightSqlServiceClient<Channel>> {
     let address = gateway.process.listening("flight")?;
     Ok(FlightSqlServiceClient::new(Endpoint::from_shared(format!("http://{address}"))?.connect().await?))
