@@ -91,7 +91,7 @@ pub struct Job {
     /// version 2: the zone in which times without one are, such as `Europe/Berlin`. `UTC` by default.
     pub time_zone: Option<String>,
     /// How many times the driver is started before the job has failed.
-    #[schemars(range(min = 1, max = 100), extend("default" = 3))]
+    #[schemars(range(min = 1, max = 1000), extend("default" = 3))]
     pub max_attempts: Option<u32>,
     /// The job is cancelled when it has run this long: `90s`, `30m`, `1h30m`, `2d`. No limit by default.
     pub timeout: Option<String>,

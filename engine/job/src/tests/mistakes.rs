@@ -125,7 +125,7 @@ fn keys_and_types() {
         (
             "[job]\nname = \"j\"\nmax_attempts = 0\n[warehouse]\nroot = \"/x\"\n".into(),
             "job.toml:3:16: error[invalid-value]",
-            "expected 1 to 100, found 0",
+            "expected 1 to 1000, found 0",
         ),
         (
             "[job]\nname = \"j\"\nversion = 3\n[warehouse]\nroot = \"/x\"\n".into(),
