@@ -55,24 +55,29 @@ pub(super) fn read(values: &Values, plan: TextPlan, records: &[Valued<'_>]) -> R
     plan.assemble(lines.len(), &decoded, &faults, raw, |row| values.place(records.get(row)))
 }
 
-/// Records that spell a declared column in another case, which would leave it NULL throughout. Only columns without any value
-/// are looked for, and only when the first record is such a one, because each record is parsed again.
+/// Records that spell a declared column in another case, which would leave it NULL. Each is judged by itself, so which rows
+/// there are does not depend on where batches begin.
 fn in_another_case(columns: &Schema, decoded: &[Option<ArrayRef>], lines: &[&str]) -> Vec<Fault> {
-    let mut empty: Vec<&str> = Vec::new();
+    let mut doubtful: Vec<&str> = Vec::new();
     for (field, values) in columns.fields().iter().zip(decoded) {
-        if values.as_ref().is_some_and(|values| values.null_count() == values.len()) {
-            empty.push(field.name());
+        if values.as_ref().is_none_or(|values| values.null_count() > 0) {
+            doubtful.push(field.name());
         }
     }
-    if empty.is_empty() || lines.first().and_then(|line| other_spelling(&empty, line)).is_none() {
+    if doubtful.is_empty() {
         return Vec::new();
     }
-    let found = lines.iter().map(|line| other_spelling(&empty, line)).enumerate();
+    let found = lines.iter().map(|line| other_spelling(&doubtful, line)).enumerate();
     found.filter_map(|(row, found)| Some(Fault { row, column: None, found: found? })).collect()
 }
 
 /// What is wrong with a record that has one of these columns only in another case.
 fn other_spelling(columns: &[&str], line: &str) -> Option<String> {
+    // A look at what stands between quotes saves most records from being parsed again.
+    let is_other = |word: &str| columns.iter().any(|column| word.eq_ignore_ascii_case(column) && word != *column);
+    if !line.split('"').any(is_other) {
+        return None;
+    }
     let members: BTreeMap<String, IgnoredAny> = serde_json::from_str(line).ok()?;
     columns.iter().copied().filter(|column| !members.contains_key(*column)).find_map(|column| {
         let other = members.keys().find(|name| name.eq_ignore_ascii_case(column))?;

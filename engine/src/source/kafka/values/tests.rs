@@ -97,6 +97,15 @@ fn json_that_spells_a_declared_column_in_another_case_is_malformed() {
 }
 
 #[test]
+fn a_record_in_another_case_is_left_out_wherever_it_stands_in_its_batch() {
+    let dropping = source(KafkaFormat::Json, ParseMode::Drop, &[("id", ColumnType::BigInt)]);
+    let values = Values::new(&dropping, &[]).unwrap();
+    let (right, other, as_value) = (r#"{"id":1}"#, r#"{"ID":2}"#, r#"{"note":"ID"}"#);
+    assert_eq!(rows(&read(&values, &records(&[right, other]))), ["1"]);
+    assert_eq!(rows(&read(&values, &records(&[as_value, other]))), ["-"]);
+}
+
+#[test]
 fn a_record_that_fails_the_step_is_named_by_its_place() {
     let strict = source(KafkaFormat::Json, ParseMode::FailFast, &[("id", ColumnType::BigInt)]);
     let error = Values::new(&strict, &[]).unwrap().read(&records(&["{}", "{"]), &Arc::default()).unwrap_err();
