@@ -109,6 +109,14 @@ pub(super) async fn cut_checkpoints(
     Ok(newest.filter(|_| !cut.is_empty()).map(|newest| (newest, cut)))
 }
 
+/// The version that `_last_checkpoint` names, with that file as the only one to pass over. `None` when it cannot be read.
+pub(super) async fn hinted_checkpoint(root: &dyn ObjectStore) -> Option<(u64, Vec<Path>)> {
+    let path = Path::from("_delta_log/_last_checkpoint");
+    let body = root.get(&path).await.ok()?.bytes().await.ok()?;
+    let hint: serde_json::Value = serde_json::from_slice(&body).ok()?;
+    Some((hint.get("version")?.as_u64()?, vec![path]))
+}
+
 /// Whether one of these files of a checkpoint, each with its size, is empty or cut off.
 pub(super) async fn has_cut(root: &dyn ObjectStore, files: &[(Path, u64)]) -> crate::Result<bool> {
     for (path, size) in files {

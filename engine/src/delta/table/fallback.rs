@@ -1,4 +1,4 @@
-//! Opening a table whose last checkpoint is empty or cut off. Edge.
+//! Opening a table whose last checkpoint is empty, cut off or missing. Edge.
 //!
 //! A checkpoint is only a shortcut. The kernel is shown the log without the damaged files and without `_last_checkpoint`, so it
 //! begins at an earlier checkpoint or at the first entry. Nothing is written: the next checkpoint mends the table.
@@ -47,7 +47,11 @@ pub(super) async fn open(
 }
 
 async fn around_damage(log: &LogStoreRef, root: &dyn ObjectStore, version: Option<u64>) -> Option<Opened> {
-    let (newest, cut) = damage::cut_checkpoints(root, version).await.ok()??;
+    let (newest, cut) = match damage::cut_checkpoints(root, version).await.ok()? {
+        Some(found) => found,
+        // The checkpoint that the hint names may be gone, or a part of it.
+        None => damage::hinted_checkpoint(root).await?,
+    };
     let kernel = replaying::open(log, &cut, version).await.and_then(with_beginning).ok()?;
     // The checkpoint may be all that was left of its version.
     if kernel.version() < newest {
@@ -177,6 +181,21 @@ mod tests {
             assert_eq!(lake.query(&table, COUNT).await, ["20"], "{bytes}");
             assert_eq!(lake.query(&table.as_of(15).await.unwrap(), COUNT).await, ["15"], "{bytes}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_hint_whose_checkpoint_is_gone_or_lacks_a_part_is_passed_over_while_the_log_is_whole() {
+        let lake = lake(1);
+        lake.create("t", &[("n", DataType::Int64)], &[]).await;
+        Box::pin(ten_more(&lake, 10)).await;
+        let file = |ending: &str| lake.path("t").join(format!("_delta_log/00000000000000000010.checkpoint.{ending}"));
+        let part = file("0000000001.0000000002.parquet");
+        fs::rename(file("parquet"), &part).unwrap();
+        assert_eq!(lake.query(&lake.open("t").await, COUNT).await, ["10"]);
+        fs::remove_file(part).unwrap();
+        assert_eq!(lake.query(&lake.open("t").await, COUNT).await, ["10"]);
+        remove_entries(&lake, 10..=10);
+        assert!(DeltaTable::open(&lake.stores, &lake.location("t")).await.is_err());
     }
 
     #[tokio::test]
