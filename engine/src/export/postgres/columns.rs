@@ -113,7 +113,7 @@ fn is_same_name(one: &str, other: &str) -> bool {
 }
 
 /// The part of a name that a server keeps. It cuts off the rest without an error.
-pub(super) fn kept_name(name: &str) -> &str {
+fn kept_name(name: &str) -> &str {
     (0..=NAME_BYTES).rev().find_map(|end| name.get(..end)).unwrap_or(name)
 }
 

@@ -3,7 +3,7 @@
 use lake_job::PostgresTarget;
 use tokio_postgres::Row;
 
-use super::columns::{Column, kept_name};
+use super::columns::Column;
 use super::errors;
 use super::types::Kind;
 use crate::source::postgres::{Session, get, identifier};
@@ -44,7 +44,7 @@ pub(super) async fn find(session: &Session, to: &PostgresTarget) -> Result<Targe
                WHERE c.oid = coalesce(to_regclass($1), to_regclass($2))::oid";
     let row = session.client().query_opt(sql, &[&folded, &exact]).await;
     let Some(row) = row.map_err(|error| errors::of(session, &error))? else {
-        return Ok(Target::new(schema(session, to).await?, kept_name(&to.table.to_lowercase()), None));
+        return Ok(Target::new(schema(session, to).await?, &to.table.to_lowercase(), None));
     };
     let (oid, schema, table, kind): (u32, String, String, String) =
         (get(&row, 0)?, get(&row, 1)?, get(&row, 2)?, get(&row, 3)?);

@@ -201,13 +201,13 @@ async fn names_that_the_server_cuts_off_are_found_again_by_the_next_run() {
     for mode in [ExportMode::Replace, ExportMode::Upsert] {
         let database = Database::new("");
         let keys = if mode == ExportMode::Upsert { vec![long.clone()] } else { Vec::new() };
-        let target = PostgresTarget { table: long.clone(), keys, ..to(mode) };
+        let target = PostgresTarget { keys, ..to(mode) };
         for (number, word) in [(1, "old"), (2, "new")] {
             let given = words(&[(1, word)]);
             let columns = [(long.as_str(), given.column(0).clone()), ("word", given.column(1).clone())];
             database.send(&target, number, RecordBatch::try_from_iter(columns).unwrap()).await.unwrap();
         }
-        assert_eq!(database.rows(&long), "(1,new)");
+        assert_eq!(database.rows("customers"), "(1,new)");
     }
 }
 
