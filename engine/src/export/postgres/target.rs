@@ -80,15 +80,21 @@ async fn schema(session: &Session, to: &PostgresTarget) -> Result<String> {
 }
 
 async fn columns(session: &Session, oid: u32) -> Result<Vec<Column>> {
-    // Of a domain, the type below it says what fits.
-    let sql = "SELECT a.attname::text, format_type(a.atttypid, a.atttypmod), b.typname::text, \
-                 CASE WHEN t.typtype = 'd' THEN t.typtypmod ELSE a.atttypmod END, b.typcategory = 'S', \
+    // Of a domain, the type below it says what fits. That may be a domain again, and so may the elements of an array.
+    let sql = "WITH RECURSIVE domains AS ( \
+                 SELECT d.oid, d.typbasetype AS base, d.typtypmod AS modifier FROM pg_catalog.pg_type d \
+                 JOIN pg_catalog.pg_type b ON b.oid = d.typbasetype WHERE b.typtype <> 'd' \
+                 UNION ALL SELECT d.oid, below.base, below.modifier FROM pg_catalog.pg_type d \
+                 JOIN domains below ON below.oid = d.typbasetype) \
+               SELECT a.attname::text, format_type(a.atttypid, a.atttypmod), b.typname::text, \
+                 coalesce(ed.modifier, d.modifier, a.atttypmod), b.typcategory = 'S', \
                  e.typname::text, coalesce(e.typcategory = 'S', false), \
                  (a.attnotnull OR t.typnotnull) AND NOT a.atthasdef AND a.attidentity = '' AND t.typdefault IS NULL, \
                  a.attgenerated <> '' OR a.attidentity = 'a' \
                FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type t ON t.oid = a.atttypid \
-               JOIN pg_catalog.pg_type b ON b.oid = CASE WHEN t.typtype = 'd' THEN t.typbasetype ELSE t.oid END \
-               LEFT JOIN pg_catalog.pg_type e ON b.typcategory = 'A' AND e.oid = b.typelem \
+               LEFT JOIN domains d ON d.oid = t.oid JOIN pg_catalog.pg_type b ON b.oid = coalesce(d.base, t.oid) \
+               LEFT JOIN domains ed ON b.typcategory = 'A' AND ed.oid = b.typelem \
+               LEFT JOIN pg_catalog.pg_type e ON b.typcategory = 'A' AND e.oid = coalesce(ed.base, b.typelem) \
                WHERE a.attrelid = $1 AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
     let rows = session.client().query(sql, &[&oid]).await.map_err(|error| errors::of(session, &error))?;
     rows.iter().map(column).collect()

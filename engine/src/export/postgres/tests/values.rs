@@ -84,6 +84,22 @@ fn shown(row: &Row) -> Vec<Option<String>> {
     ]
 }
 
+#[tokio::test]
+async fn a_domain_takes_what_the_type_at_its_bottom_takes() {
+    let database = Database::new(
+        "CREATE DOMAIN amount AS numeric(8,2); CREATE DOMAIN price AS amount; CREATE TABLE customers (p price, l price[])",
+    );
+    let rows = |scale: i8| {
+        let prices = Decimal128Array::from(vec![125_i128]).with_precision_and_scale(5, scale).unwrap();
+        let lists = ListArray::from_iter_primitive::<Int32Type, _, _>([Some(vec![Some(7)])]);
+        RecordBatch::try_from_iter([("p", Arc::new(prices) as ArrayRef), ("l", Arc::new(lists) as ArrayRef)]).unwrap()
+    };
+    let target = to(ExportMode::Append);
+    assert_eq!(database.send(&target, 1, rows(3)).await.unwrap_err().code(), "export-type");
+    database.send(&target, 1, rows(2)).await.unwrap();
+    assert_eq!(database.rows("customers"), "(1.25,{7.00})");
+}
+
 #[test]
 fn values_of_every_type_arrive_as_they_were() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
