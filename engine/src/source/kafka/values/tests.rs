@@ -326,6 +326,37 @@ fn envelopes_say_what_became_of_a_row() {
 }
 
 #[test]
+fn envelopes_may_lack_members_and_spell_columns_in_upper_case() {
+    let found = changes(&[
+        r#"{"op":"m","source":{"lsn":8},"message":{"prefix":"p"}}"#,
+        r#"{"op":"c","source":{"lsn":16},"after":{"ID":1,"NOTE":"a"}}"#,
+        r#"{"op":"d","source":{"lsn":24},"before":{"ID":1}}"#,
+    ]);
+    assert_eq!(found, ["1|a|insert|16|-", "1|-|delete|24|-"]);
+}
+
+#[test]
+fn a_list_of_any_numbers_or_of_bytes_may_be_left_out() {
+    let numbers = |end: &str| {
+        let items: Vec<String> = b"__debezium_unavailable_value".iter().map(|byte| format!("{byte}{end}")).collect();
+        format!("[{}]", items.join(","))
+    };
+    let event = |note: &str| format!(r#"{{"op":"u","source":{{"lsn":8}},"after":{{"id":1,"note":{note}}}}}"#);
+    for note in [numbers(""), numbers(".0"), r#"["X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="]"#.to_owned()] {
+        assert_eq!(changes(&[&event(&note)]), ["1|-|update|8|[note]"], "{note}");
+    }
+    assert_eq!(changes(&[&event("[95,95]")]), ["1|[95,95]|update|8|-"]);
+}
+
+#[test]
+fn a_document_of_mongodb_is_refused_with_what_to_do() {
+    let strict = source(KafkaFormat::Debezium, ParseMode::FailFast, &[("id", ColumnType::BigInt)]);
+    let records = records(&[r#"{"op":"c","source":{},"after":"{\"id\":1}"}"#]);
+    let error = Values::new(&strict, &[]).unwrap().read(&records, &Arc::default()).unwrap_err();
+    assert!(error.to_string().contains("ExtractNewDocumentState"), "{error}");
+}
+
+#[test]
 fn without_a_position_the_offset_orders_changes() {
     let event = r#"{"before":{"id":1},"after":{"id":1},"source":{},"op":"u"}"#;
     let found = changes(&[event, event]);

@@ -23,17 +23,20 @@ const ABOUT_DECIMALS: &str = "; say by 'decimals' what the texts of decimals are
 const ABOUT_TIMES: &str = "; say by 'times' what the numbers of times count";
 
 /// What stands for a large value that stayed as it was, in all types that have such values: text, bytes in Base64 and in
-/// hexadecimal digits, lists of texts, of numbers and of UUIDs, and hstore as text and as a map.
+/// hexadecimal digits, lists of texts, of bytes and of UUIDs, and hstore as text and as a map.
 const LEFT_OUT: [&str; 8] = [
     "\"__debezium_unavailable_value\"",
     "\"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==\"",
     "\"5f5f646562657a69756d5f756e617661696c61626c655f76616c7565\"",
     "[\"__debezium_unavailable_value\"]",
-    "[95,95,100,101,98,101,122,105,117,109,95,117,110,97,118,97,105,108,97,98,108,101,95,118,97,108,117,101]",
+    "[\"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==\"]",
     "[\"b68a35a7-17ad-35b3-af2a-ae46edb4545a\"]",
     "\"{\\\"__debezium_unavailable_value\\\":\\\"__debezium_unavailable_value\\\"}\"",
     "{\"__debezium_unavailable_value\":\"__debezium_unavailable_value\"}",
 ];
+
+/// In a list of numbers, the bytes of this text stand for it.
+const UNAVAILABLE: &[u8] = b"__debezium_unavailable_value";
 
 /// A value on its way into an array.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,7 +49,13 @@ pub(super) enum Cell {
 
 /// Whether this is no value, but says that the column has the one that it had.
 pub(super) fn is_left_out(raw: &str) -> bool {
-    LEFT_OUT.contains(&raw)
+    if !raw.starts_with("[95") && !raw.starts_with("[\"95") {
+        return LEFT_OUT.contains(&raw);
+    }
+    // `95`, `95.0`, or the same in quotes.
+    let items = raw.trim_matches(['[', ']']).split(',');
+    let items = items.map(|item| item.trim_matches([' ', '"']).parse::<f64>().ok());
+    items.eq(UNAVAILABLE.iter().map(|byte| Some(f64::from(*byte))))
 }
 
 /// A value in JSON for a column of this type; advice, which may be empty, when it is none.

@@ -38,6 +38,13 @@ impl Change<'_> {
     pub(super) fn unreadable(record: usize) -> Self {
         Self { record, ..Self::default() }
     }
+
+    /// The value of a column in JSON. Some databases have all names in upper case.
+    pub(super) fn value(&self, column: &str) -> &str {
+        let in_any_case =
+            || self.values.iter().find(|(name, _)| name.eq_ignore_ascii_case(column)).map(|(_, value)| value);
+        self.values.get(column).or_else(in_any_case).map_or("null", |value| value.get())
+    }
 }
 
 /// The schema that a record in JSON brings with it.
@@ -60,7 +67,10 @@ pub(super) fn changes<'a>(
     let Some(payload) = payload else { return Ok(Vec::new()) };
     let schema = avro.map(Origin::Avro).or(embedded.map(Origin::Connect));
     let change = Change { record: at, schema, ..Change::default() };
-    let is_envelope = payload.contains_key("op") && payload.contains_key("after") && payload.contains_key("source");
+    // A message has no rows, and some converters leave out members that are NULL.
+    let has_content = ["after", "before", "message"].into_iter().any(|name| payload.contains_key(name));
+    let is_flat = payload.contains_key("__deleted");
+    let is_envelope = payload.contains_key("op") && payload.contains_key("source") && has_content && !is_flat;
     if is_envelope { enveloped(change, record, &payload) } else { flattened(change, record, payload) }
 }
 
@@ -146,6 +156,11 @@ fn enveloped<'a>(change: Change<'a>, record: &Record, payload: &Members<'a>) -> 
         ("t", ..) => Ok(vec![Change { op: Some("truncate"), ..change }]),
         // A message of a program, which is about no row.
         ("m", ..) => Ok(Vec::new()),
+        _ if text(payload, "after").is_some() => {
+            let advice = "for MongoDB, flatten changes with ExtractNewDocumentState and \
+                          delete.tombstone.handling.mode = rewrite";
+            Err(format!("expected a row in 'after', found a text: {advice}"))
+        }
         _ => Err(format!("expected a change with its row, found op {} without one", shown(op))),
     }
 }

@@ -201,7 +201,7 @@ fn table_columns(values: &Values, changes: &[Change<'_>], faults: &mut Vec<Fault
     for (column, field) in fields.iter().enumerate() {
         let mut cells = Vec::with_capacity(changes.len());
         for (row, change) in changes.iter().enumerate() {
-            let raw = change.values.get(field.name()).map_or("null", |value| value.get());
+            let raw = change.value(field.name());
             if cell::is_left_out(raw) {
                 if let Some(names) = unchanged.get_mut(row).filter(|_| change.op != Some("delete")) {
                     names.push(field.name());
@@ -218,8 +218,8 @@ fn table_columns(values: &Values, changes: &[Change<'_>], faults: &mut Vec<Fault
         let mut failed = Vec::new();
         columns.push(Some(cell::array(field.data_type(), cells, &mut failed)?));
         faults.extend(failed.into_iter().map(|row| {
-            let value = changes.get(row).and_then(|change| change.values.get(field.name()));
-            Fault { row, column: Some(column), found: shown(value.map(|value| value.get()).unwrap_or_default()) }
+            let value = changes.get(row).map(|change| change.value(field.name()));
+            Fault { row, column: Some(column), found: shown(value.unwrap_or_default()) }
         }));
     }
     let ops: StringArray = changes.iter().map(|change| change.op).collect();
@@ -255,7 +255,9 @@ fn forms(values: &Values, fields: &Fields, changes: &[Change<'_>]) -> Vec<Arc<[F
             Some(origin) => {
                 let columns = schema::columns(origin);
                 let form = |field: &FieldRef| {
-                    let column = columns.iter().find(|column| column.field.name() == field.name());
+                    let exact = columns.iter().find(|column| column.field.name() == field.name());
+                    let in_any_case = |column: &&schema::Column| column.field.name().eq_ignore_ascii_case(field.name());
+                    let column = exact.or_else(|| columns.iter().find(in_any_case));
                     column.map_or(Form::Plain, |column| column.form.clone())
                 };
                 fields.iter().map(form).collect()
