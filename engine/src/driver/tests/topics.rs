@@ -204,6 +204,19 @@ async fn a_job_that_keeps_running_gets_records_as_they_arrive() {
 }
 
 #[tokio::test]
+async fn a_merge_that_fails_for_a_malformed_record_says_what_is_wrong_with_it() {
+    let (folder, broker) = (tempfile::tempdir().unwrap(), broker(1).await);
+    let keys = "format = \"debezium\"\nschema = { id = \"bigint\" }\n\
+                [[table]]\nname = \"silver.people\"\nfrom = \"events\"\nmode = \"merge\"\nkeys = [\"id\"]\n";
+    let body = body(&broker, keys);
+    send(&broker, 0, &["no json"]).await;
+    let job = Job { folder: &folder, version: 2, body: &body };
+    let refused = job.run(1).await.unwrap_err();
+    assert_eq!(refused.code(), "merge-null");
+    assert!(refused.to_string().contains("offset 0: expected a JSON object"), "{refused}");
+}
+
+#[tokio::test]
 async fn changes_from_debezium_are_applied_by_the_keys_of_a_table() {
     let (folder, broker) = (tempfile::tempdir().unwrap(), broker(1).await);
     let keys = "format = \"debezium\"\nschema = { id = \"bigint\", name = \"string\" }\n\

@@ -268,8 +268,12 @@ impl<R: Rule> ByKeys<'_, R> {
         let empty = if is_divided { ", or an empty text, which is NULL in a column of 'partition_by'," } else { "" };
         let example = example.select(names.into_iter().map(ident).collect::<Vec<_>>())?.limit(0, Some(1))?;
         let shown = tally::first_row(&writer.rows(&example).await?);
+        // A record that cannot be read has no keys.
+        let unread = taken.malformed.iter().find_map(|source| source.example.as_deref());
+        let cause =
+            unread.map(|unread| format!(", perhaps because of malformed records ({unread})")).unwrap_or_default();
         let message = format!(
-            "a column of 'keys' or 'sequence_by' is NULL{empty} in {} of the input, such as {shown}; nothing was \
+            "a column of 'keys' or 'sequence_by' is NULL{empty} in {} of the input, such as {shown}{cause}; nothing was \
              committed; leave such rows out with an expectation whose action is drop or quarantine, and those that delete \
              with a condition in the query, because no expectation checks them",
             counted(found, "row")
