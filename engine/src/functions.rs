@@ -3,7 +3,7 @@
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::functions_nested::all_default_nested_functions;
 
-use crate::right_answers::{float_extremes, window_calls, zoned_times};
+use crate::right_answers::{float_extremes, padded_constants, struct_fields, window_calls, zoned_times};
 use crate::speed::{short_decimals, text_decimal};
 use crate::{clock_changes, curve, models, overflow, spark};
 
@@ -14,6 +14,7 @@ pub fn functions() -> BallistaFunctionRegistry {
     let ours = zoned_times::functions().into_iter().chain([text_decimal::function(), curve::function()]);
     let ours = ours.chain(models::functions()).chain(short_decimals::functions());
     let ours = ours.chain(overflow::functions()).chain([clock_changes::function()]);
+    let ours = ours.chain([padded_constants::function(), struct_fields::function()]);
     for function in all_default_nested_functions().into_iter().chain(ours) {
         functions.scalar_functions.insert(function.name().to_owned(), function);
     }

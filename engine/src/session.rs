@@ -21,7 +21,9 @@ use lake_proto::{QueryId, v1};
 use crate::column_cache::ColumnCache;
 use crate::moment::Moment;
 use crate::right_answers::float_extremes::FloatExtremes;
+use crate::right_answers::padded_constants::PaddedConstants;
 use crate::right_answers::short_times::ShortTimes;
+use crate::right_answers::struct_fields::StructFields;
 use crate::right_answers::unique_keys::{self, KeylessTables};
 use crate::right_answers::window_calls::WindowCalls;
 use crate::right_answers::written_decimals::WrittenDecimals;
@@ -216,7 +218,10 @@ pub(crate) fn builder(
     analyzer.rules.insert(0, Arc::new(PlainText));
     analyzer.add_function_rewrite(Arc::new(Moment(moment)));
     analyzer.add_function_rewrite(Arc::new(WindowCalls));
+    analyzer.add_function_rewrite(Arc::new(StructFields));
     analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(ShortTimes), Arc::new(WrittenDecimals)])));
+    let mut physical_rules = crate::dynamic_filters::guarded(crate::join_order::rules());
+    physical_rules.insert(0, Arc::new(PaddedConstants));
     let mut builder = SessionStateBuilder::new()
         .with_config(config.with_extension(stores))
         .with_runtime_env(runtime)
@@ -227,7 +232,7 @@ pub(crate) fn builder(
         .with_optimizer_rule(Arc::new(CheapConditions))
         .with_optimizer_rule(Arc::new(ShortDecimals))
         .with_optimizer_rule(Arc::new(FloatExtremes))
-        .with_physical_optimizer_rules(crate::dynamic_filters::guarded(crate::join_order::rules()))
+        .with_physical_optimizer_rules(physical_rules)
         .with_physical_optimizer_rule(Arc::new(EarlyKeys::default()))
         .with_physical_optimizer_rule(Arc::new(PlainComparisons))
         .with_physical_optimizer_rule(Arc::new(WholeBatches));

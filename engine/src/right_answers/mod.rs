@@ -3,7 +3,9 @@
 pub(crate) mod float_extremes;
 pub(crate) mod lossy_casts;
 pub(crate) mod null_safe_joins;
+pub(crate) mod padded_constants;
 pub(crate) mod short_times;
+pub(crate) mod struct_fields;
 #[cfg(test)]
 mod tests;
 pub(crate) mod unique_keys;

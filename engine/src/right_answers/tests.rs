@@ -116,3 +116,28 @@ async fn a_double_that_has_left_a_moving_frame_leaves_no_trace() {
     let sql = format!("SELECT s, m FROM ({sums}) AS q WHERE id IN (3, 4, 8, 9, 10) ORDER BY id");
     assert_eq!(answer(Language::Spark, &sql).await, "NaN NaN, 5.0 2.5, 3.0 1.5, 2.0 2.0, NULL NULL");
 }
+
+#[tokio::test]
+async fn a_constant_has_an_order_where_an_outer_join_or_a_rollup_has_added_null() {
+    let flags = "a LEFT JOIN (SELECT id * 2 AS id, 1 AS flag FROM c) AS q ON a.id = q.id";
+    let filtered = "a LEFT JOIN (SELECT id, k FROM b WHERE k = 2) AS q ON a.id = q.id";
+    let numbered = "row_number() OVER (ORDER BY q.flag NULLS LAST, a.id)";
+    let totals = "SELECT k, id FROM b WHERE k = 2 GROUP BY ROLLUP (k, id)";
+    for (sql, expected) in [
+        (format!("SELECT a.id FROM {flags} ORDER BY q.flag NULLS LAST, a.id"), "2, 4, 1, 3"),
+        (format!("SELECT {numbered} AS n, a.id FROM {flags} ORDER BY n"), "1 2, 2 4, 3 1, 4 3"),
+        (format!("SELECT a.id FROM {filtered} ORDER BY q.k NULLS LAST, a.id"), "3, 4, 1, 2"),
+        (format!("{totals} ORDER BY k NULLS LAST, id NULLS FIRST"), "2 NULL, 2 3, 2 4, NULL NULL"),
+    ] {
+        for language in [Language::DataFusion, Language::Spark] {
+            assert_eq!(answer(language, &sql).await, expected, "{sql}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_fields_of_a_struct_that_is_null_are_null() {
+    let structs = "SELECT id, nullif(named_struct('v', id), named_struct('v', id * id)) AS s FROM c";
+    let sql = format!("SELECT q.s.v AS v FROM ({structs}) AS q ORDER BY id");
+    assert_eq!(answer(Language::Spark, &sql).await, "NULL, 2");
+}
