@@ -119,7 +119,7 @@ async fn a_double_that_has_left_a_moving_frame_leaves_no_trace() {
 
 #[tokio::test]
 async fn a_constant_has_an_order_where_an_outer_join_or_a_rollup_has_added_null() {
-    let flags = "a LEFT JOIN (SELECT id * 2 AS id, 1 AS flag FROM c) AS q ON a.id = q.id";
+    let flags = "(SELECT id * 2 AS id, 1 AS flag FROM c) AS q RIGHT JOIN a ON a.id = q.id";
     let filtered = "a LEFT JOIN (SELECT id, k FROM b WHERE k = 2) AS q ON a.id = q.id";
     let numbered = "row_number() OVER (ORDER BY q.flag NULLS LAST, a.id)";
     let totals = "SELECT k, id FROM b WHERE k = 2 GROUP BY ROLLUP (k, id)";
