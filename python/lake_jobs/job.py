@@ -3,8 +3,9 @@
 import json
 import subprocess
 import sys
+import tempfile
 import tomllib
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -12,6 +13,11 @@ from typing import Any
 SUBMIT = ("lake", "submit")
 # Steps that have the table as the job wants it.
 DONE = ("COMMITTED", "SKIPPED", "UNCHANGED")
+# Options that say how the masters are reached.
+MASTERS = ("--master", "--token-file", "--connect-timeout")
+CANCELLED = 7
+# Seconds that a client has for its end after SIGTERM.
+STOP_TIMEOUT = 30
 
 
 @dataclass(frozen=True)
@@ -88,18 +94,59 @@ class Job:
         )
         return cls(path=str(path), name=document["job"], steps=steps, options=options, submit=command)
 
-    def run(self, only: Iterable[str] = (), options: Iterable[str] = ()) -> list[Recorded]:
-        """Runs the job, or only these tables. Its log goes to standard error."""
+    def run(
+        self,
+        only: Iterable[str] = (),
+        options: Iterable[object] = (),
+        started: Callable[["subprocess.Popen[bytes]"], None] = lambda client: None,
+    ) -> list[Recorded]:
+        """Runs the job, or only these tables. Its log goes to standard error.
+
+        An exception in this call, such as a scheduler's timeout, ends the run on the cluster too. So does `terminate()` of
+        the process that `started` gets. Otherwise the next try would add the same rows again."""
+        if isinstance(options, str):
+            raise TypeError(f"expected a list of arguments, such as ['--param', 'ds=2026-01-31'], found the text {options!r}")
+        # Airflow's native templates give numbers.
+        words = [*self.options, *map(str, options)]
         chosen = ",".join(only)
-        command = [*self.submit, "--output", "json", *self.options, *options]
-        command += ["--only", chosen] if chosen else []
-        ended = subprocess.run([*command, self.path], stdout=subprocess.PIPE, stderr=sys.stderr, text=True, check=False)
-        outcome = json.loads(ended.stdout) if ended.stdout.strip() else {}
+        command = [*self.submit, "--output", "json", *words, *(["--only", chosen] if chosen else []), self.path]
+        # An interrupted read of a pipe would lose the driver's id.
+        with tempfile.TemporaryFile() as output:
+            client = subprocess.Popen(command, stdout=output, stderr=sys.stderr)
+            try:
+                started(client)
+                client.wait()
+            finally:
+                _stop(client)
+                output.seek(0)
+                outcome = json.loads(output.read().strip() or "{}")
+                if outcome.get("state") == "DETACHED":
+                    self._kill(outcome["driver_id"], words)
         recorded = [_recorded(step) for step in outcome.get("steps", [])]
-        if ended.returncode != 0:
+        if outcome.get("state") == "DETACHED":
+            raise Failed(f"job {self.name} was stopped", CANCELLED, recorded)
+        if client.returncode != 0:
             failure = outcome.get("failure") or {}
-            raise Failed(failure.get("message", f"job {self.name} has failed"), ended.returncode, recorded)
+            raise Failed(failure.get("message", f"job {self.name} has failed"), client.returncode, recorded)
         return recorded
+
+    def _kill(self, driver: str, options: list[str]) -> None:
+        """The client logs the reason when the run cannot be ended."""
+        masters = [
+            word for before, word in zip(["", *options], options, strict=False)
+            if before in MASTERS or word.partition("=")[0] in MASTERS
+        ]
+        subprocess.run([*self.submit, *masters, "--kill", driver], stdout=sys.stderr, stderr=sys.stderr, check=False)
+
+
+def _stop(client: "subprocess.Popen[bytes]") -> None:
+    """On SIGTERM a client cancels a run in its own process, and names one that goes on in the cluster."""
+    client.terminate()
+    try:
+        client.wait(STOP_TIMEOUT)
+    except subprocess.TimeoutExpired:
+        client.kill()
+        client.wait()
 
 
 def _asked(command: list[str]) -> dict[str, Any]:

@@ -2,11 +2,21 @@
 
 import json
 import os
+import signal
 import sys
 
 arguments = sys.argv[1:]
 with open(os.environ["ASKED"], "a") as file:
     print(json.dumps(arguments), file=file)
+if "--kill" in arguments:
+    sys.exit()
+if "STOP_WITH" in os.environ:
+    # The run goes on until the caller, which gets this signal, has stopped its client.
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+    os.kill(os.getppid(), int(os.environ["STOP_WITH"]))
+    signal.sigtimedwait([signal.SIGTERM], 10)
+    print(json.dumps({"state": "DETACHED", "driver_id": "driver-1", "steps": []}))
+    sys.exit(130)
 if "--dry-run" in arguments:
     steps = [
         {"table": "silver.orders", "mode": "append", "reads": ["source orders"], "tables_read": [], "columns": ["id bigint"]},

@@ -3,9 +3,11 @@
 import importlib.util
 import json
 import os
+import signal
 import sys
 import tempfile
 import unittest
+from collections.abc import Callable
 from pathlib import Path
 from unittest import mock
 
@@ -57,6 +59,23 @@ class Assets(unittest.TestCase):
             self.job.run()
         self.assertEqual([step.name for step in failed.exception.recorded], ["silver.orders"])
 
+    def stop_runs_with(self, stop: Callable[[], None]) -> None:
+        """Calls `stop` in the handler of a signal while a job runs, as schedulers do."""
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, lambda *_: stop()))
+        os.environ["STOP_WITH"] = str(int(signal.SIGUSR1))
+
+    def test_a_timeout_ends_the_run_at_the_masters_that_have_it(self) -> None:
+        self.stop_runs_with(mock.Mock(side_effect=KeyboardInterrupt))
+        with self.assertRaises(KeyboardInterrupt):
+            self.job.run(options=["--master", "lake://m:1", "--name", "x", "--token-file=t"])
+        self.assertEqual(self.commands()[-1], ["--master", "lake://m:1", "--token-file=t", "--kill", "driver-1"])
+
+    def test_arguments_may_be_numbers_and_are_not_one_text(self) -> None:
+        self.job.run(options=["--total-executor-cores", 2])
+        self.assertEqual(self.commands()[-1][4:6], ["--total-executor-cores", "2"])
+        with self.assertRaisesRegex(TypeError, "expected a list"):
+            self.job.run(options="--full-refresh")
+
     @unittest.skipUnless(has("dagster"), "Dagster is not installed")
     def test_dagster_materializes_tables_with_figures_and_checks(self):
         import dagster
@@ -91,6 +110,25 @@ class Assets(unittest.TestCase):
         task.execute({"outlet_events": events})
         extra = events[asset("daily-sales", "silver.orders")].extra
         self.assertEqual((extra["rows"], extra["violations"]), (3, {"has id": 2}))
+
+    @unittest.skipUnless(has("airflow.sdk"), "Airflow is not installed")
+    def test_airflow_has_events_of_the_filled_tables_and_of_further_outlets(self) -> None:
+        from lake_jobs.airflow import LakeOperator, asset
+
+        own = asset("mine", "report")
+        task = LakeOperator(task_id="sales", job=self.job, arguments=("--only", "gold.sales"), outlets=[own])
+        task.execute({"outlet_events": mock.MagicMock()})
+        self.assertEqual(task.outlets, [asset("daily-sales", "gold.sales"), own])
+
+    @unittest.skipUnless(has("airflow.sdk"), "Airflow is not installed")
+    def test_a_task_of_airflow_that_is_stopped_ends_its_run(self) -> None:
+        from lake_jobs.airflow import LakeOperator
+
+        task = LakeOperator(task_id="sales", job=self.job)
+        self.stop_runs_with(task.on_kill)
+        with self.assertRaisesRegex(Failed, "was stopped .exit code 7"):
+            task.execute({})
+        self.assertEqual(self.commands()[-1], ["--kill", "driver-1"])
 
 
 if __name__ == "__main__":
