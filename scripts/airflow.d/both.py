@@ -45,6 +45,8 @@ def run_both(platform):
         airflow.unpause(dag)
     for dag in DAGS:
         due = wait_for(f"the run of {dag} that is due", lambda dag=dag: airflow.runs(dag))[0]
+        if due["logical_date"][:10] >= due["run_after"][:10]:
+            sys.exit(f"{dag} loads {due['logical_date']} at {due['run_after']}: expected a day that is over")
         succeed_at_once(airflow, dag, due["dag_run_id"])
     for dag in DAGS:
         airflow.trigger(dag, "undated")

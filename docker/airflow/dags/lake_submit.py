@@ -9,7 +9,7 @@ import os
 import uuid
 
 from airflow.providers.standard.operators.bash import BashOperator
-from airflow.sdk import DAG
+from airflow.sdk import DAG, CronDataIntervalTimetable
 
 from lake_retries import BY_EXIT_CODE
 
@@ -43,7 +43,8 @@ def job(task, arguments):
 
 with DAG(
     "lake_submit",
-    schedule="@daily",
+    # A day is loaded when it is over. With "@daily" alone, Airflow 3 would load it at its first second.
+    schedule=CronDataIntervalTimetable("@daily", timezone="UTC"),
     start_date=datetime.datetime(2026, 9, 1),
     catchup=False,
     max_active_runs=1,

@@ -8,7 +8,7 @@ import datetime
 import os
 
 from airflow.providers.apache.spark.operators.spark_submit import SparkSubmitOperator
-from airflow.sdk import DAG
+from airflow.sdk import DAG, CronDataIntervalTimetable
 
 from lake_retries import BY_EXIT_CODE
 
@@ -25,7 +25,8 @@ def job(task, application, **options):
 
 with DAG(
     "spark_submit",
-    schedule="@daily",
+    # A day is loaded when it is over. With "@daily" alone, Airflow 3 would load it at its first second.
+    schedule=CronDataIntervalTimetable("@daily", timezone="UTC"),
     start_date=datetime.datetime(2026, 9, 1),
     catchup=False,
     max_active_runs=1,
