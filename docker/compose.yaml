@@ -243,7 +243,9 @@ services:
       CRM_URL: *crm-url
       LAKE_ALERT_WEBHOOK: ${LAKE_ALERT_WEBHOOK:-}
       # Of the profile gateway, for the DAG that reads tables.
-      LAKE_GATEWAY: postgresql://${GATEWAY_USER:-lake}:${GATEWAY_PASSWORD:-}@gateway:5432/lake
+      LAKE_GATEWAY: postgresql://${GATEWAY_USER:-lake}@gateway:5432/lake
+      # Outside the URL, so that it may have any characters.
+      PGPASSWORD: ${GATEWAY_PASSWORD:-}
       # There is no sign-in. Anyone who can reach the port is an administrator, as on the other ports of the stack.
       AIRFLOW__CORE__SIMPLE_AUTH_MANAGER_ALL_ADMINS: "True"
       # For one small host: each process of Airflow takes 150 MB.

@@ -6,6 +6,8 @@
 
 script=$(basename "$0")
 profiles=(airflow gateway monitoring grafana)
+# Compose reads all input, which may be the rest of a caller's script or the values of its loop.
+if ! [ -t 0 ]; then exec </dev/null; fi
 
 # Everything but answers goes to standard error, so that what a job prints can be piped.
 say() { echo "$*" >&2; }
@@ -21,19 +23,44 @@ help() {
     exit 0
 }
 
-# A setting of the stack: of the shell, else of docker/.env, where Compose takes quotes around a value away.
+# setting <name> [last line]: of the shell, else of docker/.env as Compose reads it.
 setting() {
-    local name=$1
+    local name=$1 last=${2:-\$} found value
     if [ -n "${!name+set}" ]; then
-        echo "${!name}"
-    else
-        sed -n "s/^$name=//p" docker/.env | tail -1 | sed -E -e "s/^'(.*)'\$/\1/" -e t -e 's/^"(.*)"$/\1/'
+        printf '%s\n' "${!name}"
+        return
     fi
+    found=$(sed -n "1,${last}p" docker/.env | tr -d '\r' | grep -nE "^ *(export +)?$name *=" | tail -1) || true
+    value=${found#*=}
+    local single="^ *'([^']*)'" double='^ *"([^"]*)"'
+    if [[ $value =~ $single ]]; then
+        printf '%s\n' "${BASH_REMATCH[1]}"
+    elif [[ $value =~ $double ]]; then
+        resolved "${BASH_REMATCH[1]}" "${found%%:*}"
+    else
+        resolved "$(sed -E 's/^[[:space:]]+//; s/[[:space:]]+$//' <<<"${value%% #*}")" "${found%%:*}"
+    fi
+}
+
+# resolved <value> <its line>: replaces ${NAME} and ${NAME:-default} with the settings above that line.
+resolved() {
+    local rest=$1 line=$2 result='' value reference='\$\{([A-Za-z_][A-Za-z_0-9]*)(:-([^}]*))?\}'
+    while [[ $rest =~ $reference ]]; do
+        local whole=${BASH_REMATCH[0]} name=${BASH_REMATCH[1]} default=${BASH_REMATCH[3]}
+        if [ "$line" -gt 1 ]; then value=$(setting "$name" $((line - 1))); else value=${!name:-}; fi
+        result+=${rest%%"$whole"*}${value:-$default}
+        rest=${rest#*"$whole"}
+    done
+    printf '%s\n' "$result$rest"
 }
 
 # Refuses a setting that would cut the URL in which it stands. Jobs would fail later, with the name of a wrong host.
 need_part_of_url() {
     [[ $(setting "$1") != *[@/?#]* ]] || die "$1 has one of @ / ? #, and is a part of a URL: choose a value without them"
+    # The stack's own PostgreSQL gets the value as it is written, and its clients decode it.
+    if [[ $(setting CRM_HOST) =~ ^(postgres)?$ && $(setting "$1") == *%[[:xdigit:]][[:xdigit:]]* ]]; then
+        die "$1 has a %, and is a part of a URL: choose a value without it"
+    fi
 }
 
 # The folder with the tokens of the cluster.
@@ -71,6 +98,8 @@ images() {
 compose() {
     local files=(-f docker/compose.yaml)
     if [ "$(images)" = local ]; then files+=(-f docker/compose.local.yaml); fi
+    # Compose finds this file by itself only when no other one is named.
+    if [ -f docker/compose.override.yaml ]; then files+=(-f docker/compose.override.yaml); fi
     "${compose_command[@]}" --project-directory docker --env-file docker/.env "${files[@]}" "$@"
 }
 
@@ -96,18 +125,24 @@ need_running() {
     runs "$1" || die "$1 does not run: start the stack with scripts/up"
 }
 
-# bytes <size>: 8g, 512m, 1073741824.
+# need_readable <path>...: containers run as other users than the owner of the checkout, whose umask may exclude them.
+need_readable() {
+    local closed
+    closed=$(find "$@" -maxdepth 0 \( ! -perm -004 -o -perm -100 ! -perm -001 \) | sed -n 1p)
+    [ -z "$closed" ] || die "the users of the containers cannot read $closed: run 'chmod -R o+rX examples docker/{airflow,base,grafana,image,postgres,prometheus,tools}'"
+}
+
+# bytes <size>: 8g, 8GB, 512m, 1073741824.
 bytes() {
-    local size=${1,,} factor=1
-    case "$size" in
-        *k) factor=$((1 << 10)) ;;
-        *m) factor=$((1 << 20)) ;;
-        *g) factor=$((1 << 30)) ;;
-        *t) factor=$((1 << 40)) ;;
+    [[ ${1,,} =~ ^([0-9]+)([kmgt]?)(i?b)?$ ]] || return 1
+    local factor=1
+    case "${BASH_REMATCH[2]}" in
+        k) factor=$((1 << 10)) ;;
+        m) factor=$((1 << 20)) ;;
+        g) factor=$((1 << 30)) ;;
+        t) factor=$((1 << 40)) ;;
     esac
-    size=${size%[kmgt]}
-    [[ $size =~ ^[0-9]+$ ]] || return 1
-    echo $((size * factor))
+    echo $((10#${BASH_REMATCH[1]} * factor))
 }
 
 # The addresses of what runs, for people.

@@ -240,6 +240,8 @@ def scale(stack):
     """Four workers instead of two"""
     stack.script("up", "--workers", "4")
     stack.wait_for_workers(4)
+    stack.script("up")
+    expect("workers after an up without their number", len(stack.containers("worker")), 4)
     stack.submit(CUSTOMERS)
     check_customers(stack)
 

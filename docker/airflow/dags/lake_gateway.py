@@ -1,7 +1,7 @@
 """What the customers pipeline has written, read through a gateway, as from a database of PostgreSQL.
 
-`scripts/up --with airflow --with gateway` starts both. LAKE_GATEWAY has the gateway's address, with user and password. The DAG has
-no schedule: start it after a run of one of the others.
+`scripts/up --with airflow --with gateway` starts both. LAKE_GATEWAY has the gateway's address and user, and PGPASSWORD
+the password. The DAG has no schedule: start it after a run of one of the others.
 """
 import contextlib
 import datetime
