@@ -70,6 +70,15 @@ def refuse_bad_stores(stack):
     yield ends("a job that is not valid", 2, "none", *there, "--param", "none=1", CUSTOMERS)
     yield ends("a job with a wrong key", 9, "error[denied", *here, CUSTOMERS)
     yield ends("a job with a missing bucket", 3, "nowhere", *there, "--conf", "warehouse.root=s3://nowhere/x", CUSTOMERS)
+    own = stack.scratch / "own"
+    own.mkdir()
+    (own / "n.csv").write_text("n\n1\n")
+    (own / "job.toml").write_text('[job]\nname = "own"\n[warehouse]\nroot = "w"\n'
+                                  '[[source]]\nname = "n"\nformat = "csv"\npath = "n.csv"\n'
+                                  '[[table]]\nname = "a.n"\nfrom = "n"\nmode = "overwrite"\n')
+    answer = stack.script("submit", own / "job.toml", check=False)
+    if answer.returncode != 9 or "workers do not see" not in answer.stderr:
+        raise SystemExit(f"a file beside a job of this host: found {answer.returncode}: {answer.stderr}")
     yield ends("make-buckets with a wrong key", 9, "AWS_SECRET_ACCESS_KEY",
                *buckets("AWS_ENDPOINT=http://s3:9000", "AWS_SECRET_ACCESS_KEY=wrong", "S3_BUCKETS=gold"))
     yield ends("make-buckets with a wrong name", 3, "S3_BUCKETS",
