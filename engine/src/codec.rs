@@ -25,7 +25,7 @@ use crate::source::postgres::PostgresScanExec;
 use crate::wire_node::{Expressions, WireNode};
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 8;
+pub const VERSION: u32 = 9;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 
