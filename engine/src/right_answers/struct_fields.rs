@@ -34,13 +34,17 @@ impl FunctionRewrite for StructFields {
     }
 
     fn rewrite(&self, expression: Expr, _: &DFSchema, _: &ConfigOptions) -> Result<Transformed<Expr>> {
-        match expression {
-            Expr::ScalarFunction(mut call) if call.func.inner().downcast_ref::<GetFieldFunc>().is_some() => {
-                call.func = function();
-                Ok(Transformed::yes(Expr::ScalarFunction(call)))
-            }
-            other => Ok(Transformed::no(other)),
+        Ok(replaced(expression))
+    }
+}
+
+fn replaced(expression: Expr) -> Transformed<Expr> {
+    match expression {
+        Expr::ScalarFunction(mut call) if call.func.inner().downcast_ref::<GetFieldFunc>().is_some() => {
+            call.func = function();
+            Transformed::yes(Expr::ScalarFunction(call))
         }
+        other => Transformed::no(other),
     }
 }
 
@@ -73,7 +77,11 @@ impl ScalarUDFImpl for FieldOrNull {
     }
 
     fn simplify(&self, arguments: Vec<Expr>, context: &SimplifyContext) -> Result<ExprSimplifyResult> {
-        self.0.inner().simplify(arguments, context)
+        Ok(match self.0.inner().simplify(arguments, context)? {
+            // What is left of a path comes back as a call of the function of DataFusion.
+            ExprSimplifyResult::Simplified(rest) => ExprSimplifyResult::Simplified(replaced(rest).data),
+            original @ ExprSimplifyResult::Original(_) => original,
+        })
     }
 
     fn placement(&self, arguments: &[ExpressionPlacement]) -> ExpressionPlacement {

@@ -140,4 +140,6 @@ async fn the_fields_of_a_struct_that_is_null_are_null() {
     let structs = "SELECT id, nullif(named_struct('v', id), named_struct('v', id * id)) AS s FROM c";
     let sql = format!("SELECT q.s.v AS v FROM ({structs}) AS q ORDER BY id");
     assert_eq!(answer(Language::Spark, &sql).await, "NULL, 2");
+    let sql = format!("SELECT get_field(named_struct('o', s), 'o', 'v') AS v FROM ({structs}) AS q ORDER BY id");
+    assert_eq!(answer(Language::DataFusion, &sql).await, "NULL, 2");
 }
