@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use arrow::array::RecordBatch;
-use arrow::datatypes::{FieldRef, Schema};
+use arrow::datatypes::{DataType, FieldRef, Schema};
 use datafusion::error::DataFusionError;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
@@ -129,9 +129,15 @@ fn too_many(most: u64) -> DataFusionError {
 }
 
 /// Clients know the columns of a statement from when it was prepared, and take its rows for such.
-fn check_columns(prepared: &Schema, now: &Schema) -> Result<()> {
-    let is_same =
-        |(one, other): (&FieldRef, &FieldRef)| one.name() == other.name() && one.data_type() == other.data_type();
+pub(super) fn check_columns(prepared: &Schema, now: &Schema) -> Result<()> {
+    let is_same_type = |one: &DataType, other: &DataType| match (one, other) {
+        // The session may have got another zone, and a moment is the same in all of them.
+        (DataType::Timestamp(unit, Some(_)), DataType::Timestamp(other_unit, Some(_))) => unit == other_unit,
+        _ => one == other,
+    };
+    let is_same = |(one, other): (&FieldRef, &FieldRef)| {
+        one.name() == other.name() && is_same_type(one.data_type(), other.data_type())
+    };
     let (before, after) = (prepared.fields(), now.fields());
     if before.len() == after.len() && before.iter().zip(after).all(is_same) {
         return Ok(());

@@ -25,6 +25,7 @@ use super::names::{Names, Own};
 use super::parameters;
 use super::queue::Place;
 use super::rounding::rounded;
+use super::rows::check_columns;
 use super::statement::{Asked, PUBLIC, Reading, refused};
 use super::transaction::Transaction;
 use super::view::{Planned, plan, with_columns};
@@ -295,6 +296,11 @@ impl Session {
             Some(query) => {
                 let mut planned = Box::pin(self.planned(&prepared.asked, query)).await?;
                 if !parameters.is_empty() {
+                    if matches!(*prepared.asked, Asked::Rows(_)) {
+                        // Before the values are in it, because these may give its columns other types.
+                        let now = columns(&planned, &prepared.parameters)?;
+                        check_columns(&prepared.columns, &now)?;
+                    }
                     // Only its value says whether a parameter has a fraction.
                     planned.plan = rounded(planned.plan.with_param_values(parameters)?, &planned.context.state())?;
                 }

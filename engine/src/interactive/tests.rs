@@ -197,6 +197,17 @@ async fn a_table_that_is_made_anew_is_not_taken_for_the_old_one() {
 }
 
 #[tokio::test]
+async fn a_statement_with_parameters_gives_no_values_under_the_names_of_other_columns() {
+    let client = client(Language::DataFusion).await;
+    client.run("CREATE TABLE gold.pairs AS SELECT 1 AS id, 'x' AS a, 'y' AS b").await;
+    let prepared = client.session.prepare("SELECT * FROM gold.pairs WHERE id > $1").await.unwrap();
+    assert!(client.session.run(&prepared, vec![ScalarValue::Int64(Some(0))]).await.is_ok());
+    client.run("CREATE OR REPLACE TABLE gold.pairs AS SELECT 1 AS id, 'y' AS b, 'x' AS a").await;
+    let error = client.session.run(&prepared, vec![ScalarValue::Int64(Some(0))]).await.err().unwrap();
+    assert_eq!((error.class(), error.code()), (ErrorClass::Conflict, "columns-changed"));
+}
+
+#[tokio::test]
 async fn a_prepared_statement_does_not_give_other_columns_than_it_said() {
     let client = client(Language::DataFusion).await.with_sales().await;
     let prepared = client.session.prepare("SELECT * FROM gold.sales").await.unwrap();
