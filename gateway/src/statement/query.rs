@@ -9,7 +9,9 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use lake_job::walk::each_expression;
 use pgwire::api::Type;
 
-use super::{alike_aggregates, catalog_rules, integers, long_numbers, naming, numerics, patterns, place, rewrite};
+use super::{
+    alike_aggregates, byte_strings, catalog_rules, integers, long_numbers, naming, numerics, patterns, place, rewrite,
+};
 use crate::problem::Problem;
 
 /// Functions that look into the list of tables and schemas, or into rights to them.
@@ -63,6 +65,7 @@ pub(crate) fn sql(text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]
     let is_of_catalog = catalog_rules::is_of_catalog(&statement);
     let mut statement = if is_of_catalog { catalog_rules::rewrite(text, statement) } else { statement };
     rewrite::rewrite(&mut statement);
+    byte_strings::decode(&mut statement);
     patterns::translate(&mut statement)?;
     rewrite::with_types(&mut statement, types);
     numerics::keep_fractions(&mut statement, types);
