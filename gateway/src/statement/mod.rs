@@ -6,7 +6,7 @@
 //! name), [`integers`] (the types of whole numbers in an answer), [`patterns`] (those of `to_char`), [`settings`] (calls of
 //! `set_config`), [`search_path`] (tables without a schema), [`long_numbers`] (those that a double would change),
 //! [`alike_aggregates`] (those that differ only in casts), [`numerics`] (decimal parameters in arithmetic), [`byte_strings`]
-//! (texts that are cast to `bytea`).
+//! (texts that are cast to `bytea`), [`row_lookups`] (`IN` with several columns).
 
 pub(crate) mod alike_aggregates;
 pub(crate) mod byte_strings;
@@ -23,6 +23,7 @@ pub(crate) mod pieces;
 pub(crate) mod place;
 pub(crate) mod query;
 pub(crate) mod rewrite;
+pub(crate) mod row_lookups;
 pub(crate) mod search_path;
 pub(crate) mod settings;
 pub(crate) mod words;

@@ -133,6 +133,9 @@ fn psql_lists_describes_and_reads_the_tables() -> Result<()> {
         "select 1.50::numeric(10,2), null, true, date '2026-02-28', 'a''b', 0.1::float8, interval '1 day 2 hours'";
     assert_eq!(rows(&[values])?, "1.50||t|2026-02-28|a'b|0.1|1 day 02:00:00\n");
     assert_eq!(rows(&["select '\\x00ff'::bytea"])?, "\\x00ff\n");
+    let pairs = "select id from bronze.numbers where (id, bucket) in (select bucket + 10, bucket from gold.buckets) \
+                 order by id limit 2";
+    assert_eq!(rows(&[pairs])?, "10\n11\n");
 
     let tables = rows(&["\\dt"])?;
     assert!(tables.contains("bronze|numbers|table|") && tables.contains("gold|buckets|table|"), "{tables}");
