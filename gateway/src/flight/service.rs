@@ -8,7 +8,7 @@ use arrow::datatypes::Schema;
 use arrow_flight::error::FlightError;
 use arrow_flight::flight_service_server::FlightService;
 use arrow_flight::sql::metadata::SqlInfoData;
-use arrow_flight::sql::server::{FlightSqlService, PeekableFlightDataStream};
+use arrow_flight::sql::server::{DoPutError, FlightSqlService, PeekableFlightDataStream};
 use arrow_flight::sql::{
     ActionClosePreparedStatementRequest, ActionCreatePreparedStatementRequest, ActionCreatePreparedStatementResult,
     CommandGetCatalogs, CommandGetCrossReference, CommandGetDbSchemas, CommandGetExportedKeys, CommandGetImportedKeys,
@@ -240,6 +240,17 @@ impl FlightSqlService for Service {
         self.tally.statements.add_one();
         let ingested = ingest::ingest(&self.warehouse, client.user(), client.schema(), command, request.into_inner());
         Ok(count(Box::pin(self.limited(Box::pin(ingested))).await?))
+    }
+
+    /// For a table without rows, ADBC sends no message at all, and so neither its name nor its columns.
+    async fn do_put_error_callback(
+        &self,
+        _request: Request<PeekableFlightDataStream>,
+        _error: DoPutError,
+    ) -> Answered<<Self as FlightService>::DoPutStream> {
+        let message = "the client has sent no command, as ADBC does for an ingest without rows: leave that out, or write \
+                       CREATE TABLE";
+        Err(ingest::invalid(message).into())
     }
 
     // Prepared statements

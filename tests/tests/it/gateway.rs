@@ -308,6 +308,18 @@ fn numbers(batches: &[RecordBatch], column: usize) -> Vec<i64> {
 }
 
 #[test]
+fn an_ingest_that_sends_nothing_is_refused_with_a_remedy() -> Result<()> {
+    let mut gateway = Gateway::start(&[])?;
+    Runtime::new()?.block_on(async {
+        let mut client = flight(&mut gateway).await?;
+        let refused = client.inner_mut().do_put(futures::stream::empty::<arrow_flight::FlightData>()).await;
+        let status = refused.err().context("it was accepted")?;
+        assert!(status.message().contains("an ingest without rows"), "{status}");
+        Ok(())
+    })
+}
+
+#[test]
 fn a_client_of_columns_reads_binds_values_lists_tables_and_adds_one() -> Result<()> {
     let mut gateway = Gateway::start(&[])?;
     Runtime::new()?.block_on(async {
