@@ -85,7 +85,7 @@ pub struct Options {
 
     /// File with the token for the masters; without it LAKE_TOKEN, what a master on this host has left for its user, or
     /// ~/.config/lake/token.
-    #[arg(long, value_name = "FILE", env = "LAKE_TOKEN_FILE")]
+    #[arg(long, value_name = "FILE", env = "LAKE_TOKEN_FILE", value_parser = str::parse::<PathBuf>)]
     pub token_file: Option<PathBuf>,
 
     /// Where the driver runs: on a worker, in this process with the cluster's workers, or all of it in this process.

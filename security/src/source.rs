@@ -25,7 +25,8 @@ const FILE_VARIABLE: &str = "LAKE_TOKEN_FILE";
 /// `invalid-job` for a file that cannot be read, `denied` for a text that is no token.
 pub fn given(file: Option<&Path>) -> Result<Option<Token>, Fault> {
     let named = env::var_os(FILE_VARIABLE).filter(|file| !file.is_empty()).map(PathBuf::from);
-    match file.or(named.as_deref()) {
+    // Compose sets a variable without a value to the empty text.
+    match file.filter(|file| !file.as_os_str().is_empty()).or(named.as_deref()) {
         // Other messages have the name of the file, and would bring the token into logs.
         Some(file) if file.to_string_lossy().parse::<Token>().is_ok() => {
             let message = format!("expected the name of a token file, found a token: give that in {VARIABLE}");

@@ -187,7 +187,7 @@ struct Flags {
     #[arg(long, env = "LAKE_WORKER_SECURITY", value_enum, value_name = "MODE")]
     security: Option<Protection>,
     /// File with the token to join a cluster that has them; LAKE_TOKEN may have the token itself [default: none]
-    #[arg(long, env = "LAKE_TOKEN_FILE", value_name = "FILE")]
+    #[arg(long, env = "LAKE_TOKEN_FILE", value_parser = str::parse::<PathBuf>, value_name = "FILE")]
     token_file: Option<PathBuf>,
     /// Python with pyarrow that runs the scripts of jobs, such as /opt/venv/bin/python; with pyspark-client and pandas also
     /// the functions of PySpark programs. They can read and write what the worker's system user can [default: none are run]

@@ -44,7 +44,7 @@ pub struct ControllerOptions {
     master: String,
 
     /// File with a token of the role submit
-    #[arg(long, value_name = "FILE", env = "LAKE_TOKEN_FILE")]
+    #[arg(long, value_name = "FILE", env = "LAKE_TOKEN_FILE", value_parser = str::parse::<PathBuf>)]
     token_file: Option<PathBuf>,
 }
 

@@ -40,7 +40,7 @@ pub(crate) struct TokenOptions {
     master: String,
 
     /// File with the token of an administrator.
-    #[arg(long, value_name = "FILE", env = "LAKE_TOKEN_FILE", global = true)]
+    #[arg(long, value_name = "FILE", env = "LAKE_TOKEN_FILE", value_parser = str::parse::<PathBuf>, global = true)]
     token_file: Option<PathBuf>,
 }
 

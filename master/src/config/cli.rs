@@ -76,7 +76,7 @@ struct Flags {
     #[arg(long, env = "LAKE_MASTER_JOIN", action = ArgAction::SetTrue)]
     join: Option<bool>,
     /// File with a token of the role master, to join a group that requires tokens [default: none]
-    #[arg(long, env = "LAKE_TOKEN_FILE", value_name = "FILE")]
+    #[arg(long, env = "LAKE_TOKEN_FILE", value_parser = str::parse::<PathBuf>, value_name = "FILE")]
     token_file: Option<PathBuf>,
     /// The file master.json of 'lake-master init', with which a new cluster begins [default: none]
     #[arg(long, env = "LAKE_MASTER_SECRETS_FILE", value_name = "FILE")]

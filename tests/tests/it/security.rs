@@ -84,6 +84,7 @@ fn a_protected_cluster_runs_jobs_of_those_who_may_submit_and_refuses_the_others_
     run(&submitting).args(["--deploy-mode", "client"]).run()?.succeeded()?;
 
     let viewing = create_token(folder, &url, &["--role", "view"])?;
+    list(&viewing).env("LAKE_TOKEN_FILE", "").run()?.succeeded()?;
     run(&viewing).run()?.failed("denied", "role", &["submit", "view"])?;
     list(&submitting[..submitting.len() - 1]).run()?.failed("denied", "token-form", &["cut off"])?;
     let pin = viewing.split('.').nth(2).context("a token has a pin")?;
