@@ -3,9 +3,14 @@ from playwright.sync_api import expect
 
 
 def invited(visitor, link):
-    """Opens it, and is at the front page without typing anything. It counts once."""
+    """Opens it, and is at the front page without typing anything. It counts once. The page says when the sign-in has ended."""
     window = visitor.window()
     page = window.open(link)
     expect(page.locator("#workers")).to_be_visible()
     assert "#" not in page.url and "/sign-in" not in page.url, page.url
+    window.context.clear_cookies()
+    page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+    expect(page.locator("#silent")).to_contain_text("The sign-in has ended")
+    page.close()
+    window.refused(401)
     window.close()

@@ -5,6 +5,7 @@
 const POLL_MS = 2000;
 const POLL_INSTEAD_MS = 4000;
 const LOST = "The server does not answer. This page may be out of date.";
+const SIGNED_OUT = "The sign-in has ended, and this page is out of date. Load it again to sign in.";
 const REACHABLE = "main a, main button, main input, main summary, main [tabindex]";
 const SCROLLING = "main .scroll, main pre";
 
@@ -206,7 +207,8 @@ async function refresh() {
     const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
     const isPage = fresh.querySelector("main") !== null;
     if (isPage && !isBusy()) show(fresh);
-    say(isPage ? "" : LOST);
+    const trouble = answer.status === 401 ? SIGNED_OUT : LOST;
+    say(isPage ? "" : trouble);
   } catch {
     say(LOST);
   }
