@@ -1,0 +1,83 @@
+"""A query and the way in which Lake runs it, both from a seed and a number."""
+import dataclasses
+import random
+from collections.abc import Callable
+
+from relations import ALL, FILTERING_JOINS, OUTER_JOINS, Relations, relation, scan
+from tables import COLUMNS, TABLES
+from tree import Sql, listed, sql
+from values import columns_of, select_list
+
+WORKERS = 8
+# Larger answers are summed up by the query.
+MOST_ANSWERED = 12_000
+# Each with the value that it does not have by default, and the percentage of jobs that set it.
+SWITCHES = {"engine.divided_joins=true": 45, "engine.cached_columns=false": 25, "engine.fused_stages=false": 25,
+            "engine.plain_not_in=true": 25, "engine.chained_join_filters=true": 15, "engine.ordered_joins=false": 10,
+            "engine.pushdown_filters=true": 5, "engine.pushdown_join_filters=true": 5, "engine.late_columns=true": 5,
+            "engine.enable_window_topn=true": 5, "engine.quick_aggregates=false": 5, "join_filters=false": 5}
+SUMS = {"id": "sum(id % 1000003)", "k": "sum(k)", "n": "sum(n)", "d": "sum(d)", "t": "sum(day(t))", "s": "sum(length(s))",
+        "l": "sum(length(l) + ascii(right(l, 1)))"}
+
+
+@dataclasses.dataclass(frozen=True)
+class Case:
+    query: Sql
+    # `sql`: lake sql on the cluster. `job`: a step on the cluster. `local`: a step in one process with little memory.
+    way: str
+    options: list[str]
+    is_ordered: bool = False
+
+
+def case(seed: int, number: int, count: Callable[[str], int]) -> Case:
+    made = Relations(random.Random(f"{seed} {number}"), count)
+    chance = made.chance
+    if made.happens(2):
+        return Case(summed(made, bulky(made), ["l", "k"]), "job", ["--total-executor-cores=2"])
+    way = chance.choices(["job", "sql", "local"], [60, 25, 15])[0]
+    rows = made.any(chance.choice([1, 2, 2, 2, 3, 3]))
+    columns = made.some(1, 7 if way == "local" else 4)
+    options = [f"--conf=job.{switch}" for switch, percent in SWITCHES.items() if made.happens(percent)]
+    is_large = made.rows(rows) > MOST_ANSWERED
+    if way == "sql" and made.happens(70):
+        limit = made.limit() if is_large or made.happens(40) else ""
+        query = sql(f"SELECT {', '.join(columns)} FROM {{}} answer ORDER BY {made.order(columns)}{limit}", rows)
+        return Case(query, way, [], is_ordered=True)
+    if way != "local" and made.happens(50):
+        rows = with_ballast(rows)
+    query = summed(made, rows, columns) if is_large or made.happens(15) else sql("SELECT {} FROM {} answer", chosen(columns), rows)
+    if way == "local":
+        options += [f"--driver-memory={chance.choice([8, 16, 32])}m", f"--total-executor-cores={chance.choice([1, 2, 3])}"]
+    else:
+        options.append(f"--total-executor-cores={chance.choice([2, 2, 3, 4, WORKERS])}")
+    return Case(query, way, [] if way == "sql" else options)
+
+
+def chosen(columns: list[str]) -> Sql:
+    return listed([sql(column, plain=f"0 AS {column}") for column in columns])
+
+
+def summed(made: Relations, rows: Sql, columns: list[str]) -> Sql:
+    sums = [sql(f", {SUMS[column]} AS sum_{column}, count({column}) AS count_{column}", plain="") for column in columns]
+    sums += [sql(f", avg({column}) AS avg_{column}", plain="") for column in columns if column in ("k", "d") and made.happens(30)]
+    key = made.chance.choice(["", "k % 97", "right(s, 2)"])
+    head, tail = (f"{key} AS part, ", f" GROUP BY {key}") if key else ("", "")
+    return sql(f"SELECT {head}count(*) AS total{{}} FROM {{}} answer{tail}", listed(sums, ""), rows)
+
+
+def with_ballast(rows: Sql) -> Sql:
+    """The same rows. The size of a range is unknown to the leader, which therefore cuts the query however small its tables are."""
+    nothing = ", ".join("NULL" for _ in COLUMNS)
+    return relation(f"SELECT {ALL} FROM {{}} cut UNION ALL SELECT {nothing} FROM range(1) AS ballast(x) WHERE x < 0", rows)
+
+
+def bulky(made: Relations) -> Sql:
+    """A join or a sort of more bytes than the least memory of two workers holds."""
+    texts = select_list(columns_of("b") | {"l": "repeat('-', 4000) || b.l"})
+    rows = relation("SELECT {} FROM {} b", texts, scan(next(table for table in TABLES if table.name == "sales")))
+    if made.happens(30):
+        over = f"PARTITION BY x.id ORDER BY {made.order(['x.t', 'x.l'])}"
+        return relation("SELECT {} FROM {} x", select_list(columns_of("x") | {"k": f"rank() OVER ({over})"}), rows)
+    kind = made.chance.choice(["JOIN", *OUTER_JOINS, *FILTERING_JOINS])
+    values = columns_of("x") | ({} if kind in FILTERING_JOINS else {"l": "y.l"})
+    return relation(f"SELECT {{}} FROM {{}} x {kind} {{}} y ON x.id = y.id AND x.l <= y.l", select_list(values), rows, rows)
