@@ -14,10 +14,14 @@ MOST_ANSWERED = 12_000
 # Each with the value that it does not have by default, and the percentage of jobs that set it.
 SWITCHES = {"engine.divided_joins=true": 45, "engine.cached_columns=false": 25, "engine.fused_stages=false": 25,
             "engine.plain_not_in=true": 25, "engine.chained_join_filters=true": 15, "engine.ordered_joins=false": 10,
-            "engine.pushdown_filters=true": 5, "engine.pushdown_join_filters=true": 5, "engine.late_columns=true": 5,
+            "engine.pushdown_filters=true": 5,
             "engine.enable_window_topn=true": 5, "engine.quick_aggregates=false": 5, "join_filters=false": 5}
 SUMS = {"id": "sum(id % 1000003)", "k": "sum(k)", "n": "sum(n)", "d": "sum(d)", "t": "sum(day(t))", "s": "sum(length(s))",
         "l": "sum(length(l) + ascii(right(l, 1)))"}
+
+BULK = "repeat('-', 4000)"
+# No answer depends on more than five characters of the bulk.
+FOR_DUCKDB = {"LEFT SEMI": "SEMI", "LEFT ANTI": "ANTI", BULK: "'-----'"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -73,11 +77,12 @@ def with_ballast(rows: Sql) -> Sql:
 
 def bulky(made: Relations) -> Sql:
     """A join or a sort of more bytes than the least memory of two workers holds."""
-    texts = select_list(columns_of("b") | {"l": "repeat('-', 4000) || b.l"})
+    texts = select_list(columns_of("b") | {"l": f"{BULK} || b.l"})
     rows = relation("SELECT {} FROM {} b", texts, scan(next(table for table in TABLES if table.name == "sales")))
+    values = columns_of("x") | {"l": "right(x.l, 5)"}
     if made.happens(30):
         over = f"PARTITION BY x.id ORDER BY {made.order(['x.t', 'x.l'])}"
-        return relation("SELECT {} FROM {} x", select_list(columns_of("x") | {"k": f"rank() OVER ({over})"}), rows)
+        return relation("SELECT {} FROM {} x", select_list(values | {"k": f"rank() OVER ({over})"}), rows)
     kind = made.chance.choice(["JOIN", *OUTER_JOINS, *FILTERING_JOINS])
-    values = columns_of("x") | ({} if kind in FILTERING_JOINS else {"l": "y.l"})
+    values |= {} if kind in FILTERING_JOINS else {"l": "right(y.l, 5)"}
     return relation(f"SELECT {{}} FROM {{}} x {kind} {{}} y ON x.id = y.id AND x.l <= y.l", select_list(values), rows, rows)

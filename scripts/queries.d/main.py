@@ -34,10 +34,12 @@ class Result:
 
 
 def expected_rows(database: duckdb.DuckDBPyConnection, text: str) -> list[rows.Row]:
+    for words, others in cases.FOR_DUCKDB.items():
+        text = text.replace(words, others)
     limit = threading.Timer(DUCKDB_SECONDS, database.interrupt)
     limit.start()
     try:
-        return database.execute(text.replace("LEFT SEMI", "SEMI").replace("LEFT ANTI", "ANTI")).fetchall()
+        return database.execute(text).fetchall()
     finally:
         limit.cancel()
 
