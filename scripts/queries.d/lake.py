@@ -1,6 +1,7 @@
 """Lake's answer to a case, and what the masters have recorded of how it came about."""
 import dataclasses
 import json
+import os
 import pathlib
 import shutil
 import subprocess
@@ -61,7 +62,7 @@ class Lake:
             try:
                 while process.poll() is None and time.monotonic() < deadline:
                     # A local run has no record, so its files are the only sign. Short-lived ones may be missed.
-                    if any(self.work.glob("spill/*/datafusion-*/*")):
+                    if any(files and "datafusion-" in folder for folder, _, files in os.walk(self.work / "spill")):
                         answer.traits.add("spilled in one process")
                     time.sleep(0.01)
                 answer.exit_code = process.poll()

@@ -58,12 +58,29 @@ def check(database: duckdb.DuckDBPyConnection, lake: Lake, case: cases.Case) -> 
     files = [str(file) for file in answer.files]
     found = database.execute("SELECT * FROM read_parquet(?)", [files]).fetchall() if files else []
     answer.traits |= set() if expected else {"no rows"}
+    reason = difference(case, expected, found)
+    if not reason:
+        return Result("equal", "", answer)
+    if is_right_without_optimizer(database, case, found):
+        return Result("left out", f"DuckDB gives Lake's answer only without its optimizer: {reason}", answer)
+    return Result("different", f"{reason}; {len(found)} rows, DuckDB has {len(expected)}", answer)
+
+
+def difference(case: cases.Case, expected: list[rows.Row], found: list[rows.Row]) -> str:
     if not case.is_ordered:
         expected, found = sorted(expected, key=in_order), sorted(found, key=in_order)
-    reason = rows.difference(((row, (place,)) for place, row in enumerate(expected)), None, found)
-    if reason:
-        return Result("different", f"{reason}; {len(found)} rows, DuckDB has {len(expected)}", answer)
-    return Result("equal", "", answer)
+    return rows.difference(((row, (place,)) for place, row in enumerate(expected)), None, found)
+
+
+def is_right_without_optimizer(database: duckdb.DuckDBPyConnection, case: cases.Case, found: list[rows.Row]) -> bool:
+    """DuckDB has faults of its own."""
+    database.execute("PRAGMA disable_optimizer")
+    try:
+        return not difference(case, expected_rows(database, case.query.text()), found)
+    except duckdb.Error:
+        return False
+    finally:
+        database.execute("PRAGMA enable_optimizer")
 
 
 def in_order(row: rows.Row) -> rows.Row:

@@ -59,6 +59,8 @@ USUAL = {
 def make(seed: int) -> duckdb.DuckDBPyConnection:
     database = duckdb.connect(config={"autoinstall_known_extensions": "false", "threads": "1", "memory_limit": "2GB"})
     database.execute("SET enable_progress_bar = false")
+    # With it, a LIMIT gets lost above an outer join with an empty table.
+    database.execute("SET disabled_optimizers = 'statistics_propagation'")
     database.execute(f"CREATE MACRO pick(i, what, many) AS CAST(hash(concat(i, what, {seed})) % many AS bigint)")
     for table in TABLES:
         columns = []
