@@ -27,7 +27,7 @@ use crate::right_answers::struct_fields::StructFields;
 use crate::right_answers::unique_keys::{self, KeylessTables};
 use crate::right_answers::window_calls::WindowCalls;
 use crate::right_answers::written_decimals::WrittenDecimals;
-use crate::right_answers::{lossy_casts, null_safe_joins, zoned_times};
+use crate::right_answers::{lossy_casts, null_safe_joins, summed_sums, zoned_times};
 use crate::spark::{self, Correlated, CountedSets, MarkedRows};
 use crate::speed::cheap_conditions::CheapConditions;
 use crate::speed::early_keys::EarlyKeys;
@@ -245,6 +245,7 @@ pub(crate) fn builder(
     let mut optimizer = lossy_casts::optimizer();
     spark::keep_late_conditions(&mut optimizer);
     null_safe_joins::guard(&mut optimizer);
+    summed_sums::guard(&mut optimizer);
     unique_keys::guard(&mut optimizer);
     optimizer.rules.insert(0, Arc::new(MarkedRows(Language::DataFusion)));
     *builder.optimizer() = Some(optimizer);

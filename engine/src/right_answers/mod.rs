@@ -6,6 +6,7 @@ pub(crate) mod null_safe_joins;
 pub(crate) mod padded_constants;
 pub(crate) mod short_times;
 pub(crate) mod struct_fields;
+pub(crate) mod summed_sums;
 #[cfg(test)]
 mod tests;
 pub(crate) mod unique_keys;

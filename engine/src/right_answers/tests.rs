@@ -94,6 +94,15 @@ async fn version_1_may_select_a_column_beside_a_unique_key_of_its_groups() {
     assert_eq!(answer(Language::DataFusion, sql).await, "1 1, 2 1");
 }
 
+#[tokio::test]
+async fn a_sum_of_decimals_keeps_its_type_beside_a_count_of_distinct_values() {
+    let amounts = "(SELECT k, g, CAST(id AS DECIMAL(12,2)) AS d FROM b) AS q";
+    let sql = format!("SELECT k, count(DISTINCT g) AS n, sum(d) AS s FROM {amounts} GROUP BY k HAVING sum(d) > 3");
+    for language in [Language::DataFusion, Language::Spark] {
+        assert_eq!(answer(language, &sql).await, "2 1 7.00");
+    }
+}
+
 const DOUBLES: &str = "(SELECT id, g, CAST(x AS DOUBLE) AS x FROM (VALUES (1, 1, '9'), (2, 1, 'NaN'), (3, 1, '2'),
     (4, 1, '3'), (5, 2, 'Infinity'), (6, 3, '1e20'), (7, 3, '1'), (8, 3, '2'), (9, 4, NULL), (10, 4, NULL))
     AS v(id, g, x)) AS d";
