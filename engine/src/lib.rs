@@ -19,7 +19,7 @@
 //! - [`functions`] are those that plans call, also of `models` and [`python`]. `zone` has time zones.
 //! - Rules for right answers: those in `right_answers`; for statements in PostgreSQL's language also `clock_changes` and `overflow`.
 //! - Rules for speed and memory: those in `speed`, [`quick_aggregates`] and [`spilling_joins`].
-//! - [`dynamic_filters`]: filters of joins and sorts reach no wrong column.
+//! - [`dynamic_filters`]: conditions, and filters of joins and sorts, reach no wrong column.
 //! - `latest_rows`: the first row of each key without a window.
 //! - [`join_order`]: the order of joins and their sides, from the statistics of scans.
 //!

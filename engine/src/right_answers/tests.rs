@@ -103,6 +103,15 @@ async fn a_sum_of_decimals_keeps_its_type_beside_a_count_of_distinct_values() {
     }
 }
 
+#[tokio::test]
+async fn a_condition_above_an_outer_join_reaches_no_other_column_of_its_name() {
+    let sql = "SELECT q.id AS x, q.g AS y FROM b RIGHT JOIN (SELECT * FROM a WHERE id > 0) AS q ON q.id = b.id + 1
+               WHERE b.g IS NULL ORDER BY x";
+    for language in [Language::DataFusion, Language::Spark] {
+        assert_eq!(answer(language, sql).await, "1 1, 3 NULL");
+    }
+}
+
 const DOUBLES: &str = "(SELECT id, g, CAST(x AS DOUBLE) AS x FROM (VALUES (1, 1, '9'), (2, 1, 'NaN'), (3, 1, '2'),
     (4, 1, '3'), (5, 2, 'Infinity'), (6, 3, '1e20'), (7, 3, '1'), (8, 3, '2'), (9, 4, NULL), (10, 4, NULL))
     AS v(id, g, x)) AS d";
