@@ -1,6 +1,7 @@
 //! One client's view of a warehouse: its language, settings and temporary views. Edge.
 
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, OnceLock, Weak};
 
 use arrow::array::RecordBatch;
@@ -260,7 +261,9 @@ impl Session {
             (Asked::Columns(_), _) => shown::texts(shown::COLUMNS),
             _ => Arc::new(Schema::empty()),
         };
-        Ok(Prepared { asked: Arc::new(asked), text: text.into(), columns, parameters, part: None })
+        let is_checked = matches!(asked, Asked::Rows(_)) && !parameters.is_empty();
+        let fingerprint = planned.as_ref().filter(|_| is_checked).map(fingerprint);
+        Ok(Prepared { asked: Arc::new(asked), text: text.into(), columns, parameters, fingerprint, part: None })
     }
 
     /// Runs it over the tables as they are now. Dropping the answer's stream cancels the query and frees everything.
@@ -296,7 +299,7 @@ impl Session {
             Some(query) => {
                 let mut planned = Box::pin(self.planned(&prepared.asked, query)).await?;
                 if !parameters.is_empty() {
-                    if matches!(*prepared.asked, Asked::Rows(_)) {
+                    if prepared.fingerprint.is_some_and(|before| before != fingerprint(&planned)) {
                         // Before the values are in it, because these may give its columns other types.
                         let now = columns(&planned, &prepared.parameters)?;
                         check_columns(&prepared.columns, &now)?;
@@ -443,6 +446,13 @@ fn columns(planned: &Planned, parameters: &[Option<DataType>]) -> Result<SchemaR
         Err(_) if !parameters.is_empty() => Ok(Arc::new(plan.schema().as_arrow().clone())),
         columns => columns,
     }
+}
+
+/// Covers the columns of each table that is read, and not its version. It costs far less than [`columns`].
+fn fingerprint(planned: &Planned) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    planned.plan.hash(&mut hasher);
+    hasher.finish()
 }
 
 /// A schema as names of tables have it.

@@ -202,6 +202,10 @@ async fn a_statement_with_parameters_gives_no_values_under_the_names_of_other_co
     client.run("CREATE TABLE gold.pairs AS SELECT 1 AS id, 'x' AS a, 'y' AS b").await;
     let prepared = client.session.prepare("SELECT * FROM gold.pairs WHERE id > $1").await.unwrap();
     assert!(client.session.run(&prepared, vec![ScalarValue::Int64(Some(0))]).await.is_ok());
+    // New rows alone do not have its columns worked out again.
+    client.run("INSERT INTO gold.pairs SELECT * FROM gold.pairs").await;
+    let again = client.session.prepare("SELECT * FROM gold.pairs WHERE id > $1").await.unwrap();
+    assert_eq!(again.fingerprint.unwrap(), prepared.fingerprint.unwrap());
     client.run("CREATE OR REPLACE TABLE gold.pairs AS SELECT 1 AS id, 'y' AS b, 'x' AS a").await;
     let error = client.session.run(&prepared, vec![ScalarValue::Int64(Some(0))]).await.err().unwrap();
     assert_eq!((error.class(), error.code()), (ErrorClass::Conflict, "columns-changed"));

@@ -210,7 +210,8 @@ impl Session {
             Asked::Upkeep(Upkeep { is_dry_run: true, .. }) => shown::texts(shown::TRIAL),
             _ => Arc::new(Schema::empty()),
         };
-        Ok(Some(Prepared { asked: Arc::new(asked), text: text.into(), columns, parameters: Vec::new(), part: None }))
+        let (asked, text) = (Arc::new(asked), text.into());
+        Ok(Some(Prepared { asked, text, columns, parameters: Vec::new(), fingerprint: None, part: None }))
     }
 
     /// Does it, and gives what `lake table` prints.
