@@ -142,7 +142,8 @@ class Relations(Values):
             return relation(f"SELECT {{}} FROM {{}} {alias}", select_list(values), rows)
         test = self.subquery_test(rows, alias, depth)
         if self.happens(12):
-            values["n"] = sql("CASE {} WHEN TRUE THEN 1 WHEN FALSE THEN 0 END", test)
+            # As a value, IN of a subquery is false in Spark where it is NULL in DuckDB.
+            values["n"] = sql("CASE WHEN {} THEN 1 ELSE 0 END", test)
             return relation(f"SELECT {{}} FROM {{}} {alias}", select_list(values), rows)
         if self.happens(40):
             other = self.subquery_test(rows, alias, 0) if self.happens(35) else self.test([alias])
