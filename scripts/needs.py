@@ -87,8 +87,13 @@ def run_main(main: Callable[[], None]) -> None:
     try:
         main()
     except subprocess.CalledProcessError as error:
-        words = " ".join(str(word) for word in error.cmd) if isinstance(error.cmd, list) else str(error.cmd)
-        said = (error.stderr or "").strip().splitlines()[-10:]
-        sys.exit("\n".join([f"failed with exit code {error.returncode}: {words[:300]}", *said]))
+        sys.exit(failure_of(error))
     except KeyboardInterrupt:
         sys.exit(130)
+
+
+def failure_of(error: subprocess.CalledProcessError) -> str:
+    """The program, its exit code and its last lines."""
+    words = " ".join(str(word) for word in error.cmd) if isinstance(error.cmd, list) else str(error.cmd)
+    said = (error.stderr or "").strip().splitlines()[-10:]
+    return "\n".join([f"failed with exit code {error.returncode}: {words[:300]}", *said])
