@@ -179,7 +179,9 @@ impl FromStr for Token {
         // Editors of Windows put a mark before UTF-8.
         let parts: Vec<&str> = text.trim_start_matches('\u{feff}').trim().split('.').collect();
         let &[version, role, pin, id, secret] = parts.as_slice() else {
-            return Err(invalid(&format!("it has {} parts", parts.len())));
+            let found =
+                if parts.len() == 1 { "it has no dots".to_owned() } else { format!("it has {} parts", parts.len()) };
+            return Err(invalid(&found));
         };
         if version != VERSION {
             return Err(invalid("it begins with another word"));

@@ -40,7 +40,7 @@ fn the_secret_is_neither_in_the_record_nor_in_what_is_logged() {
 fn a_damaged_token_is_refused_without_being_repeated() {
     let token = Token::create(Role::Submit, pin()).unwrap().reveal();
     for (wrong, expected) in [
-        ("hunter2".to_owned(), "it has 1 parts"),
+        ("hunter2".to_owned(), "it has no dots"),
         (format!("{token}.x"), "it has 6 parts"),
         (token.replace("lake1.", "lake2."), "another word"),
         (token.replace(".submit.", ".root."), "its role"),

@@ -14,3 +14,17 @@ def invited(visitor, link):
     page.close()
     window.refused(401)
     window.close()
+    in_a_tab_that_shows_the_form(visitor, link)
+
+
+def in_a_tab_that_shows_the_form(visitor, link):
+    """After a wrong token, the link changes only what stands behind '#'. It is sent all the same, and here it is used up."""
+    window = visitor.window()
+    page = window.open(link.partition("#")[0])
+    page.locator("#token").fill("wrong")
+    page.get_by_role("button", name="Sign in").click()
+    expect(page.locator("main .notice")).to_contain_text("the token is not valid")
+    page.evaluate("link => { location.href = link; }", link)
+    expect(page.locator("main .notice")).to_contain_text("link")
+    window.refused(401)
+    window.close()
