@@ -12,6 +12,9 @@ use clap::{ArgGroup, Parser, ValueEnum};
 use lake_proto::{LOG_FILTER, quantity};
 use tracing_subscriber::EnvFilter;
 
+/// Where a master on this host listens without options.
+pub(crate) const DEFAULT_MASTER: &str = "lake://127.0.0.1:7077";
+
 /// Submits a job to a lake cluster and follows it to its end, or runs it in this process.
 ///
 /// Exit codes: 0 success, 2 invalid-job, 3 not-found, 4 conflict, 5 resource, 6 unavailable, 7 cancelled,
@@ -80,7 +83,7 @@ pub struct Options {
     pub log_stream: LogStream,
 
     /// The masters: `lake://host:port[,host:port...]`; `spark://` means the same.
-    #[arg(long, value_name = "URL", default_value = "lake://127.0.0.1:7077", env = "LAKE_MASTER")]
+    #[arg(long, value_name = "URL", default_value = DEFAULT_MASTER, env = "LAKE_MASTER")]
     pub master: String,
 
     /// File with the token for the masters; without it LAKE_TOKEN, what a master on this host has left for its user, or

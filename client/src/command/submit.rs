@@ -25,7 +25,7 @@ use self::last_word::LastWord;
 use super::{load, print, print_either, say};
 use crate::client::Client;
 use crate::engine;
-use crate::options::{DeployMode, Options, Output, Terminal};
+use crate::options::{DEFAULT_MASTER, DeployMode, Options, Output, Terminal};
 use crate::order::Order;
 use crate::report::{Failed, FailedStep, Outcome, Reached, exit_code, fault_of};
 use crate::signals::Signals;
@@ -281,7 +281,7 @@ impl Run<'_> {
         }
         let tell = move || {
             if options.output == Output::Text {
-                say(format_args!("note: waiting for a master at {}", options.master));
+                say(format_args!("{}", waiting_note(&options.master)));
             }
         };
         let client = connecting.client(SILENCE, tell).await?;
@@ -384,11 +384,28 @@ pub(super) fn interrupted(signal: &str) -> Fault {
     Fault::new(ErrorClass::Cancelled, "interrupted", format!("ended by {signal}"))
 }
 
+/// At the default address, the likely reason is that no cluster was started.
+fn waiting_note(master: &str) -> String {
+    let hint = if master == DEFAULT_MASTER {
+        "; start one with 'lake master', or run the job without a cluster with --deploy-mode local"
+    } else {
+        ""
+    };
+    format!("note: waiting for a master at {master}{hint}")
+}
+
 #[cfg(test)]
 mod tests {
     use lake_job::LoadOptions;
 
     use super::*;
+
+    #[test]
+    fn waiting_at_the_default_address_names_the_ways_to_run_a_job() {
+        let note = waiting_note(DEFAULT_MASTER);
+        assert!(note.contains("'lake master'") && note.contains("--deploy-mode local"), "{note}");
+        assert_eq!(waiting_note("lake://h1:7077"), "note: waiting for a master at lake://h1:7077");
+    }
 
     #[test]
     fn version_2_is_named_where_a_job_has_sql_of_version_1() {
