@@ -221,6 +221,15 @@ fn located(text: &str, mut problem: Problem) -> Problem {
         Some(location) => place::character(text, location),
         None => tokens(text).ok().and_then(|tokens| place::mentioned(text, &tokens, message)),
     };
+    if let Some(name) = tokens(text).ok().and_then(|tokens| place::double_quoted(&tokens, message)) {
+        let quotes =
+            format!("double quotes name a column, and a text takes single quotes: '{}'", name.replace('\'', "''"));
+        problem.hint = Some(match &problem.hint {
+            Some(hint) if hint.contains("did you mean") => hint.clone(),
+            Some(hint) => format!("{hint}; {quotes}"),
+            None => quotes,
+        });
+    }
     problem.message = message.to_owned();
     problem.at(place)
 }
@@ -250,5 +259,18 @@ mod tests {
         assert_eq!((with_place.place, with_place.message.as_str()), (Some(10), "there is no column 'amuont'"));
         let without = located(text, Problem::new("42703", "there is no column 'amuont'"));
         assert_eq!(without.place, Some(10));
+    }
+
+    #[test]
+    fn a_missing_column_between_double_quotes_may_be_meant_as_a_text() {
+        let hint = |value: &str, hint: &str| {
+            let problem = Problem::new("42703", "there is no column 'Bonn'").with_hint(hint);
+            located(&format!("SELECT * FROM t WHERE city = {value}"), problem).hint.unwrap()
+        };
+        let expected = "expected city; double quotes name a column, and a text takes single quotes: 'Bonn'";
+        assert_eq!(hint("\"Bonn\"", "expected city"), expected);
+        assert_eq!(hint("Bonn", "expected city"), "expected city");
+        assert_eq!(hint("t.\"Bonn\"", "expected city"), "expected city");
+        assert_eq!(hint("\"Bonn\"", "did you mean 'bonn'?"), "did you mean 'bonn'?");
     }
 }

@@ -72,6 +72,15 @@ pub(crate) fn mentioned(text: &str, tokens: &[TokenWithSpan], message: &str) -> 
     found.next().and_then(|token| character(text, token.span.start))
 }
 
+/// The column that a message misses, when the statement has it between double quotes and without a table: it may be meant as a text.
+pub(crate) fn double_quoted<'a>(tokens: &[TokenWithSpan], message: &'a str) -> Option<&'a str> {
+    let name = message.strip_prefix("there is no column '")?.strip_suffix('\'')?;
+    let is_it =
+        |token: &Token| matches!(token, Token::Word(word) if word.quote_style == Some('"') && word.value == name);
+    let mut pairs = tokens.iter().zip(tokens.iter().skip(1));
+    pairs.any(|(before, next)| before.token != Token::Period && is_it(&next.token)).then_some(name)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
