@@ -32,7 +32,7 @@ pub struct Older {
 pub fn older(visitor: &Visitor, older: &Older) -> String {
     let Older { schema, name, version, .. } = older;
     let title = format!("{schema}.{name}, version {version}");
-    let remark = older.rows.map(|rows| counted(rows, "row")).unwrap_or_default();
+    let remark = older.rows.map(|rows| format!("of a table with {}", counted(rows, "row"))).unwrap_or_default();
     let mut body = vec![element("h1", &[], &[text(&title)]), ways(older), choice(older)];
     if let Some([added, removed]) = &older.changes {
         body.push(rows("added", &format!("Rows that version {version} added"), added));

@@ -108,7 +108,7 @@ pub fn table(visitor: &Visitor, table: &Table) -> String {
     });
     let mut columns = vec![table_of("Columns", rows.collect(), "It has no columns.")];
     let remark = match &table.rows {
-        Ok(rows) => counted(*rows, "row"),
+        Ok(rows) => format!("of a table with {}", counted(*rows, "row")),
         Err(failure) => {
             columns.insert(0, failed(failure, ""));
             "no profile".to_owned()

@@ -116,7 +116,7 @@ fn a_table_leads_to_its_rows_in_sql() {
         assert!(quarantine.contains(words), "{words}: {quarantine}");
     }
     assert!(page.contains("href=\"/?sql=SELECT%20%2A%20FROM%20%22gold%22.%22a%22%22b%2Fc%22\""), "{page}");
-    assert!(page.contains("3 rows") && !page.contains("<img"), "{page}");
+    assert!(page.contains("of a table with 3 rows") && !page.contains("<img"), "{page}");
 }
 
 #[test]
