@@ -21,6 +21,8 @@ const COMPARED: usize = 10;
 const LEAST_MS: u64 = 5_000;
 /// Fewer rows more or less are worth no word.
 const LEAST_ROWS: u64 = 100;
+/// Fewer successful runs do not show how many rows are usual.
+const LEAST_RUNS: usize = 3;
 /// Letters of an error's message.
 const MESSAGE: usize = 240;
 
@@ -93,7 +95,8 @@ pub fn compare(summary: &ApplicationSummary, steps: &[StepRecord], earlier: &Run
         return of(Verdict::Usual, format!("It usually takes {}{left}.", duration(usual.took_ms)));
     }
     let rows = rows_out(steps);
-    if rows.abs_diff(usual.rows_out) >= LEAST_ROWS && (rows >= 2 * usual.rows_out || 2 * rows <= usual.rows_out) {
+    let is_far = rows >= 2 * usual.rows_out || 2 * rows <= usual.rows_out;
+    if usual.runs >= LEAST_RUNS && rows.abs_diff(usual.rows_out) >= LEAST_ROWS && is_far {
         let sentence = format!("It wrote {} instead of the usual {}.", counted(rows, "row"), count(usual.rows_out));
         return of(Verdict::Rows, sentence);
     }
@@ -105,6 +108,8 @@ pub fn compare(summary: &ApplicationSummary, steps: &[StepRecord], earlier: &Run
 
 /// What the last successful runs have in common.
 struct Usual<'a> {
+    /// How many they are.
+    runs: usize,
     took_ms: u64,
     /// Before their drivers ran.
     waited_ms: u64,
@@ -136,6 +141,7 @@ impl<'a> Usual<'a> {
         let median =
             |figure: fn(&ApplicationSummary) -> u64| distribution(good.iter().map(|(run, _)| figure(run))).median;
         Some(Self {
+            runs: good.len(),
             took_ms: median(|run| took_ms(run, run.ended_at_ms)),
             waited_ms: median(|run| run.began_at_ms().saturating_sub(run.submitted_at_ms)),
             rows_out: distribution(good.iter().map(|(_, steps)| rows_out(steps))).median,

@@ -106,6 +106,13 @@ fn one_sentence_says_what_is_different_and_why() {
 }
 
 #[test]
+fn rows_are_unusual_only_beside_three_earlier_runs() {
+    let steps = [step("a.orders", 10_000, 5_000, 0)];
+    let verdict = |runs: usize| compare(&summary(RAN, 20_000), &steps, &usual()[..runs], 30_000).verdict;
+    assert_eq!([1, 2, 3].map(verdict), [Verdict::Usual, Verdict::Usual, Verdict::Rows]);
+}
+
+#[test]
 fn a_run_that_waited_for_its_driver_says_so() {
     let late = ApplicationSummary { started_at_ms: 41_000, ..summary(RAN, 60_000) };
     let expected = "3 × slower than usual: it waited 40.0 s for a worker with memory for its driver.";

@@ -38,18 +38,24 @@ fn pipeline(sql: &str) -> Pipeline {
 
 #[test]
 fn the_page_of_a_job_has_its_runs_what_is_usual_and_what_is_different() {
-    let runs = [run(0, "FINISHED", 10), run(1, "FAILED", 0), run(2, "FINISHED", 5_000), run(3, "FINISHED", 5_000)];
+    let runs = [
+        run(0, "FINISHED", 10),
+        run(1, "FAILED", 0),
+        run(2, "FINISHED", 5_000),
+        run(3, "FINISHED", 5_000),
+        run(4, "FINISHED", 5_000),
+    ];
     let page = drawn(&runs, None);
     assert!(page.contains(ESCAPED), "{page}");
     for expected in [
         "<b>1 min 02 s</b><span>usual duration</span>",
-        "<b>3 / 4</b><span>runs succeeded</span>",
+        "<b>4 / 5</b><span>runs succeeded</span>",
         "It wrote 10 rows instead of the usual 5,000.",
         "waited for a driver 2.0 s",
         "<ul class=\"legend\">",
         "</span>waited for a driver</li>",
         "href=\"/applications/app-3\"",
-        "Duration and rows of the last 4 runs",
+        "Duration and rows of the last 5 runs",
         "<option value=\"app-1\" selected>",
     ] {
         assert!(page.contains(expected), "{expected} is not in {page}");
