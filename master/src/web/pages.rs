@@ -151,11 +151,18 @@ pub(super) async fn worker(State(master): State<Arc<Master>>, relayed: Relay, Pa
     for app in queries.keys().take(MOST_LOOKED_AT) {
         records.extend(master.record(app.as_str()).await);
     }
+    let is_protected = master.security.is_required;
     drawn(page_header, move |page_header| {
         let running: Vec<RunningAttempt> =
             records.iter().flat_map(|record| pages::running_on(record, &worker.worker_id)).collect();
         let now_ms = page_header.now_ms;
-        Ok(pages::worker(&pages::Worker { worker: &worker, running: &running, drivers: &drivers, now_ms }))
+        Ok(pages::worker(&pages::Worker {
+            worker: &worker,
+            running: &running,
+            drivers: &drivers,
+            is_protected,
+            now_ms,
+        }))
     })
     .await
 }

@@ -316,7 +316,7 @@ fn worker_and_log(running: &ApplicationRecord) -> Vec<Shown> {
     let view = super::cluster::worker("h3", 1);
     let attempts: Vec<RunningAttempt> = lake_web::pages::running_on(running, &view.worker_id).collect();
     let drivers = [running.summary.clone()];
-    let page = Worker { worker: &view, running: &attempts, drivers: &drivers, now_ms: NOW_MS };
+    let page = Worker { worker: &view, running: &attempts, drivers: &drivers, is_protected: false, now_ms: NOW_MS };
     let mut lines = String::new();
     for second in 0..60 {
         lines.push_str(&format!(

@@ -25,6 +25,8 @@ pub struct Worker<'a> {
     pub running: &'a [RunningAttempt],
     /// Applications whose driver is on it.
     pub drivers: &'a [ApplicationSummary],
+    /// Whether the cluster requires tokens. A browser then cannot open the worker's own page, which has no sign-in.
+    pub is_protected: bool,
     /// Now.
     pub now_ms: u64,
 }
@@ -85,7 +87,11 @@ impl Worker<'_> {
         let own_page = if worker.http_port > 0 && is_here(worker) {
             let address = format!("{}:{}", worker.host, worker.http_port);
             let scheme = if worker.http_is_encrypted { "https" } else { "http" };
-            link(&format!("{scheme}://{address}/"), address)
+            if self.is_protected {
+                text(format!("{address}, for programs with a token"))
+            } else {
+                link(&format!("{scheme}://{address}/"), address)
+            }
         } else {
             dash()
         };
