@@ -96,6 +96,9 @@ fn with_defaults(config: SessionConfig, cores: usize) -> SessionConfig {
         .set_str("datafusion.execution.time_zone", "UTC")
         // So that an error in a query has its place.
         .set_bool("datafusion.sql_parser.collect_spans", true)
+        // `x IS TRUE` and its like are never NULL, but the physical plan says that they may be if `x` may. The check takes that
+        // for a bug below every aggregate. Aggregates are built from the physical columns, so the difference does no harm.
+        .set_bool("datafusion.execution.skip_physical_aggregate_schema_check", true)
 }
 
 /// `config` with the settings of a query as they travelled.

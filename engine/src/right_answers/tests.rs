@@ -161,3 +161,29 @@ async fn the_fields_of_a_struct_that_is_null_are_null() {
     let sql = format!("SELECT get_field(named_struct('o', s), 'o', 'v') AS v FROM ({structs}) AS q ORDER BY id");
     assert_eq!(answer(Language::DataFusion, &sql).await, "NULL, 2");
 }
+
+#[tokio::test]
+async fn tests_of_truth_and_of_subqueries_can_be_grouped() {
+    // The different values in version 1 and in version 2, and the number of rows that are true.
+    for (value, first, second, count) in [
+        ("(k > 1) IS TRUE", "false, true", "false, true", "1"),
+        ("(k > 1) IS NOT FALSE", "false, true", "false, true", "3"),
+        ("k IN (SELECT g FROM c)", "true, NULL", "false, true", "1"),
+        ("k NOT IN (SELECT g FROM c)", "false, NULL", "false", "0"),
+        ("k NOT IN (SELECT g FROM c WHERE id = 1)", "false, true, NULL", "false, true", "1"),
+        ("EXISTS (SELECT 1 FROM c WHERE c.g = a.k)", "false, true", "false, true", "1"),
+    ] {
+        let rows = format!("SELECT {value} AS x FROM a");
+        for (language, expected) in [(Language::DataFusion, first), (Language::Spark, second)] {
+            for sql in [
+                format!("SELECT DISTINCT {value} AS x FROM a ORDER BY x NULLS LAST"),
+                format!("SELECT x FROM ({rows}) AS q GROUP BY x ORDER BY x NULLS LAST"),
+                format!("SELECT x FROM ({rows} UNION {rows}) AS q ORDER BY x NULLS LAST"),
+            ] {
+                assert_eq!(answer(language, &sql).await, expected, "{sql}");
+            }
+            let sql = format!("SELECT sum(CASE WHEN x THEN 1 ELSE 0 END) AS n FROM ({rows}) AS q");
+            assert_eq!(answer(language, &sql).await, count, "{sql}");
+        }
+    }
+}
