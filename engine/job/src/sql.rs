@@ -204,7 +204,11 @@ fn expression(language: Language, text: &str) -> Result<Expr, Problem> {
     }
     match walk::walk(&expression, &mut NoQueries) {
         ControlFlow::Continue(()) => Ok(expression),
-        ControlFlow::Break(()) => Err(statement("expected a condition over the columns of a row, found a query", None)),
+        ControlFlow::Break(()) => Err(statement(
+            "expected a condition over the columns of a row, found a query: make it a column of the table's query, as in \
+             docs/guides/quality.md#rules-across-rows-and-tables",
+            None,
+        )),
     }
 }
 
