@@ -169,7 +169,10 @@ const fn by_class(class: ErrorClass) -> &'static str {
             "correct the data, or change the action of the expectation; this step committed nothing"
         }
         ErrorClass::Denied => "check the credentials and the rights of the user they belong to",
-        ErrorClass::Internal => "this is a bug: report it with the output of lake-submit --logs",
+        ErrorClass::Internal => {
+            "this is a bug: report it with this message and the job or statement; after a run on a cluster, add the \
+             output of lake-submit --logs"
+        }
     }
 }
 

@@ -76,6 +76,10 @@ fn line(text: &str) -> String {
         return said;
     }
     if text.starts_with("cannot cast string '") && text.ends_with(" type") {
+        // Arrow names this precision and scale for every decimal type.
+        if let Some(start) = text.strip_suffix("decimal(38,10) type") {
+            return format!("{start}decimal type; try_cast gives NULL for it");
+        }
         return format!("{text}; try_cast gives NULL for it");
     }
     match text.strip_prefix("cannot coerce arithmetic expression ") {
@@ -353,6 +357,10 @@ mod tests {
             (
                 "Arrow error: Cast error: Cannot cast string 'Int64' to value of Int64 type\n\nbacktrace:    0: x",
                 "cannot cast string 'Int64' to value of bigint type; try_cast gives NULL for it",
+            ),
+            (
+                "Cast error: Cannot cast string 'N/A' to value of Decimal128(38, 10) type",
+                "cannot cast string 'N/A' to value of decimal type; try_cast gives NULL for it",
             ),
             ("", ""),
         ] {
