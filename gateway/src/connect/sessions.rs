@@ -22,7 +22,7 @@ use super::records::{Records, Stored, file_of};
 use super::restore::restore;
 use crate::credentials::{Credentials, of_scheme};
 use crate::held::Held;
-use crate::wire::Users;
+use crate::wire::{Proof, Users};
 
 /// Clients that go without a word leave theirs in memory for an hour at least.
 const MOST_SESSIONS: usize = 1_000;
@@ -37,7 +37,7 @@ pub(super) struct Sessions {
     /// Without them every client is who it says.
     users: Option<Users>,
     /// By digests of headers that were right.
-    known: Mutex<BTreeMap<Vec<u8>, (Instant, User)>>,
+    known: Mutex<BTreeMap<Vec<u8>, (Instant, Proof)>>,
     /// By user and by the id that the client has chosen.
     clients: Mutex<BTreeMap<(String, String), Arc<Client>>>,
     records: Records,
@@ -73,14 +73,17 @@ impl Sessions {
         let name = credentials.name.clone();
         let key = digest(&SHA256, header.as_bytes()).as_ref().to_vec();
         let known = self.known.lock().get(&key).cloned();
-        if let Some((_, user)) = known.filter(|(since, _)| since.elapsed() < KNOWN_FOR) {
-            return Ok((name, user));
+        if let Some((_, proof)) = known.filter(|(since, _)| since.elapsed() < KNOWN_FOR)
+            && users.holds(&proof).await.map_err(|problem| denied(&problem.message))?
+        {
+            return Ok((name, proof.account.user));
         }
-        match users.log_in(credentials).await {
-            Ok(Some(user)) => {
+        match users.prove(credentials).await {
+            Ok(Some(proof)) => {
+                let user = proof.account.user.clone();
                 let mut known = self.known.lock();
                 known.retain(|_, (since, _)| since.elapsed() < KNOWN_FOR);
-                known.insert(key, (Instant::now(), user.clone()));
+                known.insert(key, (Instant::now(), proof));
                 Ok((name, user))
             }
             Ok(None) => Err(denied(&format!("wrong password, or no user '{name}'"))),
@@ -104,6 +107,8 @@ impl Sessions {
         let here = self.clients.lock().get(&key).cloned();
         if let Some(client) = &here
             && is_meant(observed, &client.id)
+            // An administrator may have ceased to be one.
+            && client.user() == user
             && !Box::pin(self.has_moved(client)).await
         {
             client.touch();

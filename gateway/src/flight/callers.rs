@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use futures::future::BoxFuture;
 use lake_engine::interactive::{User, Warehouse};
 use lake_proto::{ErrorClass, Fault};
 use parking_lot::Mutex;
@@ -20,7 +21,7 @@ use tonic::{Code, Request, Status};
 use super::client::Client;
 use crate::credentials::{Credentials, of_scheme};
 use crate::held::Held;
-use crate::wire::Users;
+use crate::wire::{Proof, Users};
 
 const HEADER: &str = "authorization";
 /// Sessions of clients that have logged in. Few clients say when they go, so the one that was silent the longest makes room.
@@ -35,8 +36,11 @@ pub(super) struct Callers {
     logins: Mutex<BTreeMap<String, Login>>,
 }
 
+#[derive(Clone)]
 struct Login {
     client: Arc<Client>,
+    /// `None` where there are no users.
+    proof: Option<Proof>,
     used: Instant,
 }
 
@@ -70,31 +74,45 @@ impl Callers {
         Self { warehouse, users, logins: Mutex::default() }
     }
 
-    /// Whose call it is.
+    /// Whose call it is. The future does not borrow the request, which threads cannot share when it is a stream.
     ///
     /// # Errors
-    /// `denied` for a client that must log in first, `resource` when too many are connected.
-    pub(super) fn client<T>(&self, request: &Request<T>) -> Result<Arc<Client>, Status> {
+    /// `denied` for a client that must log in, first or again, `resource` when too many are connected.
+    pub(super) fn client<'a, T>(&'a self, request: &Request<T>) -> BoxFuture<'a, Result<Arc<Client>, Status>> {
+        Box::pin(self.confirmed(self.login(request)))
+    }
+
+    async fn confirmed(&self, login: Result<Login, Status>) -> Result<Arc<Client>, Status> {
+        let Login { client, proof, .. } = login?;
+        if let (Some(users), Some(proof)) = (&self.users, &proof) {
+            users.confirm(proof).await.map_err(|problem| denied(&problem.message))?;
+        }
+        Ok(client)
+    }
+
+    fn login<T>(&self, request: &Request<T>) -> Result<Login, Status> {
         let visitor = visitor(request)?;
         visitor.check()?;
         match token(request.metadata()) {
             Some(token) => self.logged_in(token).ok_or_else(|| denied("the login has expired: connect again")),
             None if self.users.is_some() => Err(denied("this gateway has users: connect with a name and a password")),
             None => {
+                let of_connection =
+                    |client: &Arc<Client>| Login { client: client.clone(), proof: None, used: Instant::now() };
                 if let Some(client) = visitor.0.client.get() {
-                    return Ok(client.clone());
+                    return Ok(of_connection(client));
                 }
                 let client = Arc::new(Client::new(&self.warehouse, User::Unknown)?);
-                Ok(visitor.0.client.get_or_init(|| client).clone())
+                Ok(of_connection(visitor.0.client.get_or_init(|| client)))
             }
         }
     }
 
-    fn logged_in(&self, token: &str) -> Option<Arc<Client>> {
+    fn logged_in(&self, token: &str) -> Option<Login> {
         let mut logins = self.logins.lock();
         let login = logins.get_mut(token)?;
         login.used = Instant::now();
-        Some(login.client.clone())
+        Some(login.clone())
     }
 
     /// A token for this user, with a session.
@@ -102,16 +120,17 @@ impl Callers {
     /// # Errors
     /// `denied` for a wrong name or password.
     pub(super) async fn log_in(&self, credentials: Credentials) -> Result<String, Status> {
-        let user = match &self.users {
+        let proof = match &self.users {
             Some(users) => {
                 let name = credentials.name.clone();
-                let user = users.log_in(credentials).await.map_err(|problem| denied(&problem.message))?;
-                user.ok_or_else(|| denied(&format!("wrong password, or no user '{name}'")))?
+                let proof = users.prove(credentials).await.map_err(|problem| denied(&problem.message))?;
+                Some(proof.ok_or_else(|| denied(&format!("wrong password, or no user '{name}'")))?)
             }
-            None => User::Unknown,
+            None => None,
         };
+        let user = proof.as_ref().map_or(User::Unknown, |proof| proof.account.user.clone());
         let token = new_token()?;
-        let login = Login { client: Arc::new(Client::new(&self.warehouse, user)?), used: Instant::now() };
+        let login = Login { client: Arc::new(Client::new(&self.warehouse, user)?), proof, used: Instant::now() };
         let mut logins = self.logins.lock();
         while logins.len() >= MOST_LOGINS {
             let silent = logins.iter().min_by_key(|(_, login)| login.used).map(|(token, _)| token.clone());

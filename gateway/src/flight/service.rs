@@ -125,13 +125,13 @@ impl Service {
     }
 
     /// What is asked with `asked`, which is also the ticket for its rows.
-    fn about<M: ProstMessageExt>(&self, asked: &M, columns: &Schema, request: Asked) -> Answered<FlightInfo> {
-        self.callers.client(&request)?;
+    async fn about<M: ProstMessageExt>(&self, asked: &M, columns: &Schema, request: Asked) -> Answered<FlightInfo> {
+        self.callers.client(&request).await?;
         Ok(info(request, [asked], encoded(columns)?))
     }
 
-    fn listed(&self, request: &Request<Ticket>, rows: Result<RecordBatch, FlightError>) -> Answered<Frames> {
-        self.callers.client(request)?;
+    async fn listed(&self, request: &Request<Ticket>, rows: Result<RecordBatch, FlightError>) -> Answered<Frames> {
+        self.callers.client(request).await?;
         Ok(Response::new(answers::whole(rows?)))
     }
 }
@@ -206,7 +206,7 @@ impl FlightSqlService for Service {
     // Statements
 
     async fn get_flight_info_statement(&self, query: CommandStatementQuery, request: Asked) -> Answered<FlightInfo> {
-        let client = self.callers.client(&request)?;
+        let client = self.callers.client(&request).await?;
         without_transaction(query.transaction_id.as_ref())?;
         let prepared = self.limited(client.prepare(&query.query)).await?;
         let handle = Handle::new(query.query, prepared.columns())?;
@@ -216,7 +216,7 @@ impl FlightSqlService for Service {
     }
 
     async fn do_get_statement(&self, ticket: TicketStatementQuery, request: Request<Ticket>) -> Answered<Frames> {
-        let client = self.callers.client(&request)?;
+        let client = self.callers.client(&request).await?;
         let handle = Handle::read(&ticket.statement_handle)?;
         Ok(Response::new(self.rows(&client, &handle).await?))
     }
@@ -226,7 +226,7 @@ impl FlightSqlService for Service {
         update: CommandStatementUpdate,
         request: Request<PeekableFlightDataStream>,
     ) -> Result<i64, Status> {
-        let client = self.callers.client(&request)?;
+        let client = self.callers.client(&request).await?;
         without_transaction(update.transaction_id.as_ref())?;
         self.change(&client, &update.query, &[]).await
     }
@@ -236,7 +236,7 @@ impl FlightSqlService for Service {
         command: CommandStatementIngest,
         request: Request<PeekableFlightDataStream>,
     ) -> Result<i64, Status> {
-        let client = self.callers.client(&request)?;
+        let client = self.callers.client(&request).await?;
         self.tally.statements.add_one();
         let ingested = ingest::ingest(&self.warehouse, client.user(), client.schema(), command, request.into_inner());
         Ok(count(Box::pin(self.limited(Box::pin(ingested))).await?))
@@ -260,7 +260,7 @@ impl FlightSqlService for Service {
         query: ActionCreatePreparedStatementRequest,
         request: Request<Action>,
     ) -> Result<ActionCreatePreparedStatementResult, Status> {
-        let client = self.callers.client(&request)?;
+        let client = self.callers.client(&request).await?;
         without_transaction(query.transaction_id.as_ref())?;
         let text = parameters::numbered(&query.query);
         let prepared = self.limited(client.prepare(&text)).await?;
@@ -282,7 +282,7 @@ impl FlightSqlService for Service {
         _query: ActionClosePreparedStatementRequest,
         request: Request<Action>,
     ) -> Result<(), Status> {
-        self.callers.client(&request).map(drop)
+        self.callers.client(&request).await.map(drop)
     }
 
     /// The values become a part of the handle.
@@ -291,7 +291,7 @@ impl FlightSqlService for Service {
         query: CommandPreparedStatementQuery,
         request: Request<PeekableFlightDataStream>,
     ) -> Result<DoPutPreparedStatementResult, Status> {
-        self.callers.client(&request)?;
+        self.callers.client(&request).await?;
         let handle = Handle::read(&query.prepared_statement_handle)?;
         let mut received = ingest::received(request.into_inner());
         let (mut batches, mut bytes) = (Vec::new(), 0_usize);
@@ -312,7 +312,7 @@ impl FlightSqlService for Service {
         query: CommandPreparedStatementQuery,
         request: Asked,
     ) -> Answered<FlightInfo> {
-        let client = self.callers.client(&request)?;
+        let client = self.callers.client(&request).await?;
         let handle = Handle::read(&query.prepared_statement_handle)?;
         let parts = self.parts(&client, &handle).await?;
         let ticket = |part: &Handle| CommandPreparedStatementQuery { prepared_statement_handle: part.written() };
@@ -324,7 +324,7 @@ impl FlightSqlService for Service {
         query: CommandPreparedStatementQuery,
         request: Request<Ticket>,
     ) -> Answered<Frames> {
-        let client = self.callers.client(&request)?;
+        let client = self.callers.client(&request).await?;
         let handle = Handle::read(&query.prepared_statement_handle)?;
         Ok(Response::new(self.rows(&client, &handle).await?))
     }
@@ -335,7 +335,7 @@ impl FlightSqlService for Service {
         query: CommandPreparedStatementUpdate,
         request: Request<PeekableFlightDataStream>,
     ) -> Result<i64, Status> {
-        let client = self.callers.client(&request)?;
+        let client = self.callers.client(&request).await?;
         let handle = Handle::read(&query.prepared_statement_handle)?;
         let mut received = ingest::received(request.into_inner());
         let (mut changed, mut has_run) = (0_i64, false);
@@ -361,55 +361,55 @@ impl FlightSqlService for Service {
     // What there is
 
     async fn get_flight_info_sql_info(&self, asked: CommandGetSqlInfo, request: Asked) -> Answered<FlightInfo> {
-        self.about(&asked, &self.facts.schema(), request)
+        self.about(&asked, &self.facts.schema(), request).await
     }
 
     async fn do_get_sql_info(&self, asked: CommandGetSqlInfo, request: Request<Ticket>) -> Answered<Frames> {
-        self.listed(&request, self.facts.record_batch(asked.info))
+        self.listed(&request, self.facts.record_batch(asked.info)).await
     }
 
     async fn get_flight_info_catalogs(&self, asked: CommandGetCatalogs, request: Asked) -> Answered<FlightInfo> {
-        self.about(&asked, &asked.into_builder().schema(), request)
+        self.about(&asked, &asked.into_builder().schema(), request).await
     }
 
     async fn do_get_catalogs(&self, _asked: CommandGetCatalogs, request: Request<Ticket>) -> Answered<Frames> {
-        self.listed(&request, listing::catalogs())
+        self.listed(&request, listing::catalogs()).await
     }
 
     async fn get_flight_info_schemas(&self, asked: CommandGetDbSchemas, request: Asked) -> Answered<FlightInfo> {
-        self.about(&asked, &asked.clone().into_builder().schema(), request)
+        self.about(&asked, &asked.clone().into_builder().schema(), request).await
     }
 
     async fn do_get_schemas(&self, asked: CommandGetDbSchemas, request: Request<Ticket>) -> Answered<Frames> {
-        self.callers.client(&request)?;
+        self.callers.client(&request).await?;
         let schemas = self.limited(async { Ok(catalog::schemas(&self.warehouse).await?) }).await?;
-        self.listed(&request, listing::schemas(asked, &schemas))
+        self.listed(&request, listing::schemas(asked, &schemas)).await
     }
 
     async fn get_flight_info_tables(&self, asked: CommandGetTables, request: Asked) -> Answered<FlightInfo> {
-        self.about(&asked, &asked.clone().into_builder().schema(), request)
+        self.about(&asked, &asked.clone().into_builder().schema(), request).await
     }
 
     async fn do_get_tables(&self, asked: CommandGetTables, request: Request<Ticket>) -> Answered<Frames> {
-        self.callers.client(&request)?;
+        self.callers.client(&request).await?;
         let entries = self.limited(async { Ok(apart::entries(&self.warehouse).await?) }).await?;
-        self.listed(&request, listing::tables(asked, &entries))
+        self.listed(&request, listing::tables(asked, &entries)).await
     }
 
     async fn get_flight_info_table_types(&self, asked: CommandGetTableTypes, request: Asked) -> Answered<FlightInfo> {
-        self.about(&asked, &asked.into_builder().schema(), request)
+        self.about(&asked, &asked.into_builder().schema(), request).await
     }
 
     async fn do_get_table_types(&self, asked: CommandGetTableTypes, request: Request<Ticket>) -> Answered<Frames> {
-        self.listed(&request, listing::table_types(asked))
+        self.listed(&request, listing::table_types(asked)).await
     }
 
     async fn get_flight_info_primary_keys(&self, asked: CommandGetPrimaryKeys, request: Asked) -> Answered<FlightInfo> {
-        self.about(&asked, &listing::PRIMARY_KEYS, request)
+        self.about(&asked, &listing::PRIMARY_KEYS, request).await
     }
 
     async fn do_get_primary_keys(&self, _asked: CommandGetPrimaryKeys, request: Request<Ticket>) -> Answered<Frames> {
-        self.listed(&request, Ok(RecordBatch::new_empty(listing::PRIMARY_KEYS.clone())))
+        self.listed(&request, Ok(RecordBatch::new_empty(listing::PRIMARY_KEYS.clone()))).await
     }
 
     async fn get_flight_info_exported_keys(
@@ -417,11 +417,11 @@ impl FlightSqlService for Service {
         asked: CommandGetExportedKeys,
         request: Asked,
     ) -> Answered<FlightInfo> {
-        self.about(&asked, &listing::FOREIGN_KEYS, request)
+        self.about(&asked, &listing::FOREIGN_KEYS, request).await
     }
 
     async fn do_get_exported_keys(&self, _asked: CommandGetExportedKeys, request: Request<Ticket>) -> Answered<Frames> {
-        self.listed(&request, Ok(RecordBatch::new_empty(listing::FOREIGN_KEYS.clone())))
+        self.listed(&request, Ok(RecordBatch::new_empty(listing::FOREIGN_KEYS.clone()))).await
     }
 
     async fn get_flight_info_imported_keys(
@@ -429,11 +429,11 @@ impl FlightSqlService for Service {
         asked: CommandGetImportedKeys,
         request: Asked,
     ) -> Answered<FlightInfo> {
-        self.about(&asked, &listing::FOREIGN_KEYS, request)
+        self.about(&asked, &listing::FOREIGN_KEYS, request).await
     }
 
     async fn do_get_imported_keys(&self, _asked: CommandGetImportedKeys, request: Request<Ticket>) -> Answered<Frames> {
-        self.listed(&request, Ok(RecordBatch::new_empty(listing::FOREIGN_KEYS.clone())))
+        self.listed(&request, Ok(RecordBatch::new_empty(listing::FOREIGN_KEYS.clone()))).await
     }
 
     async fn get_flight_info_cross_reference(
@@ -441,7 +441,7 @@ impl FlightSqlService for Service {
         asked: CommandGetCrossReference,
         request: Asked,
     ) -> Answered<FlightInfo> {
-        self.about(&asked, &listing::FOREIGN_KEYS, request)
+        self.about(&asked, &listing::FOREIGN_KEYS, request).await
     }
 
     async fn do_get_cross_reference(
@@ -449,7 +449,7 @@ impl FlightSqlService for Service {
         _asked: CommandGetCrossReference,
         request: Request<Ticket>,
     ) -> Answered<Frames> {
-        self.listed(&request, Ok(RecordBatch::new_empty(listing::FOREIGN_KEYS.clone())))
+        self.listed(&request, Ok(RecordBatch::new_empty(listing::FOREIGN_KEYS.clone()))).await
     }
 
     /// All facts are known from the start.
@@ -463,7 +463,7 @@ impl FlightSqlService for Service {
     }
 
     async fn do_action_fallback(&self, request: Request<Action>) -> Answered<<Self as FlightService>::DoActionStream> {
-        self.callers.client(&request)?;
+        self.callers.client(&request).await?;
         if request.get_ref().r#type != CLOSE_SESSION {
             return Err(Status::unimplemented(format!("there is no action '{}' here", request.get_ref().r#type)));
         }

@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::cancels::Cancels;
 use super::greeting;
-use super::login::Users;
+use super::login::{Proof, Users};
 use crate::catalog::Fixed;
 use crate::connection::Connection;
 use crate::held::Held;
@@ -74,7 +74,11 @@ impl Shared {
 
 /// The client behind a socket, once it has logged in.
 #[derive(Clone, Default)]
-pub(super) struct Client(Arc<OnceLock<Connection>>);
+pub(super) struct Client {
+    connection: Arc<OnceLock<Connection>>,
+    /// Empty where there are no users.
+    proof: Arc<OnceLock<(Arc<Users>, Proof)>>,
+}
 
 /// The handlers of one socket.
 pub(crate) struct Door {
@@ -90,7 +94,18 @@ impl Client {
     /// # Errors
     /// Before the login has ended, which the protocol does not let happen.
     pub(super) fn connection(&self) -> Result<&Connection, Problem> {
-        self.0.get().ok_or_else(|| Problem::fatal("08P01", "a statement came before the end of the login"))
+        self.connection.get().ok_or_else(|| Problem::fatal("08P01", "a statement came before the end of the login"))
+    }
+
+    /// The connection, for a statement.
+    ///
+    /// # Errors
+    /// When its user was changed or removed since the login.
+    pub(super) async fn confirmed(&self) -> Result<&Connection, Problem> {
+        if let Some((users, proof)) = self.proof.get() {
+            users.confirm(proof).await?;
+        }
+        self.connection()
     }
 }
 
@@ -117,10 +132,15 @@ impl Door {
                     return Err(problem.with_hint("connect with sslmode=require").into());
                 }
                 self.hold(self.shared.place()?);
-                let Some((users, _)) = &self.shared.users else {
+                let Some((scram, users)) = &self.shared.users else {
                     return Ok(AuthOutcome::Authenticated { identity: None, final_message: None });
                 };
-                self.logins.begin_authentication(client, users.create()).await
+                // It is read first, so that a password which is replaced meanwhile does not pass for the new one.
+                let name = client.metadata().get(METADATA_USER).cloned().unwrap_or_default();
+                if let Some(account) = users.account(&name).await {
+                    self.client.proof.get_or_init(|| (users.clone(), Proof { name, account }));
+                }
+                self.logins.begin_authentication(client, scram.create()).await
             }
             PgWireFrontendMessage::PasswordMessageFamily(answer) => {
                 self.logins.advance_authentication(client, answer).await
@@ -142,13 +162,17 @@ impl Door {
         let (process, secret) = self.shared.processes.generate(client);
         let (identity, variables) = greeting::read(client.metadata(), &self.shared.variables, process)?;
         let Shared { warehouse, fixed, cancels, users, .. } = &*self.shared;
-        let user = match users {
-            Some((_, users)) => users.user(&identity.user).await?,
-            None => User::Unknown,
+        let user = match self.client.proof.get() {
+            Some((users, proof)) if proof.name == identity.user => {
+                users.confirm(proof).await?;
+                proof.account.user.clone()
+            }
+            _ if users.is_none() => User::Unknown,
+            _ => return Err(Problem::fatal("28000", "the user was added during the login: connect again").into()),
         };
         let interrupts = self.interrupts.clone();
         let connection = Box::pin(Connection::open(warehouse, user, fixed, identity, variables, interrupts)).await?;
-        if self.client.0.set(connection).is_err() {
+        if self.client.connection.set(connection).is_err() {
             return Err(Problem::fatal("08P01", "a second login on one connection").into());
         }
         self.hold(cancels.add(process, &secret, self.interrupts.clone()));

@@ -40,7 +40,7 @@ impl QueryParser for Client {
     where
         C: ClientInfo + Unpin + Send + Sync,
     {
-        let connection = self.connection()?;
+        let connection = self.confirmed().await?;
         let pieces = pieces(text)?;
         if pieces.is_empty() {
             return Ok(None);
@@ -140,7 +140,7 @@ impl ExtendedQueryHandler for Client {
             return Err(PgWireError::NotReadyForQuery);
         }
         client.set_state(PgWireConnectionState::QueryInProgress);
-        let connection = self.connection()?;
+        let connection = self.confirmed().await?;
         let _running = connection.interrupts.begin(connection.facts.variables().statement_timeout());
         let most = usize::try_from(message.max_rows).unwrap_or_default();
         let shared = portal.state();

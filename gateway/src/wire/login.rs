@@ -1,5 +1,5 @@
-//! Who connects: names and verifiers of the users' file, by SCRAM-SHA-256. Edge: reads the file at each login, so that changes
-//! need no restart.
+//! Who connects: names and verifiers of the users' file, by SCRAM-SHA-256. Edge: reads the file at each login and statement, so
+//! that changes need no restart.
 
 use std::collections::hash_map::RandomState;
 use std::fmt;
@@ -26,6 +26,13 @@ pub(crate) struct Users {
     unknown: RandomState,
 }
 
+/// Who has logged in, and what the file said of them then.
+#[derive(Debug, Clone)]
+pub(crate) struct Proof {
+    pub(crate) name: String,
+    pub(crate) account: Account,
+}
+
 impl Users {
     pub(crate) fn of(file: PathBuf) -> Self {
         Self { file, unknown: RandomState::new() }
@@ -36,22 +43,45 @@ impl Users {
     /// # Errors
     /// When the file cannot be read.
     pub(crate) async fn log_in(&self, credentials: Credentials) -> Result<Option<User>, Problem> {
+        Ok(self.prove(credentials).await?.map(|proof| proof.account.user))
+    }
+
+    /// The same for a login that lasts: see [`Self::holds`].
+    ///
+    /// # Errors
+    /// When the file cannot be read.
+    pub(crate) async fn prove(&self, credentials: Credentials) -> Result<Option<Proof>, Problem> {
         let Credentials { name, password } = credentials;
-        let Known { verifier, user } = self.known(&name).await?;
+        let known = self.known(&name).await?;
+        let account = known.account();
+        let verifier = known.verifier;
         // It is slow on purpose.
         let is_right = spawn_blocking(move || users::accepts(&verifier, &password)).await.unwrap_or(false);
         if !is_right {
             tracing::warn!(user = name, "login refused: wrong name or password");
         }
-        Ok(is_right.then_some(user))
+        Ok(account.filter(|_| is_right).map(|account| Proof { name, account }))
     }
 
-    /// Who has logged in with this name.
+    /// Whether a login still counts: the line of its user is as it was.
     ///
     /// # Errors
     /// When the file cannot be read.
-    pub(crate) async fn user(&self, name: &str) -> Result<User, Problem> {
-        Ok(self.known(name).await?.user)
+    pub(crate) async fn holds(&self, proof: &Proof) -> Result<bool, Problem> {
+        Ok(self.known(&proof.name).await?.account().as_ref() == Some(&proof.account))
+    }
+
+    /// Refuses a login that counts no more.
+    ///
+    /// # Errors
+    /// Then one that ends the connection. While the file cannot be read, one that leaves it open.
+    pub(crate) async fn confirm(&self, proof: &Proof) -> Result<(), Problem> {
+        if self.holds(proof).await.map_err(|problem| Problem { is_fatal: false, ..problem })? {
+            return Ok(());
+        }
+        let message =
+            format!("the login has ended, because user '{}' was changed or removed: connect again", proof.name);
+        Err(Problem::fatal("28000", message))
     }
 
     /// What the file says of this name now; `None` when it has no such user, or cannot be read.

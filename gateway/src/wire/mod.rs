@@ -15,4 +15,4 @@ mod simple;
 
 pub(crate) use self::cancels::Cancels;
 pub(crate) use self::door::{Door, Handlers, Shared};
-pub(crate) use self::login::Users;
+pub(crate) use self::login::{Proof, Users};

@@ -57,7 +57,7 @@ impl SimpleQueryHandler for Client {
         C::Error: Debug,
         PgWireError: From<<C as Sink<PgWireBackendMessage>>::Error>,
     {
-        let connection = self.connection()?;
+        let connection = self.confirmed().await?;
         let statement = Box::pin(connection.prepare(text, &[])).await?;
         let answer = replies::run(client, connection, &statement, Vec::new(), &Format::UnifiedText).await?;
         Ok(vec![answer])

@@ -1107,6 +1107,38 @@ fn a_browser_is_signed_out_when_its_user_is_removed_or_gets_another_password() -
 }
 
 #[test]
+fn open_logins_end_when_their_user_is_removed_or_gets_another_password() -> Result<()> {
+    let workspace = Workspace::new()?;
+    let (root, ann, bob) = (user(&["root", "--admin"])?, user(&["ann"])?, user(&["bob"])?);
+    let users = workspace.file("users", [root.clone(), ann.clone(), bob].concat())?.display().to_string();
+    let changed = [root, ann, user(&["ann"])?].concat();
+    let mut gateway = Gateway::start(&["--users", &users])?;
+    Runtime::new()?.block_on(async {
+        let (mut tasks, mut logins) = (JoinSet::new(), Vec::new());
+        for name in ["root", "ann", "bob"] {
+            let address = format!("host=127.0.0.1 port={} user={name} password=right dbname=lake", gateway.port);
+            let (driver, connection) = tokio_postgres::connect(&address, NoTls).await?;
+            tasks.spawn(connection);
+            let prepared = driver.prepare("select 1").await?;
+            let mut columns = flight(&mut gateway).await?;
+            columns.handshake(name, "right").await?;
+            logins.push((name, driver, prepared, columns));
+        }
+        workspace.file("users", changed)?;
+        for (name, driver, prepared, mut columns) in logins {
+            let refused = match name {
+                "ann" => driver.simple_query("select 1").await.err(),
+                _ => driver.query(&prepared, &[]).await.err(),
+            };
+            let expected = (name != "root").then_some(SqlState::INVALID_AUTHORIZATION_SPECIFICATION);
+            assert_eq!(refused.map(|error| error.code().cloned()), expected.map(Some), "{name}");
+            assert_eq!(columns.execute("select 1".to_owned(), None).await.is_ok(), name == "root", "{name}");
+        }
+        Ok(())
+    })
+}
+
+#[test]
 fn other_hosts_need_users_and_users_their_password() -> Result<()> {
     let workspace = Workspace::new()?;
     let lake = binary("lake")?;

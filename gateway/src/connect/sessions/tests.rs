@@ -205,3 +205,26 @@ fn a_token_is_a_name_and_a_password() {
     }
     assert_eq!(credentials("Bearer secret"), None);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_next_call_follows_the_file_of_users() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("users");
+    let mut sessions = gateway(&directory).await;
+    sessions.users = Some(Users::of(file.clone()));
+    let mut metadata = MetadataMap::new();
+    metadata.insert("authorization", "Bearer ann:old".parse().unwrap());
+    let line = crate::users::line("ann", "old").unwrap();
+    let lines = [(crate::users::of_administrator(&line), User::Administrator), (line, User::Named("ann".to_owned()))];
+    for (line, expected) in lines {
+        std::fs::write(&file, line).unwrap();
+        let caller = sessions.user(&metadata, String::new()).await.unwrap();
+        let client = Box::pin(sessions.client(caller, "1".to_owned(), None)).await.unwrap();
+        assert_eq!(client.user(), expected);
+    }
+    for text in [crate::users::line("ann", "new").unwrap(), String::new()] {
+        std::fs::write(&file, text).unwrap();
+        let refused = sessions.user(&metadata, String::new()).await.unwrap_err();
+        assert!(refused.message().contains("wrong password"), "{refused}");
+    }
+}
