@@ -3,7 +3,9 @@
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::functions_nested::all_default_nested_functions;
 
-use crate::right_answers::{float_extremes, padded_constants, struct_fields, window_calls, zoned_times};
+use crate::right_answers::{
+    float_extremes, null_xor, padded_constants, struct_fields, window_calls, window_frames, zoned_times,
+};
 use crate::speed::{short_decimals, text_decimal};
 use crate::{clock_changes, curve, models, overflow, spark};
 
@@ -14,7 +16,7 @@ pub fn functions() -> BallistaFunctionRegistry {
     let ours = zoned_times::functions().into_iter().chain([text_decimal::function(), curve::function()]);
     let ours = ours.chain(models::functions()).chain(short_decimals::functions());
     let ours = ours.chain(overflow::functions()).chain([clock_changes::function()]);
-    let ours = ours.chain([padded_constants::function(), struct_fields::function()]);
+    let ours = ours.chain([padded_constants::function(), struct_fields::function(), null_xor::function()]);
     for function in all_default_nested_functions().into_iter().chain(ours) {
         functions.scalar_functions.insert(function.name().to_owned(), function);
     }
@@ -26,7 +28,7 @@ pub fn functions() -> BallistaFunctionRegistry {
     for function in spark.higher_order {
         functions.higher_order_functions.entry(function.name().to_owned()).or_insert(function);
     }
-    let aggregates = spark.aggregate.into_iter().chain(float_extremes::functions());
+    let aggregates = spark.aggregate.into_iter().chain(float_extremes::functions()).chain(window_frames::functions());
     for function in aggregates.chain([models::train()]).chain(models::drifts()) {
         functions.aggregate_functions.entry(function.name().to_owned()).or_insert(function);
     }

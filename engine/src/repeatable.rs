@@ -50,7 +50,7 @@ use crate::spilling_joins;
 use crate::volatile::{calls_volatile, window_aggregate, window_function, windows};
 
 /// Aggregates whose result does not depend on the order of their input.
-const ANY_ORDER: [&str; 22] = [
+const ANY_ORDER: [&str; 25] = [
     "approx_distinct",
     "bit_and",
     "bit_or",
@@ -63,6 +63,9 @@ const ANY_ORDER: [&str; 22] = [
     "grouping",
     "lake_float_max",
     "lake_float_min",
+    "lake_framed_count",
+    "lake_framed_max",
+    "lake_framed_min",
     "lake_train",
     "max",
     "median",

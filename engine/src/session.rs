@@ -21,13 +21,15 @@ use lake_proto::{QueryId, v1};
 use crate::column_cache::ColumnCache;
 use crate::moment::Moment;
 use crate::right_answers::float_extremes::FloatExtremes;
+use crate::right_answers::null_xor::NullXor;
 use crate::right_answers::padded_constants::PaddedConstants;
 use crate::right_answers::short_times::ShortTimes;
 use crate::right_answers::struct_fields::StructFields;
 use crate::right_answers::unique_keys::{self, KeylessTables};
 use crate::right_answers::window_calls::WindowCalls;
+use crate::right_answers::window_frames::WindowFrames;
 use crate::right_answers::written_decimals::WrittenDecimals;
-use crate::right_answers::{lossy_casts, null_safe_joins, summed_sums, zoned_times};
+use crate::right_answers::{chance_rows, lossy_casts, null_safe_joins, summed_sums, zoned_times};
 use crate::spark::{self, Correlated, CountedSets, MarkedRows};
 use crate::speed::cheap_conditions::CheapConditions;
 use crate::speed::early_keys::EarlyKeys;
@@ -235,6 +237,7 @@ pub(crate) fn builder(
         .with_optimizer_rule(Arc::new(CheapConditions))
         .with_optimizer_rule(Arc::new(ShortDecimals))
         .with_optimizer_rule(Arc::new(FloatExtremes))
+        .with_optimizer_rule(Arc::new(WindowFrames))
         .with_physical_optimizer_rules(physical_rules)
         .with_physical_optimizer_rule(Arc::new(EarlyKeys::default()))
         .with_physical_optimizer_rule(Arc::new(PlainComparisons))
@@ -249,7 +252,9 @@ pub(crate) fn builder(
     spark::keep_late_conditions(&mut optimizer);
     null_safe_joins::guard(&mut optimizer);
     summed_sums::guard(&mut optimizer);
+    chance_rows::guard(&mut optimizer);
     unique_keys::guard(&mut optimizer);
+    optimizer.rules.insert(0, Arc::new(NullXor));
     optimizer.rules.insert(0, Arc::new(MarkedRows(Language::DataFusion)));
     *builder.optimizer() = Some(optimizer);
     builder

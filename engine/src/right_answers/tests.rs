@@ -187,3 +187,53 @@ async fn tests_of_truth_and_of_subqueries_can_be_grouped() {
         }
     }
 }
+
+#[tokio::test]
+async fn the_results_of_a_frame_that_grows_or_moves_are_sorted_when_a_query_asks_for_it() {
+    let moving = "ORDER BY id ROWS BETWEEN 1 PRECEDING AND CURRENT ROW";
+    for (call, order, expected) in [
+        ("max(k) OVER (ORDER BY id DESC)".to_owned(), "NULLS LAST", "2, 2, 2, NULL"),
+        ("min(k) OVER (ORDER BY id DESC)".to_owned(), "DESC NULLS LAST", "2, 2, 1, NULL"),
+        (format!("min(id) OVER ({moving})"), "DESC NULLS LAST", "3, 2, 1, 1"),
+        ("count(g) OVER (ORDER BY g NULLS LAST ROWS 1 PRECEDING)".to_owned(), "NULLS LAST", "0, 1, 1, 2"),
+    ] {
+        let sql = format!("SELECT {call} AS n FROM a ORDER BY n {order}");
+        for language in [Language::DataFusion, Language::Spark] {
+            assert_eq!(answer(language, &sql).await, expected, "{sql}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_double_that_has_left_a_moving_frame_leaves_no_trace_in_its_variance() {
+    let frame = "OVER (ORDER BY id ROWS BETWEEN 1 PRECEDING AND CURRENT ROW)";
+    let calls = format!("var_samp(x) {frame} AS v, stddev_pop(x) {frame} AS s");
+    let sql =
+        format!("SELECT v, s FROM (SELECT id, {calls} FROM {DOUBLES}) AS q WHERE id IN (3, 4, 8, 9, 10) ORDER BY id");
+    for language in [Language::DataFusion, Language::Spark] {
+        assert_eq!(answer(language, &sql).await, "NaN NaN, 0.5 0.5, 0.5 0.5, NULL 0.0, NULL NULL");
+    }
+}
+
+#[tokio::test]
+async fn both_zeros_are_in_one_partition() {
+    let zeros = "(SELECT id, CAST(x AS DOUBLE) AS x FROM (VALUES (1, '0.0'), (2, '1'), (3, '-0.0')) AS v(id, x)) AS z";
+    let calls = "count(*) OVER (PARTITION BY x) AS n, row_number() OVER (PARTITION BY x ORDER BY id) AS r";
+    for language in [Language::DataFusion, Language::Spark] {
+        assert_eq!(answer(language, &format!("SELECT {calls} FROM {zeros} ORDER BY id")).await, "2 1, 1 1, 2 2");
+    }
+}
+
+#[tokio::test]
+async fn null_stays_in_a_chain_of_xor_that_has_it_twice() {
+    let sql = "SELECT k ^ k AS x, (id ^ k) ^ k AS y FROM a ORDER BY id";
+    assert_eq!(answer(Language::Spark, sql).await, "0 1, NULL NULL, 0 3, NULL NULL");
+}
+
+#[tokio::test]
+async fn rows_that_a_join_repeats_are_distinct_by_chance() {
+    let sql = "SELECT count(*) AS n FROM (SELECT DISTINCT a.id, random() AS r FROM a JOIN b ON a.k = b.k) AS q";
+    for language in [Language::DataFusion, Language::Spark] {
+        assert_eq!(answer(language, sql).await, "3");
+    }
+}
