@@ -6,6 +6,7 @@ pub(crate) mod lossy_casts;
 mod moving_spread;
 pub(crate) mod null_safe_joins;
 pub(crate) mod null_xor;
+pub(crate) mod old_dates;
 pub(crate) mod padded_constants;
 pub(crate) mod short_times;
 pub(crate) mod struct_fields;

@@ -29,6 +29,7 @@ use super::readers::{Readers, explained, footer, opened};
 use crate::EngineError;
 use crate::column_cache::{Chunk, ColumnCache};
 use crate::delta::columns::Mapping;
+use crate::right_answers::old_dates::has_old_bounds;
 use crate::switches::Switches;
 
 /// The share of their bytes in percent that scans must have read of chunks before these are loaded.
@@ -154,6 +155,9 @@ impl CachedScan {
             .with_file_metadata_cache(Some(self.context.runtime_env().cache_manager.get_file_metadata_cache()))
             .with_page_index_policy(Some(PageIndexPolicy::Skip));
         let footer = Box::pin(footer(wanted, self.store.as_ref(), meta)).await?;
+        if has_old_bounds(&footer) {
+            return Ok(None);
+        }
         let int96 = &self.context.session_config().options().execution.parquet.coerce_int96;
         let version = format!("{:?} {found:?} {} {int96:?}", self.origin, self.block_rows());
         Ok(Some(Known::new(file.clone(), footer, self.columns.clone(), &version)))
@@ -189,7 +193,7 @@ impl CachedScan {
     }
 
     fn plain(&self, files: Vec<PartitionedFile>) -> Result<SendableRecordBatchStream> {
-        Ok(self.reader.scan(self.readers().noting(self.cache.clone()), files, &self.context)?)
+        Ok(self.reader.scan(self.readers().noting(self.cache.clone()), files, None, &self.context)?)
     }
 
     /// A chunk for each column; `None` when there is no room for those that the cache lacks.
@@ -230,7 +234,7 @@ impl CachedScan {
         let projection = places.iter().filter_map(|place| self.read.get(*place).copied()).collect();
         let layout = Arc::new(Layout { projection, ..self.reader.layout.as_ref().clone() });
         let reader = Reader { layout, predicate: None, ..self.reader.clone() };
-        let mut batches = reader.scan(self.readers(), vec![known.whole(group)], &self.context)?;
+        let mut batches = reader.scan(self.readers(), vec![known.whole(group)], None, &self.context)?;
         let schema = self.columns.project(places)?;
         let mut loaded: Vec<Vec<Block>> = places.iter().map(|_| Vec::new()).collect();
         let rows = known.rows(group);

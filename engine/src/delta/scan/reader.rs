@@ -16,7 +16,7 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::DynamicFilterTracking;
 use datafusion::physical_expr::utils::{conjunction, split_conjunction};
-use datafusion::physical_expr_adapter::PhysicalExprAdapterFactory;
+use datafusion::physical_expr_adapter::{DefaultPhysicalExprAdapterFactory, PhysicalExprAdapterFactory};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::Count;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
@@ -37,11 +37,15 @@ use crate::delta::files::partition_value;
 use crate::delta::paths::locate;
 use crate::error::{BAD_FILE, damage};
 use crate::right_answers::lossy_casts;
+use crate::right_answers::old_dates::{Julian, OldDates};
 use crate::stores::Stores;
 use crate::{EngineError, Result};
 
 /// Deletion vectors and footers loaded at once before a task's first row.
 pub(super) const PREPARED_AT_ONCE: usize = 8;
+
+/// The store of a file, its root, the file, and its calendar when rows are numbered.
+type Located<T> = (Arc<dyn ObjectStore>, Url, T, Option<Julian>);
 
 /// How the pieces of one task are read.
 #[derive(Clone)]
@@ -78,23 +82,27 @@ impl Reader {
             let file = self.prepare(&piece, stores, footers).await?;
             let (root, path) = locate(&self.layout.location, &piece.path)?;
             let file = PartitionedFile { object_meta: object_meta(path, &piece), ..file };
-            Ok::<_, EngineError>((stores.store(&root)?, root, file))
+            let julian = match self.layout.row_number {
+                Some(_) => Some(Julian::of_footer(Box::pin(footers.read(&piece)).await?.as_ref())),
+                None => None,
+            };
+            Ok::<_, EngineError>((stores.store(&root)?, root, file, julian))
         };
         let prepared = futures::stream::iter(pieces).map(prepare).buffered(PREPARED_AT_ONCE);
-        let prepared: Vec<(Arc<dyn ObjectStore>, Url, PartitionedFile)> = prepared.try_collect().await?;
-        // One scan per object store; only shallow clones have files in more than one.
-        let mut scans: Vec<(Arc<dyn ObjectStore>, Url, Vec<PartitionedFile>)> = Vec::new();
-        for (store, root, file) in prepared {
-            match scans.iter_mut().find(|(known, _, _)| Arc::ptr_eq(known, &store)) {
-                Some((_, _, files)) => files.push(file),
-                None => scans.push((store, root, vec![file])),
+        let prepared: Vec<Located<PartitionedFile>> = prepared.try_collect().await?;
+        // One scan per object store and calendar; only shallow clones have files in more than one store.
+        let mut scans: Vec<Located<Vec<PartitionedFile>>> = Vec::new();
+        for (store, root, file, julian) in prepared {
+            match scans.iter_mut().find(|(known, _, _, calendar)| Arc::ptr_eq(known, &store) && *calendar == julian) {
+                Some((_, _, files, _)) => files.push(file),
+                None => scans.push((store, root, vec![file], julian)),
             }
         }
         let mut streams = Vec::with_capacity(scans.len());
-        for (store, root, files) in scans {
+        for (store, root, files, julian) in scans {
             streams.push(match CachedScan::new(self, store.clone(), stores.origin(&root), context) {
                 Some(cached) => cached.rows(files),
-                None => self.scan(Readers::new(store, cache.clone(), self.bytes.clone()), files, context)?,
+                None => self.scan(Readers::new(store, cache.clone(), self.bytes.clone()), files, julian, context)?,
             });
         }
         Ok(streams)
@@ -143,6 +151,7 @@ impl Reader {
         &self,
         readers: Readers,
         files: Vec<PartitionedFile>,
+        julian: Option<Julian>,
         context: &Arc<TaskContext>,
     ) -> Result<SendableRecordBatchStream> {
         let mut options = TableParquetOptions {
@@ -173,14 +182,14 @@ impl Reader {
         let source: Arc<dyn FileSource> = Arc::new(source);
         let by_id = self.layout.mapping == Mapping::Id;
         let is_needed = by_id || self.layout.file.fields().iter().any(|field| field.data_type().is_nested());
-        let fields: Option<Arc<dyn PhysicalExprAdapterFactory>> =
-            is_needed.then(|| Arc::new(FileFields { by_id }) as _);
+        let inner: Arc<dyn PhysicalExprAdapterFactory> =
+            if is_needed { Arc::new(FileFields { by_id }) } else { Arc::new(DefaultPhysicalExprAdapterFactory) };
         // The URL is never resolved: the reader factory has the store. This one is always registered.
         let config = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), source)
             .with_file_group(FileGroup::new(files))
             .with_projection_indices(Some(self.layout.projection.clone()))?
             .with_limit(self.limit)
-            .with_expr_adapter(fields)
+            .with_expr_adapter(Some(Arc::new(OldDates { inner, known: julian })))
             .build();
         let rows = DataSourceExec::from_data_source(config).execute(0, context.clone())?;
         let (schema, location) = (rows.schema(), self.layout.location.clone());

@@ -330,3 +330,22 @@ async fn commits_that_are_compacted_count_once() {
     }
     assert_eq!(lake.query(&lake.append("t", 4, "SELECT 1 AS n").await, "SELECT count(*) FROM t").await, ["31"]);
 }
+
+#[tokio::test]
+async fn dates_that_spark_wrote_by_the_julian_calendar_keep_their_names() {
+    let lake = lake(1);
+    let snapshot = lake.create("t", &[("d", DataType::Date32)], &[]).await;
+    let bytes = crate::right_answers::old_dates::tests::file_of_spark("2.4.8", &[]);
+    std::fs::write(lake.path("t").join("old.parquet"), &bytes).unwrap();
+    let size = i64::try_from(bytes.len()).unwrap();
+    let add = Add { path: "old.parquet".to_owned(), size, data_change: true, ..Add::default() };
+    commit(&lake.stores, &snapshot, request(Change::append(), vec![add], 1)).await.unwrap();
+    let snapshot = lake.open("t").await;
+    assert_eq!(lake.query(&snapshot, "SELECT d FROM t ORDER BY d").await, ["0001-01-01", "1582-10-04", "1970-01-01"]);
+    assert_eq!(lake.query(&snapshot, "SELECT d FROM t WHERE d = DATE '0001-01-01'").await, ["0001-01-01"]);
+    assert_eq!(lake.query(&snapshot, "SELECT d FROM t WHERE d > DATE '1900-01-01'").await, ["1970-01-01"]);
+    let files = snapshot.live_files().await.unwrap();
+    let numbered = DeltaTableProvider::numbered(&snapshot, files.iter().enumerate()).unwrap();
+    let sql = format!("SELECT d, {} FROM t WHERE d = DATE '1582-10-04'", crate::delta::ROW_NUMBER);
+    assert_eq!(lines(&lake.run(lake.plan(numbered, &sql).await).await.unwrap()), ["1582-10-04|1"]);
+}

@@ -19,6 +19,7 @@ use datafusion::error::{DataFusionError, Result as PlanResult};
 use datafusion::execution::TaskContext;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr_adapter::DefaultPhysicalExprAdapterFactory;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use futures::future::BoxFuture;
@@ -38,6 +39,7 @@ use super::listing::SourceFile;
 use super::{bounds, schema};
 use crate::error::{damage, find_classed, words};
 use crate::right_answers::lossy_casts;
+use crate::right_answers::old_dates::OldDates;
 use crate::{EngineError, Result};
 
 /// Read at once from a file's end; most footers fit.
@@ -224,10 +226,12 @@ pub(super) async fn read(
     if let Some(predicate) = read.predicate.filter(|_| !is_renamed) {
         source = source.with_predicate(lossy_casts::keep(predicate, read.table)?);
     }
+    let dates = OldDates { inner: Arc::new(DefaultPhysicalExprAdapterFactory), known: None };
     // The URL only has to be one that every session knows: the bytes come through the factory's store.
     let config = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), Arc::new(source))
         .with_file_group(FileGroup::new(vec![partitioned]))
         .with_projection_indices(Some(read.projection.to_vec()))?
+        .with_expr_adapter(Some(Arc::new(dates)))
         .build();
     let rows = DataSourceExec::from_data_source(config).execute(0, context.clone())?;
     let file = read.file.clone();

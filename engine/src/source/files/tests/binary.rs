@@ -202,3 +202,24 @@ async fn avro_uuids_are_texts_and_a_record_that_contains_itself_is_refused_for_i
     assert_eq!(error.code(), "source-schema", "{error}");
     assert!(error.to_string().contains("contain themselves"), "{error}");
 }
+
+#[tokio::test]
+async fn dates_that_spark_wrote_by_the_julian_calendar_keep_their_names() {
+    use crate::right_answers::old_dates::tests::file_of_spark;
+    let files: [(&str, &[&str], [&str; 2]); 4] = [
+        ("2.4.8", &[], ["0001-01-01|1", "1582-10-04|4"]),
+        ("3.5.1", &["legacyDateTime", "legacyINT96"], ["0001-01-01|1", "1582-10-04|4"]),
+        ("3.5.1", &["legacyDateTime"], ["0001-01-01|30", "1582-10-04|14"]),
+        ("3.5.1", &[], ["0000-12-30|30", "1582-10-14|14"]),
+    ];
+    for (version, marks, [first, second]) in files {
+        let fixture = Fixture::new();
+        fixture.write("d/1.parquet", file_of_spark(version, marks));
+        let source = fixture.source(FileFormat::Parquet, "d/", ParseMode::Permissive);
+        let all = "SELECT d, date_part('day', t) AS n FROM src";
+        let found = fixture.rows(&source, &format!("{all} ORDER BY d")).await.unwrap();
+        assert_eq!(found, ["d|n", first, second, "1970-01-01|1"], "{version} {marks:?}");
+        let found = fixture.rows(&source, &format!("{all} WHERE d = DATE '{}'", &second[..10])).await.unwrap();
+        assert_eq!(found, ["d|n", second], "{version} {marks:?}");
+    }
+}
