@@ -9,9 +9,10 @@ use arrow::datatypes::{DataType, Fields};
 use datafusion::common::{Column, ScalarValue};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, lit};
 use datafusion::prelude::SessionContext;
-use lake_job::TableName;
+use lake_job::{Language, TableName};
 use lake_proto::quantity::counted;
 
+use super::byte_texts::stored;
 use super::changes::{self, NUMBERED, RowChange};
 use super::names::Names;
 use super::rounding::rounded;
@@ -74,7 +75,7 @@ impl Found {
         if !parameters.is_empty() {
             plan = plan.with_param_values(parameters.to_vec())?;
         }
-        let decisions = decisions(plan, table.schema().fields(), change.has_values())?;
+        let decisions = decisions(plan, table.schema().fields(), change.has_values(), session.language)?;
         let decisions = rounded(decisions, &context.state())?;
         writing.change(table, &files, &decisions, change.command).await
     }
@@ -82,8 +83,8 @@ impl Found {
 
 /// What the query of a change gives, as decisions: the columns of the table, what becomes of the row, its file, how many rows it
 /// stands for, and its number in the file.
-fn decisions(plan: LogicalPlan, fields: &Fields, has_values: bool) -> Result<LogicalPlan> {
-    let plan = if has_values { typed(plan, fields)? } else { plan };
+fn decisions(plan: LogicalPlan, fields: &Fields, has_values: bool, language: Language) -> Result<LogicalPlan> {
+    let plan = if has_values { typed(plan, fields, language)? } else { plan };
     let given = plan.schema().iter().map(|(table, field)| Column::new(table.cloned(), field.name()));
     let given: Vec<Expr> = given.map(Expr::Column).collect();
     let [outcome, values @ .., file, row] = given.as_slice() else {
@@ -106,7 +107,7 @@ fn decisions(plan: LogicalPlan, fields: &Fields, has_values: bool) -> Result<Log
 }
 
 /// The plan with the types of the table for all new values.
-fn typed(plan: LogicalPlan, fields: &Fields) -> Result<LogicalPlan> {
+fn typed(plan: LogicalPlan, fields: &Fields, language: Language) -> Result<LogicalPlan> {
     let LogicalPlan::Projection(projection) = plan else {
         return Err(EngineError::internal("a change was planned as something else than a SELECT"));
     };
@@ -116,23 +117,23 @@ fn typed(plan: LogicalPlan, fields: &Fields) -> Result<LogicalPlan> {
         return Err(refused("a condition of MERGE gives another answer each time: put random() into the source"));
     }
     for (column, field) in columns.iter_mut().skip(1).zip(fields) {
-        *column = as_type(column.clone().unalias(), field.data_type()).alias(field.name());
+        *column = as_type(column.clone().unalias(), field.data_type(), language).alias(field.name());
     }
     Ok(LogicalPlanBuilder::from(Arc::unwrap_or_clone(projection.input)).project(columns)?.build()?)
 }
 
-fn as_type(value: Expr, kind: &DataType) -> Expr {
+fn as_type(value: Expr, kind: &DataType, language: Language) -> Expr {
     if kind.is_nested() {
         return value;
     }
-    let one = |value: Box<Expr>| Box::new(cast(*value, kind.clone()));
+    let one = |value: Box<Expr>| Box::new(stored(*value, kind, language));
     match value {
         Expr::Case(mut case) => {
             case.when_then_expr = case.when_then_expr.into_iter().map(|(when, then)| (when, one(then))).collect();
             case.else_expr = case.else_expr.map(one);
             Expr::Case(case)
         }
-        value => cast(value, kind.clone()),
+        value => stored(value, kind, language),
     }
 }
 
@@ -146,6 +147,7 @@ pub(super) fn placed(
     table: &Snapshot,
     into: &[String],
     fixed: &[(String, Expr)],
+    language: Language,
 ) -> Result<LogicalPlan> {
     let fields = table.schema().fields();
     let fixed_at = |name: &str| fixed.iter().position(|(column, _)| column.eq_ignore_ascii_case(name));
@@ -183,7 +185,7 @@ pub(super) fn placed(
                 if value.data_type() == field.data_type() || field.data_type().is_nested() {
                     column
                 } else {
-                    cast(column, field.data_type().clone())
+                    stored(column, field.data_type(), language)
                 }
             }
             None => match fixed_at(field.name()).and_then(|at| fixed.get(at)) {

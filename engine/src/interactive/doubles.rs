@@ -23,13 +23,24 @@ const WHOLE_DIGITS: usize = 15;
 /// # Errors
 /// Never in practice: what has no type is left alone.
 pub(super) fn beside_doubles(plan: LogicalPlan) -> Result<LogicalPlan> {
+    each_part(plan, &|part: &mut Expr, schema: &DFSchema| Ok(agree(of_one_type(part), schema)))
+}
+
+/// The plan after `change` has had each part of each expression, from below. It says whether it has changed that part.
+///
+/// # Errors
+/// Those of `change`.
+pub(super) fn each_part(
+    plan: LogicalPlan,
+    change: &dyn Fn(&mut Expr, &DFSchema) -> Result<bool>,
+) -> Result<LogicalPlan> {
     let mut has_changed = false;
     let rewritten = plan.transform_up_with_subqueries(|node| {
         let (schema, names) = (merge_schema(&node.inputs()), NamePreserver::new(&node));
         let node = node.map_expressions(|expression| {
             let name = names.save(&expression);
             let rewritten = expression.transform_up(|mut part| {
-                let is_changed = agree(of_one_type(&mut part), &schema);
+                let is_changed = change(&mut part, &schema)?;
                 Ok(Transformed::new_transformed(part, is_changed))
             })?;
             Ok(rewritten.update_data(|found| name.restore(found)))
@@ -42,7 +53,7 @@ pub(super) fn beside_doubles(plan: LogicalPlan) -> Result<LogicalPlan> {
 }
 
 /// The operands that have to get one type. Arithmetic is in doubles already.
-fn of_one_type(expression: &mut Expr) -> Vec<&mut Expr> {
+pub(super) fn of_one_type(expression: &mut Expr) -> Vec<&mut Expr> {
     match expression {
         Expr::BinaryExpr(BinaryExpr { left, op, right }) if compares(*op) => vec![left.as_mut(), right.as_mut()],
         Expr::Between(between) => vec![between.expr.as_mut(), between.low.as_mut(), between.high.as_mut()],

@@ -14,12 +14,13 @@
 //!
 //! The types of `$1` and so on are in `parameters`, `inserts` reads an INSERT, and `dropping` takes tables and schemas away.
 //! `local_times` has expressions count in the time zone of the session, and `rounding` has casts to integers round.
-//! `doubles` makes doubles of decimal constants that meet one.
+//! `doubles` makes doubles of decimal constants that meet one, and `byte_texts` bytes of texts.
 //! `describing` answers SHOW CREATE TABLE and DESCRIBE DETAIL, and `dependents` finds views that lose a table.
 //! Never here: protocols of clients, how an answer is printed.
 
 mod beside;
 mod block;
+mod byte_texts;
 mod changes;
 mod changing;
 mod cluster;

@@ -1,5 +1,6 @@
 //! Statements over small tables on disk, as a client sends them.
 
+mod byte_texts;
 mod describing;
 mod doubles;
 mod local_times;

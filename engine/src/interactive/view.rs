@@ -21,6 +21,7 @@ use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::Query;
 use lake_job::{Language, TableName};
 
+use super::byte_texts::with_bytes;
 use super::doubles::beside_doubles;
 use super::local_times::in_zone;
 use super::mistakes;
@@ -55,6 +56,7 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
             let has_time = asks_for_time(&plan)?;
             let mut plan = rounded(at(names.moment, plan, &state)?, &state)?;
             if spark_sql::language(&state) == Language::DataFusion {
+                plan = with_bytes(plan)?;
                 plan = in_zone(beside_doubles(plan)?, state.config_options().execution.time_zone.as_deref())?;
             }
             Ok(Planned { plan, context, has_time })

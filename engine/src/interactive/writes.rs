@@ -169,7 +169,7 @@ impl Writing<'_> {
             Some(partition) => partition.values(&found, &self.context.state())?,
             None => Vec::new(),
         };
-        let plan = rounded(placed(plan, &found, columns, &fixed)?, &self.context.state())?;
+        let plan = rounded(placed(plan, &found, columns, &fixed, self.session.language)?, &self.context.state())?;
         let step = self.step(&location, mode, Evolution::None);
         let rows = self.write(&step, &location, Some(found), &plan, &[]).await?;
         Ok(Answer::Done { command: "INSERT 0".to_owned(), rows: Some(rows) })

@@ -5,11 +5,10 @@
 //! the engine takes it), [`rewrite`] and [`catalog_rules`] (what PostgreSQL writes otherwise), [`naming`] (columns without a
 //! name), [`integers`] (the types of whole numbers in an answer), [`patterns`] (those of `to_char`), [`settings`] (calls of
 //! `set_config`), [`search_path`] (tables without a schema), [`long_numbers`] (those that a double would change),
-//! [`alike_aggregates`] (those that differ only in casts), [`numerics`] (decimal parameters in arithmetic), [`byte_strings`]
-//! (texts that are cast to `bytea`), [`row_lookups`] (`IN` with several columns).
+//! [`alike_aggregates`] (those that differ only in casts), [`numerics`] (decimal parameters in arithmetic), [`row_lookups`]
+//! (`IN` with several columns).
 
 pub(crate) mod alike_aggregates;
-pub(crate) mod byte_strings;
 pub(crate) mod catalog_rules;
 pub(crate) mod commands;
 pub(crate) mod copy;

@@ -10,8 +10,7 @@ use lake_job::walk::each_expression;
 use pgwire::api::Type;
 
 use super::{
-    alike_aggregates, byte_strings, catalog_rules, integers, long_numbers, naming, numerics, patterns, place, rewrite,
-    row_lookups,
+    alike_aggregates, catalog_rules, integers, long_numbers, naming, numerics, patterns, place, rewrite, row_lookups,
 };
 use crate::problem::Problem;
 
@@ -66,7 +65,6 @@ pub(crate) fn sql(text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]
     let is_of_catalog = catalog_rules::is_of_catalog(&statement);
     let mut statement = if is_of_catalog { catalog_rules::rewrite(text, statement) } else { statement };
     rewrite::rewrite(&mut statement);
-    byte_strings::decode(&mut statement);
     row_lookups::as_exists(&mut statement);
     patterns::translate(&mut statement)?;
     rewrite::with_types(&mut statement, types);
