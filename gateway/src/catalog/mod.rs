@@ -1,11 +1,12 @@
 //! The warehouse as PostgreSQL's catalogue: `pg_catalog`, `information_schema` and their functions. Edge: asks the warehouse.
 //!
 //! Rooms: [`listing`] (tables and views with their ids), [`facts`] (what a connection knows of itself and of the warehouse),
-//! [`columns`] (relations out of columns), [`pg_catalog`] and [`information_schema`] (the relations), [`functions`] and
-//! [`lookups`] (the functions).
+//! [`columns`] (relations out of columns), [`pg_catalog`] and [`information_schema`] (the relations), [`functions`],
+//! [`mod@format`] and [`lookups`] (the functions).
 
 mod columns;
 mod facts;
+mod format;
 mod functions;
 mod information_schema;
 mod listing;
@@ -71,6 +72,7 @@ pub(crate) fn register(context: &SessionContext, fixed: &Fixed, facts: &Arc<Fact
     for function in functions::all(facts).into_iter().chain(lookups::all(&fixed.known, facts)) {
         context.register_udf(function);
     }
+    context.register_udf(format::format_function(facts));
     context.register_udtf("pg_get_keywords", fixed.tables.pg_get_keywords.clone());
     let state = context.state_ref();
     let typed =

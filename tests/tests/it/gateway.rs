@@ -132,6 +132,8 @@ fn psql_lists_describes_and_reads_the_tables() -> Result<()> {
     let values =
         "select 1.50::numeric(10,2), null, true, date '2026-02-28', 'a''b', 0.1::float8, interval '1 day 2 hours'";
     assert_eq!(rows(&[values])?, "1.50||t|2026-02-28|a'b|0.1|1 day 02:00:00\n");
+    let written = "select format('%I = %L', 'Bucket', bucket) from gold.buckets where bucket = 1";
+    assert_eq!(rows(&[written])?, "\"Bucket\" = '1'\n");
     assert_eq!(rows(&["select '\\x00ff'::bytea"])?, "\\x00ff\n");
     let pairs = "select id from bronze.numbers where (id, bucket) in (select bucket + 10, bucket from gold.buckets) \
                  order by id limit 2";
