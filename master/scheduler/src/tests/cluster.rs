@@ -507,8 +507,13 @@ async fn execute(
     Ok(v1::TaskDone { outputs: outputs.collect(), inline_ipc: Bytes::new(), ticket: Bytes::new() })
 }
 
+/// With our aggregate functions, as a real worker has them.
 fn context(config: SessionConfig) -> Arc<TaskContext> {
-    SessionContext::new_with_config(config).task_ctx()
+    let session = SessionContext::new_with_config(config);
+    for function in lake_engine::functions::functions().aggregate_functions.into_values() {
+        session.register_udaf(function.as_ref().clone());
+    }
+    session.task_ctx()
 }
 
 fn failed(error: DataFusionError) -> v1::TaskFailed {
