@@ -1,9 +1,10 @@
 """The master is restarted under an open page, and shows the earlier application afterwards."""
 from playwright.sync_api import expect
 
-from visitor import reached
+from visitor import PHONE, Visitor, reached
 
 LOST = "The server does not answer"
+BEYOND = "all => all.map(time => time.getBoundingClientRect().right - time.closest('.scroll').getBoundingClientRect().right)"
 
 
 def restart(visitor, master, app_id, operators):
@@ -34,6 +35,17 @@ def restart(visitor, master, app_id, operators):
     expect(page.locator("main h1")).to_contain_text("Query of")
     for operator in operators:
         expect(page.locator("main section .tree").filter(has_text=operator).first).to_be_visible()
+    times_on_a_phone(visitor, page.url)
     page.get_by_role("navigation", name="Breadcrumbs").get_by_role("link", name="Applications").click()
     expect(page.locator("main h1")).to_have_text("Applications")
+    window.close()
+
+
+def times_on_a_phone(visitor: Visitor, query: str) -> None:
+    """The time of each operator is in sight without a swipe."""
+    window = visitor.window(**PHONE)
+    times = window.open(query).locator("table:has(.tree) .meter")
+    expect(times.first).to_be_visible()
+    beyond = times.evaluate_all(BEYOND)
+    assert max(beyond) <= 0, beyond
     window.close()
