@@ -4,7 +4,7 @@ import random
 from collections.abc import Callable
 
 from relations import ALL, FILTERING_JOINS, OUTER_JOINS, Relations, relation, scan
-from tables import COLUMNS, TABLES
+from tables import COLUMNS, STRUCTS_FOR_DUCKDB, TABLES
 from tree import Sql, listed, sql
 from values import columns_of, select_list
 
@@ -17,11 +17,12 @@ SWITCHES = {"engine.divided_joins=true": 45, "engine.cached_columns=false": 25, 
             "engine.pushdown_filters=true": 5,
             "engine.enable_window_topn=true": 5, "engine.quick_aggregates=false": 5, "join_filters=false": 5}
 SUMS = {"id": "sum(id % 1000003)", "k": "sum(k)", "n": "sum(n)", "d": "sum(d)", "t": "sum(day(t))", "s": "sum(length(s))",
-        "l": "sum(length(l) + ascii(right(l, 1)))"}
+        "l": "sum(length(l) + ascii(right(l, 1)))", "f": "sum(least(abs(f), 5000))", "m": "sum(day(m) + minute(m))",
+        "p": "sum(p.a)"}
 
 BULK = "repeat('-', 4000)"
 # No answer depends on more than five characters of the bulk.
-FOR_DUCKDB = {"LEFT SEMI": "SEMI", "LEFT ANTI": "ANTI", BULK: "'-----'"}
+FOR_DUCKDB = {"LEFT SEMI": "SEMI", "LEFT ANTI": "ANTI", BULK: "'-----'"} | STRUCTS_FOR_DUCKDB
 
 
 @dataclasses.dataclass(frozen=True)

@@ -5,6 +5,7 @@ import argparse
 import collections
 import dataclasses
 import json
+import math
 import pathlib
 import signal
 import sys
@@ -39,9 +40,23 @@ def expected_rows(database: duckdb.DuckDBPyConnection, text: str) -> list[rows.R
     limit = threading.Timer(DUCKDB_SECONDS, database.interrupt)
     limit.start()
     try:
-        return database.execute(text).fetchall()
+        return comparable(database.execute(text).fetchall())
     finally:
         limit.cancel()
+
+
+def found_rows(database: duckdb.DuckDBPyConnection, files: list[str]) -> list[rows.Row]:
+    table = database.read_parquet(files)
+    # For a time zone, DuckDB would need another package.
+    columns = [f"CAST({name} AS timestamp)" if name == "m" else name for name in table.columns]
+    return comparable(table.select(", ".join(columns)).fetchall())
+
+
+def comparable(found: list[rows.Row]) -> list[rows.Row]:
+    """Structs, which have no order in Python, and doubles that are not finite become texts."""
+    def is_odd(value: object) -> bool:
+        return isinstance(value, dict) or (isinstance(value, float) and not math.isfinite(value))
+    return [tuple(str(value) if is_odd(value) else value for value in row) for row in found]
 
 
 def check(database: duckdb.DuckDBPyConnection, lake: Lake, case: cases.Case) -> Result:
@@ -56,7 +71,7 @@ def check(database: duckdb.DuckDBPyConnection, lake: Lake, case: cases.Case) -> 
         refusal = "unsupported" if "sql-unsupported" in answer.message else "failed"
         return Result("out of memory" if answer.exit_code == RESOURCE else refusal, answer.message[-600:], answer)
     files = [str(file) for file in answer.files]
-    found = database.execute("SELECT * FROM read_parquet(?)", [files]).fetchall() if files else []
+    found = found_rows(database, files) if files else []
     answer.traits |= set() if expected else {"no rows"}
     reason = difference(case, expected, found)
     if not reason:
@@ -84,7 +99,7 @@ def is_right_without_optimizer(database: duckdb.DuckDBPyConnection, case: cases.
 
 
 def in_order(row: rows.Row) -> rows.Row:
-    return tuple((value is not None, value) for value in row)
+    return tuple((value is not None, isinstance(value, str), value) for value in row)
 
 
 def shrink(database: duckdb.DuckDBPyConnection, lake: Lake, case: cases.Case, result: Result,

@@ -14,7 +14,7 @@ MOST_ROWS = 250_000
 # Of the two sides of a join without equal keys.
 MOST_PAIRS = 200_000
 ALL = ", ".join(COLUMNS)
-KEY_COLUMNS = ["k", "k", "k", "k", "id", "id", "id", "n", "d", "t", "s", "l"]
+KEY_COLUMNS = ["k", "k", "k", "k", "id", "id", "id", "n", "d", "t", "s", "l", "f", "m"]
 OUTER_JOINS = ["LEFT JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN"]
 FILTERING_JOINS = ["LEFT SEMI JOIN", "LEFT ANTI JOIN"]
 
@@ -55,7 +55,7 @@ class Relations(Values):
             return self.chance.choice(self.named)
         shapes: dict[Callable[[int], Sql], int] = {
             self.joined: 30, self.grouped: 14, self.with_subquery: 16, self.filtered: 6, self.computed: 3, self.combined: 8,
-            self.windowed: 6, self.latest: 6, self.limited: 6, self.shared: 5, self.distinct: 2}
+            self.windowed: 6, self.latest: 6, self.limited: 6, self.shared: 5, self.distinct: 2, self.padded: 10, self.framed: 10}
         for _ in range(4 if depth > 0 else 0):
             try:
                 made = self.chance.choices(list(shapes), list(shapes.values()))[0](depth - 1)
@@ -80,6 +80,28 @@ class Relations(Values):
         alias = self.alias()
         values = columns_of(alias) | {column: self.value([alias], column) for column in self.some(1, 4)}
         return relation(f"SELECT {{}} FROM {{}} {alias}", select_list(values), self.any(depth))
+
+    def padded(self, depth: int) -> Sql:
+        """Constants to which an outer join or a rollup adds NULL, mostly below an order."""
+        alias, columns = self.alias(), self.some(2, 4)
+        values = columns_of(alias) | {column: self.filler(column) for column in columns[1:]}
+        rows = relation(f"SELECT {{}} FROM {{}} {alias}", select_list(values), self.any(depth))
+        if self.happens(50):
+            by = ", ".join(f"{alias}.{column}" for column in self.chance.sample(columns, len(columns)))
+            rows = relation(f"SELECT {{}} FROM {{}} {alias} GROUP BY ROLLUP ({by}) HAVING count(*) > 0",
+                            select_list(self.only(alias, columns)), rows)
+        else:
+            other, side = self.alias(), self.side(depth)
+            on = self.equal_keys(sql(f"{{}} {other}", side), [other], rows, alias)
+            rows = relation(f"SELECT {{}} FROM {{}} {other} {self.chance.choice(['LEFT', 'FULL'])} JOIN {{}} {alias} ON {{}}",
+                            select_list(columns_of(other) | {column: f"{alias}.{column}" for column in columns[1:]}), side, rows, on)
+        if self.happens(25):
+            return rows
+        order = self.order([f"{alias}.{column}" for column in reversed(columns)])
+        values, tail = self.only(alias, columns), f" ORDER BY {order}{self.limit()}"
+        if self.happens(50):
+            values, tail = columns_of(alias) | {"n": f"rank() OVER (ORDER BY {order})"}, ""
+        return relation(f"SELECT {{}} FROM {{}} {alias}{tail}", select_list(values), rows)
 
     def shared(self, depth: int) -> Sql:
         """A query in WITH, read at least twice."""
@@ -245,6 +267,20 @@ class Relations(Values):
             values[column] = sql(self.chance.choice(calls), plain=own)
             values["n"] = sql(f"{self.chance.choice(['row_number()', 'ntile(4)'])} OVER ({over})", plain="0")
         return relation(f"SELECT {{}} FROM {{}} {alias}", select_list(values), self.any(depth))
+
+    def framed(self, depth: int) -> Sql:
+        """An aggregate over a frame that grows or moves. The order has all columns that are kept."""
+        alias, column = self.alias(), self.chance.choice(["f", "f", "f", "k", "n", "d", "m", "s"])
+        columns = list(dict.fromkeys([*self.some(2, 3), column]))
+        calls = ["min", "max", *(["sum"] if column not in ("m", "s") else []), *(["count"] if column in INTEGERS else [])]
+        frame = self.chance.choice(["UNBOUNDED PRECEDING AND CURRENT ROW", "UNBOUNDED PRECEDING AND 1 PRECEDING",
+                                    "2 PRECEDING AND CURRENT ROW", "3 PRECEDING AND 1 PRECEDING", "1 FOLLOWING AND 4 FOLLOWING"])
+        call = f"{self.chance.choice(calls)}({alias}.{column}) OVER ({self.window(alias, columns, 0)} ROWS BETWEEN {frame})"
+        values = self.only(alias, columns) | {column: sql(call, plain=f"{alias}.{column}")}
+        rows = relation(f"SELECT {{}} FROM {{}} {alias}", select_list(values), self.any(depth))
+        order = self.order(list(dict.fromkeys([column, *columns])))
+        kept = select_list(self.only(alias, columns))
+        return relation(f"SELECT {{}} FROM {{}} {alias} ORDER BY {order}{self.limit()}", kept, rows) if self.happens(40) else rows
 
     def latest(self, depth: int) -> Sql:
         alias, outer, columns = self.alias(), self.alias(), self.some(2, 7)

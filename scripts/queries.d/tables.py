@@ -9,14 +9,19 @@ import subprocess
 
 import duckdb
 
-TYPES = {"id": "bigint", "k": "int", "n": "int", "d": "decimal(12,2)", "t": "date", "s": "string", "l": "string"}
+TYPES = {"id": "bigint", "k": "int", "n": "int", "d": "decimal(12,2)", "t": "date", "s": "string", "l": "string",
+         "f": "double", "m": "timestamp", "p": "struct<a:int>"}
 COLUMNS = list(TYPES)
 KEYS, HOT_KEY = 3000, 7
 # Around 12 bytes, where Arrow's views and our packed keys change their form.
 SHORT_TEXTS = ["", " ", "a", "A", "ab", "b", "ä", "a ", "elevenbytes", "twelve bytes", "twelve bytez", "thirteen byte", "日本語"]
 # Longer than the 32 characters that the log keeps of a bound.
 PREFIX = "a long text that begins like all others "
-PADDING = "CAST(500 AS bigint) AS id, 7 AS k, 3 AS n, CAST(1.5 AS decimal(12,2)) AS d, DATE '2024-02-01' AS t, 'ab' AS s, 'b' AS l"
+PADDING = ("CAST(500 AS bigint) AS id, 7 AS k, 3 AS n, CAST(1.5 AS decimal(12,2)) AS d, DATE '2024-02-01' AS t, 'ab' AS s, "
+           "'b' AS l, CAST(1.5 AS double) AS f, TIMESTAMP '2024-02-01 00:00:00' AS m, named_struct('a', 3) AS p")
+# All other doubles are quarters, whose sum is the same in any order.
+ODD_DOUBLES = ["NaN", "Infinity", "-Infinity", "-0.0", "0.0"]
+STRUCTS_FOR_DUCKDB = {TYPES["p"]: "struct(a int)", "named_struct('a',": "struct_pack(a :="}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -53,12 +58,17 @@ USUAL = {
     "t": "DATE '2023-12-01' + CAST(pick(i, 't', 150) AS int)",
     "s": f"{SHORT_TEXTS}[1 + pick(i, 's', {len(SHORT_TEXTS)})]",
     "l": f"CASE WHEN pick(i, 'short', 10) = 0 THEN 'b' ELSE '{PREFIX}' END || pick(i, 'l', 800)",
+    "f": f"coalesce(CAST({ODD_DOUBLES}[1 + pick(i, 'odd', 40)] AS double), (pick(i, 'f', 2000) - 400) / 4)",
+    "m": "TIMESTAMP '2024-01-31 22:00:00' + to_microseconds(pick(i, 'm', 3000) * 900000000 + pick(i, 'micros', 2))",
+    # Its field is never NULL: Spark and DuckDB would order such structs differently.
+    "p": "struct_pack(a := pick(i, 'p', 12) - 2)",
 }
 
 
 def make(seed: int) -> duckdb.DuckDBPyConnection:
     database = duckdb.connect(config={"autoinstall_known_extensions": "false", "threads": "1", "memory_limit": "2GB"})
     database.execute("SET enable_progress_bar = false")
+    database.execute("SET TimeZone = 'UTC'")
     # With it, a LIMIT gets lost above an outer join with an empty table.
     database.execute("SET disabled_optimizers = 'statistics_propagation'")
     database.execute(f"CREATE MACRO pick(i, what, many) AS CAST(hash(concat(i, what, {seed})) % many AS bigint)")
@@ -66,7 +76,8 @@ def make(seed: int) -> duckdb.DuckDBPyConnection:
         columns = []
         for name, value in (USUAL | table.values).items():
             is_null = f"pick(i, '{table.name}.{name}', 100) < {table.null_percent}"
-            columns.append(f"CAST(CASE WHEN {is_null} THEN NULL ELSE {value} END AS {TYPES[name]}) AS {name}")
+            kind = STRUCTS_FOR_DUCKDB.get(TYPES[name], TYPES[name])
+            columns.append(f"CAST(CASE WHEN {is_null} THEN NULL ELSE {value} END AS {kind}) AS {name}")
         pad = ", CAST(0 AS bigint) AS pad" if table.padding else ""
         # Each table gets other chances for the same number of a row.
         chosen = ", ".join(columns).replace("pick(i, '", f"pick(i, '{table.name}")
@@ -82,7 +93,7 @@ def write(database: duckdb.DuckDBPyConnection, folder: pathlib.Path, program: pa
     rows, padding = [], []
     for table in TABLES:
         file = folder / f"{table.name}.parquet"
-        database.table(table.name).write_parquet(str(file))
+        database.table(table.name).select("* REPLACE (CAST(m AS timestamptz) AS m)").write_parquet(str(file))
         head = f'[[table]]\nname = "data.{table.name}"\nmode = "append"\n{table.keys}\n'
         rows.append(f'[[source]]\nname = "{table.name}_file"\nformat = "parquet"\npath = "{file.name}"\n'
                     f'{head}from = "{table.name}_file"\ntarget_file_size = "256KiB"\n')

@@ -1,7 +1,7 @@
 """Random values, conditions and aggregates that mean the same in Spark and DuckDB. A value has the kind of one of the columns."""
 import random
 
-from tables import COLUMNS, HOT_KEY, KEYS, PREFIX, SHORT_TEXTS, TYPES
+from tables import COLUMNS, HOT_KEY, KEYS, ODD_DOUBLES, PREFIX, SHORT_TEXTS, TYPES
 from tree import Sql, listed, sql
 
 INTEGERS = ["id", "k", "n"]
@@ -9,7 +9,9 @@ COMPARISONS = ["=", "<>", "<", "<=", ">", ">="]
 OF_INTEGERS = ["{} + 1", "{} % 5", "-{}", "abs({})", "CAST({} AS bigint)", "{} % 100"]
 OF_TEXTS = ["substr({}, 1, 2)", "{} || 'x'", "trim({})", "right({}, 13)"]
 FUNCTIONS = {"id": OF_INTEGERS, "k": OF_INTEGERS, "n": OF_INTEGERS, "s": OF_TEXTS, "l": OF_TEXTS, "t": ["{} + 1", "last_day({})"],
-             "d": ["{} * 3", "{} - 0.25", "-{}", "CAST({} * 1.5 AS decimal(18,2))", "CAST({} AS decimal(30,2))"]}
+             "d": ["{} * 3", "{} - 0.25", "-{}", "CAST({} * 1.5 AS decimal(18,2))", "CAST({} AS decimal(30,2))"],
+             "f": ["{} * 2", "{} - 0.25", "-{}", "abs({})"], "m": ["{} + INTERVAL 1 HOUR", "date_trunc('DAY', {})"],
+             "p": ["nullif({}, named_struct('a', 3))"]}
 
 
 class Values:
@@ -36,6 +38,9 @@ class Values:
             "t": f"DATE '2024-{self.chance.randint(1, 4):02}-{self.chance.randint(1, 29):02}'",
             "s": f"'{pick(SHORT_TEXTS)}'",
             "l": f"'{pick([PREFIX, PREFIX, 'b'])}{self.chance.randrange(800)}'",
+            "f": f"CAST('{pick([*ODD_DOUBLES, '1.5', '-20.25', '200'])}' AS double)",
+            "m": f"TIMESTAMP '2024-02-{self.chance.randint(1, 29):02} {pick(['00:00:00', '23:45:00.000001'])}'",
+            "p": f"named_struct('a', {self.chance.randint(-3, 10)})",
         }[column]
 
     def filler(self, column: str) -> str:
@@ -48,6 +53,9 @@ class Values:
             sql(other), sql(f"coalesce({own}, {constant})"), sql(f"coalesce({own}, {other})"), sql(f"nullif({own}, {constant})"),
             sql(f"greatest({own}, {constant})"), sql(self.filler(column)),
             sql(f"CASE WHEN {{}} THEN {own} ELSE {constant} END", self.test(aliases))]
+        if column in INTEGERS:
+            struct = f"{self.chance.choice(aliases)}.p"
+            forms += [sql(f"{struct}.a"), sql(f"({FUNCTIONS['p'][0].format(struct)}).a")]
         if column == "d":
             forms.append(sql(f"{own} * ({self.chance.choice(aliases)}.n % 10) + {other}"))
         return sql("({})", self.chance.choice(forms), plain=own)
@@ -67,6 +75,8 @@ class Values:
     def test(self, aliases: list[str]) -> Sql:
         column = self.chance.choice(COLUMNS)
         own, other = (f"{self.chance.choice(aliases)}.{name}" for name in (column, self.alike(column)))
+        if column == "p":
+            column, own, other = "n", f"{own}.a", f"{other}.a"
         if self.happens(10):
             own = f"({self.chance.choice(FUNCTIONS[column]).format(own)})"
         constants = [self.constant(column) for _ in range(self.chance.choice([2, 3, 6]))]
@@ -77,17 +87,18 @@ class Values:
             f"{own} {negation}IN ({', '.join(constants)}{', NULL' if self.happens(10) else ''})"]
         if column in ("s", "l"):
             forms.append(f"{own} {negation}LIKE '{self.chance.choice(['a%', '%1', '%e b%', '_', PREFIX + '1%'])}'")
-        elif column != "t":
+        elif column not in ("t", "m"):
             forms.append(f"{own} {operator} {self.chance.choice(['7.5', '1.499', '7.0', '3', '3000000000'])}")
         return sql(f"({self.chance.choice(forms)})", kind="condition", plain="TRUE")
 
     def aggregate(self, alias: str, column: str) -> Sql:
         argument = self.mostly_column([alias], column)
         calls = [sql("min({})", argument), sql("max({})", argument)]
-        if column in [*INTEGERS, "d"]:
+        if column in [*INTEGERS, "d", "f"]:
             calls += [sql("sum({})", argument)] * 2 + [sql("sum(DISTINCT {})", argument)]
         if column in INTEGERS:
-            counted = f"{alias}.{self.chance.choice(COLUMNS)}"
+            # Lake may count 0.0 and -0.0 as two values, as docs/sql.md says.
+            counted = f"{alias}.{self.chance.choice([name for name in COLUMNS if name != 'f'])}"
             calls += [sql("count(*)"), sql("count(*)"), sql(f"count({counted})"), sql(f"count(DISTINCT {counted})")]
         only = sql(" FILTER (WHERE {})", self.test([alias]), plain="") if self.happens(15) else ""
         return sql("{}{}", self.chance.choice(calls), only, plain=f"max({alias}.{column})")
