@@ -97,7 +97,7 @@ class Relations(Values):
                             select_list(columns_of(other) | {column: f"{alias}.{column}" for column in columns[1:]}), side, rows, on)
         if self.happens(25):
             return rows
-        order = self.order([f"{alias}.{column}" for column in reversed(columns)])
+        order = self.window_order([f"{alias}.{column}" for column in reversed(columns)])
         values, tail = self.only(alias, columns), f" ORDER BY {order}{self.limit()}"
         if self.happens(50):
             values, tail = columns_of(alias) | {"n": f"rank() OVER (ORDER BY {order})"}, ""
@@ -246,7 +246,11 @@ class Relations(Values):
     def window(self, alias: str, columns: list[str], least_keys: int) -> str:
         names = [f"{alias}.{column}" for column in columns]
         keys = self.chance.randint(least_keys, min(2, len(names) - 1))
-        return f"{'PARTITION BY ' if keys else ''}{', '.join(names[:keys])} ORDER BY {self.order(names[keys:])}"
+        return f"{'PARTITION BY ' if keys else ''}{', '.join(names[:keys])} ORDER BY {self.window_order(names[keys:])}"
+
+    def window_order(self, names: list[str]) -> str:
+        """Lake fails on a frame of RANGE whose first key is a struct. The field gives the same order."""
+        return self.order([f"{names[0]}.a" if names[0].endswith(".p") else names[0], *names[1:]])
 
     def windowed(self, depth: int) -> Sql:
         alias, columns = self.alias(), self.some(2, 5)

@@ -49,8 +49,10 @@ class Values:
     def value(self, aliases: list[str], column: str) -> Sql:
         own, other = (f"{self.chance.choice(aliases)}.{name}" for name in (column, self.alike(column)))
         constant = self.constant(column)
+        # For Lake's `nullif`, 0.0 and -0.0 differ, as docs/sql.md says.
+        absent = constant.replace("0.0'", "1.5'") if column == "f" else constant
         forms = [sql(self.chance.choice(FUNCTIONS[column]), own)] * 3 + [
-            sql(other), sql(f"coalesce({own}, {constant})"), sql(f"coalesce({own}, {other})"), sql(f"nullif({own}, {constant})"),
+            sql(other), sql(f"coalesce({own}, {constant})"), sql(f"coalesce({own}, {other})"), sql(f"nullif({own}, {absent})"),
             sql(f"greatest({own}, {constant})"), sql(self.filler(column)),
             sql(f"CASE WHEN {{}} THEN {own} ELSE {constant} END", self.test(aliases))]
         if column in INTEGERS:
