@@ -101,6 +101,9 @@ fn with_defaults(config: SessionConfig, cores: usize) -> SessionConfig {
         // `x IS TRUE` and its like are never NULL, but the physical plan says that they may be if `x` may. The check takes that
         // for a bug below every aggregate. Aggregates are built from the physical columns, so the difference does no harm.
         .set_bool("datafusion.execution.skip_physical_aggregate_schema_check", true)
+        // The rule that moves `s.field` towards the scan drops what a subquery computes under the name of its input, as in
+        // `k + 1 AS k`, and mixes up the columns of a union.
+        .set_bool("datafusion.optimizer.enable_leaf_expression_pushdown", false)
 }
 
 /// `config` with the settings of a query as they travelled.

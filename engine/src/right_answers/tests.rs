@@ -163,6 +163,15 @@ async fn the_fields_of_a_struct_that_is_null_are_null() {
 }
 
 #[tokio::test]
+async fn a_column_that_is_computed_under_its_own_name_stays_beside_a_field_of_a_struct() {
+    let rows = "SELECT k, p FROM (VALUES (1, named_struct('f', 5)), (2, NULL)) AS v(k, p) WHERE k < 2";
+    let sql = format!("SELECT k, p['f'] AS f FROM (SELECT k + 100 AS k, p FROM ({rows}) AS r) AS s");
+    for language in [Language::DataFusion, Language::Spark] {
+        assert_eq!(answer(language, &sql).await, "101 5");
+    }
+}
+
+#[tokio::test]
 async fn tests_of_truth_and_of_subqueries_can_be_grouped() {
     // The different values in version 1 and in version 2, and the number of rows that are true.
     for (value, first, second, count) in [
