@@ -177,13 +177,13 @@ def client_lost(arguments, scratch):
 def cancel_races_commit(arguments, scratch):
     """a cancel at any moment around the commit: FINISHED has its row; KILLED has none, or its record has the commit"""
     figures, runs, chance = Figures(), arguments.runs, random.Random(arguments.seed)
-    point = Point(scratch / "points", "commit-before-put", "sleep-100", runs)
+    point = Point(scratch / "points", "commit-before-put", "sleep-400", runs)
     finished, recorded, killed = set(), set(), set()
     with Cluster(scratch / "cluster", environment=point.environment) as cluster:
         for number in range(runs):
             driver = cluster.detached(*options(scratch, number))
             wait_for("the commit", lambda: point.fired()[number:])
-            timer = threading.Timer(chance.uniform(0, 0.2), cluster.cancel, [driver])
+            timer = threading.Timer(chance.uniform(0, 0.8), cluster.cancel, [driver])
             timer.start()
             status = cluster.ended(driver)
             timer.join()
