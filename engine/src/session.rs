@@ -23,6 +23,7 @@ use crate::moment::Moment;
 use crate::right_answers::float_extremes::FloatExtremes;
 use crate::right_answers::null_xor::NullXor;
 use crate::right_answers::padded_constants::PaddedConstants;
+use crate::right_answers::peer_frames::PeerFrames;
 use crate::right_answers::short_times::ShortTimes;
 use crate::right_answers::struct_fields::StructFields;
 use crate::right_answers::unique_keys::{self, KeylessTables};
@@ -226,6 +227,7 @@ pub(crate) fn builder(
     analyzer.rules.insert(0, Arc::new(PlainText));
     analyzer.add_function_rewrite(Arc::new(Moment(moment)));
     analyzer.add_function_rewrite(Arc::new(WindowCalls));
+    analyzer.add_function_rewrite(Arc::new(PeerFrames));
     analyzer.add_function_rewrite(Arc::new(StructFields));
     analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(ShortTimes), Arc::new(WrittenDecimals)])));
     let mut physical_rules = crate::dynamic_filters::guarded(crate::join_order::rules());

@@ -8,6 +8,7 @@ pub(crate) mod null_safe_joins;
 pub(crate) mod null_xor;
 pub(crate) mod old_dates;
 pub(crate) mod padded_constants;
+pub(crate) mod peer_frames;
 pub(crate) mod short_times;
 pub(crate) mod struct_fields;
 pub(crate) mod summed_sums;

@@ -246,3 +246,19 @@ async fn rows_that_a_join_repeats_are_distinct_by_chance() {
         assert_eq!(answer(language, sql).await, "3");
     }
 }
+
+#[tokio::test]
+async fn a_window_is_ordered_by_structs_bytes_and_times() {
+    let bytes = "CASE WHEN k IS NULL THEN X'00' WHEN k = 1 THEN X'01' ELSE X'FF' END";
+    let time = "CASE WHEN k IS NULL THEN TIME '08:00:00' WHEN k = 1 THEN TIME '09:00:00' ELSE TIME '10:00:00' END";
+    for key in ["named_struct('k', coalesce(k, 0), 'c', 1)", bytes, time] {
+        let rest = "RANGE BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING";
+        let sql = format!(
+            "SELECT rank() OVER (ORDER BY o) AS r, sum(id) OVER (ORDER BY o) AS s, sum(id) OVER (ORDER BY o {rest}) AS t \
+             FROM (SELECT id, {key} AS o FROM b) AS keyed ORDER BY id"
+        );
+        for language in [Language::DataFusion, Language::Spark] {
+            assert_eq!(answer(language, &sql).await, "2 3 8, 1 2 10, 3 10 7, 3 10 7", "{sql}");
+        }
+    }
+}
