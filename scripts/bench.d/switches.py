@@ -75,6 +75,8 @@ def switches(arguments: argparse.Namespace, scratch: pathlib.Path, tables: pathl
                 wanted = [switch for switch in measured if not number or is_notable(changes[switch][query], usual[query])]
                 if not wanted:
                     continue
+                # A query is slower after another one than after itself, and the runs with switches follow the same query.
+                place.step(query, NONE)
                 before = place.step(query, NONE)
                 usual[query].append(before.seconds)
                 for switch in wanted:
