@@ -90,7 +90,8 @@ def exclusive_folder(folder: pathlib.Path) -> Iterator[None]:
 @contextlib.contextmanager
 def cluster() -> Iterator[tuple[str, str]]:
     """A master on the stored data, and a worker. Gives the URL of the master and that of its pages."""
-    with daemon("lake-master", ["--rest-port", 0, "--data-dir", HOME / "master"]) as addresses:
+    # By default the stored runs would be deleted 30 days after the release made them.
+    with daemon("lake-master", ["--rest-port", 0, "--history-max-age", 0, "--data-dir", HOME / "master"]) as addresses:
         url = f"lake://{addresses['grpc']}"
         with daemon("lake-worker", ["--flight-port", 0, "-c", 2, "-m", "2g", "-d", HOME / "work", url]):
             yield url, f"http://{addresses['http']}"
