@@ -1,4 +1,4 @@
-//! What release 0.1.0 stored and offered (`tests/releases/0.1.0`), and what is missing of it today.
+//! What commit 5d4509f stored and offered (`tests/releases/0.1.0`), and what is missing of it today.
 
 use std::collections::BTreeSet;
 use std::mem::discriminant;

@@ -1,4 +1,4 @@
-//! What release 0.1.0 stored opens whole, and what it offered is still offered: the data is in `tests/releases/0.1.0`.
+//! What commit 5d4509f stored opens whole, and what it offered is still offered: the data is in `tests/releases/0.1.0`.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
