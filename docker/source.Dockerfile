@@ -38,7 +38,7 @@ RUN find . -path ./target -prune -o -name '*.rs' -exec touch {} + \
     && cargo build --release --locked --offline -p lake \
     && install -D -s -t /lake/usr/local/bin target/release/lake \
     && for name in lake-master lake-worker lake-gateway lake-submit spark-submit; do ln -s lake "/lake/usr/local/bin/$name"; done \
-    && install -d /lake/usr/share/doc/lake \
+    && install -D -m 644 -t /lake/usr/share/doc/lake LICENSE SECURITY.md \
     && scripts/sbom >/lake/usr/share/doc/lake/sbom.spdx.json
 
 FROM scratch

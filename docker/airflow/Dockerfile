@@ -7,6 +7,7 @@ FROM ${LAKE_IMAGE} AS lake
 FROM ${AIRFLOW_IMAGE}
 USER root
 COPY --from=lake /usr/local/bin/lake /usr/local/bin/lake
+COPY --from=lake /usr/share/doc/lake /usr/share/doc/lake
 RUN for name in lake-submit spark-submit; do ln -s lake "/usr/local/bin/$name"; done
 USER airflow
 COPY requirements.txt /tmp/requirements.txt

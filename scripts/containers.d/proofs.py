@@ -6,7 +6,7 @@ import subprocess
 import time
 
 import bases
-from stack import MASTERS, PROJECT, expect, run, wait_for
+from stack import MASTERS, PROJECT, ROOT, expect, run, wait_for
 
 CUSTOMERS = "/jobs/customers/job.toml"
 # The same answer in PostgreSQL, of the rows that the job reads: an oracle that shares nothing with us.
@@ -77,6 +77,9 @@ def build_images(stack):
         run("docker", "run", "--rm", "--read-only", "--network", "none", stack.environment["LAKE_IMAGE"], "lake", name, "--version")
     who = run("docker", "run", "--rm", stack.environment["LAKE_IMAGE"], "id", "-u").stdout.strip()
     expect("user of the image", who, "10001")
+    for name in ("LICENSE", "SECURITY.md"):
+        text = run("docker", "run", "--rm", stack.environment["LAKE_IMAGE"], "cat", f"/usr/share/doc/lake/{name}").stdout
+        expect(f"{name} of the image", text, (ROOT / name).read_text())
     bill = run("docker", "run", "--rm", stack.environment["LAKE_IMAGE"], "cat", "/usr/share/doc/lake/sbom.spdx.json").stdout
     packages = {package["name"] for package in json.loads(bill)["packages"]}
     if not {"lake", "lake-master", "lake-worker", "lake-client", "datafusion", "deltalake-core", "tokio"} <= packages:

@@ -4,7 +4,7 @@ import io
 import pathlib
 import tarfile
 
-from release import NAMES, ROOT, Release
+from release import NAMES, ROOT, Release, notices
 
 EXAMPLE = ROOT / "examples/retail"
 
@@ -17,6 +17,7 @@ def make(release: Release, folder: pathlib.Path) -> pathlib.Path:
         f"{top}/bin/lake": release.program,
         **{f"{top}/bin/{name}": "lake" for name in NAMES},
         f"{top}/sbom.spdx.json": release.bill,
+        **notices(top),
         **{f"{top}/examples/retail/{name}": content for name, content in example()},
     }
     folders = {str(parent) for name in entries for parent in pathlib.PurePath(name).parents if parent.name}

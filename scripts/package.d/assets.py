@@ -8,7 +8,7 @@ import tomllib
 import zipfile
 from typing import Any
 
-from release import LICENSE, ROOT
+from release import LICENSE, ROOT, notices
 from wheel import YEAR_1980
 
 SOURCES = ROOT / "python"
@@ -25,6 +25,7 @@ def make(moment: int, folder: pathlib.Path) -> pathlib.Path:
         for path in sorted((SOURCES / package.replace(".", "/")).glob("*.py")):
             files[path.relative_to(SOURCES).as_posix()] = path.read_bytes()
     about = f"{stem}.dist-info"
+    files |= notices(about)
     files[f"{about}/METADATA"] = metadata(project).encode()
     files[f"{about}/WHEEL"] = f"Wheel-Version: 1.0\nGenerator: lake-scripts-package\nRoot-Is-Purelib: true\nTag: {TAG}\n".encode()
     record = [f"{name},sha256={digest(content)},{len(content)}\n" for name, content in files.items()]

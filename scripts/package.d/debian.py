@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 import archive
-from release import NAMES, ROOT, SUMMARY, Release
+from release import NAMES, ROOT, SUMMARY, Release, notices
 
 HERE = pathlib.Path(__file__).resolve().parent / "debian"
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
@@ -60,6 +60,7 @@ def files(release: Release, version: str) -> dict[str, tuple[int, bytes | pathli
     return {
         "usr/bin/lake": (0o755, release.program),
         **units, **settings, **example,
+        **{name: (0o644, content) for name, content in notices(DOCUMENTS).items()},
         f"{DOCUMENTS}/copyright": (0o644, (HERE / "copyright").read_bytes()),
         f"{DOCUMENTS}/changelog.gz": (0o644, _packed((ROOT / "CHANGELOG.md").read_bytes())),
         f"{DOCUMENTS}/changelog.Debian.gz": (0o644, _packed(changes.encode())),

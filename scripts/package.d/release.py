@@ -16,6 +16,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 NAMES = ("lake-gateway", "lake-master", "lake-submit", "lake-worker")
 SUMMARY = "Medallion jobs on Delta Lake: a small native cluster, and jobs in one process"
 LICENSE = "Apache-2.0"
+# Files at the top of the checkout that every package carries.
+NOTICES = ("LICENSE", "SECURITY.md")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -45,6 +47,11 @@ def make(program: pathlib.Path, scratch: pathlib.Path) -> Release:
     bill = subprocess.run([ROOT / "scripts/sbom"], check=True, stdout=subprocess.PIPE,
                           env={**os.environ, "SOURCE_DATE_EPOCH": str(moment)}).stdout
     return Release(stripped, version, moment, needs, bill)
+
+
+def notices(folder: str) -> dict[str, bytes]:
+    """The licence and the security policy, by their paths in this folder of a package."""
+    return {f"{folder}/{name}": (ROOT / name).read_bytes() for name in NOTICES}
 
 
 def check_version(program: pathlib.Path, version: str, machine: str) -> None:

@@ -8,7 +8,7 @@ import sys
 import time
 import zipfile
 
-from release import LICENSE, NAMES, SUMMARY, Release
+from release import LICENSE, NAMES, SUMMARY, Release, notices
 
 HERE = pathlib.Path(__file__).resolve().parent
 # Libraries that a wheel may count on (PEP 600), and the newest versions of their symbols that go with any of its tags.
@@ -35,6 +35,7 @@ def make(release: Release, folder: pathlib.Path) -> pathlib.Path:
         f"{about}/METADATA": metadata(version).encode(),
         f"{about}/WHEEL": f"Wheel-Version: 1.0\nGenerator: lake-scripts-package\nRoot-Is-Purelib: false\nTag: {tag}\n".encode(),
         f"{about}/sboms/lake.spdx.json": release.bill,
+        **notices(about),
     }
     date = time.gmtime(max(release.moment, YEAR_1980))[:6]
     record = []

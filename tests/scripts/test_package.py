@@ -1,0 +1,37 @@
+"""What scripts/package puts beside the program. A stand-in is packed, because the real program takes minutes to compress."""
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import tomllib
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+# Each package, and its folder for documents.
+PACKAGES = {"lake-*.whl": "*.dist-info", "lake_jobs-*.whl": "*.dist-info", "*.deb": "usr/share/doc/lake", "*.tar.gz": "lake-*"}
+
+
+class Packages(unittest.TestCase):
+    def test_each_carries_the_licence_and_the_security_policy(self) -> None:
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        source = f'#include <stdio.h>\nint main(void) {{ puts("lake {VERSION}"); }}\n'
+        subprocess.run(["cc", "-x", "c", "-o", folder / "lake", "-"], input=source, text=True, check=True)
+        subprocess.run([ROOT / "scripts/package", "--program", folder / "lake", "--to", folder], check=True, stdout=subprocess.DEVNULL)
+        for pattern, documents in PACKAGES.items():
+            with self.subTest(pattern), tempfile.TemporaryDirectory() as unpacked:
+                package, = folder.glob(pattern)
+                unpack(package, unpacked)
+                found, = pathlib.Path(unpacked).glob(documents)
+                for name in ("LICENSE", "SECURITY.md"):
+                    self.assertEqual((found / name).read_text(), (ROOT / name).read_text())
+
+    def test_the_python_package_has_the_version_of_the_program(self) -> None:
+        self.assertEqual(tomllib.loads((ROOT / "python/pyproject.toml").read_text())["project"]["version"], VERSION)
+
+
+def unpack(package: pathlib.Path, folder: str) -> None:
+    if package.suffix == ".deb":
+        subprocess.run(["dpkg-deb", "--extract", package, folder], check=True)
+    else:
+        shutil.unpack_archive(package, folder, "zip" if package.suffix == ".whl" else "gztar")
