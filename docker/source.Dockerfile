@@ -39,7 +39,7 @@ RUN find . -path ./target -prune -o -name '*.rs' -exec touch {} + \
     && install -D -s -t /lake/usr/local/bin target/release/lake \
     && for name in lake-master lake-worker lake-gateway lake-submit spark-submit; do ln -s lake "/lake/usr/local/bin/$name"; done \
     && install -D -m 644 -t /lake/usr/share/doc/lake LICENSE SECURITY.md \
-    && scripts/sbom >/lake/usr/share/doc/lake/sbom.spdx.json
+    && scripts/package.d/sbom >/lake/usr/share/doc/lake/sbom.spdx.json
 
 FROM scratch
 COPY --from=build /lake /

@@ -12,7 +12,7 @@ import time
 import tomllib
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
 from pyspark.sql import SparkSession  # noqa: E402 (found where this program runs)
 from sail_server import sail_server  # noqa: E402 (found by the line above)

@@ -16,7 +16,7 @@ import time
 import urllib.request
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
 import pyspark  # noqa: E402 (found where this program runs)
 from processes import Daemon, cpu_seconds, free_port, memory_mb, wait_for  # noqa: E402 (found by the line above)

@@ -3,7 +3,8 @@
 
 case "${1:-}" in
     -h | --help)
-        sed -n '2,/^[^#]/s/^# \{0,1\}//p' "scripts/$(basename "$0")"
+        # The path of the script may be relative to the folder that it has just left.
+        (cd "$OLDPWD" && sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$0")
         exit 0
         ;;
 esac

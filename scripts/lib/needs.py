@@ -52,8 +52,9 @@ def need_programs(folder: pathlib.Path, names: list[str]) -> None:
 
 
 def chosen_programs(about: str | None, default: pathlib.Path, names: list[str]) -> pathlib.Path:
-    """The folder of `--programs`, for a script without other options. From here on SIGTERM ends the script as an error does."""
-    parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
+    """The folder of `--programs`, for a suite without other options. From here on SIGTERM ends the script as an error does."""
+    command = f"scripts/test {pathlib.Path(sys.argv[0]).resolve().parent.name}"
+    parser = argparse.ArgumentParser(command, description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--programs", type=pathlib.Path, default=os.environ.get("LAKE_BIN", default), metavar="FOLDER",
                         help="where the programs are; default: LAKE_BIN, or those of scripts/build")
     folder: pathlib.Path = parser.parse_args().programs.resolve()

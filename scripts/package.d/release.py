@@ -44,7 +44,7 @@ def make(program: pathlib.Path, scratch: pathlib.Path) -> Release:
     stripped = scratch / "lake"
     strip(program, stripped, needs.machine)
     moment = source_time()
-    bill = subprocess.run([ROOT / "scripts/sbom"], check=True, stdout=subprocess.PIPE,
+    bill = subprocess.run([ROOT / "scripts/package.d/sbom"], check=True, stdout=subprocess.PIPE,
                           env={**os.environ, "SOURCE_DATE_EPOCH": str(moment)}).stdout
     return Release(stripped, version, moment, needs, bill)
 

@@ -1,4 +1,4 @@
-"""Pictures of every page of a small cluster; scripts/screenshots runs it."""
+"""Pictures of every page of a small cluster; web/screenshots/run runs it."""
 import os
 import pathlib
 import sys
@@ -6,7 +6,7 @@ import tempfile
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "scripts"), str(ROOT / "tests/src/browser")]
+sys.path[:0] = [str(ROOT / "scripts/lib"), str(ROOT / "tests/src/browser")]
 
 import places  # noqa: E402 (found by the line above)
 from processes import BIN, ENDED, Cluster, Gateway, Point  # noqa: E402

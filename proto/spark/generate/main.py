@@ -21,7 +21,7 @@ PACKAGE = "pyspark-client"
 FILES = ["base", "catalog", "commands", "common", "expressions", "ml", "ml_common", "pipelines", "relations", "types"]
 HEADER = """\
 // Licensed to the Apache Software Foundation (ASF) under the Apache License, Version 2.0; NOTICE is beside this file.
-// Written by scripts/spark-protos from {client}: do not edit.
+// Written by proto/spark/generate/run from {client}: do not edit.
 """
 SCALARS = {number: name.removeprefix("TYPE_").lower() for name, number in FieldDescriptorProto.Type.items()}
 

@@ -1,5 +1,5 @@
 //! The messages and the service of Spark Connect, which PySpark and dbt-spark speak. `connect.proto` beside this folder has those
-//! of Spark that we read or write; `scripts/spark-protos` writes it. Pure.
+//! of Spark that we read or write; `proto/spark/generate/run` writes it. Pure.
 //!
 //! No message is within itself. The compiler proves for every future and every box that what they hold can go to another thread,
 //! and remembers no such proof within a cycle of types: with Spark's own messages it needs minutes. So a message that can contain
@@ -42,6 +42,6 @@ mod tests {
                 break;
             }
         }
-        assert!(left.is_empty(), "add one message of each cycle to APART in scripts/spark-protos.d/cut.py: {left:?}");
+        assert!(left.is_empty(), "add one message of each cycle to APART in proto/spark/generate/cut.py: {left:?}");
     }
 }

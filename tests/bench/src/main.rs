@@ -1,7 +1,7 @@
 //! Measures queries on a running cluster against DataFusion in this process, on the same files and cores; and a master
 //! under many workers and submissions. Edge.
 //!
-//! `scripts/bench` starts the daemons, makes the data and calls this; `scripts/chaos` calls `swarm`.
+//! `scripts/bench` starts the daemons, makes the data and calls this; `scripts/test chaos` calls `swarm`.
 
 mod answers;
 mod cluster;
@@ -62,7 +62,7 @@ enum Command {
         #[arg(long)]
         json: PathBuf,
     },
-    /// Queries in Spark's SQL from standard input, each answered and timed, for `scripts/tpcds`.
+    /// Queries in Spark's SQL from standard input, each answered and timed, for `scripts/test tpcds`.
     Queries(queries::Options),
     /// Plain DataFusion: Parquet files to Hive-partitioned Parquet files. Prints seconds and rows as JSON.
     WriteParquet {

@@ -1,7 +1,7 @@
 //! Many workers that only beat, and many submissions that only wait, against one real master: what it costs, and how
 //! long a restart takes. Edge.
 //!
-//! `scripts/chaos` calls it. The submissions ask for more driver memory than any worker has, so that they stay queued.
+//! `scripts/test chaos` calls it. The submissions ask for more driver memory than any worker has, so they stay queued.
 
 mod fleet;
 mod usage;

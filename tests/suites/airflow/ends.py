@@ -19,7 +19,7 @@ def by_exit_code(platform):
     airflow.unpause("ends")
     ids = {name: str(uuid.uuid4()) for name in ("taken", "bash", "spark")}
     subprocess.run([processes.BIN / "lake-submit", "--master", platform.cluster.url, "--submission-id", ids["taken"],
-                    ROOT / "scripts/airflow.d/jobs/fine.toml"], check=True, capture_output=True)
+                    ROOT / "tests/suites/airflow/jobs/fine.toml"], check=True, capture_output=True)
     with platform.hold("usage"):
         airflow.trigger("ends", RUN, conf=ids)
         for operator in "bash", "spark":

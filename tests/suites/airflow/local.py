@@ -80,7 +80,7 @@ class Platform:
         home, port = self.scratch / "airflow", free_port()
         dags, programs = home / "dags", self.scratch / "bin"
         dags.mkdir(parents=True)
-        for file in [*(ROOT / "docker/airflow/dags").glob("*.py"), ROOT / "scripts/airflow.d/dags/ends.py"]:
+        for file in [*(ROOT / "docker/airflow/dags").glob("*.py"), ROOT / "tests/suites/airflow/dags/ends.py"]:
             (dags / file.name).symlink_to(file)
         (dags / ".airflowignore").symlink_to(ROOT / "docker/airflow/dags/.airflowignore")
         programs.mkdir()
@@ -102,7 +102,7 @@ class Platform:
             "AIRFLOW__SCHEDULER__TASK_INSTANCE_HEARTBEAT_TIMEOUT": 40,
             "AIRFLOW__SCHEDULER__TASK_INSTANCE_HEARTBEAT_TIMEOUT_DETECTION_INTERVAL": 2,
             "PATH": f"{self.python.parent}:{programs}:{os.environ['PATH']}", "LAKE_JOBS": ROOT / "examples",
-            "LAKE_PROOF_JOBS": ROOT / "scripts/airflow.d/jobs", "LAKE_CONF": "warehouse.root=s3://lakehouse",
+            "LAKE_PROOF_JOBS": ROOT / "tests/suites/airflow/jobs", "LAKE_CONF": "warehouse.root=s3://lakehouse",
             "LAKE_MASTER": self.cluster.url, "LAKE_CONNECT_TIMEOUT": "3s", "LAKE_ALERT_WEBHOOK": self.alerts.url,
         }
         log = open(self.scratch / "airflow.log", "w")

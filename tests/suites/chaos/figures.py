@@ -8,7 +8,7 @@ import sys
 
 from processes import BIN, CACHE, ROOT, run
 
-JOBS = ROOT / "scripts/chaos.d"
+JOBS = ROOT / "tests/suites/chaos"
 PYTHON = pathlib.Path(os.environ.get("LAKE_TEST_PYTHON", CACHE / "python/bin/python"))
 # Fewer runs are not worth a cluster of their own.
 LEAST_SHARE = 30

@@ -10,7 +10,7 @@ from stack import MASTERS, ROOT, expect, run, wait_for
 
 
 class Platform:
-    """The stack as the proofs of Airflow see it (scripts/airflow.d/both.py)."""
+    """The stack as the proofs of Airflow see it (tests/suites/airflow/both.py)."""
 
     def __init__(self, stack):
         self.stack, self.airflow = stack, Airflow(stack.address("airflow", 8080))

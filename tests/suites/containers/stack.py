@@ -8,7 +8,7 @@ import uuid
 
 from waiting import expect, waiter
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 PROJECT = "lake-test"
 IMAGES = ["lake-test/airflow", "lake-test/lake", "lake-test/lake-binaries", "lake-test/tools"]
 PORTS = ["LAKE_UI_PORT", "LAKE_UI_PORT_2", "LAKE_UI_PORT_3", "LAKE_PORT", "LAKE_REST_PORT", "LAKE_WORKER_UI_PORTS", "S3_PORT",

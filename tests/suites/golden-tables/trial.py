@@ -1,4 +1,4 @@
-"""One table of scripts/test-golden-tables: trial.py LAKE TABLE SCRATCH. Prints its outcome and notes as JSON."""
+"""One table of scripts/test golden-tables: trial.py LAKE TABLE SCRATCH. Prints its outcome and notes as JSON."""
 import collections
 import datetime
 import json

@@ -6,7 +6,7 @@ import sys
 import tempfile
 from typing import Any, Self
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 IMAGE = "lake-test/packages"
 # What a user of wheels and of services has. Services that packages start are started, as on a host.
 RECIPE = """FROM debian:bookworm-slim

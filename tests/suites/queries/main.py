@@ -1,6 +1,6 @@
-"""Compares the answers to random queries with DuckDB's; scripts/test-queries runs it.
+"""Compares the answers to random queries with DuckDB's; scripts/test queries runs it.
 
-    python main.py OPTIONS      those of scripts/test-queries as JSON, with `programs`"""
+    python main.py OPTIONS      those of scripts/test queries as JSON, with `programs`"""
 import argparse
 import collections
 import dataclasses

@@ -1,4 +1,4 @@
-"""Runs the examples of one module of Spark's Python client; scripts/spark-doctests runs it.
+"""Runs the examples of one module of Spark's Python client; scripts/test spark-doctests runs it.
 
     python main.py sc://ADDRESS MODULE OUTCOMES.json [ENTRY]
 

@@ -1,4 +1,4 @@
-"""Runs the examples in the documentation of Spark's functions API as SQL; scripts/spark-functions runs it.
+"""Runs the examples in the documentation of Spark's functions API as SQL; scripts/test spark-functions runs it.
 
     python main.py LAKE-SUBMIT REPORT.json [FUNCTION…]
 

@@ -1,6 +1,6 @@
-"""Compares the answers to the queries of TPC-DS, and their times, with DuckDB's; scripts/tpcds runs it.
+"""Compares the answers to the queries of TPC-DS, and their times, with DuckDB's; scripts/test tpcds runs it.
 
-    python main.py OPTIONS      those of scripts/tpcds as JSON, with `programs`, `data` and `peer`"""
+    python main.py OPTIONS      those of scripts/test tpcds as JSON, with `programs`, `data` and `peer`"""
 import argparse
 import collections
 import contextlib
@@ -22,7 +22,7 @@ import texts
 OUTCOMES = ["equal", "different", "refused", "unanswered"]
 # Rows that are fetched at once: of many answers only the first ones are looked at.
 FETCHED = 1000
-DUCK = pathlib.Path(__file__).resolve().parent.parent / "bench.d/duck.py"
+DUCK = pathlib.Path(__file__).resolve().parents[3] / "scripts/bench.d/duck.py"
 
 
 @dataclasses.dataclass

@@ -26,12 +26,12 @@ fn job(workspace: &Workspace, name: &str, address: &str) -> Result<PathBuf> {
 }
 
 #[test]
-#[ignore = "the engine of ClickHouse is large: scripts/test-clickhouse installs it and runs this test"]
+#[ignore = "the engine of ClickHouse is large: scripts/test clickhouse installs it and runs this test"]
 fn clickhouse_has_the_rows_of_the_last_run_and_others_do_not_replace_them() -> Result<()> {
     let workspace = Workspace::new()?;
     let engine = workspace.path().join("clickhouse");
     std::fs::create_dir(&engine)?;
-    let python = std::env::var("LAKE_TEST_CLICKHOUSE").context("scripts/test-clickhouse sets LAKE_TEST_CLICKHOUSE")?;
+    let python = std::env::var("LAKE_TEST_CLICKHOUSE").context("scripts/test clickhouse sets LAKE_TEST_CLICKHOUSE")?;
     let mut server = Command::new(python);
     server.args(["-c", SERVER]).arg(&engine);
     let mut server = Process::start("clickhouse", server, workspace.path())?;

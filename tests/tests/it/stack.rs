@@ -8,18 +8,18 @@ use std::process::{Command, Output};
 use anyhow::Result;
 use lake_tests::fixture::project;
 
-/// Runs commands after `scripts/stack.sh`, in a folder whose `docker/.env` has these lines. They are also its input.
+/// Runs commands after `scripts/lib/stack.sh`, in a folder whose `docker/.env` has these lines. They are its input.
 fn run(folder: &Path, lines: &str, commands: &str) -> Result<Output> {
     let settings = folder.join("docker/.env");
     fs::create_dir_all(folder.join("docker"))?;
     fs::write(&settings, lines)?;
     let mut bash = Command::new("bash");
     bash.args(["-euo", "pipefail", "-c", &format!(". \"$1\" && {commands}"), "up"]);
-    bash.arg(project()?.join("scripts/stack.sh")).stdin(File::open(settings)?);
+    bash.arg(project()?.join("scripts/lib/stack.sh")).stdin(File::open(settings)?);
     Ok(bash.current_dir(folder).output()?)
 }
 
-/// Calls a function of `scripts/stack.sh` for the only setting of a `docker/.env`.
+/// Calls a function of `scripts/lib/stack.sh` for the only setting of a `docker/.env`.
 fn call(function: &str, value: &str) -> Result<Output> {
     run(tempfile::tempdir()?.path(), &format!("TRIED={value}\n"), &format!("{function} TRIED"))
 }
