@@ -8,7 +8,7 @@
 ARG RUST=rust:1.95-bookworm
 
 FROM ${RUST} AS tools
-# The image's glibc reads them (docker/programs/build.rs).
+# The image's glibc reads them (cli/build.rs).
 ENV LAKE_PACK_RELOCATIONS=true
 RUN apt-get update \
     && apt-get install -y --no-install-recommends build-essential protobuf-compiler python3 \

@@ -58,7 +58,8 @@ def make(folder: pathlib.Path, scale: float) -> None:
 def as_delta(folder: pathlib.Path, program: pathlib.Path) -> pathlib.Path:
     """The folder of the same tables as this lake-submit writes them. They are kept until the program changes."""
     work = folder.with_name(f"{folder.name}-delta")
-    note, writer = work / "written-by", f"{program} {program.stat().st_mtime_ns}"
+    # lake-submit only starts the `lake` beside it, and may stay the same when that changes.
+    note, writer = work / "written-by", f"{program} {program.resolve().with_name('lake').stat().st_mtime_ns}"
     if not note.exists() or note.read_text() != writer:
         print(f"writing the Delta tables in {work}", flush=True)
         shutil.rmtree(work, ignore_errors=True)
