@@ -20,6 +20,8 @@ def unit(figures: Figures, what: str, tests: str, variable: str, cases: int, see
     started = time.monotonic()
     done = subprocess.run([unit_tests("lake_engine"), tests], capture_output=True, text=True, cwd=ROOT / "engine",
                           env={**os.environ, variable: str(cases), "LAKE_SEED": str(seed)})
+    if "running 0 tests" in done.stdout:
+        raise SystemExit(f"no unit test is named {tests}: it may have moved to another module or crate")
     figures.say(f"{what}, {time.monotonic() - started:.0f} s: {(done.stdout.strip().splitlines() or ['no output'])[-1]}")
     figures.count("violations", int(done.returncode != 0), cases)
 
