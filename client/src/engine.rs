@@ -48,7 +48,8 @@ mod open {
     use std::fmt::Display;
     use std::path::Path;
 
-    use lake_engine::driver::{self, DriverArgs, Python, Resources, Upgraded};
+    pub(crate) use lake_engine_driver::Stop;
+    use lake_engine_driver::{self as driver, DriverArgs, Python, Resources, Upgraded};
     use lake_job::{Pipeline, Test};
     use lake_proto::channel::Way;
     use lake_proto::host::memory_bytes;
@@ -57,8 +58,6 @@ mod open {
     use lake_security::{bundle, source};
     use serde::Serialize;
     use tokio::sync::watch;
-
-    pub(crate) use lake_engine::driver::Stop;
 
     use super::{Plan, Shown, Tested, Upgrade, Verified};
     use crate::options::Options;

@@ -257,8 +257,7 @@ pub struct Options {
 }
 
 /// Errors only, and none of steps: those are shown with the step and at the end.
-const QUIET_LOG_FILTER: &str =
-    "error,buoyant_kernel=off,krafka=off,pgwire_replication=off,lake_engine::driver::log=off";
+const QUIET_LOG_FILTER: &str = "error,buoyant_kernel=off,krafka=off,pgwire_replication=off,lake_engine_driver::log=off";
 
 impl Options {
     /// What this process logs, as a valid `tracing` filter.

@@ -8,7 +8,15 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lake_engine::interactive::{ClusterOptions, Masters, QueryLimits, Warehouse, WarehouseOptions};
+use lake_engine_warehouse::{ClusterOptions, Masters, QueryLimits, Warehouse, WarehouseOptions};
+use lake_gateway_base::config::Config;
+use lake_gateway_base::held::Held;
+use lake_gateway_base::login::Users;
+use lake_gateway_base::{grpc, users};
+use lake_gateway_postgres::catalog::Fixed;
+use lake_gateway_postgres::variables::Variables;
+use lake_gateway_postgres::wire::{Cancels, Door, Handlers, Shared};
+use lake_gateway_spark as connect;
 use lake_http::Certificate;
 use lake_job::Language;
 use lake_metrics::gateway::Tally;
@@ -25,14 +33,9 @@ use tokio::task::{JoinError, JoinSet};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::catalog::Fixed;
-use crate::config::Config;
-use crate::held::Held;
 use crate::iceberg::Catalog;
 use crate::pages::Pages;
-use crate::variables::Variables;
-use crate::wire::{Cancels, Door, Handlers, Shared, Users};
-use crate::{connect, endpoints, flight, grpc, http, users};
+use crate::{endpoints, flight, http};
 
 /// Sockets beyond those of clients: for requests to cancel, and for those who are refused.
 const SPARE_SOCKETS: usize = 32;

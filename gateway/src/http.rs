@@ -10,7 +10,8 @@ use axum::http::header;
 use axum::response::IntoResponse;
 use axum::routing::get;
 use datafusion::execution::runtime_env::RuntimeEnv;
-use lake_engine::interactive::{AnswerCounts, Warehouse};
+use lake_engine_warehouse::{AnswerCounts, Warehouse};
+use lake_gateway_base::held::Held;
 use lake_http::{Certificate, Guard, Hosts, Limits, harden, own_host_name, refusal_in_text};
 use lake_metrics::{CONTENT_TYPE, Page, gateway, process};
 use lake_telemetry::trace;
@@ -18,7 +19,6 @@ use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use crate::held::Held;
 use crate::iceberg::{self, Catalog};
 use crate::pages::{self, Pages};
 

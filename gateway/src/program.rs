@@ -3,13 +3,13 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
+use lake_gateway_base::config::{self, Config, Request};
 use lake_proto::Fault;
 use lake_proto::host::raise_open_files;
 use lake_proto::program::{keep_memory, listen, print, runtime};
 use lake_telemetry::Settings;
 use tokio::signal::unix::SignalKind;
 
-use crate::config::{self, Config, Request};
 use crate::daemon::Gateway;
 use crate::user_command;
 

@@ -4,11 +4,10 @@ use std::io::{self, BufRead as _, IsTerminal as _};
 use std::process;
 
 use clap::Parser;
+use lake_gateway_base::users;
 use lake_proto::{ErrorClass, Fault};
 use tokio::signal::ctrl_c;
 use tokio::task::spawn_blocking;
-
-use crate::users;
 
 /// What is asked for.
 #[derive(Debug, Clone, PartialEq, Eq, Parser)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use lake_engine::stores::ClusterProfiles;
+use lake_engine_stores::ClusterProfiles;
 use lake_master_core::view::{self, ApplicationView, Before, Live};
 use lake_master_core::{Application, QueueBound};
 use lake_metrics::Tally;

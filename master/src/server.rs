@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use lake_engine::stores::ClusterProfiles;
+use lake_engine_stores::ClusterProfiles;
 use lake_http::{Certificate, Hosts, Limits, host_of, own_host_name};
 use lake_proto::{ErrorClass, Fault};
 use lake_raft::{PeersService, Raft, RaftThread, Role, Starting};
@@ -19,10 +19,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::{Config, Protection, check_place};
 use crate::history::History;
-use crate::leader;
 use crate::master::{Master, Ports};
 use crate::security::{Keys, Security};
-use crate::{alerts, keeper, rest, rotation, rpc, utilisation, web};
+use crate::{alerts, keeper, leader, rest, rotation, rpc, utilisation, web};
 
 const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(10);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -13,13 +13,11 @@ use crate::{DEADLINE, wait_for};
 /// The program `name` of this workspace: beside the running test, in the target directory.
 ///
 /// # Errors
-/// When it was not built; `cargo build --workspace --all-targets` builds it.
+/// When it was not built; `scripts/build` builds it.
 pub fn binary(name: &str) -> Result<PathBuf> {
     let test = std::env::current_exe()?;
     let path = test.ancestors().skip(1).map(|folder| folder.join(name)).find(|path| path.is_file());
-    path.with_context(|| {
-        format!("no program {name} near {}: run cargo build --workspace --all-targets first", test.display())
-    })
+    path.with_context(|| format!("no program {name} near {}: run scripts/build first", test.display()))
 }
 
 /// A running program whose standard output and error go to files.

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgAction, ArgMatches, CommandFactory, FromArgMatches, Parser};
-use lake_engine::stores::Guard;
+use lake_engine_stores::Guard;
 use lake_proto::masters::master_addresses;
 use lake_proto::v1::EffectiveSetting;
 use lake_proto::{Fault, quantity, visible};

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use arrow_flight::flight_service_server::FlightServiceServer;
 use futures::FutureExt;
-use lake_engine::python::Pool;
+use lake_engine_operators::python::Pool;
 use lake_http::{Certificate, Hosts, Limits, own_host_name};
 use lake_proto::channel::MAX_MESSAGE_BYTES;
 use lake_proto::masters::master_addresses;

@@ -11,9 +11,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Parser;
-use lake_engine::driver::{DriverArgs, Python, Stop, run_attached};
-use lake_engine::session;
-use lake_engine::stores::Guard;
+use lake_engine_driver::{DriverArgs, Python, Stop, run_attached};
+use lake_engine_session::session;
+use lake_engine_stores::Guard;
 use lake_proto::host::allow_huge_pages;
 use lake_proto::v1::LaunchDriver;
 use lake_proto::{DriverId, ErrorClass, Fault, last_word};

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
-use lake_engine::stores::Guard;
+use lake_engine_stores::Guard;
 use lake_proto::v1::{LaunchDriver, RunningDriver};
 use lake_proto::{AppId, DriverId, ErrorClass, Fault};
 use parking_lot::Mutex;

@@ -228,7 +228,7 @@ impl Registration {
             http_port: u32::from(self.offer.http_port),
             cores: self.offer.cores,
             memory_bytes: self.offer.memory_bytes,
-            codec_version: lake_engine::codec::VERSION,
+            codec_version: lake_engine_session::codec::VERSION,
             has_python: self.tasks.python.is_some(),
             running: self.tasks.running().into_iter().map(|running| running.task).collect(),
             drivers: self.drivers.running(),

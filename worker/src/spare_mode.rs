@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::io;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use lake_engine::session;
+use lake_engine_session::session;
 use lake_proto::Fault;
 use lake_security::authority::Authority;
 use lake_security::bundle;

@@ -26,15 +26,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use lake_engine::EngineError;
-use lake_engine::column_cache::{self, CacheCounts};
-use lake_engine::python::Pool;
-use lake_engine::stores::{Guard, guard_files};
-use lake_engine::{functions, session};
+use lake_engine_base::EngineError;
+use lake_engine_base::column_cache::{self, CacheCounts};
+use lake_engine_operators::python::Pool;
+use lake_engine_session::{functions, session};
+use lake_engine_stores::{Guard, guard_files};
 use lake_metrics::worker::Tally;
-use lake_proto::v1::{
-    Held, HeldAttempt, HeldQuery, LaunchTask, PrepareQuery, TaskMetrics, TaskRef, TaskStatus, task_status::Outcome,
-};
+use lake_proto::v1::task_status::Outcome;
+use lake_proto::v1::{Held, HeldAttempt, HeldQuery, LaunchTask, PrepareQuery, TaskMetrics, TaskRef, TaskStatus};
 use lake_proto::{ErrorClass, Fault, QueryId};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;

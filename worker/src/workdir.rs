@@ -16,7 +16,7 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use lake_engine::error::class_of_io;
+use lake_engine_base::error::class_of_io;
 use lake_proto::folders::WORKERS_START;
 use lake_proto::{AppId, DriverId, ErrorClass, Fault, QueryId};
 

@@ -21,8 +21,12 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
 use chrono::Utc;
-use lake_engine::EngineError;
-use lake_engine::interactive::{Answer, Prepared, Session, User, Warehouse};
+use lake_engine_base::EngineError;
+use lake_engine_warehouse::{Answer, Prepared, Session, User, Warehouse};
+use lake_gateway_base::apart;
+use lake_gateway_base::credentials::Credentials;
+use lake_gateway_base::held::Held;
+use lake_gateway_base::login::Users;
 use lake_http::{prefix, status_of};
 use lake_job::{Endpoint, LoadOptions, PathPart};
 use lake_proto::{ErrorClass, Fault};
@@ -32,10 +36,6 @@ use tokio::time::timeout;
 
 use self::pace::Pace;
 use self::page::Page;
-use crate::apart;
-use crate::credentials::Credentials;
-use crate::held::Held;
-use crate::wire::Users;
 
 /// Below this the paths of all endpoints are.
 const ROOT: &str = "/data";

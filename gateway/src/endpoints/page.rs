@@ -8,13 +8,12 @@ use arrow::array::{ArrayRef, RecordBatch, StructArray};
 use bytes::{BufMut as _, BytesMut};
 use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::StreamExt as _;
-use lake_engine::EngineError;
+use lake_engine_base::EngineError;
+use lake_gateway_base::problem::Problem;
+use lake_gateway_postgres::types::cells::Cells;
+use lake_gateway_postgres::types::json;
 use lake_proto::Fault;
 use tokio::time::timeout;
-
-use crate::problem::Problem;
-use crate::types::cells::Cells;
-use crate::types::json;
 
 /// Bytes after which a page ends, whatever the number of its rows.
 const MOST_BYTES: usize = 8 << 20;

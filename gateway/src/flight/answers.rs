@@ -11,15 +11,14 @@ use arrow_flight::error::FlightError;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
-use lake_engine::EngineError;
+use lake_engine_base::EngineError;
+use lake_engine_base::batches::shaped;
+use lake_gateway_base::interrupts::{deadline, reached};
 use lake_metrics::gateway::Tally;
 use lake_proto::{ErrorClass, Fault};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
-
-use crate::batches::shaped;
-use crate::interrupts::{deadline, reached};
 
 /// Messages of an answer. Dropping them ends the query.
 pub(super) type Frames = BoxStream<'static, Result<FlightData, Status>>;

@@ -9,7 +9,10 @@ use std::sync::{Arc, OnceLock};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures::future::BoxFuture;
-use lake_engine::interactive::{User, Warehouse};
+use lake_engine_warehouse::{User, Warehouse};
+use lake_gateway_base::credentials::{Credentials, of_scheme};
+use lake_gateway_base::held::Held;
+use lake_gateway_base::login::{Proof, Users};
 use lake_proto::{ErrorClass, Fault};
 use parking_lot::Mutex;
 use ring::rand::{SecureRandom as _, SystemRandom};
@@ -19,9 +22,6 @@ use tonic::metadata::MetadataMap;
 use tonic::{Code, Request, Status};
 
 use super::client::Client;
-use crate::credentials::{Credentials, of_scheme};
-use crate::held::Held;
-use crate::wire::{Proof, Users};
 
 const HEADER: &str = "authorization";
 /// Sessions of clients that have logged in. Few clients say when they go, so the one that was silent the longest makes room.

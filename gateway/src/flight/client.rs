@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use datafusion::common::ScalarValue;
-use lake_engine::interactive::{Answer, Part, Prepared, Session, User, Warehouse};
+use lake_engine_warehouse::{Answer, Part, Prepared, Session, User, Warehouse};
+use lake_gateway_base::apart;
+use lake_gateway_base::held::Held;
 use lake_job::Language;
 use lake_proto::{ErrorClass, Fault};
 use parking_lot::Mutex;
 
 use super::parameters;
-use crate::apart;
-use crate::held::Held;
 
 /// Plans that are kept between the calls of a statement: one asks for its columns, the next one for its rows.
 const MOST_KNOWN: usize = 64;

@@ -6,13 +6,13 @@ use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::IpcWriteOptions;
 use arrow_flight::{IpcMessage, SchemaAsIpc};
 use bytes::Bytes;
-use lake_engine::interactive::Part;
+use lake_engine_base::batches::stream;
+use lake_engine_warehouse::Part;
 use lake_proto::{ErrorClass, Fault};
 use prost::Message as _;
 
 use super::answers;
 use super::ingest::invalid;
-use crate::batches::stream;
 
 /// Values of parameters in a handle, which is sent with each call.
 const MOST_BYTES: usize = 1 << 20;

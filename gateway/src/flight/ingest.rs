@@ -18,15 +18,14 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::PartitionStream;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _, future};
-use lake_engine::EngineError;
-use lake_engine::interactive::{Answer, Session, User, Warehouse};
+use lake_engine_base::EngineError;
+use lake_engine_warehouse::{Answer, Session, User, Warehouse};
+use lake_gateway_base::apart;
+use lake_gateway_base::held::Held;
+use lake_gateway_base::schemas::PUBLIC;
 use lake_job::Language;
 use lake_proto::{ErrorClass, Fault};
 use parking_lot::Mutex;
-
-use crate::apart;
-use crate::catalog::PUBLIC;
-use crate::held::Held;
 
 /// What statements read the rows from, in a session that has nothing else.
 const SOURCE: &str = "ingested_rows";

@@ -10,10 +10,10 @@ use arrow_flight::sql::{
     CommandGetDbSchemas, CommandGetTableTypes, CommandGetTables, SqlInfo, SqlNullOrdering, SqlSupportedCaseSensitivity,
     SqlSupportedTransaction,
 };
-use lake_engine::interactive::{Entry, EntryKind};
+use lake_engine_warehouse::{Entry, EntryKind};
+use lake_gateway_base::schemas::PUBLIC;
 
 use super::answers::plain;
-use crate::catalog::PUBLIC;
 
 /// The warehouse. Statements may name it before a schema, by this name or another.
 const CATALOG: &str = "lake";

@@ -17,6 +17,7 @@ mod parameters;
 mod service;
 
 use arrow_flight::flight_service_server::FlightServiceServer;
+use lake_gateway_base::grpc::{self, Settings};
 use lake_proto::Fault;
 use lake_proto::channel::MAX_MESSAGE_BYTES;
 use tokio::net::TcpListener;
@@ -24,7 +25,6 @@ use tonic::service::Routes;
 
 use self::callers::Visitor;
 use self::service::Service;
-use crate::grpc::{self, Settings};
 
 /// Serves clients until the gateway stops and their answers have ended.
 ///

@@ -8,10 +8,9 @@ use datafusion::common::ScalarValue;
 use datafusion::error::DataFusionError;
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
-use lake_engine::EngineError;
+use lake_engine_base::EngineError;
+use lake_gateway_postgres::types::parameters::is_cut;
 use lake_proto::{ErrorClass, Fault};
-
-use crate::types::parameters::is_cut;
 
 /// The statement with `$1`, `$2` and so on for the question marks that JDBC has. A text without tokens stays as it is: the
 /// engine says what is wrong with it.

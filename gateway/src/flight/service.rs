@@ -23,7 +23,12 @@ use bytes::Bytes;
 use datafusion::common::ScalarValue;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
-use lake_engine::interactive::{Answer, Warehouse};
+use lake_engine_warehouse::{Answer, Warehouse};
+use lake_gateway_base::grpc::Settings;
+use lake_gateway_base::held::Held;
+use lake_gateway_base::login::Users;
+use lake_gateway_base::{apart, schemas};
+use lake_gateway_postgres::catalog;
 use lake_metrics::gateway::Tally;
 use lake_proto::{ErrorClass, Fault};
 use prost::Message as _;
@@ -36,10 +41,6 @@ use super::callers::{Callers, credentials};
 use super::client::Client;
 use super::handle::{Handle, encoded};
 use super::{ingest, listing, parameters};
-use crate::grpc::Settings;
-use crate::held::Held;
-use crate::wire::Users;
-use crate::{apart, catalog};
 
 const CLOSE_SESSION: &str = "CloseSession";
 /// `CloseSessionResult` with the status CLOSED.
@@ -382,7 +383,7 @@ impl FlightSqlService for Service {
 
     async fn do_get_schemas(&self, asked: CommandGetDbSchemas, request: Request<Ticket>) -> Answered<Frames> {
         self.callers.client(&request).await?;
-        let schemas = self.limited(async { Ok(catalog::schemas(&self.warehouse).await?) }).await?;
+        let schemas = self.limited(async { Ok(schemas::schemas(&self.warehouse).await?) }).await?;
         self.listed(&request, listing::schemas(asked, &schemas)).await
     }
 

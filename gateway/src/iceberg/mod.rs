@@ -17,9 +17,14 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use bytes::Bytes;
-use lake_engine::delta::columns::Mapping;
-use lake_engine::delta::{LiveFile, Snapshot};
-use lake_engine::interactive::{EntryKind, User, Warehouse};
+use lake_engine_delta::columns::Mapping;
+use lake_engine_delta::{LiveFile, Snapshot};
+use lake_engine_warehouse::{EntryKind, User, Warehouse};
+use lake_gateway_base::apart;
+use lake_gateway_base::credentials::Credentials;
+use lake_gateway_base::held::Held;
+use lake_gateway_base::login::Users;
+use lake_gateway_base::schemas::{self, PUBLIC};
 use lake_http::status_of;
 use lake_job::TableName;
 use lake_proto::{ErrorClass, Fault};
@@ -28,11 +33,6 @@ use serde_json::{Value, json};
 
 use self::metadata::{Table, metadata};
 use self::plan::{File, Scan};
-use crate::apart;
-use crate::catalog::{self, PUBLIC};
-use crate::credentials::Credentials;
-use crate::held::Held;
-use crate::wire::Users;
 
 /// What clients may ask for.
 const ENDPOINTS: [&str; 6] = [
@@ -117,7 +117,7 @@ struct Below {
 
 async fn namespaces(State(catalog): State<Arc<Catalog>>, Query(Below { parent }): Query<Below>) -> Answer {
     // A schema has no schemas.
-    let schemas = if parent.is_some() { Vec::new() } else { catalog::schemas(&catalog.warehouse).await? };
+    let schemas = if parent.is_some() { Vec::new() } else { schemas::schemas(&catalog.warehouse).await? };
     let schemas: Vec<[String; 1]> = schemas.into_iter().map(|schema| [schema]).collect();
     Ok(Json(json!({"namespaces": schemas})))
 }
@@ -174,7 +174,7 @@ async fn scan(
 
 impl Catalog {
     async fn check_schema(&self, name: &str) -> Result<(), Fault> {
-        if catalog::schemas(&self.warehouse).await?.iter().any(|schema| schema == name) {
+        if schemas::schemas(&self.warehouse).await?.iter().any(|schema| schema == name) {
             return Ok(());
         }
         Err(Fault::new(ErrorClass::NotFound, "schema", format!("there is no schema '{name}'")))

@@ -8,19 +8,18 @@ use arrow::array::timezone::Tz;
 use arrow::datatypes::{FieldRef, Schema};
 use bytes::BytesMut;
 use futures::StreamExt as _;
-use lake_engine::interactive::{Right, Scope, User};
-use lake_engine::sql_type::sql_type;
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_warehouse::{Right, Scope, User};
+use lake_gateway_base::problem::Problem;
+use lake_gateway_postgres::catalog::Listing;
+use lake_gateway_postgres::connection::Connection;
+use lake_gateway_postgres::connection::answer::{Answer, Batches};
+use lake_gateway_postgres::statement::pieces::pieces;
+use lake_gateway_postgres::types::cells::Cells;
+use lake_gateway_postgres::wire::Shared;
 use lake_job::TableName;
 use lake_web::pages::gateway::{Column, Failure, Grid};
 use tokio::sync::OwnedSemaphorePermit;
-
-use crate::catalog::Listing;
-use crate::connection::Connection;
-use crate::connection::answer::{Answer, Batches};
-use crate::problem::Problem;
-use crate::statement::pieces::pieces;
-use crate::types::cells::Cells;
-use crate::wire::Shared;
 
 /// Text that a page has of an answer, whatever the number of its rows.
 const MOST_BYTES: usize = 8 << 20;

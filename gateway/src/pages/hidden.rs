@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use arrow::datatypes::Schema;
-use lake_engine::interactive::Entry;
+use lake_engine_warehouse::Entry;
 use lake_job::{RESCUED, SENSITIVE};
 use lake_web::pages::gateway::{Grid, Profile};
 

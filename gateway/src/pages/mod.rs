@@ -24,7 +24,11 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Form, Router};
 use futures::{StreamExt as _, stream};
-use lake_engine::interactive::{Recorded, User};
+use lake_engine_warehouse::{Recorded, User};
+use lake_gateway_base::credentials::Credentials;
+use lake_gateway_base::login::Users;
+use lake_gateway_base::problem::Problem;
+use lake_gateway_postgres::wire::Shared;
 use lake_http::{CSRF_HEADER, Remote, caller, is_from_tls, opened_page, refusal_in_text, status_of};
 use lake_proto::{ErrorClass, Fault};
 use lake_web::pages::gateway::{self as page, Editor, LIMITS, Outcome, Statement, Visitor, route};
@@ -33,9 +37,6 @@ use serde::Deserialize;
 
 use self::ask::{Reading, Reply, Session, failure};
 use self::visits::Visits;
-use crate::credentials::Credentials;
-use crate::problem::Problem;
-use crate::wire::{Shared, Users};
 
 /// Who asks where there are no users.
 const NOBODY: &str = "web";

@@ -6,7 +6,9 @@ use arrow::datatypes::Schema;
 use axum::Extension;
 use axum::extract::{Path, Query, State};
 use axum::response::{Html, IntoResponse, Response};
-use lake_engine::interactive::{EntryKind, User};
+use lake_engine_warehouse::{EntryKind, User};
+use lake_gateway_base::apart;
+use lake_gateway_base::problem::Problem;
 use lake_web::pages::gateway::{self as page, Failure, Grid, Older, Visitor};
 use serde::Deserialize;
 
@@ -14,8 +16,6 @@ use super::ask::{Session, failure};
 use super::hidden::Hidden;
 use super::tables::{FIRST_ROWS, PROFILE_LIMIT, described, slow, troubled};
 use super::{Pages, missing, profile};
-use crate::apart;
-use crate::problem::Problem;
 
 /// What stands behind the `?`.
 #[derive(Debug, Default, Deserialize)]

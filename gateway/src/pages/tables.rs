@@ -8,16 +8,16 @@ use axum::Extension;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
-use lake_engine::interactive::{EntryKind, User};
-use lake_engine::sql_type::sql_type;
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_warehouse::{EntryKind, User};
+use lake_gateway_base::apart;
+use lake_gateway_base::problem::Problem;
+use lake_gateway_postgres::catalog::Relation;
 use lake_web::pages::gateway::{self as page, Failure, Listed, Table, TableColumn, Visitor};
 
 use super::ask::{Session, failure};
 use super::hidden::Hidden;
 use super::{Pages, missing, profile};
-use crate::apart;
-use crate::catalog::Relation;
-use crate::problem::Problem;
 
 pub(super) const FIRST_ROWS: usize = 50;
 /// Columns that quarantines have: which expectations a row violates, and when it came.

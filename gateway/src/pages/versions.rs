@@ -6,8 +6,10 @@ use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::{Html, IntoResponse, Response};
 use axum::{Extension, Form};
-use lake_engine::interactive::{EntryKind, Upkeep, User, Work};
-use lake_engine::maintain::{Commit, PinnedVersion};
+use lake_engine_tables::maintain::{Commit, PinnedVersion};
+use lake_engine_warehouse::{EntryKind, Upkeep, User, Work};
+use lake_gateway_base::apart;
+use lake_gateway_base::problem::Problem;
 use lake_job::{AsOf, PinName, TableName};
 use lake_proto::{ErrorClass, Fault};
 use lake_web::pages::gateway::{self as page, Pinned, Proposal, Version, Visitor};
@@ -15,8 +17,6 @@ use serde::Deserialize;
 
 use super::tables::troubled;
 use super::{Pages, check, missing, refused};
-use crate::apart;
-use crate::problem::Problem;
 
 const MOST_VERSIONS: usize = 50;
 

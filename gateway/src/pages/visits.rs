@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use axum::http::HeaderMap;
+use lake_gateway_base::users::Account;
 use lake_http::{cookie_name, cookie_values};
 use lake_security::session::LENGTH;
 use lake_web::pages::gateway::Visitor;
 use parking_lot::Mutex;
 use uuid::Uuid;
-
-use crate::users::Account;
 
 /// Another one than that of masters: browsers send cookies to all ports of a host.
 const COOKIE: &str = "lake-gateway-session";
@@ -80,7 +79,7 @@ fn secret() -> String {
 #[cfg(test)]
 mod tests {
     use axum::http::header;
-    use lake_engine::interactive::User;
+    use lake_engine_warehouse::User;
 
     use super::*;
 

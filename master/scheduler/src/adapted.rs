@@ -10,7 +10,7 @@ mod sides;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use lake_engine::switches::Switches;
+use lake_engine_base::switches::Switches;
 use lake_scheduler_core::{PartitionSize, ShareLimits, StageId, TaskShare, task_shares};
 
 use self::sides::Side;

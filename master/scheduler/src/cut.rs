@@ -6,7 +6,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use datafusion::physical_plan::displayable;
-use lake_engine::codec;
+use lake_engine_session::codec;
 use lake_proto::{ErrorClass, Fault, QueryId, codes, v1};
 
 use crate::choice::Cluster;

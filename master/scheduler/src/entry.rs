@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use lake_engine::switches::Switches;
+use lake_engine_base::switches::Switches;
 use lake_metrics::Tally;
 use lake_proto::{AppId, Fault, QueryId, WorkerId, v1};
 use lake_scheduler_core::{Attempt, QueryEnd, ResultPiece, StageId, StageView, TaskIndex};

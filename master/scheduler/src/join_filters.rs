@@ -18,7 +18,7 @@ use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::{ExecutionPlan, replace_children_if_necessary};
-use lake_engine::origins::{is_filtered_scan, origins};
+use lake_engine_base::origins::{is_filtered_scan, origins};
 
 use self::size::Size;
 

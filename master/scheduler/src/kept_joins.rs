@@ -157,7 +157,7 @@ mod tests {
     use ballista_scheduler::planner::{DefaultDistributedPlanner, DistributedPlanner};
     use datafusion::physical_plan::displayable;
     use datafusion::prelude::SessionContext;
-    use lake_engine::session::cluster_config;
+    use lake_engine_session::session::cluster_config;
 
     use super::*;
 

@@ -17,7 +17,8 @@ use ballista_scheduler::state::task_builder::restrict_plan_to_partitions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_proto::physical_plan::PhysicalExtensionCodec;
-use lake_engine::{EngineError, codec};
+use lake_engine_base::EngineError;
+use lake_engine_session::codec;
 use lake_proto::{QueryId, v1};
 use lake_scheduler_core::{AttemptRef, Launch, StageId, TaskIndex};
 use parking_lot::Mutex;
@@ -79,7 +80,7 @@ impl LaunchBatch {
     ///
     /// # Errors
     /// `internal` when an input is not complete or the plan cannot be resolved, restricted or encoded.
-    pub(crate) fn encode(&self, codec: &dyn PhysicalExtensionCodec) -> lake_engine::Result<Vec<v1::LaunchTask>> {
+    pub(crate) fn encode(&self, codec: &dyn PhysicalExtensionCodec) -> lake_engine_base::Result<Vec<v1::LaunchTask>> {
         let within = |error: EngineError| {
             error.within(format!("preparing tasks of stage {} of query {}", self.stage.id, self.query))
         };
@@ -88,7 +89,7 @@ impl LaunchBatch {
         tasks.collect()
     }
 
-    fn resolved(&self) -> lake_engine::Result<Arc<Resolved>> {
+    fn resolved(&self) -> lake_engine_base::Result<Arc<Resolved>> {
         let mut known = self.inputs.resolved.lock();
         if let Some(resolved) = known.as_ref() {
             return Ok(Arc::clone(resolved));
@@ -102,7 +103,7 @@ impl LaunchBatch {
         Ok(resolved)
     }
 
-    fn resolve(&self, files: &BTreeMap<usize, Files>) -> lake_engine::Result<Arc<dyn ExecutionPlan>> {
+    fn resolve(&self, files: &BTreeMap<usize, Files>) -> lake_engine_base::Result<Arc<dyn ExecutionPlan>> {
         if files.is_empty() {
             return Ok(self.stage.plan.clone());
         }
@@ -127,7 +128,7 @@ impl LaunchBatch {
         plan: Arc<dyn ExecutionPlan>,
         files: &BTreeMap<usize, Files>,
         work: Option<Work<'_>>,
-    ) -> lake_engine::Result<Arc<dyn ExecutionPlan>> {
+    ) -> lake_engine_base::Result<Arc<dyn ExecutionPlan>> {
         let changed = plan.transform_up(|node| {
             let Some(reader) = node.downcast_ref::<ShuffleReaderExec>() else { return Ok(Transformed::no(node)) };
             let (stage, schema) = (reader.stage_id, reader.schema());
@@ -202,7 +203,7 @@ impl LaunchBatch {
         resolved: &Resolved,
         launch: &Launch,
         codec: &dyn PhysicalExtensionCodec,
-    ) -> lake_engine::Result<v1::LaunchTask> {
+    ) -> lake_engine_base::Result<v1::LaunchTask> {
         let work = self.adaptation.work(number(launch.attempt.task.0), &self.inputs.outputs);
         let (plan, outputs) = match self.stage.shape {
             Shape::Whole => (resolved.plan.clone(), (0..partitions(&resolved.plan)).collect()),
@@ -241,7 +242,7 @@ pub(crate) fn task_ref(attempt: &AttemptRef) -> v1::TaskRef {
     }
 }
 
-fn under_writer(plan: &Arc<dyn ExecutionPlan>) -> lake_engine::Result<Arc<dyn ExecutionPlan>> {
+fn under_writer(plan: &Arc<dyn ExecutionPlan>) -> lake_engine_base::Result<Arc<dyn ExecutionPlan>> {
     match plan.children().as_slice() {
         [child] => Ok((*child).clone()),
         children => Err(EngineError::internal(format!(
@@ -253,7 +254,7 @@ fn under_writer(plan: &Arc<dyn ExecutionPlan>) -> lake_engine::Result<Arc<dyn Ex
 }
 
 impl Files {
-    fn new(stage: StageId, read: Read, outputs: &[MapOutput]) -> lake_engine::Result<Self> {
+    fn new(stage: StageId, read: Read, outputs: &[MapOutput]) -> lake_engine_base::Result<Self> {
         let expected = (0..read.tasks).map(TaskIndex);
         if !outputs.iter().map(|output| output.task).eq(expected) {
             return Err(EngineError::internal(format!(
@@ -280,7 +281,7 @@ impl Files {
 }
 
 /// Every reader of a stage reads every partition of it: one that were left out would be rows that are missing.
-fn conserve(resolved: &Arc<dyn ExecutionPlan>, locations: &HashMap<usize, Locations>) -> lake_engine::Result<()> {
+fn conserve(resolved: &Arc<dyn ExecutionPlan>, locations: &HashMap<usize, Locations>) -> lake_engine_base::Result<()> {
     if let Some(reader) = resolved.downcast_ref::<ShuffleReaderExec>() {
         let written: usize = locations.get(&reader.stage_id).into_iter().flat_map(HashMap::values).map(Vec::len).sum();
         let read: usize = reader.partition.iter().map(Vec::len).sum();

@@ -9,7 +9,7 @@
 //! # What a worker gets
 //! * [`PrepareQuery`](lake_proto::v1::PrepareQuery) once per query and stream, before the first task of the query.
 //!   It may come again after the stream was opened anew and must then change nothing.
-//! * [`LaunchTask`](lake_proto::v1::LaunchTask), whose `plan` is bytes of [`lake_engine::codec::encode_plan`],
+//! * [`LaunchTask`](lake_proto::v1::LaunchTask), whose `plan` is bytes of [`lake_engine_session::codec::encode_plan`],
 //!   restricted to the task's slice, with shuffle readers in place of what other stages wrote:
 //!   - `is_result = false`: the root is a shuffle writer (`ShuffleWriterExec` or `SortShuffleWriterExec`) without a
 //!     work dir. `ballista_executor::execution_engine::DefaultExecutionEngine::create_query_stage_exec` takes exactly
@@ -59,7 +59,7 @@ mod uncuttable;
 
 pub use handle::Scheduler;
 /// Version of the plan codec that drivers, masters and workers must share.
-pub use lake_engine::codec::VERSION as CODEC_VERSION;
+pub use lake_engine_session::codec::VERSION as CODEC_VERSION;
 pub use links::WorkerInfo;
 pub use overview::{Overview, QueryOverview};
 pub use settings::SchedulerSettings;

@@ -13,12 +13,12 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::SessionConfig;
 use datafusion_proto::physical_plan::PhysicalExtensionCodec;
-use lake_engine::EngineError;
-use lake_engine::codec;
-use lake_engine::functions::functions;
-use lake_engine::repeatable::is_repeatable;
-use lake_engine::session::{task_context, with_settings};
-use lake_engine::switches::Switches;
+use lake_engine_base::EngineError;
+use lake_engine_base::switches::Switches;
+use lake_engine_session::codec;
+use lake_engine_session::functions::functions;
+use lake_engine_session::repeatable::is_repeatable;
+use lake_engine_session::session::{task_context, with_settings};
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, v1};
 use lake_scheduler_core::{QueryDefinition, StageDefinition, StageId};
 
@@ -171,7 +171,7 @@ fn cut(
     has_filters: bool,
     settings: &SchedulerSettings,
     codec: &dyn PhysicalExtensionCodec,
-) -> lake_engine::Result<Vec<StagePlan>> {
+) -> lake_engine_base::Result<Vec<StagePlan>> {
     let job = JobId::new(id.as_str());
     let plan = stated_orders::state(gathered(plan)?)?;
     let (plan, config) = kept_joins::keep(plan, config)?;
@@ -221,7 +221,7 @@ fn read_partitions(read: &UnresolvedShuffleExec) -> usize {
     if read.broadcast { read.upstream_partition_count } else { read.output_partition_count }
 }
 
-fn stage_id(number: usize) -> lake_engine::Result<StageId> {
+fn stage_id(number: usize) -> lake_engine_base::Result<StageId> {
     let number = u32::try_from(number).map_err(|_| EngineError::internal(format!("stage number {number}")))?;
     Ok(StageId(number))
 }

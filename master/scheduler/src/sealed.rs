@@ -17,7 +17,7 @@ use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, Partitioning, PlanProperties,
 };
-use lake_engine::driver::estimated_scan_bytes;
+use lake_engine_session::planning::estimated_scan_bytes;
 
 use crate::uncuttable::is_uncuttable_join;
 

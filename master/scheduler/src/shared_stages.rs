@@ -13,8 +13,8 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::physical_plan::{ExecutionPlan, displayable};
 use datafusion_proto::physical_plan::PhysicalExtensionCodec;
-use lake_engine::codec;
-use lake_engine::repeatable::is_repeatable;
+use lake_engine_session::codec;
+use lake_engine_session::repeatable::is_repeatable;
 
 use crate::join_filters::{Filters, Stages};
 

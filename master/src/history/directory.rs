@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use lake_engine::EngineError;
-use lake_engine::stores::{Profiles, RetryLimit, Stores};
+use lake_engine_base::EngineError;
+use lake_engine_stores::{Profiles, RetryLimit, Stores};
 use lake_proto::host::unix_ms;
 use lake_proto::{ErrorClass, Fault};
 use lake_record::history::Listed;

@@ -16,9 +16,9 @@ POINTS = ["task-before-close", "driver-before-commit", "driver-after-note", "com
 ROUNDS = 4
 
 
-def unit(figures: Figures, what: str, tests: str, variable: str, cases: int, seed: int) -> None:
+def unit(figures: Figures, what: str, crate: str, tests: str, variable: str, cases: int, seed: int) -> None:
     started = time.monotonic()
-    done = subprocess.run([unit_tests("lake_engine"), tests], capture_output=True, text=True, cwd=ROOT / "engine",
+    done = subprocess.run([unit_tests(f"lake_engine_{crate}"), tests], capture_output=True, text=True, cwd=ROOT / "engine" / crate,
                           env={**os.environ, variable: str(cases), "LAKE_SEED": str(seed)})
     if "running 0 tests" in done.stdout:
         raise SystemExit(f"no unit test is named {tests}: it may have moved to another module or crate")
@@ -29,8 +29,8 @@ def unit(figures: Figures, what: str, tests: str, variable: str, cases: int, see
 def late_and_repeated(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
     """random changes in any order and any runs, with lost drivers, quarantines and merges at once: the tables of the rules"""
     figures = Figures()
-    unit(figures, "in memory", "delta::keyed::", "LAKE_HISTORIES", arguments.seeds, arguments.seed)
-    unit(figures, "whole jobs", "driver::tests::chance::", "LAKE_CASES", max(1, arguments.seeds // 50), arguments.seed)
+    unit(figures, "in memory", "delta", "keyed::", "LAKE_HISTORIES", arguments.seeds, arguments.seed)
+    unit(figures, "whole jobs", "driver", "tests::chance::", "LAKE_CASES", max(1, arguments.seeds // 50), arguments.seed)
     return figures
 
 

@@ -10,7 +10,7 @@ use lake_tests::fixture::project;
 const CRATES: [&str; 10] =
     ["proto", "observe", "security", "settings", "web", "master", "engine", "worker", "client", "gateway"];
 /// Files and folders of tests: what they make up is not documented.
-const TESTS: [&str; 4] = ["tests", "tests.rs", "simulation.rs", "bench"];
+const TESTS: [&str; 5] = ["testing", "tests", "tests.rs", "simulation.rs", "bench"];
 const DOCUMENTS: [&str; 2] = ["docs/errors.md", "docs/job-toml.md"];
 /// Where codes are the names of an enum's variants.
 const JOB_CODES: &str = "engine/job/src/errors.rs";

@@ -12,7 +12,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use lake_engine::error::class_of_io;
+use lake_engine_base::error::class_of_io;
 use lake_proto::v1::{DriverExited, LaunchDriver};
 use lake_proto::{ErrorClass, Fault};
 use rustix::process::{Pid, Signal, kill_process_group};

@@ -21,13 +21,14 @@ use datafusion::physical_expr::expressions::col;
 use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 use datafusion::prelude::{ParquetReadOptions, SessionContext};
 use futures::TryStreamExt;
-use lake_engine::stores::Guard;
-use lake_engine::{codec, session};
+use lake_engine_session::{codec, session};
+use lake_engine_stores::Guard;
 use lake_proto::channel::connect;
+use lake_proto::v1::task_status::Outcome;
 use lake_proto::v1::workers_server::{Workers, WorkersServer};
 use lake_proto::v1::{
     CancelTask, DropQuery, HeldAttempt, HeldOutput, HeldQuery, LaunchTask, PrepareQuery, Rejected, Released, Setting,
-    StatusAck, TaskDone, TaskRef, TaskStatus, task_status::Outcome,
+    StatusAck, TaskDone, TaskRef, TaskStatus,
 };
 use lake_settings::Protection;
 use tokio::net::TcpListener;

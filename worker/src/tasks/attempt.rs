@@ -14,8 +14,10 @@ use datafusion::execution::TaskContext;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::window_topn::WindowTopN;
 use datafusion::physical_plan::ExecutionPlan;
-use lake_engine::python::Task;
-use lake_engine::{EngineError, codec, quick_aggregates, spilling_joins};
+use lake_engine_base::EngineError;
+use lake_engine_operators::python::Task;
+use lake_engine_operators::spilling_joins;
+use lake_engine_session::{codec, operators};
 use lake_proto::v1::{LaunchTask, ShuffleOutput, TaskDone, TaskMetrics};
 use lake_proto::{ErrorClass, QueryId, codes};
 use lake_telemetry::trace;
@@ -178,8 +180,7 @@ async fn collect_rows(
 ) -> Result<Output, Failed> {
     let shuffle = attempt.work.shuffle();
     let readable = open_readers(plan, &path_text(&shuffle)?, &attempt.clients)
-        .and_then(quick_aggregates::put)
-        .and_then(spilling_joins::put)
+        .and_then(operators::substitute)
         .and_then(brake::put)
         .map_err(|error| Failed::of_writer(error, &shuffle))?;
     let root: Arc<dyn ExecutionPlan> = Arc::new(ProbeExec::new(readable, watch.clone()));
@@ -224,8 +225,7 @@ fn put_probe_below(
         return Err(DataFusionError::Internal(format!("expected a shuffle writer at the plan's root, found {found}")));
     };
     let pruned = pruning::put(Arc::clone(child), options)?;
-    let probe =
-        Arc::new(ProbeExec::new(brake::put(spilling_joins::put(quick_aggregates::put(pruned)?)?)?, watch.clone()));
+    let probe = Arc::new(ProbeExec::new(brake::put(operators::substitute(pruned)?)?, watch.clone()));
     writer.with_new_children(vec![probe])
 }
 

@@ -18,7 +18,7 @@ use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::union::InterleaveExec;
-use lake_engine::switches::Switches;
+use lake_engine_base::switches::Switches;
 use lake_proto::v1::OperatorMetrics;
 
 /// The planned build side must have so many times the rows and the bytes of the other side.

@@ -3,7 +3,7 @@
 
 use std::future::Future;
 
-use lake_engine::EngineError;
+use lake_engine_base::EngineError;
 use lake_proto::program::STACK_BYTES;
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle, Runtime};

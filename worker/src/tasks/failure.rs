@@ -8,7 +8,7 @@ use std::path::Path;
 use arrow::error::ArrowError;
 use ballista_core::error::BallistaError;
 use datafusion::error::DataFusionError;
-use lake_engine::EngineError;
+use lake_engine_base::EngineError;
 use lake_proto::v1::{FetchFailure, TaskFailed};
 use lake_proto::{ErrorClass, Fault, codes};
 

@@ -9,7 +9,7 @@ use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::metrics::MetricsSet;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
-use lake_engine::flow;
+use lake_engine_base::flow;
 use lake_proto::v1::{OperatorMetrics, TaskMetrics};
 
 use super::brake;

@@ -22,8 +22,8 @@ use datafusion::execution::{RecordBatchStream, SendableRecordBatchStream, TaskCo
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
 use futures::{Stream, StreamExt};
-use lake_engine::EngineError;
-use lake_engine::delta::is_actions;
+use lake_engine_base::EngineError;
+use lake_engine_delta::is_actions;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
 use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOwned};

@@ -8,7 +8,7 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::HashJoinExec;
-use lake_engine::dynamic_filters;
+use lake_engine_optimizer::workarounds::dynamic_filters;
 
 /// The plan with these filters, where the query's master wants them. A plan with a join of several partitions gets none: that
 /// join would fill in its filter only when each of them has come to it.

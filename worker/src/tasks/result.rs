@@ -12,7 +12,7 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::ExecutionPlan;
 use futures::{StreamExt, TryStreamExt};
-use lake_engine::delta::is_actions;
+use lake_engine_delta::is_actions;
 use tokio::sync::mpsc;
 
 use super::probe::panic_fault;

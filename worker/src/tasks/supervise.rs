@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use lake_engine::EngineError;
-use lake_proto::v1::{Ack, task_status::Outcome};
+use lake_engine_base::EngineError;
+use lake_proto::v1::Ack;
+use lake_proto::v1::task_status::Outcome;
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument, Span};
 

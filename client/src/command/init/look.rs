@@ -10,12 +10,12 @@ use std::sync::Arc;
 use arrow::array::{Array, RecordBatch};
 use arrow::datatypes::DataType;
 use arrow::util::display::array_value_to_string;
-use lake_engine::Result;
-use lake_engine::driver::dry_run;
-use lake_engine::session::{local_config, runtime, session};
-use lake_engine::source::files::{self, FilesProvider};
-use lake_engine::sql_type::sql_type;
-use lake_engine::stores::{Profiles, RetryLimit, Stores};
+use lake_engine_base::Result;
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_driver::dry_run;
+use lake_engine_files::{self as files, FilesProvider};
+use lake_engine_session::session::{local_config, runtime, session};
+use lake_engine_stores::{Profiles, RetryLimit, Stores};
 use lake_job::{FilesSource, LoadOptions, RESCUED, SourceInput};
 use lake_proto::{ErrorClass, Fault};
 

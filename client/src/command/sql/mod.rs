@@ -23,8 +23,8 @@ use std::time::Instant;
 
 use console::Term;
 use futures::StreamExt as _;
-use lake_engine::interactive::{
-    self, Answer, ClusterOptions, EntryKind, Masters, Session, Warehouse, WarehouseOptions,
+use lake_engine_warehouse::{
+    self as interactive, Answer, ClusterOptions, EntryKind, Masters, Session, Warehouse, WarehouseOptions,
 };
 use lake_job::{Language, StorageProfile};
 use lake_proto::quantity::{count, counted, duration};

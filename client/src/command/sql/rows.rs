@@ -5,14 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arrow::array::{Array, ArrayRef, RecordBatch, StringArray};
-use arrow::csv;
 use arrow::datatypes::{Field, Schema, SchemaRef};
 use arrow::error::ArrowError;
-use arrow::json;
 use arrow::util::display::{ArrayFormatter, FormatOptions};
+use arrow::{csv, json};
 use futures::{Stream, StreamExt};
-use lake_engine::EngineError;
-use lake_engine::batches::with_text_keys;
+use lake_engine_base::EngineError;
+use lake_engine_base::batches::with_text_keys;
 use lake_proto::{ErrorClass, Fault};
 use parquet::arrow::ArrowWriter;
 

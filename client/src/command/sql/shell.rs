@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use lake_engine::interactive::Warehouse;
+use lake_engine_warehouse::Warehouse;
 use lake_job::Language;
 use lake_proto::{ErrorClass, Fault};
 use parking_lot::Mutex;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use lake_engine::interactive::Entry;
+use lake_engine_warehouse::Entry;
 
 const KEYWORDS: [&str; 61] = [
     "ALL",

@@ -7,10 +7,10 @@ mod options;
 use std::fmt::Display;
 use std::path::Path;
 
-use lake_engine::interactive::Masters;
-use lake_engine::maintain::{
+use lake_engine_tables::maintain::{
     self, BisectOptions, Cluster, DiffOptions, Limits, OptimizeOptions, UndoOptions, VacuumOptions, Warehouse,
 };
+use lake_engine_warehouse::Masters;
 use lake_job::AsOf;
 use lake_proto::quantity::{count, counted};
 use lake_proto::{ErrorClass, Fault, MASTER_SEARCH};

@@ -21,7 +21,7 @@ use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMerge
 use datafusion::physical_plan::unnest::UnnestExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{ExecutionPlan, Partitioning};
-use lake_engine::delta::DeltaWriteExec;
+use lake_engine_delta::DeltaWriteExec;
 use lake_scheduler_core::StageId;
 
 use crate::fused_stages::reads;

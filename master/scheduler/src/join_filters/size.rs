@@ -7,7 +7,7 @@ use ballista_core::execution_plans::UnresolvedShuffleExec;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
-use lake_engine::origins::is_scan;
+use lake_engine_base::origins::is_scan;
 
 use super::Stages;
 

@@ -24,8 +24,9 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::{ExecutionPlan, collect_partitioned};
 use datafusion::prelude::{ParquetReadOptions, SessionConfig, SessionContext};
-use lake_engine::stores::{Profiles, Stores};
-use lake_engine::{EngineError, codec, session};
+use lake_engine_base::EngineError;
+use lake_engine_session::{codec, session};
+use lake_engine_stores::{Profiles, Stores};
 use lake_proto::v1::master_message::Message;
 use lake_proto::v1::query_event::Event;
 use lake_proto::v1::task_status::Outcome;
@@ -510,7 +511,7 @@ async fn execute(
 /// With our aggregate functions, as a real worker has them.
 fn context(config: SessionConfig) -> Arc<TaskContext> {
     let session = SessionContext::new_with_config(config);
-    for function in lake_engine::functions::functions().aggregate_functions.into_values() {
+    for function in lake_engine_session::functions::functions().aggregate_functions.into_values() {
         session.register_udaf(function.as_ref().clone());
     }
     session.task_ctx()

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lake_engine::codec::VERSION;
+use lake_engine_session::codec::VERSION;
 use lake_proto::channel::connect;
 use lake_proto::v1::master_message::Message;
 use lake_proto::v1::worker_message::Message as FromWorker;

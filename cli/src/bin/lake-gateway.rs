@@ -1,0 +1,7 @@
+//! `lake-gateway`: starts the `lake` beside it. Edge.
+
+mod launcher;
+
+fn main() -> std::process::ExitCode {
+    launcher::exec_lake(&[])
+}

@@ -1,0 +1,85 @@
+//! All programs in one file: they share nearly all of their code. It acts by the name that it is started with, as a link to it
+//! has: `lake-master`, `lake-worker`, `lake-gateway`, `lake-submit`, `spark-submit`. As `lake` it takes a command from its
+//! first argument: `lake submit job.toml`. Edge.
+
+mod called;
+mod completions;
+#[cfg(test)]
+mod manual;
+
+use std::ffi::{CString, OsString};
+use std::process::ExitCode;
+
+use called::{Called, Program};
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+const OVERVIEW: &str = "\
+Lake runs jobs that turn files and databases into checked Delta Lake tables.
+
+To begin, without a cluster:
+  lake init --from 'data/*.csv'               write a job.toml over your files
+  lake submit --deploy-mode local job.toml    run it
+
+Commands:
+  init           write a first job, over your files or over an example
+  submit         run a job, here or on a cluster; list, follow and end jobs
+  sql            ask the tables of a warehouse, or open a shell
+  table          show the tables of a warehouse and keep them in order
+  master         start the daemon that accepts jobs and plans their work
+  worker         start the daemon that does the work on a host
+  gateway        start the daemon that lets clients of PostgreSQL read the tables
+  controller     run the jobs that are objects of Kubernetes
+  completions    print the completions of bash, zsh or fish
+
+'lake help COMMAND' shows the options of a command.";
+
+fn main() -> ExitCode {
+    let arguments: Vec<OsString> = std::env::args_os().collect();
+    let this = arguments.first().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+    name_process(&this);
+    match called::of(arguments) {
+        Called::As(Program::Master, arguments) => lake_master::program::main(arguments),
+        Called::As(Program::Worker, arguments) => lake_worker::program::main(arguments),
+        Called::As(Program::Gateway, arguments) => lake_gateway::program::main(arguments),
+        Called::As(Program::Submit, arguments) => lake_client::program::main(arguments),
+        Called::As(Program::Init, arguments) => {
+            let options = arguments.iter().skip(1).map(|word| word.to_string_lossy().into_owned());
+            let submit = format!("{} submit", lake_client::in_shell(&this));
+            lake_client::program::init("lake init", &options.collect::<Vec<_>>(), &submit)
+        }
+        Called::As(Program::Sql, arguments) => lake_client::program::sql(arguments),
+        Called::As(Program::Table, arguments) => lake_client::program::table(arguments),
+        Called::As(Program::Controller, arguments) => lake_client::program::controller(arguments),
+        Called::As(Program::Completions, arguments) => completions::print(arguments),
+        Called::ForHelp => {
+            println!("{OVERVIEW}");
+            ExitCode::SUCCESS
+        }
+        Called::ForVersion => {
+            println!("lake {}", env!("CARGO_PKG_VERSION"));
+            ExitCode::SUCCESS
+        }
+        Called::ForNothing => {
+            eprintln!("{OVERVIEW}");
+            ExitCode::from(2)
+        }
+        Called::Wrongly(found) => {
+            eprintln!(
+                "error[invalid-job/usage]: lake has no command '{found}'\n  next: 'lake help' shows its commands; \
+                 'lake submit' runs a job"
+            );
+            ExitCode::from(2)
+        }
+    }
+}
+
+/// Linux names a process after its file, which is `lake` behind a launcher. `ps` and `pgrep` are to find `lake-master`.
+fn name_process(called: &str) {
+    let name = called.rsplit('/').next().filter(|name| !name.is_empty() && !name.starts_with("lake "));
+    if let Some(name) = name.and_then(|name| CString::new(name).ok()) {
+        // Nothing of ours depends on the name.
+        let _ = nix::sys::prctl::set_name(&name);
+    }
+}

@@ -1,0 +1,101 @@
+//! The configuration and the runtime of sessions: settings for plans that can be cut into tasks, memory, spill directory. Edge.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use ballista_core::config::BallistaConfig;
+use ballista_core::extension::{SessionConfigExt, SessionConfigHelperExt};
+use ballista_core::registry::BallistaFunctionRegistry;
+use ballista_core::serde::protobuf::KeyValuePair;
+use chrono::{DateTime, Utc};
+use datafusion::execution::TaskContext;
+use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
+use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
+use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
+use datafusion::optimizer::Analyzer;
+use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
+use datafusion::prelude::{SessionConfig, SessionContext};
+use lake_job::Language;
+use lake_proto::{QueryId, v1};
+
+use crate::Result;
+use crate::column_cache::ColumnCache;
+use crate::switches::Switches;
+
+/// Spill files that one merge reads at once; more of them are merged in several passes. Each has a reader with buffers
+/// of its own.
+const SPILL_MERGE_FAN_IN: usize = 16;
+/// A join whose integer keys lie within so many values finds them in an array, however few they are. That is several times
+/// as fast as a hash table. The array takes four bytes for each value, which cannot spill.
+const ARRAY_KEYS: usize = 2 << 20;
+
+/// Settings for plans that run on the cluster: everything Ballista's stages need, with hash joins (a build side that
+/// fits a task's memory) and no compression of shuffle files.
+pub fn cluster_config(cores: usize) -> SessionConfig {
+    with_stages(with_defaults(SessionConfig::new_with_ballista(), cores))
+}
+
+/// The session, in which plans for `cores` of the cluster are made. What else it has stays.
+pub fn for_cluster(session: &SessionContext, cores: usize) -> SessionContext {
+    let mut state = session.state();
+    let config = state.config().clone().upgrade_for_ballista().with_target_partitions(cores.max(1));
+    *state.config_mut() = with_stages(config);
+    SessionContext::new_with_state(state)
+}
+
+/// Whether plans that are made with these settings run on the cluster.
+pub fn is_for_cluster(config: &SessionConfig) -> bool {
+    config.options().extensions.get::<BallistaConfig>().is_some()
+}
+
+/// How Ballista's stages run here.
+fn with_stages(config: SessionConfig) -> SessionConfig {
+    config
+        .set_str("ballista.planner.adaptive.enabled", "false")
+        .set_str("ballista.shuffle.compression.codec", "none")
+        .set_str("ballista.shuffle.sort_based.batch_size", "65536")
+        // Retries inside the reader would hold a core for seconds before a lost worker is noticed.
+        .set_str("ballista.client.io_retries_times", "1")
+        .set_str("ballista.client.io_retry_wait_time_ms", "200")
+        .set_bool("datafusion.optimizer.prefer_hash_join", true)
+}
+
+/// Settings for plans that run in this process.
+pub fn local_config(cores: usize) -> SessionConfig {
+    with_defaults(SessionConfig::new(), cores)
+}
+
+/// What holds wherever a plan runs.
+fn with_defaults(config: SessionConfig, cores: usize) -> SessionConfig {
+    config
+        .with_option_extension(Switches::default())
+        .with_target_partitions(cores.max(1))
+        .with_information_schema(false)
+        .set_usize("datafusion.execution.perfect_hash_join_small_build_threshold", ARRAY_KEYS)
+        // Without one, `TIMESTAMP WITH TIME ZONE` would be a wall-clock time.
+        .set_str("datafusion.execution.time_zone", "UTC")
+        // So that an error in a query has its place.
+        .set_bool("datafusion.sql_parser.collect_spans", true)
+        // `x IS TRUE` and its like are never NULL, but the physical plan says that they may be if `x` may. The check takes that
+        // for a bug below every aggregate. Aggregates are built from the physical columns, so the difference does no harm.
+        .set_bool("datafusion.execution.skip_physical_aggregate_schema_check", true)
+        // The rule that moves `s.field` towards the scan drops what a subquery computes under the name of its input, as in
+        // `k + 1 AS k`, and mixes up the columns of a union.
+        .set_bool("datafusion.optimizer.enable_leaf_expression_pushdown", false)
+}
+
+/// Memory and spill space that all tasks of a process share. The directory is made when it is not there.
+///
+/// # Errors
+/// `internal` when the environment cannot be built; that of the directory.
+pub fn runtime(memory_bytes: usize, spill_directory: &Path) -> Result<Arc<RuntimeEnv>> {
+    std::fs::create_dir_all(spill_directory)?;
+    let disk = DiskManagerBuilder::default()
+        .with_mode(DiskManagerMode::Directories(vec![spill_directory.to_owned()]))
+        .with_max_spill_merge_fan_in(SPILL_MERGE_FAN_IN);
+    let runtime = RuntimeEnvBuilder::new()
+        .with_memory_pool(Arc::new(ColumnCache::new(memory_bytes)))
+        .with_disk_manager_builder(disk)
+        .build_arc()?;
+    Ok(runtime)
+}

@@ -1,0 +1,34 @@
+//! What every crate of the engine stands on: errors, session configuration, work lists, and the memory pool.
+//!
+//! ```text
+//! config + switches ─► a session's settings          column_cache, query_share ─► its memory
+//! worklist ─► scan node (wire_node) ─► batches       flow, malformed ─► what a scan counts
+//! ```
+//!
+//! A change here compiles the whole engine again. Never here: what only one crate needs.
+
+pub mod as_of;
+pub mod batches;
+pub mod column_cache;
+pub mod config;
+pub mod curve;
+pub mod dialect;
+pub mod error;
+pub mod flow;
+pub mod malformed;
+pub mod missing_columns;
+pub mod moment;
+pub mod new_rows;
+pub mod older_versions;
+pub mod origins;
+pub mod places;
+pub mod query_share;
+pub mod sql_type;
+pub mod switches;
+pub mod titles;
+pub mod volatile;
+pub mod wire_node;
+pub mod worklist;
+pub mod zone;
+
+pub use error::{EngineError, Result};

@@ -1,0 +1,209 @@
+//! The metadata of a table that gets other columns. Pure, but for random names.
+//!
+//! What the log says of a column that stays is kept word for word: its comment, its name in files, what it is computed from.
+//! So files that are there are read after the change as before it.
+
+use std::collections::HashMap;
+
+use arrow::datatypes::{DataType, Field, Fields, SchemaRef};
+use delta_kernel::actions::{Metadata, Protocol};
+use delta_kernel::engine::arrow_conversion::TryIntoKernel;
+use delta_kernel::schema::StructField;
+use lake_engine_base::{EngineError, Result};
+use lake_job::{STATS_COLUMNS, column_names};
+use serde_json::{Value, json};
+
+use super::columns::{COLUMN_ID, Columns, Mapping, PHYSICAL_NAME, physical_path};
+use super::widening::{self, CHANGES, is_widening};
+
+/// The property of tables with column mapping that has the highest number of a column so far.
+const LAST_ID: &str = "delta.columnMapping.maxColumnId";
+
+/// What a commit makes of a table besides its rows.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Shape {
+    /// Its columns, in types of a table. One with the name and the type of a column that is there is that column.
+    pub schema: SchemaRef,
+    /// Its Hive partition columns, in order.
+    pub partition_by: Vec<String>,
+    /// Properties that it gets besides its own, or in place of them.
+    pub properties: Vec<(String, String)>,
+}
+
+/// The actions of a commit that give a table its shape.
+#[derive(Debug, Clone)]
+pub(super) struct Reshaping {
+    pub(super) metadata: Metadata,
+    /// `None` when the table keeps its protocol.
+    pub(super) protocol: Option<Protocol>,
+}
+
+/// The metadata of a table that was `known` with these `columns`, in its new shape.
+///
+/// # Errors
+/// `internal` when the known metadata is not what the protocol says.
+pub(super) fn reshaped(known: &Metadata, columns: &Columns, shape: &Shape) -> Result<Metadata> {
+    let mut schema: Value = serde_json::from_str(known.schema_string()).map_err(damaged)?;
+    let mut configuration: HashMap<String, String> = known.configuration().clone();
+    let last_id = match columns.mapping {
+        Mapping::None => None,
+        Mapping::Name | Mapping::Id => {
+            let noted = configuration.get(LAST_ID).and_then(|text| text.parse().ok()).unwrap_or(0);
+            Some(greatest_id(&schema).max(noted))
+        }
+    };
+    let mut maker = Maker { last_id, may_widen: may_widen(&configuration, shape) };
+    let there = fields_of(&schema);
+    let fields = maker.fields(&there, columns.table.fields(), shape.schema.fields())?;
+    set(&mut schema, "fields", Value::Array(fields))?;
+    if let Some(last_id) = maker.last_id {
+        configuration.insert(LAST_ID.to_owned(), last_id.to_string());
+    }
+    // Writers would look in vain for a column that is gone.
+    if let Some(list) = configuration.remove(STATS_COLUMNS)
+        && let Some(list) = without_gone(&list, shape.schema.fields())
+    {
+        configuration.insert(STATS_COLUMNS.to_owned(), list);
+    }
+    configuration.extend(shape.properties.iter().cloned());
+    let mut metadata = serde_json::to_value(known).map_err(damaged)?;
+    set(&mut metadata, "schemaString", json!(serde_json::to_string(&schema).map_err(damaged)?))?;
+    set(&mut metadata, "partitionColumns", json!(shape.partition_by))?;
+    set(&mut metadata, "configuration", json!(configuration))?;
+    serde_json::from_value(metadata).map_err(damaged)
+}
+
+/// Whether columns of a table with these properties may get wider types while files keep the older ones.
+pub(super) fn may_widen(properties: &HashMap<String, String>, shape: &Shape) -> bool {
+    let is_on = |key: &str, value: &str| key == widening::ENABLED && value.eq_ignore_ascii_case("true");
+    properties.iter().any(|(key, value)| is_on(key, value))
+        || shape.properties.iter().any(|(key, value)| is_on(key, value))
+}
+
+fn damaged(error: serde_json::Error) -> EngineError {
+    EngineError::internal(format!("the metadata of a table cannot be changed: {error}"))
+}
+
+fn set(object: &mut Value, key: &str, value: Value) -> Result<()> {
+    let object = object.as_object_mut().ok_or_else(|| EngineError::internal("the metadata of a table is no object"))?;
+    object.insert(key.to_owned(), value);
+    Ok(())
+}
+
+/// The fields of a struct in the log.
+fn fields_of(kind: &Value) -> Vec<Value> {
+    kind.get("fields").and_then(Value::as_array).cloned().unwrap_or_default()
+}
+
+/// The highest number of a column in a schema of the log.
+fn greatest_id(schema: &Value) -> i64 {
+    let of_entry = |(key, value): (&String, &Value)| match value.as_i64() {
+        Some(id) if key == COLUMN_ID => id,
+        _ => greatest_id(value),
+    };
+    match schema {
+        Value::Object(entries) => entries.iter().map(of_entry).max().unwrap_or(0),
+        Value::Array(items) => items.iter().map(greatest_id).max().unwrap_or(0),
+        _ => 0,
+    }
+}
+
+/// The list of columns with statistics, as far as they are there; `None` when none is.
+fn without_gone(list: &str, fields: &Fields) -> Option<String> {
+    let is_there = |part: &&str| column_names(part).all(|name| physical_path(fields, fields, name).is_some());
+    let kept: Vec<&str> = list.split(',').filter(is_there).map(str::trim).collect();
+    (!kept.is_empty()).then(|| kept.join(","))
+}
+
+/// Makes the fields of a schema in the log.
+struct Maker {
+    /// The last number that a column has got; `None` in a table whose columns have none.
+    last_id: Option<i64>,
+    may_widen: bool,
+}
+
+impl Maker {
+    /// The fields `wanted`. Of those that are `there`, with these `types`, each stays as it is.
+    fn fields(&mut self, there: &[Value], types: &Fields, wanted: &Fields) -> Result<Vec<Value>> {
+        let mut made = Vec::with_capacity(wanted.len());
+        for field in wanted {
+            let is_it = |known: &&Value| known.get("name").and_then(Value::as_str) == Some(field.name().as_str());
+            let known = types.find(field.name()).zip(there.iter().find(is_it));
+            made.push(match known {
+                Some(((_, known), written)) => self.changed(written, known.data_type(), field)?,
+                None => self.new_field(field)?,
+            });
+        }
+        Ok(made)
+    }
+
+    /// The field `wanted`, of which the log has an older one of another type or of the same.
+    fn changed(&mut self, written: &Value, kind: &DataType, wanted: &Field) -> Result<Value> {
+        match (kind, wanted.data_type()) {
+            (kind, wanted) if kind == wanted => Ok(written.clone()),
+            (DataType::Struct(types), DataType::Struct(inside)) => {
+                let mut changed = written.clone();
+                if let Some(kind) = changed.get_mut("type") {
+                    let fields = self.fields(&fields_of(kind), types, inside)?;
+                    set(kind, "fields", Value::Array(fields))?;
+                }
+                Ok(changed)
+            }
+            (kind, wider) if self.may_widen && is_widening(kind, wider) => widened(written, wanted),
+            _ => self.new_field(wanted),
+        }
+    }
+
+    fn new_field(&mut self, field: &Field) -> Result<Value> {
+        let field: StructField = field.try_into_kernel()?;
+        let mut written = serde_json::to_value(&field).map_err(damaged)?;
+        self.number(&mut written);
+        Ok(written)
+    }
+
+    /// Gives a new field, and all inside it, numbers and names in files, where the table has such.
+    fn number(&mut self, field: &mut Value) {
+        let Some(last_id) = &mut self.last_id else { return };
+        *last_id += 1;
+        let id = *last_id;
+        if let Some(metadata) = field.get_mut("metadata").and_then(Value::as_object_mut) {
+            metadata.insert(COLUMN_ID.to_owned(), json!(id));
+            metadata.insert(PHYSICAL_NAME.to_owned(), json!(format!("col-{}", uuid::Uuid::new_v4())));
+        }
+        if let Some(kind) = field.get_mut("type") {
+            self.number_inside(kind);
+        }
+    }
+
+    fn number_inside(&mut self, kind: &mut Value) {
+        for field in kind.get_mut("fields").and_then(Value::as_array_mut).into_iter().flatten() {
+            self.number(field);
+        }
+        for key in ["elementType", "keyType", "valueType"] {
+            if let Some(inner) = kind.get_mut(key) {
+                self.number_inside(inner);
+            }
+        }
+    }
+}
+
+/// The field with the wider type of `wanted`. The log says which one it had, and files may still have.
+fn widened(written: &Value, wanted: &Field) -> Result<Value> {
+    let wanted: StructField = wanted.try_into_kernel()?;
+    let kind = serde_json::to_value(&wanted).map_err(damaged)?.get("type").cloned().unwrap_or_default();
+    let change = json!({ "fromType": written.get("type"), "toType": kind });
+    let mut changed = written.clone();
+    set(&mut changed, "type", kind)?;
+    if changed.get("metadata").is_none() {
+        set(&mut changed, "metadata", json!({}))?;
+    }
+    let metadata = changed.get_mut("metadata").and_then(Value::as_object_mut);
+    let changes = metadata.map(|metadata| metadata.entry(CHANGES).or_insert_with(|| json!([])));
+    if let Some(changes) = changes.and_then(Value::as_array_mut) {
+        changes.push(change);
+    }
+    Ok(changed)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,69 @@
+//! Whether a table is still as a snapshot has it, for readers that keep snapshots from one query to the next. Edge.
+//!
+//! Two short requests take the place of reading the log: the entry that the snapshot ends with is the same object, and there
+//! is none after it. A table that was made anew has another entry under that number.
+
+use chrono::{DateTime, Utc};
+use lake_engine_base::Result;
+use lake_engine_stores::if_there;
+use object_store::{ObjectStore, ObjectStoreExt};
+
+use super::log::entry_path;
+use super::table::{DeltaTable, Snapshot};
+
+/// By what an entry of a log is known again.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Mark {
+    written: DateTime<Utc>,
+    size: u64,
+    tag: Option<String>,
+}
+
+/// The mark of the entry that the snapshot ends with; `None` when that was cleaned up, and the log must be read.
+///
+/// # Errors
+/// The store's class.
+pub async fn mark(snapshot: &Snapshot) -> Result<Option<Mark>> {
+    let root = snapshot.stores().rooted(snapshot.location())?;
+    find(root.as_ref(), snapshot.version()).await
+}
+
+/// Whether the table has no other rows than those of the snapshot, whose [`mark`] this is.
+///
+/// # Errors
+/// The store's class.
+pub async fn is_newest(snapshot: &Snapshot, mark: &Mark) -> Result<bool> {
+    let root = snapshot.stores().rooted(snapshot.location())?;
+    let (last, next) =
+        tokio::join!(find(root.as_ref(), snapshot.version()), find(root.as_ref(), snapshot.version() + 1));
+    Ok(last?.as_ref() == Some(mark) && next?.is_none())
+}
+
+/// Why no entry can follow the snapshot any more; `None` when one can. The next number may be free all the same, and an entry
+/// under it would be lost, or damage another table.
+///
+/// # Errors
+/// As [`DeltaTable::open`].
+pub(super) async fn outdated(snapshot: &Snapshot) -> Result<Option<&'static str>> {
+    let found = mark(snapshot).await?;
+    // Object stores list milliseconds, and give whole seconds for one object.
+    let unit_ms = if snapshot.location().scheme() == "file" { 1 } else { 1000 };
+    if let (Some(now), Some(then)) = (&found, snapshot.last_entry())
+        && now.size == then.size
+        && now.written.timestamp_millis() / unit_ms == then.last_modified / unit_ms
+    {
+        return Ok(None);
+    }
+    Ok(match Box::pin(DeltaTable::open(snapshot.stores(), snapshot.location())).await? {
+        None => Some("was removed"),
+        Some(newest) if newest.id() != snapshot.id() => Some("was made anew"),
+        Some(newest) if newest.version() < snapshot.version() => Some("has lost the end of its log"),
+        Some(newest) if newest.version() > snapshot.version() && found.is_none() => Some("had its log cleaned up"),
+        Some(_) => None,
+    })
+}
+
+pub(super) async fn find(root: &dyn ObjectStore, version: i64) -> Result<Option<Mark>> {
+    let found = if_there(root.head(&entry_path(version)).await)?;
+    Ok(found.map(|found| Mark { written: found.last_modified, size: found.size, tag: found.e_tag }))
+}

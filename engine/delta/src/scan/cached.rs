@@ -1,0 +1,324 @@
+//! Row groups from the cache of columns, and into it. Edge.
+//!
+//! Chunks are loaded once scans have read about as many bytes of them as they have. So one pass over a table loads nothing, and
+//! lookups, which read a page each, load a row group when they have cost as much. All else goes to [`Reader::scan`]. Rows come
+//! in the order of the files either way.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, RecordBatch};
+use arrow::datatypes::SchemaRef;
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::parquet::metadata::DFParquetMetadata;
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::memory_pool::MemoryReservation;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_plan::coop::make_cooperative;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use futures::{StreamExt, TryStreamExt, stream};
+use lake_engine_base::EngineError;
+use lake_engine_base::column_cache::{Chunk, ColumnCache};
+use lake_engine_base::switches::Switches;
+use lake_engine_optimizer::workarounds::old_dates::has_old_bounds;
+use lake_kernels::blocks::{Block, Rows, gather};
+use lake_proto::ErrorClass;
+use object_store::ObjectStore;
+use parquet::file::metadata::PageIndexPolicy;
+
+use super::conditions::{Conditions, Ranges};
+use super::known::{Known, number};
+use super::layout::Layout;
+use super::reader::{PREPARED_AT_ONCE, Reader};
+use super::readers::{Readers, explained, footer, opened};
+use crate::columns::Mapping;
+
+/// The share of their bytes in percent that scans must have read of chunks before these are loaded.
+const READ_PERCENT: u64 = 75;
+
+/// The files of one task that are in one store.
+pub(super) struct CachedScan {
+    reader: Reader,
+    context: Arc<TaskContext>,
+    cache: ColumnCache,
+    store: Arc<dyn ObjectStore>,
+    /// What distinguishes the store from all others.
+    origin: String,
+    /// Of the rows that it gives.
+    schema: SchemaRef,
+    /// The columns that are read of files, as indices into the layout's `file`.
+    read: Vec<usize>,
+    /// The same as a schema.
+    columns: SchemaRef,
+    conditions: Conditions,
+}
+
+enum Step {
+    /// Read from the store.
+    Plain(Vec<PartitionedFile>),
+    /// A row group that is in the cache, or is to come into it.
+    Cached(Arc<Known>, usize),
+}
+
+/// The columns of a row group.
+struct Group {
+    chunks: Vec<Chunk>,
+    /// Stands for those that were loaded and that the cache did not keep.
+    _memory: Option<MemoryReservation>,
+}
+
+impl CachedScan {
+    /// `None` for scans that do not use the cache.
+    pub(super) fn new(
+        reader: &Reader,
+        store: Arc<dyn ObjectStore>,
+        origin: String,
+        context: &Arc<TaskContext>,
+    ) -> Option<Arc<Self>> {
+        let layout = &reader.layout;
+        let is_on = Switches::of(context.session_config().options()).cached_columns;
+        if !is_on || reader.limit.is_some() || layout.row_number.is_some() || layout.mapping == Mapping::Id {
+            return None;
+        }
+        let cache = ColumnCache::of(context.memory_pool().as_ref())?;
+        let in_files = layout.file.fields().len();
+        let read: Vec<usize> = layout.projection.iter().copied().filter(|index| *index < in_files).collect();
+        let columns = Arc::new(layout.file.project(&read).ok()?);
+        if read.is_empty() || columns.fields().iter().any(|field| field.data_type().is_nested()) {
+            return None;
+        }
+        let schema = Arc::new(layout.source_schema().project(&layout.projection).ok()?);
+        let conditions = Conditions::new(reader.predicate.as_ref(), columns.clone());
+        let (reader, context) = (reader.clone(), context.clone());
+        Some(Arc::new(Self { reader, context, cache, store, origin, schema, read, columns, conditions }))
+    }
+
+    /// The rows of `files`, as [`Reader::scan`] gives them, but for some that the predicate is not true for.
+    pub(super) fn rows(self: Arc<Self>, files: Vec<PartitionedFile>) -> SendableRecordBatchStream {
+        let schema = self.schema.clone();
+        Box::pin(RecordBatchStreamAdapter::new(schema, stream::once(self.open(files)).try_flatten()))
+    }
+
+    async fn open(self: Arc<Self>, files: Vec<PartitionedFile>) -> Result<SendableRecordBatchStream> {
+        let planned: Vec<_> = files.into_iter().map(|file| self.clone().steps(file)).collect();
+        let planned: Vec<Vec<Step>> = stream::iter(planned).buffered(PREPARED_AT_ONCE).try_collect().await?;
+        let mut steps: Vec<Step> = Vec::new();
+        for step in planned.into_iter().flatten() {
+            match (steps.last_mut(), step) {
+                (Some(Step::Plain(files)), Step::Plain(more)) => files.extend(more),
+                (_, step) => steps.push(step),
+            }
+        }
+        let schema = self.schema.clone();
+        let rows = stream::iter(steps).then(move |step| self.clone().run(step)).try_flatten();
+        Ok(Box::pin(RecordBatchStreamAdapter::new(schema, rows)))
+    }
+
+    async fn steps(self: Arc<Self>, file: PartitionedFile) -> Result<Vec<Step>> {
+        let Some(known) = self.known(&file).await? else { return Ok(vec![Step::Plain(vec![file])]) };
+        let (known, ranges) = (Arc::new(known), self.conditions.ranges());
+        let mut steps = Vec::new();
+        let mut plain: Vec<usize> = Vec::new();
+        for group in known.groups().into_iter().filter(|group| known.may_hold(*group, &ranges)) {
+            if !self.is_worthwhile(&known, group) {
+                plain.push(group);
+                continue;
+            }
+            if !plain.is_empty() {
+                steps.push(Step::Plain(vec![known.only(&std::mem::take(&mut plain))]));
+            }
+            steps.push(Step::Cached(known.clone(), group));
+        }
+        if !plain.is_empty() {
+            steps.push(Step::Plain(vec![known.only(&plain)]));
+        }
+        Ok(steps)
+    }
+
+    /// `None` for a file that is new to this process, or that is better left to the plain reader.
+    async fn known(&self, file: &PartitionedFile) -> Result<Option<Known>> {
+        let meta = &file.object_meta;
+        let is_typed = (file.partition_values.iter().zip(&self.reader.layout.partitions))
+            .all(|(value, field)| value.data_type() == *field.data_type());
+        if !is_typed || !self.cache.knows(number(meta)) {
+            return Ok(None);
+        }
+        // The store decides whether this job may read the file, and says whether it is still the same one.
+        let found = match opened(self.store.as_ref(), meta).await {
+            Ok(found) if found.size == meta.size => found,
+            // A store that is away is not waited for twice.
+            Err(error) if error.class() == ErrorClass::Unavailable => {
+                return Err(explained(self.store.as_ref(), meta, error).await.into());
+            }
+            _ => return Ok(None),
+        };
+        let wanted = DFParquetMetadata::new(self.store.as_ref(), meta)
+            .with_file_metadata_cache(Some(self.context.runtime_env().cache_manager.get_file_metadata_cache()))
+            .with_page_index_policy(Some(PageIndexPolicy::Skip));
+        let footer = Box::pin(footer(wanted, self.store.as_ref(), meta)).await?;
+        if has_old_bounds(&footer) {
+            return Ok(None);
+        }
+        let int96 = &self.context.session_config().options().execution.parquet.coerce_int96;
+        let version = format!("{:?} {found:?} {} {int96:?}", self.origin, self.block_rows());
+        Ok(Some(Known::new(file.clone(), footer, self.columns.clone(), &version)))
+    }
+
+    /// Whether scans have read enough of the chunks that the cache lacks.
+    fn is_worthwhile(&self, known: &Known, group: usize) -> bool {
+        let (mut read, mut size) = (0_u64, 0_u64);
+        for (place, key) in known.keys(group).iter().enumerate() {
+            if !self.cache.has(key) {
+                let part = known.part(group, place);
+                read = read.saturating_add(self.cache.noted(known.number, &part));
+                size = size.saturating_add(part.end - part.start);
+            }
+        }
+        read.saturating_mul(100) >= size.saturating_mul(READ_PERCENT)
+    }
+
+    async fn run(self: Arc<Self>, step: Step) -> Result<SendableRecordBatchStream> {
+        let (known, group) = match step {
+            Step::Plain(files) => return self.plain(files),
+            Step::Cached(known, group) => (known, group),
+        };
+        let ranges = self.conditions.ranges();
+        if !known.may_hold(group, &ranges) {
+            let none = stream::empty::<Result<RecordBatch>>();
+            return Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema.clone(), none)));
+        }
+        match self.chunks(&known, group).await? {
+            Some(found) => Ok(self.batches(known, group, found, ranges)),
+            None => self.plain(vec![known.only(&[group])]),
+        }
+    }
+
+    fn plain(&self, files: Vec<PartitionedFile>) -> Result<SendableRecordBatchStream> {
+        Ok(self.reader.scan(self.readers().noting(self.cache.clone()), files, None, &self.context)?)
+    }
+
+    /// A chunk for each column; `None` when there is no room for those that the cache lacks.
+    async fn chunks(&self, known: &Known, group: usize) -> Result<Option<Group>> {
+        let keys = known.keys(group);
+        let mut chunks: Vec<Option<Chunk>> = keys.iter().map(|key| self.cache.get(key)).collect();
+        let missing: Vec<usize> =
+            chunks.iter().enumerate().filter(|(_, chunk)| chunk.is_none()).map(|(place, _)| place).collect();
+        let mut unkept = None;
+        if !missing.is_empty() {
+            let bytes = missing.iter().map(|place| known.bytes(group, *place)).fold(0, usize::saturating_add);
+            let Some(memory) = self.cache.admit(bytes) else { return Ok(None) };
+            let Some(loaded) = self.load(known, group, &missing, &memory).await? else { return Ok(None) };
+            for (place, blocks) in missing.iter().zip(loaded) {
+                if let (Some(key), Some(slot)) = (keys.get(*place), chunks.get_mut(*place)) {
+                    self.cache.put(key.clone(), slot.insert(Chunk::from(blocks)).clone());
+                }
+                // Not before: a scan that begins during the load would take the chunk for one that nobody has read.
+                self.cache.forget(known.number, &known.part(group, *place));
+            }
+            if !keys.iter().all(|key| self.cache.has(key)) {
+                unkept = Some(memory);
+            }
+        }
+        self.reader.hits.add(keys.len() - missing.len());
+        let chunks: Option<Vec<Chunk>> = chunks.into_iter().collect();
+        Ok(chunks.map(|chunks| Group { chunks, _memory: unkept }))
+    }
+
+    /// The blocks of the columns at these places; `None` when `memory` cannot grow to them, or they are not cut as those of other loads.
+    async fn load(
+        &self,
+        known: &Known,
+        group: usize,
+        places: &[usize],
+        memory: &MemoryReservation,
+    ) -> Result<Option<Vec<Vec<Block>>>> {
+        let projection = places.iter().filter_map(|place| self.read.get(*place).copied()).collect();
+        let layout = Arc::new(Layout { projection, ..self.reader.layout.as_ref().clone() });
+        let reader = Reader { layout, predicate: None, ..self.reader.clone() };
+        let mut batches = reader.scan(self.readers(), vec![known.whole(group)], None, &self.context)?;
+        let schema = self.columns.project(places)?;
+        let mut loaded: Vec<Vec<Block>> = places.iter().map(|_| Vec::new()).collect();
+        let rows = known.rows(group);
+        let (mut left, mut bytes) = (rows, 0_usize);
+        while let Some(batch) = batches.try_next().await? {
+            if batch.num_rows() != left.min(self.block_rows()) {
+                return Ok(None);
+            }
+            left -= batch.num_rows();
+            for ((blocks, array), field) in loaded.iter_mut().zip(batch.columns()).zip(schema.fields()) {
+                if array.data_type() != field.data_type() {
+                    return Ok(None);
+                }
+                let block = Block::new(array)?;
+                bytes += block.bytes();
+                blocks.push(block);
+            }
+            // The rest is taken to be like the rows so far, so a load that is too large ends after its first batch.
+            if memory.try_resize(bytes.saturating_mul(rows) / (rows - left).max(1)).is_err() {
+                return Ok(None);
+            }
+        }
+        Ok((left == 0).then_some(loaded))
+    }
+
+    /// The rows of a row group that may be wanted. Those of several blocks come in one batch while it has room.
+    fn batches(
+        self: Arc<Self>,
+        known: Arc<Known>,
+        group: usize,
+        found: Group,
+        ranges: Ranges,
+    ) -> SendableRecordBatchStream {
+        let (size, live, schema) = (self.block_rows(), known.live(group), self.schema.clone());
+        let (scan, columns) = (self.clone(), found.chunks.clone());
+        let choose = move |index: usize| -> Option<(usize, Rows)> {
+            let blocks: Vec<&Block> = columns.iter().filter_map(|chunk| chunk.get(index)).collect();
+            let rows = blocks.first()?.rows();
+            let live = live.as_ref().map(|live| live.slice(index * size, rows));
+            Some((index, scan.conditions.rows(&blocks, &ranges, live.as_ref())?))
+        };
+        let mut chosen = (0..known.rows(group).div_ceil(size)).filter_map(choose).peekable();
+        let batches = std::iter::from_fn(move || {
+            let first = chosen.next()?;
+            let mut count = first.1.count();
+            let mut parts = vec![first];
+            while count < size
+                && let Some(part) = chosen.next_if(|(_, rows)| count + rows.count() <= size)
+            {
+                count += part.1.count();
+                parts.push(part);
+            }
+            Some(self.batch(&known, &found, &parts))
+        });
+        make_cooperative(Box::pin(RecordBatchStreamAdapter::new(schema, stream::iter(batches))))
+    }
+
+    /// `parts` are the numbers of blocks with their chosen rows.
+    fn batch(&self, known: &Known, found: &Group, parts: &[(usize, Rows)]) -> Result<RecordBatch> {
+        let layout = &self.reader.layout;
+        let lacking = || DataFusionError::from(EngineError::internal("a cached row group lacks a column"));
+        let count: usize = parts.iter().map(|(_, rows)| rows.count()).sum();
+        let mut chunks = found.chunks.iter();
+        let mut columns: Vec<ArrayRef> = Vec::with_capacity(layout.projection.len());
+        for index in &layout.projection {
+            if let Some(partition) = index.checked_sub(layout.file.fields().len()) {
+                columns.push(known.file.partition_values.get(partition).ok_or_else(lacking)?.to_array_of_size(count)?);
+                continue;
+            }
+            let chunk = chunks.next().ok_or_else(lacking)?;
+            let blocks: Option<Vec<(&Block, &Rows)>> =
+                parts.iter().map(|(block, rows)| Some((chunk.get(*block)?, rows))).collect();
+            columns.push(gather(&blocks.ok_or_else(lacking)?)?);
+        }
+        Ok(RecordBatch::try_new(self.schema.clone(), columns)?)
+    }
+
+    fn readers(&self) -> Readers {
+        let footers = self.context.runtime_env().cache_manager.get_file_metadata_cache();
+        Readers::new(self.store.clone(), footers, self.reader.bytes.clone())
+    }
+
+    /// A block is a batch of the plain reader.
+    fn block_rows(&self) -> usize {
+        self.context.session_config().batch_size()
+    }
+}

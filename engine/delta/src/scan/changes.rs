@@ -1,0 +1,139 @@
+//! What became of the rows of a table, as DataFusion sees it: the table's columns, and those of [`lake_job::change`]. Edge: as
+//! the scans below it.
+
+use std::slice::from_ref;
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef, TimeUnit};
+use async_trait::async_trait;
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::{DFSchema, ScalarValue};
+use datafusion::error::Result;
+use datafusion::logical_expr::{Expr, TableType, ident, lit, when};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::cast;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::projection::ProjectionExec;
+use datafusion::physical_plan::union::UnionExec;
+use lake_job::change;
+
+use super::provider::DeltaTableProvider;
+use crate::feed::{AFTER, BEFORE, COMMITTED, DELETE, Feed, INSERT};
+use crate::table::Snapshot;
+use crate::write::CHANGE_TYPE;
+
+/// Inserted, updated and deleted rows of a table.
+#[derive(Debug)]
+pub struct ChangesProvider {
+    /// The files by how they say what became of their rows; never empty.
+    parts: Vec<DeltaTableProvider>,
+    schema: SchemaRef,
+    /// What each column is made of.
+    columns: Vec<Expr>,
+}
+
+impl ChangesProvider {
+    /// The changes of `feed`, which is one of this table.
+    ///
+    /// # Errors
+    /// `invalid-job` when the table has a column with a name of ours.
+    pub fn new(table: &Snapshot, feed: Feed) -> lake_engine_base::Result<Self> {
+        let committed = Field::new(COMMITTED, DataType::Int64, true);
+        let kind = Field::new(CHANGE_TYPE, DataType::Utf8, true);
+        let (stores, location) = (table.stores(), table.location());
+        let part = |columns, files| DeltaTableProvider::apart(stores.clone(), location.clone(), columns, files);
+        let mut parts = Vec::new();
+        if !feed.listed.is_empty() {
+            let columns = table.columns_with(from_ref(&committed), from_ref(&kind))?;
+            parts.push(part(columns, feed.listed));
+        }
+        if !feed.alike.is_empty() || parts.is_empty() {
+            parts.push(part(table.columns_with(&[kind, committed], &[])?, feed.alike));
+        }
+        let schema = with_changes(table.scan_schema());
+        let columns = schema.fields().iter().map(made_of).collect::<Result<_>>()?;
+        Ok(Self { parts, schema, columns })
+    }
+}
+
+/// Columns of a table, followed by those that say how a row was changed. They take the place of columns with their names: those
+/// are about changes that the table itself was made from.
+pub fn with_changes(table: &Schema) -> SchemaRef {
+    let is_ours = |field: &&FieldRef| change::COLUMNS.iter().any(|name| name.eq_ignore_ascii_case(field.name()));
+    let own = table.fields().iter().filter(|field| !is_ours(field)).cloned();
+    let further = change::COLUMNS.iter().map(|name| Arc::new(Field::new(*name, type_of(name), true)));
+    Arc::new(Schema::new(own.chain(further).collect::<Vec<FieldRef>>()))
+}
+
+fn type_of(name: &str) -> DataType {
+    match name {
+        change::SEQUENCE => DataType::Int64,
+        change::CHANGED_AT => DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into())),
+        change::UNCHANGED => DataType::List(Arc::new(Field::new("element", DataType::Utf8, true))),
+        _ => DataType::Utf8,
+    }
+}
+
+/// What a column is made of, over the columns of a part. The scan casts it to the type of the column.
+fn made_of(field: &FieldRef) -> Result<Expr> {
+    let is_one_of = |names: &[&str]| ident(CHANGE_TYPE).in_list(names.iter().map(|name| lit(*name)).collect(), false);
+    Ok(match field.name().as_str() {
+        change::OP => when(is_one_of(&[INSERT]), lit("insert"))
+            .when(is_one_of(&[AFTER]), lit("update"))
+            .when(is_one_of(&[DELETE, BEFORE]), lit("delete"))
+            .end()?,
+        // What a commit takes away it takes away before it adds anything.
+        change::SEQUENCE => {
+            let is_later = when(is_one_of(&[INSERT, AFTER]), lit(1_i64)).otherwise(lit(0_i64))?;
+            ident(COMMITTED) * lit(2_i64) + is_later
+        }
+        change::CHANGED_AT => ident(COMMITTED) * lit(1000_i64),
+        // The log has whole rows.
+        change::UNCHANGED => lit(ScalarValue::try_from(field.data_type())?),
+        name => ident(name),
+    })
+}
+
+#[async_trait]
+impl TableProvider for ChangesProvider {
+    fn schema(&self) -> SchemaRef {
+        self.schema.clone()
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Base
+    }
+
+    async fn scan(
+        &self,
+        session: &dyn Session,
+        projection: Option<&Vec<usize>>,
+        _filters: &[Expr],
+        _limit: Option<usize>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let columns: Vec<(&FieldRef, &Expr)> = self.schema.fields().iter().zip(&self.columns).collect();
+        let wanted: Vec<(&FieldRef, &Expr)> = match projection {
+            Some(projection) => projection.iter().filter_map(|index| columns.get(*index).copied()).collect(),
+            None => columns,
+        };
+        let mut plans: Vec<Arc<dyn ExecutionPlan>> = Vec::with_capacity(self.parts.len());
+        for part in &self.parts {
+            let is_needed = |name: &str| {
+                wanted.iter().any(|(_, made_of)| made_of.column_refs().iter().any(|column| column.name == name))
+            };
+            let fields = part.schema();
+            let needed = fields.fields().iter().enumerate().filter(|(_, field)| is_needed(field.name()));
+            let needed: Vec<usize> = needed.map(|(index, _)| index).collect();
+            let rows = part.scan(session, Some(&needed), &[], None).await?;
+            let given = DFSchema::try_from(rows.schema().as_ref().clone())?;
+            let made = |(field, made_of): &(&FieldRef, &Expr)| {
+                let value = session.create_physical_expr((*made_of).clone(), &given)?;
+                // A cast within the expression would be one of the session's SQL, where numbers are seconds.
+                Ok((cast(value, given.as_arrow(), field.data_type().clone())?, field.name().clone()))
+            };
+            let made = wanted.iter().map(made).collect::<Result<Vec<(Arc<dyn PhysicalExpr>, String)>>>()?;
+            plans.push(Arc::new(ProjectionExec::try_new(made, rows)?));
+        }
+        UnionExec::try_new(plans)
+    }
+}

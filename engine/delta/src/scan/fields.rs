@@ -1,0 +1,224 @@
+//! Columns of data files as the table has them today. Pure.
+//!
+//! Tables with column mapping mode `id` promise nothing about the names in their files. And where the fields of a struct
+//! have changed since a file was written, DataFusion does not always see which are the same.
+
+use std::collections::HashMap;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef};
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::error::Result;
+use datafusion::logical_expr::ColumnarValue;
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr_adapter::{
+    DefaultPhysicalExprAdapterFactory, PhysicalExprAdapter, PhysicalExprAdapterFactory,
+};
+use lake_engine_base::EngineError;
+use parquet::arrow::is_virtual_column;
+
+use crate::columns::FIELD_ID;
+use crate::fit::fit;
+use crate::rename::retype;
+
+/// Makes adapters between the columns of a file and those of the table.
+#[derive(Debug)]
+pub(super) struct FileFields {
+    /// Whether a column is looked up by its id, whatever the file calls it.
+    pub(super) by_id: bool,
+}
+
+impl PhysicalExprAdapterFactory for FileFields {
+    fn create(&self, table: SchemaRef, file: SchemaRef) -> Result<Arc<dyn PhysicalExprAdapter>> {
+        let mut columns = HashMap::new();
+        let mut shown: Vec<FieldRef> = Vec::with_capacity(file.fields().len());
+        for field in file.fields() {
+            // What the reader adds itself, such as numbers of rows, has no id.
+            let is_by_id = self.by_id && !is_virtual_column(field);
+            let named = if is_by_id { named_by_id(field, table.fields()) } else { field.clone() };
+            let known = table.fields().find(named.name()).map(|(_, known)| known.data_type());
+            let kind = known.filter(|known| is_cast_wrongly(named.data_type(), known)).unwrap_or(named.data_type());
+            let names = (kind != field.data_type()).then(|| named.data_type().clone());
+            let column = FileColumn { name: field.name().clone(), names, kind: kind.clone() };
+            columns.insert(named.name().clone(), column);
+            shown.push(Arc::new(named.as_ref().clone().with_data_type(kind.clone())));
+        }
+        let shown = Arc::new(Schema::new_with_metadata(shown, file.metadata().clone()));
+        let inner = DefaultPhysicalExprAdapterFactory.create(table, shown)?;
+        Ok(Arc::new(Adapter { inner, columns }))
+    }
+}
+
+/// Whether DataFusion would cast such a column wrongly or not at all: inside maps it takes fields of structs by their
+/// places, and a struct of which no field is left it refuses.
+fn is_cast_wrongly(file: &DataType, table: &DataType) -> bool {
+    match (file, table) {
+        (DataType::Map(_, _), DataType::Map(_, _)) => file != table,
+        (DataType::List(file), DataType::List(table)) => is_cast_wrongly(file.data_type(), table.data_type()),
+        (DataType::Struct(fields), DataType::Struct(known)) => {
+            let pairs = known.iter().filter_map(|known| Some((fields.find(known.name())?.1, known)));
+            let pairs: Vec<(&FieldRef, &FieldRef)> = pairs.collect();
+            pairs.is_empty() || pairs.iter().any(|(file, table)| is_cast_wrongly(file.data_type(), table.data_type()))
+        }
+        _ => false,
+    }
+}
+
+/// The file's field under the name of the table's field of the same id. A field that the table does not know gets a
+/// name that no column has, so that it is not taken for one of the same name. What a change file says of its rows has no id, nor
+/// has the column that we read it by.
+fn named_by_id(field: &Field, table: &Fields) -> FieldRef {
+    let same = |other: &&FieldRef| id(other) == id(field) && (id(field).is_some() || other.name() == field.name());
+    Arc::new(match table.iter().find(same) {
+        Some(known) => {
+            field.clone().with_name(known.name()).with_data_type(named_inside(field.data_type(), known.data_type()))
+        }
+        None => field.clone().with_name(format!("\u{0}{}", field.name())),
+    })
+}
+
+/// The file's type with the table's names for the fields of its structs. Those of files that number only their columns
+/// keep their names.
+fn named_inside(file: &DataType, table: &DataType) -> DataType {
+    let element = |file: &FieldRef, table: &FieldRef| {
+        Arc::new(file.as_ref().clone().with_data_type(named_inside(file.data_type(), table.data_type())))
+    };
+    match (file, table) {
+        (DataType::Struct(fields), DataType::Struct(known)) if fields.iter().any(|field| id(field).is_some()) => {
+            DataType::Struct(fields.iter().map(|field| named_by_id(field, known)).collect())
+        }
+        (DataType::List(file), DataType::List(table)) => DataType::List(element(file, table)),
+        (DataType::Map(entries, sorted), DataType::Map(known, _)) => {
+            let (DataType::Struct(pair), DataType::Struct(known)) = (entries.data_type(), known.data_type()) else {
+                return file.clone();
+            };
+            let pair: Fields = pair.iter().zip(known).map(|(file, table)| element(file, table)).collect();
+            DataType::Map(Arc::new(entries.as_ref().clone().with_data_type(DataType::Struct(pair))), *sorted)
+        }
+        _ => file.clone(),
+    }
+}
+
+fn id(field: &Field) -> Option<&String> {
+    field.metadata().get(FIELD_ID)
+}
+
+/// A column of a file.
+#[derive(Debug)]
+struct FileColumn {
+    name: String,
+    /// Its type in the file with the table's names of fields, when it is read as another type than that in the file.
+    names: Option<DataType>,
+    /// The type that it is read as.
+    kind: DataType,
+}
+
+#[derive(Debug)]
+struct Adapter {
+    inner: Arc<dyn PhysicalExprAdapter>,
+    /// By the names that they were shown to `inner` under.
+    columns: HashMap<String, FileColumn>,
+}
+
+impl PhysicalExprAdapter for Adapter {
+    fn rewrite(&self, expression: Arc<dyn PhysicalExpr>) -> Result<Arc<dyn PhysicalExpr>> {
+        let adapted = self.inner.rewrite(expression)?;
+        let restored = adapted.transform(|node| {
+            let Some(column) = node.downcast_ref::<Column>() else { return Ok(Transformed::no(node)) };
+            let Some(FileColumn { name, names, kind }) = self.columns.get(column.name()) else {
+                return Ok(Transformed::no(node));
+            };
+            let found: Arc<dyn PhysicalExpr> = Arc::new(Column::new(name, column.index()));
+            Ok(Transformed::yes(match names {
+                Some(names) => Arc::new(Fitted { column: found, names: names.clone(), kind: kind.clone() }),
+                None => found,
+            }))
+        })?;
+        Ok(restored.data)
+    }
+}
+
+/// A column of a file with the nested fields that the table has. Made where a file is read, so it never travels.
+#[derive(Debug, Eq)]
+struct Fitted {
+    column: Arc<dyn PhysicalExpr>,
+    /// The file's type with the table's names.
+    names: DataType,
+    kind: DataType,
+}
+
+impl PartialEq for Fitted {
+    fn eq(&self, other: &Self) -> bool {
+        self.column.eq(&other.column) && self.names == other.names && self.kind == other.kind
+    }
+}
+
+impl Hash for Fitted {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.column.hash(state);
+        self.names.hash(state);
+        self.kind.hash(state);
+    }
+}
+
+impl fmt::Display for Fitted {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "fitted({})", self.column)
+    }
+}
+
+impl PhysicalExpr for Fitted {
+    fn data_type(&self, _: &Schema) -> Result<DataType> {
+        Ok(self.kind.clone())
+    }
+
+    fn nullable(&self, input: &Schema) -> Result<bool> {
+        self.column.nullable(input)
+    }
+
+    fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
+        let column = self.column.evaluate(batch)?.into_array(batch.num_rows())?;
+        let column = retype(&column, &self.names)?;
+        Ok(ColumnarValue::Array(fit(&column, &self.kind, &self.column.to_string())?))
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn PhysicalExpr>> {
+        vec![&self.column]
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn PhysicalExpr>>) -> Result<Arc<dyn PhysicalExpr>> {
+        let [column] = <[_; 1]>::try_from(children)
+            .map_err(|children| EngineError::internal(format!("a column has 1 part, not {}", children.len())))?;
+        Ok(Arc::new(Self { column, names: self.names.clone(), kind: self.kind.clone() }))
+    }
+
+    fn fmt_sql(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.column.fmt_sql(f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::physical_expr::expressions::Literal;
+
+    use super::*;
+
+    fn with_id(name: &str, id: &str) -> Field {
+        Field::new(name, DataType::Int32, true).with_metadata([(FIELD_ID.to_owned(), id.to_owned())].into())
+    }
+
+    #[test]
+    fn a_column_is_found_by_id_and_never_by_name_alone() {
+        let table = Arc::new(Schema::new(vec![with_id("col-a", "1"), with_id("col-b", "2")]));
+        let file = Arc::new(Schema::new(vec![with_id("col-b", "9"), with_id("anything", "1")]));
+        let adapter = FileFields { by_id: true }.create(table, file).unwrap();
+        let found = adapter.rewrite(Arc::new(Column::new("col-a", 0))).unwrap();
+        let found = found.downcast_ref::<Column>().unwrap();
+        assert_eq!((found.name(), found.index()), ("anything", 1));
+        assert!(adapter.rewrite(Arc::new(Column::new("col-b", 1))).unwrap().is::<Literal>());
+    }
+}

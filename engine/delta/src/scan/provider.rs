@@ -1,0 +1,219 @@
+//! A pinned table as DataFusion sees it. Edge: reads the live files, and footers of those it cuts.
+
+use std::fmt;
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, SchemaRef};
+use async_trait::async_trait;
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::DFSchema;
+use datafusion::error::Result;
+use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::utils::conjunction_opt;
+use datafusion::physical_plan::ExecutionPlan;
+use lake_engine_base::worklist;
+use lake_engine_stores::Stores;
+use url::Url;
+
+use super::exec::{DeltaFilesScanExec, ScannedFiles};
+use super::layout::Layout;
+use super::pieces::{Footers, plan};
+use super::share;
+use crate::columns::Columns;
+use crate::files::LiveFile;
+use crate::stats;
+use crate::table::Snapshot;
+
+/// A column of [`DeltaTableProvider::numbered`]: which file a row is in.
+pub const FILE: &str = "_lake_file";
+/// Another one: which row of the file it is, from 0 on, deleted rows included.
+pub const ROW_NUMBER: &str = "_lake_row_number";
+
+/// A table at one version, some of its files, or files that are written like those of a table.
+#[derive(Clone)]
+pub struct DeltaTableProvider {
+    stores: Arc<Stores>,
+    location: Url,
+    columns: Columns,
+    files: Files,
+    /// Whether [`ROW_NUMBER`] is among the columns.
+    is_numbered: bool,
+}
+
+#[derive(Clone)]
+enum Files {
+    /// All that are live.
+    OfTable(Snapshot),
+    These(Arc<[LiveFile]>),
+}
+
+impl fmt::Debug for DeltaTableProvider {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.files {
+            Files::OfTable(snapshot) => write!(f, "DeltaTableProvider({snapshot:?})"),
+            Files::These(files) => write!(f, "DeltaTableProvider({}, {} files)", self.location, files.len()),
+        }
+    }
+}
+
+impl DeltaTableProvider {
+    /// Every row of the snapshot.
+    pub fn new(snapshot: Snapshot) -> Self {
+        let (stores, location) = (snapshot.stores().clone(), snapshot.location().clone());
+        let columns = snapshot.columns().clone();
+        Self { stores, location, columns, files: Files::OfTable(snapshot), is_numbered: false }
+    }
+
+    /// The rows of `files` only, which are live in the snapshot: the survivors of a replacement, for example.
+    pub fn over(snapshot: Snapshot, files: Vec<LiveFile>) -> Self {
+        Self { files: Files::These(files.into()), ..Self::new(snapshot) }
+    }
+
+    /// As [`Self::over`], with the further columns [`FILE`], which has the number that comes with the row's file, and
+    /// [`ROW_NUMBER`].
+    ///
+    /// # Errors
+    /// `invalid-job` when the table has such a column.
+    pub fn numbered<'a>(
+        snapshot: &Snapshot,
+        files: impl IntoIterator<Item = (usize, &'a LiveFile)>,
+    ) -> lake_engine_base::Result<Self> {
+        let (file, row) = (Field::new(FILE, DataType::Int32, true), Field::new(ROW_NUMBER, DataType::Int64, true));
+        let columns = snapshot.columns_with(&[file], &[row])?;
+        let numbered = |(number, file): (usize, &LiveFile)| {
+            let mut file = file.clone();
+            file.partition_values.insert(FILE.to_owned(), Some(number.to_string()));
+            file
+        };
+        let files: Vec<LiveFile> = files.into_iter().map(numbered).collect();
+        Ok(Self { columns, is_numbered: true, ..Self::over(snapshot.clone(), files) })
+    }
+
+    /// The rows of files below `location` that no log names.
+    pub fn apart(stores: Arc<Stores>, location: Url, columns: Columns, files: Vec<LiveFile>) -> Self {
+        Self { stores, location, columns, files: Files::These(files.into()), is_numbered: false }
+    }
+
+    /// The table, if these are all of its rows at one version.
+    pub const fn table(&self) -> Option<&Snapshot> {
+        match &self.files {
+            Files::OfTable(snapshot) => Some(snapshot),
+            Files::These(_) => None,
+        }
+    }
+
+    async fn files(&self) -> lake_engine_base::Result<Arc<[LiveFile]>> {
+        match &self.files {
+            Files::OfTable(snapshot) => snapshot.live_files().await,
+            Files::These(files) => Ok(files.clone()),
+        }
+    }
+
+    fn is_exact(&self, filter: &Expr) -> bool {
+        let columns = &self.columns;
+        let used = filter.column_refs();
+        let is_partition = |name: &str| columns.find(name).is_some_and(|column| column.is_partition);
+        !used.is_empty() && used.iter().all(|column| is_partition(&column.name)) && !filter.is_volatile()
+    }
+
+    /// Files that can hold a row for which every filter is true.
+    fn pruned<'a>(
+        &self,
+        files: &'a [LiveFile],
+        filters: &[Arc<dyn PhysicalExpr>],
+    ) -> lake_engine_base::Result<Vec<&'a LiveFile>> {
+        let columns = &self.columns;
+        let (exact, bounded): (Vec<_>, Vec<_>) =
+            filters.iter().cloned().partition(|filter| stats::is_over_partitions(columns, filter));
+        let mut kept: Vec<&LiveFile> = files.iter().collect();
+        for filter in exact {
+            let mut matches = stats::may_match(columns, &filter, kept.iter().copied())?.into_iter();
+            kept.retain(|_| matches.next().unwrap_or(true));
+        }
+        let Some(filter) = conjunction_opt(bounded) else { return Ok(kept) };
+        let matches = match &self.files {
+            Files::OfTable(snapshot) if kept.len() == files.len() => snapshot.may_match(&filter, files)?,
+            // Of a few partitions, it is quicker to look at these alone.
+            _ => stats::may_match(columns, &filter, kept.iter().copied())?,
+        };
+        let mut matches = matches.into_iter();
+        kept.retain(|_| matches.next().unwrap_or(true));
+        Ok(kept)
+    }
+}
+
+/// The first files that hold `limit` rows, when the log says so.
+fn enough(files: Vec<&LiveFile>, limit: usize) -> Vec<&LiveFile> {
+    let mut rows = 0;
+    let mut count = 0;
+    for file in &files {
+        if rows >= limit as u64 {
+            break;
+        }
+        rows += stats::live_rows(file).unwrap_or(0);
+        count += 1;
+    }
+    files.into_iter().take(count).collect()
+}
+
+#[async_trait]
+impl TableProvider for DeltaTableProvider {
+    fn schema(&self) -> SchemaRef {
+        self.columns.scan.clone()
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Base
+    }
+
+    fn supports_filters_pushdown(&self, filters: &[&Expr]) -> Result<Vec<TableProviderFilterPushDown>> {
+        let support = |filter: &&Expr| {
+            if filter.is_volatile() {
+                TableProviderFilterPushDown::Unsupported
+            } else if self.is_exact(filter) {
+                TableProviderFilterPushDown::Exact
+            } else {
+                TableProviderFilterPushDown::Inexact
+            }
+        };
+        Ok(filters.iter().map(support).collect())
+    }
+
+    async fn scan(
+        &self,
+        session: &dyn Session,
+        projection: Option<&Vec<usize>>,
+        conditions: &[Expr],
+        limit: Option<usize>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let columns = &self.columns;
+        let schema = DFSchema::try_from(columns.scan.as_ref().clone())?;
+        let physical = |filter: &Expr| session.create_physical_expr(filter.clone(), &schema);
+        let filters_exact = conditions.iter().all(|filter| self.is_exact(filter));
+        let filters = conditions.iter().map(physical).collect::<Result<Vec<_>>>()?;
+        let all = self.files().await?;
+        let mut files = self.pruned(&all, &filters)?;
+        if let Some(limit) = limit.filter(|_| filters_exact) {
+            files = enough(files, limit);
+        }
+        let every: Vec<usize> = (0..columns.list.len()).collect();
+        let projection = projection.unwrap_or(&every);
+        let layout = Layout::new(&self.location, columns, projection, self.is_numbered.then_some(ROW_NUMBER))?;
+        let on_rows = filters.iter().filter(|filter| !stats::is_over_partitions(columns, filter));
+        let on_rows = on_rows.map(|filter| layout.to_source(filter, columns)).collect::<Result<Vec<_>>>()?;
+        let predicate = conjunction_opt(on_rows.into_iter().flatten());
+        let statistics = stats::estimate(columns, &files, projection);
+        let leaves_few = share::is_lookup(conditions, &layout.output, &statistics);
+        let footers = Footers {
+            stores: &self.stores,
+            table: &self.location,
+            cache: session.runtime_env().cache_manager.get_file_metadata_cache(),
+        };
+        let pieces = plan(&files, columns, session.config().target_partitions(), &footers).await?;
+        let work = worklist::leaf(&pieces)?;
+        let files = ScannedFiles { read: files.len(), total: all.len() };
+        let scan = DeltaFilesScanExec::new(Arc::new(layout), predicate, statistics, files, work);
+        Ok(Arc::new(scan.leaving_few(leaves_few).of_table(self.table().cloned())))
+    }
+}

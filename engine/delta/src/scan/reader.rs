@@ -1,0 +1,221 @@
+//! Opening pieces in the task that got them, through DataFusion's own Parquet reader. Edge.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, FieldRef};
+use datafusion::common::ScalarValue;
+use datafusion::common::config::TableParquetOptions;
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::parquet::{ParquetAccessPlan, RowGroupAccess};
+use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder, FileSource, ParquetSource};
+use datafusion::datasource::source::DataSourceExec;
+use datafusion::datasource::table_schema::TableSchema;
+use datafusion::error::DataFusionError;
+use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::DynamicFilterTracking;
+use datafusion::physical_expr::utils::{conjunction, split_conjunction};
+use datafusion::physical_expr_adapter::{DefaultPhysicalExprAdapterFactory, PhysicalExprAdapterFactory};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::metrics::Count;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use futures::{StreamExt, TryStreamExt};
+use lake_engine_base::error::{BAD_FILE, damage};
+use lake_engine_base::{EngineError, Result};
+use lake_engine_optimizer::workarounds::lossy_casts;
+use lake_engine_optimizer::workarounds::old_dates::{Julian, OldDates};
+use lake_engine_stores::Stores;
+use lake_proto::ErrorClass;
+use object_store::ObjectStore;
+use parquet::arrow::RowNumber;
+use url::Url;
+
+use super::cached::CachedScan;
+use super::fields::FileFields;
+use super::layout::Layout;
+use super::pieces::{Footers, Piece, object_meta};
+use super::readers::Readers;
+use crate::columns::Mapping;
+use crate::dv;
+use crate::files::partition_value;
+use crate::paths::locate;
+
+/// Deletion vectors and footers loaded at once before a task's first row.
+pub(super) const PREPARED_AT_ONCE: usize = 8;
+
+/// The store of a file, its root, the file, and its calendar when rows are numbered.
+type Located<T> = (Arc<dyn ObjectStore>, Url, T, Option<Julian>);
+
+/// How the pieces of one task are read.
+#[derive(Clone)]
+pub(super) struct Reader {
+    pub(super) layout: Arc<Layout>,
+    /// Over the layout's source schema; used for pruning, never for correctness.
+    pub(super) predicate: Option<Arc<dyn PhysicalExpr>>,
+    /// It is expected to be true for few rows, and other columns are decoded for these alone.
+    pub(super) leaves_few: bool,
+    /// Rows wanted at most.
+    pub(super) limit: Option<usize>,
+    /// Bytes read of data files; footers are not among them.
+    pub(super) bytes: Count,
+    /// Columns of row groups that were found in the cache.
+    pub(super) hits: Count,
+}
+
+impl Reader {
+    /// The rows of `pieces`, under physical names.
+    ///
+    /// # Errors
+    /// The store's class; `data-quality` (code `bad-file`) for a damaged data file, also while rows are read;
+    /// `internal` for a damaged deletion vector or partition value.
+    pub(super) async fn open(
+        &self,
+        pieces: Vec<Piece>,
+        context: &Arc<TaskContext>,
+    ) -> Result<Vec<SendableRecordBatchStream>> {
+        let stores = Stores::of(context)?;
+        let cache = context.runtime_env().cache_manager.get_file_metadata_cache();
+        let footers = Footers { stores: &stores, table: &self.layout.location, cache: cache.clone() };
+        let (stores, footers) = (&stores, &footers);
+        let prepare = |piece: Piece| async move {
+            let file = self.prepare(&piece, stores, footers).await?;
+            let (root, path) = locate(&self.layout.location, &piece.path)?;
+            let file = PartitionedFile { object_meta: object_meta(path, &piece), ..file };
+            let julian = match self.layout.row_number {
+                Some(_) => Some(Julian::of_footer(Box::pin(footers.read(&piece)).await?.as_ref())),
+                None => None,
+            };
+            Ok::<_, EngineError>((stores.store(&root)?, root, file, julian))
+        };
+        let prepared = futures::stream::iter(pieces).map(prepare).buffered(PREPARED_AT_ONCE);
+        let prepared: Vec<Located<PartitionedFile>> = prepared.try_collect().await?;
+        // One scan per object store and calendar; only shallow clones have files in more than one store.
+        let mut scans: Vec<Located<Vec<PartitionedFile>>> = Vec::new();
+        for (store, root, file, julian) in prepared {
+            match scans.iter_mut().find(|(known, _, _, calendar)| Arc::ptr_eq(known, &store) && *calendar == julian) {
+                Some((_, _, files, _)) => files.push(file),
+                None => scans.push((store, root, vec![file], julian)),
+            }
+        }
+        let mut streams = Vec::with_capacity(scans.len());
+        for (store, root, files, julian) in scans {
+            streams.push(match CachedScan::new(self, store.clone(), stores.origin(&root), context) {
+                Some(cached) => cached.rows(files),
+                None => self.scan(Readers::new(store, cache.clone(), self.bytes.clone()), files, julian, context)?,
+            });
+        }
+        Ok(streams)
+    }
+
+    /// The piece as DataFusion's file: partition values and the row groups and rows to read.
+    async fn prepare(&self, piece: &Piece, stores: &Stores, footers: &Footers<'_>) -> Result<PartitionedFile> {
+        let values = self.layout.partitions.iter().zip(&piece.partition);
+        let values = values.map(|(field, text)| partition_value(text.as_deref(), field.data_type()));
+        let values = values.collect::<Result<Vec<ScalarValue>>>()?;
+        let file = PartitionedFile::new(piece.path.clone(), piece.size).with_partition_values(values);
+        match self.access(piece, stores, footers).await? {
+            Some(access) => Ok(file.with_extension(access)),
+            None => Ok(file),
+        }
+    }
+
+    async fn access(&self, piece: &Piece, stores: &Stores, footers: &Footers<'_>) -> Result<Option<ParquetAccessPlan>> {
+        let Some(vector) = &piece.vector else {
+            return Ok(piece.row_groups.map(|groups| {
+                let mut access = ParquetAccessPlan::new_none(groups.total);
+                (groups.first..groups.first + groups.count).for_each(|group| access.scan(group));
+                access
+            }));
+        };
+        let (deleted, footer) =
+            futures::try_join!(dv::load(stores, &self.layout.location, vector), footers.read(piece))?;
+        let wanted = |group: usize| {
+            piece.row_groups.is_none_or(|groups| (groups.first..groups.first + groups.count).contains(&group))
+        };
+        let mut first = 0;
+        let mut access = Vec::with_capacity(footer.num_row_groups());
+        for (index, group) in footer.row_groups().iter().enumerate() {
+            let rows = u64::try_from(group.num_rows()).unwrap_or(0);
+            access.push(match wanted(index) {
+                true => dv::surviving(&deleted, first, rows).map_or(RowGroupAccess::Scan, RowGroupAccess::Selection),
+                false => RowGroupAccess::Skip,
+            });
+            first += rows;
+        }
+        Ok(Some(ParquetAccessPlan::new(access)))
+    }
+
+    /// The rows of `files` as their store has them.
+    pub(super) fn scan(
+        &self,
+        readers: Readers,
+        files: Vec<PartitionedFile>,
+        julian: Option<Julian>,
+        context: &Arc<TaskContext>,
+    ) -> Result<SendableRecordBatchStream> {
+        let mut options = TableParquetOptions {
+            global: context.session_config().options().execution.parquet.clone(),
+            ..TableParquetOptions::default()
+        };
+        // Delta's instants have microseconds; Spark's old files hold INT96 nanoseconds, which end in 2262.
+        options.global.coerce_int96.get_or_insert_with(|| "us".to_owned());
+        let number = |name: &String| -> FieldRef {
+            Arc::new(Field::new(name, DataType::Int64, true).with_extension_type(RowNumber))
+        };
+        let table = TableSchema::builder(self.layout.file.clone())
+            .with_table_partition_cols(self.layout.partitions.clone())
+            .with_virtual_columns(self.layout.row_number.iter().map(number).collect::<Vec<_>>())
+            .build();
+        let mut source = ParquetSource::new(table)
+            .with_table_parquet_options(options)
+            .with_parquet_file_reader_factory(Arc::new(readers));
+        if let Some(predicate) = &self.predicate {
+            let predicate = lossy_casts::keep(predicate, &self.layout.source_schema())?;
+            // The numbers of rows are not in the file, so they cannot be looked at while it is decoded.
+            let is_numbered = self.layout.row_number.is_some();
+            source = match !is_numbered && self.leaves_few {
+                true => source.with_predicate(dynamic_first(&predicate)).with_pushdown_filters(true),
+                false => source.with_predicate(predicate),
+            };
+        }
+        let source: Arc<dyn FileSource> = Arc::new(source);
+        let by_id = self.layout.mapping == Mapping::Id;
+        let is_needed = by_id || self.layout.file.fields().iter().any(|field| field.data_type().is_nested());
+        let inner: Arc<dyn PhysicalExprAdapterFactory> =
+            if is_needed { Arc::new(FileFields { by_id }) } else { Arc::new(DefaultPhysicalExprAdapterFactory) };
+        // The URL is never resolved: the reader factory has the store. This one is always registered.
+        let config = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), source)
+            .with_file_group(FileGroup::new(files))
+            .with_projection_indices(Some(self.layout.projection.clone()))?
+            .with_limit(self.limit)
+            .with_expr_adapter(Some(Arc::new(OldDates { inner, known: julian })))
+            .build();
+        let rows = DataSourceExec::from_data_source(config).execute(0, context.clone())?;
+        let (schema, location) = (rows.schema(), self.layout.location.clone());
+        let rows = rows.map_err(move |error| damaged(&location, error));
+        Ok(Box::pin(RecordBatchStreamAdapter::new(schema, rows)))
+    }
+}
+
+/// Whether a part of the filter is only known while the query runs, such as the keys of a join.
+pub(super) fn is_dynamic(filter: &Arc<dyn PhysicalExpr>) -> bool {
+    DynamicFilterTracking::classify(filter).contains_dynamic_filter()
+}
+
+/// The same filter, but such parts are looked at first: they leave few rows for the others.
+fn dynamic_first(filter: &Arc<dyn PhysicalExpr>) -> Arc<dyn PhysicalExpr> {
+    let (dynamic, fixed): (Vec<_>, Vec<_>) = split_conjunction(filter).into_iter().cloned().partition(is_dynamic);
+    conjunction(dynamic.into_iter().chain(fixed))
+}
+
+/// What the Parquet reader complains about is the file, of which it does not tell the name.
+fn damaged(table: &Url, error: DataFusionError) -> DataFusionError {
+    match damage(&error) {
+        Some(why) => {
+            let message = format!("a data file of table '{table}' is damaged: {why}");
+            EngineError::new(ErrorClass::DataQuality, BAD_FILE, message).into()
+        }
+        None => error,
+    }
+}

@@ -1,0 +1,444 @@
+//! Opening a table at its latest version, to which it is pinned then. Edge: reads the log.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
+use arrow::error::ArrowError;
+use delta_kernel::Engine;
+use delta_kernel::engine::arrow_conversion::TryIntoArrow;
+use delta_kernel::snapshot::Snapshot as KernelSnapshot;
+use deltalake_core::DeltaTableError;
+use deltalake_core::kernel::Snapshot as LogSnapshot;
+use deltalake_core::logstore::{LogStoreRef, StorageConfig, default_logstore};
+use futures::StreamExt;
+use lake_engine_base::error::{bare, words};
+use lake_engine_base::{EngineError, Result};
+use lake_engine_stores::Stores;
+use lake_proto::ErrorClass;
+use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt};
+use tokio::sync::OnceCell;
+use url::Url;
+
+use super::columns::{Columns, Mapping};
+use super::files::LiveFile;
+use super::metadata::Reshaping;
+use super::position::Position;
+use super::protocol::{Protocol, is_computed, is_true};
+use super::stats::KnownStatistics;
+use super::{constraints, damage, log};
+
+mod fallback;
+mod features;
+mod live;
+mod past;
+mod replaying;
+mod reshaped;
+mod segment;
+
+/// The code of a run whose job has written the table with a later number.
+pub const OVERTAKEN: &str = "delta-overtaken";
+
+/// A table by its location.
+pub struct DeltaTable;
+
+/// What a new table is made of.
+#[derive(Debug, Clone)]
+pub struct NewTable {
+    /// Its name, for its metadata.
+    pub name: String,
+    /// Its columns; turned into table types by [`super::table_schema`].
+    pub schema: SchemaRef,
+    /// Hive partition columns, in order.
+    pub partition_by: Vec<String>,
+    /// Delta table properties.
+    pub properties: BTreeMap<String, String>,
+}
+
+impl NewTable {
+    /// The CHECK constraints among its properties, name and SQL: they bind its first rows too.
+    pub fn constraints(&self) -> Vec<(String, String)> {
+        constraints::of_properties(&self.properties).collect()
+    }
+}
+
+/// A table at one version. Cheap to clone; live files are read once, when first asked for.
+#[derive(Clone)]
+pub struct Snapshot {
+    inner: Arc<Inner>,
+}
+
+#[derive(Clone)]
+struct Inner {
+    stores: Arc<Stores>,
+    location: Url,
+    log: LogStoreRef,
+    kernel: LogSnapshot,
+    /// Damaged files of checkpoints, which the kernel is not shown.
+    cut: Vec<Path>,
+    version: i64,
+    columns: Columns,
+    schema: SchemaRef,
+    protocol: Protocol,
+    properties: BTreeMap<String, String>,
+    partition_by: Vec<String>,
+    /// What the next commit has to say so that the table is as it is here; `None` when the log says it.
+    reshaping: Option<Reshaping>,
+    /// Its log is known to have no files and no transactions, so that it is not read for them.
+    is_blank: bool,
+    files: OnceCell<Arc<[LiveFile]>>,
+    /// Of these files.
+    statistics: KnownStatistics,
+}
+
+impl fmt::Debug for Snapshot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}@{}", self.inner.location, self.inner.version)
+    }
+}
+
+impl DeltaTable {
+    /// The table at `location` at its latest version; `None` when there is no Delta log.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `delta-protocol`) for a table we cannot read, else the store's class.
+    pub async fn open(stores: &Arc<Stores>, location: &Url) -> Result<Option<Snapshot>> {
+        let location = normal(location);
+        let root = stores.rooted(&location)?;
+        let is_there = has_log(root.as_ref(), &location).await;
+        if !is_there.map_err(|error| error.within(format!("cannot open table '{location}'")))? {
+            return Ok(None);
+        }
+        let log = default_logstore(root.clone(), stores.store(&location)?, &location, &StorageConfig::default());
+        let opened = match Box::pin(fallback::open(&log, root.as_ref(), None)).await {
+            Ok(opened) => opened,
+            Err(DeltaTableError::NotATable(_)) => return Ok(None),
+            Err(error) => return Err(open_error(root.as_ref(), error, &location).await),
+        };
+        Snapshot::new(stores.clone(), location, log, opened).map(Some)
+    }
+
+    /// Whether there is a Delta log at `location`, as far as the store tells.
+    ///
+    /// # Errors
+    /// When the store cannot be asked now.
+    pub async fn is_at(stores: &Stores, location: &Url) -> Result<bool> {
+        let found = match stores.rooted(&normal(location)) {
+            Ok(root) => has_log(root.as_ref(), location).await,
+            Err(error) => Err(error),
+        };
+        found.or_else(|error| if error.is_transient() { Err(error) } else { Ok(false) })
+    }
+
+    /// Creates the table in an empty commit of its own and opens it. Losing a race against another creation, and
+    /// repeating it, is success when that table has the same columns and partitioning.
+    ///
+    /// # Errors
+    /// `invalid-job` for columns a Delta table cannot have; `conflict` (code `delta-create`) when a different table
+    /// is there already.
+    pub async fn create(stores: &Arc<Stores>, location: &Url, table: &NewTable) -> Result<Snapshot> {
+        super::create::create(stores, &normal(location), table).await
+    }
+}
+
+/// Without a trailing slash, and `s3a` spelled `s3`.
+fn normal(location: &Url) -> Url {
+    let text = location.as_str().trim_end_matches('/').replacen("s3a://", "s3://", 1);
+    Url::parse(&text).unwrap_or_else(|_| location.clone())
+}
+
+async fn has_log(root: &dyn ObjectStore, location: &Url) -> Result<bool> {
+    // A local listing looks at a thousand files before it gives the first one.
+    if location.scheme() == "file" && root.head(&Path::from("_delta_log/_last_checkpoint")).await.is_ok() {
+        return Ok(true);
+    }
+    Ok(root.list(Some(&Path::from("_delta_log"))).next().await.transpose()?.is_some())
+}
+
+async fn open_error(root: &dyn ObjectStore, error: DeltaTableError, location: &Url) -> EngineError {
+    use delta_kernel::Error as Kernel;
+    let doing = format!("cannot open table '{location}'");
+    let missing = |what: &str| {
+        let message = format!("its log is damaged: no entry has the table's {what}");
+        EngineError::new(ErrorClass::Internal, damage::DAMAGED, message).within(&doing)
+    };
+    let kernel = match &error {
+        DeltaTableError::KernelError(error) => Some(bare(error)),
+        _ => None,
+    };
+    match kernel {
+        Some(Kernel::Unsupported(_) | Kernel::InvalidProtocol(_) | Kernel::Schema(_)) => {
+            // The kernel minds how the protocol is written before it looks whether it knows its version.
+            let written = damage::protocol(root).await.ok().flatten();
+            if let Some(Err(refusal)) = written.map(|protocol| protocol.check_read(location.as_str())) {
+                return refusal;
+            }
+            let said = words::of_delta(&error);
+            // Of a schema it tells the place in a line that nobody sees.
+            let said = said.rsplit_once(" at line ").map_or(said.as_str(), |(said, _)| said);
+            EngineError::invalid("delta-protocol", format!("table '{location}' cannot be read: {said}"))
+        }
+        Some(Kernel::MissingMetadata) => missing("metadata"),
+        Some(Kernel::MissingProtocol) => missing("protocol"),
+        Some(Kernel::MissingMetadataAndProtocol) => missing("metadata and protocol"),
+        _ => damage::explained(root, &doing, error).await,
+    }
+}
+
+impl Snapshot {
+    fn new(stores: Arc<Stores>, location: Url, log: LogStoreRef, opened: fallback::Opened) -> Result<Self> {
+        let fallback::Opened { kernel, cut } = opened;
+        let damaged = |what: &str, error: &dyn fmt::Display| {
+            EngineError::internal(format!("the log of table '{location}' has a {what} that does not parse: {error}"))
+        };
+        let protocol = serde_json::to_value(kernel.protocol()).and_then(serde_json::from_value::<Protocol>);
+        let protocol = protocol.map_err(|error| damaged("protocol", &error))?;
+        protocol.check_read(location.as_str())?;
+        let logical: Schema = kernel.schema().as_ref().try_into_arrow().map_err(|error: ArrowError| {
+            let said = words::of_arrow(&error);
+            let message = format!("table '{location}' cannot be read: a column has a type that is not known: {said}");
+            EngineError::invalid("delta-protocol", message)
+        })?;
+        let properties: BTreeMap<String, String> =
+            kernel.metadata().configuration().iter().map(|(key, value)| (key.clone(), value.clone())).collect();
+        let mapping =
+            Mapping::parse(properties.get("delta.columnMapping.mode").map(String::as_str), location.as_str())?;
+        let partition_by = kernel.metadata().partition_columns().to_vec();
+        let columns = Columns::new(&logical, &partition_by, mapping)?;
+        let version = i64::try_from(kernel.version()).map_err(|error| damaged("version", &error))?;
+        let inner = Inner {
+            stores,
+            location,
+            log,
+            kernel,
+            cut,
+            version,
+            columns,
+            schema: Arc::new(logical),
+            protocol,
+            properties,
+            partition_by,
+            reshaping: None,
+            is_blank: false,
+            files: OnceCell::new(),
+            statistics: KnownStatistics::default(),
+        };
+        Ok(Self { inner: Arc::new(inner) })
+    }
+
+    /// The same for the writer of its only entry, which has neither files nor transactions.
+    pub(super) fn blank(self) -> Self {
+        Self { inner: Arc::new(Inner { is_blank: true, ..Arc::unwrap_or_clone(self.inner) }) }
+    }
+
+    /// What the next commit has to say so that the table is as it is here; `None` when the log says it.
+    pub(super) fn reshaping(&self) -> Option<&Reshaping> {
+        self.inner.reshaping.as_ref()
+    }
+
+    /// Whether the next commit gives the table other columns, partitions or properties.
+    pub fn is_reshaped(&self) -> bool {
+        self.inner.reshaping.is_some()
+    }
+
+    /// Whether this version has the column. [`Self::schema`] also has those that the next commit adds.
+    pub fn has_had(&self, column: &str) -> bool {
+        self.inner.kernel.schema().fields().any(|field| field.name() == column)
+    }
+
+    /// Columns that writers have to compute for rows which leave them out. We do not.
+    pub fn computed_columns(&self) -> impl Iterator<Item = &str> {
+        self.inner.schema.fields().iter().filter(|field| is_computed(field)).map(|field| field.name().as_str())
+    }
+
+    /// The version it is pinned to.
+    pub fn version(&self) -> i64 {
+        self.inner.version
+    }
+
+    /// What tells the table from another one that is made in its place.
+    pub fn id(&self) -> &str {
+        self.inner.kernel.metadata().id()
+    }
+
+    /// The table's root, without a trailing slash.
+    pub fn location(&self) -> &Url {
+        &self.inner.location
+    }
+
+    /// The stores it is read through.
+    pub fn stores(&self) -> &Arc<Stores> {
+        &self.inner.stores
+    }
+
+    /// Its columns in all their spellings.
+    pub fn columns(&self) -> &Columns {
+        &self.inner.columns
+    }
+
+    /// Its columns with further ones, which the log does not have: partition columns, and some that stand in files.
+    ///
+    /// # Errors
+    /// `invalid-job` when the table has a column of such a name.
+    pub(super) fn columns_with(&self, partitions: &[Field], in_files: &[Field]) -> Result<Columns> {
+        let further = || partitions.iter().chain(in_files);
+        if let Some(field) = further().find(|field| self.schema().field_with_name(field.name()).is_ok()) {
+            let (location, name) = (self.location(), field.name());
+            let message = format!("table '{location}' has a column '{name}', which is a name of our own");
+            return Err(EngineError::invalid("delta-column", message));
+        }
+        let fields = self.inner.schema.fields().iter().cloned().chain(further().cloned().map(Arc::new));
+        let partitions = self.partition_columns().iter().chain(partitions.iter().map(Field::name));
+        let partitions: Vec<String> = partitions.cloned().collect();
+        Columns::new(&Schema::new(fields.collect::<Vec<FieldRef>>()), &partitions, self.inner.columns.mapping)
+    }
+
+    /// The schema writers cast to: table types and names.
+    pub fn schema(&self) -> &SchemaRef {
+        &self.inner.columns.table
+    }
+
+    /// The schema scans give: as [`Self::schema`] with text and bytes as views.
+    pub fn scan_schema(&self) -> &SchemaRef {
+        &self.inner.columns.scan
+    }
+
+    /// Hive partition columns.
+    pub fn partition_columns(&self) -> &[String] {
+        &self.inner.partition_by
+    }
+
+    /// Table properties.
+    pub fn properties(&self) -> &BTreeMap<String, String> {
+        &self.inner.properties
+    }
+
+    /// The conditions every row must meet besides NOT NULL, name and SQL: CHECK constraints, and what columns demand.
+    pub fn constraints(&self) -> Vec<(String, String)> {
+        let checks = constraints::of_properties(&self.inner.properties);
+        checks.chain(constraints::of_columns(self.inner.schema.fields())).collect()
+    }
+
+    /// Refuses tables we would damage by writing.
+    ///
+    /// # Errors
+    /// `invalid-job`, code `delta-protocol`, naming the feature or the partition column.
+    pub fn check_writable(&self) -> Result<()> {
+        let is_binary = |name: &&String| {
+            self.schema().field_with_name(name).is_ok_and(|field| *field.data_type() == DataType::Binary)
+        };
+        if let Some(name) = self.partition_columns().iter().find(is_binary) {
+            return Err(EngineError::invalid(
+                "delta-protocol",
+                format!(
+                    "table '{}' cannot be written: it is partitioned by '{name}' of type binary, which is only read",
+                    self.location()
+                ),
+            ));
+        }
+        self.inner.protocol.check_write(self.inner.location.as_str(), &self.inner.schema)
+    }
+
+    /// The version of the last transaction of `app_id`, if it ever committed here. A negative one says that it has not: a table
+    /// that was restored has such.
+    ///
+    /// # Errors
+    /// The store's class.
+    pub async fn txn_version(&self, app_id: &str) -> Result<Option<i64>> {
+        if self.inner.is_blank {
+            return Ok(None);
+        }
+        let app_id = app_id.to_owned();
+        let last = self.ask(move |kernel, engine| kernel.get_app_id_version(&app_id, engine)).await?;
+        Ok(last.filter(|version| *version >= 0))
+    }
+
+    /// Where the next entry of its log goes on.
+    ///
+    /// # Errors
+    /// The store's class; `internal` when the log does not say what it has to.
+    pub(super) async fn position(&self) -> Result<Position> {
+        let numbers_rows = self.numbers_rows();
+        if !numbers_rows && !is_true(self.properties(), "delta.enableInCommitTimestamps") {
+            return Ok(Position::default());
+        }
+        let (timestamp_ms, mark) = self
+            .ask(move |kernel, engine| {
+                let mark = numbers_rows.then(|| kernel.get_domain_metadata_internal(log::ROW_TRACKING, engine));
+                Ok((kernel.get_in_commit_timestamp(engine)?, mark.transpose()?))
+            })
+            .await?;
+        let damaged =
+            || EngineError::internal(format!("the log of table '{}' has lost count of rows", self.location()));
+        let row_id = match mark {
+            Some(Some(mark)) => Some(log::highest_row_id(&mark).ok_or_else(damaged)?),
+            // No row has a number yet.
+            Some(None) => Some(-1),
+            None => None,
+        };
+        Ok(Position { timestamp_ms, row_id })
+    }
+
+    /// Whether its files are clustered.
+    pub(super) fn is_clustered(&self) -> bool {
+        self.inner.protocol.is_clustered()
+    }
+
+    /// Whether each row has a number that stays with it.
+    pub(super) fn numbers_rows(&self) -> bool {
+        self.inner.protocol.numbers_rows(self.properties())
+    }
+
+    /// What the kernel finds out from the log, away from threads that must not wait.
+    async fn ask<T: Send + 'static>(
+        &self,
+        question: impl FnOnce(&KernelSnapshot, &dyn Engine) -> delta_kernel::DeltaResult<T> + Send + 'static,
+    ) -> Result<T> {
+        let scan = self.inner.kernel.scan_builder().build()?;
+        let (kernel, engine) = (scan.snapshot().clone(), self.engine());
+        let answer = tokio::task::spawn_blocking(move || question(kernel.as_ref(), engine.as_ref())).await;
+        match answer.map_err(|error| EngineError::internal(error.to_string()))? {
+            Ok(answer) => Ok(answer),
+            Err(error) => Err(self.read_error(DeltaTableError::from(error)).await),
+        }
+    }
+
+    /// Whether the rows of a run, named by its transaction, are in the table.
+    ///
+    /// # Errors
+    /// `conflict` (code `delta-overtaken`) when a later run of the same job has written the table: the log keeps only
+    /// the last number, so whether the earlier rows are in is not known, and to guess would lose or double them.
+    pub async fn has_committed(&self, transaction: &(String, i64)) -> Result<bool> {
+        let (app_id, run) = transaction;
+        match self.txn_version(app_id).await? {
+            Some(done) if done > *run => Err(EngineError::new(
+                ErrorClass::Conflict,
+                OVERTAKEN,
+                format!(
+                    "run {run} cannot write table '{}': run {done} of the same job, which is a later one, has written it; \
+                     runs of one job must not overlap, also not from other clusters or in local mode. Submit the job again. \
+                     Numbers of runs are times: if no other run was there, a clock went back or differs between hosts",
+                    self.location()
+                ),
+            )),
+            done => Ok(done == Some(*run)),
+        }
+    }
+
+    /// With which the kernel reads the log.
+    pub(super) fn engine(&self) -> Arc<dyn Engine> {
+        replaying::engine(&self.inner.log, &self.inner.cut)
+    }
+
+    async fn read_error(&self, error: DeltaTableError) -> EngineError {
+        match self.inner.stores.rooted(&self.inner.location) {
+            Ok(root) => {
+                let doing = format!("cannot read the log of table '{}'", self.inner.location);
+                damage::explained(root.as_ref(), &doing, error).await
+            }
+            Err(error) => error,
+        }
+    }
+}

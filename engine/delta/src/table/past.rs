@@ -1,0 +1,133 @@
+//! A table as it was, and what its log still names of that time. Edge: reads the log.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroU64;
+use std::sync::Arc;
+use std::time::Duration;
+
+use delta_kernel::actions::{LOG_REMOVE_SCHEMA, LOG_TXN_SCHEMA};
+use delta_kernel::engine::arrow_data::EngineDataArrowExt;
+use lake_engine_base::{EngineError, Result};
+
+use super::{Inner, Snapshot};
+use crate::metadata::Reshaping;
+use crate::protocol::is_true;
+use crate::replay::{self, Removed};
+
+/// As jobs have it.
+const TARGET_BYTES: u64 = 128 << 20;
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+impl Snapshot {
+    /// The table at `version`, as its log has it. Its data files may be gone: [`crate::as_it_was`] looks for them, and
+    /// says which versions there are.
+    ///
+    /// # Errors
+    /// As [`super::DeltaTable::open`]; `internal` when the log does not have this version.
+    pub async fn as_of(&self, version: i64) -> Result<Self> {
+        let known = &self.inner;
+        let wanted = u64::try_from(version)
+            .map_err(|_| EngineError::internal(format!("table '{}' has no version {version}", known.location)))?;
+        let root = known.stores.rooted(&known.location)?;
+        match Box::pin(super::fallback::open(&known.log, root.as_ref(), Some(wanted))).await {
+            Ok(opened) => Self::new(known.stores.clone(), known.location.clone(), known.log.clone(), opened),
+            Err(error) => Err(self.read_error(error).await),
+        }
+    }
+
+    /// This version with the columns, partitions and properties that the table had `then`, which the next commit on top of it
+    /// gives back.
+    pub(crate) fn shaped_as(&self, then: &Self) -> Self {
+        let (now, then) = (&self.inner, &then.inner);
+        if now.kernel.metadata() == then.kernel.metadata() {
+            return self.clone();
+        }
+        let inner = Inner {
+            columns: then.columns.clone(),
+            schema: then.schema.clone(),
+            properties: then.properties.clone(),
+            partition_by: then.partition_by.clone(),
+            reshaping: Some(Reshaping { metadata: then.kernel.metadata().clone(), protocol: None }),
+            ..Inner::clone(now)
+        };
+        Self { inner: Arc::new(inner) }
+    }
+
+    /// The number of the last transaction of each application, by its id; those that [`Self::txn_version`] gives.
+    ///
+    /// # Errors
+    /// The store's class.
+    pub async fn transactions(&self) -> Result<BTreeMap<String, i64>> {
+        self.ask(|kernel, engine| {
+            let mut transactions = BTreeMap::new();
+            // The newest entries come first.
+            for actions in kernel.log_segment().read_actions(engine, LOG_TXN_SCHEMA.clone())? {
+                let batch = actions?.actions.try_into_record_batch()?;
+                let found = match replay::transactions(&batch) {
+                    Ok(found) => found,
+                    Err(error) => return Ok(Err(error)),
+                };
+                for (id, number) in found {
+                    transactions.entry(id).or_insert(number);
+                }
+            }
+            transactions.retain(|_, number| *number >= 0);
+            Ok(Ok(transactions))
+        })
+        .await?
+    }
+
+    /// What `take` makes, beginning with `start`, of the files that commits have removed and that the log still names. A file
+    /// may be live again.
+    ///
+    /// # Errors
+    /// The store's class; those of `take`.
+    pub async fn fold_removed<T: Send + 'static>(
+        &self,
+        start: T,
+        take: impl Fn(&mut T, &Removed) -> Result<()> + Send + 'static,
+    ) -> Result<T> {
+        self.ask(move |kernel, engine| {
+            let mut made = start;
+            for actions in kernel.log_segment().read_actions(engine, LOG_REMOVE_SCHEMA.clone())? {
+                let batch = actions?.actions.try_into_record_batch()?;
+                let taken = replay::removed(&batch)
+                    .and_then(|removed| removed.iter().try_for_each(|removed| take(&mut made, removed)));
+                if let Err(error) = taken {
+                    return Ok(Err(error));
+                }
+            }
+            Ok(Ok(made))
+        })
+        .await?
+    }
+
+    /// Whether another engine sorts its files, or follows its rows by their numbers. Both suffer when files are merged.
+    pub fn is_arranged(&self) -> bool {
+        self.is_clustered() || is_true(self.properties(), "delta.enableRowTracking")
+    }
+
+    /// The size that the table wants its files to have.
+    pub fn target_file_bytes(&self) -> u64 {
+        self.inner.kernel.table_properties().target_file_size.map_or(TARGET_BYTES, NonZeroU64::get)
+    }
+
+    /// How long the table wants files to stay that a commit has removed; `None` when its property is no duration.
+    pub fn keeps_removed_files(&self) -> Option<Duration> {
+        let found = self.inner.kernel.table_properties().deleted_file_retention_duration;
+        self.duration("delta.deletedFileRetentionDuration", found, DAY * 7)
+    }
+
+    /// How long the table wants entries of its log to stay; `None` = for ever, also when its properties are not understood.
+    pub(crate) fn keeps_log(&self) -> Option<Duration> {
+        let properties = self.inner.kernel.table_properties();
+        if properties.enable_expired_log_cleanup == Some(false) || self.inner.protocol.protects_checkpoints() {
+            return None;
+        }
+        self.duration("delta.logRetentionDuration", properties.log_retention_duration, DAY * 30)
+    }
+
+    fn duration(&self, key: &str, found: Option<Duration>, default: Duration) -> Option<Duration> {
+        if self.properties().contains_key(key) { found } else { Some(default) }
+    }
+}

@@ -1,0 +1,206 @@
+//! Files of our writer, as Parquet's reader sees them and beside those of delta-rs.
+
+use arrow::array::{
+    Array, ArrayRef, AsArray, BinaryArray, BooleanArray, Date32Array, Decimal128Array, Float32Array, Int16Array,
+    Int32Array, Int64Array, StringArray, TimestampMicrosecondArray,
+};
+use arrow::compute::{cast, concat_batches, max_string, min_string};
+use bytes::Bytes;
+use delta_kernel::table_properties::DataSkippingNumIndexedCols;
+use deltalake_core::datafile::writer::{PartitionWriter, PartitionWriterConfig};
+use object_store::ObjectStoreExt;
+use object_store::memory::InMemory;
+use parquet::arrow::arrow_reader::{ArrowReaderOptions, ParquetRecordBatchReaderBuilder, RowSelection, RowSelector};
+use parquet::basic::Compression;
+use parquet::file::metadata::PageIndexPolicy;
+use parquet::file::page_index::column_index::ColumnIndexMetaData;
+use parquet::file::properties::WriterPropertiesBuilder;
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use serde_json::Value;
+
+use super::*;
+use crate::write::statistics::{NaNs, trimmed};
+
+fn snappy() -> WriterPropertiesBuilder {
+    WriterProperties::builder().set_compression(Compression::SNAPPY)
+}
+
+fn batch(columns: Vec<(&str, ArrayRef)>) -> RecordBatch {
+    RecordBatch::try_from_iter(columns).unwrap()
+}
+
+/// A column of each type, made of these numbers. Those without NULL are not nullable.
+fn every_type(numbers: &[Option<i16>]) -> RecordBatch {
+    let each = || numbers.iter().map(|number| number.map(i64::from));
+    let decimals = |precision: u8, scale: i8| -> ArrayRef {
+        let values: Decimal128Array = each().map(|number| number.map(i128::from)).collect();
+        Arc::new(values.with_precision_and_scale(precision, scale).unwrap())
+    };
+    let texts = |spell: fn(i64) -> String| -> ArrayRef {
+        Arc::new(each().map(|number| number.map(spell)).collect::<StringArray>())
+    };
+    let narrow: Vec<Option<i32>> = numbers.iter().map(|number| number.map(i32::from)).collect();
+    let times: TimestampMicrosecondArray = each().map(|number| number.map(|number| number * 250_000)).collect();
+    let bytes: BinaryArray = each().map(|number| number.map(i64::to_le_bytes)).collect();
+    let truths: BooleanArray = each().map(|number| number.map(|number| number > 0)).collect();
+    let floats: Float32Array = numbers.iter().map(|number| number.map(|number| f32::from(number) / 10.0)).collect();
+    batch(vec![
+        ("short", texts(|number| if number == 0 { String::new() } else { number.to_string() })),
+        ("long", texts(|number| format!("the same beginning, {number}, {}", "äö".repeat(20)))),
+        ("i16", Arc::new(Int16Array::from(numbers.to_vec()))),
+        ("i32", Arc::new(Int32Array::from(narrow.clone()))),
+        ("i64", Arc::new(each().map(|number| number.map(|number| number << 40)).collect::<Int64Array>())),
+        ("day", Arc::new(Date32Array::from(narrow))),
+        ("wall", Arc::new(times.clone())),
+        ("instant", Arc::new(times.with_timezone("UTC"))),
+        ("d9", decimals(9, 0)),
+        ("d15", decimals(15, 2)),
+        ("d30", decimals(30, 4)),
+        ("bytes", Arc::new(bytes)),
+        ("truth", Arc::new(truths)),
+        ("f32", Arc::new(floats)),
+    ])
+}
+
+/// The file of the rows, which arrive in slices. Every other slice has its texts as views.
+fn file_of(rows: &RecordBatch, slice_rows: usize, properties: WriterPropertiesBuilder) -> Bytes {
+    let mut encoder = FileEncoder::new(rows.schema(), properties.build()).unwrap();
+    let viewed = rows.schema_ref().fields().iter().zip(rows.columns()).map(|(field, column)| {
+        let is_text = *column.data_type() == DataType::Utf8;
+        (field.name().as_str(), if is_text { cast(column, &DataType::Utf8View).unwrap() } else { column.clone() })
+    });
+    let (viewed, mut file) = (batch(viewed.collect()), Vec::<u8>::new());
+    for (turn, start) in (0..rows.num_rows()).step_by(slice_rows).enumerate() {
+        let from = if turn.is_multiple_of(2) { &viewed } else { rows };
+        encoder.write(&from.slice(start, slice_rows.min(rows.num_rows() - start))).unwrap();
+        file.extend_from_slice(&encoder.take());
+    }
+    encoder.finish().unwrap();
+    file.extend_from_slice(&encoder.take());
+    assert_eq!(file.len(), encoder.bytes());
+    Bytes::from(file)
+}
+
+fn reader(file: Bytes) -> ParquetRecordBatchReaderBuilder<Bytes> {
+    let options = ArrowReaderOptions::new().with_page_index_policy(PageIndexPolicy::Required);
+    ParquetRecordBatchReaderBuilder::try_new_with_options(file, options).unwrap()
+}
+
+fn read(reader: ParquetRecordBatchReaderBuilder<Bytes>) -> RecordBatch {
+    let schema = reader.schema().clone();
+    let batches: Vec<RecordBatch> = reader.build().unwrap().map(|batch| batch.unwrap()).collect();
+    concat_batches(&schema, &batches).unwrap()
+}
+
+fn writer(store: &Arc<InMemory>, rows: &RecordBatch, file_bytes: u64) -> FlatWriter {
+    FlatWriter::new(Series {
+        store: store.clone(),
+        folder: Path::from("ours"),
+        partition_values: HashMap::new(),
+        schema: rows.schema(),
+        properties: snappy().build(),
+        file_bytes,
+        indexed_columns: usize::MAX,
+    })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(60), cases: 48, ..ProptestConfig::default() })]
+
+    #[test]
+    fn rows_of_every_type_come_back(
+        runs in prop::collection::vec(
+            (prop::option::weighted(0.9, -300_i16..300), prop_oneof![Just(1_usize), 1_usize..70]),
+            1..40,
+        ),
+        slice_rows in 1_usize..400,
+        group_rows in 100_usize..900,
+        has_dictionaries in any::<bool>(),
+    ) {
+        let numbers: Vec<Option<i16>> = runs.into_iter().flat_map(|(number, length)| vec![number; length]).collect();
+        let rows = every_type(&numbers);
+        let properties = snappy().set_max_row_group_row_count(Some(group_rows)).set_dictionary_enabled(has_dictionaries);
+        let file = reader(file_of(&rows, slice_rows, properties));
+        prop_assert_eq!(file.metadata().num_row_groups(), numbers.len().div_ceil(group_rows));
+        let found = read(file);
+        prop_assert_eq!(found.columns(), rows.columns());
+    }
+}
+
+#[test]
+fn a_full_dictionary_is_followed_by_plain_pages_that_can_be_skipped() {
+    let text = |row: u64| (row % 1000 != 7).then(|| format!("{:x} is a text of some length", row * 7919 % 65_521));
+    let texts: StringArray = (0..50_000).map(text).collect();
+    let numbers = Int64Array::from_iter_values((0..50_000).map(|row: i64| row % 30_000));
+    let rows = batch(vec![("text", Arc::new(texts.clone())), ("n", Arc::new(numbers))]);
+    let file = file_of(&rows, 8192, snappy());
+    assert_eq!(read(reader(file.clone())).columns(), rows.columns());
+    let some = RowSelection::from(vec![RowSelector::skip(45_000), RowSelector::select(5000)]);
+    assert_eq!(read(reader(file.clone()).with_row_selection(some)).columns(), rows.slice(45_000, 5000).columns());
+
+    let footer = reader(file).metadata().clone();
+    let pages = footer.offset_index().unwrap()[0][0].page_locations();
+    assert!(pages.len() > 4, "{} pages", pages.len());
+    let ColumnIndexMetaData::BYTE_ARRAY(index) = &footer.column_index().unwrap()[0][0] else { panic!("no index") };
+    let starts: Vec<usize> = pages.iter().map(|page| usize::try_from(page.first_row_index).unwrap()).collect();
+    for (page, start) in starts.iter().enumerate() {
+        let values = texts.slice(*start, starts.get(page + 1).unwrap_or(&50_000) - start);
+        assert_eq!(index.min_value(page), min_string(&values).map(str::as_bytes));
+        assert_eq!(index.max_value(page), max_string(&values).map(str::as_bytes));
+    }
+}
+
+#[test]
+fn long_texts_end_pages_and_row_groups_early() {
+    let texts = StringArray::from_iter_values((0..60).map(|row| format!("{row} {}", "x".repeat(100_000))));
+    let rows = batch(vec![("text", Arc::new(texts))]);
+    let file = reader(file_of(&rows, 20, snappy().set_max_row_group_bytes(Some(1 << 20))));
+    assert!(file.metadata().num_row_groups() > 1);
+    assert!(file.metadata().offset_index().unwrap()[0][0].page_locations().len() > 2);
+    assert_eq!(read(file).column(0).as_string::<i32>(), rows.column(0).as_string::<i32>());
+}
+
+#[tokio::test]
+async fn the_log_gets_the_statistics_of_delta_rs() {
+    let store = Arc::new(InMemory::new());
+    for numbers in [vec![Some(-3), None, Some(0), Some(20_000), Some(17)], vec![Some(4)], vec![None, None]] {
+        let rows = every_type(&numbers);
+        let mut ours = writer(&store, &rows, 1 << 20);
+        ours.write(&rows).await.unwrap();
+        let (values, properties) = (indexmap::IndexMap::new(), Some(snappy().build()));
+        let config = PartitionWriterConfig::try_new(rows.schema(), values, properties, None, None, None, None).unwrap();
+        let all = DataSkippingNumIndexedCols::AllColumns;
+        let mut theirs = PartitionWriter::try_with_config(store.clone(), config, all, None).unwrap();
+        theirs.write(&rows).await.unwrap();
+        let logged = |adds: Vec<Add>| -> Value {
+            let text = trimmed(adds[0].stats.as_ref().unwrap(), rows.schema_ref(), &NaNs::default(), None).unwrap();
+            serde_json::from_str(&text).unwrap()
+        };
+        assert_eq!(logged(ours.close().await.unwrap()), logged(theirs.close().await.unwrap()));
+    }
+}
+
+#[tokio::test]
+async fn files_end_at_their_size_and_all_are_stored() {
+    let store = Arc::new(InMemory::new());
+    let rows = batch(vec![("n", Arc::new(Int64Array::from_iter_values(0..20_000)))]);
+    let mut ours = writer(&store, &rows, 1000);
+    ours.write(&rows).await.unwrap();
+    let mut parts = Vec::new();
+    for add in ours.close().await.unwrap() {
+        let file = store.get(&Path::from(add.path)).await.unwrap().bytes().await.unwrap();
+        assert_eq!(i64::try_from(file.len()).unwrap(), add.size);
+        parts.push(read(reader(file)));
+    }
+    assert_eq!(parts.len(), 3);
+    assert_eq!(concat_batches(rows.schema_ref(), &parts).unwrap().columns(), rows.columns());
+}
+
+#[tokio::test]
+async fn rows_that_cannot_be_encoded_are_not_called_a_bad_file() {
+    let store = Arc::new(InMemory::new());
+    let mut ours = writer(&store, &every_type(&[Some(1)]), 1000);
+    let error = ours.write(&every_type(&[None])).await.unwrap_err();
+    assert_eq!(error.class(), lake_proto::ErrorClass::Internal, "{error}");
+}

@@ -1,0 +1,306 @@
+//! Writing rows into data files: [`plan_write`] puts [`DeltaWriteExec`] on top of a query, tasks answer with rows of
+//! actions, [`Written`] reads them back in the driver. Nothing here touches the log. Edge.
+//!
+//! `align` turns a query's columns into the table's, `checks` evaluates expectations and constraints, `samples` keeps some
+//! rows that violate them, `layout` says how rows lie in files, `partitions` tells rows of different partitions apart, `sink`
+//! owns the open files of one task, `uploads` their way to the store and `statistics` what the log says of them,
+//! `dictionaries` says which columns have none, `quarantine` writes rows that are not good enough for the table, `outcome` is
+//! what a task answers. `writer` gives rows to our own writer of files, `flat`, or to that of delta-rs.
+
+mod align;
+mod checks;
+mod dictionaries;
+mod exec;
+mod flat;
+mod layout;
+mod outcome;
+mod partitions;
+mod quarantine;
+mod samples;
+mod sink;
+mod statistics;
+mod uploads;
+mod writer;
+
+use std::collections::BTreeMap;
+use std::num::NonZeroU64;
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
+use lake_engine_base::{EngineError, Result};
+use lake_job::{STATS_COLUMNS, column_names};
+use serde::{Deserialize, Serialize};
+use url::Url;
+
+use super::columns::{Columns, Mapping, physical_path};
+use super::create::planned_schema;
+use super::table::{NewTable, Snapshot};
+pub use align::as_in_table;
+pub use exec::DeltaWriteExec;
+pub use outcome::{ExpectationCount, Written, is_actions};
+pub use quarantine::{QuarantineSpec, columns_of_rows, quarantine_columns};
+pub use samples::Samples;
+
+/// The column of a change data feed that has what became of a row.
+pub const CHANGE_TYPE: &str = "_change_type";
+/// Where files of the feed are, below the table's root.
+pub const CHANGES: &str = "_change_data";
+/// Columns with statistics when the table does not say: the protocol's default.
+const INDEXED_COLUMNS: i64 = 32;
+/// Length of random directory names, which hide mapped column names and stand for values that are too long for a name.
+const PREFIX_LENGTH: usize = 2;
+
+/// How rows become data files of one table.
+#[derive(Debug, Clone)]
+pub struct WriteSpec {
+    pub target: Target,
+    /// Evaluated on every row, in this order.
+    pub checks: Vec<Check>,
+    /// Where rows go that violate one with [`CheckKind::Quarantine`].
+    pub quarantine: Option<QuarantineSpec>,
+}
+
+/// The part of a [`WriteSpec`] that is plain data.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Target {
+    pub location: Url,
+    /// Table names and types: what rows are cast to and checks are over.
+    pub schema: SchemaRef,
+    /// The same columns as files name them.
+    pub physical: SchemaRef,
+    /// Partition columns by table name, in the order of the log.
+    pub partition_by: Vec<String>,
+    pub(crate) file_bytes: NonZeroU64,
+    pub(crate) compression: Codec,
+    /// Columns with statistics, -1 for all.
+    pub(crate) indexed_columns: i64,
+    /// Columns and fields with statistics, as paths of physical names; overrides `indexed_columns`.
+    pub(crate) stats_columns: Option<Vec<Vec<String>>>,
+    /// Length of random directory names; `None` = Hive directories.
+    pub(crate) prefix_length: Option<usize>,
+    /// Columns that rows may lack: they are NULL then.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) optional: Vec<String>,
+}
+
+/// Compression of data files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Codec {
+    Snappy,
+    Zstd,
+    Gzip,
+    Lz4,
+    None,
+}
+
+/// A condition on every row.
+#[derive(Debug, Clone)]
+pub struct Check {
+    /// Its name in counts and messages.
+    pub name: String,
+    /// Boolean, over [`WriteSpec::schema`]; NULL is a violation.
+    pub expression: Arc<dyn PhysicalExpr>,
+    /// What a violation does.
+    pub kind: CheckKind,
+}
+
+/// What a violated [`Check`] does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum CheckKind {
+    /// The row is written and counted.
+    Warn,
+    /// The row is left out and counted.
+    Drop,
+    /// The row goes to the quarantine and is counted.
+    Quarantine,
+    /// The row is counted; the driver must not commit. Nothing more is written by that task.
+    Fail,
+    /// The task fails at once: conditions of the table itself.
+    Constraint,
+}
+
+impl WriteSpec {
+    /// For the table of `snapshot`, files closed at about `file_bytes`.
+    ///
+    /// # Errors
+    /// `invalid-job` for a table that we cannot write or a property with an unusable value.
+    pub fn new(snapshot: &Snapshot, file_bytes: u64) -> Result<Self> {
+        snapshot.check_writable()?;
+        let mut spec = Self::build(
+            snapshot.location(),
+            snapshot.columns(),
+            snapshot.partition_columns(),
+            snapshot.properties(),
+            file_bytes,
+        )?;
+        if snapshot.is_clustered() {
+            // The columns that it is clustered by must have statistics, wherever they stand.
+            spec.target.indexed_columns = -1;
+        }
+        Ok(spec)
+    }
+
+    /// For a table that does not exist yet and will be created as `table` at `location`, so that nothing is there
+    /// when its first step fails.
+    ///
+    /// # Errors
+    /// As [`super::DeltaTable::create`].
+    pub fn create(location: &Url, table: &NewTable, file_bytes: u64) -> Result<Self> {
+        let schema = planned_schema(table)?;
+        let columns = Columns::new(&schema, &table.partition_by, Mapping::None)?;
+        Self::build(location, &columns, &table.partition_by, &table.properties, file_bytes)
+    }
+
+    fn build(
+        location: &Url,
+        columns: &Columns,
+        partition_by: &[String],
+        properties: &BTreeMap<String, String>,
+        file_bytes: u64,
+    ) -> Result<Self> {
+        let property = |key: &str| properties.get(key).map(String::as_str);
+        let unusable = |key: &str, value: &str, expected: &str| {
+            EngineError::invalid(
+                "delta-property",
+                format!("table '{}' has {key} = '{value}': expected {expected}", location),
+            )
+        };
+        let key = "delta.parquet.compression.codec";
+        let codec = property(key).unwrap_or("snappy");
+        let compression = match codec.to_ascii_lowercase().as_str() {
+            "snappy" => Codec::Snappy,
+            "zstd" => Codec::Zstd,
+            "gzip" => Codec::Gzip,
+            "lz4" | "lz4_raw" => Codec::Lz4,
+            "none" | "uncompressed" => Codec::None,
+            _ => return Err(unusable(key, codec, "snappy, zstd, gzip, lz4 or none")),
+        };
+        let key = "delta.dataSkippingNumIndexedCols";
+        let indexed_columns = match property(key) {
+            None => INDEXED_COLUMNS,
+            Some(text) => match text.parse() {
+                Ok(count) if count >= -1 => count,
+                _ => return Err(unusable(key, text, "-1 or a number of columns")),
+            },
+        };
+        let path = |name| physical_path(columns.table.fields(), columns.physical.fields(), name);
+        let stats_columns = property(STATS_COLUMNS).map(|list| column_names(list).filter_map(path).collect());
+        let mapped = columns.mapping != Mapping::None;
+        let target = Target {
+            location: location.clone(),
+            schema: columns.table.clone(),
+            physical: columns.physical.clone(),
+            partition_by: partition_by.to_vec(),
+            file_bytes: NonZeroU64::new(file_bytes).unwrap_or(NonZeroU64::MIN),
+            compression,
+            indexed_columns,
+            stats_columns,
+            prefix_length: mapped.then_some(PREFIX_LENGTH),
+            optional: Vec::new(),
+        };
+        Ok(Self { target, checks: Vec::new(), quarantine: None })
+    }
+
+    /// The table's root.
+    pub fn location(&self) -> &Url {
+        &self.target.location
+    }
+
+    /// The table's partition columns.
+    pub fn partition_by(&self) -> &[String] {
+        &self.target.partition_by
+    }
+
+    /// The columns that checks are over: the table's.
+    pub fn schema(&self) -> &SchemaRef {
+        &self.target.schema
+    }
+
+    /// The columns that rows have to bring: the table's without those of [`Self::without`].
+    pub fn demanded(&self) -> Schema {
+        let is_demanded = |field: &&FieldRef| !self.target.optional.contains(field.name());
+        Schema::new(self.target.schema.fields().iter().filter(is_demanded).cloned().collect::<Vec<_>>())
+    }
+
+    /// For rows that lack these columns, which are NULL then.
+    #[must_use]
+    pub fn without(mut self, columns: Vec<String>) -> Self {
+        self.target.optional = columns;
+        self
+    }
+
+    /// For rows of the table's change data feed: its columns and [`CHANGE_TYPE`], in files below [`CHANGES`].
+    ///
+    /// # Errors
+    /// `invalid-job` (code `delta-cdf`) when the table has such a column itself.
+    pub fn of_changes(&self) -> Result<Self> {
+        let mut target = self.target.clone();
+        if let Some(field) = target.schema.fields().iter().find(|field| field.name().eq_ignore_ascii_case(CHANGE_TYPE))
+        {
+            let message = format!(
+                "table '{}' has a column '{}', which its change data feed needs for itself: rename it, or switch \
+                 delta.enableChangeDataFeed off",
+                target.location,
+                field.name()
+            );
+            return Err(EngineError::invalid("delta-cdf", message));
+        }
+        // Constraints were checked on the table's own rows.
+        let with_type = |columns: &SchemaRef| -> SchemaRef {
+            let fields = columns.fields().iter().map(|field| Arc::new(field.as_ref().clone().with_nullable(true)));
+            let change = Arc::new(Field::new(CHANGE_TYPE, DataType::Utf8, true));
+            Arc::new(Schema::new(fields.chain([change]).collect::<Vec<_>>()))
+        };
+        let location = format!("{}/{CHANGES}", target.location);
+        target.location = Url::parse(&location)
+            .map_err(|error| EngineError::internal(format!("'{location}' is not a URL: {error}")))?;
+        (target.schema, target.physical) = (with_type(&target.schema), with_type(&target.physical));
+        Ok(Self { target, checks: Vec::new(), quarantine: None })
+    }
+
+    /// With these checks, evaluated in this order.
+    #[must_use]
+    pub fn with_checks(mut self, checks: Vec<Check>) -> Self {
+        self.checks = checks;
+        self
+    }
+}
+
+/// A plan that writes the rows of `input`. Every input partition writes its own files, one for each partition of the
+/// table that it meets.
+///
+/// # Errors
+/// `invalid-job` (code `write-columns` or `write-types`) when the columns of `input` do not fit the table.
+pub fn plan_write(input: Arc<dyn ExecutionPlan>, spec: WriteSpec) -> Result<Arc<dyn ExecutionPlan>> {
+    Ok(Arc::new(DeltaWriteExec::new(spec, input)?))
+}
+
+/// As [`plan_write`], after the rows of a partitioned table were brought together by partition, over `tasks` tasks: few
+/// files, of which a task has few open.
+///
+/// # Errors
+/// As [`plan_write`].
+pub fn plan_gathered_write(
+    input: Arc<dyn ExecutionPlan>,
+    spec: WriteSpec,
+    tasks: usize,
+) -> Result<Arc<dyn ExecutionPlan>> {
+    let alignment = align::Alignment::of(&input.schema(), &spec.target)?;
+    let mut input = input;
+    if !spec.target.partition_by.is_empty() && (tasks > 1 || input.output_partitioning().partition_count() > 1) {
+        let schema = input.schema();
+        let keys = spec.target.partition_by.iter().filter_map(|name| alignment.source_of(name));
+        let key = |index: usize| Arc::new(Column::new(schema.field(index).name(), index)) as Arc<dyn PhysicalExpr>;
+        let keys: Vec<_> = keys.map(key).collect();
+        if !keys.is_empty() {
+            input = Arc::new(RepartitionExec::try_new(input, Partitioning::Hash(keys, tasks.max(1)))?);
+        }
+    }
+    plan_write(input, spec)
+}

@@ -1,0 +1,53 @@
+//! Topics as inputs: tasks read the records behind what the step's table has. Edge.
+
+use std::sync::Arc;
+
+use datafusion::catalog::TableProvider;
+use lake_engine_base::Result;
+use lake_engine_connectors::source::stream::{self, NewRecords};
+use lake_engine_connectors::source::{Opened, Shown};
+use lake_engine_kafka::KafkaProvider;
+use lake_job::{KafkaSource, Source, Table, TableInput};
+
+use super::kept::taken;
+use super::streams::Opening;
+use super::{Needed, Pinned};
+
+impl Opening<'_> {
+    /// The records that the step has not read.
+    pub(super) async fn records(&self, source: &Source, topic: &KafkaSource, pinned: &mut Pinned) -> Result<Opened> {
+        if self.needed == Needed::Columns {
+            let rows = Box::pin(stream::no_records(topic, &source.name, self.stores)).await?;
+            return Ok(self.fitted(rows, "planned".to_owned()));
+        }
+        let time_zone = self.pipeline.time_zone.as_deref();
+        let found = stream::new_records(topic, &source.name, self.stores, &self.reader, time_zone);
+        let NewRecords { rows, position, cursor } = Box::pin(found).await?;
+        pinned.idle += usize::from(cursor.is_none());
+        pinned.cursors.extend(cursor);
+        Ok(self.fitted(rows, position))
+    }
+
+    /// The records with the columns that the step's table takes of them.
+    fn fitted(&self, rows: KafkaProvider, position: String) -> Opened {
+        let is_whole = matches!(self.table.input, TableInput::From(_)) && !self.table.mode.adds_columns();
+        let rows = match self.reader.table.filter(|_| is_whole) {
+            Some(table) => rows.also(table.schema()),
+            None => rows,
+        };
+        let rows = if fills(self.table) { rows.filled() } else { rows };
+        let (rows, note) = match taken(self.table, self.reader.table, &rows.schema()) {
+            Some(known) => rows.within(&known),
+            None => (rows, None),
+        };
+        let shown = Shown { notes: note.into_iter().collect(), ..Shown::default() };
+        Opened { provider: Arc::new(rows), position, shown }
+    }
+}
+
+/// Whether the step puts in values that changes leave out. It does so when it compares them with the rows that are there, so
+/// neither a query nor a check may look at them before.
+fn fills(table: &Table) -> bool {
+    let takes_all = matches!(table.input, TableInput::From(_)) && table.mode.keyed().is_some();
+    takes_all && table.expectations.is_empty() && table.contract.is_empty()
+}

@@ -1,0 +1,89 @@
+//! The quarantine of a step: a table with a log of its own, so that its commit follows that of the step's table. Edge.
+//!
+//! A driver may be lost between any two of five moments: all files are written; [`note`] writes down, at the step's table,
+//! what the quarantine gets; the table's commit decides; the quarantine's commit; the note is removed. The last two are
+//! done by `pending_commits`, for this run and for those whose driver was lost.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::files::FileKey;
+use lake_engine_delta::pending::{Pending, Replaces};
+use lake_engine_delta::{CONFLICT, Change, CommitRequest, DeltaTable, LiveFile, Snapshot, Written, commit_while};
+use lake_engine_tables::write::quarantine::Quarantine;
+use lake_engine_tables::write::target::Target;
+use lake_proto::ErrorClass;
+
+use super::run::Run;
+
+/// Notes at `table` what its quarantine gets when the commit `txn` of the run gets in. Gives the transaction by which that
+/// commit names the note; `None` when the quarantine stays as it is.
+///
+/// # Errors
+/// `conflict` when the rows that are replayed have changed; else the store's class.
+pub(super) async fn note(
+    run: &Run,
+    txn: &(String, i64),
+    table: &Snapshot,
+    quarantine: &Quarantine,
+    written: &Written,
+) -> Result<Option<(String, i64)>> {
+    let there = match &quarantine.target {
+        Target::New(_) if written.quarantined.is_empty() => return Ok(None),
+        Target::New(new) => DeltaTable::create(&run.stores, &quarantine.location, new).await?,
+        Target::Exists(there) => there.clone(),
+    };
+    if there.is_reshaped() && !written.quarantined.is_empty() {
+        Box::pin(reshape(run, txn, &there)).await?;
+    }
+    let is_replaced = match &quarantine.replaces {
+        Replaces::Nothing | Replaces::Back(_) => false,
+        Replaces::Everything | Replaces::Matching(_) => !there.live_files().await?.is_empty(),
+        Replaces::Files(files) => {
+            check_unchanged(&there, files).await?;
+            !files.is_empty()
+        }
+    };
+    if written.quarantined.is_empty() && !is_replaced {
+        return Ok(None);
+    }
+    let pending = Pending {
+        txn: txn.clone(),
+        location: there.location().clone(),
+        adds: written.quarantined.clone(),
+        rows: written.quarantined_rows,
+        replaces: quarantine.replaces.clone(),
+        run_id: run.identity.run_id.clone(),
+    };
+    pending.note(table).await.map(Some)
+}
+
+/// Gives the quarantine the columns that its new rows bring. They do no harm when the run ends before its commit.
+async fn reshape(run: &Run, txn: &(String, i64), there: &Snapshot) -> Result<()> {
+    let request = CommitRequest {
+        change: Change::append(),
+        adds: Vec::new(),
+        // Not the run's number: the rows come in a later commit, and another attempt may bring further columns.
+        txn: (format!("{}/columns", txn.0), there.version() + 1),
+        states: Vec::new(),
+        metrics: BTreeMap::new(),
+        user_metadata: Some(run.identity.run_id.clone()),
+    };
+    commit_while(&run.stores, there, request, &|| run.commits.check()).await.map(drop)
+}
+
+/// Refuses to move rows that others have corrected or moved since they were read.
+async fn check_unchanged(read: &Snapshot, files: &[LiveFile]) -> Result<()> {
+    let newest = DeltaTable::open(read.stores(), read.location()).await?;
+    let live = match &newest {
+        Some(newest) => newest.live_files().await?,
+        None => Arc::from(Vec::new()),
+    };
+    let live: BTreeSet<FileKey> = live.iter().map(LiveFile::key).collect();
+    if files.iter().all(|file| live.contains(&file.key())) {
+        return Ok(());
+    }
+    let message = format!("quarantine '{}' was changed while its rows were replayed; run it again", read.location());
+    Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message))
+}

@@ -1,0 +1,280 @@
+//! The kind of step that fills its table with the rows of a query: pins what it reads, plans it, has its rows written. Edge.
+//!
+//! `step` knows no query. A step of another kind, such as one that tidies a table, is another file like this: what it has
+//! done is a [`Work`], which `step` commits and reports like this one's.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{Schema, SchemaRef};
+use chrono::{DateTime, Utc};
+use datafusion::catalog::TableProvider;
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::lit;
+use datafusion::prelude::{DataFrame, SessionContext};
+use lake_engine_base::malformed::Malformed;
+use lake_engine_base::{EngineError, Result, dialect, places};
+use lake_engine_connectors::source::stream;
+use lake_engine_delta::pending::Replaces;
+use lake_engine_delta::{DeltaTable, DeltaTableProvider, QuarantineSpec, Snapshot, Written};
+use lake_engine_models::{self as models, scores};
+use lake_engine_session::planning::{self, physical_plan};
+use lake_engine_session::session::local_config;
+use lake_engine_sql::{spark, spark_sql};
+use lake_engine_stores::{Stores, parse_url};
+use lake_engine_tables::write::quarantine::{self, Quarantine};
+use lake_engine_tables::write::target::{self, Destination, Target};
+use lake_engine_tables::write::{self, Rows, Writer, expectations};
+use lake_job::{AUDIT, Read, SENSITIVE, Table, TableInput};
+use lake_proto::v1::{StageProgress, ViolatingRows};
+
+use super::inputs::{self, Needed, Pinned, Planned, Planning, register};
+use super::made_from::MadeFrom;
+use super::report::StepEvent;
+use super::step::{Step, Work};
+use super::{freshness, readers, script, unchanged, watermark};
+
+/// Writes the step's rows as data files that no log names yet. `None` when its table has these rows already.
+///
+/// # Errors
+/// The first of what it reads, its query, its target and its tasks.
+pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result<Option<Work>> {
+    let run = step.run;
+    let dated = Box::pin(watermark::dated(&run.pipeline, step.table, target.as_ref())).await?;
+    let table: &Table = &dated;
+    let moment = run.identity.moment;
+    let planned = Planned::new();
+    let planning = run.planning(&planned);
+    let session = planning.session(run.runner.session_config())?;
+    let inputs = Box::pin(register(planning, table, &session, target.as_ref(), Needed::Rows)).await?;
+    step.report(StepEvent::Pinned(&inputs));
+    let looking = freshness::Looking { run, runner: &*run.runner, table, target: target.as_ref(), session: &session };
+    let ages = Box::pin(looking.check(&inputs)).await?;
+    for text in &ages.warnings {
+        step.report(StepEvent::Noted { text, is_warning: true });
+    }
+    let mut made_from = Box::pin(MadeFrom::of(run, table, &inputs, &session)).await;
+    if let Some(target) = &target
+        && unchanged::is_allowed(run, table)
+        && (inputs.are_idle(table)
+            || run.commits.has_read(&table.name.to_string(), &made_from.inputs)
+            || Box::pin(made_from.is_in(target)).await)
+    {
+        return Ok(None);
+    }
+    let frame = frame(table, &session, moment, &run.identity.run_id).await?;
+    let frame = Box::pin(answered(planning, &session, frame)).await?;
+    step.report(StepEvent::Resolved(frame.logical_plan()));
+    made_from.columns = readers::metric(&run.pipeline, table, &inputs, frame.logical_plan());
+    let frame = completed(table, &frame, &inputs, target.as_ref(), &session)?.unwrap_or(frame);
+    let frame = watermark::once(table, frame, target.as_ref(), &session)?;
+    let frame = Box::pin(script::made(step, &session, frame)).await?;
+    let query = frame.logical_plan();
+    let plan = physical_plan(&session, query).await.map_err(|error| places::in_query(table, error))?;
+    let columns = planning::columns(&session, query)?;
+    let mut destination = target::plan(table, &step.location, target, &columns, &session, moment)?;
+    for difference in &destination.differences {
+        step.report(StepEvent::Noted { text: &difference.to_string(), is_warning: difference.is_suspicious() });
+    }
+    let opening = with_quarantine(&mut destination, table, &run.stores, &columns, &run.identity.run_id, moment);
+    let mut quarantine = Box::pin(opening).await?;
+    if let Some(quarantine) = &mut quarantine {
+        let read = inputs.tables().next();
+        quarantine.replaces = match (&table.input, read) {
+            (TableInput::Replay(_), Some(read)) => Replaces::Files(read.live_files().await?.to_vec()),
+            _ => quarantine::replaces(&run.pipeline, table, moment),
+        };
+    }
+    let Destination { target, spec, checks, .. } = destination;
+    step.report(StepEvent::Planned { inputs: &inputs, plan: &plan });
+    let progress = |stages: &[StageProgress]| step.report(StepEvent::Moved(stages));
+    let written = |scanned: &[Malformed], written: &Written| step.report(StepEvent::Written { scanned, written });
+    let (name, runner) = (table.name.to_string(), &*run.runner);
+    let writer = Writer {
+        table: name,
+        spec,
+        session: &session,
+        moment,
+        run_number: run.identity.run_number,
+        runner,
+        progress: &progress,
+        written: &written,
+    };
+    let mut rows = write::mode(table).write(Rows { query, plan, checks }, &target, &writer).await?;
+    step.report(StepEvent::Violating(&violating(step, &inputs, &target, &rows.written)));
+    rows.states.extend(Box::pin(inputs.states(&run.stores, &step.location, run.identity.run_number)).await?);
+    rows.states.extend(ages.states);
+    let moved = watermark::moved(&run.pipeline, table, &target, &rows);
+    rows.states.extend(moved.state);
+    if let Some(text) = &moved.warning {
+        step.report(StepEvent::Noted { text, is_warning: true });
+    }
+    if let Some(text) = &rows.hint {
+        step.report(StepEvent::Noted { text, is_warning: false });
+    }
+    Ok(Some(Work { target, rows, quarantine, made_from }))
+}
+
+/// Some of the rows that violate expectations, without what the job, the tables that it reads or the step's table call sensitive.
+fn violating(step: &Step<'_>, inputs: &Pinned, target: &Target, written: &Written) -> Vec<ViolatingRows> {
+    let target = match target {
+        Target::Exists(table) => Some(table),
+        Target::New(_) => None,
+    };
+    let of_job = step.run.pipeline.tables.iter().map(|table| &table.properties);
+    let properties = of_job.chain(inputs.tables().chain(target).map(Snapshot::properties));
+    let sensitive = properties.filter_map(|properties| properties.get(SENSITIVE));
+    expectations::violating(step.table, written, sensitive.map(String::as_str))
+}
+
+/// A step as it is planned without running it.
+pub(super) struct PlannedStep {
+    /// Its query.
+    pub(super) frame: DataFrame,
+    /// The columns that the table has after it.
+    pub(super) columns: SchemaRef,
+    /// Where they would go.
+    pub(super) destination: Destination,
+}
+
+/// Plans a step without running it: its query, its target, expectations and mode, so that a mistake in any step is found
+/// before the first one writes.
+///
+/// # Errors
+/// What the step would fail with before its first task.
+pub(super) async fn plan(planning: Planning<'_>, table: &Table, session: &SessionContext) -> Result<PlannedStep> {
+    let stores = planning.stores;
+    // Whether something plans does not depend on the time.
+    let moment = DateTime::UNIX_EPOCH;
+    let at = parse_url(&table.location)?;
+    let found = DeltaTable::open(stores, &at).await?;
+    let inputs = register(planning, table, session, found.as_ref(), Needed::Columns).await?;
+    Box::pin(freshness::fit(planning.pipeline, table, &inputs, session)).await?;
+    let mut frame = frame(table, session, moment, "").await?;
+    match completed(table, &frame, &inputs, found.as_ref(), session)? {
+        Some(completed) => frame = completed,
+        None => stream::check(table, frame.logical_plan(), &inputs.streams)?,
+    }
+    let frame = watermark::once(table, frame, found.as_ref(), session)?;
+    let frame = script::planned(table, session, frame)?;
+    let given = planning::columns(session, frame.logical_plan()).map_err(|error| places::in_query(table, error))?;
+    let mut destination = target::plan(table, &at, found, &given, session, moment)?;
+    Box::pin(with_quarantine(&mut destination, table, stores, &given, "", moment)).await?;
+    let columns = destination.spec.schema().clone();
+    Ok(PlannedStep { frame, columns, destination })
+}
+
+/// The query over new rows and what they need of the others, where they need any.
+pub(super) fn completed(
+    table: &Table,
+    frame: &DataFrame,
+    inputs: &Pinned,
+    target: Option<&Snapshot>,
+    session: &SessionContext,
+) -> Result<Option<DataFrame>> {
+    let there = target.filter(|_| !table.full_refresh).map(|target| DeltaTableProvider::new(target.clone()));
+    let there = there.map(|rows| Arc::new(rows) as Arc<dyn TableProvider>);
+    let plan = stream::completed(table, frame.logical_plan(), &inputs.wholes, there)?;
+    Ok(plan.map(|plan| DataFrame::new(session.state(), plan)))
+}
+
+/// Opens the quarantine of the step's table, if it has one, and makes it a second target of what is written. `columns` are
+/// those of the step's query.
+async fn with_quarantine(
+    destination: &mut Destination,
+    table: &Table,
+    stores: &Arc<Stores>,
+    columns: &Schema,
+    run_id: &str,
+    moment: DateTime<Utc>,
+) -> Result<Option<Quarantine>> {
+    let rows = write::mode(table).checked(&destination.spec, columns)?;
+    let Some((quarantine, spec)) = Quarantine::open(table, stores, &rows).await? else { return Ok(None) };
+    let spec = QuarantineSpec::new(spec, run_id, moment);
+    spec.accepts(&rows)?;
+    destination.spec.quarantine = Some(spec);
+    Ok(Some(quarantine))
+}
+
+/// The step's query over what [`register`] registered, with the audit columns where the table has them: `_ingested_at` (the
+/// run's moment, the same for every row and every attempt of a step), `_source` and `_run_id`. For the step of a model, the row
+/// with what is learned from the query's rows.
+pub(super) async fn frame(
+    table: &Table,
+    session: &SessionContext,
+    moment: DateTime<Utc>,
+    run_id: &str,
+) -> Result<DataFrame> {
+    let frame = match &table.input {
+        TableInput::From(name) => session.table(inputs::by_name(name)).await?,
+        TableInput::Replay(name) => quarantine::as_given(session.table(inputs::by_name(name)).await?)?,
+        TableInput::Sql { text, .. } => {
+            spark_sql::query(session, text).await.map_err(|error| places::located(table, error))?
+        }
+    };
+    if let Some(model) = &table.model {
+        let columns =
+            planning::columns(session, frame.logical_plan()).map_err(|error| places::in_query(table, error))?;
+        return Ok(models::trained(frame, &columns, model, moment, run_id)?);
+    }
+    // A script gives other rows.
+    if table.script.is_some() {
+        return Ok(frame);
+    }
+    refuse_lost(table, &frame, session).await?;
+    audited(table, frame, moment, run_id)
+}
+
+/// An audit column takes the place of one with its name. That is meant where the rows come from a table with audit columns,
+/// and loses what a source has itself, such as the `_source` of a document. Jobs of version 1 lose it.
+async fn refuse_lost(table: &Table, frame: &DataFrame, session: &SessionContext) -> Result<()> {
+    if !table.audit || !dialect::is_spoken(&session.state()) {
+        return Ok(());
+    }
+    for read in &table.reads {
+        let Read::Source(source) = read else { continue };
+        let Ok(rows) = session.table(inputs::by_name(source)).await else { continue };
+        let has = |name: &str| rows.schema().has_column_with_unqualified_name(name);
+        let mut lost =
+            AUDIT.into_iter().filter(|name| has(name) && frame.schema().has_column_with_unqualified_name(name));
+        if let Some(name) = lost.next()
+            && !AUDIT.into_iter().all(has)
+        {
+            let message = format!(
+                "source '{source}' has a column '{name}', which audit = true would replace; leave audit out, or give the \
+                 column another name with sql = \"SELECT {name} AS …\""
+            );
+            return Err(EngineError::invalid("source-schema", message));
+        }
+    }
+    Ok(())
+}
+
+/// The rows with the audit columns where the table has them.
+pub(super) fn audited(table: &Table, frame: DataFrame, moment: DateTime<Utc>, run_id: &str) -> Result<DataFrame> {
+    if !table.audit {
+        return Ok(frame);
+    }
+    let ingested = ScalarValue::TimestampMicrosecond(Some(moment.timestamp_micros()), Some("UTC".into()));
+    let frame = frame.with_column("_ingested_at", lit(ingested))?;
+    let frame = frame.with_column("_source", lit(source_names(table)))?;
+    Ok(frame.with_column("_run_id", lit(run_id))?)
+}
+
+/// The step's query with the models that it asks.
+///
+/// # Errors
+/// As [`scores::answer`].
+pub(super) async fn answered(planning: Planning<'_>, session: &SessionContext, frame: DataFrame) -> Result<DataFrame> {
+    let (state, plan) = frame.into_parts();
+    let plan = scores::answer(plan, session, || planning.session(local_config(1))).await?;
+    Ok(DataFrame::new(state, plan))
+}
+
+/// What the audit column `_source` says about a step's rows: the names it reads.
+fn source_names(table: &Table) -> String {
+    let name = |read: &Read| match read {
+        Read::Source(name) => name.clone(),
+        Read::Table(name) | Read::External(name) => name.to_string(),
+    };
+    table.reads.iter().map(name).collect::<Vec<_>>().join(",")
+}

@@ -1,0 +1,90 @@
+//! Records of steps: what is kept of one, and shown. Pure.
+
+use std::time::Instant;
+
+use lake_engine_delta::{Committed, Written};
+use lake_engine_tables::write::{Uncommitted, expectations};
+use lake_job::{Model, Table};
+use lake_proto::StepState;
+use lake_proto::v1::{RowChanges, StepRecord};
+
+/// Of a step whose rows are in the table, as `version`, by this attempt of the run; without how long its commit took.
+pub(super) fn committed(table: &Table, version: i64, rows: &Uncommitted, started: Instant) -> StepRecord {
+    let written = &rows.written;
+    StepRecord {
+        rows_in: written.input_rows,
+        rows_out: written.output_rows,
+        bytes_out: written.output_bytes,
+        files: u32::try_from(written.adds.len()).unwrap_or(u32::MAX),
+        expectations: expectations::results(table, written),
+        changes: changes(rows),
+        ..ended(table, StepState::Committed, version, started)
+    }
+}
+
+fn changes(rows: &Uncommitted) -> Option<RowChanges> {
+    match rows.written.quarantined_rows {
+        0 => rows.changes,
+        quarantined => Some(RowChanges { quarantined, ..rows.changes.unwrap_or_default() }),
+    }
+}
+
+/// Of a step whose rows were in the table already, by an earlier attempt of the run: at the latest as `version`, and as
+/// the log has it in `found`.
+pub(super) fn skipped(table: &Table, version: i64, found: Option<&Committed>, started: Instant) -> StepRecord {
+    let record = ended(table, StepState::Skipped, version, started);
+    match found {
+        Some(found) => with(record, found),
+        None => record,
+    }
+}
+
+/// Of a step that has ended like this, with its table at this version; without figures.
+pub(super) fn ended(table: &Table, outcome: StepState, version: i64, started: Instant) -> StepRecord {
+    StepRecord {
+        table: table.name.to_string(),
+        outcome: outcome.to_string(),
+        version,
+        elapsed_ms: elapsed_ms(started),
+        ..StepRecord::default()
+    }
+}
+
+/// The record with the figures of the commit.
+pub(super) fn with(record: StepRecord, found: &Committed) -> StepRecord {
+    StepRecord {
+        version: found.version,
+        rows_in: found.input_rows,
+        rows_out: found.output_rows,
+        bytes_out: found.bytes,
+        files: u32::try_from(found.files).unwrap_or(u32::MAX),
+        ..record
+    }
+}
+
+/// Spark's names for what a merge has done, for the table's history.
+pub(super) fn metrics(changes: &RowChanges) -> [(String, String); 3] {
+    [
+        ("numTargetRowsInserted", changes.inserted),
+        ("numTargetRowsUpdated", changes.updated),
+        ("numTargetRowsDeleted", changes.deleted),
+    ]
+    .map(|(name, rows)| (name.to_owned(), rows.to_string()))
+}
+
+/// How good a model is that the step has trained, for the history of its table. The model's row is alone in its file, so that the
+/// file's statistics have its values.
+pub(super) fn measures(table: &Table, written: &Written) -> Vec<(String, String)> {
+    let file = written.adds.first().filter(|_| table.model.is_some());
+    let statistics: Option<serde_json::Value> = file.and_then(|add| serde_json::from_str(add.stats.as_ref()?).ok());
+    let measure = |name: &str| {
+        let value = statistics.as_ref()?.get("minValues")?.get(name).filter(|value| value.is_number())?;
+        Some((Model::metric(name), value.to_string()))
+    };
+    Model::MEASURES.into_iter().filter_map(measure).collect()
+}
+
+/// Milliseconds since `started`.
+pub(super) fn elapsed_ms(started: Instant) -> u64 {
+    u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,377 @@
+//! Which step next: every step starts when the steps it reads have ended, independent ones at once. Edge.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+use datafusion::execution::runtime_env::RuntimeEnv;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_connectors::source::script::Python;
+use lake_engine_postgres::wal;
+use lake_engine_session::runner::QueryRunner;
+use lake_engine_session::session::local_config;
+use lake_engine_stores::{Stores, parse_url};
+use lake_engine_tables::catalog;
+use lake_job::{Pipeline, SourceInput, Start};
+use lake_proto::v1::{StepProgress, StepRecord};
+use lake_proto::{ErrorClass, codes};
+use lake_telemetry::lineage::Catalogue;
+use lake_telemetry::mlflow::Tracking;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tracing::Instrument;
+
+use super::inputs::{Planned, Planning};
+use super::lineage::{RunLineage, UnderWay};
+use super::progress::Progress;
+use super::report::StepEvent;
+use super::upkeep::Beside;
+use super::{acknowledge, export, query, spans, step, unchanged};
+
+/// What a run is called in the tables it writes, and when it takes place: the same for every attempt of it.
+#[derive(Debug, Clone)]
+pub(super) struct Identity {
+    /// `_run_id` of audited rows: the application's id.
+    pub(super) run_id: String,
+    /// The version in the Delta transaction id.
+    pub(super) run_number: i64,
+    /// What `now()` gives in its queries, and `_ingested_at` of audited rows.
+    pub(super) moment: DateTime<Utc>,
+}
+
+/// One run of a pipeline.
+#[derive(Clone)]
+pub(super) struct Run {
+    pub(super) pipeline: Pipeline,
+    /// The same as it was given, with tables where their names say: each round finds them anew.
+    given: Pipeline,
+    pub(super) identity: Identity,
+    pub(super) stores: Arc<Stores>,
+    pub(super) runtime: Arc<RuntimeEnv>,
+    pub(super) runner: Arc<dyn QueryRunner>,
+    pub(super) commits: Arc<dyn Commits>,
+    pub(super) progress: Arc<Progress>,
+    pub(super) lineage: Arc<RunLineage>,
+    /// Where trained models are logged, besides their tables.
+    pub(super) tracking: Option<Arc<Tracking>>,
+    /// What runs the scripts of its steps.
+    pub(super) python: Python,
+    /// A further round of a job that keeps running: an earlier one has checked its stores and plans, and has shown in the log
+    /// how its steps go.
+    pub(super) is_further: bool,
+    /// Where work for tables goes that no round waits for, in a job that keeps running.
+    pub(super) beside: Option<Arc<Beside>>,
+    /// What steps leave to each other of the logs of databases. Further rounds of a `continuous` job also leave connections.
+    pub(super) logs: Arc<wal::Kept>,
+}
+
+/// Who is asked before a step commits, and gets its record after.
+#[async_trait]
+pub(super) trait Commits: Send + Sync {
+    /// The permission to commit a step, asked for as late as possible: a driver that lost the run does not get it. A repeat
+    /// with the same `inputs` (a digest of what the step has read) is answered as the first one. The number goes into the
+    /// commit's information; 0 = no permission was needed.
+    ///
+    /// # Errors
+    /// `conflict` when another attempt has the run, `cancelled` when it is to end, `unavailable` when no master can say.
+    async fn permit(&self, table: &str, inputs: &str) -> Result<u64>;
+
+    /// Asked right before each write into a table's log: whether this process may still take itself for the run's driver.
+    /// It looks at a clock, so that also a process that was stopped in between finds out.
+    ///
+    /// # Errors
+    /// `unavailable` (code `lease-expired`) when it may not.
+    fn check(&self) -> Result<()>;
+
+    /// Keeps what a step left behind, so that it is not run again.
+    ///
+    /// # Errors
+    /// As [`Self::permit`].
+    async fn record(&self, step: StepRecord) -> Result<()>;
+
+    /// Whether a record of the run is kept, for which more is found out than its steps need.
+    fn keeps_records(&self) -> bool;
+
+    /// Whether an earlier driver of the run was permitted to commit the step, and what came of that is not on record: its
+    /// commit may still get in.
+    fn is_unsettled(&self, _table: &str) -> bool {
+        false
+    }
+
+    /// Whether an earlier round of this driver has ended the step with the same inputs, by their digest.
+    fn has_read(&self, _table: &str, _inputs: &str) -> bool {
+        false
+    }
+
+    /// Whether the application is to end on request.
+    async fn is_killed(&self) -> bool {
+        false
+    }
+}
+
+impl Run {
+    pub(super) fn new(
+        pipeline: Pipeline,
+        identity: Identity,
+        stores: Arc<Stores>,
+        runtime: Arc<RuntimeEnv>,
+        runner: Arc<dyn QueryRunner>,
+        commits: Arc<dyn Commits>,
+        progress: watch::Sender<Vec<StepProgress>>,
+    ) -> Self {
+        let progress = Arc::new(Progress::new(&pipeline, progress, commits.keeps_records()));
+        let lineage = Arc::new(RunLineage::none());
+        let given = pipeline.clone();
+        Self {
+            pipeline,
+            given,
+            identity,
+            stores,
+            runtime,
+            runner,
+            commits,
+            progress,
+            lineage,
+            tracking: None,
+            python: Python::Own,
+            is_further: false,
+            beside: None,
+            logs: Arc::new(wal::Kept::for_one_run()),
+        }
+    }
+
+    /// The same steps as a run of its own.
+    pub(super) fn round(&self, identity: Identity, commits: Arc<dyn Commits>, is_further: bool) -> Self {
+        let mut pipeline = self.given.clone();
+        if is_further {
+            // Where to begin was said for the first one.
+            pipeline.tables.iter_mut().for_each(|table| table.streams.start = Start::Last);
+        }
+        let keeps_logs = is_further && !self.logs.is_for_one_run();
+        Self {
+            given: pipeline.clone(),
+            pipeline,
+            stores: self.stores.clone(),
+            runtime: self.runtime.clone(),
+            runner: self.runner.clone(),
+            commits,
+            progress: self.progress.clone(),
+            lineage: Arc::new(self.lineage.of_run(identity.run_number)),
+            tracking: self.tracking.clone(),
+            python: self.python.clone(),
+            identity,
+            is_further,
+            beside: self.beside.clone(),
+            logs: if keeps_logs { self.logs.clone() } else { Arc::new(wal::Kept::for_one_run()) },
+        }
+    }
+
+    /// With the tables of its warehouse where they are by now.
+    ///
+    /// # Errors
+    /// As [`catalog::placed`].
+    pub(super) async fn placed(mut self) -> Result<Self> {
+        self.pipeline = catalog::placed(self.pipeline, &self.stores).await?;
+        Ok(self)
+    }
+
+    /// Also reports this run and its models to where the environment says.
+    #[must_use]
+    pub(super) fn reported_to(mut self, catalogue: &Catalogue) -> Self {
+        self.tracking = catalogue.tracking();
+        if let Some(lineage) = catalogue.lineage() {
+            let run_number = self.identity.run_number;
+            self.lineage = Arc::new(RunLineage::new(lineage, &self.pipeline, run_number, &self.stores));
+        }
+        self
+    }
+
+    /// Its steps as they are planned, with the columns of tables that others will change.
+    pub(super) fn planning<'a>(&'a self, planned: &'a Planned) -> Planning<'a> {
+        let Self { pipeline, stores, runtime, identity, .. } = self;
+        Planning { pipeline, stores, runtime, moment: identity.moment, planned, logs: Some(self.logs.as_ref()) }
+    }
+
+    /// Runs every step that is not in `recorded`; each result is recorded before steps that read it start.
+    /// After a failure no further step starts; those that run are finished.
+    ///
+    /// # Errors
+    /// The first failure.
+    pub(super) async fn execute(self, recorded: Vec<StepRecord>) -> Result<Vec<StepRecord>> {
+        let timeout = self.pipeline.timeout_ms;
+        let name = self.pipeline.name.clone();
+        let steps = self.execute_steps(recorded);
+        match timeout {
+            None => steps.await,
+            Some(limit) => {
+                tokio::time::timeout(std::time::Duration::from_millis(limit), steps).await.map_err(|_| {
+                    let message = format!("job '{name}' did not end within its timeout of {} s", limit / 1000);
+                    EngineError::new(ErrorClass::Resource, codes::TIMEOUT, message)
+                })?
+            }
+        }
+    }
+
+    async fn execute_steps(self, recorded: Vec<StepRecord>) -> Result<Vec<StepRecord>> {
+        let lineage = self.lineage.clone();
+        lineage.run_started();
+        let _under_way = UnderWay(lineage.clone());
+        let outcome = match Box::pin(self.placed()).await {
+            Ok(run) => Arc::new(run).execute_planned(recorded).await,
+            Err(error) => Err(error),
+        };
+        lineage.run_ended(outcome.as_ref().err());
+        outcome
+    }
+
+    async fn execute_planned(self: Arc<Self>, recorded: Vec<StepRecord>) -> Result<Vec<StepRecord>> {
+        let run = self;
+        let unchanged = Box::pin(unchanged::steps(&run, &recorded)).await;
+        if !run.is_further {
+            run.probe_stores(&unchanged).await?;
+            if !plans_before_it_writes(&run.pipeline) {
+                run.check_plans(&unchanged).await?;
+            }
+        }
+        let mut waits = run.pipeline.dependencies();
+        let mut finished: Vec<StepRecord> = Vec::new();
+        let mut started: Vec<bool> = vec![false; waits.len()];
+        for (index, table) in run.pipeline.steps().enumerate() {
+            let name = table.name.to_string();
+            let done = if let Some(earlier) = recorded.iter().find(|step| step.table == name) {
+                run.report(index, StepEvent::Recorded(earlier));
+                earlier
+            } else if let Some(step) = unchanged.get(&index) {
+                run.commits.record(step.clone()).await?;
+                run.report(index, StepEvent::Ended(step));
+                step
+            } else {
+                continue;
+            };
+            finished.push(done.clone());
+            mark_ended(&mut waits, index);
+            if let Some(slot) = started.get_mut(index) {
+                *slot = true;
+            }
+        }
+        let mut running: JoinSet<(usize, Result<StepRecord>)> = JoinSet::new();
+        let mut failure: Option<EngineError> = None;
+        loop {
+            if failure.is_none() {
+                for (index, slot) in started.iter_mut().enumerate() {
+                    if !*slot && waits.get(index).is_some_and(Vec::is_empty) {
+                        *slot = true;
+                        let (run, span) = (run.clone(), spans::step(&run, index));
+                        let execution = async move {
+                            let outcome = step::execute(&run, index).await;
+                            spans::ended(&outcome, |record| Some(record.version));
+                            (index, outcome)
+                        };
+                        running.spawn(execution.instrument(span));
+                    }
+                }
+            }
+            let Some(joined) = running.join_next().await else { break };
+            let (index, outcome) =
+                joined.map_err(|error| EngineError::internal(format!("a step panicked: {error}")))?;
+            let outcome = match outcome {
+                Ok(step) => run.commits.record(step.clone()).await.map(|()| step),
+                Err(error) => Err(error),
+            };
+            match outcome {
+                Ok(step) => {
+                    run.report(index, StepEvent::Ended(&step));
+                    finished.push(step);
+                    mark_ended(&mut waits, index);
+                }
+                Err(error) => {
+                    run.report(index, StepEvent::Failed(&error));
+                    let table = run.pipeline.step(index);
+                    let kind = if run.pipeline.export(index).is_some() { "step" } else { "table" };
+                    let place = table.map(|table| format!("{kind} {} ({})", table.name, table.origin));
+                    failure.get_or_insert(error.within(place.unwrap_or_default()));
+                }
+            }
+        }
+        // A job that keeps running does both for several rounds at once.
+        if !run.is_further {
+            run.progress.settled().await;
+            Box::pin(acknowledge::acknowledge(&run, failure.as_ref())).await;
+        }
+        match failure {
+            Some(error) => Err(error),
+            None => Ok(finished),
+        }
+    }
+
+    /// Every store that is written must honour create-if-absent; asked once per store, before anything runs. `unchanged` steps
+    /// write nothing.
+    async fn probe_stores(&self, unchanged: &BTreeMap<usize, StepRecord>) -> Result<()> {
+        let mut probes = BTreeMap::new();
+        let tables = self.pipeline.tables.iter().enumerate().filter(|(index, _)| !unchanged.contains_key(index));
+        let locations = tables.flat_map(|(_, table)| {
+            let quarantine = table.quarantine.as_ref().map(|quarantine| &quarantine.location);
+            std::iter::once(&table.location).chain(quarantine)
+        });
+        for location in locations {
+            let url = parse_url(location)?;
+            let key = format!("{}://{}", url.scheme(), url.host_str().unwrap_or_default());
+            // Where the credentials must allow writing: the warehouse, or the table's own folder outside of it.
+            let in_warehouse = location.starts_with(&self.pipeline.warehouse_root);
+            let probed = if in_warehouse { parse_url(&self.pipeline.warehouse_root)? } else { url };
+            probes.entry(key).or_insert(probed);
+        }
+        for url in probes.values() {
+            self.stores.probe(url).await?;
+        }
+        Ok(())
+    }
+
+    /// Plans every step but the `unchanged` ones, so that a mistake in the last one is found before the first one writes.
+    async fn check_plans(&self, unchanged: &BTreeMap<usize, StepRecord>) -> Result<()> {
+        let mut planned = Planned::new();
+        for (index, table) in self.pipeline.tables.iter().enumerate() {
+            if unchanged.contains_key(&index) {
+                continue;
+            }
+            let planning = self.planning(&planned);
+            let session = planning.session(local_config(1))?;
+            match query::plan(planning, table, &session).instrument(spans::plan(&table.name.to_string())).await {
+                Ok(step) => {
+                    planned.insert(table.name.clone(), step.columns);
+                }
+                // The job is right and the data of one step are not: the steps before it are to go on, and it says so itself.
+                Err(error) if error.class() == ErrorClass::DataQuality => {
+                    tracing::debug!(table = %table.name, "the step will be refused: {error}");
+                }
+                Err(error) => {
+                    self.report(index, StepEvent::Failed(&error));
+                    return Err(error.within(format!("table {} ({})", table.name, table.origin)));
+                }
+            }
+        }
+        Box::pin(export::check_all(self, &planned)).await
+    }
+}
+
+/// Whether the run has one step, of which the plan is complete before any row is read: a look at it beforehand would
+/// open the same table and the same files twice. Databases, web servers and streams are read earlier.
+fn plans_before_it_writes(pipeline: &Pipeline) -> bool {
+    let [table] = pipeline.tables.as_slice() else { return false };
+    let is_planned_first = |input: &SourceInput| matches!(input, SourceInput::Files(_) | SourceInput::Delta(_));
+    pipeline.exports.is_empty()
+        && table.streams.reads.is_empty()
+        && pipeline.sources.iter().all(|source| is_planned_first(&source.input))
+}
+
+/// Application id and version of the transaction with which a run commits to a table.
+pub(super) fn transaction(pipeline: &Pipeline, table: &lake_job::Table, run_number: i64) -> (String, i64) {
+    (format!("lake/{}/{}", pipeline.name, table.name), run_number)
+}
+
+fn mark_ended(waits: &mut [Vec<usize>], ended: usize) {
+    for wait in waits {
+        wait.retain(|index| *index != ended);
+    }
+}

@@ -1,0 +1,145 @@
+//! `input_file_name()`: the file that a row was read from. Pure.
+//!
+//! The scan gets one more column, and each step between it and the call passes that column on. It is in no result.
+
+use std::sync::Arc;
+
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::{Column, plan_err};
+use datafusion::datasource::empty::EmptyTable;
+use datafusion::datasource::{provider_as_source, source_as_provider};
+use datafusion::error::Result;
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection, TableScan, Union, lit};
+use datafusion::optimizer::AnalyzerRule;
+use datafusion::prelude::SessionContext;
+use lake_engine_base::dialect::{self, FILE_NAME};
+
+use super::provider::FilesProvider;
+
+const COLUMN: &str = "__input_file_name";
+
+/// The session, whose queries can call the function if their SQL is Spark's.
+pub fn with_file_names(session: SessionContext) -> SessionContext {
+    let is_spark = dialect::is_spoken(&session.state_ref().read());
+    if is_spark {
+        session.add_analyzer_rule(Arc::new(FileNames));
+    }
+    session
+}
+
+#[derive(Debug)]
+struct FileNames;
+
+impl AnalyzerRule for FileNames {
+    /// By this name a session is known to have the function.
+    fn name(&self) -> &str {
+        FILE_NAME
+    }
+
+    fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
+        Ok(plan.transform_up_with_subqueries(answered)?.data)
+    }
+}
+
+/// A step that reads the column in place of its calls. It gives the columns that it gave.
+fn answered(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    let mut has_call = false;
+    plan.apply_expressions(|expression| {
+        has_call |= expression.exists(|node| Ok(is_call(node)))?;
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    if !has_call {
+        return Ok(Transformed::no(plan));
+    }
+    if plan.inputs().len() != 1 {
+        return refused();
+    }
+    let (columns, names) = (all_columns(&plan), NamePreserver::new(&plan));
+    let plan = over_names(plan)?;
+    let Some(column) = plan.inputs().into_iter().find_map(name_in) else { return refused() };
+    let plan = plan.map_expressions(|expression| {
+        let name = names.save(&expression);
+        let replaced = expression.transform_up(|node| {
+            Ok(if is_call(&node) { Transformed::yes(column.clone()) } else { Transformed::no(node) })
+        })?;
+        Ok(replaced.update_data(|expression| name.restore(expression)))
+    })?;
+    let plan = plan.data.recompute_schema()?;
+    Ok(Transformed::yes(if plan.schema().fields().len() == columns.len() { plan } else { selected(columns, plan)? }))
+}
+
+/// The same rows with the column.
+fn with_name(plan: LogicalPlan) -> Result<LogicalPlan> {
+    // A call further down has brought it this far.
+    if name_in(&plan).is_some() {
+        return Ok(plan);
+    }
+    match plan {
+        LogicalPlan::TableScan(scan) => scanned(scan),
+        LogicalPlan::Projection(Projection { mut expr, input, .. }) => {
+            let input = with_name(Arc::unwrap_or_clone(input))?;
+            expr.extend(name_in(&input));
+            selected(expr, input)
+        }
+        LogicalPlan::Union(union) => {
+            let inputs = union.inputs.into_iter().map(|input| with_name(Arc::unwrap_or_clone(input)).map(Arc::new));
+            Ok(LogicalPlan::Union(Union::try_new_with_loose_types(inputs.collect::<Result<Vec<_>>>()?)?))
+        }
+        LogicalPlan::Filter(_)
+        | LogicalPlan::Limit(_)
+        | LogicalPlan::Sort(_)
+        | LogicalPlan::SubqueryAlias(_)
+        | LogicalPlan::Unnest(_)
+        | LogicalPlan::Window(_) => over_names(plan)?.recompute_schema(),
+        _ => refused(),
+    }
+}
+
+/// A step whose input has the column. Its own schema is still the old one.
+fn over_names(plan: LogicalPlan) -> Result<LogicalPlan> {
+    Ok(plan.map_children(|input| with_name(input).map(Transformed::yes))?.data)
+}
+
+fn scanned(scan: TableScan) -> Result<LogicalPlan> {
+    let Ok(rows) = source_as_provider(&scan.source) else { return refused() };
+    // It stands for a source in a dry run, and for one without new files.
+    if rows.is::<EmptyTable>() {
+        let plan = LogicalPlan::TableScan(scan);
+        let mut columns = all_columns(&plan);
+        columns.push(lit("").alias(COLUMN));
+        return selected(columns, plan);
+    }
+    let is_whole = scan.projection.is_none() && scan.filters.is_empty() && scan.fetch.is_none();
+    match rows.downcast_ref::<FilesProvider>().and_then(|files| files.with_file_name(COLUMN)) {
+        Some(files) if is_whole => {
+            LogicalPlanBuilder::scan(scan.table_name, provider_as_source(Arc::new(files)), None)?.build()
+        }
+        _ => refused(),
+    }
+}
+
+fn is_call(expression: &Expr) -> bool {
+    matches!(expression, Expr::ScalarFunction(call) if call.name() == FILE_NAME)
+}
+
+fn name_in(plan: &LogicalPlan) -> Option<Expr> {
+    let found = plan.schema().iter().find(|(_, field)| field.name() == COLUMN);
+    found.map(|(table, _)| Expr::Column(Column::new(table.cloned(), COLUMN)))
+}
+
+fn all_columns(plan: &LogicalPlan) -> Vec<Expr> {
+    plan.schema().columns().into_iter().map(Expr::Column).collect()
+}
+
+fn selected(columns: Vec<Expr>, input: LogicalPlan) -> Result<LogicalPlan> {
+    Projection::try_new(columns, Arc::new(input)).map(LogicalPlan::Projection)
+}
+
+fn refused<T>() -> Result<T> {
+    plan_err!(
+        "input_file_name() knows only rows that come straight from a source of files: make it a column where the \
+         files are read, before a join, a group, a view or a table"
+    )
+}

@@ -1,0 +1,55 @@
+//! Files as sources: csv, json, parquet, avro and workbooks under a URL, read as work lists. Edge.
+//!
+//! [`provider`] lists and learns the schema, [`FilesProvider`] plans pieces, [`FilesScanExec`] reads them in tasks.
+//! Rooms: `listing` and `glob` (which files), `folders` and `gaps` (columns that folders name), `discover` (the columns),
+//! `infer` (samples), `kind` (what values are), `union` (one schema of several files), `pieces` (how work is cut), `input` (bytes, fetched ahead),
+//! `encoding`, `gunzip` and `unzip` (what the bytes are text of), `lines` (bytes to batches), `values` and `columns` (text to
+//! types), `text` (what a faulty row becomes), `totals` (rows that add up the others), `days` (dates that spreadsheets
+//! saved as numbers), one per format, `exec` and `wire` (the node and its bytes),
+//! `temporary` (files of our own that are read like them), `file_names` (the file that a row is from).
+//! Never here: databases, Delta tables, writing.
+
+pub mod avro;
+mod bounds;
+pub mod columns;
+mod csv;
+mod days;
+mod discover;
+mod encoding;
+mod exec;
+mod file_names;
+mod folders;
+mod gaps;
+mod glob;
+mod gunzip;
+mod infer;
+mod input;
+pub mod json;
+mod kind;
+mod lines;
+mod listing;
+mod parquet;
+mod pieces;
+pub mod provider;
+pub mod schema;
+mod temporary;
+pub mod text;
+mod totals;
+pub mod union;
+mod unzip;
+mod values;
+mod wire;
+mod xlsx;
+
+#[cfg(test)]
+mod tests;
+
+pub use csv::renamed_columns;
+pub use exec::FilesScanExec;
+pub use file_names::with_file_names;
+pub use infer::sampled;
+pub use listing::{Listing, SourceFile, base_of, display_name, fingerprint, list, urls};
+pub use provider::{FilesProvider, columns_without_files, provider, provider_of};
+pub use schema::arrow_type;
+pub use temporary::{Temporary, in_memory};
+pub use xlsx::name_of as cell_name;

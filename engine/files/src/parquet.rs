@@ -1,0 +1,271 @@
+//! Parquet files: footers for planning, row groups through DataFusion's own scan for reading. Edge.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use arrow::array::{RecordBatch, RecordBatchOptions};
+use arrow::datatypes::{Field, Schema, SchemaRef, TimeUnit};
+use bytes::Bytes;
+use chrono::DateTime;
+use datafusion::common::ColumnStatistics;
+use datafusion::config::TableParquetOptions;
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::parquet::{Int96Coercer, ParquetAccessPlan, RowGroupAccess};
+use datafusion::datasource::physical_plan::{
+    FileGroup, FileScanConfigBuilder, ParquetFileReaderFactory, ParquetSource,
+};
+use datafusion::datasource::source::DataSourceExec;
+use datafusion::error::{DataFusionError, Result as PlanResult};
+use datafusion::execution::TaskContext;
+use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr_adapter::DefaultPhysicalExprAdapterFactory;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
+use futures::future::BoxFuture;
+use futures::stream::BoxStream;
+use futures::{FutureExt, StreamExt, TryStreamExt};
+use lake_engine_base::error::{damage, find_classed, words};
+use lake_engine_base::{EngineError, Result};
+use lake_engine_optimizer::workarounds::lossy_casts;
+use lake_engine_optimizer::workarounds::old_dates::OldDates;
+use lake_proto::ErrorClass;
+use object_store::{OBJECT_STORE_COALESCE_DEFAULT, ObjectMeta, coalesce_ranges};
+use parking_lot::Mutex;
+use parquet::arrow::arrow_reader::ArrowReaderOptions;
+use parquet::arrow::async_reader::AsyncFileReader;
+use parquet::arrow::parquet_to_arrow_schema;
+use parquet::errors::ParquetError;
+use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData, ParquetMetaDataReader};
+
+use super::input::OpenFile;
+use super::listing::SourceFile;
+use super::{bounds, schema};
+
+/// Read at once from a file's end; most footers fit.
+const FOOTER_BYTES: usize = 64 * 1024;
+
+/// What planning needs to know of one file.
+#[derive(Debug, Clone)]
+pub(super) struct Footer {
+    /// Its columns, as they are read.
+    pub schema: Schema,
+    /// Compressed bytes of every row group.
+    pub row_groups: Vec<u64>,
+    /// Its rows.
+    pub rows: u64,
+    /// Estimates for each of its columns; empty when its source has too many files.
+    pub columns: Vec<ColumnStatistics>,
+}
+
+/// The footer of a file.
+///
+/// # Errors
+/// `data-quality` (code `bad-file`) when it is no Parquet file; `conflict` when it changed.
+pub(super) async fn footer(file: OpenFile, files_of_source: usize) -> Result<Footer> {
+    let mut reader = ListedReader { file, footer: Arc::default() };
+    let metadata = reader.get_metadata(None).await;
+    let metadata = metadata.map_err(|error| damaged(&reader.file, error.into()))?;
+    let schema = columns(&metadata).map_err(|error| damaged(&reader.file, error.into()))?;
+    let bytes = |group: &parquet::file::metadata::RowGroupMetaData| u64::try_from(group.compressed_size()).unwrap_or(0);
+    let columns = if files_of_source <= bounds::MOST_FILES { bounds::of_file(&schema, &metadata) } else { Vec::new() };
+    Ok(Footer {
+        columns,
+        schema,
+        row_groups: metadata.row_groups().iter().map(bytes).collect(),
+        rows: u64::try_from(metadata.file_metadata().num_rows()).unwrap_or(0),
+    })
+}
+
+/// The footer that was read last: a task's pieces come file by file.
+#[derive(Debug, Default)]
+pub struct LastFooter(Mutex<Option<(SourceFile, PageIndexPolicy, Arc<ParquetMetaData>)>>);
+
+impl LastFooter {
+    fn get(&self, file: &SourceFile, page_indexes: PageIndexPolicy) -> Option<Arc<ParquetMetaData>> {
+        let last = self.0.lock();
+        last.as_ref()
+            .filter(|(known, with, _)| known == file && *with == page_indexes)
+            .map(|(.., footer)| footer.clone())
+    }
+
+    fn put(&self, file: &SourceFile, page_indexes: PageIndexPolicy, footer: Arc<ParquetMetaData>) {
+        *self.0.lock() = Some((file.clone(), page_indexes, footer));
+    }
+}
+
+/// Readers of one listed file. DataFusion's own turn a store's error into text, and with it a lost connection into a
+/// damaged file; these keep its class.
+#[derive(Debug, Clone)]
+struct ListedReader {
+    file: OpenFile,
+    footer: Arc<LastFooter>,
+}
+
+impl ParquetFileReaderFactory for ListedReader {
+    fn create_reader(
+        &self,
+        _: usize,
+        _: PartitionedFile,
+        _: Option<usize>,
+        _: &ExecutionPlanMetricsSet,
+    ) -> PlanResult<Box<dyn AsyncFileReader + Send>> {
+        Ok(Box::new(self.clone()))
+    }
+}
+
+impl AsyncFileReader for ListedReader {
+    fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, Result<Bytes, ParquetError>> {
+        async move { self.file.range(range).await.map_err(|error| ParquetError::External(Box::new(error))) }.boxed()
+    }
+
+    fn get_byte_ranges(&mut self, ranges: Vec<Range<u64>>) -> BoxFuture<'_, Result<Vec<Bytes>, ParquetError>> {
+        async move {
+            let file = &self.file;
+            let bytes = coalesce_ranges(&ranges, |range| file.range(range), OBJECT_STORE_COALESCE_DEFAULT).await;
+            bytes.map_err(|error| ParquetError::External(Box::new(error)))
+        }
+        .boxed()
+    }
+
+    fn get_metadata<'a>(
+        &'a mut self,
+        options: Option<&'a ArrowReaderOptions>,
+    ) -> BoxFuture<'a, Result<Arc<ParquetMetaData>, ParquetError>> {
+        async move {
+            let page_indexes = options.map_or(PageIndexPolicy::Skip, ArrowReaderOptions::column_index_policy);
+            if let Some(footer) = self.footer.get(&self.file.file, page_indexes) {
+                return Ok(footer);
+            }
+            let reader = ParquetMetaDataReader::new().with_prefetch_hint(Some(FOOTER_BYTES));
+            let (reader, size) = (reader.with_page_index_policy(page_indexes), self.file.file.size);
+            let footer = Arc::new(reader.load_and_finish(&mut *self, size).await?);
+            self.footer.put(&self.file.file, page_indexes, footer.clone());
+            Ok(footer)
+        }
+        .boxed()
+    }
+}
+
+/// The file's columns with the types they are read as. The old 96-bit timestamps of Spark and Hive are instants, also
+/// within structs and lists.
+fn columns(metadata: &ParquetMetaData) -> Result<Schema, ParquetError> {
+    let described = metadata.file_metadata().schema_descr();
+    let stored = parquet_to_arrow_schema(described, metadata.file_metadata().key_value_metadata())?;
+    let instants =
+        Int96Coercer::new(described, &stored, &TimeUnit::Microsecond).with_timezone(Some(schema::UTC.into()));
+    let stored = instants.coerce().unwrap_or(stored);
+    let readable = |field: &Arc<Field>| Field::new(field.name(), schema::readable(field.data_type()), true);
+    Ok(Schema::new(stored.fields().iter().map(readable).collect::<Vec<_>>()))
+}
+
+/// Some row groups of a file, to be read as columns of a table.
+pub(super) struct Read<'a> {
+    /// The file.
+    pub file: &'a OpenFile,
+    /// Row groups to read, and how many the file has.
+    pub groups: (&'a [usize], usize),
+    /// The table's columns.
+    pub table: &'a SchemaRef,
+    /// Those to put out.
+    pub projection: &'a [usize],
+    /// The task's last footer.
+    pub footer: &'a Arc<LastFooter>,
+    /// What rows must fulfil; used to leave out row groups and pages.
+    pub predicate: Option<&'a Arc<dyn PhysicalExpr>>,
+    /// Files may spell the table's names in another case.
+    pub has_other_case: bool,
+}
+
+impl Read<'_> {
+    /// The table's columns with the file's own names.
+    async fn named_as_in_the_file(&self) -> Result<SchemaRef> {
+        let mut reader = ListedReader { file: self.file.clone(), footer: self.footer.clone() };
+        let metadata = reader.get_metadata(None).await.map_err(|error| damaged(self.file, error.into()))?;
+        let own = columns(&metadata).map_err(|error| damaged(self.file, error.into()))?;
+        let renamed = |field: &Arc<Field>| match schema::column_of(&own, field.name()) {
+            Some(at) => Arc::new(field.as_ref().clone().with_name(own.field(at).name())),
+            None => field.clone(),
+        };
+        Ok(Arc::new(Schema::new(self.table.fields().iter().map(renamed).collect::<Vec<_>>())))
+    }
+}
+
+/// The rows of the row groups.
+///
+/// # Errors
+/// `internal` when the scan cannot be set up; what reading the file's names met.
+pub(super) async fn read(
+    read: &Read<'_>,
+    context: &Arc<TaskContext>,
+) -> Result<BoxStream<'static, Result<RecordBatch>>> {
+    let table = if read.has_other_case { read.named_as_in_the_file().await? } else { read.table.clone() };
+    let is_renamed = table != *read.table;
+    let (groups, of) = read.groups;
+    let access = (0..of).map(|group| if groups.contains(&group) { RowGroupAccess::Scan } else { RowGroupAccess::Skip });
+    let meta = ObjectMeta {
+        location: read.file.file.path(),
+        last_modified: DateTime::from_timestamp_millis(read.file.file.modified_ms).unwrap_or_default(),
+        size: read.file.file.size,
+        e_tag: read.file.file.etag.clone(),
+        version: None,
+    };
+    let partitioned =
+        PartitionedFile::new_from_meta(meta).with_extension(ParquetAccessPlan::new(access.collect::<Vec<_>>()));
+    let mut options = TableParquetOptions {
+        global: context.session_config().options().execution.parquet.clone(),
+        ..TableParquetOptions::default()
+    };
+    options.global.coerce_int96 = Some("us".to_owned());
+    options.global.coerce_int96_tz = Some(schema::UTC.to_owned());
+    let factory = ListedReader { file: read.file.clone(), footer: read.footer.clone() };
+    let mut source = ParquetSource::new(table)
+        .with_table_parquet_options(options)
+        .with_parquet_file_reader_factory(Arc::new(factory));
+    // It names the columns as the table does, and only saves work.
+    if let Some(predicate) = read.predicate.filter(|_| !is_renamed) {
+        source = source.with_predicate(lossy_casts::keep(predicate, read.table)?);
+    }
+    let dates = OldDates { inner: Arc::new(DefaultPhysicalExprAdapterFactory), known: None };
+    // The URL only has to be one that every session knows: the bytes come through the factory's store.
+    let config = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), Arc::new(source))
+        .with_file_group(FileGroup::new(vec![partitioned]))
+        .with_projection_indices(Some(read.projection.to_vec()))?
+        .with_expr_adapter(Some(Arc::new(dates)))
+        .build();
+    let rows = DataSourceExec::from_data_source(config).execute(0, context.clone())?;
+    let file = read.file.clone();
+    let rows = rows.map_err(move |error| damaged(&file, error));
+    if !is_renamed {
+        return Ok(rows.boxed());
+    }
+    let output = Arc::new(read.table.project(read.projection)?);
+    let renamed = move |batch: Result<RecordBatch>| {
+        let batch = batch?;
+        let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
+        Ok(RecordBatch::try_new_with_options(output.clone(), batch.columns().to_vec(), &options)?)
+    };
+    Ok(rows.map(renamed).boxed())
+}
+
+/// What a read error says about the file, unless a store or the memory pool is behind it.
+fn damaged(file: &OpenFile, error: DataFusionError) -> EngineError {
+    if let Some(why) = damage(&error) {
+        return file.bad(why);
+    }
+    if let Some(cause) = find_classed(&error) {
+        return cause;
+    }
+    match error.find_root() {
+        DataFusionError::ArrowError(arrow, _) => EngineError::new(
+            ErrorClass::DataQuality,
+            "bad-record",
+            format!(
+                "'{}' has a value that is not of its column's declared type: {}",
+                file.name,
+                words::of_arrow(arrow)
+            ),
+        ),
+        _ => EngineError::from(error).within(format!("cannot read '{}'", file.name)),
+    }
+}

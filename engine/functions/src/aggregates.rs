@@ -1,0 +1,153 @@
+//! Aggregates. `stddev`, `max` and most others are DataFusion's, some under a second name. Pure.
+
+use std::sync::Arc;
+
+use arrow::array::ArrayRef;
+use arrow::compute::sum;
+use arrow::datatypes::DataType;
+use datafusion::common::cast::{as_boolean_array, as_int64_array};
+use datafusion::common::{ScalarValue, internal_err};
+use datafusion::error::Result;
+use datafusion::functions_aggregate::bool_and_or::{bool_and_udaf, bool_or_udaf};
+use datafusion::functions_aggregate::first_last::{first_value_udaf, last_value_udaf};
+use datafusion::functions_aggregate::stddev::stddev_udaf;
+use datafusion::functions_aggregate::variance::var_samp_udaf;
+use datafusion::logical_expr::function::AccumulatorArgs;
+use datafusion::logical_expr::{Accumulator, AggregateUDF};
+use datafusion_spark::function::aggregate as spark;
+
+use self::aggregate::{Aggregate, gives};
+use super::arguments::{Kind, takes};
+
+mod aggregate;
+mod array_items;
+mod bitmaps;
+mod correlation;
+mod count_min;
+mod extreme;
+mod frequent;
+mod histogram;
+mod joined;
+mod moments;
+mod percentile;
+mod product;
+mod sketched;
+mod summary;
+mod top;
+mod total;
+mod variant_schema;
+mod vectors;
+
+pub use self::total::{checked_sum, rounded_average};
+
+pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
+    let also = |function: Arc<AggregateUDF>, names: &[&'static str]| {
+        Arc::new(function.as_ref().clone().with_aliases(names.iter().copied()))
+    };
+    let functions = vec![
+        also(bool_and_udaf(), &["every"]),
+        also(bool_or_udaf(), &["any", "some"]),
+        also(stddev_udaf(), &["std"]),
+        also(var_samp_udaf(), &["variance"]),
+        // Over a window, they are the window functions of these names.
+        also(first_value_udaf(), &["first"]),
+        also(last_value_udaf(), &["last"]),
+        collected("collect_list array_agg", spark::collect_list),
+        collected("collect_set", spark::collect_set),
+        count_if(),
+        total::approx_count_distinct(),
+        extreme::by_key("max_by", std::cmp::Ordering::Greater),
+        extreme::by_key("min_by", std::cmp::Ordering::Less),
+        frequent::mode(),
+        top::approx_top_k(),
+        joined::listagg(),
+        correlation::correlation(),
+        array_items::collect_union(),
+        histogram::histogram(),
+        count_min::count_min_sketch(),
+        variant_schema::schema_of_variants(),
+        moments::moment("skewness", moments::skewness),
+        moments::moment("kurtosis", moments::kurtosis),
+        percentile::exact(),
+        percentile::exact_from_above(),
+        percentile::discrete(),
+        percentile::discrete_from_above(),
+        percentile::median(),
+        percentile::approximate("percentile_approx approx_percentile"),
+        product::product(),
+        total::try_sum(),
+        total::try_average(),
+    ];
+    functions.into_iter().chain(bitmaps::all()).chain(sketched::all()).chain(vectors::all()).collect()
+}
+
+/// An array of all values but NULL; without any it is empty.
+fn collected(names: &str, function: fn() -> Arc<AggregateUDF>) -> Arc<AggregateUDF> {
+    let list = |types: &[DataType]| DataType::new_list(types.first().cloned().unwrap_or(DataType::Null), true);
+    Aggregate::new(
+        names,
+        takes(1, &[Kind::Any]),
+        move |types| Ok(list(types)),
+        move |types| vec![list(types)],
+        move |arguments| {
+            // What is collected once each is a set.
+            if arguments.is_distinct {
+                spark::collect_set().accumulator(arguments)
+            } else {
+                function().accumulator(arguments)
+            }
+        },
+    )
+    .with_empty(move |kind| function().default_value(kind))
+    .build()
+}
+
+fn count_if() -> Arc<AggregateUDF> {
+    let start = |_: AccumulatorArgs<'_>| -> Result<Box<dyn Accumulator>> { Ok(Box::new(CountIf(0))) };
+    Aggregate::new("count_if", takes(1, &[Kind::Flag]), gives(DataType::Int64), |_| vec![DataType::Int64], start)
+        .with_empty(|_| Ok(ScalarValue::Int64(Some(0))))
+        .build()
+}
+
+#[derive(Debug)]
+struct CountIf(i64);
+
+impl Accumulator for CountIf {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        self.0 += count_true(values)?;
+        Ok(())
+    }
+
+    fn retract_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        self.0 -= count_true(values)?;
+        Ok(())
+    }
+
+    fn supports_retract_batch(&self) -> bool {
+        true
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        Ok(vec![self.evaluate()?])
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
+        for counts in states {
+            self.0 += sum(as_int64_array(counts)?).unwrap_or_default();
+        }
+        Ok(())
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        Ok(ScalarValue::Int64(Some(self.0)))
+    }
+
+    fn size(&self) -> usize {
+        size_of_val(self)
+    }
+}
+
+fn count_true(values: &[ArrayRef]) -> Result<i64> {
+    let Some(values) = values.first() else { return internal_err!("count_if has no values") };
+    Ok(as_boolean_array(values)?.true_count() as i64)
+}

@@ -1,0 +1,234 @@
+//! `CASE`, and functions that choose between their arguments. What they choose from has one type. Pure.
+
+use std::sync::Arc;
+
+use arrow::array::BooleanArray;
+use arrow::compute::kernels::cmp::eq;
+use arrow::compute::kernels::zip::zip;
+use arrow::compute::{is_null, nullif};
+use arrow::datatypes::{DataType, Float64Type};
+use datafusion::common::{ScalarValue, exec_err, plan_err};
+use datafusion::error::Result;
+use datafusion::functions::core::expr_fn::{greatest, least};
+use datafusion::logical_expr::binary::{BinaryTypeCoercer, type_union_resolution};
+use datafusion::logical_expr::{Case, Expr, Operator, ReturnFieldArgs, ScalarUDF, binary_expr, lit, when};
+use lake_engine_base::sql_type::sql_type;
+
+use super::arguments::{Kind, cast_type, takes};
+use super::converted::convert;
+use super::function::{function, gives, gives_type_of, rewritten};
+use super::items::comparable;
+use super::times::{timestamp, wall_clock};
+
+pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
+    let flag = || gives(DataType::Boolean);
+    vec![
+        // DataFusion takes the type of a CASE from its first result, until a plan is complete.
+        rewritten("case", takes_results, gives_result, case),
+        rewritten("coalesce", takes_alike, gives_type_of(0), first_known),
+        rewritten("greatest", takes_alike, gives_type_of(0), |arguments| Ok(greatest(arguments))),
+        rewritten("least", takes_alike, gives_type_of(0), |arguments| Ok(least(arguments))),
+        rewritten("if iff", takes_choice(Kind::Flag), gives_type_of(1), |arguments| {
+            let [condition, then, otherwise] = exactly(arguments)?;
+            when(condition, then).otherwise(otherwise)
+        }),
+        rewritten("nvl2", takes_choice(Kind::Any), gives_type_of(1), |arguments| {
+            let [value, then, otherwise] = exactly(arguments)?;
+            when(value.is_not_null(), then).otherwise(otherwise)
+        }),
+        rewritten("nvl ifnull", takes_pair, gives_type_of(0), |arguments| {
+            let [value, otherwise] = exactly(arguments)?;
+            when(value.clone().is_not_null(), value).otherwise(otherwise)
+        }),
+        rewritten("equal_null", takes_pair, flag(), |arguments| {
+            let [left, right] = exactly(arguments)?;
+            Ok(binary_expr(left, Operator::IsNotDistinctFrom, right))
+        }),
+        rewritten("isnull", takes(1, &[Kind::Any]), flag(), |arguments| {
+            let [value] = exactly(arguments)?;
+            Ok(value.is_null())
+        }),
+        rewritten("isnotnull", takes(1, &[Kind::Any]), flag(), |arguments| {
+            let [value] = exactly(arguments)?;
+            Ok(value.is_not_null())
+        }),
+        // A cast with a name of its own.
+        rewritten("typed", takes(2, &[Kind::Any, Kind::Text]), gives_type_of(0), |arguments| {
+            let [value, _] = exactly(arguments)?;
+            Ok(value)
+        }),
+        // What aggregates take of texts.
+        rewritten("number", takes(1, &[Kind::Number]), gives_type_of(0), |arguments| {
+            let [value] = exactly(arguments)?;
+            Ok(value)
+        }),
+        // Of the first one's type, whatever the second one is.
+        function("nullif", takes(2, &[Kind::Any, Kind::Any]), gives_type_of(0), |call| {
+            let (values, others) = (call.array(0)?, call.array(1)?);
+            let (left, right) = compared(values.data_type(), others.data_type())?;
+            let (left, right) = (convert(call, &values, &left)?, convert(call, &others, &right)?);
+            if !left.data_type().is_nested() {
+                return Ok(nullif(&values, &eq(&left, &right)?)?);
+            }
+            let (left, right) = comparable(&left, &right)?;
+            let are_equal: BooleanArray = left.iter().zip(&right).map(|(one, other)| Some(one == other)).collect();
+            Ok(nullif(&values, &are_equal)?)
+        }),
+        function("isnan", takes(1, &[Kind::Double]), flag(), |call| {
+            let numbers = call.numbers::<Float64Type>(0)?;
+            Ok(call.check(|row| Some(numbers.get(row).is_some_and(f64::is_nan))))
+        }),
+        function("zeroifnull", takes(1, &[Kind::Number]), gives_type_of(0), |call| {
+            let (numbers, zeros) = (call.array(0)?, ScalarValue::new_zero(call.gives())?.to_array_of_size(call.rows)?);
+            Ok(zip(&is_null(&numbers)?, &zeros, &numbers)?)
+        }),
+        function("nullifzero", takes(1, &[Kind::Number]), gives_type_of(0), |call| {
+            let (numbers, zeros) = (call.array(0)?, ScalarValue::new_zero(call.gives())?.to_array_of_size(call.rows)?);
+            Ok(nullif(&numbers, &eq(&numbers, &zeros)?)?)
+        }),
+        function("typeof", takes(1, &[Kind::Any]), gives(DataType::Utf8), |call| {
+            let kind = match call.array(0)?.data_type() {
+                // With the digits of a second's fraction.
+                DataType::Time64(_) => "time(6)".to_owned(),
+                kind => sql_type(kind),
+            };
+            Ok(call.cut_texts(|_| Some(kind.as_str())))
+        }),
+        function("raise_error", takes(1, &[Kind::Text]), gives(DataType::Null), |call| {
+            exec_err!("{}", call.texts(0)?.get(0).unwrap_or("raise_error has no message"))
+        }),
+    ]
+}
+
+/// The CASE of a call. Its arguments are what conditions are compared with, or true; conditions and results by turns; and
+/// the result of all other rows, if there is one.
+pub fn case(arguments: Vec<Expr>) -> Result<Expr> {
+    let mut arguments = arguments.into_iter();
+    let expr = arguments.next().filter(|value| *value != lit(true)).map(Box::new);
+    let (mut when_then_expr, mut else_expr) = (Vec::new(), None);
+    while let Some(next) = arguments.next() {
+        match arguments.next() {
+            Some(result) => when_then_expr.push((Box::new(next), Box::new(result))),
+            None => else_expr = Some(Box::new(next)),
+        }
+    }
+    Ok(Expr::Case(Case { expr, when_then_expr, else_expr }))
+}
+
+/// Whether an argument of such a call is a result.
+fn is_result(at: usize, count: usize) -> bool {
+    at > 0 && (at.is_multiple_of(2) || at + 1 == count)
+}
+
+fn results<T>(arguments: &[T]) -> impl Iterator<Item = &T> {
+    let count = arguments.len();
+    arguments.iter().enumerate().filter(move |(at, _)| is_result(*at, count)).map(|(_, argument)| argument)
+}
+
+fn takes_results(types: &[DataType]) -> Result<Vec<DataType>> {
+    let kinds: Vec<DataType> = results(types).cloned().collect();
+    // Numbers beside texts become texts when types are coerced.
+    let is_mixed = kinds.iter().any(DataType::is_string) && kinds.iter().any(DataType::is_numeric);
+    let common = if is_mixed { None } else { takes_alike(&kinds).ok().and_then(|kinds| kinds.into_iter().next()) };
+    let is_compared = |at| !is_result(at, types.len());
+    let has_double = types.iter().enumerate().any(|(at, kind)| is_compared(at) && kind.is_floating());
+    let has_moment = types.iter().enumerate().any(|(at, kind)| is_compared(at) && *kind == timestamp());
+    let taken = |(at, kind): (usize, &DataType)| match &common {
+        Some(common) if !is_compared(at) => common.clone(),
+        _ if has_moment && is_compared(at) && (kind.is_temporal() || kind.is_string()) => timestamp(),
+        _ if has_double && is_compared(at) && kind.is_decimal() => DataType::Float64,
+        _ => kind.clone(),
+    };
+    Ok(types.iter().enumerate().map(taken).collect())
+}
+
+fn gives_result(arguments: &ReturnFieldArgs<'_>) -> Result<DataType> {
+    let known = results(arguments.arg_fields).map(|field| field.data_type()).find(|kind| !kind.is_null());
+    Ok(known.cloned().unwrap_or(DataType::Null))
+}
+
+/// `coalesce`: the first argument that is not NULL.
+fn first_known(mut arguments: Vec<Expr>) -> Result<Expr> {
+    let Some(last) = arguments.pop() else { return plan_err!("number of arguments: expected at least 1, found 0") };
+    if arguments.is_empty() {
+        return Ok(last);
+    }
+    let chosen = |value: Expr| (Box::new(value.clone().is_not_null()), Box::new(value));
+    let when_then_expr = arguments.into_iter().map(chosen).collect();
+    Ok(Expr::Case(Case { expr: None, when_then_expr, else_expr: Some(Box::new(last)) }))
+}
+
+/// The arguments, whose number was checked before.
+fn exactly<const COUNT: usize>(arguments: Vec<Expr>) -> Result<[Expr; COUNT]> {
+    match arguments.try_into() {
+        Ok(arguments) => Ok(arguments),
+        Err(_) => plan_err!("number of arguments: expected {COUNT}"),
+    }
+}
+
+/// What decides, and two values of one type.
+fn takes_choice(decides: Kind) -> impl Fn(&[DataType]) -> Result<Vec<DataType>> + Send + Sync + 'static {
+    move |types: &[DataType]| {
+        let [condition, then, otherwise] = types else {
+            return plan_err!("number of arguments: expected 3, found {}", types.len());
+        };
+        let common = common_type(then, otherwise)?;
+        Ok(vec![cast_type(condition, decides)?, common.clone(), common])
+    }
+}
+
+fn takes_pair(types: &[DataType]) -> Result<Vec<DataType>> {
+    let [left, right] = types else { return plan_err!("number of arguments: expected 2, found {}", types.len()) };
+    let common = common_type(left, right)?;
+    Ok(vec![common.clone(), common])
+}
+
+/// Any number of values of one type.
+pub(super) fn takes_alike(types: &[DataType]) -> Result<Vec<DataType>> {
+    let Some(first) = types.first() else { return plan_err!("number of arguments: expected at least 1, found 0") };
+    let common = types.iter().skip(1).try_fold(first.clone(), |common, kind| common_type(&common, kind))?;
+    Ok(vec![common; types.len()])
+}
+
+/// The types that two values are compared with. A decimal beside a floating number is one, too.
+fn compared(left: &DataType, right: &DataType) -> Result<(DataType, DataType)> {
+    if left.is_floating() && right.is_decimal() || left.is_decimal() && right.is_floating() {
+        return Ok((DataType::Float64, DataType::Float64));
+    }
+    if left != right && [left, right].iter().any(|kind| matches!(kind, DataType::Timestamp(..))) {
+        return common_type(left, right).map(|common| (common.clone(), common));
+    }
+    BinaryTypeCoercer::new(left, &Operator::Eq, right).get_input_types()
+}
+
+/// The type that values of both types have.
+///
+/// # Errors
+/// When there is none.
+pub fn common_type(left: &DataType, right: &DataType) -> Result<DataType> {
+    // A text or a day beside a moment is one, too; a text beside a day is a day.
+    let beside = |kind: &DataType, other: &DataType| match (kind, other) {
+        (DataType::Timestamp(_, Some(_)), DataType::Date32 | DataType::Timestamp(..)) => Some(timestamp()),
+        (DataType::Timestamp(_, Some(_)), other) if other.is_string() => Some(timestamp()),
+        (DataType::Timestamp(_, None), other) if other.is_string() || *other == DataType::Date32 => Some(wall_clock()),
+        (DataType::Boolean, other) if other.is_string() => Some(DataType::Boolean),
+        (DataType::List(item), DataType::List(other)) if item.data_type() != other.data_type() => {
+            let is_plain = !item.data_type().is_nested() && !other.data_type().is_nested();
+            let common = common_type(item.data_type(), other.data_type()).ok().filter(|_| is_plain);
+            common.map(|common| DataType::new_list(common, true))
+        }
+        (DataType::Date32, other) if other.is_string() => Some(DataType::Date32),
+        (kind, other) if kind.is_floating() && other.is_decimal() => Some(DataType::Float64),
+        // What a text says may have more digits than the number beside it.
+        (kind, other) if kind.is_integer() && other.is_string() => Some(DataType::Int64),
+        (kind, other) if kind.is_numeric() && other.is_string() => Some(DataType::Float64),
+        // A `float` has no room for the digits of most integers.
+        (DataType::Float32, other) if other.is_integer() => Some(DataType::Float64),
+        _ => None,
+    };
+    let common = beside(left, right).or_else(|| beside(right, left));
+    match common.or_else(|| type_union_resolution(&[left.clone(), right.clone()])) {
+        Some(common) => Ok(common),
+        None => plan_err!("{left} and {right} have no type in common"),
+    }
+}

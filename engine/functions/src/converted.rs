@@ -1,0 +1,190 @@
+//! Casts that Arrow makes in another way than Spark, also of the values inside arrays, maps and structs. Pure.
+
+use std::sync::Arc;
+
+use arrow::array::{
+    Array, ArrayRef, AsArray, BooleanArray, Date32Array, Decimal128Array, ListArray, MapArray, StructArray,
+    TimestampMicrosecondArray,
+};
+use arrow::compute::{CastOptions, cast, cast_with_options};
+use arrow::datatypes::{DataType, Date32Type, Float64Type, TimeUnit, TimestampMicrosecondType};
+use arrow::util::display::FormatOptions;
+use datafusion::common::exec_err;
+use datafusion::error::Result;
+use datafusion::logical_expr::ScalarUDF;
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::zone::{MICROS_PER_DAY, Zone, day_of};
+
+use super::arguments::{Kind, takes};
+use super::call::{Call, OnError};
+use super::function::{function, gives_type_of};
+use super::rounding::unscaled;
+use super::times::wall_clock;
+use super::written;
+use crate::string_casts;
+
+pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
+    // The second argument is a NULL of the type that is wanted.
+    let converted = |names, on_error| {
+        function(names, takes(2, &[Kind::Any, Kind::Any]), gives_type_of(1), move |call| {
+            Conversion { zone: call.zone()?, on_error }.of(&call.array(0)?, call.gives())
+        })
+    };
+    vec![
+        converted("converted", OnError::Fail),
+        converted("try_converted", OnError::Null),
+        function("without_exponent", takes(1, &[Kind::Text]), gives_type_of(0), without_exponents),
+    ]
+}
+
+/// `1.5E-2` as `0.015`, because Arrow reads no decimals with an exponent. Other texts stay as they are.
+fn without_exponents(call: &Call<'_>) -> Result<ArrayRef> {
+    let texts = call.texts(0)?;
+    let has_exponent = |text: &str| text.bytes().any(|byte| matches!(byte, b'e' | b'E'));
+    if !texts.values().iter().flatten().any(has_exponent) {
+        return call.array(0);
+    }
+    let plain = call.write_texts(|row, text| {
+        let Some(written) = texts.get(row) else { return Ok(None) };
+        match written.trim().parse::<f64>() {
+            Ok(number) if has_exponent(written) => text.push_str(&number.to_string()),
+            _ => text.push_str(written),
+        }
+        Ok(Some(()))
+    })?;
+    Ok(cast(&plain, call.gives())?)
+}
+
+/// The values as `CAST` gives them.
+pub(super) fn convert(call: &Call<'_>, values: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
+    Conversion { zone: call.zone()?, on_error: OnError::Fail }.of(values, to)
+}
+
+/// Whether the cast is one of these.
+pub fn is_converted(from: &DataType, to: &DataType) -> bool {
+    let is_inside = |from: &DataType, to: &DataType| {
+        is_converted(from, to) || to.is_string() && (from.is_floating() || matches!(from, DataType::Timestamp(..)))
+    };
+    match (from, to) {
+        (DataType::List(from), DataType::List(to)) | (DataType::Map(from, _), DataType::Map(to, _)) => {
+            is_inside(from.data_type(), to.data_type())
+        }
+        (DataType::Struct(from), DataType::Struct(to)) => {
+            from.len() == to.len() && from.iter().zip(to).any(|(from, to)| is_inside(from.data_type(), to.data_type()))
+        }
+        (DataType::Float32 | DataType::Float64, DataType::Decimal128(..))
+        | (DataType::Timestamp(_, Some(_)), DataType::Date32 | DataType::Timestamp(_, None))
+        | (DataType::Date32 | DataType::Timestamp(_, None), DataType::Timestamp(_, Some(_))) => true,
+        (from, DataType::Boolean | DataType::Date32 | DataType::Timestamp(..)) => from.is_string(),
+        _ => false,
+    }
+}
+
+struct Conversion {
+    /// That of the session.
+    zone: Zone,
+    on_error: OnError,
+}
+
+impl Conversion {
+    fn of(&self, values: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
+        let converted: ArrayRef = match (values.data_type(), to) {
+            (from, to) if from == to => return Ok(values.clone()),
+            (DataType::List(_), DataType::List(item)) => {
+                let (_, offsets, items, nulls) = values.as_list::<i32>().clone().into_parts();
+                Arc::new(ListArray::try_new(item.clone(), offsets, self.of(&items, item.data_type())?, nulls)?)
+            }
+            (DataType::Map(..), DataType::Map(entry, is_sorted)) => {
+                let (_, offsets, entries, nulls, _) = values.as_map().clone().into_parts();
+                let entries = self.of(&(Arc::new(entries) as ArrayRef), entry.data_type())?;
+                Arc::new(MapArray::try_new(entry.clone(), offsets, entries.as_struct().clone(), nulls, *is_sorted)?)
+            }
+            // Fields go by their place.
+            (DataType::Struct(_), DataType::Struct(fields)) => {
+                let columns = values.as_struct().columns().iter().zip(fields);
+                let columns = columns.map(|(column, field)| self.of(column, field.data_type()));
+                Arc::new(StructArray::try_new(
+                    fields.clone(),
+                    columns.collect::<Result<_>>()?,
+                    values.nulls().cloned(),
+                )?)
+            }
+            (_, to) if to.is_string() => string_casts::written(values, &self.zone.to_string())?,
+            (from, DataType::Boolean) if from.is_string() => Arc::new(self.read::<_, BooleanArray>(values, to, flag)?),
+            (from, DataType::Date32) if from.is_string() => {
+                Arc::new(self.read::<_, Date32Array>(values, to, written::date)?)
+            }
+            (DataType::Float32 | DataType::Float64, DataType::Decimal128(precision, scale)) => {
+                Arc::new(self.decimals(values, *precision, *scale)?)
+            }
+            (from, DataType::Date32 | DataType::Timestamp(..)) if is_converted(from, to) => self.times(values, to)?,
+            _ => values.clone(),
+        };
+        let options = CastOptions { safe: self.on_error == OnError::Null, format_options: FormatOptions::default() };
+        Ok(cast_with_options(&converted, to, &options)?)
+    }
+
+    /// What texts say.
+    fn read<T, A>(&self, texts: &ArrayRef, to: &DataType, find: impl Fn(&str) -> Option<T>) -> Result<A>
+    where
+        A: FromIterator<Option<T>>,
+    {
+        let read = |text: &str| match find(text) {
+            None if self.on_error == OnError::Fail => {
+                exec_err!("cannot read '{text}' as {}; try_cast gives NULL for it", sql_type(to))
+            }
+            found => Ok(found),
+        };
+        let texts = cast(texts, &DataType::Utf8View)?;
+        texts.as_string_view().iter().map(|text| text.map_or(Ok(None), read)).collect()
+    }
+
+    /// 1.005 is 1.01 with two places, though its binary value is a little less. What is no number is NULL.
+    fn decimals(&self, numbers: &ArrayRef, precision: u8, scale: i8) -> Result<Decimal128Array> {
+        let (numbers, limit) = (cast(numbers, &DataType::Float64)?, 10_u128.pow(u32::from(precision)));
+        let decimal =
+            |number: f64| match unscaled(number, i32::from(scale)).filter(|found| found.unsigned_abs() < limit) {
+                None if self.on_error == OnError::Fail && number.is_finite() => {
+                    exec_err!("{number} is too large for decimal({precision},{scale}); try_cast gives NULL for it")
+                }
+                found => Ok(found),
+            };
+        let decimals = numbers.as_primitive::<Float64Type>().iter().map(|number| number.map_or(Ok(None), decimal));
+        Ok(decimals.collect::<Result<Decimal128Array>>()?.with_precision_and_scale(precision, scale)?)
+    }
+
+    /// Days, moments and wall-clock times of each other and of texts, by the clocks of the session.
+    fn times(&self, values: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
+        let wanted_zone = if let DataType::Timestamp(_, zone) = to { zone.clone() } else { None };
+        let times: TimestampMicrosecondArray = match values.data_type() {
+            DataType::Timestamp(_, zone @ Some(_)) => {
+                let moments = cast(values, &DataType::Timestamp(TimeUnit::Microsecond, zone.clone()))?;
+                moments.as_primitive::<TimestampMicrosecondType>().unary(|moment| self.zone.local(moment))
+            }
+            DataType::Timestamp(_, None) => cast(values, &wall_clock())?
+                .as_primitive::<TimestampMicrosecondType>()
+                .unary(|time| self.zone.instant(time)),
+            DataType::Date32 => {
+                let midnight = |day: i32| self.zone.instant(i64::from(day).saturating_mul(MICROS_PER_DAY));
+                values.as_primitive::<Date32Type>().unary(midnight)
+            }
+            _ if wanted_zone.is_some() => self.read(values, to, |text| written::instant(text, &self.zone))?,
+            // A zone in the text is left out.
+            _ => self.read(values, to, |text| Some(written::local(text)?.0))?,
+        };
+        if *to == DataType::Date32 {
+            return Ok(Arc::new(times.unary::<_, Date32Type>(day_of)));
+        }
+        Ok(Arc::new(times.with_timezone_opt(wanted_zone)))
+    }
+}
+
+/// Arrow also takes `on`, `off` and the beginnings of words.
+fn flag(text: &str) -> Option<bool> {
+    let text = text.trim_matches(|character| character <= ' ');
+    let is_among = |words: [&str; 5]| words.iter().any(|word| word.eq_ignore_ascii_case(text));
+    if is_among(["true", "t", "yes", "y", "1"]) {
+        return Some(true);
+    }
+    is_among(["false", "f", "no", "n", "0"]).then_some(false)
+}

@@ -1,0 +1,232 @@
+//! JSON in texts as columns of a schema, all rows of a field at once. What a type does not hold is NULL. Pure.
+//!
+//! Values stay as they are written until their type is known: a tree of them would have its members in another order, and
+//! would lose digits of decimals.
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Formatter};
+use std::sync::Arc;
+
+use arrow::array::{
+    ArrayRef, BinaryArray, BooleanArray, Date32Array, Float64Array, Int64Array, ListArray, MapArray, StringArray,
+    StructArray, TimestampMicrosecondArray,
+};
+use arrow::buffer::{NullBuffer, OffsetBuffer};
+use arrow::compute::cast;
+use arrow::datatypes::{DataType, Field, Fields, TimeUnit};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use datafusion::common::{exec_datafusion_err, not_impl_err};
+use datafusion::error::Result;
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::zone::MICROS_PER_SECOND;
+use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
+use serde_json::Value;
+use serde_json::value::{RawValue, to_raw_value};
+
+use super::path::write_compact;
+use super::{BARE_NAMES, lenient};
+use crate::call::Call;
+use crate::formats::{Options, TimeReader};
+
+/// A text that is no JSON is a row of NULLs.
+pub(super) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
+    let options = Options::of(call, 2, &[BARE_NAMES, "dateFormat", "timestampFormat"])?;
+    let (texts, times) = (call.texts(0)?, TimeReader::new(call, &options)?);
+    let has_bare_names = has_bare_names(&options);
+    let is_of_structs = matches!(call.gives(), DataType::List(item) if matches!(item.data_type(), DataType::Struct(_)));
+    let parse = |row| {
+        let value = lenient::parse::<Box<RawValue>>(texts.get(row)?, has_bare_names).ok()?;
+        // One object is an array of one.
+        if is_of_structs && value.get().starts_with('{') { to_raw_value(&[value]).ok() } else { Some(value) }
+    };
+    let parsed: Vec<Option<Box<RawValue>>> = (0..call.rows).map(parse).collect();
+    let rows: Vec<Option<&RawValue>> = parsed.iter().map(Option::as_deref).collect();
+    match call.gives() {
+        DataType::Struct(fields) => {
+            let nulls = (0..call.rows).map(|row| texts.get(row).is_some()).collect();
+            structs(&rows, fields, Some(nulls), &times)
+        }
+        kind => column(&rows, kind, &times),
+    }
+}
+
+pub(super) fn has_bare_names(options: &Options) -> bool {
+    options.get(BARE_NAMES).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+/// Values that were made of something else as a column.
+pub(crate) fn made(values: &[Option<Value>], kind: &DataType, times: &TimeReader) -> Result<ArrayRef> {
+    let written = |value: &Value| to_raw_value(value).map_err(|error| exec_datafusion_err!("{error}"));
+    let written = values.iter().map(|value| value.as_ref().map(written).transpose()).collect::<Result<Vec<_>>>()?;
+    column(&written.iter().map(Option::as_deref).collect::<Vec<_>>(), kind, times)
+}
+
+/// The values of all rows as a column.
+fn column(values: &[Option<&RawValue>], kind: &DataType, times: &TimeReader) -> Result<ArrayRef> {
+    let there = || values.iter().copied().map(|value| value.filter(|value| value.get() != "null"));
+    Ok(match kind {
+        DataType::Utf8 => Arc::new(there().map(|value| value.map(text)).collect::<StringArray>()),
+        DataType::Boolean => Arc::new(there().map(|value| value?.get().parse::<bool>().ok()).collect::<BooleanArray>()),
+        DataType::Int8 | DataType::Int16 | DataType::Int32 | DataType::Int64 => {
+            // A number that does not fit becomes NULL by the cast.
+            cast(&there().map(|value| value?.get().parse::<i64>().ok()).collect::<Int64Array>(), kind)?
+        }
+        DataType::Float32 | DataType::Float64 => {
+            cast(&there().map(|value| double(value?)).collect::<Float64Array>(), kind)?
+        }
+        DataType::Decimal128(..) => cast(&there().map(|value| value.map(digits)).collect::<StringArray>(), kind)?,
+        DataType::Date32 => Arc::new(there().map(|value| times.date(&string(value?)?)).collect::<Date32Array>()),
+        DataType::Timestamp(TimeUnit::Microsecond, name) => {
+            // A number is seconds since 1970.
+            let moment = |value: &RawValue| match string(value) {
+                Some(text) => times.time(&text),
+                None => value.get().parse::<i64>().ok().filter(|_| name.is_some())?.checked_mul(MICROS_PER_SECOND),
+            };
+            let moments = there().map(|value| moment(value?));
+            Arc::new(moments.collect::<TimestampMicrosecondArray>().with_timezone_opt(name.clone()))
+        }
+        DataType::Binary => {
+            Arc::new(there().map(|value| STANDARD.decode(string(value?)?).ok()).collect::<BinaryArray>())
+        }
+        DataType::Struct(fields) => structs(&there().collect::<Vec<_>>(), fields, None, times)?,
+        DataType::List(item) => {
+            let lists: Vec<Option<Vec<&RawValue>>> =
+                there().map(|value| serde_json::from_str(value?.get()).ok()).collect();
+            let items: Vec<Option<&RawValue>> = lists.iter().flatten().flatten().copied().map(Some).collect();
+            let offsets = OffsetBuffer::from_lengths(lists.iter().map(|list| list.as_ref().map_or(0, Vec::len)));
+            let nulls = NullBuffer::from_iter(lists.iter().map(Option::is_some));
+            Arc::new(ListArray::try_new(item.clone(), offsets, column(&items, item.data_type(), times)?, Some(nulls))?)
+        }
+        DataType::Map(entries, is_sorted) => {
+            let DataType::Struct(sides) = entries.data_type() else { return not_impl_err!("{}", sql_type(kind)) };
+            let [key, value] = &**sides else { return not_impl_err!("{}", sql_type(kind)) };
+            let maps: Vec<Option<Members<'_>>> = there().map(|value| serde_json::from_str(value?.get()).ok()).collect();
+            let members = || maps.iter().flatten().flat_map(|map| &map.0);
+            let keys: StringArray = members().map(|(key, _)| Some(key.as_str())).collect();
+            let inner: Vec<Option<&RawValue>> = members().map(|(_, value)| Some(*value)).collect();
+            let columns = vec![cast(&keys, key.data_type())?, column(&inner, value.data_type(), times)?];
+            let offsets = OffsetBuffer::from_lengths(maps.iter().map(|map| map.as_ref().map_or(0, |map| map.0.len())));
+            let nulls = NullBuffer::from_iter(maps.iter().map(Option::is_some));
+            let structs = StructArray::try_new(sides.clone(), columns, None)?;
+            Arc::new(MapArray::try_new(entries.clone(), offsets, structs, Some(nulls), *is_sorted)?)
+        }
+        other => return not_impl_err!("{} from JSON", sql_type(other)),
+    })
+}
+
+/// Objects as structs. Where `nulls` does not say which rows are NULL, those without an object are.
+fn structs(
+    values: &[Option<&RawValue>],
+    fields: &Fields,
+    nulls: Option<NullBuffer>,
+    times: &TimeReader,
+) -> Result<ArrayRef> {
+    let objects: Vec<Option<BTreeMap<String, &RawValue>>> =
+        values.iter().copied().map(|value| serde_json::from_str(value?.get()).ok()).collect();
+    let member = |field: &Arc<Field>| {
+        let inner: Vec<Option<&RawValue>> =
+            objects.iter().map(|object| object.as_ref()?.get(field.name()).copied()).collect();
+        column(&inner, field.data_type(), times)
+    };
+    let columns = fields.iter().map(member).collect::<Result<Vec<_>>>()?;
+    let nulls = nulls.unwrap_or_else(|| objects.iter().map(Option::is_some).collect());
+    Ok(Arc::new(StructArray::try_new_with_length(fields.clone(), columns, Some(nulls), values.len())?))
+}
+
+/// The members of an object in their order.
+pub(super) struct Members<'a>(pub(super) Vec<(String, &'a RawValue)>);
+
+impl<'p> Deserialize<'p> for Members<'p> {
+    fn deserialize<D: Deserializer<'p>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(InOrder)
+    }
+}
+
+struct InOrder;
+
+impl<'p> Visitor<'p> for InOrder {
+    type Value = Members<'p>;
+
+    fn expecting(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an object")
+    }
+
+    fn visit_map<M: MapAccess<'p>>(self, mut members: M) -> Result<Members<'p>, M::Error> {
+        let mut found = Vec::new();
+        while let Some(member) = members.next_entry()? {
+            found.push(member);
+        }
+        Ok(Members(found))
+    }
+}
+
+/// What a value that is a string says.
+fn string(value: &RawValue) -> Option<String> {
+    if value.get().starts_with('"') { serde_json::from_str(value.get()).ok() } else { None }
+}
+
+/// A string as it is, anything else as JSON.
+fn text(value: &RawValue) -> String {
+    string(value).unwrap_or_else(|| {
+        let mut text = String::new();
+        write_compact(value.get(), &mut text);
+        text
+    })
+}
+
+/// The digits of a number, or what a string says. Arrow reads decimals without exponents.
+fn digits(value: &RawValue) -> String {
+    let json = value.get();
+    match json.parse::<f64>() {
+        Ok(number) if json.contains(['e', 'E']) => number.to_string(),
+        _ => string(value).unwrap_or_else(|| json.to_owned()),
+    }
+}
+
+fn double(value: &RawValue) -> Option<f64> {
+    match string(value).as_deref() {
+        Some("NaN") => Some(f64::NAN),
+        Some("Infinity" | "+Infinity") => Some(f64::INFINITY),
+        Some("-Infinity") => Some(f64::NEG_INFINITY),
+        Some(_) => None,
+        None => value.get().parse().ok(),
+    }
+}
+
+/// The type that an example has.
+pub(super) fn kind(value: &Value) -> DataType {
+    match value {
+        Value::Null | Value::String(_) => DataType::Utf8,
+        Value::Bool(_) => DataType::Boolean,
+        Value::Number(number) if number.is_f64() => DataType::Float64,
+        Value::Number(_) => DataType::Int64,
+        Value::Array(items) => {
+            let item = items.iter().filter(|item| !item.is_null()).map(kind).reduce(common);
+            DataType::new_list(item.unwrap_or(DataType::Utf8), true)
+        }
+        Value::Object(members) => {
+            let sorted: BTreeMap<&String, &Value> = members.iter().collect();
+            DataType::Struct(sorted.into_iter().map(|(name, value)| Field::new(name, kind(value), true)).collect())
+        }
+    }
+}
+
+/// The type for values of both; what has nothing in common is a string.
+pub(crate) fn common(left: DataType, right: DataType) -> DataType {
+    match (left, right) {
+        (left, right) if left == right => left,
+        (DataType::Int64, DataType::Float64) | (DataType::Float64, DataType::Int64) => DataType::Float64,
+        (DataType::Struct(left), DataType::Struct(right)) => {
+            let mut fields: BTreeMap<String, DataType> = BTreeMap::new();
+            for field in left.iter().chain(right.iter()) {
+                let known = fields.remove(field.name());
+                let kind =
+                    known.map_or_else(|| field.data_type().clone(), |known| common(known, field.data_type().clone()));
+                fields.insert(field.name().clone(), kind);
+            }
+            DataType::Struct(fields.into_iter().map(|(name, kind)| Field::new(name, kind, true)).collect())
+        }
+        _ => DataType::Utf8,
+    }
+}

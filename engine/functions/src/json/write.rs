@@ -1,0 +1,154 @@
+//! Structs, arrays and maps as JSON. Pure.
+
+use arrow::array::{Array, ArrayRef, AsArray, StringArray};
+use arrow::compute::cast;
+use arrow::datatypes::DataType;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use datafusion::common::cast::{as_list_array, as_map_array, as_struct_array};
+use datafusion::common::{exec_datafusion_err, exec_err};
+use datafusion::error::Result;
+
+use crate::call::{Call, range};
+use crate::formats::{Options, TimeWriter};
+use crate::variant::{Variants, variant_type};
+
+struct Formats {
+    times: TimeWriter,
+    /// Fields that are NULL are written, too.
+    keeps_nulls: bool,
+}
+
+/// Writes the value of a row, which is there.
+type Write<'a> = Box<dyn Fn(usize, &mut String) -> Result<()> + 'a>;
+
+/// Values as JSON with all of their fields.
+pub(crate) fn all_of(values: &ArrayRef, call: &Call<'_>) -> Result<StringArray> {
+    let formats = Formats { times: TimeWriter::new(call, &Options::default())?, keeps_nulls: true };
+    let write = writer(values, &formats)?;
+    let texts =
+        call.write_texts(|row, text| if values.is_null(row) { Ok(None) } else { write(row, text).map(Some) })?;
+    Ok(texts.as_string::<i32>().clone())
+}
+
+pub(super) fn to_json(call: &Call<'_>) -> Result<ArrayRef> {
+    let values = call.array(0)?;
+    if *values.data_type() == variant_type() {
+        let variants = Variants::new(&values)?;
+        return Ok(call.cut_texts(|row| variants.json(row)));
+    }
+    if !values.data_type().is_nested() {
+        return exec_err!("to_json takes a struct, an array or a map, not {}", values.data_type());
+    }
+    let options = Options::of(call, 1, &["dateFormat", "ignoreNullFields", "timestampFormat"])?;
+    let formats = Formats {
+        times: TimeWriter::new(call, &options)?,
+        keeps_nulls: options.get("ignoreNullFields").is_some_and(|value| value.eq_ignore_ascii_case("false")),
+    };
+    let write = writer(&values, &formats)?;
+    call.write_texts(|row, text| if values.is_null(row) { Ok(None) } else { write(row, text).map(Some) })
+}
+
+fn writer<'a>(values: &'a ArrayRef, formats: &'a Formats) -> Result<Write<'a>> {
+    Ok(match values.data_type() {
+        kind if *kind == variant_type() => {
+            let variants = Variants::new(values)?;
+            Box::new(move |row, text| {
+                text.push_str(variants.json(row).unwrap_or("null"));
+                Ok(())
+            })
+        }
+        DataType::Struct(fields) => {
+            let mut members = Vec::new();
+            for (field, column) in fields.iter().zip(as_struct_array(values)?.columns()) {
+                members.push((quoted(field.name())?, column, writer_or_null(column, formats)?));
+            }
+            Box::new(move |row, text| {
+                let mut separator = '{';
+                for (name, column, write) in &members {
+                    if is_there(column, row) || formats.keeps_nulls {
+                        text.push(separator);
+                        text.push_str(name);
+                        text.push(':');
+                        write(row, text)?;
+                        separator = ',';
+                    }
+                }
+                text.push_str(if separator == '{' { "{}" } else { "}" });
+                Ok(())
+            })
+        }
+        DataType::List(_) => {
+            let lists = as_list_array(values)?;
+            let write = writer_or_null(lists.values(), formats)?;
+            Box::new(move |row, text| {
+                text.push('[');
+                for (at, item) in range(lists.value_offsets(), row).unwrap_or_default().enumerate() {
+                    text.push_str(if at > 0 { "," } else { "" });
+                    write(item, text)?;
+                }
+                text.push(']');
+                Ok(())
+            })
+        }
+        DataType::Map(..) => {
+            let maps = as_map_array(values)?;
+            let keys = formats.times.texts(maps.keys())?;
+            let write = writer_or_null(maps.values(), formats)?;
+            Box::new(move |row, text| {
+                text.push('{');
+                for (at, entry) in range(maps.value_offsets(), row).unwrap_or_default().enumerate() {
+                    text.push_str(if at > 0 { "," } else { "" });
+                    text.push_str(&quoted(keys.value(entry))?);
+                    text.push(':');
+                    write(entry, text)?;
+                }
+                text.push('}');
+                Ok(())
+            })
+        }
+        kind if kind.is_binary() => {
+            let values = cast(values, &DataType::Binary)?.as_binary::<i32>().clone();
+            Box::new(move |row, text| {
+                text.push('"');
+                STANDARD.encode_string(values.value(row), text);
+                text.push('"');
+                Ok(())
+            })
+        }
+        kind => {
+            let is_bare = kind.is_numeric() || *kind == DataType::Boolean;
+            let texts = formats.times.texts(values)?;
+            Box::new(move |row, text| {
+                let plain = texts.value(row);
+                // What JSON has no number for, as NaN and Infinity, is a string.
+                if is_bare && !plain.ends_with(['N', 'y']) {
+                    text.push_str(plain);
+                } else {
+                    text.push_str(&quoted(plain)?);
+                }
+                Ok(())
+            })
+        }
+    })
+}
+
+fn writer_or_null<'a>(values: &'a ArrayRef, formats: &'a Formats) -> Result<Write<'a>> {
+    let write = writer(values, formats)?;
+    Ok(Box::new(move |row, text| {
+        if is_there(values, row) {
+            return write(row, text);
+        }
+        text.push_str("null");
+        Ok(())
+    }))
+}
+
+/// A column of nothing but NULL says of none that it is.
+fn is_there(values: &dyn Array, row: usize) -> bool {
+    values.is_valid(row) && !values.data_type().is_null()
+}
+
+fn quoted(plain: &str) -> Result<String> {
+    serde_json::to_string(plain).map_err(|error| exec_datafusion_err!("{error}"))
+}

@@ -1,0 +1,181 @@
+//! Spark SQL's functions with Spark 4's meaning, for jobs with `[job] version = 2`. Pure.
+//!
+//! Where DataFusion's own function gives what Spark gives, a session has that. The others are here: computed by us
+//! ([`function`]), or taken from `datafusion-spark` with Spark's arguments ([`renamed`]). All of them have names in plans
+//! that nothing else has, so that a worker runs jobs of both versions.
+//!
+//! Never here: what a parser decides, such as operators, casts and names without parentheses.
+
+use std::sync::Arc;
+
+use datafusion::execution::session_state::SessionStateBuilder;
+use datafusion::functions_nested::array_any_match::array_any_match_higher_order_function;
+use datafusion::functions_nested::array_filter::array_filter_higher_order_function;
+use datafusion::functions_nested::array_transform::array_transform_higher_order_function;
+use datafusion::logical_expr::{AggregateUDF, HigherOrderUDF, ScalarUDF, WindowUDF};
+
+mod aggregates;
+mod arguments;
+mod array_parts;
+mod array_sets;
+mod arrays;
+mod base32;
+mod bytes;
+mod call;
+mod ciphers;
+mod column_patterns;
+mod conditions;
+mod converted;
+mod csv;
+mod dates;
+mod day_times;
+mod ddl;
+mod formats;
+mod function;
+mod hashes;
+pub mod interval_units;
+mod items;
+mod java_random;
+mod java_regex;
+mod json;
+mod lambdas;
+mod last;
+mod made;
+mod maps;
+mod nested_texts;
+mod number_format;
+mod numbers;
+mod parts;
+mod pattern;
+mod patterns;
+mod printed;
+mod ranges;
+mod regexes;
+mod renamed;
+mod rounding;
+mod seeded;
+mod sequence;
+mod shapes;
+mod shuffle;
+mod similarity;
+mod sketches;
+mod spans;
+pub mod string_casts;
+mod structs;
+#[cfg(test)]
+mod tests;
+mod texts;
+mod time_windows;
+mod times;
+mod trying;
+mod units;
+mod variant;
+mod vectors;
+mod windows;
+mod written;
+mod xml;
+mod xor_shift;
+mod xpath;
+mod zone_names;
+
+pub use self::aggregates::{checked_sum, rounded_average};
+pub use self::arrays::ALL_FIELDS;
+pub use self::column_patterns::ColumnPattern;
+pub use self::conditions::{case, common_type};
+pub use self::converted::is_converted;
+pub use self::ddl::{read as read_type, write as write_type};
+pub use self::patterns::pattern_check;
+pub(crate) use self::time_windows::micros as length_of_time;
+pub use self::time_windows::sliding_windows;
+pub use self::times::{timestamp, wall_clock};
+pub use self::variant::variant_type;
+pub use self::written::is_time;
+
+/// The schema that a call such as `schema_of_json('{"a":1}')` gives for an example; `None` for other functions.
+pub fn schema_of(function: &str, example: &str) -> Option<String> {
+    match function {
+        "schema_of_csv" => Some(csv::schema_of(example)),
+        "schema_of_json" => json::schema_of(example),
+        "schema_of_xml" => xml::schema_of(example),
+        _ => None,
+    }
+}
+
+/// What a session of version 2 has besides DataFusion's functions, and instead of those with the same name or alias.
+pub struct Functions {
+    pub scalar: Vec<Arc<ScalarUDF>>,
+    /// Those that take lambda functions.
+    pub higher_order: Vec<Arc<HigherOrderUDF>>,
+    pub aggregate: Vec<Arc<AggregateUDF>>,
+    pub window: Vec<Arc<WindowUDF>>,
+}
+
+impl Functions {
+    /// Puts them into a session that has DataFusion's already.
+    pub fn add_to(self, session: &mut SessionStateBuilder) {
+        session.scalar_functions().get_or_insert_default().extend(self.scalar);
+        session.higher_order_functions().get_or_insert_default().extend(self.higher_order);
+        session.aggregate_functions().get_or_insert_default().extend(self.aggregate);
+        session.window_functions().get_or_insert_default().extend(self.window);
+    }
+}
+
+pub fn all() -> Functions {
+    let scalar = [
+        parts::all(),
+        dates::all(),
+        times::all(),
+        made::all(),
+        day_times::all(),
+        units::all(),
+        time_windows::all(),
+        texts::all(),
+        printed::all(),
+        converted::all(),
+        spans::all(),
+        bytes::all(),
+        base32::all(),
+        ciphers::all(),
+        similarity::all(),
+        regexes::all(),
+        conditions::all(),
+        numbers::all(),
+        number_format::all(),
+        rounding::all(),
+        trying::all(),
+        hashes::all(),
+        sketches::all(),
+        arrays::all(),
+        array_parts::all(),
+        array_sets::all(),
+        shapes::all(),
+        shuffle::all(),
+        seeded::all(),
+        sequence::all(),
+        maps::all(),
+        structs::all(),
+        json::all(),
+        csv::all(),
+        xpath::all(),
+        xml::all(),
+        variant::all(),
+        vectors::all(),
+    ];
+    Functions {
+        scalar: scalar.into_iter().flatten().collect(),
+        higher_order: higher_order(),
+        aggregate: aggregates::all(),
+        window: windows::all().into_iter().chain(seeded::windows()).collect(),
+    }
+}
+
+/// DataFusion's, which plans know by its names, with those of Spark, and ours.
+fn higher_order() -> Vec<Arc<HigherOrderUDF>> {
+    let mut functions = vec![
+        Arc::new(array_transform_higher_order_function().as_ref().clone().with_aliases(["transform"])),
+        Arc::new(array_filter_higher_order_function().as_ref().clone().with_aliases(["filter"])),
+        Arc::new(array_any_match_higher_order_function().as_ref().clone().with_aliases(["exists"])),
+    ];
+    functions.extend(lambdas::all());
+    functions
+}

@@ -1,0 +1,105 @@
+//! Times that are made of their parts, and those that clocks of another zone show. Pure.
+
+use std::sync::Arc;
+
+use arrow::array::ArrayRef;
+use arrow::datatypes::{
+    DataType, Date32Type, Float64Type, Int32Type, IntervalUnit, IntervalYearMonthType, TimestampMicrosecondType,
+};
+use chrono::NaiveDate;
+use datafusion::common::exec_err;
+use datafusion::error::Result;
+use datafusion::logical_expr::ScalarUDF;
+use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone};
+
+use super::arguments::{Kind, takes};
+use super::call::{Call, OnError};
+use super::function::{function, gives};
+use super::times::{micros, moments, timestamp, wall_clock};
+
+/// Year, month, day, hour, minute and second.
+const PARTS: [Kind; 6] = [Kind::Int, Kind::Int, Kind::Int, Kind::Int, Kind::Int, Kind::Double];
+/// These, and a zone.
+const ZONED_PARTS: [Kind; 7] = [Kind::Int, Kind::Int, Kind::Int, Kind::Int, Kind::Int, Kind::Double, Kind::Text];
+
+pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
+    let moment = |names, on_error| {
+        function(names, takes(6, &ZONED_PARTS), gives(timestamp()), move |call| {
+            moments(call, made(call, on_error, |zone, local| zone.instant(local))?)
+        })
+    };
+    let wall = |names, on_error| {
+        function(names, takes(6, &PARTS), gives(wall_clock()), move |call| {
+            let times = made(call, on_error, |_, local| local)?;
+            call.compute::<TimestampMicrosecondType>(times)
+        })
+    };
+    vec![
+        moment("make_timestamp make_timestamp_ltz", OnError::Fail),
+        moment("try_make_timestamp try_make_timestamp_ltz", OnError::Null),
+        wall("make_timestamp_ntz", OnError::Fail),
+        wall("try_make_timestamp_ntz", OnError::Null),
+        function("convert_timezone", takes(3, &[Kind::Text, Kind::Text, Kind::Time]), gives(wall_clock()), convert),
+        function(
+            "make_ym_interval",
+            takes(0, &[Kind::Int, Kind::Int]),
+            gives(DataType::Interval(IntervalUnit::YearMonth)),
+            months,
+        ),
+    ]
+}
+
+/// Years and months, which may be missing.
+fn months(call: &Call<'_>) -> Result<ArrayRef> {
+    let (years, months) = (call.numbers_or::<Int32Type>(0, 0)?, call.numbers_or::<Int32Type>(1, 0)?);
+    let sum = |row| {
+        let (Some(years), Some(months)) = (years.get(row), months.get(row)) else { return Ok(None) };
+        match years.checked_mul(12).and_then(|more| months.checked_add(more)) {
+            Some(sum) => Ok(Some(sum)),
+            None => exec_err!("an interval of {years} years and {months} months is out of range"),
+        }
+    };
+    call.compute::<IntervalYearMonthType>(sum)
+}
+
+/// For each row the time that `finish` makes of what clocks show, in the zone of the row.
+fn made(
+    call: &Call<'_>,
+    on_error: OnError,
+    finish: fn(&Zone, i64) -> i64,
+) -> Result<impl FnMut(usize) -> Result<Option<i64>>> {
+    let part = |at| call.numbers::<Int32Type>(at);
+    let parts = [part(0)?, part(1)?, part(2)?, part(3)?, part(4)?];
+    let (seconds, mut zones) = (call.numbers::<Float64Type>(5)?, call.zones(6)?);
+    Ok(move |row: usize| -> Result<Option<i64>> {
+        let parts = parts.each_ref().map(|part| part.get(row));
+        let ([Some(year), Some(month), Some(day), Some(hour), Some(minute)], Some(second)) = (parts, seconds.get(row))
+        else {
+            return Ok(None);
+        };
+        let Some(zone) = zones(row)? else { return Ok(None) };
+        match local_time([year, month, day, hour, minute], second) {
+            Some(local) => Ok(Some(finish(&zone, local))),
+            None if on_error == OnError::Null => Ok(None),
+            None => exec_err!("there is no time {year}-{month}-{day} {hour}:{minute}:{second}"),
+        }
+    })
+}
+
+fn local_time([year, month, day, hour, minute]: [i32; 5], second: f64) -> Option<i64> {
+    let date = NaiveDate::from_ymd_opt(year, u32::try_from(month).ok()?, u32::try_from(day).ok()?)?;
+    if !(0..24).contains(&hour) || !(0..60).contains(&minute) || !(0.0..=60.0).contains(&second) {
+        return None;
+    }
+    let day = i64::from(Date32Type::from_naive_date(date)) * MICROS_PER_DAY;
+    Some(day + i64::from(hour * 3600 + minute * 60) * MICROS_PER_SECOND + micros(second)?)
+}
+
+/// What clocks of one zone show when those of another one show this.
+fn convert(call: &Call<'_>) -> Result<ArrayRef> {
+    let (mut from, mut to, times) = (call.zones(0)?, call.zones(1)?, call.locals(2)?);
+    call.compute::<TimestampMicrosecondType>(|row| {
+        let Some(time) = times.get(row) else { return Ok(None) };
+        Ok(from(row)?.zip(to(row)?).map(|(from, to)| to.local(from.instant(time))))
+    })
+}

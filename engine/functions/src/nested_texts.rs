@@ -1,0 +1,69 @@
+//! Arrays, maps and structs as texts, as Spark writes them: `[1, null]`, `{a -> 1}`, `{7, x}`. Pure.
+
+use std::ops::Range;
+
+use arrow::array::{Array, ArrayRef, AsArray, StringArray};
+use arrow::buffer::OffsetBuffer;
+use arrow::datatypes::DataType;
+use datafusion::error::Result;
+
+use crate::string_casts;
+
+/// Whether values of this type are written here.
+pub(super) fn is_nested(kind: &DataType) -> bool {
+    matches!(kind, DataType::List(_) | DataType::Map(..) | DataType::Struct(_))
+}
+
+/// The values; `None` when they are of another type. Moments are those of clocks in a zone.
+pub(super) fn written(values: &ArrayRef, zone: &str) -> Result<Option<StringArray>> {
+    let parts = |values: &ArrayRef| -> Result<StringArray> {
+        Ok(string_casts::written(values, zone)?.as_string::<i32>().clone())
+    };
+    let texts: StringArray = match values.data_type() {
+        DataType::List(_) => {
+            let lists = values.as_list::<i32>();
+            let items = parts(lists.values())?;
+            let list = |places: Range<usize>| format!("[{}]", joined(places.map(|place| part(&items, place))));
+            each(values, rows(lists.offsets()).map(list))
+        }
+        DataType::Map(..) => {
+            let maps = values.as_map();
+            let (keys, items) = (parts(maps.keys())?, parts(maps.values())?);
+            let entry = |place| format!("{} -> {}", part(&keys, place), part(&items, place));
+            each(values, rows(maps.offsets()).map(|places| format!("{{{}}}", joined(places.map(entry)))))
+        }
+        DataType::Struct(_) => {
+            let fields: Vec<StringArray> = values.as_struct().columns().iter().map(parts).collect::<Result<_>>()?;
+            let row = |row| format!("{{{}}}", joined(fields.iter().map(|field| part(field, row))));
+            each(values, (0..values.len()).map(row))
+        }
+        _ => return Ok(None),
+    };
+    Ok(Some(texts))
+}
+
+/// The texts of the rows that are there.
+fn each(values: &ArrayRef, texts: impl Iterator<Item = String>) -> StringArray {
+    texts.enumerate().map(|(row, text)| values.is_valid(row).then_some(text)).collect()
+}
+
+/// Where the items of each row are.
+fn rows(offsets: &OffsetBuffer<i32>) -> impl Iterator<Item = Range<usize>> {
+    let place = |offset: &i32| usize::try_from(*offset).unwrap_or_default();
+    offsets.iter().zip(offsets.iter().skip(1)).map(move |(start, end)| place(start)..place(end))
+}
+
+fn part(texts: &StringArray, row: usize) -> &str {
+    if texts.is_valid(row) { texts.value(row) } else { "null" }
+}
+
+fn joined(parts: impl Iterator<Item = impl AsRef<str>>) -> String {
+    let mut text = String::new();
+    for (at, part) in parts.enumerate() {
+        if at > 0 {
+            text.push_str(", ");
+        }
+        text.push_str(part.as_ref());
+    }
+    text
+}

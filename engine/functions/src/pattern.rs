@@ -1,0 +1,397 @@
+//! Patterns of dates and times with Spark's letters, as in `dd/MM/yyyy HH:mm`, to write times and to read texts. Pure.
+//!
+//! `lake_job::TimePattern` reads columns of files and so wants a whole date; here `HH:mm` is a pattern too.
+
+use std::fmt::Write as _;
+
+use arrow::datatypes::Date32Type;
+use chrono::{Datelike, Month, NaiveDate, Weekday};
+use datafusion::common::exec_datafusion_err;
+use datafusion::error::Result;
+use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone, day_of, time_of};
+
+use super::written::{fraction, number};
+use super::zone_names;
+
+/// Letters of a short name.
+const SHORT_NAME: usize = 3;
+
+/// A pattern, ready to use.
+#[derive(Debug)]
+pub(super) struct Pattern {
+    parts: Vec<Part>,
+}
+
+#[derive(Debug)]
+enum Part {
+    /// A number and how often its letter stands there.
+    Number(Field, usize),
+    MonthName {
+        is_short: bool,
+    },
+    DayName {
+        is_short: bool,
+    },
+    HalfDay,
+    Era,
+    /// Digits of a second's fraction.
+    Fraction(usize),
+    /// The letter, and how often it stands there.
+    Offset(char, usize),
+    ZoneId,
+    ZoneName {
+        is_short: bool,
+    },
+    Literal(char),
+    /// May be missing as a whole in what is read.
+    Optional(Vec<Part>),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Field {
+    Year,
+    Quarter,
+    Month,
+    Day,
+    DayOfYear,
+    /// From 0 to 23, or from 1 to 24.
+    Hour {
+        is_from_one: bool,
+    },
+    /// From 0 to 11, or from 1 to 12.
+    HalfHour {
+        is_from_one: bool,
+    },
+    Minute,
+    Second,
+}
+
+/// What a text has said so far.
+#[derive(Debug, Clone, Default)]
+struct Reading {
+    year: Option<i32>,
+    month: Option<u32>,
+    day: Option<u32>,
+    day_of_year: Option<u32>,
+    hour: u32,
+    is_afternoon: bool,
+    minute: u32,
+    second: u32,
+    micros: u32,
+    zone: Option<Zone>,
+}
+
+impl Pattern {
+    /// The pattern that a text means.
+    ///
+    /// # Errors
+    /// What is wrong with it and what to write instead.
+    pub(super) fn new(pattern: &str) -> Result<Self> {
+        let characters: Vec<char> = pattern.chars().collect();
+        let parts = parts(&mut characters.as_slice(), false);
+        Ok(Self { parts: parts.map_err(|problem| exec_datafusion_err!("the pattern '{pattern}': {problem}"))? })
+    }
+
+    /// Writes what clocks of `zone` show at a moment. `None` when it is out of range, or the zone's name is not known.
+    pub(super) fn write(&self, instant: i64, zone: &Zone, text: &mut String) -> Option<()> {
+        let local = zone.local(instant);
+        let date = Date32Type::to_naive_date_opt(day_of(local))?;
+        write_all(&self.parts, &Written { instant, zone, date, time: time_of(local) }, text)
+    }
+
+    /// Whether it has the letter `z`.
+    pub(super) fn has_zone_name(&self) -> bool {
+        self.parts.iter().any(|part| matches!(part, Part::ZoneName { .. }))
+    }
+
+    /// What a clock shows by `text`, and the zone that it names. `None` when it is not written so.
+    pub(super) fn read(&self, text: &str) -> Option<(i64, Option<Zone>)> {
+        let mut reading = Reading::default();
+        let rest = read_all(&self.parts, text, &mut reading)?;
+        if rest.is_empty() { reading.local().map(|local| (local, reading.zone)) } else { None }
+    }
+}
+
+impl Reading {
+    fn local(&self) -> Option<i64> {
+        let year = self.year.unwrap_or(1970);
+        let date = match self.day_of_year {
+            Some(day) => NaiveDate::from_yo_opt(year, day)?,
+            None => NaiveDate::from_ymd_opt(year, self.month.unwrap_or(1), self.day.unwrap_or(1))?,
+        };
+        let hour = self.hour + if self.is_afternoon && self.hour < 12 { 12 } else { 0 };
+        if hour > 23 || self.minute > 59 || self.second > 59 {
+            return None;
+        }
+        let seconds = i64::from(hour * 3600 + self.minute * 60 + self.second);
+        let day = i64::from(Date32Type::from_naive_date(date));
+        Some(day * MICROS_PER_DAY + seconds * MICROS_PER_SECOND + i64::from(self.micros))
+    }
+
+    fn set(&mut self, field: Field, letters: usize, value: u32) -> Option<()> {
+        match field {
+            Field::Year => {
+                let century = if letters == 2 { 2000 } else { 0 };
+                self.year = Some(i32::try_from(value).ok()? + century);
+            }
+            Field::Quarter => self.month = Some(value.checked_sub(1)? * 3 + 1),
+            Field::Month => self.month = Some(value),
+            Field::Day => self.day = Some(value),
+            Field::DayOfYear => self.day_of_year = Some(value),
+            Field::Hour { is_from_one } => self.hour = clock_hour(value, 24, is_from_one)?,
+            Field::HalfHour { is_from_one } => self.hour = clock_hour(value, 12, is_from_one)?,
+            Field::Minute => self.minute = value,
+            Field::Second => self.second = value,
+        }
+        Some(())
+    }
+}
+
+/// The hour from 0 on by one that may be counted from 1 to `hours`.
+fn clock_hour(value: u32, hours: u32, is_from_one: bool) -> Option<u32> {
+    let range = if is_from_one { 1..=hours } else { 0..=hours - 1 };
+    range.contains(&value).then_some(value % hours)
+}
+
+/// A moment, taken apart.
+struct Written<'a> {
+    instant: i64,
+    zone: &'a Zone,
+    date: NaiveDate,
+    /// Microseconds since midnight.
+    time: i64,
+}
+
+impl Written<'_> {
+    fn field(&self, field: Field) -> i64 {
+        let hour = self.time / MICROS_PER_SECOND / 3600;
+        let from_one = |hour: i64, hours: i64, is_from_one: bool| match hour % hours {
+            0 if is_from_one => hours,
+            hour => hour,
+        };
+        match field {
+            Field::Year => i64::from(self.date.year()),
+            Field::Quarter => i64::from(self.date.month0() / 3 + 1),
+            Field::Month => i64::from(self.date.month()),
+            Field::Day => i64::from(self.date.day()),
+            Field::DayOfYear => i64::from(self.date.ordinal()),
+            Field::Hour { is_from_one } => from_one(hour, 24, is_from_one),
+            Field::HalfHour { is_from_one } => from_one(hour, 12, is_from_one),
+            Field::Minute => self.time / MICROS_PER_SECOND / 60 % 60,
+            Field::Second => self.time / MICROS_PER_SECOND % 60,
+        }
+    }
+}
+
+fn write_all(parts: &[Part], moment: &Written<'_>, text: &mut String) -> Option<()> {
+    parts.iter().try_for_each(|part| write_part(part, moment, text))
+}
+
+fn write_part(part: &Part, moment: &Written<'_>, text: &mut String) -> Option<()> {
+    let written = match part {
+        Part::Number(Field::Year, 2) => write!(text, "{:02}", moment.field(Field::Year).rem_euclid(100)),
+        Part::Number(field, letters) => write!(text, "{:0letters$}", moment.field(*field), letters = *letters),
+        Part::MonthName { is_short: true } => write!(text, "{}", moment.date.format("%b")),
+        Part::MonthName { is_short: false } => write!(text, "{}", moment.date.format("%B")),
+        Part::DayName { is_short: true } => write!(text, "{}", moment.date.format("%a")),
+        Part::DayName { is_short: false } => write!(text, "{}", moment.date.format("%A")),
+        Part::HalfDay => text.write_str(if moment.time < MICROS_PER_DAY / 2 { "AM" } else { "PM" }),
+        Part::Era => text.write_str(if moment.date.year() > 0 { "AD" } else { "BC" }),
+        Part::Fraction(digits) => {
+            let length = text.len() + digits;
+            let written = write!(text, "{:06}000", moment.time % MICROS_PER_SECOND);
+            text.truncate(length);
+            written
+        }
+        Part::Offset(letter, letters) => write_offset(*letter, *letters, moment.zone.offset(moment.instant), text),
+        Part::ZoneId => write!(text, "{}", moment.zone),
+        Part::ZoneName { is_short } => {
+            let (short, long) = zone_names::names(moment.zone, moment.instant)?;
+            text.write_str(if *is_short { &short } else { &long })
+        }
+        Part::Literal(character) => text.write_char(*character),
+        Part::Optional(parts) => return write_all(parts, moment, text),
+    };
+    written.ok()
+}
+
+fn write_offset(letter: char, letters: usize, seconds: i32, text: &mut String) -> std::fmt::Result {
+    let is_localized = letter == 'O' || (letter == 'Z' && letters == 4);
+    if is_localized {
+        text.write_str("GMT")?;
+        if seconds == 0 {
+            return Ok(());
+        }
+    } else if seconds == 0 && (letter == 'X' || (letter == 'Z' && letters == 5)) {
+        return text.write_char('Z');
+    }
+    let sign = if seconds < 0 { '-' } else { '+' };
+    let minutes = seconds.abs() / 60;
+    let (hours, minutes) = (minutes / 60, minutes % 60);
+    match (letter, letters) {
+        ('O', 1) if minutes == 0 => write!(text, "{sign}{hours}"),
+        ('O', 1) => write!(text, "{sign}{hours}:{minutes:02}"),
+        ('X' | 'x', 1) if minutes == 0 => write!(text, "{sign}{hours:02}"),
+        ('X' | 'x', 1 | 2) | ('Z', 1..=3) => write!(text, "{sign}{hours:02}{minutes:02}"),
+        _ => write!(text, "{sign}{hours:02}:{minutes:02}"),
+    }
+}
+
+fn read_all<'a>(parts: &[Part], mut text: &'a str, reading: &mut Reading) -> Option<&'a str> {
+    for (at, part) in parts.iter().enumerate() {
+        // Numbers that nothing divides have as many digits as letters.
+        let is_divided = !matches!(parts.get(at + 1), Some(Part::Number(..)));
+        text = read_part(part, is_divided, text, reading)?;
+    }
+    Some(text)
+}
+
+/// Reads one part from the start of `text` and gives what follows.
+fn read_part<'a>(part: &Part, is_divided: bool, text: &'a str, reading: &mut Reading) -> Option<&'a str> {
+    match part {
+        Part::Number(field, letters) => {
+            let most = match (field, letters) {
+                (_, 2) => 2,
+                (_, 3..) if !is_divided => *letters,
+                (Field::Year, _) => 7,
+                (Field::DayOfYear, _) => 3,
+                _ => 2,
+            };
+            let (value, rest) = number(text, *letters, most)?;
+            reading.set(*field, *letters, value)?;
+            Some(rest)
+        }
+        Part::MonthName { is_short } => {
+            let (name, rest) = name(text, *is_short)?;
+            reading.month = Some(name.parse::<Month>().ok()?.number_from_month());
+            Some(rest)
+        }
+        Part::DayName { is_short } => {
+            let (name, rest) = name(text, *is_short)?;
+            name.parse::<Weekday>().ok().map(|_| rest)
+        }
+        Part::HalfDay => {
+            let (half, rest) = text.split_at_checked(2)?;
+            reading.is_afternoon = half.eq_ignore_ascii_case("PM");
+            (reading.is_afternoon || half.eq_ignore_ascii_case("AM")).then_some(rest)
+        }
+        Part::Era => text.strip_prefix("AD"),
+        Part::Fraction(most) => {
+            let length = text.bytes().take(*most).take_while(u8::is_ascii_digit).count();
+            let (digits, rest) = text.split_at_checked(length).filter(|_| length > 0)?;
+            (reading.micros, _) = fraction(digits)?;
+            Some(rest)
+        }
+        Part::Offset(..) | Part::ZoneId | Part::ZoneName { .. } => {
+            let is_part = |character: char| character.is_ascii_alphanumeric() || "+-:/_".contains(character);
+            let length = text.find(|character: char| !is_part(character)).unwrap_or(text.len());
+            let (name, rest) = text.split_at_checked(length)?;
+            let is_name = matches!(part, Part::ZoneName { .. });
+            reading.zone = Some(if is_name { zone_names::find(name)? } else { Zone::find(name)? });
+            Some(rest)
+        }
+        Part::Literal(character) => text.strip_prefix(*character),
+        Part::Optional(parts) => {
+            let mut with = reading.clone();
+            let Some(rest) = read_all(parts, text, &mut with) else { return Some(text) };
+            *reading = with;
+            Some(rest)
+        }
+    }
+}
+
+/// The letters of a name at the start of a text.
+fn name(text: &str, is_short: bool) -> Option<(&str, &str)> {
+    let most = if is_short { SHORT_NAME } else { usize::MAX };
+    text.split_at_checked(text.bytes().take(most).take_while(u8::is_ascii_alphabetic).count())
+}
+
+fn parts(rest: &mut &[char], is_optional: bool) -> std::result::Result<Vec<Part>, String> {
+    let mut parts = Vec::new();
+    while let Some((first, after)) = rest.split_first() {
+        match first {
+            '\'' => quoted(rest, &mut parts)?,
+            '[' => {
+                *rest = after;
+                parts.push(Part::Optional(self::parts(rest, true)?));
+            }
+            ']' if is_optional => {
+                *rest = after;
+                return Ok(parts);
+            }
+            letter if letter.is_ascii_alphabetic() => {
+                let count = rest.iter().take_while(|next| *next == letter).count();
+                parts.push(part(*letter, count)?);
+                *rest = rest.get(count..).unwrap_or_default();
+            }
+            other => {
+                *rest = after;
+                parts.push(Part::Literal(*other));
+            }
+        }
+    }
+    if is_optional { Err("a '[' has no ']'".to_owned()) } else { Ok(parts) }
+}
+
+/// Text in quotes; two quotes are one.
+fn quoted(rest: &mut &[char], parts: &mut Vec<Part>) -> std::result::Result<(), String> {
+    let mut inside = rest.get(1..).unwrap_or_default();
+    if let ['\'', after @ ..] = inside {
+        parts.push(Part::Literal('\''));
+        *rest = after;
+        return Ok(());
+    }
+    loop {
+        inside = match inside {
+            ['\'', '\'', after @ ..] => {
+                parts.push(Part::Literal('\''));
+                after
+            }
+            ['\'', after @ ..] => {
+                *rest = after;
+                return Ok(());
+            }
+            [character, after @ ..] => {
+                parts.push(Part::Literal(*character));
+                after
+            }
+            [] => return Err("a quote is not closed".to_owned()),
+        };
+    }
+}
+
+fn part(letter: char, count: usize) -> std::result::Result<Part, String> {
+    let number = |field: Field, most: usize| {
+        if count <= most {
+            return Ok(Part::Number(field, count));
+        }
+        Err(format!("'{letter}' stands there {count} times, at most {most} are understood"))
+    };
+    match (letter, count) {
+        ('y', _) => number(Field::Year, 6),
+        ('M' | 'L', 3 | 4) => Ok(Part::MonthName { is_short: count == SHORT_NAME }),
+        ('M' | 'L', _) => number(Field::Month, 2),
+        ('E', 1..=4) => Ok(Part::DayName { is_short: count <= SHORT_NAME }),
+        ('Q' | 'q', 3) => Ok(Part::Optional(vec![Part::Literal('Q'), Part::Number(Field::Quarter, 1)])),
+        ('Q' | 'q', _) => number(Field::Quarter, 2),
+        ('d', _) => number(Field::Day, 2),
+        ('D', _) => number(Field::DayOfYear, 3),
+        ('H', _) => number(Field::Hour { is_from_one: false }, 2),
+        ('k', _) => number(Field::Hour { is_from_one: true }, 2),
+        ('K', _) => number(Field::HalfHour { is_from_one: false }, 2),
+        ('h', _) => number(Field::HalfHour { is_from_one: true }, 2),
+        ('m', _) => number(Field::Minute, 2),
+        ('s', _) => number(Field::Second, 2),
+        ('S', 1..=9) => Ok(Part::Fraction(count)),
+        ('a', 1) => Ok(Part::HalfDay),
+        ('G', 1..=3) => Ok(Part::Era),
+        ('X' | 'x' | 'Z', 1..=5) | ('O', 1 | 4) => Ok(Part::Offset(letter, count)),
+        ('V', 2) => Ok(Part::ZoneId),
+        ('z', 1..=4) => Ok(Part::ZoneName { is_short: count <= SHORT_NAME }),
+        ('Y' | 'w' | 'W' | 'u' | 'e' | 'c', _) => {
+            Err(format!("'{letter}' counts weeks, which Spark does not support either; the year is yyyy"))
+        }
+        ('T', _) => Err("letters that mean themselves stand in quotes: 'T'".to_owned()),
+        _ => Err(format!("'{letter}' is not understood; a pattern is made as in dd/MM/yyyy HH:mm:ss")),
+    }
+}

@@ -1,0 +1,115 @@
+//! `format_string`, with numbers as Java prints them. Pure.
+//!
+//! The formatter of `datafusion-spark` rounds the binary value of a number, to even. Java rounds the digits that it is written
+//! with, away from zero. So numbers are rounded before that formatter gets them.
+
+use std::sync::Arc;
+
+use arrow::array::ArrayRef;
+use arrow::datatypes::{DataType, Decimal128Type, DecimalType};
+use datafusion::common::{ScalarValue, exec_err};
+use datafusion::error::Result;
+use datafusion::logical_expr::ScalarUDF;
+use datafusion_spark::function::string::format_string::{
+    ConversionSpecifier, ConversionType, FormatElement, Formatter, NumericParam,
+};
+
+use super::arguments::{Kind, takes_many};
+use super::call::Call;
+use super::function::{function, gives};
+use super::rounding::{Middle, digits, round_double};
+use crate::string_casts::write_number;
+
+/// Places of a number whose format names none.
+const DEFAULT_PLACES: i32 = 6;
+
+pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
+    vec![function("format_string printf", takes_many(&[Kind::Text], Kind::Any), gives(DataType::Utf8), print)]
+}
+
+fn print(call: &Call<'_>) -> Result<ArrayRef> {
+    let formats = call.texts(0)?;
+    let columns = (1..call.len()).map(|at| call.array(at)).collect::<Result<Vec<ArrayRef>>>()?;
+    let kinds: Vec<DataType> = columns.iter().map(|column| column.data_type().clone()).collect();
+    let (mut known, mut formatter) = ("", Formatter::new(Vec::new()));
+    call.write_texts(|row, text| {
+        let Some(format) = formats.get(row) else { return Ok(None) };
+        if format != known {
+            (known, formatter) = (format, Formatter::parse(format, &kinds)?);
+        }
+        for element in &formatter.elements {
+            match element {
+                FormatElement::Verbatim(part) => text.push_str(part),
+                FormatElement::Format(how) => {
+                    let Some(column) = how.argument_index.checked_sub(1).and_then(|at| columns.get(at)) else {
+                        return exec_err!("the format '{format}' has more places than there are values");
+                    };
+                    write(*how, &ScalarValue::try_from_array(column, row)?, text)?;
+                }
+            }
+        }
+        Ok(Some(()))
+    })
+}
+
+fn write(how: ConversionSpecifier, value: &ScalarValue, text: &mut String) -> Result<()> {
+    let is_text = matches!(how.conversion_type, ConversionType::StringLower | ConversionType::StringUpper);
+    let is_flag = matches!(how.conversion_type, ConversionType::BooleanLower | ConversionType::BooleanUpper);
+    let mut written = String::new();
+    match value {
+        _ if value.is_null() => {
+            let conversion_type = if is_text { how.conversion_type } else { ConversionType::StringLower };
+            let plain = ConversionSpecifier { conversion_type, zero_pad: false, grouping_separator: false, ..how };
+            return plain.format(text, &ScalarValue::from(if is_flag { "false" } else { "null" }));
+        }
+        ScalarValue::Float32(Some(number)) if is_text => write_number(*number, &mut written)?,
+        ScalarValue::Float64(Some(number)) if is_text => write_number(*number, &mut written)?,
+        ScalarValue::Float32(Some(number)) => return write_rounded(how, f64::from(*number), text),
+        ScalarValue::Float64(Some(number)) => return write_rounded(how, *number, text),
+        ScalarValue::Decimal128(Some(digits), precision, scale) if is_text => {
+            written = Decimal128Type::format_decimal(*digits, *precision, *scale);
+        }
+        _ => return how.format(text, value),
+    }
+    how.format(text, &ScalarValue::from(written))
+}
+
+fn write_rounded(mut how: ConversionSpecifier, number: f64, text: &mut String) -> Result<()> {
+    let precision = if let NumericParam::Literal(precision) = how.precision { precision } else { DEFAULT_PLACES };
+    // `copysign`, because what is rounded to zero keeps its sign.
+    let rounded = |places: i32| round_double(number, places, Middle::AwayFromZero).copysign(number);
+    let number = match how.conversion_type {
+        ConversionType::DecFloatLower => rounded(precision),
+        ConversionType::SciFloatLower | ConversionType::SciFloatUpper => rounded(precision - magnitude(number)),
+        // So many digits in all, with the zeros at their end.
+        ConversionType::CompactFloatLower | ConversionType::CompactFloatUpper => {
+            let precision = precision.max(1);
+            let number = rounded(precision - 1 - magnitude(number));
+            let (conversion_type, places) = match (magnitude(number), how.conversion_type) {
+                (first, _) if (-4..precision).contains(&first) => {
+                    (ConversionType::DecFloatLower, precision - 1 - first)
+                }
+                (_, ConversionType::CompactFloatLower) => (ConversionType::SciFloatLower, precision - 1),
+                _ => (ConversionType::SciFloatUpper, precision - 1),
+            };
+            (how.conversion_type, how.precision) = (conversion_type, NumericParam::Literal(places));
+            number
+        }
+        _ => number,
+    };
+    if number != 0.0 || !matches!(how.conversion_type, ConversionType::SciFloatLower | ConversionType::SciFloatUpper) {
+        return how.format(text, &ScalarValue::from(number));
+    }
+    // The formatter finds no exponent for 0, which has that of 1.
+    let mut one = String::new();
+    how.format(&mut one, &ScalarValue::from(1_f64.copysign(number)))?;
+    text.push_str(&one.replace('1', "0"));
+    Ok(())
+}
+
+/// The power of ten of a number's first digit.
+fn magnitude(number: f64) -> i32 {
+    let found =
+        digits(number).and_then(|(digits, last)| Some(i32::try_from(digits.abs().checked_ilog10()?).ok()? + last));
+    found.unwrap_or(0)
+}

@@ -1,0 +1,203 @@
+//! Variants: JSON values that were read once, as `parse_json` gives them. Pure.
+//!
+//! No column type of a table is one. So a variant is its JSON in a struct beside a field that no table can hold: it is never
+//! taken for a string, and has to be cast before it is written.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, NullArray, StringArray, StructArray};
+use arrow::compute::cast;
+use arrow::datatypes::{DataType, Field, Fields};
+use datafusion::common::{exec_datafusion_err, exec_err, plan_err};
+use datafusion::error::Result;
+use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
+use lake_engine_base::sql_type::sql_type;
+use serde_json::Value;
+
+use super::arguments::{Kind, cast_type, takes};
+use super::call::{Call, OnError};
+use super::ddl;
+use super::formats::{Options, TimeReader};
+use super::function::{function, gives};
+use super::json::{path, read, write};
+use super::last::Last;
+
+mod convert;
+pub(super) mod schema;
+
+pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
+    let parsed = |names: &str, on_error: OnError| {
+        function(names, takes(1, &[Kind::Text]), gives(variant_type()), move |call| {
+            let texts = call.texts(0)?;
+            let parse = |row: usize| match texts.get(row).map(|json| (json, serde_json::from_str::<Value>(json))) {
+                None => Ok(None),
+                Some((_, Ok(json))) => Ok(Some(json.to_string())),
+                Some(_) if on_error == OnError::Null => Ok(None),
+                Some((json, Err(error))) => exec_err!("'{json}' is no JSON; try_parse_json gives NULL for it: {error}"),
+            };
+            variants((0..call.rows).map(parse).collect::<Result<StringArray>>()?)
+        })
+    };
+    let got = |names, on_error| function(names, takes_path, gives_wanted, move |call| get(call, on_error));
+    vec![
+        parsed("parse_json", OnError::Fail),
+        parsed("try_parse_json", OnError::Null),
+        got("variant_get", OnError::Fail),
+        got("try_variant_get", OnError::Null),
+        function("is_variant_null", takes_variant, gives(DataType::Boolean), |call| {
+            let variants = Variants::of(call, 0)?;
+            Ok(call.check(|row| Some(variants.json(row) == Some("null"))))
+        }),
+        function("is_valid_variant", takes_variant, gives(DataType::Boolean), |call| {
+            let variants = Variants::of(call, 0)?;
+            Ok(call.check(|row| variants.json(row).map(|json| serde_json::from_str::<Value>(json).is_ok())))
+        }),
+        function("schema_of_variant", takes_variant, gives(DataType::Utf8), |call| {
+            let variants = Variants::of(call, 0)?;
+            call.write_texts(|row, text| {
+                let Some(value) = variants.value(row)? else { return Ok(None) };
+                text.push_str(&schema::of(&value).to_string());
+                Ok(Some(()))
+            })
+        }),
+        function("to_variant_object", takes_nested, gives(variant_type()), |call| {
+            let texts = write::all_of(&call.array(0)?, call)?;
+            // What is parsed has its fields in order, as a variant has.
+            let sorted = |json: Option<&str>| -> Result<Option<String>> { json.map(value_of).transpose().map(text_of) };
+            variants(texts.iter().map(sorted).collect::<Result<StringArray>>()?)
+        }),
+    ]
+}
+
+fn text_of(value: Option<Value>) -> Option<String> {
+    value.map(|value| value.to_string())
+}
+
+fn value_of(json: &str) -> Result<Value> {
+    serde_json::from_str(json).map_err(|error| exec_datafusion_err!("a variant is damaged: {error}"))
+}
+
+/// The type of variants.
+pub fn variant_type() -> DataType {
+    DataType::Struct(fields())
+}
+
+fn fields() -> Fields {
+    Fields::from(vec![Field::new("json", DataType::Utf8, true), Field::new("variant", DataType::Null, true)])
+}
+
+fn variants(texts: StringArray) -> Result<ArrayRef> {
+    let (nulls, rows) = (texts.nulls().cloned(), texts.len());
+    let columns: Vec<ArrayRef> = vec![Arc::new(texts), Arc::new(NullArray::new(rows))];
+    Ok(Arc::new(StructArray::try_new_with_length(fields(), columns, nulls, rows)?))
+}
+
+/// An argument that has variants.
+pub(super) struct Variants(StructArray, StringArray);
+
+impl Variants {
+    pub(super) fn of(call: &Call<'_>, at: usize) -> Result<Self> {
+        Self::new(&call.array(at)?)
+    }
+
+    pub(super) fn new(values: &dyn Array) -> Result<Self> {
+        let Some(structs) = values.as_struct_opt().filter(|structs| structs.num_columns() == 2) else {
+            return exec_err!("{} is no variant", sql_type(values.data_type()));
+        };
+        let texts = cast(structs.column(0), &DataType::Utf8)?.as_string::<i32>().clone();
+        Ok(Self(structs.clone(), texts))
+    }
+
+    pub(super) fn json(&self, row: usize) -> Option<&str> {
+        (self.0.is_valid(row) && self.1.is_valid(row)).then(|| self.1.value(row))
+    }
+
+    pub(super) fn value(&self, row: usize) -> Result<Option<Value>> {
+        self.json(row).map(value_of).transpose()
+    }
+}
+
+pub(super) fn takes_variant(types: &[DataType]) -> Result<Vec<DataType>> {
+    match types {
+        [kind] if *kind == variant_type() || kind.is_null() => Ok(vec![variant_type()]),
+        [kind] => plan_err!("it takes a variant, as parse_json gives it, not {}", sql_type(kind)),
+        _ => plan_err!("number of arguments: expected 1, found {}", types.len()),
+    }
+}
+
+/// A variant, a path, and a type, which stays as it is written: that of the answer hangs on it.
+fn takes_path(types: &[DataType]) -> Result<Vec<DataType>> {
+    match types {
+        [variant, path] => {
+            Ok([takes_variant(std::slice::from_ref(variant))?, vec![cast_type(path, Kind::Text)?]].concat())
+        }
+        [variant, path, kind] if kind.is_string() => {
+            let variant = takes_variant(std::slice::from_ref(variant))?;
+            Ok([variant, vec![cast_type(path, Kind::Text)?, kind.clone()]].concat())
+        }
+        _ => plan_err!("it takes a variant, a path and a type, as in variant_get(v, '$.user.id', 'int')"),
+    }
+}
+
+fn gives_wanted(arguments: &ReturnFieldArgs<'_>) -> Result<DataType> {
+    match arguments.scalar_arguments {
+        [_, _] => Ok(variant_type()),
+        [_, _, Some(kind)] => ddl::read(kind.try_as_str().flatten().unwrap_or_default()),
+        _ => plan_err!("the type that variant_get gives must be a constant, such as 'int'"),
+    }
+}
+
+/// Dates, times and binary values have no JSON of their own.
+fn takes_nested(types: &[DataType]) -> Result<Vec<DataType>> {
+    fn is_json(kind: &DataType) -> bool {
+        match kind {
+            DataType::Struct(fields) => fields.iter().all(|field| is_json(field.data_type())),
+            DataType::List(item) | DataType::Map(item, _) => is_json(item.data_type()),
+            plain => plain.is_numeric() || plain.is_string() || matches!(plain, DataType::Boolean | DataType::Null),
+        }
+    }
+    match types {
+        [kind] if kind.is_nested() && is_json(kind) => Ok(types.to_vec()),
+        _ => plan_err!("it takes an array, a map or a struct of strings, numbers and booleans; CAST others AS STRING"),
+    }
+}
+
+/// What is at the end of a path, as the wanted type. NULL where there is nothing.
+fn get(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
+    let (variants, paths) = (Variants::of(call, 0)?, call.texts(1)?);
+    let (kind, mut last) = (call.gives(), Last::new());
+    let is_variant = *kind == variant_type();
+    let mut found = Vec::with_capacity(call.rows);
+    for row in 0..call.rows {
+        let (Some(value), Some(path)) = (variants.value(row)?, paths.get(row)) else {
+            found.push(None);
+            continue;
+        };
+        let steps = last.get(path, |path| match path::steps(path) {
+            Some(steps) => Ok(steps),
+            None => exec_err!("'{path}' is no path into a variant; write one as '$.user.id' or '$.items[0]'"),
+        })?;
+        let part = path::part(&value, steps).cloned();
+        found.push(match part {
+            Some(part) if is_variant => Some(part),
+            Some(part) if !part.is_null() => match convert::to(&part, kind) {
+                Some(converted) => Some(converted),
+                None if on_error == OnError::Null => None,
+                None => return exec_err!("{part} is no {}; try_variant_get gives NULL for it", sql_type(kind)),
+            },
+            _ => None,
+        });
+    }
+    if is_variant {
+        return self::variants(found.into_iter().map(text_of).collect());
+    }
+    let times = TimeReader::new(call, &Options::default())?;
+    let values = read::made(&found, kind, &times)?;
+    if on_error == OnError::Fail
+        && let Some(part) =
+            found.iter().enumerate().find_map(|(row, part)| part.as_ref().filter(|_| values.is_null(row)))
+    {
+        return exec_err!("{part} is no {}; try_variant_get gives NULL for it", sql_type(kind));
+    }
+    Ok(values)
+}

@@ -1,0 +1,92 @@
+//! The schema of a variant, as `schema_of_variant` shows it: `OBJECT<a: BIGINT>`. Pure.
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Display, Formatter};
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Schema {
+    /// Of `null`.
+    Void,
+    /// Of what has several types.
+    Variant,
+    Boolean,
+    Long,
+    /// Its digits before and after the point.
+    Decimal(usize, usize),
+    Double,
+    Text,
+    Array(Box<Schema>),
+    Object(BTreeMap<String, Schema>),
+}
+
+pub(crate) fn of(value: &Value) -> Schema {
+    match value {
+        Value::Null => Schema::Void,
+        Value::Bool(_) => Schema::Boolean,
+        Value::String(_) => Schema::Text,
+        Value::Number(number) if !number.is_f64() => Schema::Long,
+        Value::Number(number) => match number.to_string().trim_start_matches('-').split_once('.') {
+            Some((whole, fraction)) if fraction.bytes().all(|digit| digit.is_ascii_digit()) => {
+                Schema::Decimal(whole.trim_start_matches('0').len(), fraction.len())
+            }
+            _ => Schema::Double,
+        },
+        Value::Array(items) => {
+            Schema::Array(Box::new(items.iter().map(of).reduce(Schema::with).unwrap_or(Schema::Void)))
+        }
+        Value::Object(members) => {
+            Schema::Object(members.iter().map(|(name, value)| (name.clone(), of(value))).collect())
+        }
+    }
+}
+
+impl Schema {
+    /// The schema for values of both.
+    pub(crate) fn with(self, other: Self) -> Self {
+        match (self, other) {
+            (one, other) if one == other => one,
+            (Self::Void, known) | (known, Self::Void) => known,
+            (Self::Decimal(whole, fraction), Self::Decimal(other, more)) => {
+                Self::Decimal(whole.max(other), fraction.max(more))
+            }
+            // As a decimal, a `bigint` has 20 digits.
+            (Self::Decimal(whole, fraction), Self::Long) | (Self::Long, Self::Decimal(whole, fraction)) => {
+                Self::Decimal(whole.max(20), fraction)
+            }
+            (Self::Double, Self::Long | Self::Decimal(..)) | (Self::Long | Self::Decimal(..), Self::Double) => {
+                Self::Double
+            }
+            (Self::Array(one), Self::Array(other)) => Self::Array(Box::new(one.with(*other))),
+            (Self::Object(mut fields), Self::Object(others)) => {
+                for (name, schema) in others {
+                    let known = fields.remove(&name).unwrap_or(Self::Void);
+                    fields.insert(name, known.with(schema));
+                }
+                Self::Object(fields)
+            }
+            _ => Self::Variant,
+        }
+    }
+}
+
+impl Display for Schema {
+    fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Void => formatter.write_str("VOID"),
+            Self::Variant => formatter.write_str("VARIANT"),
+            Self::Boolean => formatter.write_str("BOOLEAN"),
+            Self::Long => formatter.write_str("BIGINT"),
+            Self::Decimal(whole, fraction) => write!(formatter, "DECIMAL({},{fraction})", whole + fraction),
+            Self::Double => formatter.write_str("DOUBLE"),
+            Self::Text => formatter.write_str("STRING"),
+            Self::Array(item) => write!(formatter, "ARRAY<{item}>"),
+            Self::Object(fields) => {
+                let fields: Vec<String> = fields.iter().map(|(name, schema)| format!("{name}: {schema}")).collect();
+                write!(formatter, "OBJECT<{}>", fields.join(", "))
+            }
+        }
+    }
+}

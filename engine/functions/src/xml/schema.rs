@@ -1,0 +1,81 @@
+//! The schema that an example of XML has, as Spark infers it. Pure.
+
+use std::collections::BTreeMap;
+
+use arrow::datatypes::{DataType, Field, FieldRef};
+
+use super::element::Element;
+use super::{ATTRIBUTE, TEXT};
+use crate::csv::double;
+use crate::json::read::common;
+use crate::times::timestamp;
+use crate::{ddl, written};
+
+/// How long a date is: `2026-01-05`.
+const DATE: usize = 10;
+
+/// As `STRUCT<a: BIGINT>`.
+pub(super) fn of(element: &Element, has_attributes: bool) -> String {
+    let kind = match kind(element, has_attributes) {
+        fields @ DataType::Struct(_) => fields,
+        plain => DataType::Struct(vec![Field::new(TEXT, plain, true)].into()),
+    };
+    ddl::write(&settled(kind))
+}
+
+fn kind(element: &Element, has_attributes: bool) -> DataType {
+    // For each name the types of what has it.
+    let mut found: BTreeMap<String, Vec<DataType>> = BTreeMap::new();
+    for (name, value) in element.attributes.iter().filter(|_| has_attributes) {
+        found.entry(format!("{ATTRIBUTE}{name}")).or_default().push(plain(value));
+    }
+    for child in &element.children {
+        found.entry(child.name.clone()).or_default().push(kind(child, has_attributes));
+    }
+    let text = plain(&element.text);
+    if found.is_empty() {
+        return text;
+    }
+    if !text.is_null() {
+        found.entry(TEXT.to_owned()).or_default().push(text);
+    }
+    let field = |(name, kinds): (String, Vec<DataType>)| {
+        let is_array = kinds.len() > 1;
+        let kind = kinds.into_iter().reduce(merged).unwrap_or(DataType::Null);
+        Field::new(name, if is_array { DataType::new_list(kind, true) } else { kind }, true)
+    };
+    DataType::Struct(found.into_iter().map(field).collect())
+}
+
+/// The type that an example of a text has; none without one.
+fn plain(text: &str) -> DataType {
+    match text.trim() {
+        "" => DataType::Null,
+        text if text.parse::<i64>().is_ok() => DataType::Int64,
+        text if double(text).is_some() => DataType::Float64,
+        "true" | "false" => DataType::Boolean,
+        text if text.len() == DATE && written::date(text).is_some() => DataType::Date32,
+        text if text.len() > DATE && written::local(text).is_some() => timestamp(),
+        _ => DataType::Utf8,
+    }
+}
+
+fn merged(left: DataType, right: DataType) -> DataType {
+    match (left, right) {
+        (DataType::Null, known) | (known, DataType::Null) => known,
+        (left, right) => common(left, right),
+    }
+}
+
+/// What has no example is a string.
+fn settled(kind: DataType) -> DataType {
+    match kind {
+        DataType::Null => DataType::Utf8,
+        DataType::List(item) => DataType::new_list(settled(item.data_type().clone()), true),
+        DataType::Struct(fields) => {
+            let settle = |field: &FieldRef| field.as_ref().clone().with_data_type(settled(field.data_type().clone()));
+            DataType::Struct(fields.iter().map(settle).collect())
+        }
+        other => other,
+    }
+}

@@ -1,0 +1,158 @@
+//! Structs as XML. Pure.
+
+use arrow::array::{Array, ArrayRef, AsArray, ListArray, MapArray, StringArray, StructArray};
+use arrow::compute::cast;
+use arrow::datatypes::DataType;
+use datafusion::common::{exec_err, not_impl_err};
+use datafusion::error::Result;
+use lake_engine_base::sql_type::sql_type;
+use quick_xml::escape::{escape, partial_escape};
+
+use super::{ATTRIBUTE, TEXT};
+use crate::call::{Call, range};
+use crate::formats::{Options, TimeWriter};
+
+const DEFAULT_TAG: &str = "ROW";
+const INDENT: &str = "    ";
+
+pub(super) fn to_xml(call: &Call<'_>) -> Result<ArrayRef> {
+    let rows = call.array(0)?;
+    if !matches!(rows.data_type(), DataType::Struct(_)) {
+        return exec_err!("to_xml takes a struct, not {}", sql_type(rows.data_type()));
+    }
+    let options = Options::of(call, 1, &["dateFormat", "rowTag", "timestampFormat"])?;
+    let (times, tag) = (TimeWriter::new(call, &options)?, options.get("rowTag").unwrap_or(DEFAULT_TAG));
+    let column = Column::new(&rows, &times)?;
+    call.write_texts(|row, text| {
+        if rows.is_null(row) {
+            return Ok(None);
+        }
+        column.write(tag, row, 0, text);
+        Ok(Some(()))
+    })
+}
+
+/// A column whose values are elements.
+enum Column {
+    Texts(StringArray),
+    /// Its fields with their names.
+    Structs(StructArray, Vec<(String, Column)>),
+    Lists(ListArray, Box<Column>),
+    /// With its keys as texts, and its values.
+    Maps(Box<(MapArray, StringArray, Column)>),
+}
+
+impl Column {
+    fn new(values: &ArrayRef, times: &TimeWriter) -> Result<Self> {
+        Ok(match values.data_type() {
+            DataType::Struct(fields) => {
+                let structs = values.as_struct().clone();
+                let field = |(name, column): (&String, &ArrayRef)| -> Result<(String, Self)> {
+                    Ok((name.clone(), Self::new(column, times)?))
+                };
+                let names = fields.iter().map(|field| field.name());
+                let columns = names.zip(structs.columns()).map(field).collect::<Result<Vec<_>>>()?;
+                Self::Structs(structs, columns)
+            }
+            DataType::List(_) => {
+                let lists = values.as_list::<i32>().clone();
+                let items = Self::new(lists.values(), times)?;
+                Self::Lists(lists, Box::new(items))
+            }
+            DataType::Map(..) => {
+                let maps = values.as_map().clone();
+                let keys = cast(maps.keys(), &DataType::Utf8)?.as_string::<i32>().clone();
+                let items = Self::new(maps.values(), times)?;
+                Self::Maps(Box::new((maps, keys, items)))
+            }
+            kind if kind.is_binary() => return not_impl_err!("{} as XML", sql_type(kind)),
+            _ => Self::Texts(times.texts(values)?),
+        })
+    }
+
+    /// Writes the elements of a row, which have this name. NULL has none.
+    fn write(&self, name: &str, row: usize, depth: usize, text: &mut String) {
+        match self {
+            Self::Texts(values) => {
+                if values.is_valid(row) {
+                    begin(name, depth, text);
+                    text.push('>');
+                    text.push_str(&partial_escape(values.value(row)));
+                    end(name, text);
+                }
+            }
+            Self::Lists(lists, items) if lists.is_valid(row) => {
+                for item in range(lists.value_offsets(), row).unwrap_or_default() {
+                    items.write(name, item, depth, text);
+                }
+            }
+            Self::Maps(entries) if entries.0.is_valid(row) => {
+                let (maps, keys, values) = &**entries;
+                begin(name, depth, text);
+                text.push('>');
+                for entry in range(maps.value_offsets(), row).unwrap_or_default() {
+                    values.write(keys.value(entry), entry, depth + 1, text);
+                }
+                indent(depth, text);
+                end(name, text);
+            }
+            Self::Structs(structs, fields) if structs.is_valid(row) => write_struct(fields, name, row, depth, text),
+            Self::Lists(..) | Self::Maps(..) | Self::Structs(..) => {}
+        }
+    }
+
+    /// The text of a row that may be an attribute.
+    fn text(&self, row: usize) -> Option<&str> {
+        match self {
+            Self::Texts(values) => values.is_valid(row).then(|| values.value(row)),
+            _ => None,
+        }
+    }
+}
+
+fn write_struct(fields: &[(String, Column)], name: &str, row: usize, depth: usize, text: &mut String) {
+    begin(name, depth, text);
+    let is_attribute = |field: &str| field != TEXT && field.starts_with(ATTRIBUTE);
+    for (field, column) in fields.iter().filter(|(field, _)| is_attribute(field)) {
+        if let Some(value) = column.text(row) {
+            text.push(' ');
+            text.push_str(field.strip_prefix(ATTRIBUTE).unwrap_or(field));
+            text.push_str("=\"");
+            text.push_str(&escape(value));
+            text.push('"');
+        }
+    }
+    text.push('>');
+    let start = text.len();
+    for (field, column) in fields.iter().filter(|(field, _)| !is_attribute(field)) {
+        if field == TEXT {
+            text.push_str(&partial_escape(column.text(row).unwrap_or_default()));
+        } else {
+            column.write(field, row, depth + 1, text);
+        }
+    }
+    if text.get(start..).is_some_and(|inside| inside.ends_with('>')) {
+        indent(depth, text);
+    }
+    end(name, text);
+}
+
+/// Each element but the first one stands on a line of its own.
+fn begin(name: &str, depth: usize, text: &mut String) {
+    if depth > 0 {
+        indent(depth, text);
+    }
+    text.push('<');
+    text.push_str(name);
+}
+
+fn indent(depth: usize, text: &mut String) {
+    text.push('\n');
+    text.extend(std::iter::repeat_n(INDENT, depth));
+}
+
+fn end(name: &str, text: &mut String) {
+    text.push_str("</");
+    text.push_str(name);
+    text.push('>');
+}

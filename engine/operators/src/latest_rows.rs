@@ -1,0 +1,203 @@
+//! The latest row of each key: `row_number() OVER (PARTITION BY … ORDER BY …)` below a filter that keeps only number 1. Pure.
+//!
+//! DataFusion's window has a state for each key, which is slow when most keys have one row. Our node gives out only the first
+//! row of each key. It takes them from the sorted rows, or from a hash table where nothing above can rely on their order.
+//!
+//! The node is put in where a plan runs. It never travels, so masters and the codec do not know it.
+
+mod choosing;
+#[cfg(test)]
+mod tests;
+
+use std::fmt;
+use std::sync::Arc;
+
+use arrow::datatypes::DataType;
+use datafusion::common::ScalarValue;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::error::Result;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::logical_expr::Operator;
+use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, Column, Literal};
+use datafusion::physical_expr::{PhysicalExpr, split_conjunction};
+use datafusion::physical_plan::execution_plan::{ChildrenPropertiesMode, ReplaceChildrenOptions};
+use datafusion::physical_plan::filter::FilterExec;
+use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet};
+use datafusion::physical_plan::projection::ProjectionExec;
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::windows::BoundedWindowAggExec;
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, InputOrderMode, PlanProperties};
+use lake_engine_base::switches::Switches;
+use lake_engine_base::volatile::{calls_volatile, window_function};
+
+use self::choosing::Choosing;
+
+/// Whether a node writes its rows into a table, which takes them in any order.
+pub type IsWriter = fn(&Arc<dyn ExecutionPlan>) -> bool;
+
+/// What is known of the nodes above a node. Nothing is known at the root, whose order a client or a later stage may rely on.
+#[derive(Debug, Default)]
+struct Above {
+    takes_any_order: bool,
+    /// Rows are dropped when one of these columns has an integer above 1.
+    limited: Vec<usize>,
+}
+
+/// The plan, with our node in the place of each window of which only the first rows are kept.
+///
+/// # Errors
+/// Those of nodes that are made anew with other inputs.
+pub(crate) fn put(plan: Arc<dyn ExecutionPlan>, is_writer: IsWriter) -> Result<Arc<dyn ExecutionPlan>> {
+    put_below(plan, &Above::default(), is_writer).data()
+}
+
+fn put_below(
+    node: Arc<dyn ExecutionPlan>,
+    above: &Above,
+    is_writer: IsWriter,
+) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
+    let for_inputs = for_inputs(&node, above, is_writer);
+    let changed = node.map_children(|input| put_below(input, &for_inputs, is_writer))?;
+    let last = changed.data.schema().fields().len().checked_sub(1);
+    let is_limited = last.is_some_and(|last| above.limited.contains(&last));
+    let ours = if is_limited { LatestRowsExec::of(&changed.data, above.takes_any_order) } else { None };
+    Ok(ours.map_or(changed, Transformed::yes))
+}
+
+fn for_inputs(node: &Arc<dyn ExecutionPlan>, above: &Above, is_writer: IsWriter) -> Above {
+    if let Some(filter) = node.downcast_ref::<FilterExec>() {
+        let limited = split_conjunction(filter.predicate()).into_iter().filter_map(limited_column).collect();
+        return Above { takes_any_order: above.takes_any_order && node.fetch().is_none(), limited };
+    }
+    if let Some(projection) = node.downcast_ref::<ProjectionExec>() {
+        let limited = above.limited.iter().filter_map(|index| column(&projection.expr().get(*index)?.expr)).collect();
+        return Above { takes_any_order: above.takes_any_order, limited };
+    }
+    if let Some(repartition) = node.downcast_ref::<RepartitionExec>() {
+        let mixes = !node.maintains_input_order().contains(&true);
+        let takes_any_order = !repartition.preserve_order() && (mixes || above.takes_any_order);
+        return Above { takes_any_order, limited: above.limited.clone() };
+    }
+    // Files stay sorted when they have the sorted columns, because scans skip rows by them.
+    let is_unsorted = |input: &Arc<dyn ExecutionPlan>| input.properties().output_ordering().is_none();
+    let takes_any_order = is_writer(node) && node.children().into_iter().all(is_unsorted);
+    Above { takes_any_order, limited: Vec::new() }
+}
+
+/// The column of `column = 1`, `column <= 1` or `column < 2`.
+fn limited_column(condition: &Arc<dyn PhysicalExpr>) -> Option<usize> {
+    let comparison = condition.downcast_ref::<BinaryExpr>()?;
+    let (value, operator, bound) = if comparison.left().is::<Literal>() {
+        (comparison.right(), comparison.op().swap()?, comparison.left())
+    } else {
+        (comparison.left(), *comparison.op(), comparison.right())
+    };
+    let bound = Some(bound.downcast_ref::<Literal>()?.value()).filter(|bound| bound.data_type().is_integer())?;
+    match (operator, bound.cast_to(&DataType::Int64).ok()?) {
+        (Operator::Eq | Operator::LtEq, ScalarValue::Int64(Some(1))) | (Operator::Lt, ScalarValue::Int64(Some(2))) => {
+            column(value)
+        }
+        _ => None,
+    }
+}
+
+/// The column that the value is, in whatever type of integers.
+fn column(value: &Arc<dyn PhysicalExpr>) -> Option<usize> {
+    match value.downcast_ref::<CastExpr>() {
+        Some(cast) if cast.cast_type().is_integer() => column(cast.expr()),
+        _ => value.downcast_ref::<Column>().map(Column::index),
+    }
+}
+
+/// Whether two values of the type are equal for a sort, a window and a hash table alike.
+fn is_key_type(kind: &DataType) -> bool {
+    let is_text = matches!(kind, DataType::Utf8 | DataType::LargeUtf8 | DataType::Binary | DataType::LargeBinary);
+    let is_view = matches!(kind, DataType::Utf8View | DataType::BinaryView);
+    is_text || is_view || *kind == DataType::Boolean || (kind.is_primitive() && !kind.is_floating())
+}
+
+/// The node over other inputs.
+fn over(node: &Arc<dyn ExecutionPlan>, inputs: Vec<Arc<dyn ExecutionPlan>>) -> Result<Arc<dyn ExecutionPlan>> {
+    Arc::clone(node).replace_children(inputs, ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute))
+}
+
+/// Stands in the place of a window, and has its input.
+#[derive(Debug)]
+pub struct LatestRowsExec {
+    /// It runs itself when the switch is off.
+    window: Arc<dyn ExecutionPlan>,
+    input: Arc<dyn ExecutionPlan>,
+    keys: Vec<Arc<dyn PhysicalExpr>>,
+    /// Whether nothing above relies on the order of the rows.
+    pub may_skip_sort: bool,
+    metrics: ExecutionPlanMetricsSet,
+}
+
+impl LatestRowsExec {
+    fn of(node: &Arc<dyn ExecutionPlan>, may_skip_sort: bool) -> Option<Arc<dyn ExecutionPlan>> {
+        let window = node.downcast_ref::<BoundedWindowAggExec>()?;
+        let [call] = window.window_expr() else { return None };
+        let (input, keys) = (Arc::clone(window.input()), call.partition_by().to_vec());
+        let is_covered = window_function(call.as_ref())?.fun().name() == "row_number"
+            && *node.schema().fields().last()?.data_type() == DataType::UInt64
+            && window.input_order_mode == InputOrderMode::Sorted
+            && !keys.is_empty()
+            && keys.iter().all(|key| key.data_type(&input.schema()).is_ok_and(|kind| is_key_type(&kind)))
+            && !calls_volatile(node);
+        if !is_covered {
+            return None;
+        }
+        let metrics = ExecutionPlanMetricsSet::new();
+        Some(Arc::new(Self { window: Arc::clone(node), input, keys, may_skip_sort, metrics }))
+    }
+}
+
+impl DisplayAs for LatestRowsExec {
+    fn fmt_as(&self, kind: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.window.fmt_as(kind, f)
+    }
+}
+
+impl ExecutionPlan for LatestRowsExec {
+    /// That of the window: masters find the figures of an operator by it.
+    fn name(&self) -> &'static str {
+        "BoundedWindowAggExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.window.properties()
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        vec![&self.input]
+    }
+
+    fn apply_expressions(
+        &self,
+        visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        self.window.apply_expressions(visit)
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> Result<Arc<dyn ExecutionPlan>> {
+        let plain = over(&self.window, children)?;
+        Ok(Self::of(&plain, self.may_skip_sort).unwrap_or(plain))
+    }
+
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
+        if !Switches::of(context.session_config().options()).quick_aggregates {
+            return self.window.execute(partition, context);
+        }
+        let baseline = BaselineMetrics::new(&self.metrics, partition);
+        let choosing = Choosing { keys: self.keys.clone(), columns: self.schema(), baseline };
+        choosing.rows(&self.input, self.may_skip_sort, partition, context)
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        let mut metrics = self.metrics.clone_inner();
+        for metric in self.window.metrics().unwrap_or_default().iter() {
+            metrics.push(Arc::clone(metric));
+        }
+        Some(metrics)
+    }
+}

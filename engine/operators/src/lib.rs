@@ -1,0 +1,12 @@
+//! Our physical operators. Those of [`python`] travel in plans. The others replace DataFusion's where a plan runs:
+//!
+//! ```text
+//! physical plan ─► latest_rows ─► quick_aggregates ─► spilling_joins ─► execution
+//! ```
+//!
+//! Never here: scans and writes, which belong to the crate of their format.
+
+pub mod latest_rows;
+pub mod python;
+pub mod quick_aggregates;
+pub mod spilling_joins;

@@ -1,0 +1,275 @@
+//! Functions of whole rows as tables: `mapInPandas`, `mapInArrow`, `applyInPandas` and `applyInArrow`. Edge.
+//!
+//! Rows of a query go into a process, and others come out of it, at the same time. One process has all of them, in the order of the
+//! query.
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::SchemaRef;
+use async_trait::async_trait;
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::tree_node::{Transformed, TreeNode as _, TreeNodeRecursion};
+use datafusion::error::{DataFusionError, Result as DataFusionResult};
+use datafusion::execution::TaskContext;
+use datafusion::logical_expr::{Expr, TableType};
+use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr};
+use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
+use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
+use datafusion::physical_plan::stream::{RecordBatchReceiverStreamBuilder, RecordBatchStreamAdapter};
+use datafusion::physical_plan::{
+    DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties, SendableRecordBatchStream,
+    execute_stream,
+};
+use futures::StreamExt as _;
+use lake_engine_base::batches::{plain_columns, shaped};
+use lake_engine_base::wire_node::{Expressions, WireNode, only_input};
+use lake_engine_base::{EngineError, Result};
+use prost::Message as _;
+use tokio::sync::mpsc::Sender;
+use tokio::time::timeout;
+
+use super::Task;
+use super::process::{decoded, encoded, read, write};
+use super::ready::{Ready, Wire, damaged};
+
+const NAME: &str = "PythonMapExec";
+/// Batches that wait for their reader.
+const WAITING: usize = 2;
+
+/// What a function gives for the rows of `input`, as a table.
+pub fn table(input: Arc<dyn TableProvider>, function: Ready) -> Arc<dyn TableProvider> {
+    Arc::new(Table { input, function: Arc::new(function) })
+}
+
+#[derive(Debug)]
+struct Table {
+    input: Arc<dyn TableProvider>,
+    function: Arc<Ready>,
+}
+
+#[async_trait]
+impl TableProvider for Table {
+    fn schema(&self) -> SchemaRef {
+        self.function.columns.clone()
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Temporary
+    }
+
+    async fn scan(
+        &self,
+        session: &dyn Session,
+        projection: Option<&Vec<usize>>,
+        _: &[Expr],
+        _: Option<usize>,
+    ) -> DataFusionResult<Arc<dyn ExecutionPlan>> {
+        let input = self.input.scan(session, None, &[], None).await?;
+        let projection = projection.cloned().unwrap_or_else(|| (0..self.function.columns.fields().len()).collect());
+        Ok(Arc::new(PythonMapExec::closed(self.function.clone(), projection, input)?))
+    }
+}
+
+/// Gives all rows of its input to one process.
+///
+/// While the query above it is planned it is closed, and looks like a leaf: the optimizer would take the order out of its input,
+/// which is planned already. A plan travels when it is [`opened`].
+#[derive(Debug, Clone)]
+pub struct PythonMapExec {
+    pub(super) function: Arc<Ready>,
+    /// Of the function's columns.
+    projection: Vec<usize>,
+    input: Arc<dyn ExecutionPlan>,
+    is_open: bool,
+    properties: Arc<PlanProperties>,
+}
+
+/// A [`PythonMapExec`] in a plan.
+#[derive(Clone, PartialEq, prost::Message)]
+struct WireMap {
+    #[prost(message, optional, tag = "1")]
+    function: Option<Wire>,
+    #[prost(uint64, repeated, tag = "2")]
+    projection: Vec<u64>,
+}
+
+impl PythonMapExec {
+    /// The node in these bytes, open. Without a `task` it can only be planned.
+    ///
+    /// # Errors
+    /// As [`WireNode::from_bytes`].
+    pub fn of_task(bytes: &[u8], inputs: &[Arc<dyn ExecutionPlan>], task: Option<&Task>) -> DataFusionResult<Self> {
+        let wire = WireMap::decode(bytes).map_err(damaged)?;
+        let projection = wire.projection.iter().map(|at| usize::try_from(*at).unwrap_or(usize::MAX)).collect();
+        let function = Arc::new(Ready::from_wire(wire.function, task)?);
+        Ok(Self { is_open: true, ..Self::closed(function, projection, only_input(NAME, inputs)?)? })
+    }
+
+    fn closed(function: Arc<Ready>, projection: Vec<usize>, input: Arc<dyn ExecutionPlan>) -> DataFusionResult<Self> {
+        let columns = EquivalenceProperties::new(Arc::new(function.columns.project(&projection)?));
+        let one = Partitioning::UnknownPartitioning(1);
+        let properties = Arc::new(PlanProperties::new(columns, one, EmissionType::Incremental, Boundedness::Bounded));
+        Ok(Self { function, projection, input, is_open: false, properties })
+    }
+}
+
+/// The plan with the inputs of its functions of rows as parts of it, so that they travel and are cut into stages. It must not be
+/// optimized again.
+///
+/// # Errors
+/// Those of nodes that are made anew with other inputs.
+pub fn opened(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    let opened = plan.transform_down(|node| {
+        let Some(closed) = node.downcast_ref::<PythonMapExec>() else { return Ok(Transformed::no(node)) };
+        let mut input = closed.input.clone();
+        if input.properties().partitioning.partition_count() > 1 {
+            input = Arc::new(CoalescePartitionsExec::new(input));
+        }
+        let open: Arc<dyn ExecutionPlan> = Arc::new(PythonMapExec { input, is_open: true, ..closed.clone() });
+        Ok(Transformed::yes(open))
+    })?;
+    Ok(opened.data)
+}
+
+impl DisplayAs for PythonMapExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{NAME}: function={}", self.function.name)
+    }
+}
+
+impl ExecutionPlan for PythonMapExec {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        &self.properties
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        if self.is_open { vec![&self.input] } else { Vec::new() }
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> DataFusionResult<TreeNodeRecursion>,
+    ) -> DataFusionResult<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn with_new_children(
+        self: Arc<Self>,
+        children: Vec<Arc<dyn ExecutionPlan>>,
+    ) -> DataFusionResult<Arc<dyn ExecutionPlan>> {
+        if !self.is_open {
+            return Ok(self);
+        }
+        Ok(Arc::new(Self { input: only_input(NAME, &children)?, ..Self::clone(&self) }))
+    }
+
+    fn execute(&self, _: usize, context: Arc<TaskContext>) -> DataFusionResult<SendableRecordBatchStream> {
+        let rows = through(self.function.clone(), execute_stream(self.input.clone(), context)?);
+        let projection = self.projection.clone();
+        let rows = rows.map(move |batch| -> DataFusionResult<RecordBatch> { Ok(batch?.project(&projection)?) });
+        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows)))
+    }
+}
+
+impl WireNode for PythonMapExec {
+    const KIND: u8 = 8;
+
+    fn to_bytes(&self, _: &Expressions<'_>) -> DataFusionResult<Vec<u8>> {
+        let projection = self.projection.iter().map(|at| u64::try_from(*at).unwrap_or(u64::MAX)).collect();
+        Ok(WireMap { function: Some(self.function.to_wire()?), projection }.encode_to_vec())
+    }
+
+    fn from_bytes(bytes: &[u8], inputs: &[Arc<dyn ExecutionPlan>], _: &Expressions<'_>) -> DataFusionResult<Self> {
+        Self::of_task(bytes, inputs, None)
+    }
+}
+
+/// What a function gives for these rows. Dropping it ends the process.
+fn through(function: Arc<Ready>, rows: SendableRecordBatchStream) -> SendableRecordBatchStream {
+    let mut builder = RecordBatchReceiverStreamBuilder::new(function.columns.clone(), WAITING);
+    let sender = builder.tx();
+    builder.spawn(async move { run(&function, rows, sender).await.map_err(DataFusionError::from) });
+    builder.build()
+}
+
+async fn run(
+    function: &Ready,
+    mut rows: SendableRecordBatchStream,
+    sender: Sender<DataFusionResult<RecordBatch>>,
+) -> Result<()> {
+    let mut process = function.process().await?;
+    // A process learns such a function for one run: its rows follow at once.
+    process.function.clear();
+    let limit = function.longest_call();
+    let columns = plain_columns(&rows.schema());
+    // The function waits for them, too.
+    let others = AtomicUsize::new(0);
+    let is_whole = {
+        let (input, output) = process.ends();
+        let feed = async {
+            while let Some(batch) = waited_for(&others, rows.next()).await {
+                let body = encoded(&shaped(&batch?, &columns)?)?;
+                let written = within(limit, &others, write(input, b'B', &body)).await;
+                if written.ok_or_else(|| function.too_long())?.is_err() {
+                    return Ok(false);
+                }
+            }
+            Ok::<_, EngineError>(write(input, b'E', &[]).await.is_ok())
+        };
+        let drain = async {
+            loop {
+                let message = within(limit, &others, read(output)).await.ok_or_else(|| function.too_long())?;
+                match message.map_err(|_| function.lost())? {
+                    (b'B', body) => {
+                        let batch = decoded(&body, &function.columns)?;
+                        if waited_for(&others, sender.send(Ok(batch))).await.is_err() {
+                            return Ok(false);
+                        }
+                    }
+                    (b'E', _) => return Ok::<_, EngineError>(true),
+                    (_, text) => return Err(function.exception(&text)),
+                }
+            }
+        };
+        tokio::pin!(feed, drain);
+        tokio::select! {
+            biased;
+            // The function did not want all rows.
+            ended = &mut drain => ended.map(|_| false)?,
+            // Why it did not take them stands in its answer.
+            fed = &mut feed => { let is_fed = fed?; drain.as_mut().await? && is_fed }
+        }
+    };
+    if is_whole {
+        function.give_back(process);
+    }
+    Ok(())
+}
+
+/// Waits for others than the function.
+async fn waited_for<T>(others: &AtomicUsize, work: impl Future<Output = T>) -> T {
+    others.fetch_add(1, Ordering::Relaxed);
+    let done = work.await;
+    others.fetch_sub(1, Ordering::Relaxed);
+    done
+}
+
+/// `None` when the function takes longer than `limit`, while no others are waited for.
+async fn within<T>(limit: Duration, others: &AtomicUsize, work: impl Future<Output = T>) -> Option<T> {
+    tokio::pin!(work);
+    loop {
+        match timeout(limit, &mut work).await {
+            Ok(done) => return Some(done),
+            Err(_) if others.load(Ordering::Relaxed) > 0 => {}
+            Err(_) => return None,
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! Which process runs a function. Each has functions of one session only, and waits a while for the next ones. Edge.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use lake_engine_base::{EngineError, Result};
+use lake_proto::ErrorClass;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
+
+use super::process::Process;
+
+/// A data frame may have several functions, each of which has a process while it runs.
+const LEAST_PROCESSES: usize = 4;
+/// A process takes some 100 MB while it waits.
+const LONGEST_IDLE: Duration = Duration::from_secs(60);
+/// Functions that wait for the rows of others may have all processes. Then none would ever be free.
+const LONGEST_WAIT: Duration = Duration::from_secs(60);
+
+/// All Python processes of a gateway or a worker.
+#[derive(Debug, Clone)]
+pub struct Pool(Arc<Shared>);
+
+/// The daemon whose children the processes are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Host {
+    Gateway,
+    Worker,
+}
+
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Gateway => "the gateway",
+            Self::Worker => "a worker",
+        })
+    }
+}
+
+#[derive(Debug)]
+struct Shared {
+    host: Host,
+    program: PathBuf,
+    memory_bytes: usize,
+    /// The longest that a function may take for a batch of rows or a group.
+    longest_call: Duration,
+    work: PathBuf,
+    most: usize,
+    kept: Mutex<Kept>,
+    changed: Notify,
+}
+
+#[derive(Debug, Default)]
+struct Kept {
+    idle: Vec<(Instant, Process)>,
+    /// With those that run.
+    processes: usize,
+}
+
+/// What a process counts as, until it is dropped.
+#[derive(Debug)]
+pub(super) struct Place(Weak<Shared>);
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        if let Some(shared) = self.0.upgrade() {
+            shared.kept.lock().processes -= 1;
+            shared.changed.notify_waiters();
+        }
+    }
+}
+
+enum Free {
+    Process(Box<Process>),
+    Place(Place),
+    Nothing,
+}
+
+impl Pool {
+    /// That of a gateway, with folders below `work`. Its functions have these limits wherever they run; zero is no limit of time.
+    pub fn of_gateway(
+        program: PathBuf,
+        memory_bytes: usize,
+        longest_call: Duration,
+        work: PathBuf,
+        cores: usize,
+    ) -> Self {
+        Self::new(Host::Gateway, program, memory_bytes, longest_call, work, cores)
+    }
+
+    /// That of a worker. Functions bring their limits along, but no process gets more than `memory_bytes`.
+    pub fn of_worker(program: PathBuf, memory_bytes: usize, work: PathBuf, cores: usize) -> Self {
+        // Each task may have one for a function of rows, and one for the functions of columns that make these rows.
+        Self::new(Host::Worker, program, memory_bytes, Duration::ZERO, work, cores.saturating_mul(2))
+    }
+
+    fn new(
+        host: Host,
+        program: PathBuf,
+        memory_bytes: usize,
+        longest_call: Duration,
+        work: PathBuf,
+        most: usize,
+    ) -> Self {
+        let (most, kept, changed) = (most.max(LEAST_PROCESSES), Mutex::default(), Notify::new());
+        Self(Arc::new(Shared { host, program, memory_bytes, longest_call, work, most, kept, changed }))
+    }
+
+    pub(super) fn host(&self) -> Host {
+        self.0.host
+    }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.0.memory_bytes
+    }
+
+    pub(super) fn longest_call(&self) -> Duration {
+        self.0.longest_call
+    }
+
+    /// A process for a function of this session, which may know it already.
+    ///
+    /// # Errors
+    /// `resource` (code `python-processes`) when none gets free; as [`Process::start`].
+    pub(super) async fn take(&self, owner: &str, function: &str, memory_bytes: usize) -> Result<Process> {
+        let shared = &self.0;
+        let memory_bytes = memory_bytes.min(shared.memory_bytes);
+        let deadline = Instant::now() + LONGEST_WAIT;
+        loop {
+            let changed = shared.changed.notified();
+            tokio::pin!(changed);
+            changed.as_mut().enable();
+            match shared.free(owner, function) {
+                Free::Process(process) => return Ok(*process),
+                Free::Place(place) => {
+                    return Process::start(shared.host, &shared.program, memory_bytes, &shared.work, owner, place)
+                        .await;
+                }
+                Free::Nothing => {}
+            }
+            if timeout_at(deadline, changed).await.is_err() {
+                let message = format!(
+                    "all {} Python processes of {} have been busy for {} s: use fewer functions at once, or run \
+                     it again later",
+                    shared.most,
+                    shared.host,
+                    LONGEST_WAIT.as_secs()
+                );
+                return Err(EngineError::new(ErrorClass::Resource, "python-processes", message));
+            }
+        }
+    }
+
+    /// Keeps a process that waits for a next function. One that has failed is dropped instead.
+    pub(super) fn give_back(&self, process: Process) {
+        self.0.kept.lock().idle.push((Instant::now(), process));
+        self.0.changed.notify_waiters();
+    }
+
+    /// Ends the processes that have waited for long.
+    pub fn sweep(&self) {
+        let ended: Vec<_> =
+            self.0.kept.lock().idle.extract_if(.., |(since, _)| since.elapsed() > LONGEST_IDLE).collect();
+        // Each takes the lock when it is dropped.
+        drop(ended);
+    }
+}
+
+impl Shared {
+    fn free(self: &Arc<Self>, owner: &str, function: &str) -> Free {
+        let mut kept = self.kept.lock();
+        let knows = kept.idle.iter().position(|(_, process)| process.owner == owner && process.function == function);
+        let found = knows.or_else(|| kept.idle.iter().position(|(_, process)| process.owner == owner));
+        if let Some(at) = found {
+            return Free::Process(Box::new(kept.idle.swap_remove(at).1));
+        }
+        if kept.processes < self.most {
+            kept.processes += 1;
+            return Free::Place(Place(Arc::downgrade(self)));
+        }
+        let of_others = kept.idle.pop();
+        drop(kept);
+        // Its place is free then, which wakes all that wait, this call too.
+        drop(of_others);
+        Free::Nothing
+    }
+}

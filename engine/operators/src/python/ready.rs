@@ -1,0 +1,213 @@
+//! A function with all that its processes need, and the same as a part of a plan. Edge.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use arrow::array::{ArrayRef, RecordBatch};
+use arrow::datatypes::SchemaRef;
+use arrow::ipc::reader::StreamReader;
+use bytes::Bytes;
+use lake_engine_base::batches::stream;
+use lake_engine_base::{EngineError, Result};
+use lake_proto::ErrorClass;
+use tokio::time::timeout;
+
+use super::pool::Pool;
+use super::process::{Process, decoded, encoded, read, write};
+use super::{Task, refusal};
+
+/// A function as a session has sent it.
+#[derive(Debug)]
+pub struct Pickled {
+    /// For messages.
+    pub name: String,
+    /// The Python that has made it, such as `3.11`.
+    pub version: String,
+    /// By which a process learns it, as `worker.py` describes.
+    pub message: Bytes,
+    /// The id of the session.
+    pub owner: String,
+}
+
+/// A function with all that its processes need.
+#[derive(Debug)]
+pub struct Ready {
+    pub(super) name: String,
+    /// By which a process knows that it has learned it.
+    pub(super) id: String,
+    version: String,
+    pub(super) message: Bytes,
+    /// What it gives.
+    pub(super) columns: SchemaRef,
+    owner: String,
+    memory_bytes: usize,
+    /// Zero is no limit.
+    time_limit: Duration,
+    /// `None` on a master, and on a worker without a Python.
+    pool: Option<Pool>,
+}
+
+/// A [`Ready`] in a plan.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(super) struct Wire {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(string, tag = "2")]
+    id: String,
+    #[prost(string, tag = "3")]
+    version: String,
+    #[prost(bytes = "vec", tag = "4")]
+    message: Vec<u8>,
+    /// A stream of Arrow without rows.
+    #[prost(bytes = "vec", tag = "5")]
+    columns: Vec<u8>,
+    #[prost(string, tag = "6")]
+    owner: String,
+    #[prost(uint64, tag = "7")]
+    memory_bytes: u64,
+    #[prost(uint64, tag = "8")]
+    time_limit_ms: u64,
+}
+
+impl Ready {
+    /// It gives rows with these columns, and has the limits of the gateway's pool wherever it runs.
+    pub fn new(function: Pickled, columns: SchemaRef, pool: Pool) -> Self {
+        let Pickled { name, version, message, owner } = function;
+        let (id, memory_bytes, time_limit) =
+            (uuid::Uuid::new_v4().to_string(), pool.memory_bytes(), pool.longest_call());
+        Self { name, id, version, message, columns, owner, memory_bytes, time_limit, pool: Some(pool) }
+    }
+
+    /// # Errors
+    /// `internal` when its columns cannot be written.
+    pub(super) fn to_wire(&self) -> Result<Wire> {
+        Ok(Wire {
+            name: self.name.clone(),
+            id: self.id.clone(),
+            version: self.version.clone(),
+            message: self.message.to_vec(),
+            columns: stream(&self.columns, &[])?.to_vec(),
+            owner: self.owner.clone(),
+            memory_bytes: u64::try_from(self.memory_bytes).unwrap_or(u64::MAX),
+            time_limit_ms: u64::try_from(self.time_limit.as_millis()).unwrap_or(u64::MAX),
+        })
+    }
+
+    /// # Errors
+    /// `internal` for what is not of [`Self::to_wire`].
+    pub(super) fn from_wire(wire: Option<Wire>, task: Option<&Task>) -> Result<Self> {
+        let wire = wire.ok_or_else(|| damaged("it is missing"))?;
+        Ok(Self {
+            columns: columns_of(&wire.columns)?,
+            name: wire.name,
+            id: wire.id,
+            version: wire.version,
+            message: wire.message.into(),
+            owner: wire.owner,
+            memory_bytes: usize::try_from(wire.memory_bytes).unwrap_or(usize::MAX),
+            time_limit: Duration::from_millis(wire.time_limit_ms),
+            pool: task.map(|task| task.pool.clone()),
+        })
+    }
+
+    /// The longest that it may take for a batch of rows or a group.
+    pub(super) fn longest_call(&self) -> Duration {
+        if self.time_limit.is_zero() { Duration::MAX } else { self.time_limit }
+    }
+
+    /// A process that knows the function.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `python-version`) when another Python has made it; a [`refusal`] where there is no Python; as
+    /// [`Pool::take`].
+    pub(super) async fn process(&self) -> Result<Process> {
+        let Some(pool) = &self.pool else {
+            return Err(refusal(format!("the function {} has come to a worker without --python", self.name)));
+        };
+        let mut process = pool.take(&self.owner, &self.id, self.memory_bytes).await?;
+        if process.version != self.version {
+            let message = format!(
+                "the function {} was made by Python {}, and {} has Python {}: run the program with that version",
+                self.name,
+                self.version,
+                pool.host(),
+                process.version
+            );
+            pool.give_back(process);
+            return Err(EngineError::invalid("python-version", message));
+        }
+        if process.function != self.id {
+            let (input, _) = process.ends();
+            write(input, b'F', &self.message).await.map_err(|_| self.lost())?;
+            process.function.clone_from(&self.id);
+        }
+        Ok(process)
+    }
+
+    /// As [`Pool::give_back`].
+    pub(super) fn give_back(&self, process: Process) {
+        if let Some(pool) = &self.pool {
+            pool.give_back(process);
+        }
+    }
+
+    /// The values for some rows.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `python-exception`) with what the function has raised; `resource` when it takes too long or its
+    /// process ends.
+    pub(super) async fn values(&self, rows: &RecordBatch) -> Result<ArrayRef> {
+        let mut process = self.process().await?;
+        let (input, output) = process.ends();
+        let body = encoded(rows)?;
+        let exchange = async {
+            // Why it did not take the rows stands in its answer.
+            let _ = write(input, b'B', &body).await;
+            read(output).await
+        };
+        let answer = timeout(self.longest_call(), exchange).await.map_err(|_| self.too_long())?;
+        let found = match answer.map_err(|_| self.lost())? {
+            (b'B', body) => decoded(&body, &self.columns)?,
+            (_, text) => return Err(self.exception(&text)),
+        };
+        self.give_back(process);
+        match found.columns() {
+            [values] if values.len() == rows.num_rows() => Ok(values.clone()),
+            _ => Err(EngineError::invalid("spark-data", format!("{} gave too many or too few values", self.name))),
+        }
+    }
+
+    pub(super) fn exception(&self, text: &[u8]) -> EngineError {
+        let message = format!("the function {} failed: {}", self.name, String::from_utf8_lossy(text));
+        EngineError::invalid("python-exception", message)
+    }
+
+    pub(super) fn lost(&self) -> EngineError {
+        let message = format!(
+            "the Python process of the function {} has ended while it ran: it may have used more memory than there is",
+            self.name
+        );
+        EngineError::new(ErrorClass::Resource, "python-lost", message)
+    }
+
+    pub(super) fn too_long(&self) -> EngineError {
+        let message = format!(
+            "the function {} took longer than {} s for some rows, which is the gateway's --python-timeout",
+            self.name,
+            self.longest_call().as_secs()
+        );
+        EngineError::new(ErrorClass::Resource, "python-timeout", message)
+    }
+}
+
+/// The columns of a stream of Arrow in a plan.
+///
+/// # Errors
+/// `internal` when it is none.
+pub(super) fn columns_of(bytes: &[u8]) -> Result<SchemaRef> {
+    Ok(StreamReader::try_new(bytes, None).map_err(damaged)?.schema())
+}
+
+pub(super) fn damaged(why: impl Display) -> EngineError {
+    EngineError::internal(format!("a Python function in a plan does not decode: {why}"))
+}

@@ -1,0 +1,21 @@
+//! Rules of planning without which some answers would be wrong. Pure.
+
+pub mod chance_rows;
+pub mod dynamic_filters;
+pub mod float_extremes;
+pub mod lossy_casts;
+mod moving_spread;
+pub mod null_safe_joins;
+pub mod null_xor;
+pub mod old_dates;
+pub mod padded_constants;
+pub mod peer_frames;
+pub mod short_times;
+pub mod struct_fields;
+pub mod summed_sums;
+pub mod unique_keys;
+pub mod value_lists;
+pub mod window_calls;
+pub mod window_frames;
+pub mod written_decimals;
+pub mod zoned_times;

@@ -1,0 +1,309 @@
+//! Reading the log from one position to where it ends now. Edge.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use arrow::array::RecordBatch;
+use bytes::Bytes;
+use lake_engine_base::{EngineError, Result};
+use pgwire_replication::{Lsn, ReplicationClient, ReplicationConfig, ReplicationEvent};
+use tokio_postgres::SimpleQueryMessage;
+
+use super::client::{Route, explain, is_taken, position};
+use super::kept::{Kept, Stream, passes_for_standby};
+use super::pgoutput::Value;
+use super::rows::{Changes, Clock, Holes};
+use super::shared::{Link, Turn};
+use super::slot;
+use super::tape::decoded;
+use super::tunnel::Tunnel;
+use crate::errors::UNAVAILABLE;
+use crate::session::Session;
+use crate::sql;
+use crate::types::Column;
+
+/// A server that reads through much log of other tables says nothing meanwhile.
+const LONGEST_SILENCE: Duration = Duration::from_secs(900);
+/// Another step, or the session of a driver that was lost, may have the slot.
+const LONGEST_WAIT: Duration = Duration::from_secs(600);
+/// Rows that are asked for at once.
+const ROWS_AT_ONCE: usize = 1000;
+/// So much log without a change of the table is passed over in silence. With more of it the table remembers its new position,
+/// so that the server can throw it away.
+pub(super) const IDLE_BYTES: u64 = 64 << 20;
+
+/// The changes of a table, up to where the log ended when they were asked for.
+pub struct Log {
+    session: Session,
+    /// `None` = there is nothing new.
+    client: Option<ReplicationClient>,
+    tunnel: Option<Arc<Tunnel>>,
+    slot: String,
+    /// FROM item of the table, with alias `src`.
+    from: String,
+    /// As [`columns_ever`] said when the columns of the changes were looked at.
+    columns_ever: String,
+    changes: Changes,
+    began: u64,
+    until: u64,
+    /// Every transaction that ends before it was read.
+    reached: u64,
+    rows: usize,
+    /// Where other steps follow the same log. It comes last, so that the next step finds the connection dropped.
+    turn: Option<Box<Turn>>,
+}
+
+/// The connection over which a log is read.
+pub(super) enum Entry {
+    New(Box<Route>),
+    /// It [goes on](Stream::goes_on_at) where the reader is.
+    Kept(Box<Stream>),
+    /// That of all steps, unless it was closed for this run.
+    Shared(Box<Turn>, Option<Box<Link>>),
+}
+
+/// What was read of a log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct End {
+    pub position: u64,
+    pub clock: Clock,
+    /// There was no change, and so little log that the position need not be remembered.
+    pub is_idle: bool,
+}
+
+impl Log {
+    /// Reads `slot` of the session's server behind `began`, for the table that `from` names.
+    ///
+    /// # Errors
+    /// `unavailable` while another session reads the slot, or when the server is away.
+    pub(super) async fn open(
+        session: Session,
+        entry: Entry,
+        slot: String,
+        from: String,
+        columns_ever: String,
+        changes: Changes,
+        began: u64,
+    ) -> Result<Self> {
+        let end_of_round = match &entry {
+            Entry::Shared(turn, _) if !turn.is_first => Some(turn.tape.reached),
+            Entry::Shared(..) | Entry::Kept(_) | Entry::New(_) => None,
+        };
+        let until = match end_of_round {
+            Some(end) => end,
+            None => position(&session.value("SELECT pg_current_wal_flush_lsn()").await?)?,
+        };
+        let mut turn = None;
+        let (client, tunnel, changes, reached) = match entry {
+            Entry::Shared(own, link) => {
+                let (client, tunnel) = link.map_or((None, None), |link| (Some(link.client), link.tunnel));
+                let reached = own.tape.reached;
+                turn = Some(own);
+                (client, tunnel, changes, reached)
+            }
+            Entry::Kept(stream) => {
+                let Stream { client, tunnel, changes: earlier, reached, .. } = *stream;
+                (Some(client), tunnel, changes.after(earlier), reached)
+            }
+            Entry::New(route) if until > began => {
+                let Route { config, tunnel } = *route;
+                let client = Box::pin(start(&session, &config.with_start_lsn(Lsn::from_u64(began)), &slot)).await?;
+                (Some(client), tunnel, changes, began)
+            }
+            Entry::New(_) => (None, None, changes, began),
+        };
+        Ok(Self { session, client, tunnel, slot, from, columns_ever, changes, began, until, reached, rows: 0, turn })
+    }
+
+    /// The next changes, as many as fit into memory; `None` after the last ones.
+    ///
+    /// # Errors
+    /// As [`Changes::take`]; those of the server.
+    pub async fn next(&mut self) -> Result<Option<RecordBatch>> {
+        if let Some(turn) = &mut self.turn {
+            turn.play(&mut self.changes)?;
+        }
+        while (self.reached < self.until || self.is_inside()) && !self.changes.is_full() {
+            let Some(client) = &mut self.client else { break };
+            let event = match tokio::time::timeout(LONGEST_SILENCE, client.recv()).await {
+                Ok(Ok(Some(event))) => event,
+                Ok(Ok(None)) => return Err(EngineError::unavailable(UNAVAILABLE, "the database ended its log")),
+                Ok(Err(error)) => return Err(reason(&self.session, &self.slot, explain(&error)).await),
+                Err(_) => {
+                    let message = format!("the database sent nothing of its log for {} s", LONGEST_SILENCE.as_secs());
+                    return Err(EngineError::unavailable(UNAVAILABLE, message));
+                }
+            };
+            self.take(event)?;
+        }
+        if self.changes.is_empty() {
+            return Ok(None);
+        }
+        if let Some(holes) = self.changes.holes()? {
+            let found = Box::pin(missing(&self.session, &self.from, &self.changes.table.columns, &holes)).await?;
+            self.changes.fill(&holes, &found);
+        }
+        let rows = self.changes.batch()?;
+        self.rows += rows.num_rows();
+        Ok(Some(rows))
+    }
+
+    /// Whether the table has got a column since its columns were looked at. The changes that were read lack its values.
+    ///
+    /// # Errors
+    /// The server's class.
+    pub async fn has_new_columns(&mut self) -> Result<bool> {
+        let now = columns_ever(&self.session, self.changes.table.id).await?;
+        Ok(now != self.columns_ever)
+    }
+
+    /// Ends the sessions, after the last changes.
+    pub async fn close(self) -> End {
+        let end = self.end();
+        if let Some(mut client) = self.client
+            && let Err(error) = client.shutdown().await
+        {
+            tracing::debug!("the log was not closed in order: {error}");
+        }
+        self.session.close().await;
+        end
+    }
+
+    /// Leaves what was read to the next step and the sessions to the next round, after the last changes.
+    pub async fn keep(mut self, kept: &Kept) -> End {
+        let stays_open = !kept.is_for_one_run() && matches!(passes_for_standby(&self.session).await, Ok(false));
+        let Some(client) = self.client.take_if(|_| stays_open) else {
+            let turn = self.turn.take();
+            let end = Box::pin(self.close()).await;
+            if let Some(turn) = turn {
+                turn.pass_on(None);
+            }
+            return end;
+        };
+        let end = self.end();
+        if let Some(turn) = self.turn {
+            turn.pass_on(Some(Link { client, tunnel: self.tunnel }));
+            kept.put_session(self.slot, self.session);
+            return end;
+        }
+        let quiet_since = if self.rows == 0 { self.began } else { self.reached };
+        let stream = Stream { client, tunnel: self.tunnel, changes: self.changes, quiet_since, reached: self.reached };
+        kept.put(self.slot, self.session, Box::new(stream));
+        end
+    }
+
+    fn end(&self) -> End {
+        // A log that steps share may end before the position of this one.
+        let position = self.reached.max(self.began);
+        let is_idle = self.rows == 0 && position - self.began < IDLE_BYTES;
+        End { position, clock: self.changes.clock, is_idle }
+    }
+
+    /// Whether the connection is within a transaction.
+    fn is_inside(&self) -> bool {
+        self.turn.as_ref().map_or_else(|| self.changes.is_inside(), |turn| turn.tape.is_inside())
+    }
+
+    fn take(&mut self, event: ReplicationEvent) -> Result<()> {
+        if let Some(turn) = &mut self.turn {
+            turn.take(event)?;
+            self.reached = turn.tape.reached;
+            return turn.play(&mut self.changes);
+        }
+        match event {
+            ReplicationEvent::Begin { final_lsn, xid, commit_time_micros } => {
+                self.changes.begin(final_lsn.as_u64(), commit_time_micros, xid);
+            }
+            ReplicationEvent::Commit { end_lsn, .. } => {
+                self.changes.commit();
+                self.reached = self.reached.max(end_lsn.as_u64());
+            }
+            ReplicationEvent::XLogData { data, .. } => self.changes.take(decoded(&data)?)?,
+            // Between transactions it says how far the server has read: all that ended before has been sent.
+            ReplicationEvent::KeepAlive { wal_end, .. } if !self.changes.is_inside() => {
+                self.reached = self.reached.max(wal_end.as_u64());
+            }
+            ReplicationEvent::KeepAlive { .. }
+            | ReplicationEvent::Message { .. }
+            | ReplicationEvent::StoppedAt { .. } => {}
+        }
+        Ok(())
+    }
+}
+
+/// How many columns a table has, with those that were dropped: another text after each new one.
+///
+/// # Errors
+/// The server's class.
+pub(super) async fn columns_ever(session: &Session, table: u32) -> Result<String> {
+    session.value(&format!("SELECT relnatts FROM pg_class WHERE oid = {table}")).await
+}
+
+/// Takes the slot as soon as nobody else has it.
+///
+/// # Errors
+/// As [`slot::wait_until_free`]; the server's class.
+pub(super) async fn start(session: &Session, way: &ReplicationConfig, slot: &str) -> Result<ReplicationClient> {
+    loop {
+        slot::wait_until_free(session, slot, LONGEST_WAIT).await?;
+        let mut client = ReplicationClient::connect(way.clone()).await.map_err(|error| explain(&error))?;
+        let Err(error) = client.wait_started().await else { return Ok(client) };
+        // Another step was quicker, and may have ended since.
+        if !is_taken(&error) {
+            return Err(reason(session, slot, explain(&error)).await);
+        }
+    }
+}
+
+/// What is wrong with the slot, if that is why its log has ended.
+async fn reason(session: &Session, slot: &str, error: EngineError) -> EngineError {
+    match slot::find(session, slot).await {
+        Ok(None) => super::missing_slot(slot),
+        Ok(Some(found)) if found.is_lost => super::lost_slot(slot),
+        Ok(Some(_)) | Err(_) => error,
+    }
+}
+
+/// The values that the log has left out, as the table has them now: one that was changed since comes with a later change.
+async fn missing(
+    session: &Session,
+    from: &str,
+    columns: &[Column],
+    holes: &Holes,
+) -> Result<BTreeMap<Vec<Bytes>, Vec<Value>>> {
+    // Its texts are those of the log.
+    session.begin().await?;
+    slot::wait_until_visible(session, holes.transactions.iter().copied()).await?;
+    let quoted = |positions: &[usize]| -> Vec<String> {
+        let names = positions.iter().filter_map(|position| columns.get(*position));
+        names.map(|column| format!("src.{}", sql::identifier(&column.name))).collect()
+    };
+    let (keys, wanted) = (quoted(&holes.keys), quoted(&holes.columns));
+    let rows: Vec<&Vec<Bytes>> = holes.rows.iter().collect();
+    let mut found = BTreeMap::new();
+    for rows in rows.chunks(ROWS_AT_ONCE) {
+        let row = |row: &&Vec<Bytes>| {
+            let values = row.iter().map(|value| sql::literal(&String::from_utf8_lossy(value)));
+            format!("({})", values.collect::<Vec<_>>().join(", "))
+        };
+        let query = format!(
+            "SELECT {}, {} FROM {from} WHERE ({}) IN ({})",
+            keys.join(", "),
+            wanted.join(", "),
+            keys.join(", "),
+            rows.iter().map(row).collect::<Vec<_>>().join(", ")
+        );
+        let answer = session.client().simple_query(&query).await.map_err(|error| session.explain(&error, None))?;
+        for message in answer {
+            let SimpleQueryMessage::Row(row) = message else { continue };
+            let text = |column: usize| row.get(column).map(|text| Bytes::copy_from_slice(text.as_bytes()));
+            let key = (0..keys.len()).map(|column| text(column).unwrap_or_default()).collect();
+            let values =
+                (keys.len()..keys.len() + wanted.len()).map(|column| text(column).map_or(Value::Null, Value::Text));
+            found.insert(key, values.collect());
+        }
+    }
+    session.run("COMMIT").await?;
+    Ok(found)
+}

@@ -1,0 +1,145 @@
+//! Our plan nodes to bytes and back; composed with Ballista's codec, ours first. Pure.
+//!
+//! Traps: the composed codec reuses one buffer for all attempts, so a node that is not ours must be refused before
+//! anything is written; nothing is written for a function that is not in Python, so that it is found by name.
+
+use std::fmt::Debug;
+use std::sync::Arc;
+
+use ballista_core::serde::BallistaPhysicalExtensionCodec;
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::TaskContext;
+use datafusion::logical_expr::ScalarUDF;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion_proto::physical_plan::{
+    AsExecutionPlan, ComposedPhysicalExtensionCodec, PhysicalExtensionCodec, PhysicalProtoConverterExtension,
+};
+use datafusion_proto::protobuf::PhysicalPlanNode;
+use lake_engine_base::wire_node::{Expressions, WireNode};
+pub use lake_engine_base::wire_node::{decode_plan, encode_plan};
+use lake_engine_delta::keyed::{HistoryExec, MergeExec};
+use lake_engine_delta::{DeltaFilesScanExec, DeltaWriteExec};
+use lake_engine_files::FilesScanExec;
+use lake_engine_kafka::KafkaScanExec;
+use lake_engine_operators::python::{Called, PythonMapExec, Task};
+use lake_engine_postgres::PostgresScanExec;
+
+/// Version of the bytes; checked when a worker registers and when a driver submits a query.
+pub const VERSION: u32 = 9;
+
+const MAGIC: &[u8; 4] = b"LAKE";
+
+/// The list of our nodes, in one place: what is not here does not travel.
+macro_rules! wire_nodes {
+    ($($node:ty),* $(,)?) => {
+        fn encode_node(node: &Arc<dyn ExecutionPlan>, expressions: &Expressions<'_>) -> Option<Result<Vec<u8>>> {
+            None$(.or_else(|| encode::<$node>(node, expressions)))*
+        }
+
+        fn decode_node(
+            kind: u8,
+            body: &[u8],
+            inputs: &[Arc<dyn ExecutionPlan>],
+            expressions: &Expressions<'_>,
+        ) -> Result<Arc<dyn ExecutionPlan>> {
+            match kind {
+                $(<$node as WireNode>::KIND => decode::<$node>(body, inputs, expressions),)*
+                other => Err(not_ours(&format!("node kind {other}"))),
+            }
+        }
+    };
+}
+
+wire_nodes!(
+    DeltaFilesScanExec,
+    DeltaWriteExec,
+    FilesScanExec,
+    HistoryExec,
+    KafkaScanExec,
+    MergeExec,
+    PostgresScanExec,
+    PythonMapExec
+);
+
+/// The codec that drivers, masters and workers share.
+pub fn codec() -> Arc<dyn PhysicalExtensionCodec> {
+    of_task(None)
+}
+
+/// The same for the plan of a task, whose functions in Python run with `python`. Without it they fail when they are called.
+pub fn of_task(python: Option<Task>) -> Arc<dyn PhysicalExtensionCodec> {
+    Arc::new(ComposedPhysicalExtensionCodec::new(vec![
+        Arc::new(LakeCodec { python }),
+        Arc::new(BallistaPhysicalExtensionCodec::default()),
+    ]))
+}
+
+#[derive(Debug)]
+struct LakeCodec {
+    python: Option<Task>,
+}
+
+impl PhysicalExtensionCodec for LakeCodec {
+    fn try_decode(
+        &self,
+        buf: &[u8],
+        inputs: &[Arc<dyn ExecutionPlan>],
+        ctx: &TaskContext,
+        converter: &dyn PhysicalProtoConverterExtension,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let body = buf.strip_prefix(MAGIC).ok_or_else(|| not_ours("bytes without our mark"))?;
+        let (kind, body) = body.split_first().ok_or_else(|| not_ours("bytes without a node kind"))?;
+        // No other node needs the task that runs it.
+        if *kind == <PythonMapExec as WireNode>::KIND {
+            return Ok(Arc::new(PythonMapExec::of_task(body, inputs, self.python.as_ref())?));
+        }
+        let expressions = Expressions { codec: self, converter, context: Some(ctx) };
+        decode_node(*kind, body, inputs, &expressions)
+    }
+
+    fn try_encode(
+        &self,
+        node: Arc<dyn ExecutionPlan>,
+        buf: &mut Vec<u8>,
+        converter: &dyn PhysicalProtoConverterExtension,
+    ) -> Result<()> {
+        let expressions = Expressions { codec: self, converter, context: None };
+        let encoded = encode_node(&node, &expressions).ok_or_else(|| not_ours(node.name()))?;
+        buf.extend_from_slice(&encoded?);
+        Ok(())
+    }
+
+    fn try_decode_udf(&self, name: &str, buf: &[u8]) -> Result<Arc<ScalarUDF>> {
+        if buf.is_empty() {
+            return Err(DataFusionError::NotImplemented(format!("this process has no scalar function {name}")));
+        }
+        Ok(Arc::new(ScalarUDF::from(Called::from_bytes(name, buf, self.python.as_ref())?)))
+    }
+
+    fn try_encode_udf(&self, node: &ScalarUDF, buf: &mut Vec<u8>) -> Result<()> {
+        if let Some(called) = node.inner().downcast_ref::<Called>() {
+            buf.extend_from_slice(&called.to_bytes()?);
+        }
+        Ok(())
+    }
+}
+
+fn encode<N: WireNode + 'static>(
+    node: &Arc<dyn ExecutionPlan>,
+    expressions: &Expressions<'_>,
+) -> Option<Result<Vec<u8>>> {
+    let node = node.downcast_ref::<N>()?;
+    Some(node.to_bytes(expressions).map(|body| [MAGIC.as_slice(), &[N::KIND], &body].concat()))
+}
+
+fn decode<N: WireNode + 'static>(
+    body: &[u8],
+    inputs: &[Arc<dyn ExecutionPlan>],
+    expressions: &Expressions<'_>,
+) -> Result<Arc<dyn ExecutionPlan>> {
+    Ok(Arc::new(N::from_bytes(body, inputs, expressions)?))
+}
+
+fn not_ours(what: &str) -> DataFusionError {
+    DataFusionError::Internal(format!("not a lake plan node: {what}"))
+}

@@ -1,0 +1,41 @@
+//! The functions that plans of the cluster call, of jobs of both versions. Pure.
+
+use ballista_core::registry::BallistaFunctionRegistry;
+use datafusion::functions_nested::all_default_nested_functions;
+use lake_engine_base::curve;
+use lake_engine_models as models;
+use lake_engine_optimizer::clock_changes;
+use lake_engine_optimizer::rules::{short_decimals, text_decimal};
+use lake_engine_optimizer::workarounds::{
+    float_extremes, null_xor, padded_constants, struct_fields, window_calls, window_frames, zoned_times,
+};
+use lake_engine_sql::{overflow, spark};
+
+/// By their names in plans. Every process that decodes plans must know them.
+pub fn functions() -> BallistaFunctionRegistry {
+    let mut functions = BallistaFunctionRegistry::default();
+    // Ballista leaves out those of arrays and maps.
+    let ours = zoned_times::functions().into_iter().chain([text_decimal::function(), curve::function()]);
+    let ours = ours.chain(models::functions()).chain(short_decimals::functions());
+    let ours = ours.chain(overflow::functions()).chain([clock_changes::function()]);
+    let ours = ours.chain([padded_constants::function(), struct_fields::function(), null_xor::function()]);
+    for function in all_default_nested_functions().into_iter().chain(ours) {
+        functions.scalar_functions.insert(function.name().to_owned(), function);
+    }
+    // Jobs of both versions run on one worker: what Spark has with another meaning has a name of its own in plans.
+    let spark = spark::planned_functions();
+    for function in spark.scalar {
+        functions.scalar_functions.entry(function.name().to_owned()).or_insert(function);
+    }
+    for function in spark.higher_order {
+        functions.higher_order_functions.entry(function.name().to_owned()).or_insert(function);
+    }
+    let aggregates = spark.aggregate.into_iter().chain(float_extremes::functions()).chain(window_frames::functions());
+    for function in aggregates.chain([models::train()]).chain(models::drifts()) {
+        functions.aggregate_functions.entry(function.name().to_owned()).or_insert(function);
+    }
+    for function in spark.window.into_iter().chain(window_calls::functions()) {
+        functions.window_functions.entry(function.name().to_owned()).or_insert(function);
+    }
+    functions
+}

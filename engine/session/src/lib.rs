@@ -1,0 +1,19 @@
+//! Assembles the crates below into sessions, and runs their plans. Edge.
+//!
+//! ```text
+//! session ─► planning (join_order) ─► runner ─┬─ in this process ───────────────────┬─► operators ─► rows
+//!                                             └─ codec ─► master ─► codec, functions ┘
+//! ```
+//!
+//! Never here: names of tables, write modes, steps.
+
+pub mod codec;
+pub mod functions;
+mod join_order;
+pub mod operators;
+pub mod planning;
+pub mod repeatable;
+pub mod runner;
+pub mod session;
+#[cfg(test)]
+mod tests;

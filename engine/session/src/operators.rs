@@ -1,0 +1,16 @@
+//! Puts our physical operators into a plan, in the process that runs it. They never travel. Pure.
+
+use std::sync::Arc;
+
+use datafusion::error::Result;
+use datafusion::physical_plan::ExecutionPlan;
+use lake_engine_delta::DeltaWriteExec;
+use lake_engine_operators::{quick_aggregates, spilling_joins};
+
+/// Replaces DataFusion's aggregations, windows and hash joins wherever ours can do their work.
+///
+/// # Errors
+/// Those of nodes that are rebuilt over other inputs.
+pub fn substitute(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    spilling_joins::put(quick_aggregates::put(plan, |node| node.is::<DeltaWriteExec>())?)
+}

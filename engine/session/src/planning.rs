@@ -1,0 +1,161 @@
+//! Logical to physical plan: join strategy by what fits memory, and what the scans will read. Pure.
+
+use std::sync::Arc;
+
+use arrow::datatypes::SchemaRef;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
+use datafusion::prelude::SessionContext;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_operators::spilling_joins::{MAX_BUILD_BYTES, can_spill, passes_order};
+
+use crate::session::is_for_cluster;
+
+/// The physical plan: hash joins, unless a build side that cannot spill is expected not to fit a task's memory.
+///
+/// # Errors
+/// `invalid-job` when the query does not plan.
+pub async fn physical_plan(session: &SessionContext, query: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>> {
+    if query.exists(|node| Ok(matches!(node, LogicalPlan::RecursiveQuery(_))))? {
+        return Err(EngineError::invalid("sql-unsupported", "WITH RECURSIVE that names itself is not supported"));
+    }
+    let mut state = session.state();
+    if is_for_cluster(state.config()) {
+        // The node that this rule makes cannot travel, so workers apply the rule to the plans of their tasks.
+        state.config_mut().options_mut().optimizer.enable_window_topn = false;
+    }
+    let plan = state.create_physical_plan(query).await?;
+    let must_merge = has_large_build_side(&plan)? || (is_for_cluster(state.config()) && joins_sorted_shuffle(&plan)?);
+    if !must_merge {
+        return Ok(plan);
+    }
+    state.config_mut().options_mut().optimizer.prefer_hash_join = false;
+    Ok(state.create_physical_plan(query).await?)
+}
+
+/// As [`physical_plan`], with joins of which each task has a part of both sides. A join that gives out rows of a side that all
+/// tasks share is not cut into tasks, however much there is on the other side.
+///
+/// # Errors
+/// As [`physical_plan`].
+pub async fn divided_plan(session: &SessionContext, query: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>> {
+    let mut state = session.state();
+    let optimizer = &mut state.config_mut().options_mut().optimizer;
+    optimizer.hash_join_single_partition_threshold = 0;
+    optimizer.hash_join_single_partition_threshold_rows = 0;
+    Box::pin(physical_plan(&SessionContext::new_with_state(state), query)).await
+}
+
+/// The columns of a query's rows. Until it is analyzed, DataFusion has not made one type of different ones: `CASE … THEN 0
+/// ELSE amount` would be an integer, and so would a UNION that begins with one.
+///
+/// # Errors
+/// `invalid-job` when types do not go together.
+pub fn columns(session: &SessionContext, query: &LogicalPlan) -> Result<SchemaRef> {
+    // A copy of the whole state would have that of every function.
+    let analyzer = session.state_ref().read().analyzer().clone();
+    let config = session.copied_config();
+    let analyzed = analyzer.execute_and_check(query.clone(), config.options(), |_, _| {})?;
+    Ok(Arc::new(analyzed.schema().as_arrow().clone()))
+}
+
+/// Bytes the plan's scans are expected to read. Unknown sizes count as large, so that they are not run as one task.
+pub fn estimated_scan_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
+    const UNKNOWN: u64 = 4 << 30;
+    let children = plan.children();
+    // Our scans stand on a work list leaf whose own size says nothing.
+    let is_scan = children.iter().all(|child| child.children().is_empty());
+    if !is_scan && !children.is_empty() {
+        return children.into_iter().map(estimated_scan_bytes).fold(0, u64::saturating_add);
+    }
+    let statistics = StatisticsContext::new().compute(plan.as_ref(), &StatisticsArgs::new()).ok();
+    let bytes = statistics.and_then(|statistics| statistics.total_byte_size.get_value().copied());
+    bytes.and_then(|bytes| u64::try_from(bytes).ok()).unwrap_or(UNKNOWN)
+}
+
+/// Whether a hash join hands on rows that have stayed sorted through a shuffle. The task that runs it could not see this order,
+/// and would lose it when it spills.
+fn joins_sorted_shuffle(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
+    Ok(plan.exists(|node| match node.downcast_ref::<HashJoinExec>().filter(|join| passes_order(join)) {
+        Some(join) => {
+            join.right().exists(|below| Ok(below.is::<RepartitionExec>() && below.output_ordering().is_some()))
+        }
+        None => Ok(false),
+    })?)
+}
+
+fn has_large_build_side(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
+    let mut found = false;
+    plan.apply(|node| {
+        if let Some(join) = node.downcast_ref::<HashJoinExec>().filter(|join| !can_spill(join)) {
+            let build = join.left();
+            let partitions = match join.partition_mode() {
+                PartitionMode::Partitioned => build.output_partitioning().partition_count().max(1),
+                PartitionMode::CollectLeft | PartitionMode::Auto => 1,
+            };
+            let bytes = StatisticsContext::new().compute(build.as_ref(), &StatisticsArgs::new())?.total_byte_size;
+            found |= bytes.get_value().is_some_and(|bytes| bytes / partitions > MAX_BUILD_BYTES);
+        }
+        Ok(if found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+    })?;
+    Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::datatypes::DataType;
+    use datafusion::physical_plan::displayable;
+    use datafusion::prelude::SessionConfig;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_divided_plan_shares_no_side_of_a_join_among_tasks() {
+        let session = SessionContext::new_with_config(SessionConfig::new().with_target_partitions(4));
+        for (table, rows) in [("few", 2), ("many", 3)] {
+            let rows = format!("CREATE TABLE {table} AS SELECT value AS n FROM generate_series(1, {rows})");
+            session.sql(&rows).await.unwrap().collect().await.unwrap();
+        }
+        let frame = session.sql("SELECT few.n FROM few LEFT SEMI JOIN many ON few.n = many.n").await.unwrap();
+        let shown = |plan: Arc<dyn ExecutionPlan>| displayable(plan.as_ref()).indent(false).to_string();
+        let shared = shown(physical_plan(&session, frame.logical_plan()).await.unwrap());
+        let divided = shown(divided_plan(&session, frame.logical_plan()).await.unwrap());
+        assert!(shared.contains("mode=CollectLeft"), "{shared}");
+        assert!(divided.contains("mode=Partitioned"), "{divided}");
+    }
+
+    #[tokio::test]
+    async fn on_a_cluster_no_hash_join_hands_on_an_order_from_another_stage() {
+        let sql = "SELECT b.value FROM range(2000000) a JOIN range(3000000) b ON a.value = b.value ORDER BY 1";
+        let local = SessionConfig::new().with_target_partitions(4).with_round_robin_repartition(false);
+        for (config, is_hashed) in [(local, true), (crate::session::cluster_config(4), false)] {
+            let session = SessionContext::new_with_config(config);
+            let plan = divided_plan(&session, session.sql(sql).await.unwrap().logical_plan()).await.unwrap();
+            let shown = displayable(plan.as_ref()).indent(false).to_string();
+            assert_eq!(shown.contains("HashJoinExec"), is_hashed, "{shown}");
+        }
+    }
+
+    #[tokio::test]
+    async fn columns_have_the_types_that_coercion_gives_them() {
+        let amount = "CAST(1.5 AS DECIMAL(10,2))";
+        for (sql, expected) in [
+            (format!("CASE WHEN random() > 1 THEN 0 ELSE {amount} END AS c"), DataType::Decimal128(22, 2)),
+            (format!("0 AS c UNION ALL SELECT {amount}"), DataType::Decimal128(22, 2)),
+            (format!("{amount} AS c UNION ALL SELECT 0"), DataType::Decimal128(22, 2)),
+            ("CAST(1 AS INT) AS c UNION ALL SELECT CAST(2 AS BIGINT)".to_owned(), DataType::Int64),
+            ("NULL AS c UNION ALL SELECT CAST('a' AS VARCHAR)".to_owned(), DataType::Utf8View),
+        ] {
+            let session = SessionContext::new();
+            let frame = session.sql(&format!("SELECT {sql}")).await.unwrap();
+            let found = columns(&session, frame.logical_plan()).unwrap();
+            assert_eq!((found.field(0).name().as_str(), found.field(0).data_type()), ("c", &expected), "{sql}");
+            let planned = physical_plan(&session, frame.logical_plan()).await.unwrap();
+            assert_eq!(planned.schema().field(0).data_type(), &expected, "{sql}");
+        }
+    }
+}

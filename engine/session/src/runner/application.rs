@@ -1,0 +1,225 @@
+//! A process that answers people, as an application of the cluster: known to the masters from its first query there. Edge.
+//!
+//! To them it is a driver in client mode. It commits nothing under them, so no lease ends it: when the masters have given it up,
+//! its next query makes another application.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use lake_engine_base::{EngineError, Result};
+use lake_engine_stores::Stores;
+use lake_proto::channel::Way;
+use lake_proto::masters::Masters;
+use lake_proto::v1::drivers_client::DriversClient;
+use lake_proto::v1::submissions_client::SubmissionsClient;
+use lake_proto::v1::{self, DriverIdentity};
+use lake_proto::{ErrorClass, Fault};
+use lake_telemetry::trace::{self, traced};
+use serde_json::json;
+use tokio::sync::Mutex;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use super::cluster::ClusterRunner;
+
+/// The masters give up a driver that says nothing for [`lake_proto::DRIVER_SILENCE`].
+const SIGN_OF_LIFE: Duration = Duration::from_secs(4);
+/// How long a query waits for masters, behind others that wait, too. One call looks for a leader for 30 seconds.
+const TIME_LIMIT: Duration = Duration::from_secs(35);
+/// How long the masters may take to hear of the end.
+const LAST_WORD: Duration = Duration::from_secs(5);
+
+/// This process, as the masters know it.
+pub struct Application {
+    masters: Masters,
+    /// Shown to people; others may have the same.
+    name: String,
+    /// URL of the tables.
+    warehouse: String,
+    stores: Arc<Stores>,
+    certified: Certified,
+    /// That it may use at once; 0 = all.
+    most_cores: u32,
+    registered: Mutex<Option<Registered>>,
+}
+
+/// Makes the way to workers of what the masters send to a process without a certificate of its own.
+pub(crate) type Certified = fn(&[u8]) -> Result<Way, Fault>;
+
+struct Registered {
+    driver: DriverIdentity,
+    /// One task, which says every few seconds that this process is there.
+    _signs: JoinSet<()>,
+}
+
+impl Application {
+    /// Nothing is sent yet.
+    pub fn new(masters: Masters, name: String, warehouse: String, stores: Arc<Stores>, certified: Certified) -> Self {
+        Self { masters, name, warehouse, stores, certified, most_cores: 0, registered: Mutex::new(None) }
+    }
+
+    /// The same, which uses so many cores at once at most; 0 = all.
+    pub fn with_most_cores(self, most_cores: u32) -> Self {
+        Self { most_cores, ..self }
+    }
+
+    /// The cluster as it is now, for one query.
+    ///
+    /// # Errors
+    /// `unavailable` when no master leads; `denied` when this process may not run queries there.
+    pub async fn runner(&self) -> Result<ClusterRunner> {
+        let found = timeout(TIME_LIMIT, Box::pin(self.find())).await;
+        let (driver, started) = found.unwrap_or_else(|_| {
+            let message = format!("no master has answered within {} s", TIME_LIMIT.as_secs());
+            Err(EngineError::unavailable("no-master", message))
+        })?;
+        let to_workers = match started.credentials.is_empty() {
+            true => Way::default(),
+            false => (self.certified)(&started.credentials)?,
+        };
+        let cores = usize::try_from(started.cores).unwrap_or(1);
+        let runner = ClusterRunner::new(self.masters.clone(), driver, cores, self.stores.clone());
+        Ok(runner.reading_by(to_workers).with_python(started.workers_have_python))
+    }
+
+    /// Who this process is there, and what it may use now.
+    async fn find(&self) -> Result<(DriverIdentity, v1::DriverStartResponse)> {
+        let mut registered = self.registered.lock().await;
+        if let Some(Registered { driver, .. }) = registered.as_ref() {
+            match start(&self.masters, driver).await {
+                Ok(started) => return Ok((driver.clone(), started)),
+                Err(error) if is_over(error.class()) => {
+                    tracing::info!(error.code = error.code(), "the masters have ended this application: {error}");
+                    end(&self.masters, driver, Some(error)).await;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        *registered = None;
+        let driver = self.submit().await?;
+        let started = start(&self.masters, &driver).await?;
+        let mut signs = JoinSet::new();
+        signs.spawn(give_signs(self.masters.clone(), driver.clone()));
+        *registered = Some(Registered { driver: driver.clone(), _signs: signs });
+        Ok((driver, started))
+    }
+
+    async fn submit(&self) -> Result<DriverIdentity> {
+        let options = v1::SubmitOptions {
+            name: self.name.clone(),
+            job_name: self.name.clone(),
+            total_executor_cores: self.most_cores,
+            max_attempts: 1,
+            deploy_mode: "client".to_owned(),
+            kind: "session".to_owned(),
+            ..v1::SubmitOptions::default()
+        };
+        let request = v1::SubmitRequest {
+            submission_id: uuid::Uuid::now_v7().to_string(),
+            pipeline: pipeline(&self.name, &self.warehouse).into(),
+            options: Some(options),
+            traceparent: trace::current(),
+        };
+        let submitted = self.masters.call(|channel| {
+            let request = request.clone();
+            async move { SubmissionsClient::new(channel).submit(traced(request)).await }
+        });
+        let v1::SubmitResponse { driver_id, app_id, epoch } = submitted.await?;
+        tracing::info!(app_id, driver_id, "large queries of this process run on the cluster");
+        Ok(DriverIdentity { driver_id, epoch })
+    }
+
+    /// Says that this process asks nothing more. Queries that still run there end.
+    pub async fn close(&self) {
+        let registered = self.registered.lock().await.take();
+        if let Some(Registered { driver, .. }) = &registered {
+            end(&self.masters, driver, None).await;
+        }
+    }
+}
+
+/// What the masters keep as the job of it: one without steps.
+fn pipeline(name: &str, warehouse: &str) -> String {
+    let job = json!({
+        "name": name,
+        "max_attempts": 1,
+        "timeout_ms": null,
+        "params": {},
+        "warehouse_root": warehouse,
+        "storage": {},
+        "connections": {},
+        "sources": [],
+        "tables": [],
+    });
+    job.to_string()
+}
+
+/// What the driver may use, when the masters still know it.
+async fn start(masters: &Masters, driver: &DriverIdentity) -> Result<v1::DriverStartResponse> {
+    let request = v1::DriverStartRequest { driver: Some(driver.clone()) };
+    let started = masters.call(|channel| {
+        let request = request.clone();
+        async move { DriversClient::new(channel).start(traced(request)).await }
+    });
+    Ok(started.await?)
+}
+
+/// Ends when the masters want nothing more from the driver.
+async fn give_signs(masters: Masters, driver: DriverIdentity) {
+    let report = v1::DriverProgressRequest { driver: Some(driver.clone()), steps: Vec::new(), is_complete: true };
+    loop {
+        sleep(SIGN_OF_LIFE).await;
+        let said = masters.call(|channel| {
+            let report = report.clone();
+            async move { DriversClient::new(channel).report_progress(report).await }
+        });
+        match said.await.map_err(EngineError::from) {
+            Ok(_) => {}
+            Err(error) if is_over(error.class()) => return end(&masters, &driver, Some(error)).await,
+            Err(error) => {
+                tracing::debug!(error.code = error.code(), "no master has heard that this process lives: {error}")
+            }
+        }
+    }
+}
+
+/// The last word of a driver. One that was killed on request has to say it, so that its queries end; for others it changes
+/// nothing when it is lost.
+async fn end(masters: &Masters, driver: &DriverIdentity, why: Option<EngineError>) {
+    let failure = why.map(|error| Fault::from(error).into());
+    let request = v1::DriverFinishRequest { driver: Some(driver.clone()), failure };
+    let said = masters.call(|channel| {
+        let request = request.clone();
+        async move { DriversClient::new(channel).finish(traced(request)).await }
+    });
+    match timeout(LAST_WORD, said).await {
+        Ok(Ok(_)) => {}
+        Ok(Err(error)) => tracing::debug!(error.code = error.code.as_str(), "the end was not taken: {error}"),
+        Err(_) => tracing::debug!("no master has taken the end in time"),
+    }
+}
+
+/// Whether the masters will never take anything from this driver again.
+pub const fn is_over(class: ErrorClass) -> bool {
+    matches!(class, ErrorClass::Cancelled | ErrorClass::Conflict | ErrorClass::Denied | ErrorClass::NotFound)
+}
+
+#[cfg(test)]
+mod tests {
+    use lake_job::Pipeline;
+    use lake_proto::DRIVER_SILENCE;
+
+    use super::*;
+
+    #[test]
+    fn what_is_submitted_is_a_job_without_steps() {
+        let job: Pipeline = serde_json::from_str(&pipeline("lake sql", "file:///lake")).unwrap();
+        assert_eq!((job.name.as_str(), job.warehouse_root.as_str()), ("lake sql", "file:///lake"));
+        assert_eq!(job.steps().count(), 0);
+    }
+
+    #[test]
+    fn a_lost_sign_of_life_ends_nothing() {
+        assert!(SIGN_OF_LIFE * 3 < DRIVER_SILENCE);
+    }
+}

@@ -1,0 +1,198 @@
+//! The only builder of sessions: their rules, functions and stores. Edge.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use ballista_core::config::BallistaConfig;
+use ballista_core::extension::{SessionConfigExt, SessionConfigHelperExt};
+use ballista_core::registry::BallistaFunctionRegistry;
+use ballista_core::serde::protobuf::KeyValuePair;
+use chrono::{DateTime, Utc};
+use datafusion::execution::TaskContext;
+use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
+use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
+use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
+use datafusion::optimizer::Analyzer;
+use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
+use datafusion::prelude::{SessionConfig, SessionContext};
+use lake_engine_base::Result;
+use lake_engine_base::column_cache::ColumnCache;
+pub use lake_engine_base::config::{cluster_config, for_cluster, is_for_cluster, local_config, runtime};
+use lake_engine_base::dialect::ExpressionPlanner;
+use lake_engine_base::moment::Moment;
+use lake_engine_base::switches::Switches;
+use lake_engine_models as models;
+use lake_engine_optimizer::rules::cheap_conditions::CheapConditions;
+use lake_engine_optimizer::rules::early_keys::EarlyKeys;
+use lake_engine_optimizer::rules::early_semi_joins::EarlySemiJoins;
+use lake_engine_optimizer::rules::plain_comparisons::PlainComparisons;
+use lake_engine_optimizer::rules::plain_not_in::PlainNotIn;
+use lake_engine_optimizer::rules::plain_text::PlainText;
+use lake_engine_optimizer::rules::short_decimals::ShortDecimals;
+use lake_engine_optimizer::rules::text_decimal::TextDecimals;
+use lake_engine_optimizer::rules::whole_batches::WholeBatches;
+use lake_engine_optimizer::workarounds::float_extremes::FloatExtremes;
+use lake_engine_optimizer::workarounds::null_xor::NullXor;
+use lake_engine_optimizer::workarounds::padded_constants::PaddedConstants;
+use lake_engine_optimizer::workarounds::peer_frames::PeerFrames;
+use lake_engine_optimizer::workarounds::short_times::ShortTimes;
+use lake_engine_optimizer::workarounds::struct_fields::StructFields;
+use lake_engine_optimizer::workarounds::unique_keys::{self, KeylessTables};
+use lake_engine_optimizer::workarounds::window_calls::WindowCalls;
+use lake_engine_optimizer::workarounds::window_frames::WindowFrames;
+use lake_engine_optimizer::workarounds::written_decimals::WrittenDecimals;
+use lake_engine_optimizer::workarounds::{chance_rows, lossy_casts, null_safe_joins, summed_sums, zoned_times};
+use lake_engine_sql::spark::{self, Correlated, CountedSets, MarkedRows};
+use lake_engine_sql::spark_sql;
+use lake_engine_stores::Stores;
+use lake_job::Language;
+use lake_proto::{QueryId, v1};
+
+/// `config` with the settings of a query as they travelled.
+pub fn with_settings(config: SessionConfig, settings: &[v1::Setting]) -> SessionConfig {
+    let pair = |setting: &v1::Setting| KeyValuePair { key: setting.key.clone(), value: Some(setting.value.clone()) };
+    config.update_from_key_value_pair(&settings.iter().map(pair).collect::<Vec<_>>())
+}
+
+/// What a plan of the cluster is decoded with and run in: `task` is the attempt that runs it, none where it is only
+/// planned.
+pub fn task_context(
+    task: Option<String>,
+    query: &QueryId,
+    config: SessionConfig,
+    functions: &BallistaFunctionRegistry,
+    runtime: Arc<RuntimeEnv>,
+) -> TaskContext {
+    TaskContext::new(
+        task,
+        query.to_string(),
+        config,
+        functions.scalar_functions.clone(),
+        functions.higher_order_functions.clone(),
+        functions.aggregate_functions.clone(),
+        functions.window_functions.clone(),
+        runtime,
+    )
+}
+
+/// What work in this process may use.
+#[derive(Debug, Clone)]
+pub struct Resources {
+    /// Cores.
+    pub cores: usize,
+    /// Memory of queries, in bytes; beyond it they spill.
+    pub memory_bytes: usize,
+    /// Where they spill to.
+    pub spill_directory: PathBuf,
+}
+
+/// A session to look at something: `now()` in it is this moment. Sessions of a run are of [`session_at`].
+pub fn session(config: SessionConfig, runtime: Arc<RuntimeEnv>, stores: Arc<Stores>) -> SessionContext {
+    session_at(config, runtime, stores, Utc::now())
+}
+
+/// Builds a session and drops it. The first one of a process makes the functions that all share and brings their code into
+/// memory, which a process that is waiting for something else can have done by then. Blocks its thread.
+pub fn warm_up() {
+    drop(session(cluster_config(1), Arc::new(RuntimeEnv::default()), Arc::new(Stores::default())));
+}
+
+/// A session for planning and, in local mode, running, in which `now()` and its like give `moment` in every query.
+pub fn session_at(
+    config: SessionConfig,
+    runtime: Arc<RuntimeEnv>,
+    stores: Arc<Stores>,
+    moment: DateTime<Utc>,
+) -> SessionContext {
+    SessionContext::new_with_state(builder(config, runtime, stores, moment).build())
+}
+
+/// A session whose SQL is in `language`, with times in `time_zone`, in which `now()` gives `moment`.
+///
+/// # Errors
+/// `invalid-job` when there is no such time zone.
+pub fn session_in(
+    language: Language,
+    time_zone: Option<&str>,
+    config: SessionConfig,
+    runtime: Arc<RuntimeEnv>,
+    stores: Arc<Stores>,
+    moment: DateTime<Utc>,
+) -> lake_engine_base::Result<SessionContext> {
+    match language {
+        Language::DataFusion => Ok(session_at(config, runtime, stores, moment)),
+        Language::Spark => spark_at(config, runtime, stores, moment, time_zone),
+    }
+}
+
+/// A session as [`session_at`] has it, but its SQL is Spark's, and times without a zone are in `time_zone`.
+///
+/// # Errors
+/// `invalid-job` when there is no such zone.
+pub fn spark_at(
+    config: SessionConfig,
+    runtime: Arc<RuntimeEnv>,
+    stores: Arc<Stores>,
+    moment: DateTime<Utc>,
+    time_zone: Option<&str>,
+) -> lake_engine_base::Result<SessionContext> {
+    spark::session_of(config, time_zone, |config| builder(config, runtime, stores, moment))
+}
+
+/// What a session of [`session_at`] is made of, for those that have more.
+pub fn builder(
+    config: SessionConfig,
+    runtime: Arc<RuntimeEnv>,
+    stores: Arc<Stores>,
+    moment: DateTime<Utc>,
+) -> SessionStateBuilder {
+    let mut analyzer = Analyzer::new();
+    analyzer.rules.insert(0, Arc::new(Correlated));
+    // First, so that the rules after it coerce types as they are.
+    analyzer.rules.insert(0, Arc::new(PlainText));
+    analyzer.add_function_rewrite(Arc::new(Moment(moment)));
+    analyzer.add_function_rewrite(Arc::new(WindowCalls));
+    analyzer.add_function_rewrite(Arc::new(PeerFrames));
+    analyzer.add_function_rewrite(Arc::new(StructFields));
+    analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(ShortTimes), Arc::new(WrittenDecimals)])));
+    let mut physical_rules = lake_engine_optimizer::workarounds::dynamic_filters::guarded(crate::join_order::rules());
+    physical_rules.insert(0, Arc::new(PaddedConstants));
+    let mut builder = SessionStateBuilder::new()
+        .with_config(config.with_extension(stores).with_extension(Arc::new(ExpressionPlanner(spark_sql::expression))))
+        .with_runtime_env(runtime)
+        .with_default_features()
+        .with_optimizer_rule(Arc::new(TextDecimals))
+        .with_optimizer_rule(Arc::new(EarlySemiJoins))
+        .with_optimizer_rule(Arc::new(PlainNotIn))
+        .with_optimizer_rule(Arc::new(CheapConditions))
+        .with_optimizer_rule(Arc::new(ShortDecimals))
+        .with_optimizer_rule(Arc::new(FloatExtremes))
+        .with_optimizer_rule(Arc::new(WindowFrames))
+        .with_physical_optimizer_rules(physical_rules)
+        .with_physical_optimizer_rule(Arc::new(EarlyKeys::default()))
+        .with_physical_optimizer_rule(Arc::new(PlainComparisons))
+        .with_physical_optimizer_rule(Arc::new(WholeBatches));
+    let functions = builder.scalar_functions().get_or_insert_default();
+    functions.extend(zoned_times::functions().into_iter().chain([models::unanswered()]));
+    builder.aggregate_functions().get_or_insert_default().extend(models::drifts());
+    builder.relation_planners().get_or_insert_default().insert(0, Arc::new(KeylessTables));
+    builder.relation_planners().get_or_insert_default().push(Arc::new(CountedSets(Language::DataFusion)));
+    *builder.analyzer() = Some(analyzer);
+    let mut optimizer = lossy_casts::optimizer();
+    spark::keep_late_conditions(&mut optimizer);
+    null_safe_joins::guard(&mut optimizer);
+    summed_sums::guard(&mut optimizer);
+    chance_rows::guard(&mut optimizer);
+    unique_keys::guard(&mut optimizer);
+    optimizer.rules.insert(0, Arc::new(NullXor));
+    optimizer.rules.insert(0, Arc::new(MarkedRows(Language::DataFusion)));
+    *builder.optimizer() = Some(optimizer);
+    builder
+}
+
+/// The session's state for what is simplified without being analyzed, with the same `moment` as [`session_at`].
+pub fn state_at(session: &SessionContext, moment: DateTime<Utc>) -> SessionState {
+    let mut state = session.state();
+    state.execution_props_mut().query_execution_start_time = Some(moment);
+    state
+}

@@ -1,0 +1,20 @@
+//! Rules, operators and SQL in whole sessions, where all of them act together.
+
+mod cheap_conditions;
+mod early_semi_joins;
+mod functions;
+mod latest_rows;
+mod lossy_casts;
+mod moment;
+mod plain_comparisons;
+mod plain_not_in;
+mod plain_text;
+mod python;
+mod short_decimals;
+mod short_times;
+mod spark;
+mod using_joins;
+mod window_calls;
+mod workarounds;
+mod written_decimals;
+mod zoned_times;

@@ -1,0 +1,338 @@
+//! Queries with the answers that Spark 4 gives. Each plan is run as it arrives at a worker.
+
+use std::sync::Arc;
+
+use arrow::array::RecordBatch;
+use arrow::util::display::{ArrayFormatter, FormatOptions};
+use chrono::DateTime;
+use datafusion::common::DFSchema;
+use datafusion::datasource::MemTable;
+use datafusion::error::Result;
+use datafusion::physical_plan::collect;
+use datafusion::prelude::SessionContext;
+use lake_engine_sql::spark::{expression, is_settled_expression, is_settled_query};
+use lake_engine_sql::spark_sql;
+use lake_engine_stores::{Profiles, Stores};
+use tempfile::TempDir;
+
+use self::answers::{ANSWERS, Answers, REFUSED};
+use self::functions::FUNCTIONS;
+use self::recorded::RECORDED;
+use crate::codec::{codec, decode_plan, encode_plan};
+use crate::session;
+
+mod answers;
+mod as_of;
+mod functions;
+mod recorded;
+mod tpch;
+
+const TIME: &str = "%Y-%m-%d %H:%M:%S%.f";
+
+struct Spark {
+    session: SessionContext,
+    _spill: TempDir,
+}
+
+impl Spark {
+    async fn new(time_zone: Option<&str>) -> Self {
+        let spill = tempfile::tempdir().unwrap();
+        let runtime = session::runtime(64 << 20, spill.path()).unwrap();
+        let stores = Arc::new(Stores::new(Profiles::default()));
+        let moment = "2026-07-01T00:00:00Z".parse().unwrap();
+        let session = session::spark_at(session::local_config(1), runtime, stores, moment, time_zone).unwrap();
+        let spark = Self { session, _spill: spill };
+        let orders = "SELECT CAST(order_id AS INT) AS order_id, customer, ordered, shipped, items,
+                             CAST(total AS DECIMAL(10,2)) AS total, note AS Note
+                      FROM VALUES (1, 'Ada', DATE '2026-01-30', DATE '2026-02-02', 'x,y', 10.50, 'ref=A17'),
+                                  (2, 'Ben', DATE '2026-01-31', NULL, 'z', 99.90, NULL),
+                                  (3, 'Ada', DATE '2024-02-29', DATE '2024-03-01', 'x,z', 0.10, 'ref=B02')
+                           AS t(order_id, customer, ordered, shipped, items, total, note)";
+        let rows = spark.run(orders).await.unwrap();
+        let table = MemTable::try_new(rows[0].schema(), vec![rows]).unwrap();
+        spark.session.register_table("orders", Arc::new(table)).unwrap();
+        spark
+    }
+
+    async fn run(&self, query: &str) -> lake_engine_base::Result<Vec<RecordBatch>> {
+        let plan = spark_sql::query(&self.session, query).await?.create_physical_plan().await?;
+        let bytes = encode_plan(&plan, codec().as_ref())?;
+        let (config, runtime) = (self.session.copied_config(), self.session.runtime_env());
+        let context =
+            session::task_context(None, &"q".parse().unwrap(), config, &crate::functions::functions(), runtime);
+        let arrived = decode_plan(&bytes, &context, codec().as_ref())?;
+        Ok(collect(arrived, Arc::new(context)).await?)
+    }
+
+    /// As [`answers`] has it.
+    async fn answer(&self, query: &str) -> lake_engine_base::Result<String> {
+        let options = FormatOptions::default()
+            .with_null("NULL")
+            .with_timestamp_format(Some(TIME))
+            .with_timestamp_tz_format(Some(TIME));
+        let mut rows: Vec<String> = Vec::new();
+        for batch in self.run(&full(query)).await? {
+            let columns = batch.columns().iter().map(|column| ArrayFormatter::try_new(column.as_ref(), &options));
+            let columns: Vec<ArrayFormatter<'_>> = columns.collect::<Result<_, _>>()?;
+            for row in 0..batch.num_rows() {
+                let values: Vec<String> = columns.iter().map(|column| column.value(row).to_string()).collect();
+                rows.push(values.join(" "));
+            }
+        }
+        if rows.iter().all(|row| Some(row) == rows.first()) {
+            rows.truncate(1);
+        }
+        Ok(rows.join(", "))
+    }
+}
+
+/// The query that `sql` is, or the one that gives this expression.
+fn full(sql: &str) -> String {
+    if sql.starts_with("SELECT") || sql.starts_with("WITH") {
+        return sql.to_owned();
+    }
+    format!("SELECT {sql} AS v FROM orders ORDER BY order_id")
+}
+
+#[tokio::test]
+async fn queries_have_the_answers_of_spark() {
+    let mut wrong = Vec::new();
+    for Answers { time_zone, rows, .. } in ANSWERS.into_iter().chain(FUNCTIONS).chain(RECORDED) {
+        let spark = Spark::new(time_zone).await;
+        for (sql, expected) in rows {
+            let found = spark.answer(sql).await.unwrap_or_else(|error| format!("error: {error}"));
+            if found != *expected {
+                wrong.push(format!("{sql}\n  gives {found}\n  not   {expected}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[tokio::test]
+async fn a_table_can_have_the_numbers_of_rows() {
+    let spark = Spark::new(None).await;
+    for call in ["row_number()", "rank()", "dense_rank()", "ntile(2)"] {
+        let found = spark.answer(&format!("typeof({call} OVER (ORDER BY order_id))")).await;
+        assert_eq!(found.unwrap(), "int", "{call}");
+    }
+}
+
+#[tokio::test]
+async fn what_cannot_be_answered_is_an_error_that_says_what_can() {
+    let spark = Spark::new(None).await;
+    let mut wrong = Vec::new();
+    for (sql, expected) in REFUSED {
+        let found = match spark.answer(sql).await {
+            Ok(answer) => format!("the answer {answer}"),
+            Err(error) => error.to_string(),
+        };
+        if !found.contains(expected) {
+            wrong.push(format!("{sql}\n  gives {found}\n  not   {expected}"));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[tokio::test]
+async fn errors_have_names_of_columns_in_backticks() {
+    let error = Spark::new(None).await.answer("SELECT upper(Notee) AS note FROM orders").await.unwrap_err().to_string();
+    assert!(error.contains("did you mean '`Note`'?"), "{error}");
+}
+
+#[tokio::test]
+async fn what_asks_a_clock_or_leaves_rows_to_chance_is_known_by_any_name() {
+    let state = Spark::new(None).await.session.state();
+    for (condition, is_settled) in [
+        ("upper(note) = 'NOW()'", true),
+        ("unix_timestamp(shipped) > 0", true),
+        ("unix_timestamp() > 0", false),
+        ("ordered < current_date", false),
+        ("ordered < curdate()", false),
+        ("shipped < localtimestamp()", false),
+        ("shipped < CURRENT_TIMESTAMP", false),
+        ("random() < 0.5", false),
+        ("nothing(", false),
+    ] {
+        assert_eq!(is_settled_expression(&state, condition), is_settled, "{condition}");
+        let query =
+            format!("WITH chosen AS (SELECT order_id FROM orders WHERE {condition}) SELECT count(*) AS n FROM chosen");
+        assert_eq!(is_settled_query(&state, &query), is_settled, "{query}");
+    }
+}
+
+#[tokio::test]
+async fn what_is_not_supported_is_refused_at_its_place() {
+    let spark = Spark::new(None).await;
+    for (query, place) in [
+        ("SELECT *\nFROM orders SORT BY total", (2, 21)),
+        ("SELECT *\nFROM orders DISTRIBUTE BY total", (2, 27)),
+        ("SELECT date_part('epoch', ordered) FROM orders", (1, 8)),
+        ("SELECT date_format(ordered, 'YYYY') FROM orders", (1, 29)),
+        ("SELECT *\nFROM orders WHERE note RLIKE '(?<=a)b'", (2, 30)),
+        ("SELECT *\nFROM orders LATERAL VIEW explode(items) v", (2, 26)),
+        ("SELECT *\nFROM orders PIVOT (sum(total) FOR note IN (ANY))", (2, 35)),
+    ] {
+        let error = spark_sql::query(&spark.session, query).await.expect_err(query);
+        let start = error.diagnostic().and_then(|diagnostic| diagnostic.span).map(|span| span.start);
+        assert_eq!(start.map(|start| (start.line, start.column)), Some(place), "{query}");
+    }
+}
+
+/// Files are left out by such conditions alone.
+#[tokio::test]
+async fn conditions_on_days_are_compared_with_the_column_itself() {
+    for time_zone in [None, Some("Europe/Berlin")] {
+        let spark = Spark::new(time_zone).await;
+        let events = "SELECT order_id, ordered AS day, CAST(ordered AS TIMESTAMP) AS moment FROM orders";
+        let rows = spark.run(events).await.unwrap();
+        let table = MemTable::try_new(rows[0].schema(), vec![rows]).unwrap();
+        spark.session.register_table("events", Arc::new(table)).unwrap();
+        for (condition, expected) in [
+            ("CAST(moment AS DATE) = DATE '2026-01-30'", "1"),
+            ("to_date(moment) > '2026-01-30'", "2"),
+            ("year(moment) = 2026", "1, 2"),
+            ("year(day) <> 2026", "3"),
+            ("day > '2026-01-01' AND day <= to_date('2026-01-30')", "1"),
+            ("day > '2026-01-01' AND to_date(moment) <= DATE '2026-01-30'", "1"),
+            ("moment >= '2026-01-31'", "2"),
+            ("day < TIMESTAMP '2026-01-30 10:00:00'", "1, 3"),
+        ] {
+            let query = format!("SELECT order_id FROM events WHERE {condition} ORDER BY order_id");
+            assert_eq!(spark.answer(&query).await.unwrap(), expected, "{condition} in {time_zone:?}");
+            let frame = spark_sql::query(&spark.session, &query).await.unwrap();
+            let plan = spark.session.state().optimize(frame.logical_plan()).unwrap().display_indent().to_string();
+            let is_plain = !plan.contains("spark_") && !plan.contains("CASE");
+            assert!(is_plain || time_zone.is_some(), "{condition}: {plan}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_first_rows_of_each_key_are_found_without_sorting_all_of_them() {
+    let spark = Spark::new(None).await;
+    let query =
+        "SELECT * FROM (SELECT *, row_number() OVER (PARTITION BY customer ORDER BY ordered DESC) AS n FROM orders)
+                 WHERE n <= 1";
+    let mut state = spark.session.state();
+    state.config_mut().options_mut().optimizer.enable_window_topn = true;
+    let query = spark_sql::query(&spark.session, query).await.unwrap();
+    let plan = state.create_physical_plan(query.logical_plan()).await.unwrap();
+    let plan = datafusion::physical_plan::displayable(plan.as_ref()).indent(false).to_string();
+    assert!(plan.contains("PartitionedTopKExec"), "{plan}");
+}
+
+#[tokio::test]
+async fn a_name_of_an_inner_query_is_no_column_of_the_table_around_it() {
+    let query =
+        "SELECT (SELECT max(value) FROM (SELECT 1 AS value) a, (SELECT 2 AS value) b) AS m, explode(map('a', 1))
+                 FROM (SELECT 3 AS value)";
+    let error = Spark::new(None).await.answer(query).await.unwrap_err().to_string();
+    assert!(error.contains("'value' may be one of several tables"), "{error}");
+}
+
+#[tokio::test]
+async fn a_time_without_a_known_name_is_an_error_of_the_letter_z() {
+    let error = Spark::new(Some("Asia/Kathmandu")).await.answer("date_format(ordered, 'z')").await.unwrap_err();
+    assert!(error.to_string().contains("write XXX or VV"), "{error}");
+}
+
+#[tokio::test]
+async fn a_job_has_one_zone_and_one_now() {
+    let spark = Spark::new(Some("Europe/Berlin")).await;
+    assert_eq!(spark.answer("CAST(now() AS STRING)").await.unwrap(), "2026-07-01 02:00:00");
+    let other = session::spark_at(
+        session::local_config(1),
+        spark.session.runtime_env(),
+        Arc::new(Stores::new(Profiles::default())),
+        DateTime::UNIX_EPOCH,
+        Some("Berlin"),
+    );
+    assert!(other.is_err_and(|error| error.to_string().contains("there is no time zone 'Berlin'")));
+}
+
+#[tokio::test]
+async fn percentiles_from_the_greatest_value_on_are_values_as_they_are() {
+    let spark = Spark::new(None).await;
+    let percentile = |values: &str| {
+        format!("SELECT percentile_disc(0.75) WITHIN GROUP (ORDER BY n DESC) AS p FROM VALUES {values} AS t(n)")
+    };
+    for (values, expected) in [
+        ("(0), (10)", "0.0"),
+        ("('0'), ('10')", "0.0"),
+        ("(1), (2), (3), (4), (NULL)", "2.0"),
+        ("(CAST(-128 AS TINYINT)), (CAST(0 AS TINYINT))", "-128.0"),
+        ("(CAST(NULL AS INT))", "NULL"),
+    ] {
+        assert_eq!(spark.answer(&percentile(values)).await.unwrap(), expected, "{values}");
+    }
+    // As from the least one on, and in Spark.
+    assert!(spark.answer(&percentile("(DATE '2026-01-01')")).await.is_err());
+}
+
+#[tokio::test]
+async fn columns_keep_the_spelling_of_their_table() {
+    let spark = Spark::new(None).await;
+    let columns = spark.run("SELECT NOTE, total AS Sum FROM orders").await.unwrap()[0].schema();
+    assert_eq!((columns.field(0).name().as_str(), columns.field(1).name().as_str()), ("Note", "Sum"));
+}
+
+#[tokio::test]
+async fn conditions_of_jobs_are_read_in_the_same_language() {
+    let spark = Spark::new(None).await;
+    let frame = spark_sql::query(&spark.session, "SELECT * FROM orders").await.unwrap();
+    let condition = expression(&spark.session.state(), "Total / 2 > 1 AND customer = \"Ada\"", frame.schema()).unwrap();
+    assert_eq!(frame.filter(condition).unwrap().count().await.unwrap(), 1);
+}
+
+/// What follows the last heading of docs/sql.md.
+fn examples() -> String {
+    let cell = |text: &str| {
+        let text = text.split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|");
+        if text.contains('`') { format!("`` {text} ``") } else { format!("`{text}`") }
+    };
+    let mut page = String::new();
+    for Answers { about, rows, .. } in ANSWERS.into_iter().chain(FUNCTIONS).chain(RECORDED) {
+        page.push_str(&format!("\n### {about}\n| written | gives |\n|---|---|\n"));
+        for (sql, answer) in rows {
+            page.push_str(&format!("| {} | {} |\n", cell(sql), cell(answer)));
+        }
+    }
+    page.push_str("\n### Errors\n| written | the message has |\n|---|---|\n");
+    for (sql, message) in REFUSED {
+        page.push_str(&format!("| {} | {message} |\n", cell(sql)));
+    }
+    page
+}
+
+/// Run with `LAKE_WRITE_DOCS=1` to rewrite the page.
+#[test]
+fn the_page_about_sql_has_these_answers() {
+    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/sql.md");
+    let page = std::fs::read_to_string(&path).unwrap();
+    let (about, _) = page.split_once("\n### ").unwrap();
+    let current = format!("{about}{}", examples());
+    if std::env::var_os("LAKE_WRITE_DOCS").is_some() {
+        std::fs::write(&path, &current).unwrap();
+    } else {
+        assert!(page == current, "docs/sql.md is out of date: LAKE_WRITE_DOCS=1 rewrites it");
+    }
+}
+
+#[tokio::test]
+async fn the_last_value_of_a_key_wins_where_the_session_says_so() {
+    let spark = Spark::new(None).await;
+    let maps = [
+        ("SELECT map(1, 'a', 1, 'b') AS m", "{1: b}"),
+        ("SELECT map(order_id, 'a', 1, 'b') AS m FROM orders WHERE order_id = 1", "{1: b}"),
+        ("SELECT map_concat(map(1, 'a', 2, 'b'), map(1, 'c')) AS m", "{1: c, 2: b}"),
+    ];
+    for (query, _) in maps {
+        assert!(spark.answer(query).await.is_err(), "{query}");
+    }
+    let state = spark.session.state_ref();
+    state.write().config_mut().options_mut().spark.map_key_dedup_policy = "LAST_WIN".parse().unwrap();
+    for (query, expected) in maps {
+        assert_eq!(spark.answer(query).await.unwrap(), expected, "{query}");
+    }
+}

@@ -1,0 +1,194 @@
+//! What stands after an AND or OR is not computed where what stands before it has decided: `b <> 0 AND a / b > 1`. Pure.
+//!
+//! DataFusion computes both sides for all rows of a batch. Where the right one may fail, it is put into a CASE, which does
+//! not. The left one stays beside it: conditions that files and joins know are those of a plain AND.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use arrow::datatypes::DataType;
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::{DFSchema, ScalarValue, TableReference};
+use datafusion::error::Result;
+use datafusion::logical_expr::expr::ScalarFunction;
+use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
+use datafusion::logical_expr::utils::{conjunction, disjunction, split_binary, split_conjunction};
+use datafusion::logical_expr::{BinaryExpr, Case, Cast, Expr, ExprSchemable, Filter, LogicalPlan, Operator, lit};
+use datafusion::optimizer::push_down_filter::PushDownFilter;
+use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRule};
+use lake_engine_functions::is_time;
+
+/// Functions that fail for some values, by their names in plans.
+const FAILING: [&str; 11] = [
+    "spark_converted",
+    "spark_element_at",
+    "spark_get_item",
+    "spark_make_date",
+    "spark_make_timestamp",
+    "spark_parse_json",
+    "spark_raise_error",
+    "spark_to_binary",
+    "spark_to_number",
+    "spark_unix_timestamp",
+    "spark_variant_get",
+];
+
+/// Those that fail for zero as their last argument.
+const DIVIDING: [&str; 2] = ["lake_divide", "lake_remainder"];
+
+/// Those that fail for texts that are no times.
+const READING: [&str; 3] = ["spark_to_date", "spark_to_timestamp", "spark_to_timestamp_ntz"];
+
+/// The right side of an AND or OR, computed only where the left one leaves it open; `None` where it never fails.
+pub(super) fn guarded(left: &Expr, op: Operator, right: &Expr, schema: &DFSchema) -> Option<Expr> {
+    if !may_fail(right, schema) || !is_of_one_row(right) {
+        return None;
+    }
+    let tables = tables(right);
+    let decides = |condition: &&Expr| {
+        is_of_one_row(condition) && !may_fail(condition, schema) && self::tables(condition).is_subset(&tables)
+    };
+    let before = split_binary(left, op).into_iter().filter(decides).cloned();
+    let (is_open, otherwise) = match op {
+        Operator::And => (Expr::IsNotFalse(Box::new(conjunction(before)?)), false),
+        _ => (Expr::IsNotTrue(Box::new(disjunction(before)?)), true),
+    };
+    let when_then_expr = vec![(Box::new(is_open), Box::new(right.clone()))];
+    Some(Expr::Case(Case { expr: operand(), when_then_expr, else_expr: Some(Box::new(lit(otherwise))) }))
+}
+
+/// Lets the optimizer guard conditions where it has made one WHERE of that of a subquery and that of the query around it.
+pub(super) fn add_after_filters(optimizer: &mut Optimizer) {
+    let joining = PushDownFilter::new();
+    let place = optimizer.rules.iter().position(|rule| rule.name() == joining.name());
+    optimizer.rules.insert(place.map_or(optimizer.rules.len(), |place| place + 1), Arc::new(JoinedFilters));
+}
+
+#[derive(Debug)]
+struct JoinedFilters;
+
+impl OptimizerRule for JoinedFilters {
+    fn name(&self) -> &str {
+        "spark_joined_filters"
+    }
+
+    fn apply_order(&self) -> Option<ApplyOrder> {
+        Some(ApplyOrder::TopDown)
+    }
+
+    fn rewrite(&self, plan: LogicalPlan, _: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
+        let LogicalPlan::Filter(filter) = &plan else { return Ok(Transformed::no(plan)) };
+        let mut is_changed = false;
+        let both = |before: Expr, condition: Expr| {
+            let is_guarded = matches!(condition, Expr::Case(_));
+            let safe =
+                if is_guarded { None } else { guarded(&before, Operator::And, &condition, filter.input.schema()) };
+            is_changed |= safe.is_some();
+            before.and(safe.unwrap_or(condition))
+        };
+        // The optimizer has changed their order, so all that cannot fail come first.
+        let mut conditions = split_conjunction(&filter.predicate);
+        conditions.sort_by_key(|condition| may_fail(condition, filter.input.schema()));
+        match conditions.into_iter().cloned().reduce(both) {
+            Some(all) if is_changed => {
+                Ok(Transformed::yes(LogicalPlan::Filter(Filter::try_new(all, filter.input.clone())?)))
+            }
+            _ => Ok(Transformed::no(plan)),
+        }
+    }
+}
+
+/// What makes a CASE one that the simplifier keeps: it makes AND and OR of those whose results are true and false.
+fn operand() -> Option<Box<Expr>> {
+    Some(Box::new(lit(true)))
+}
+
+/// Keeps a CASE from being made AND and OR, where that would compute what may fail.
+#[derive(Debug)]
+pub(super) struct Choices;
+
+impl FunctionRewrite for Choices {
+    fn name(&self) -> &str {
+        "spark_choices"
+    }
+
+    fn rewrite(&self, expression: Expr, schema: &DFSchema, _: &ConfigOptions) -> Result<Transformed<Expr>> {
+        let Expr::Case(Case { expr: None, when_then_expr, else_expr }) = expression else {
+            return Ok(Transformed::no(expression));
+        };
+        let fails = |part: &Expr| may_fail(part, schema);
+        let is_condition =
+            |(_, then): &(Box<Expr>, Box<Expr>)| then.get_type(schema).is_ok_and(|kind| kind == DataType::Boolean);
+        let is_kept = when_then_expr.first().is_some_and(is_condition)
+            && (when_then_expr.iter().any(|(when, then)| fails(when) || fails(then))
+                || else_expr.as_deref().is_some_and(fails));
+        let expr = if is_kept { operand() } else { None };
+        let case = Expr::Case(Case { expr, when_then_expr, else_expr });
+        Ok(if is_kept { Transformed::yes(case) } else { Transformed::no(case) })
+    }
+}
+
+/// Whether the value cannot be computed for each row. What can is left as it is, because files are left out by plain conditions
+/// alone.
+pub(super) fn may_fail(value: &Expr, schema: &DFSchema) -> bool {
+    exists(value, |node| match node {
+        Expr::BinaryExpr(BinaryExpr { op: Operator::Divide | Operator::Modulo, right, .. }) => {
+            !is_other_than_zero(right)
+        }
+        Expr::ScalarFunction(ScalarFunction { func, args }) if DIVIDING.contains(&func.name()) => {
+            !args.last().is_some_and(is_other_than_zero)
+        }
+        Expr::ScalarFunction(ScalarFunction { func, args }) if READING.contains(&func.name()) => {
+            match args.as_slice() {
+                [Expr::Literal(text, _)] if text.data_type().is_string() => {
+                    text.try_as_str().flatten().is_some_and(|text| !is_time(text))
+                }
+                [value, ..] => !value.get_type(schema).is_ok_and(|kind| kind.is_temporal()),
+                [] => false,
+            }
+        }
+        Expr::ScalarFunction(ScalarFunction { func, .. }) => FAILING.contains(&func.name()),
+        Expr::Cast(Cast { expr, field }) if !matches!(expr.as_ref(), Expr::Literal(..)) => {
+            !field.data_type().is_string() && expr.get_type(schema).is_ok_and(|from| from.is_string())
+        }
+        _ => false,
+    })
+}
+
+fn is_other_than_zero(value: &Expr) -> bool {
+    let is_it = |value: ScalarValue| {
+        !value.is_null() && ScalarValue::new_zero(&value.data_type()).is_ok_and(|zero| value != zero)
+    };
+    constant(value).is_some_and(is_it)
+}
+
+fn constant(value: &Expr) -> Option<ScalarValue> {
+    match value {
+        Expr::Literal(value, _) => Some(value.clone()),
+        Expr::Cast(Cast { expr, field }) => constant(expr)?.cast_to(field.data_type()).ok(),
+        _ => None,
+    }
+}
+
+/// A part that is planned as a join, or that belongs to another query, must stay where it is.
+fn is_of_one_row(value: &Expr) -> bool {
+    !exists(value, |node| {
+        matches!(
+            node,
+            Expr::InSubquery(_)
+                | Expr::Exists(_)
+                | Expr::ScalarSubquery(_)
+                | Expr::SetComparison(_)
+                | Expr::OuterReferenceColumn(..)
+        )
+    }) && !value.is_volatile()
+}
+
+fn exists(value: &Expr, is_it: impl Fn(&Expr) -> bool) -> bool {
+    value.exists(|node| Ok(is_it(node))).unwrap_or(true)
+}
+
+fn tables(value: &Expr) -> HashSet<Option<TableReference>> {
+    value.column_refs().into_iter().map(|column| column.relation.clone()).collect()
+}

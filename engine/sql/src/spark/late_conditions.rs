@@ -1,0 +1,63 @@
+//! Conditions that must stay above an aggregate or a window, in the SQL of both versions. Pure.
+//!
+//! DataFusion moves a condition down when all its columns are keys, and so also one without columns. But an aggregate without
+//! keys has a row also where the condition leaves none. And chance would choose among the rows of a group, not among groups.
+
+use std::sync::Arc;
+
+use datafusion::common::tree_node::Transformed;
+use datafusion::error::Result;
+use datafusion::logical_expr::utils::{conjunction, split_conjunction};
+use datafusion::logical_expr::{Expr, Filter, LogicalPlan};
+use datafusion::optimizer::push_down_filter::PushDownFilter;
+use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRule};
+
+/// Replaces the rule that moves conditions down by one that leaves these where they are.
+pub fn keep_late_conditions(optimizer: &mut Optimizer) {
+    let moving = PushDownFilter::new();
+    for rule in optimizer.rules.iter_mut().filter(|rule| rule.name() == moving.name()) {
+        *rule = Arc::new(LateConditions(Arc::clone(rule)));
+    }
+}
+
+#[derive(Debug)]
+struct LateConditions(Arc<dyn OptimizerRule + Send + Sync>);
+
+impl OptimizerRule for LateConditions {
+    fn name(&self) -> &str {
+        self.0.name()
+    }
+
+    fn apply_order(&self) -> Option<ApplyOrder> {
+        self.0.apply_order()
+    }
+
+    fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
+        // DataFusion takes filters that follow each other in one step. The lowest comes first.
+        let (mut conditions, mut rows) = (Vec::<&Expr>::new(), &plan);
+        while let LogicalPlan::Filter(filter) = rows {
+            conditions = [split_conjunction(&filter.predicate), conditions].concat();
+            rows = filter.input.as_ref();
+        }
+        let (late, early): (Vec<&Expr>, Vec<&Expr>) = conditions.into_iter().partition(|part| is_late(part, rows));
+        let Some(late) = conjunction(late.into_iter().cloned()) else {
+            return self.0.rewrite(plan, config);
+        };
+        let Some(early) = conjunction(early.into_iter().cloned()) else { return Ok(Transformed::no(plan)) };
+        // The lower filter is the next node that this rule gets.
+        let lower = LogicalPlan::Filter(Filter::try_new(early, Arc::new(rows.clone()))?);
+        Ok(Transformed::yes(LogicalPlan::Filter(Filter::try_new(late, Arc::new(lower))?)))
+    }
+}
+
+/// Whether the condition gives other rows when it comes before the node that makes `rows`.
+fn is_late(condition: &Expr, rows: &LogicalPlan) -> bool {
+    match rows {
+        LogicalPlan::Aggregate(aggregate) => {
+            let has_total = aggregate.group_expr.iter().all(|key| matches!(key, Expr::GroupingSet(_)));
+            condition.is_volatile() || (has_total && !condition.any_column_refs())
+        }
+        LogicalPlan::Window(_) | LogicalPlan::Unnest(_) | LogicalPlan::Join(_) => condition.is_volatile(),
+        _ => false,
+    }
+}

@@ -1,0 +1,228 @@
+//! Requests to a web server: as often as the source allows, again after faults that pass, only to addresses that jobs may
+//! read, and with secrets only for the source's own host. Edge; `retry` and `trust` decide.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use lake_engine_base::{EngineError, Result};
+use lake_job::{FileFormat, FilesSource, HttpFormat, HttpSource, ParseMode, RateLimit};
+use lake_proto::{ErrorClass, quantity};
+use reqwest::header::{ACCEPT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue, LINK, LOCATION};
+use reqwest::{Client, Response, StatusCode};
+use tokio::time::{Instant, sleep, sleep_until};
+use url::Url;
+
+use super::client::{asked_pause, check, client, header, said, unanswered};
+use super::{retry, trust};
+use crate::{Access, Stores};
+
+/// An answer is in memory as a whole, and must not be larger, before and after it is unpacked.
+pub const MOST_BYTES: usize = 128 << 20;
+
+const MOST_REDIRECTS: usize = 10;
+/// What is read of the text of a refusal.
+const REFUSAL_BYTES: usize = 4096;
+
+/// A successful answer.
+pub struct Answer {
+    /// Where it came from in the end: links in it may be relative.
+    pub url: Url,
+    /// All its headers `Link`.
+    pub links: String,
+    /// Its headers say so.
+    pub is_web_page: bool,
+    /// False when the server says that there is nothing (204).
+    pub has_content: bool,
+    pub body: Vec<u8>,
+}
+
+/// The way to the server of one source.
+pub struct Requests {
+    client: Client,
+    access: Access,
+    home: Url,
+    /// What to do about an address that is wrong.
+    remedy: &'static str,
+    /// For everybody.
+    headers: HeaderMap,
+    /// For the source's own host.
+    secrets: HeaderMap,
+    /// Between the starts of two requests.
+    apart: Duration,
+    next: Option<Instant>,
+}
+
+/// Why there is no answer.
+enum Failure {
+    ForGood(EngineError),
+    /// With the pause that the server wants.
+    ForNow(EngineError, Option<Duration>),
+}
+
+impl From<EngineError> for Failure {
+    fn from(error: EngineError) -> Self {
+        Self::ForGood(error)
+    }
+}
+
+impl Requests {
+    /// Nothing is sent yet. `home` is the source's URL.
+    ///
+    /// # Errors
+    /// `not-found` for a secret that is not there, `denied` for one that jobs may not use, `invalid-job` for a value that no
+    /// header can have.
+    pub fn new(source: &HttpSource, home: &Url, stores: &Stores) -> Result<Self> {
+        let access = stores.access().clone();
+        let (mut headers, mut secrets) = (HeaderMap::new(), HeaderMap::new());
+        headers.insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
+        for (name, setting) in &source.headers {
+            let (named, value) = header(&access, name, setting)?;
+            let meant = if value.is_sensitive() { &mut secrets } else { &mut headers };
+            meant.insert(named, value);
+        }
+        let client = client(&access)?;
+        let apart = source.rate_limit.map(apart).unwrap_or_default();
+        // Schemas of a registry are asked for in this way, too, which has neither key.
+        let remedy = if source.paging.is_some() { "check 'url' and 'paging'" } else { "check the address" };
+        Ok(Self { client, access, home: home.clone(), remedy, headers, secrets, apart, next: None })
+    }
+
+    /// The answer of an address. Waits for its turn, and asks again when that may help.
+    ///
+    /// # Errors
+    /// `denied`: the server refuses, or the address is closed to jobs; `not-found`, `invalid-job` as the server says;
+    /// `unavailable` when it gives no answer; `resource` when that is too large.
+    pub async fn get(&mut self, url: &Url) -> Result<Answer> {
+        let mut tries = 0;
+        loop {
+            let (error, asked) = match Box::pin(self.follow(url)).await {
+                Ok(answer) => return Ok(answer),
+                Err(Failure::ForGood(error)) => return Err(error),
+                Err(Failure::ForNow(error, asked)) => (error, asked),
+            };
+            tries += 1;
+            let Some(pause) = retry::pause(tries, asked) else { return Err(error) };
+            tracing::warn!(pause_s = pause.as_secs_f64(), "a web server is asked again after a pause: {error}");
+            sleep(pause).await;
+        }
+    }
+
+    /// One try, to wherever the server sends it.
+    async fn follow(&mut self, url: &Url) -> Result<Answer, Failure> {
+        let mut url = url.clone();
+        for _ in 0..=MOST_REDIRECTS {
+            check(&self.access, &url, self.remedy)?;
+            self.turn().await;
+            let mut request = self.client.get(url.clone()).headers(self.headers.clone());
+            if trust::has_secrets(&self.home, &url) {
+                request = request.headers(self.secrets.clone());
+            }
+            let response = request.send().await.map_err(|error| failure(&url, &error))?;
+            match redirected(&response, &url) {
+                Some(next) => url = next,
+                None => return self.read(url, response).await,
+            }
+        }
+        let message = format!("{} is redirected again and again: {}", trust::shown(&self.home), self.remedy);
+        Err(EngineError::invalid("http-refused", message).into())
+    }
+
+    async fn turn(&mut self) {
+        if let Some(next) = self.next {
+            sleep_until(next).await;
+        }
+        self.next = Some(Instant::now() + self.apart);
+    }
+
+    async fn read(&self, url: Url, mut response: Response) -> Result<Answer, Failure> {
+        let status = response.status();
+        let most = if status.is_success() { MOST_BYTES } else { REFUSAL_BYTES };
+        let headers = std::mem::take(response.headers_mut());
+        let mut body = Vec::new();
+        while body.len() <= most {
+            match response.chunk().await {
+                Ok(Some(chunk)) => body.extend_from_slice(&chunk),
+                Ok(None) => break,
+                // The status says enough.
+                Err(_) if !status.is_success() => break,
+                Err(error) => return Err(failure(&url, &error)),
+            }
+        }
+        if !status.is_success() {
+            return Err(self.refused(&url, status, &headers, &body));
+        }
+        if body.len() > most {
+            return Err(too_large().within(trust::shown(&url)).into());
+        }
+        let links: Vec<&str> = headers.get_all(LINK).iter().filter_map(|value| value.to_str().ok()).collect();
+        let links = links.join(", ");
+        let content = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let is_web_page = content.trim_start().to_ascii_lowercase().starts_with("text/html");
+        Ok(Answer { url, links, is_web_page, has_content: status != StatusCode::NO_CONTENT, body })
+    }
+
+    fn refused(&self, url: &Url, status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Failure {
+        let what = format!("{} answered {status}{}", trust::shown(url), said(&self.secrets, body));
+        let error = match status.as_u16() {
+            401 | 403 | 407 => {
+                let advice = if self.secrets.is_empty() {
+                    "name what it wants to have by 'headers', as a reference".to_owned()
+                } else if trust::has_secrets(&self.home, url) {
+                    "check the values that 'headers' refer to".to_owned()
+                } else {
+                    format!("secrets in 'headers' are sent only to the host of 'url', {}", trust::shown(&self.home))
+                };
+                EngineError::new(ErrorClass::Denied, "http-denied", format!("{what}; {advice}"))
+            }
+            404 | 410 => EngineError::not_found("http-not-found", format!("{what}; {}", self.remedy)),
+            passing if retry::is_passing(passing) => {
+                return Failure::ForNow(EngineError::unavailable("http-unavailable", what), asked_pause(headers));
+            }
+            _ => EngineError::invalid("http-refused", format!("{what}; {}", self.remedy)),
+        };
+        Failure::ForGood(error)
+    }
+}
+
+fn apart(limit: RateLimit) -> Duration {
+    Duration::from_millis(limit.per_ms) / limit.requests.max(1)
+}
+
+/// Where the server sends a request.
+fn redirected(response: &Response, url: &Url) -> Option<Url> {
+    let place = response.headers().get(LOCATION).filter(|_| response.status().is_redirection())?;
+    url.join(place.to_str().ok()?).ok()
+}
+
+fn failure(url: &Url, error: &reqwest::Error) -> Failure {
+    let error = unanswered(url, error);
+    if error.is_transient() { Failure::ForNow(error, None) } else { Failure::ForGood(error) }
+}
+
+/// What a web server answers at an address.
+///
+/// # Errors
+/// As [`Requests::get`].
+pub async fn get(url: &Url, stores: &Stores) -> Result<Vec<u8>> {
+    let source = HttpSource {
+        url: String::new(),
+        format: HttpFormat::Json,
+        records: None,
+        paging: None,
+        headers: BTreeMap::new(),
+        rate_limit: None,
+        max_pages: 1,
+        rows: FilesSource::new(FileFormat::Json, String::new(), ParseMode::FailFast),
+    };
+    let mut requests = Requests::new(&source, url, stores)?;
+    Ok(Box::pin(requests.get(url)).await?.body)
+}
+
+/// Refuses what does not fit into memory.
+pub fn too_large() -> EngineError {
+    let message = format!(
+        "an answer has more than {}: ask for fewer records at once with 'paging', or load the data as files",
+        quantity::bytes(MOST_BYTES as u64)
+    );
+    EngineError::new(ErrorClass::Resource, "http-size", message)
+}

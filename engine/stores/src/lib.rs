@@ -1,0 +1,326 @@
+//! Object stores by URL, built from profiles whose secrets are references resolved here, in the process that reads
+//! or writes, as far as jobs may use its host. Edge.
+
+mod access;
+mod amazon;
+mod answers;
+mod brokers;
+mod cluster;
+mod connector;
+#[cfg(test)]
+mod counted;
+mod credentials;
+mod granted;
+mod guard;
+mod holders;
+pub mod http;
+mod keys;
+mod local;
+mod long_logs;
+mod probe;
+mod retry_limit;
+mod s3;
+#[cfg(test)]
+mod server;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use lake_engine_base::{EngineError, Result};
+use lake_job::{ConnectionProfile, Setting, StorageProfile};
+use lake_proto::places::Places;
+use object_store::ObjectStore;
+use object_store::path::Path;
+use object_store::prefix::PrefixStore;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tokio::runtime::Handle;
+use tokio_util::task::TaskTracker;
+use url::Url;
+
+pub use self::access::Access;
+pub use self::brokers::{Brokers, Trusted};
+pub use self::cluster::ClusterProfiles;
+pub use self::guard::{Guard, Purpose};
+pub use self::holders::{Entry, Holders};
+pub use self::retry_limit::RetryLimit;
+
+/// How long an unfinished upload is tried to be taken back; afterwards the store's own clean-up remains.
+const CLEAN_UP_FOR: Duration = Duration::from_secs(30);
+
+/// What a job says about stores and databases. Serializes without secrets: it travels with every query.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Profiles {
+    /// Storage profiles by URL prefix.
+    pub storage: BTreeMap<String, StorageProfile>,
+    /// Connection profiles by name.
+    pub connections: BTreeMap<String, ConnectionProfile>,
+}
+
+/// The object stores and connections of one application in one process. Tasks find it as an extension of their
+/// session's configuration: `context.session_config().get_extension::<Stores>()`.
+#[derive(Default)]
+pub struct Stores {
+    profiles: Profiles,
+    /// Those of the cluster, with their secrets. They never travel on.
+    cluster: Profiles,
+    retry_limit: RetryLimit,
+    access: Access,
+    places: Places,
+    open: Mutex<BTreeMap<String, Arc<dyn ObjectStore>>>,
+    clean_ups: TaskTracker,
+    holders: Holders,
+}
+
+impl fmt::Debug for Stores {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Stores").field("storage", &self.profiles.storage.keys()).finish_non_exhaustive()
+    }
+}
+
+/// A database connection with its secrets resolved. Not serializable, never shown.
+pub struct Connection {
+    /// `postgres://…`
+    pub url: String,
+    /// Overrides the password in the URL.
+    pub password: Option<String>,
+    /// For the files that the URL names.
+    pub access: Access,
+}
+
+/// How to reach a ClickHouse server.
+pub struct Clickhouse<'a> {
+    /// Of its HTTP interface. It may have a password.
+    pub url: String,
+    pub user: Option<&'a Setting>,
+    pub password: Option<&'a Setting>,
+}
+
+impl Stores {
+    /// Stores under these profiles; nothing is opened yet.
+    pub fn new(profiles: Profiles) -> Self {
+        Self { profiles, ..Self::default() }
+    }
+
+    /// The same with another retry limit.
+    #[must_use]
+    pub fn with_retry_limit(self, retry_limit: RetryLimit) -> Self {
+        Self { retry_limit, ..self }
+    }
+
+    /// The same for jobs that may use only what a worker lets them. Without a guard they may use what this process may.
+    #[must_use]
+    pub fn with_guard(self, guard: Option<&Guard>) -> Self {
+        Self { access: guard.map(Access::guarded).unwrap_or_default(), ..self }
+    }
+
+    /// The same for an application that may use only these places.
+    #[must_use]
+    pub fn with_places(self, places: Places) -> Self {
+        Self { places, ..self }
+    }
+
+    /// The stores of the running task or session.
+    ///
+    /// # Errors
+    /// `internal` when the session was made without them.
+    pub fn of(context: &datafusion::execution::TaskContext) -> Result<Arc<Self>> {
+        context
+            .session_config()
+            .get_extension::<Self>()
+            .ok_or_else(|| EngineError::internal("this session has no object stores"))
+    }
+
+    /// The profiles, as they travel.
+    pub fn profiles(&self) -> &Profiles {
+        &self.profiles
+    }
+
+    /// The store that holds `url`, rooted at the bucket, or at `/` for files: use it with [`Self::path`].
+    ///
+    /// # Errors
+    /// `invalid-job` for a scheme that is not `file` or `s3`, or a profile key that is not known; `not-found` for a
+    /// secret reference that does not resolve, `denied` for one that jobs may not use.
+    pub fn store(&self, url: &Url) -> Result<Arc<dyn ObjectStore>> {
+        let store = self.whole_store(url)?;
+        if self.places.are_all() {
+            return Ok(store);
+        }
+        Ok(Arc::new(granted::Granted::new(store, url, self.places.clone())))
+    }
+
+    /// What distinguishes the store that holds `url` from all others: two servers may have buckets of one name. Never shown.
+    pub fn origin(&self, url: &Url) -> String {
+        let endpoint = self.profile(url).1.and_then(|profile| profile.options.get("endpoint"));
+        format!("{}://{} {endpoint:?}", url.scheme(), url.host_str().unwrap_or_default())
+    }
+
+    fn whole_store(&self, url: &Url) -> Result<Arc<dyn ObjectStore>> {
+        let (prefix, profile) = self.profile(url);
+        let key = format!("{}://{} {prefix}", url.scheme(), url.host_str().unwrap_or_default());
+        let mut open = self.open.lock();
+        if let Some(store) = open.get(&key) {
+            return Ok(store.clone());
+        }
+        let store: Arc<dyn ObjectStore> = match url.scheme() {
+            "file" => Arc::new(local::SyncedFiles::new(self.access.clone())),
+            "s3" | "s3a" => Arc::new(s3::open(url, profile, &self.access, self.retry_limit)?),
+            other => {
+                return Err(EngineError::invalid(
+                    "url-scheme",
+                    format!("'{url}' has scheme '{other}': expected file or s3"),
+                ));
+            }
+        };
+        open.insert(key, store.clone());
+        Ok(store)
+    }
+
+    /// The store rooted at `url` itself: a Delta table's root, for example.
+    ///
+    /// # Errors
+    /// As [`Self::store`].
+    pub fn rooted(&self, url: &Url) -> Result<Arc<dyn ObjectStore>> {
+        Ok(Arc::new(PrefixStore::new(self.store(url)?, Self::path(url)?)))
+    }
+
+    /// The path of `url` inside [`Self::store`].
+    ///
+    /// # Errors
+    /// `invalid-job` when it cannot be an object path.
+    pub fn path(url: &Url) -> Result<Path> {
+        Path::from_url_path(url.path())
+            .map_err(|error| EngineError::invalid("object-path", format!("'{url}' is not an object path: {error}")))
+    }
+
+    /// A connection with its secrets resolved in this process.
+    ///
+    /// # Errors
+    /// `invalid-job` when no such connection is declared; `not-found` when a secret reference does not resolve, `denied`
+    /// when jobs may not use it.
+    pub fn connection(&self, name: &str) -> Result<Connection> {
+        let Some(ConnectionProfile::Postgres { url, password }) = self.declared(name)? else {
+            return Err(EngineError::invalid("connection", format!("connection '{name}' is not declared")));
+        };
+        let what = format!("connection '{name}'");
+        let access = self.access.clone();
+        let password = password.as_ref().map(|password| access.resolve(password, &what)).transpose()?;
+        Ok(Connection { url: access.resolve(url, &what)?, password, access })
+    }
+
+    /// A connection to ClickHouse. Who logs in is resolved where requests are made.
+    ///
+    /// # Errors
+    /// As [`Self::connection`].
+    pub fn clickhouse(&self, name: &str) -> Result<Clickhouse<'_>> {
+        let Some(ConnectionProfile::Clickhouse { url, user, password }) = self.declared(name)? else {
+            return Err(EngineError::invalid(
+                "connection",
+                format!("connection '{name}' to ClickHouse is not declared"),
+            ));
+        };
+        let url = self.access.resolve(url, &format!("connection '{name}'"))?;
+        Ok(Clickhouse { url, user: user.as_ref(), password: password.as_ref() })
+    }
+
+    /// What jobs may use of this host.
+    pub fn access(&self) -> &Access {
+        &self.access
+    }
+
+    /// The sessions at databases that hold locks for this application.
+    pub fn holders(&self) -> &Holders {
+        &self.holders
+    }
+
+    /// Proves that the store under `url` honours create-if-absent: of several racing creates of one object exactly one
+    /// may win. Delta commits stand on it.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `store-unsafe`) when several win; `unavailable`, `denied` or `not-found` (no such bucket) when
+    /// the store cannot be written.
+    pub async fn probe(&self, url: &Url) -> Result<()> {
+        if url.scheme() == "file" {
+            // Creation by hard link is atomic, and refused where the file system has none.
+            return Ok(());
+        }
+        // It may be in the root of a warehouse of which the job may write one table. Nothing of the job is written.
+        let (store, folder) = (self.whole_store(url)?, Self::path(url)?.join("_lake_probe"));
+        probe::excludes_writers(store.as_ref(), &folder).await.map_err(|error| {
+            let error = match error {
+                // A write creates its object: what was not found is the bucket.
+                object_store::Error::NotFound { .. } => answers::missing(url.host_str().unwrap_or_default()),
+                other => other.into(),
+            };
+            let is_unsafe = error.code() == "store-unsafe";
+            error.within(if is_unsafe { format!("'{url}' is not safe") } else { format!("cannot write to '{url}'") })
+        })
+    }
+
+    /// Runs what takes back the writes of somebody who cannot wait for it, because it was dropped. It ends by itself,
+    /// at the latest when its time is over; [`Self::cleaned_up`] waits for it. Outside a runtime nothing is done.
+    pub fn clean_up(&self, task: impl Future<Output = ()> + Send + 'static) {
+        let Ok(runtime) = Handle::try_current() else { return };
+        let limited = async move {
+            if tokio::time::timeout(CLEAN_UP_FOR, task).await.is_err() {
+                tracing::warn!("unfinished uploads could not be taken back in time");
+            }
+        };
+        self.clean_ups.spawn_on(limited, &runtime);
+    }
+
+    /// Begins work that the caller does not wait for. [`Self::cleaned_up`] waits for it.
+    pub fn beside(&self, work: impl Future<Output = ()> + Send + 'static) {
+        self.clean_ups.spawn(work);
+    }
+
+    /// Waits until nothing is being taken back or written any more: for a process that is about to end.
+    pub async fn cleaned_up(&self) {
+        self.clean_ups.close();
+        self.clean_ups.wait().await;
+    }
+
+    fn profile(&self, url: &Url) -> (String, Option<&StorageProfile>) {
+        let text = url.as_str().replacen("s3a://", "s3://", 1);
+        let best = longest(&self.profiles, &text).or_else(|| longest(&self.cluster, &text));
+        best.map_or((String::new(), None), |(prefix, profile)| (prefix.clone(), Some(profile)))
+    }
+}
+
+/// The storage profile with the longest prefix of a URL.
+fn longest<'a>(profiles: &'a Profiles, url: &str) -> Option<(&'a String, &'a StorageProfile)> {
+    let covers = |prefix: &str| {
+        url.strip_prefix(prefix.trim_end_matches('/')).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
+    profiles.storage.iter().filter(|(prefix, _)| covers(prefix)).max_by_key(|(prefix, _)| prefix.len())
+}
+
+/// A place as a URL.
+///
+/// # Errors
+/// `invalid-job` (code `url`) when it is none.
+pub fn parse_url(text: &str) -> Result<Url> {
+    Url::parse(text).map_err(|error| EngineError::invalid("url", format!("'{text}' is not a URL: {error}")))
+}
+
+/// What a store answers about an object; `None` when there is none.
+///
+/// # Errors
+/// The store's class.
+pub fn if_there<T>(answer: object_store::Result<T>) -> Result<Option<T>> {
+    match answer {
+        Ok(found) => Ok(Some(found)),
+        Err(object_store::Error::NotFound { .. }) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Closes local files to plans that open them without [`Stores`], as far as jobs may not use them.
+pub fn guard_files(runtime: &RuntimeEnv, guard: &Guard) {
+    let files = local::SyncedFiles::new(Access::guarded(guard));
+    runtime.register_object_store(ObjectStoreUrl::local_filesystem().as_ref(), Arc::new(files));
+}

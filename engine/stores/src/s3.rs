@@ -1,0 +1,259 @@
+//! The client of one bucket: what the job's storage profile says, and for the rest the `AWS_…` variables of this
+//! process. Edge; how the two go together is pure.
+//!
+//! Two things are never put together from both. An identity is an access key with its secret key and its session token;
+//! an address is an endpoint and whether the bucket is part of its host name.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use lake_engine_base::{EngineError, Result};
+use lake_job::{Setting, StorageProfile};
+use object_store::ClientOptions;
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
+use url::{Host, Url};
+
+use super::connector::Connector;
+use super::credentials::{Referenced, References, fits_header};
+use super::{Access, RetryLimit, amazon};
+
+/// Domains whose hosts begin with the name of a bucket only where that bucket is meant. Elsewhere it may be a server's own name.
+const SERVED_BY_HOST: [&str; 3] = [".amazonaws.com", ".amazonaws.com.cn", ".digitaloceanspaces.com"];
+/// What the client signs requests for when nobody names a region.
+const DEFAULT_REGION: &str = "us-east-1";
+
+/// The client of the bucket in `url`.
+///
+/// # Errors
+/// `invalid-job` for a URL without a bucket or a profile that is not usable; `not-found` for a secret reference that does
+/// not resolve, `denied` for one that jobs may not use.
+pub(super) fn open(
+    url: &Url,
+    profile: Option<&StorageProfile>,
+    access: &Access,
+    retry_limit: RetryLimit,
+) -> Result<AmazonS3> {
+    let bucket = url.host_str().filter(|host| !host.is_empty());
+    let bucket = bucket.ok_or_else(|| EngineError::invalid("url-bucket", format!("'{url}' names no bucket")))?;
+    let unusable = |why: String| EngineError::invalid("storage", format!("storage for '{url}' is not usable: {why}"));
+    let declared = profile.map(|profile| Declared::resolved(url, profile, access)).transpose()?.unwrap_or_default();
+    let builder = configured(bucket, declared, amazon::variables().into_iter()).map_err(unusable)?;
+    let region = builder.get_config_value(&Key::Region).unwrap_or_else(|| DEFAULT_REGION.to_owned());
+    let mut builder = builder
+        .with_client_options(http_options())
+        .with_http_connector(Connector::new(bucket, &region))
+        .with_retry(retry_limit.retry());
+    if let Some(keys) = profile.map(|profile| kept_in_files(url, profile, access)).transpose()?.flatten() {
+        builder = builder.with_credentials(Arc::new(keys));
+    }
+    builder.build().map_err(|error| unusable(error.to_string()))
+}
+
+fn http_options() -> ClientOptions {
+    let bundle = std::env::var_os("AWS_CA_BUNDLE").filter(|path| !path.is_empty());
+    let authorities = bundle.map(|path| amazon::authorities(Path::new(&path))).unwrap_or_default();
+    let options = ClientOptions::new().with_allow_http(true);
+    authorities.into_iter().fold(options, ClientOptions::with_root_certificate)
+}
+
+/// Keys that are kept in files are read again while the store is in use.
+fn kept_in_files(url: &Url, profile: &StorageProfile, access: &Access) -> Result<Option<Referenced>> {
+    let of = |key: &str| profile.options.get(key).cloned();
+    let (Some(key_id), Some(secret_key)) = (of("access_key_id"), of("secret_access_key")) else { return Ok(None) };
+    let token = of("session_token");
+    let are_files = [Some(&key_id), Some(&secret_key), token.as_ref()];
+    if !are_files.into_iter().flatten().any(|setting| matches!(setting, Setting::File(_))) {
+        return Ok(None);
+    }
+    let (what, access) = (format!("storage '{url}'"), access.clone());
+    Referenced::new(References { what, access, key_id, secret_key, token }).map(Some)
+}
+
+/// What a storage profile says, with its references resolved in this process.
+#[derive(Default)]
+struct Declared {
+    endpoint: Option<String>,
+    region: Option<String>,
+    access_key_id: Option<String>,
+    secret_access_key: Option<String>,
+    session_token: Option<String>,
+    has_bucket_in_host: Option<bool>,
+}
+
+impl Declared {
+    fn resolved(url: &Url, profile: &StorageProfile, access: &Access) -> Result<Self> {
+        let mut declared = Self::default();
+        for (key, setting) in &profile.options {
+            let what = format!("storage '{url}' key '{key}'");
+            let value = access.resolve(setting, &what)?;
+            // A variable that is there and empty: keys without a token are passed on so.
+            if value.is_empty() && key == "session_token" {
+                continue;
+            }
+            if value.is_empty() {
+                return Err(EngineError::invalid(
+                    "storage",
+                    format!("{what} is empty; give it a value or leave it out"),
+                ));
+            }
+            match key.as_str() {
+                "endpoint" => declared.endpoint = Some(value),
+                "region" => declared.region = Some(value),
+                "access_key_id" => declared.access_key_id = Some(value),
+                "secret_access_key" => declared.secret_access_key = Some(value),
+                "session_token" => declared.session_token = Some(value),
+                "virtual_hosted_style" => declared.has_bucket_in_host = Some(is_true(&value)),
+                "allow_http" => {}
+                other => {
+                    return Err(EngineError::invalid("storage-key", format!("storage key '{other}' is not known")));
+                }
+            }
+        }
+        Ok(declared)
+    }
+}
+
+/// The `AWS_…` variables that the client knows, as object_store spells them.
+struct Variables(Vec<(Key, String)>);
+
+impl Variables {
+    fn of(variables: impl Iterator<Item = (String, String)>) -> Self {
+        // An empty variable says nothing, as for Amazon's own programs.
+        let known = variables.filter(|(name, value)| name.starts_with("AWS_") && !value.is_empty());
+        Self(known.filter_map(|(name, value)| Some((name.to_ascii_lowercase().parse().ok()?, value))).collect())
+    }
+
+    fn get(&self, key: Key) -> Option<&str> {
+        self.0.iter().rev().find(|(known, _)| *known == key).map(|(_, value)| value.as_str())
+    }
+}
+
+/// The configuration of a bucket's client; else why there is none.
+fn configured(
+    bucket: &str,
+    declared: Declared,
+    variables: impl Iterator<Item = (String, String)>,
+) -> Result<AmazonS3Builder, String> {
+    let variables = Variables::of(variables);
+    let identity = Identity::of(&declared, &variables)?;
+    let address = Address::of(bucket, &declared, &variables)?;
+    let names_keys = declared.access_key_id.is_some() || declared.secret_access_key.is_some();
+    let is_settled = |key: Key| match key {
+        Key::AccessKeyId | Key::SecretAccessKey | Key::Token => identity.is_some(),
+        // Keys that are named are meant to be used.
+        Key::SkipSignature => names_keys,
+        Key::Endpoint | Key::S3Endpoint | Key::VirtualHostedStyleRequest => true,
+        _ => false,
+    };
+    let mut builder = AmazonS3Builder::new();
+    for (key, value) in variables.0.iter().filter(|(key, _)| !is_settled(*key)) {
+        builder = builder.with_config(*key, value);
+    }
+    builder = builder.with_bucket_name(bucket).with_virtual_hosted_style_request(address.has_bucket_in_host);
+    if let Some(endpoint) = address.endpoint {
+        builder = builder.with_endpoint(endpoint);
+    }
+    if let Some(region) = declared.region {
+        builder = builder.with_region(region);
+    }
+    if let Some(identity) = identity {
+        builder = builder.with_access_key_id(identity.key_id).with_secret_access_key(identity.secret_key);
+        if let Some(token) = identity.token {
+            builder = builder.with_token(token);
+        }
+    }
+    for (name, key) in [("access_key_id", Key::AccessKeyId), ("session_token", Key::Token), ("region", Key::Region)] {
+        if builder.get_config_value(&key).is_some_and(|value| !fits_header(&value)) {
+            return Err(format!("{name} has a blank or a line break in it"));
+        }
+    }
+    Ok(builder)
+}
+
+struct Identity {
+    key_id: String,
+    secret_key: String,
+    token: Option<String>,
+}
+
+impl Identity {
+    /// The one that the profile names, else the one in the variables; `None` leaves it to the roles of the host. What the
+    /// profile does not say of its key is taken from the variables only where they are about the same key.
+    fn of(declared: &Declared, variables: &Variables) -> Result<Option<Self>, String> {
+        let there = variables.get(Key::AccessKeyId);
+        let key_id = declared.access_key_id.as_deref().or(there);
+        let is_same = key_id == there;
+        let completed = |own: &Option<String>, key: Key| {
+            own.clone().or_else(|| variables.get(key).filter(|_| is_same).map(str::to_owned))
+        };
+        let secret_key = completed(&declared.secret_access_key, Key::SecretAccessKey);
+        let token = completed(&declared.session_token, Key::Token);
+        match (key_id, secret_key) {
+            (Some(key_id), Some(secret_key)) => Ok(Some(Self { key_id: key_id.to_owned(), secret_key, token })),
+            (None, None) => Ok(None),
+            (Some(_), None) => Err("access_key_id has no secret_access_key that belongs to it; name both".to_owned()),
+            (None, Some(_)) => Err("secret_access_key has no access_key_id that belongs to it; name both".to_owned()),
+        }
+    }
+}
+
+/// Where requests go.
+#[derive(Debug, PartialEq, Eq)]
+struct Address {
+    /// As object_store wants it: with the bucket in its host where that is the style. `None` for Amazon's own.
+    endpoint: Option<String>,
+    has_bucket_in_host: bool,
+}
+
+impl Address {
+    fn of(bucket: &str, declared: &Declared, variables: &Variables) -> Result<Self, String> {
+        let around = variables.get(Key::S3Endpoint).or_else(|| variables.get(Key::Endpoint));
+        let style_around = variables.get(Key::VirtualHostedStyleRequest).is_some_and(is_true);
+        let Some(endpoint) = declared.endpoint.as_deref().or(around) else {
+            // Amazon's certificates are for one label before its host. Its own programs put such a bucket into the path, too.
+            let fits_certificate = !bucket.contains('.');
+            return Ok(Self {
+                endpoint: None,
+                has_bucket_in_host: declared.has_bucket_in_host.unwrap_or(style_around) && fits_certificate,
+            });
+        };
+        let url = Url::parse(endpoint).ok().filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
+        // Not shown: it comes from a reference, and may be somebody's secret that was taken for an endpoint.
+        let name = if declared.endpoint.is_some() { "endpoint" } else { "AWS_ENDPOINT_URL" };
+        let mut url = url.ok_or_else(|| format!("{name} is no URL; expected http://host:port or https://host:port"))?;
+        // As pages of stores show it, with the bucket. The client adds it, and would take the second one for a folder.
+        if url.path().trim_matches('/') == bucket {
+            url.set_path("");
+        }
+        let domain = url.host_str().and_then(|host| {
+            let (front, rest) = host.split_at_checked(bucket.len())?;
+            rest.strip_prefix('.').filter(|_| front.eq_ignore_ascii_case(bucket))
+        });
+        let is_in_front = domain.is_some();
+        let can_only_be_bucket = domain.is_some_and(|domain| SERVED_BY_HOST.iter().any(|end| domain.ends_with(end)));
+        // The style in the variables is that of their own endpoint, unless this one is written for it.
+        let style_around = style_around && (declared.endpoint.is_none() || is_in_front);
+        let has_bucket_in_host = declared.has_bucket_in_host.unwrap_or(style_around || can_only_be_bucket);
+        let endpoint = if has_bucket_in_host && !is_in_front { in_front(bucket, url)? } else { url.into() };
+        Ok(Self { endpoint: Some(endpoint.trim_end_matches('/').to_owned()), has_bucket_in_host })
+    }
+}
+
+/// The endpoint with the bucket before its host: object_store would leave it out, and take the first folder of a path
+/// for a bucket.
+fn in_front(bucket: &str, mut endpoint: Url) -> Result<String, String> {
+    let host = match endpoint.host() {
+        Some(Host::Domain(host)) => format!("{bucket}.{host}"),
+        _ => return Err("virtual_hosted_style needs an endpoint with a host name, and found an address".to_owned()),
+    };
+    endpoint.set_host(Some(&host)).map_err(|error| format!("'{host}' is not a host name: {error}"))?;
+    Ok(endpoint.into())
+}
+
+/// As object_store reads such values.
+fn is_true(text: &str) -> bool {
+    matches!(text.to_ascii_lowercase().as_str(), "1" | "true" | "on" | "yes" | "y")
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,15 @@
+//! The tables of a warehouse: their names, their write modes, and their maintenance. Edge.
+//!
+//! ```text
+//! name ─► catalog ─► Delta table ─┬─► write ─► commit ─► pending_commits (quarantines)
+//!                                 └─► maintain (optimize, vacuum, restore, undo)
+//! ```
+//!
+//! Never here: the Delta protocol, the order of steps, statements.
+
+pub mod catalog;
+pub mod maintain;
+pub mod pending_commits;
+#[cfg(test)]
+mod tests;
+pub mod write;

@@ -1,0 +1,12 @@
+//! Fixtures that the tests of several engine crates share. Edge.
+//!
+//! Never here: a dependency on a crate above `lake-engine-stores`, because every test would wait for it.
+
+#![expect(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a fixture fails its test by a panic")]
+
+pub mod codec;
+pub mod http;
+pub mod legacy_parquet;
+pub mod postgres;
+pub mod seeds;
+pub mod session;

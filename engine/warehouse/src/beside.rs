@@ -1,0 +1,123 @@
+//! What is done for a table beside the statement that has committed to it: its checkpoint, and a merge of small files. Edge.
+//!
+//! No statement fails with that work, and only DROP TABLE waits for its end. One that would conflict with a merge holds its table,
+//! and no merge commits meanwhile.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use lake_engine_base::Result;
+use lake_engine_delta::{Snapshot, checkpoint_if_due, wants_checkpoint};
+use lake_engine_tables::maintain::{merge_unasked, wants_merge};
+use lake_job::TableName;
+use tokio::sync::{Mutex, OwnedRwLockReadGuard, RwLock};
+use url::Url;
+
+use super::session::Session;
+use super::statement::Asked;
+use super::warehouse::Warehouse;
+
+/// The tables that are held or worked on, by their places.
+#[derive(Default)]
+pub(super) struct Beside(parking_lot::Mutex<BTreeMap<String, Locks>>);
+
+/// Keeps merges out of the log of a table until it is dropped.
+pub(super) type Hold = Arc<OwnedRwLockReadGuard<()>>;
+
+#[derive(Clone, Default)]
+struct Locks {
+    checkpoint: Arc<Mutex<()>>,
+    merge: Arc<Mutex<()>>,
+    /// Statements read it, and a merge writes it for its commit.
+    holds: Arc<RwLock<()>>,
+}
+
+impl Beside {
+    /// To be called before the table is opened. Waits only for a merge that is being committed.
+    pub(super) async fn hold(&self, table: &Url) -> Hold {
+        let locks = self.locks(table);
+        Arc::new(locks.holds.read_owned().await)
+    }
+
+    /// Waits for the work that has begun for the table.
+    pub(super) async fn wait(&self, table: &Url) {
+        let locks = self.locks(table);
+        drop(locks.merge.lock().await);
+        drop(locks.checkpoint.lock().await);
+    }
+
+    fn locks(&self, table: &Url) -> Locks {
+        let key = table.as_str().trim_end_matches('/').replacen("s3a://", "s3://", 1);
+        let mut tables = self.0.lock();
+        tables.retain(|_, locks| locks.are_in_use());
+        tables.entry(key).or_default().clone()
+    }
+}
+
+impl Locks {
+    fn are_in_use(&self) -> bool {
+        Arc::strong_count(&self.checkpoint) > 1
+            || Arc::strong_count(&self.merge) > 1
+            || Arc::strong_count(&self.holds) > 1
+    }
+}
+
+impl Warehouse {
+    /// Begins what is due after `version` was committed on top of `base`. Work that is still under way for the table is left out.
+    pub(super) fn after_commit(&self, base: &Snapshot, version: i64) {
+        let Locks { checkpoint, merge, holds } = self.beside.locks(base.location());
+        if wants_checkpoint(base, version)
+            && let Ok(turn) = checkpoint.try_lock_owned()
+        {
+            let table = base.clone();
+            self.stores.beside(async move {
+                Box::pin(checkpoint_if_due(&table, version)).await;
+                drop(turn);
+            });
+        }
+        if wants_merge(base, version)
+            && let Ok(turn) = merge.try_lock_owned()
+        {
+            let (table, runtime) = (base.clone(), self.share());
+            self.stores.beside(async move {
+                let merged = Box::pin(merge_unasked(&table, runtime, &holds)).await;
+                match merged {
+                    Ok(0) => {}
+                    Ok(files) => tracing::info!(table = %table.location(), files, "small files merged"),
+                    Err(error) => tracing::warn!(table = %table.location(), %error, "small files were not merged"),
+                }
+                drop(turn);
+            });
+        }
+    }
+}
+
+impl Session {
+    /// Holds the table of a statement that a merge would be in the way of. A transaction holds it until its end.
+    ///
+    /// # Errors
+    /// As [`Self::sight`].
+    pub(super) async fn hold(&self, asked: &Asked) -> Result<Option<Hold>> {
+        let is_in_transaction = self.transaction().is_some();
+        let name: &TableName = match asked {
+            Asked::NewTable { name, is_temporary: false, .. }
+            | Asked::MoreRows { name, is_overwrite: true, .. }
+            | Asked::Truncate(name) => name,
+            Asked::Rework(change) => &change.table,
+            // Later statements of the transaction change the version that the first one has seen.
+            Asked::MoreRows { name, .. } | Asked::MoreColumns { name, .. } | Asked::Properties { name, .. }
+                if is_in_transaction =>
+            {
+                name
+            }
+            _ => return Ok(None),
+        };
+        let sight = self.sight().await?;
+        let Some(location) = self.warehouse.tables.location_by(&sight.objects, name) else { return Ok(None) };
+        let hold = self.warehouse.beside.hold(&location).await;
+        if let Some(transaction) = self.transaction().as_mut() {
+            transaction.holds.insert(location.to_string(), hold.clone());
+        }
+        Ok(Some(hold))
+    }
+}

@@ -1,0 +1,199 @@
+//! DELETE, UPDATE and MERGE over one version of their table, and what an INSERT gives each of its columns. Edge.
+//!
+//! Columns of the first three get the types of the table clause by clause, because a CASE over several clauses would first make
+//! one type of theirs.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Fields};
+use datafusion::common::{Column, ScalarValue};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, lit};
+use datafusion::prelude::SessionContext;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::keyed::decision::{OUTCOME, ROWS};
+use lake_engine_delta::{DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, stats};
+use lake_job::{Language, TableName};
+use lake_proto::quantity::counted;
+
+use super::byte_texts::stored;
+use super::changes::{self, NUMBERED, RowChange};
+use super::names::Names;
+use super::rounding::rounded;
+use super::session::Session;
+use super::statement::refused;
+use super::transaction::Sight;
+use super::view::{Planned, plan};
+use super::writes;
+
+/// A statement that was planned over the table as it was then.
+pub(super) struct Found {
+    pub(super) planned: Planned,
+    table: Snapshot,
+    files: Arc<[LiveFile]>,
+    sight: Sight,
+}
+
+impl Found {
+    /// Plans the query that finds the rows.
+    ///
+    /// # Errors
+    /// `not-found` when there is no such table; what is wrong with the statement, with its place.
+    pub(super) async fn of(context: SessionContext, names: &Arc<Names>, change: &RowChange) -> Result<Self> {
+        let table = writes::open(&names.warehouse, &names.sight, &change.table).await?;
+        let files = names.sight.files(&table).await?;
+        // Where the statement reads its own table, it reads the same version.
+        names.hold(&change.table, Arc::new(names.sight.rows(&table)));
+        let numbered = DeltaTableProvider::numbered(&table, files.iter().enumerate())?;
+        names.hold(&TableName { schema: String::new(), table: NUMBERED.to_owned() }, Arc::new(numbered));
+        let computed: Vec<&str> = table.computed_columns().collect();
+        let column = |name| changes::Column { name, is_computed: computed.contains(&name) };
+        let columns: Vec<_> = table.schema().fields().iter().map(|field| column(field.name().as_str())).collect();
+        let query = change.query(&columns)?;
+        let qualified = change.qualified(&columns).map(|change| change.query(&columns)).transpose()?;
+        let planned = Box::pin(plan(context.clone(), names, qualified.as_ref().unwrap_or(&query))).await;
+        let planned = match planned {
+            // A name may also be a unit of time, or a column that only the other side has, which is NULL.
+            Err(error) if qualified.is_some() => Box::pin(plan(context, names, &query)).await.map_err(|_| error)?,
+            planned => planned?,
+        };
+        Ok(Self { planned, table, files, sight: names.sight.clone() })
+    }
+
+    /// Changes the rows, in one commit; their number.
+    ///
+    /// # Errors
+    /// `conflict` (code `delta-conflict`) when others have changed the table since it was planned, as for a job.
+    pub(super) async fn apply(self, session: &Session, change: &RowChange, parameters: &[ScalarValue]) -> Result<u64> {
+        let Self { planned: Planned { context, mut plan, .. }, table, files, sight } = self;
+        let writing = session.writing(&change.table, &context, &sight);
+        if change.is_of_all_rows()
+            && let Some(rows) = files.iter().map(stats::live_rows).sum::<Option<u64>>()
+        {
+            writing.remove_all(table, change.command).await?;
+            return Ok(rows);
+        }
+        if !parameters.is_empty() {
+            plan = plan.with_param_values(parameters.to_vec())?;
+        }
+        let decisions = decisions(plan, table.schema().fields(), change.has_values(), session.language)?;
+        let decisions = rounded(decisions, &context.state())?;
+        writing.change(table, &files, &decisions, change.command).await
+    }
+}
+
+/// What the query of a change gives, as decisions: the columns of the table, what becomes of the row, its file, how many rows it
+/// stands for, and its number in the file.
+fn decisions(plan: LogicalPlan, fields: &Fields, has_values: bool, language: Language) -> Result<LogicalPlan> {
+    let plan = if has_values { typed(plan, fields, language)? } else { plan };
+    let given = plan.schema().iter().map(|(table, field)| Column::new(table.cloned(), field.name()));
+    let given: Vec<Expr> = given.map(Expr::Column).collect();
+    let [outcome, values @ .., file, row] = given.as_slice() else {
+        return Err(EngineError::internal("a change was planned without the places of its rows"));
+    };
+    let mut columns = Vec::with_capacity(fields.len() + 4);
+    for (at, field) in fields.iter().enumerate() {
+        let value = match values.get(at) {
+            Some(value) => value.clone(),
+            None => lit(ScalarValue::try_from(field.data_type())?),
+        };
+        columns.push(value.alias(field.name()));
+    }
+    columns.push(cast(outcome.clone(), DataType::Int8).alias(OUTCOME));
+    columns.push(file.clone().alias(FILE));
+    columns.push(lit(1_i64).alias(ROWS));
+    columns.push(row.clone().alias(ROW_NUMBER));
+    let is_decided = outcome.clone().is_not_null();
+    Ok(LogicalPlanBuilder::from(plan).filter(is_decided)?.project(columns)?.build()?)
+}
+
+/// The plan with the types of the table for all new values.
+fn typed(plan: LogicalPlan, fields: &Fields, language: Language) -> Result<LogicalPlan> {
+    let LogicalPlan::Projection(projection) = plan else {
+        return Err(EngineError::internal("a change was planned as something else than a SELECT"));
+    };
+    let mut columns = projection.expr;
+    // It is computed for each column anew.
+    if columns.first().is_some_and(Expr::is_volatile) {
+        return Err(refused("a condition of MERGE gives another answer each time: put random() into the source"));
+    }
+    for (column, field) in columns.iter_mut().skip(1).zip(fields) {
+        *column = as_type(column.clone().unalias(), field.data_type(), language).alias(field.name());
+    }
+    Ok(LogicalPlanBuilder::from(Arc::unwrap_or_clone(projection.input)).project(columns)?.build()?)
+}
+
+fn as_type(value: Expr, kind: &DataType, language: Language) -> Expr {
+    if kind.is_nested() {
+        return value;
+    }
+    let one = |value: Box<Expr>| Box::new(stored(*value, kind, language));
+    match value {
+        Expr::Case(mut case) => {
+            case.when_then_expr = case.when_then_expr.into_iter().map(|(when, then)| (when, one(then))).collect();
+            case.else_expr = case.else_expr.map(one);
+            Expr::Case(case)
+        }
+        value => stored(value, kind, language),
+    }
+}
+
+/// The plan with the columns of the table, each with the value that stands in its place; NULL where there is none. The columns
+/// of `fixed` have one value in all rows, and no place in the plan.
+///
+/// # Errors
+/// `invalid-job` (code `write-columns`) when there are more or fewer values, or a column that is not there.
+pub(super) fn placed(
+    plan: LogicalPlan,
+    table: &Snapshot,
+    into: &[String],
+    fixed: &[(String, Expr)],
+    language: Language,
+) -> Result<LogicalPlan> {
+    let fields = table.schema().fields();
+    let fixed_at = |name: &str| fixed.iter().position(|(column, _)| column.eq_ignore_ascii_case(name));
+    let into: Vec<&str> = match into {
+        [] => fields.iter().map(|field| field.name().as_str()).filter(|name| fixed_at(name).is_none()).collect(),
+        names => names.iter().map(String::as_str).collect(),
+    };
+    for (at, name) in into.iter().enumerate() {
+        let is_there = fields.iter().any(|field| field.name().eq_ignore_ascii_case(name));
+        let is_twice = fixed_at(name).is_some() || into.iter().take(at).any(|other| other.eq_ignore_ascii_case(name));
+        if !is_there || is_twice {
+            let names: Vec<&str> = fields.iter().map(|field| field.name().as_str()).collect();
+            let problem = if is_twice { "is named twice" } else { "is not there" };
+            let message = format!("column '{name}' {problem}: the table has {}", names.join(", "));
+            return Err(EngineError::invalid("write-columns", message));
+        }
+    }
+    let given = plan.schema().fields().len();
+    if given != into.len() {
+        let message = format!("the query gives {} for {}", counted(given, "value"), counted(into.len(), "column"));
+        return Err(EngineError::invalid("write-columns", message));
+    }
+    let has_value = |name: &str| fixed_at(name).is_some() || into.iter().any(|into| into.eq_ignore_ascii_case(name));
+    if let Some(name) = table.computed_columns().find(|name| !has_value(name)) {
+        let message =
+            format!("column '{name}' has a default or a formula, which is not computed here: give it a value");
+        return Err(EngineError::invalid("write-columns", message));
+    }
+    let mut columns = Vec::with_capacity(fields.len());
+    for field in fields {
+        let at = into.iter().position(|name| name.eq_ignore_ascii_case(field.name()));
+        let value = match at.and_then(|at| plan.schema().iter().nth(at)) {
+            Some((relation, value)) => {
+                let column = Expr::Column(Column::new(relation.cloned(), value.name()));
+                if value.data_type() == field.data_type() || field.data_type().is_nested() {
+                    column
+                } else {
+                    stored(column, field.data_type(), language)
+                }
+            }
+            None => match fixed_at(field.name()).and_then(|at| fixed.get(at)) {
+                Some((_, value)) => cast(value.clone(), field.data_type().clone()),
+                None => lit(ScalarValue::try_from(field.data_type())?),
+            },
+        };
+        columns.push(value.alias(field.name()));
+    }
+    Ok(LogicalPlanBuilder::from(plan).project(columns)?.build()?)
+}

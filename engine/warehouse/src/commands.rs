@@ -1,0 +1,350 @@
+//! What a session does with statements that change something. Edge.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{FieldRef, Schema};
+use datafusion::common::ScalarValue;
+use datafusion::prelude::SessionContext;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::{CONFLICT, Shape, table_schema};
+use lake_engine_session::planning;
+use lake_engine_tables::catalog::{Edit, Grant, Otherwise, Outside, Scope, User, View, name_taken, schema_exists};
+use lake_job::TableName;
+use lake_proto::ErrorClass;
+
+use super::changes::RowChange;
+use super::changing::Found;
+use super::inserts::Partition;
+use super::session::Session;
+use super::statement::refused;
+use super::transaction::Sight;
+use super::view::Planned;
+use super::writes::{self, Writing};
+use super::{Answer, Entry, EntryKind, dependents, mistakes};
+
+impl Session {
+    /// Makes a table of the rows of a query.
+    pub(super) async fn make_table(
+        &self,
+        name: &TableName,
+        planned: Planned,
+        partition_by: &[String],
+        required: &[String],
+        otherwise: Otherwise,
+        command: &str,
+    ) -> Result<Answer> {
+        let sight = self.sight().await?;
+        let is_new = sight.open(&self.warehouse.tables, name).await?.is_none();
+        let writing = self.writing(name, &planned.context, &sight);
+        let rows = Box::pin(writing.create(planned.plan, partition_by, required, otherwise)).await?;
+        let owner = self.owner(&sight);
+        // Without rows another client has made it meanwhile.
+        if is_new && rows.is_some() && owner != User::Administrator && Outside::location(name).is_none() {
+            Box::pin(self.edit(Edit::Own { name: name.clone(), owner })).await?;
+        }
+        Ok(made(command, rows))
+    }
+
+    /// The same for a table that only this client sees, until it goes away.
+    pub(super) async fn make_temporary_table(
+        &self,
+        name: &TableName,
+        planned: Planned,
+        otherwise: Otherwise,
+        command: &str,
+    ) -> Result<Answer> {
+        let is_there = self.own().tables.contains_key(name);
+        match otherwise {
+            Otherwise::Leave if is_there => return Ok(done("CREATE TABLE")),
+            Otherwise::Fail if is_there => return Err(name_taken("temporary table", name)),
+            _ => {}
+        }
+        let sight = self.sight().await?;
+        let (rows, count) = Box::pin(self.writing(name, &planned.context, &sight).stage(&planned.plan)).await?;
+        self.tables.lock().insert(name.clone(), Arc::new(rows));
+        Ok(made(command, Some(count)))
+    }
+
+    pub(super) async fn insert(
+        &self,
+        name: &TableName,
+        planned: Planned,
+        columns: &[String],
+        partition: Option<&Partition>,
+        is_overwrite: bool,
+    ) -> Result<Answer> {
+        self.check_not_own(name)?;
+        let sight = self.sight().await?;
+        let writing = self.writing(name, &planned.context, &sight);
+        Box::pin(writing.insert(planned.plan, columns, partition, is_overwrite)).await
+    }
+
+    /// Changes rows that are there. When others have written the table meanwhile, it is done again on what they have left.
+    pub(super) async fn rework(&self, change: &RowChange, parameters: &[ScalarValue]) -> Result<Answer> {
+        let mut attempt = 0;
+        loop {
+            attempt += 1;
+            let found = Box::pin(self.found(change)).await?;
+            match Box::pin(found.apply(self, change, parameters)).await {
+                Err(error) if error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
+                Err(error) => return Err(error),
+                Ok(rows) => return Ok(Answer::Done { command: change.command.to_owned(), rows: Some(rows) }),
+            }
+        }
+    }
+
+    /// The rows that a statement changes, planned over the table as it is now.
+    pub(super) async fn found(&self, change: &RowChange) -> Result<Found> {
+        self.check_not_own(&change.table)?;
+        let names = self.names().await?;
+        Box::pin(Found::of(SessionContext::new_with_state(self.context.state()), &names, change)).await
+    }
+
+    pub(super) async fn truncate(&self, name: &TableName) -> Result<Answer> {
+        self.check_not_own(name)?;
+        let mut attempt = 0;
+        loop {
+            attempt += 1;
+            let sight = self.sight().await?;
+            let table = writes::open(&self.warehouse, &sight, name).await?;
+            match self.writing(name, &self.context, &sight).remove_all(table, "TRUNCATE").await {
+                Err(error) if error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
+                Err(error) => return Err(error),
+                Ok(()) => return Ok(done("TRUNCATE TABLE")),
+            }
+        }
+    }
+
+    /// Gives a table or a view another name. No file moves.
+    pub(super) async fn rename(&self, from: &TableName, to: &TableName, otherwise: Otherwise) -> Result<Answer> {
+        writes::check_name(to)?;
+        if Outside::location(to).is_some() {
+            return Err(is_elsewhere(to));
+        }
+        let (sight, tables) = (self.sight().await?, &self.warehouse.tables);
+        if sight.open(tables, to).await?.is_some() {
+            return Err(name_taken("table", to));
+        }
+        let (from, to) = (from.clone(), to.clone());
+        let edit = if sight.open(tables, &from).await?.is_some() {
+            let path = tables.path(&sight.objects, &from).ok_or_else(|| is_elsewhere(&from))?;
+            Edit::RenameTable { from, to, path }
+        } else if sight.objects.views.contains_key(&from) {
+            Edit::RenameView { from, to }
+        } else if otherwise == Otherwise::Leave {
+            return Ok(done("ALTER TABLE"));
+        } else {
+            return Err(self.no_table(&from).await);
+        };
+        self.change(&edit, "ALTER TABLE").await
+    }
+
+    /// Gives a table the columns of a query behind its own. Rows that are there have NULL in them.
+    pub(super) async fn add_columns(&self, name: &TableName, planned: Planned) -> Result<Answer> {
+        self.check_not_own(name)?;
+        let sight = self.sight().await?;
+        let table = writes::open(&self.warehouse, &sight, name).await?;
+        let new = table_schema(planning::columns(&planned.context, &planned.plan)?.as_ref())?;
+        let there = table.schema().fields();
+        let is_there = |new: &&FieldRef| there.iter().any(|field| field.name().eq_ignore_ascii_case(new.name()));
+        if let Some(field) = new.fields().iter().find(is_there) {
+            let message =
+                format!("table {name} has a column '{}' already: give the new one another name", field.name());
+            return Err(EngineError::invalid("write-columns", message));
+        }
+        let columns: Vec<FieldRef> = there.iter().chain(new.fields()).cloned().collect();
+        let (partition_by, properties) = (table.partition_columns().to_vec(), Vec::new());
+        let shape = Shape { schema: Arc::new(Schema::new(columns)), partition_by, properties };
+        Box::pin(self.writing(name, &planned.context, &sight).reshape(&table, &shape, "ADD COLUMNS")).await?;
+        Ok(done("ALTER TABLE"))
+    }
+
+    pub(super) fn writing<'a>(
+        &'a self,
+        name: &'a TableName,
+        context: &'a SessionContext,
+        sight: &'a Sight,
+    ) -> Writing<'a> {
+        Writing { session: self, context, name, sight }
+    }
+
+    /// Refuses to write what is temporary here, and may be a table to others.
+    pub(super) fn check_not_own(&self, name: &TableName) -> Result<()> {
+        let own = self.own();
+        if own.views.contains_key(name) {
+            return Err(writes::is_view(name));
+        }
+        if own.tables.contains_key(name) {
+            let message = format!(
+                "{name} is a temporary table, which keeps the rows that it was made with: CREATE OR REPLACE TEMPORARY TABLE \
+                 gives it others"
+            );
+            return Err(refused(&message));
+        }
+        Ok(())
+    }
+
+    pub(super) async fn make_view(
+        &self,
+        name: &TableName,
+        view: View,
+        otherwise: Otherwise,
+        is_temporary: bool,
+    ) -> Result<Answer> {
+        if is_temporary {
+            let mut views = self.views.lock();
+            if otherwise == Otherwise::Fail && views.contains_key(name) {
+                let message = format!("there is a temporary view {name} already: CREATE OR REPLACE takes its place");
+                return Err(EngineError::new(ErrorClass::Conflict, "view-exists", message));
+            }
+            if otherwise != Otherwise::Leave || !views.contains_key(name) {
+                views.insert(name.clone(), view);
+            }
+            return Ok(done("CREATE VIEW"));
+        }
+        // Rights are stored as comments on the columns of such a name, so a view would let its owner grant anything.
+        if name.schema.starts_with('.') {
+            let message = format!("'{name}' is no name for a view: expected a schema that begins with a letter or '_'");
+            return Err(EngineError::invalid("sql-plan", message));
+        }
+        let sight = self.sight().await?;
+        if sight.open(&self.warehouse.tables, name).await?.is_some() {
+            let message = format!("there is a table {name}: give the view another name");
+            return Err(EngineError::new(ErrorClass::Conflict, "view-exists", message));
+        }
+        let owner = self.owner(&sight);
+        self.change(&Edit::CreateView { name: name.clone(), view, otherwise, owner }, "CREATE VIEW").await
+    }
+
+    /// Whose is what this client makes. Until rights are granted, all belongs to the administrators.
+    fn owner(&self, sight: &Sight) -> User {
+        if sight.objects.grants.is_open() { User::Administrator } else { self.user.clone() }
+    }
+
+    /// Gives or takes rights, also to each table and view that the schemas `within` have by now.
+    pub(super) async fn grant(&self, grant: &Grant, within: &[String]) -> Result<Answer> {
+        let mut grant = grant.clone();
+        let command = if grant.is_revoked { "REVOKE" } else { "GRANT" };
+        if !within.is_empty() {
+            let sight = self.sight().await?;
+            for schema in within {
+                self.check_schema(&sight, schema).await?;
+            }
+            // Temporary tables have no place.
+            let is_there = |entry: &&Entry| entry.kind == EntryKind::View || !entry.location.is_empty();
+            let entries = self.entries().await?;
+            let inside = entries.iter().filter(is_there).filter(|entry| within.contains(&entry.name.schema));
+            grant.scopes.extend(inside.map(|entry| Scope::Table(entry.name.clone())));
+        }
+        if grant.rights.is_empty() {
+            return Ok(done(command));
+        }
+        self.change(&Edit::Grant(grant), command).await
+    }
+
+    /// Changes the catalogue.
+    pub(super) async fn change(&self, edit: &Edit, command: &str) -> Result<Answer> {
+        if self.drops_own(edit) {
+            return Ok(done(command));
+        }
+        let sight = self.sight().await?;
+        self.check(&sight, edit).await?;
+        // In a transaction a mistake is found now, and not at its end.
+        sight.objects.after(edit.clone())?;
+        Box::pin(self.edit(edit.clone())).await?;
+        *self.warning.lock() = dependents::warning(&sight.objects, edit);
+        self.warehouse.forget_names().await;
+        Ok(done(command))
+    }
+
+    /// Whether it was about a temporary view, which is gone now.
+    fn drops_own(&self, edit: &Edit) -> bool {
+        let Edit::DropView { name, .. } = edit else { return false };
+        self.views.lock().remove(name).is_some()
+    }
+
+    /// Refuses a change that does not go with the tables that are there.
+    async fn check(&self, sight: &Sight, edit: &Edit) -> Result<()> {
+        match edit {
+            Edit::CreateSchema { name, otherwise: Otherwise::Fail } if self.has_schema(sight, name).await? => {
+                Err(schema_exists(name))
+            }
+            Edit::CommentOnTable { name, .. } if sight.open(&self.warehouse.tables, name).await?.is_none() => {
+                Err(self.no_table(name).await)
+            }
+            Edit::CommentOnColumn { name, column, .. } => {
+                let table = sight.open(&self.warehouse.tables, name).await?;
+                let of_view = sight.objects.views.get(name).map(|view| view.columns.clone());
+                let Some(columns) = table.map(|table| table.schema().clone()).or(of_view) else {
+                    return Err(self.no_table(name).await);
+                };
+                if columns.field_with_name(column).is_ok() {
+                    return Ok(());
+                }
+                let names: Vec<&str> = columns.fields().iter().map(|field| field.name().as_str()).collect();
+                let message = format!("column '{column}' is not there: {name} has {}", names.join(", "));
+                Err(EngineError::invalid("write-columns", message))
+            }
+            Edit::Grant(Grant { scopes, is_revoked: false, .. }) => {
+                for scope in scopes {
+                    match scope {
+                        Scope::Table(name) => self.check_there(sight, name).await?,
+                        Scope::Schema(name) => self.check_schema(sight, name).await?,
+                        Scope::Warehouse | Scope::Role(_) => {}
+                    }
+                }
+                Ok(())
+            }
+            Edit::Own { name, .. } => self.check_there(sight, name).await,
+            Edit::CommentOnSchema { name, .. } if !self.has_schema(sight, name).await? => Err(no_schema(name)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Refuses what is neither a table nor a view.
+    async fn check_there(&self, sight: &Sight, name: &TableName) -> Result<()> {
+        let is_there =
+            sight.objects.views.contains_key(name) || sight.open(&self.warehouse.tables, name).await?.is_some();
+        if is_there { Ok(()) } else { Err(self.no_table(name).await) }
+    }
+
+    /// Refuses a schema that is not there. That of tables without one has no name.
+    async fn check_schema(&self, sight: &Sight, name: &str) -> Result<()> {
+        if name.is_empty() || self.has_schema(sight, name).await? { Ok(()) } else { Err(no_schema(name)) }
+    }
+
+    pub(super) async fn no_table(&self, name: &TableName) -> EngineError {
+        let entries = self.warehouse.entries().await.unwrap_or_default();
+        EngineError::not_found("table", mistakes::no_table(&name.to_string(), &entries))
+    }
+
+    pub(super) async fn has_schema(&self, sight: &Sight, name: &str) -> Result<bool> {
+        // The transaction may have made it.
+        let is_kept = sight.objects.schemas.contains_key(name);
+        Ok(is_kept || self.warehouse.schemas().await?.iter().any(|schema| schema == name))
+    }
+}
+
+pub(super) fn no_schema(name: &str) -> EngineError {
+    EngineError::not_found("schema", format!("there is no schema {name}: SHOW SCHEMAS lists them"))
+}
+
+/// The refusal to drop or rename a table whose place the warehouse does not decide.
+pub(super) fn is_elsewhere(name: &TableName) -> EngineError {
+    refused(&match Outside::location(name) {
+        Some(url) => format!("the table at '{url}' is outside the warehouse: remove or move its files in the store"),
+        None => format!("a job says where table {name} is: remove or rename it there"),
+    })
+}
+
+/// A table was made of so many rows; `None` when there was one.
+fn made(command: &str, rows: Option<u64>) -> Answer {
+    match rows.filter(|_| command == "SELECT") {
+        Some(rows) => Answer::Done { command: command.to_owned(), rows: Some(rows) },
+        None => done("CREATE TABLE"),
+    }
+}
+
+pub(super) fn done(command: &str) -> Answer {
+    Answer::Done { command: command.to_owned(), rows: None }
+}

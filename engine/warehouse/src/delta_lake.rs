@@ -1,0 +1,193 @@
+//! Statements of Delta Lake that the parsers do not have, as Spark writes them: OPTIMIZE, VACUUM, RESTORE, DESCRIBE HISTORY
+//! and DETAIL. Pure.
+
+use std::time::Duration;
+
+use datafusion::sql::sqlparser::ast::{Ident, ObjectName};
+use lake_engine_base::Result;
+use lake_job::{AsOf, Language, TableName};
+
+use super::statement::{Asked, Reading, refused};
+use super::{Upkeep, Work};
+
+const OPTIMIZE: &str = "OPTIMIZE takes a table, WHERE and a condition, and ZORDER BY and columns";
+const VACUUM: &str = "VACUUM takes a table, RETAIN 168 HOURS, and DRY RUN";
+const RESTORE: &str = "RESTORE takes a table, and TO VERSION AS OF 12 or TO TIMESTAMP AS OF '2026-12-01 08:00'";
+const HISTORY: &str = "DESCRIBE HISTORY takes a table, and LIMIT 20";
+const DETAIL: &str = "DESCRIBE DETAIL takes a table";
+/// Each commit is a file of the log.
+const MOST_COMMITS: usize = 1_000;
+/// Longer texts, which are others, are not looked into.
+const LONGEST: usize = 10_000;
+
+impl Reading<'_> {
+    /// What such a statement asks for; `None` for any other.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `sql-unsupported`) for one that goes on otherwise.
+    pub(super) fn of_delta_lake(self, text: &str) -> Result<Option<Asked>> {
+        if text.len() > LONGEST {
+            return Ok(None);
+        }
+        // What has no tokens is for the parser to refuse.
+        let all = lake_job::tokens(self.language, text).unwrap_or_default();
+        let end = all.iter().rposition(|word| word != ";").map_or(0, |last| last + 1);
+        let mut words = Words(all.get(..end).unwrap_or_default());
+        let (asked, usage) = if words.take("OPTIMIZE") {
+            (self.optimize(&mut words)?, OPTIMIZE)
+        } else if words.take("VACUUM") {
+            (self.vacuum(&mut words)?, VACUUM)
+        } else if words.take("RESTORE") {
+            (self.restore(&mut words)?, RESTORE)
+        } else if (words.take("DESCRIBE") || words.take("DESC")) && words.0.get(1).is_some_and(|word| word != ".") {
+            // Otherwise the next word is the name of a table, or of its schema.
+            if words.take("HISTORY") {
+                (self.history(&mut words)?, HISTORY)
+            } else if words.take("DETAIL") {
+                (Asked::Detail(self.named_by(&mut words, DETAIL)?), DETAIL)
+            } else {
+                return Ok(None);
+            }
+        } else {
+            return Ok(None);
+        };
+        if words.0.is_empty() { Ok(Some(asked)) } else { Err(refused(usage)) }
+    }
+
+    fn optimize(self, words: &mut Words<'_>) -> Result<Asked> {
+        words.take("TABLE");
+        let table = self.named_by(words, OPTIMIZE)?;
+        let mut condition = None;
+        if words.take("WHERE") {
+            let mut parts: Vec<String> = Vec::new();
+            while !words.0.is_empty() && !words.is_next("ZORDER") {
+                parts.extend(words.take_next().map(|word| self.in_spark(word)));
+            }
+            if parts.is_empty() {
+                return Err(refused(OPTIMIZE));
+            }
+            condition = Some(parts.join(" "));
+        }
+        let mut cluster_by = Vec::new();
+        if words.take_all(&["ZORDER", "BY"]) {
+            let is_in_brackets = words.take("(");
+            loop {
+                cluster_by.push(ident(words.take_next().ok_or_else(|| refused(OPTIMIZE))?).value);
+                if !words.take(",") {
+                    break;
+                }
+            }
+            if is_in_brackets && !words.take(")") {
+                return Err(refused(OPTIMIZE));
+            }
+        }
+        Ok(asked(table, Work::Optimize { condition, cluster_by }, false))
+    }
+
+    fn vacuum(self, words: &mut Words<'_>) -> Result<Asked> {
+        words.take("TABLE");
+        let table = self.named_by(words, VACUUM)?;
+        let mut retain = None;
+        if words.take("RETAIN") {
+            let hours = words.take_next().and_then(|word| word.parse::<u32>().ok());
+            if !(words.take("HOURS") || words.take("HOUR")) {
+                return Err(refused(VACUUM));
+            }
+            let hours = hours.ok_or_else(|| refused(VACUUM))?;
+            retain = Some(Duration::from_secs(u64::from(hours) * 3_600));
+        }
+        let is_dry_run = words.take_all(&["DRY", "RUN"]);
+        Ok(asked(table, Work::Vacuum { retain }, is_dry_run))
+    }
+
+    fn restore(self, words: &mut Words<'_>) -> Result<Asked> {
+        words.take("TABLE");
+        let table = self.named_by(words, RESTORE)?;
+        words.take("TO");
+        let is_number = words.take_all(&["VERSION", "AS", "OF"]);
+        if !is_number && !words.take_all(&["TIMESTAMP", "AS", "OF"]) {
+            return Err(refused(RESTORE));
+        }
+        let text = words.take_next().unwrap_or_default().trim_matches(['\'', '"']);
+        let then = text.parse().map(AsOf::Pin).or_else(|_: String| text.parse::<AsOf>()).ok();
+        match then.filter(|then| matches!(then, AsOf::Version(_) | AsOf::Pin(_)) == is_number) {
+            Some(then) => Ok(asked(table, Work::Restore { then, seen: None }, false)),
+            None => Err(refused(RESTORE)),
+        }
+    }
+
+    fn history(self, words: &mut Words<'_>) -> Result<Asked> {
+        let table = self.named_by(words, HISTORY)?;
+        let mut most = MOST_COMMITS;
+        if words.take("LIMIT") {
+            let wanted = words.take_next().and_then(|word| word.parse::<usize>().ok());
+            most = wanted.ok_or_else(|| refused(HISTORY))?.min(MOST_COMMITS);
+        }
+        Ok(Asked::History { table, most })
+    }
+
+    /// The table whose name comes next.
+    fn named_by(self, words: &mut Words<'_>, usage: &str) -> Result<TableName> {
+        let mut parts = Vec::new();
+        loop {
+            parts.push(ident(words.take_next().ok_or_else(|| refused(usage))?));
+            if !words.take(".") {
+                return self.table(&ObjectName::from(parts));
+            }
+        }
+    }
+
+    /// A word of a condition, which is in Spark's SQL whatever the language of the statement is.
+    fn in_spark(self, word: &str) -> String {
+        match word.chars().next().filter(|_| self.language == Language::DataFusion) {
+            Some('"') => word.replace('"', "`"),
+            Some('\'') => word.replace('\\', "\\\\"),
+            _ => word.to_owned(),
+        }
+    }
+}
+
+fn asked(table: TableName, work: Work, is_dry_run: bool) -> Asked {
+    Asked::Upkeep(Upkeep { table, work, is_dry_run })
+}
+
+fn ident(word: &str) -> Ident {
+    match word.chars().next().filter(|first| matches!(first, '"' | '`')) {
+        Some(quote) => Ident::with_quote(quote, word.trim_matches(quote)),
+        None => Ident::new(word),
+    }
+}
+
+/// The words and signs that are left.
+struct Words<'a>(&'a [String]);
+
+impl<'a> Words<'a> {
+    fn take_next(&mut self) -> Option<&'a str> {
+        let (first, rest) = self.0.split_first()?;
+        self.0 = rest;
+        Some(first.as_str())
+    }
+
+    fn is_next(&self, wanted: &str) -> bool {
+        self.0.first().is_some_and(|word| word.eq_ignore_ascii_case(wanted))
+    }
+
+    /// Takes a word when it is the next one.
+    fn take(&mut self, wanted: &str) -> bool {
+        let is_next = self.is_next(wanted);
+        if is_next {
+            self.take_next();
+        }
+        is_next
+    }
+
+    /// Takes all of these words, or none.
+    fn take_all(&mut self, wanted: &[&str]) -> bool {
+        let before = self.0;
+        let are_next = wanted.iter().all(|word| self.take(word));
+        if !are_next {
+            self.0 = before;
+        }
+        are_next
+    }
+}

@@ -1,0 +1,52 @@
+//! Views that read a name which a statement takes away. Pure.
+//!
+//! Views find tables by name. Such a statement is not refused, because tools such as dbt rename a table and then give its name to
+//! another one, which the views are to read.
+
+use datafusion::sql::sqlparser::ast::Statement;
+use lake_engine_tables::catalog::{Edit, Objects, View};
+use lake_job::TableName;
+
+use super::mistakes::relations;
+use super::statement::{PUBLIC, Reading};
+
+/// Names that a warning lists.
+const SHOWN: usize = 10;
+
+/// The warning for a change of `objects` after which views fail; `None` for any other.
+pub(super) fn warning(objects: &Objects, edit: &Edit) -> Option<String> {
+    let name = match edit {
+        Edit::RenameTable { from: name, .. } | Edit::RenameView { from: name, .. } | Edit::DropTable { name, .. } => {
+            name
+        }
+        Edit::DropView { name, .. } if objects.views.contains_key(name) => name,
+        _ => return None,
+    };
+    let readers = objects.views.iter().filter(|(_, view)| reads(view, name));
+    let mut readers: Vec<String> = readers.map(|(reader, _)| reader.to_string()).collect();
+    if readers.is_empty() {
+        return None;
+    }
+    if readers.len() > SHOWN {
+        let more = format!("and {} more", readers.len() - SHOWN);
+        readers.truncate(SHOWN);
+        readers.push(more);
+    }
+    Some(format!(
+        "views that read {name} fail until a table or view has this name again, or CREATE OR REPLACE VIEW gives them another \
+         query: {}",
+        readers.join(", ")
+    ))
+}
+
+fn reads(view: &View, name: &TableName) -> bool {
+    // Most views need not be parsed.
+    if !view.definition.to_lowercase().contains(&name.table.to_lowercase()) {
+        return false;
+    }
+    let Ok(Statement::CreateView(parsed)) = lake_job::parse_statement(view.language, &view.definition) else {
+        return false;
+    };
+    let reading = Reading { language: view.language, schema: PUBLIC };
+    relations(&parsed.query).iter().any(|relation| reading.table(relation).is_ok_and(|read| read == *name))
+}

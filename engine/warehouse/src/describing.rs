@@ -1,0 +1,88 @@
+//! SHOW CREATE TABLE and DESCRIBE DETAIL. Edge.
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::{FieldRef, Schema};
+use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Statement};
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::ledger::describe;
+use lake_engine_tables::catalog::View;
+use lake_job::TableName;
+
+use super::session::Session;
+use super::statement::{PUBLIC, Reading};
+use super::{shown, writes};
+
+impl Session {
+    /// The statement that makes a table or view.
+    pub(super) async fn definition(&self, name: &TableName) -> Result<RecordBatch> {
+        let temporary = self.views.lock().get(name).cloned();
+        if let Some(view) = temporary {
+            return shown::definition(of_view(name, &view));
+        }
+        let names = self.names().await?;
+        if names.is_own(name)
+            && let Some(rows) = names.find(name).await?
+        {
+            return shown::definition(of_table("TEMPORARY TABLE", name, &rows.schema(), &[]));
+        }
+        let text = match (names.sight.open(&self.warehouse.tables, name).await?, names.sight.objects.views.get(name)) {
+            (Some(table), _) => of_table("TABLE", name, table.schema(), table.partition_columns()),
+            (None, Some(view)) => of_view(name, view),
+            (None, None) => return Err(self.no_table(name).await),
+        };
+        names.check(name)?;
+        shown::definition(text)
+    }
+
+    /// Where a table is, and what it consists of.
+    pub(super) async fn detail(&self, name: &TableName) -> Result<RecordBatch> {
+        self.check_not_own(name)?;
+        let names = self.names().await?;
+        if names.sight.objects.views.contains_key(name) {
+            let message = format!("{name} is a view, and has no files: use DESCRIBE, or SHOW CREATE VIEW");
+            return Err(EngineError::invalid("sql-unsupported", message));
+        }
+        let table = writes::open(&self.warehouse, &names.sight, name).await?;
+        names.check(name)?;
+        let files = Box::pin(table.live_files()).await?;
+        let modified_ms = Box::pin(describe(&table, table.version())).await?.map(|commit| commit.committed_at_ms);
+        shown::detail(name, &table, files.len(), files.iter().map(|file| file.size).sum(), modified_ms)
+    }
+}
+
+/// In Spark's SQL, which has a name for each type of a table.
+fn of_table(kind: &str, name: &TableName, columns: &Schema, partition_by: &[String]) -> String {
+    let column = |field: &FieldRef| {
+        let required = if field.is_nullable() { "" } else { " NOT NULL" };
+        format!("{} {}{required}", quoted(field.name()), sql_type(field.data_type()))
+    };
+    let columns: Vec<String> = columns.fields().iter().map(column).collect();
+    let table: Vec<String> = parts(name).map(quoted).collect();
+    let text = format!("CREATE {kind} {} ({})", table.join("."), columns.join(", "));
+    if partition_by.is_empty() {
+        return text;
+    }
+    let partition_by: Vec<String> = partition_by.iter().map(|column| quoted(column)).collect();
+    format!("{text} PARTITIONED BY ({})", partition_by.join(", "))
+}
+
+/// As it was written, but with the name that the view has now.
+fn of_view(name: &TableName, view: &View) -> String {
+    let reading = Reading { language: view.language, schema: PUBLIC };
+    match lake_job::parse_statement(view.language, &view.definition) {
+        Ok(Statement::CreateView(mut parsed)) if reading.table(&parsed.name).is_ok_and(|first| first != *name) => {
+            parsed.name = ObjectName::from(parts(name).map(Ident::new).collect::<Vec<_>>());
+            Statement::CreateView(parsed).to_string()
+        }
+        _ => view.definition.clone(),
+    }
+}
+
+fn parts(name: &TableName) -> impl Iterator<Item = &str> {
+    [name.schema.as_str(), name.table.as_str()].into_iter().filter(|part| !part.is_empty())
+}
+
+fn quoted(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
+}

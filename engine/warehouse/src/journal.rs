@@ -1,0 +1,331 @@
+//! Which statements run in a process that answers people, and which have run, for those who watch it. Edge: a clock.
+//!
+//! Each session enters its statements here, with its user. The last ones are kept, in memory alone.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use arrow::array::RecordBatch;
+use chrono::Utc;
+use datafusion::error::DataFusionError;
+use datafusion::physical_plan::display::DisplayableExecutionPlan;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
+use futures::{StreamExt as _, stream};
+use lake_engine_base::{EngineError, Result};
+use lake_engine_tables::catalog::User;
+use lake_proto::{ErrorClass, Fault, QueryState};
+use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
+
+use super::Answer;
+use super::queue::Place;
+
+/// Statements that are kept, those included that run.
+const MOST_KEPT: usize = 200;
+/// Characters that are kept of a statement, and of its plan.
+const MOST_TEXT: usize = 20_000;
+const ON_PAGE: &str = "the statement was cancelled on a page of the gateway";
+
+/// The statements of a process.
+#[derive(Default)]
+pub struct Journal(Mutex<Kept>);
+
+#[derive(Default)]
+struct Kept {
+    last_id: u64,
+    /// The oldest first.
+    entries: VecDeque<Arc<Entry>>,
+}
+
+struct Entry {
+    id: u64,
+    user: User,
+    text: String,
+    began_ms: u64,
+    began: Instant,
+    cancelled: CancellationToken,
+    progress: Mutex<Progress>,
+}
+
+#[derive(Default)]
+struct Progress {
+    state: QueryState,
+    rows: u64,
+    duration_ms: Option<u64>,
+    fault: Option<Fault>,
+    /// While the statement runs. A plan holds the memory of its operators, so only its text is kept.
+    plan: Option<Arc<dyn ExecutionPlan>>,
+    plan_text: String,
+    is_remembered: bool,
+    /// In the queue; 0 when it does not wait.
+    number: usize,
+    waited: Duration,
+    /// While it runs. Others may hold it, too.
+    place: Option<Arc<Place>>,
+}
+
+/// A statement as it stands now.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Recorded {
+    /// Its number in this process.
+    pub id: u64,
+    /// For whom it runs.
+    pub user: User,
+    /// As it was written, or its beginning.
+    pub text: String,
+    /// When it began.
+    pub began_ms: u64,
+    /// How long it took, or has taken, with the time in the queue.
+    pub duration_ms: u64,
+    /// Its number among the queries that wait for others to end; 0 when it does not wait.
+    pub number: usize,
+    /// How long it waited for them.
+    pub waited_ms: u64,
+    /// Whether it got the remembered answer of an earlier one.
+    pub is_remembered: bool,
+    /// Rows that it has given or changed.
+    pub rows: u64,
+    /// Cancelled is also what its client did not read to the end.
+    pub state: QueryState,
+    /// Why it failed or was cancelled.
+    pub fault: Option<Fault>,
+}
+
+impl Journal {
+    /// All that are kept, the newest first.
+    pub fn all(&self) -> Vec<Recorded> {
+        let entries = self.0.lock().entries.clone();
+        entries.iter().rev().map(|entry| entry.recorded()).collect()
+    }
+
+    /// A statement with its plan and, as far as it runs in this process, what each operator has done. There is no plan for a
+    /// command.
+    pub fn find(&self, id: u64) -> Option<(Recorded, String)> {
+        let entry = self.entry(id)?;
+        Some((entry.recorded(), entry.plan_text()))
+    }
+
+    /// Ends a statement. Nothing happens when it has ended, or is not known.
+    pub fn cancel(&self, id: u64) {
+        if let Some(entry) = self.entry(id) {
+            entry.cancelled.cancel();
+        }
+    }
+
+    pub(super) fn begin(&self, user: &User, text: &str) -> Running {
+        let mut kept = self.0.lock();
+        kept.last_id += 1;
+        let entry = Arc::new(Entry {
+            id: kept.last_id,
+            user: user.clone(),
+            text: text.chars().take(MOST_TEXT).collect(),
+            began_ms: Utc::now().timestamp_millis().try_into().unwrap_or_default(),
+            began: Instant::now(),
+            cancelled: CancellationToken::new(),
+            progress: Mutex::default(),
+        });
+        if kept.entries.len() >= MOST_KEPT
+            && let Some(oldest) = kept.entries.iter().position(|entry| !entry.is_running())
+        {
+            kept.entries.remove(oldest);
+        }
+        kept.entries.push_back(entry.clone());
+        Running(entry)
+    }
+
+    fn entry(&self, id: u64) -> Option<Arc<Entry>> {
+        self.0.lock().entries.iter().find(|entry| entry.id == id).cloned()
+    }
+}
+
+impl Entry {
+    fn is_running(&self) -> bool {
+        self.progress.lock().state == QueryState::Running
+    }
+
+    fn recorded(&self) -> Recorded {
+        let progress = self.progress.lock();
+        Recorded {
+            id: self.id,
+            user: self.user.clone(),
+            text: self.text.clone(),
+            began_ms: self.began_ms,
+            duration_ms: progress.duration_ms.unwrap_or_else(|| self.elapsed_ms()),
+            number: progress.number,
+            waited_ms: progress.waited.as_millis().try_into().unwrap_or(u64::MAX),
+            is_remembered: progress.is_remembered,
+            rows: progress.rows,
+            state: progress.state,
+            fault: progress.fault.clone(),
+        }
+    }
+
+    fn plan_text(&self) -> String {
+        let progress = self.progress.lock();
+        progress.plan.as_ref().map_or_else(|| progress.plan_text.clone(), written)
+    }
+
+    fn elapsed_ms(&self) -> u64 {
+        self.began.elapsed().as_millis().try_into().unwrap_or(u64::MAX)
+    }
+}
+
+/// Looks at the plan of a statement.
+pub(super) struct Watch(Arc<Entry>);
+
+impl Watch {
+    /// Shows this plan from now on.
+    pub(super) fn follow(&self, plan: &Arc<dyn ExecutionPlan>) {
+        self.0.progress.lock().plan = Some(plan.clone());
+    }
+
+    /// Shows that it gets a remembered answer.
+    pub(super) fn remember(&self) {
+        self.0.progress.lock().is_remembered = true;
+    }
+
+    /// Shows its number in the queue.
+    pub(super) fn wait(&self, number: usize) {
+        self.0.progress.lock().number = number;
+    }
+
+    /// Holds a place that it has waited for until the statement ends.
+    pub(super) fn hold(&self, place: Arc<Place>, waited: Duration) {
+        let mut progress = self.0.progress.lock();
+        progress.place = Some(place);
+        progress.waited = waited;
+    }
+}
+
+/// A statement that runs, until this is dropped.
+pub(super) struct Running(Arc<Entry>);
+
+impl Running {
+    pub(super) fn watch(&self) -> Watch {
+        Watch(self.0.clone())
+    }
+
+    /// The answer, whose rows are counted. `start` is dropped when the statement is cancelled.
+    ///
+    /// # Errors
+    /// Those of `start`; `cancelled` (code `query-cancelled`).
+    pub(super) async fn answer(self, start: impl Future<Output = Result<Answer>>) -> Result<Answer> {
+        let outcome = tokio::select! {
+            biased;
+            () = self.0.cancelled.cancelled() => Err(cancelled(ON_PAGE)),
+            outcome = start => outcome,
+        };
+        match outcome {
+            Ok(Answer::Rows(rows)) => Ok(Answer::Rows(self.counted(rows))),
+            Ok(Answer::Done { command, rows }) => {
+                self.0.progress.lock().rows = rows.unwrap_or_default();
+                self.end(QueryState::Finished, None);
+                Ok(Answer::Done { command, rows })
+            }
+            Err(error) => {
+                self.fail(&error);
+                Err(error)
+            }
+        }
+    }
+
+    fn counted(self, rows: SendableRecordBatchStream) -> SendableRecordBatchStream {
+        let columns = rows.schema();
+        let counted = stream::unfold(Some((self, rows)), |state| async move {
+            let (running, mut rows) = state?;
+            let next: Option<Result<RecordBatch>> = tokio::select! {
+                biased;
+                () = running.0.cancelled.cancelled() => Some(Err(cancelled(ON_PAGE))),
+                next = rows.next() => next.map(|batch| batch.map_err(EngineError::from)),
+            };
+            match next {
+                Some(Ok(batch)) => {
+                    let more = u64::try_from(batch.num_rows()).unwrap_or_default();
+                    running.0.progress.lock().rows += more;
+                    Some((Ok(batch), Some((running, rows))))
+                }
+                Some(Err(error)) => {
+                    running.fail(&error);
+                    Some((Err(DataFusionError::from(error)), None))
+                }
+                None => {
+                    running.end(QueryState::Finished, None);
+                    None
+                }
+            }
+        });
+        Box::pin(RecordBatchStreamAdapter::new(columns, counted))
+    }
+
+    fn fail(&self, error: &EngineError) {
+        let fault = Fault::from(error.clone());
+        let state = if fault.class == ErrorClass::Cancelled { QueryState::Cancelled } else { QueryState::Failed };
+        self.end(state, Some(fault));
+    }
+
+    /// Only the first end counts.
+    fn end(&self, state: QueryState, fault: Option<Fault>) {
+        let mut progress = self.0.progress.lock();
+        if progress.state == QueryState::Running {
+            progress.state = state;
+            progress.fault = fault;
+            progress.duration_ms = Some(self.0.elapsed_ms());
+            progress.plan_text = progress.plan.take().as_ref().map(written).unwrap_or_default();
+            progress.number = 0;
+            progress.place = None;
+        }
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.fail(&cancelled("its client has cancelled it, or did not read to the end"));
+    }
+}
+
+fn written(plan: &Arc<dyn ExecutionPlan>) -> String {
+    let text = DisplayableExecutionPlan::with_metrics(plan.as_ref()).indent(false).to_string();
+    text.chars().take(MOST_TEXT).collect()
+}
+
+fn cancelled(why: &str) -> EngineError {
+    EngineError::new(ErrorClass::Cancelled, "query-cancelled", why)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_statement_that_is_cancelled_ends_and_says_so() {
+        let journal = Journal::default();
+        let ann = User::Named("ann".to_owned());
+        let running = journal.begin(&ann, "select 1");
+        let answer = running.answer(pending());
+        journal.cancel(1);
+        journal.cancel(7);
+        let Err(error) = answer.await else { panic!("it never ends by itself") };
+        assert_eq!((error.class(), error.code()), (ErrorClass::Cancelled, "query-cancelled"));
+        let (recorded, plan) = journal.find(1).unwrap();
+        assert_eq!((recorded.user, recorded.state, plan.as_str()), (ann, QueryState::Cancelled, ""));
+    }
+
+    #[tokio::test]
+    async fn the_last_statements_are_kept_and_all_that_run() {
+        let journal = Journal::default();
+        let first = journal.begin(&User::Unknown, "the first one");
+        for _ in 0..MOST_KEPT {
+            let done = Answer::Done { command: "INSERT 0".to_owned(), rows: Some(3) };
+            journal.begin(&User::Administrator, "insert").answer(async { Ok(done) }).await.unwrap();
+        }
+        let all = journal.all();
+        assert_eq!((all.len(), all.last().map(|recorded| recorded.id)), (MOST_KEPT, Some(1)));
+        assert_eq!(all.first().map(|recorded| (recorded.rows, recorded.state)), Some((3, QueryState::Finished)));
+        drop(first);
+        assert_eq!(journal.find(1).unwrap().0.state, QueryState::Cancelled);
+    }
+}

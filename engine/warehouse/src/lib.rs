@@ -1,0 +1,220 @@
+//! Statements of people over the tables of a warehouse, for the shell and for the gateway. Edge.
+//!
+//! A process opens one [`Warehouse`]; each client has a [`Session`] in it, which prepares statements and runs them. `statement`
+//! says what one asks for, `names` what its names mean while it runs, `older` those of older versions, `view` plans what stands
+//! behind a view, `shown` makes the answers of SHOW and DESCRIBE, `writes` puts rows into tables, `changes` makes queries of
+//! UPDATE and its like, which `changing` applies, `definitions` has those of tables, `delta_lake` those that no parser has,
+//! `properties` sets what they are written with, `trees` makes parts of queries, `commands` is what a session does with all of
+//! them, `transaction` what it keeps from BEGIN to COMMIT, which are in `block`, `grants` says who may run what, `mistakes`
+//! explains what went wrong, at its place. `cluster` has large queries run on workers, `journal` knows what runs and has run,
+//! `queue` lets so many run at once. `rows` is how a query gets its rows, for
+//! which `remembered` has answers that would be the same again, and `parts` divides them among readers. `unread` ends those that
+//! their clients have left open. `upkeep` keeps tables in order for those who own them, and `beside`
+//! does so by itself after commits.
+//!
+//! The types of `$1` and so on are in `parameters`, `inserts` reads an INSERT, and `dropping` takes tables and schemas away.
+//! `local_times` has expressions count in the time zone of the session, and `rounding` has casts to integers round.
+//! `doubles` makes doubles of decimal constants that meet one, and `byte_texts` bytes of texts.
+//! `describing` answers SHOW CREATE TABLE and DESCRIBE DETAIL, and `dependents` finds views that lose a table.
+//! Never here: protocols of clients, how an answer is printed.
+
+mod beside;
+mod block;
+mod byte_texts;
+mod changes;
+mod changing;
+mod cluster;
+mod commands;
+mod definitions;
+mod delta_lake;
+mod dependents;
+mod describing;
+mod doubles;
+mod dropping;
+mod grants;
+mod inserts;
+mod journal;
+mod local_times;
+mod mistakes;
+mod names;
+mod older;
+mod parameters;
+mod parts;
+mod properties;
+mod queue;
+mod remembered;
+mod rounding;
+mod rows;
+mod session;
+mod shown;
+mod statement;
+#[cfg(test)]
+mod tests;
+mod transaction;
+mod trees;
+mod unread;
+mod upkeep;
+mod view;
+mod warehouse;
+mod writes;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use arrow::datatypes::{DataType, Schema, SchemaRef};
+use datafusion::physical_plan::SendableRecordBatchStream;
+use datafusion::sql::sqlparser::ast::Statement;
+pub use lake_engine_functions::ColumnPattern;
+pub use lake_engine_session::runner::Masters;
+pub use lake_engine_sql::overflow::ADDEND;
+pub use lake_engine_sql::spark::show_intervals;
+pub use lake_engine_tables::catalog::{Grants, Outside, Right, Scope, User};
+use lake_job::{Language, StorageProfile, TableName};
+use lake_proto::Fault;
+use lake_proto::channel::Way;
+
+pub use self::journal::{Journal, Recorded};
+pub use self::mistakes::place;
+pub use self::parts::Part;
+pub use self::remembered::AnswerCounts;
+pub use self::session::Session;
+use self::statement::Asked;
+pub use self::upkeep::{Upkeep, Work};
+pub use self::warehouse::Warehouse;
+
+/// The key under which the columns of a view have the statement that made it.
+const DEFINITION: &str = "lake.definition";
+
+/// What a process opens once.
+#[derive(Debug, Clone)]
+pub struct WarehouseOptions {
+    /// Folder or URL (`file://`, `s3://`), as people write it.
+    pub root: String,
+    /// Storage profiles by URL prefix, as in a pipeline.
+    pub storage: BTreeMap<String, StorageProfile>,
+    /// Cores that one query may use.
+    pub cores: usize,
+    /// Memory of all queries, in bytes; beyond it they spill.
+    pub memory_bytes: usize,
+    /// Where they spill to; made when it is not there.
+    pub spill_directory: PathBuf,
+}
+
+/// A cluster whose workers run large queries. They must reach the tables by the same URLs.
+#[derive(Clone)]
+pub struct ClusterOptions {
+    /// Its masters.
+    pub masters: Masters,
+    /// Makes the way to workers of what a master sends to a process without a certificate of its own.
+    pub certified: fn(&[u8]) -> std::result::Result<Way, Fault>,
+    /// What people see on their pages.
+    pub name: String,
+    /// A query that is expected to read more bytes of tables runs there.
+    pub above_bytes: u64,
+}
+
+/// What queries leave for each other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct QueryLimits {
+    /// Queries that run at once; others wait. At least 1.
+    pub at_once: usize,
+    /// The longest that one waits; zero is no limit.
+    pub longest_wait: Duration,
+    /// The longest that one waits for its client to read on; then it ends. Zero is no limit.
+    pub longest_pause: Duration,
+    /// Memory that one may have, in bytes, out of that of all; beyond it the query spills.
+    pub memory_bytes: usize,
+    /// Rows that the answer of one may have; zero is no limit.
+    pub most_rows: u64,
+}
+
+/// A table or view of the warehouse.
+#[derive(Debug, Clone)]
+pub struct Entry {
+    /// Its name; without a schema for a table that is right below the root.
+    pub name: TableName,
+    /// What it is.
+    pub kind: EntryKind,
+    /// Its columns; none for a table that cannot be read, whose comment says why.
+    pub columns: SchemaRef,
+    /// What people say of it.
+    pub comment: Option<String>,
+    /// The URL of a table's folder; empty for a view.
+    pub location: String,
+}
+
+impl Entry {
+    /// The query of a view; `None` for a table.
+    pub fn query(&self) -> Option<String> {
+        let text = self.columns.metadata().get(DEFINITION)?;
+        // Its language is not known here. What only one of them can read has the same parts in the other.
+        let mut languages = [Language::DataFusion, Language::Spark].into_iter();
+        match languages.find_map(|language| lake_job::parse_statement(language, text).ok()) {
+            Some(Statement::CreateView(view)) => Some(view.query.to_string()),
+            _ => Some(text.clone()),
+        }
+    }
+}
+
+/// The columns of a view with its definition, for [`Entry::query`].
+fn with_definition(columns: &Schema, definition: &str) -> SchemaRef {
+    let mut metadata = columns.metadata().clone();
+    metadata.insert(DEFINITION.to_owned(), definition.to_owned());
+    Arc::new(Schema::new_with_metadata(columns.fields().clone(), metadata))
+}
+
+/// What an [`Entry`] is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EntryKind {
+    /// It has rows.
+    Table,
+    /// It is a query.
+    View,
+}
+
+/// A statement that can be run many times.
+#[derive(Debug, Clone)]
+pub struct Prepared {
+    asked: Arc<Asked>,
+    /// As its client has written it.
+    text: Arc<str>,
+    columns: SchemaRef,
+    parameters: Vec<Option<DataType>>,
+    /// A hash of the plan of a query with parameters. While that stays the same, so do its columns.
+    fingerprint: Option<u64>,
+    /// Which of its rows it gives; `None` for all.
+    part: Option<Part>,
+}
+
+impl Prepared {
+    /// Columns of the answer; without fields for commands.
+    pub fn columns(&self) -> &SchemaRef {
+        &self.columns
+    }
+
+    /// Types of `$1`, `$2`, …; `None` where the statement does not say.
+    pub fn parameters(&self) -> &[Option<DataType>] {
+        &self.parameters
+    }
+
+    /// The same statement for one part of its rows, which [`Session::parts`] has named.
+    #[must_use]
+    pub fn part(&self, part: Part) -> Self {
+        Self { part: Some(part), ..self.clone() }
+    }
+}
+
+/// What a statement gives.
+pub enum Answer {
+    /// Rows as they are made. Dropping the stream ends the query.
+    Rows(SendableRecordBatchStream),
+    /// It has done something.
+    Done {
+        /// What, in PostgreSQL's words where it has some: `CREATE VIEW`, `INSERT 0`.
+        command: String,
+        /// Rows that it has changed, where it has some.
+        rows: Option<u64>,
+    },
+}

@@ -1,0 +1,200 @@
+//! What is wrong with a statement, with its place, and for a table that is not there the one that was probably meant. Edge: it
+//! asks which tables there are.
+
+use std::ops::ControlFlow;
+
+use datafusion::common::utils::datafusion_strsim::levenshtein;
+use datafusion::error::DataFusionError;
+use datafusion::sql::sqlparser::ast::{ObjectName, ObjectNamePart, Query, Spanned, TableFactor, Visitor};
+use lake_engine_base::{EngineError, places};
+use lake_job::walk::walk;
+use lake_job::{TableName, older, streamed};
+
+use super::names::Names;
+use super::statement::PUBLIC;
+use super::{Entry, EntryKind};
+
+/// Names that a message lists.
+const SHOWN: usize = 10;
+
+/// The place that a message begins with, line and column in the statement, 1-based, and the rest of the message.
+pub fn place(message: &str) -> Option<((u32, u32), &str)> {
+    let (line, rest) = message.split_once(':')?;
+    let (column, rest) = rest.split_once(": ")?;
+    Some(((line.parse().ok()?, column.parse().ok()?), rest))
+}
+
+/// The error with its place in the statement, where that is known.
+pub(super) fn located(error: DataFusionError) -> EngineError {
+    let position = places::sql_position(&error);
+    at(position, error.into())
+}
+
+fn at(position: Option<(u32, u32)>, error: EngineError) -> EngineError {
+    match position {
+        Some((line, column)) => error.within(format!("{line}:{column}")),
+        None => error,
+    }
+}
+
+/// Why `query` does not plan.
+pub(super) async fn explained(names: &Names, query: &Query, error: DataFusionError) -> EngineError {
+    let missing = names.missing();
+    let mut relations = Relations::default();
+    let _ = walk(query, &mut relations);
+    if let Some(stream) = &relations.stream {
+        let message =
+            "stream(…) gives what is new since the last run of a job, and here is none: read the table itself";
+        return at(position(stream), EngineError::invalid("sql-unsupported", message));
+    }
+    let is_missing = |relation: &&ObjectName| missing.iter().any(|missing| is_named(relation, missing));
+    let Some(relation) = relations.tables.iter().find(is_missing) else { return located(error) };
+    // What went wrong with the names is less than what is known already.
+    let entries = names.warehouse.entries().await.unwrap_or_default();
+    let wanted: Vec<&str> =
+        relation.0.iter().filter_map(|part| part.as_ident()).map(|part| part.value.as_str()).collect();
+    let message = no_table(&wanted.join("."), &entries);
+    at(position(relation), EngineError::not_found("table", message))
+}
+
+/// The tables and views that a query names.
+pub(super) fn relations(query: &Query) -> Vec<ObjectName> {
+    let mut found = Relations::default();
+    let _ = walk(query, &mut found);
+    found.tables
+}
+
+/// Line and column of a name, where the parser has kept them.
+fn position(name: &ObjectName) -> Option<(u32, u32)> {
+    let start = name.span().start;
+    let position = u32::try_from(start.line).ok().zip(u32::try_from(start.column).ok());
+    position.filter(|(line, _)| *line > 0)
+}
+
+/// What a query names after FROM, in the order of the text.
+#[derive(Default)]
+struct Relations {
+    tables: Vec<ObjectName>,
+    /// The first `stream(…)`.
+    stream: Option<ObjectName>,
+}
+
+impl Visitor for Relations {
+    type Break = ();
+
+    fn pre_visit_table_factor(&mut self, factor: &TableFactor) -> ControlFlow<()> {
+        match factor {
+            TableFactor::Table { name, args: None, .. } => self.tables.push(newest(name)),
+            TableFactor::Table { name, .. } if streamed(factor).is_some() => {
+                self.stream.get_or_insert_with(|| name.clone());
+            }
+            _ => {}
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+/// The name of a table without the version that it asks for.
+fn newest(name: &ObjectName) -> ObjectName {
+    let mut newest = name.clone();
+    let table = older(name).and_then(|(mut parts, _)| parts.pop());
+    if let (Some(table), Some(ObjectNamePart::Identifier(last))) = (table, newest.0.last_mut()) {
+        last.value = table;
+    }
+    newest
+}
+
+fn is_named(relation: &ObjectName, (schema, table): &(String, String)) -> bool {
+    let parts: Vec<&str> =
+        relation.0.iter().filter_map(|part| part.as_ident()).map(|part| part.value.as_str()).collect();
+    match parts.as_slice() {
+        [name] => name.eq_ignore_ascii_case(table),
+        [.., above, name] => above.eq_ignore_ascii_case(schema) && name.eq_ignore_ascii_case(table),
+        [] => false,
+    }
+}
+
+/// The sentence about a table that is not there.
+pub(super) fn no_table(wanted: &str, entries: &[Entry]) -> String {
+    let problem = format!("there is no table '{wanted}'");
+    if entries.is_empty() {
+        return format!(
+            "{problem}: expected a job to fill the warehouse, which is empty; is it the `root` in job.toml?"
+        );
+    }
+    match closest(wanted, entries) {
+        Some(name) => format!("{problem}; did you mean '{name}'?"),
+        None => {
+            let mut names: Vec<String> = entries.iter().take(SHOWN).map(|entry| entry.name.to_string()).collect();
+            if entries.len() > SHOWN {
+                names.push(format!("and {} more", entries.len() - SHOWN));
+            }
+            format!("{problem}: expected one of {}", names.join(", "))
+        }
+    }
+}
+
+/// The table of the same name in another schema, or the one whose name needs the fewest changes, at most a third of it.
+fn closest<'a>(wanted: &str, entries: &'a [Entry]) -> Option<&'a TableName> {
+    let wanted = wanted.to_lowercase().replace(['"', '`'], "");
+    let wanted = wanted.strip_prefix(PUBLIC).and_then(|rest| rest.strip_prefix('.')).unwrap_or(&wanted);
+    let table = wanted.rsplit('.').next().unwrap_or(wanted);
+    // Of two, a table is meant rather than a view.
+    let elsewhere = entries.iter().filter(|entry| entry.name.table == table);
+    if let Some(entry) = elsewhere.min_by_key(|entry| entry.kind == EntryKind::View) {
+        return Some(&entry.name);
+    }
+    let has_schema = wanted.contains('.');
+    let distance = |name: &TableName| {
+        if has_schema { levenshtein(wanted, &name.to_string()) } else { levenshtein(table, &name.table) }
+    };
+    let name = entries.iter().map(|entry| &entry.name).min_by_key(|name| distance(name))?;
+    let length = wanted.chars().count();
+    (distance(name) * 3 <= length.max(3)).then_some(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use arrow::datatypes::Schema;
+
+    use super::*;
+
+    #[test]
+    fn a_message_begins_with_its_place_or_has_none() {
+        assert_eq!(
+            place("2:17: there is no column 'a': expected b"),
+            Some(((2, 17), "there is no column 'a': expected b"))
+        );
+        for message in ["there is no table a: b", "2:x: y", ""] {
+            assert_eq!(place(message), None, "{message}");
+        }
+    }
+
+    #[test]
+    fn the_table_that_was_meant_is_named() {
+        let entry = |schema: &str, table: &str| Entry {
+            name: TableName { schema: schema.to_owned(), table: table.to_owned() },
+            kind: EntryKind::Table,
+            columns: Arc::new(Schema::empty()),
+            comment: None,
+            location: String::new(),
+        };
+        let entries = [entry("gold", "sales"), entry("silver", "customers")];
+        for (wanted, expected) in [
+            ("gold.slaes", "did you mean 'gold.sales'?"),
+            ("Sales", "did you mean 'gold.sales'?"),
+            ("bronze.sales", "did you mean 'gold.sales'?"),
+            ("custmers", "did you mean 'silver.customers'?"),
+            ("nothing.like_it", "expected one of gold.sales, silver.customers"),
+        ] {
+            let message = no_table(wanted, &entries);
+            assert!(
+                message.starts_with(&format!("there is no table '{wanted}'")) && message.ends_with(expected),
+                "{message}"
+            );
+        }
+        assert!(no_table("a", &[]).contains("which is empty"));
+    }
+}

@@ -1,0 +1,276 @@
+//! What the names in a statement mean while it runs: each table is opened once, at the version that it has then, also where
+//! views read it. `older` has their older versions. Edge.
+//!
+//! A name is first looked for among what the session has of its own (temporary views and tables, tables of a door such as
+//! `pg_catalog`), then among the tables of the warehouse, then among its views. A catalogue that the session does not have is the
+//! warehouse by another name, such as `spark_catalog` or the database of a client.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+use datafusion::catalog::{
+    CatalogProvider, CatalogProviderList, MemoryCatalogProviderList, SchemaProvider, TableProvider,
+};
+use datafusion::config::ConfigOptions;
+use datafusion::error::DataFusionError;
+use datafusion::logical_expr::ScalarUDF;
+use lake_engine_base::{Result, older_versions};
+use lake_engine_tables::catalog::{Right, User, View};
+use lake_engine_tables::write::Staged;
+use lake_job::TableName;
+use parking_lot::Mutex;
+
+use super::changes::NUMBERED;
+use super::older::Older;
+use super::statement::PUBLIC;
+use super::transaction::Sight;
+use super::view;
+use super::warehouse::Warehouse;
+
+/// The catalogue in which names are that say none.
+const CATALOG: &str = "datafusion";
+
+type Rows = Arc<dyn TableProvider>;
+
+/// The names of one statement, or of a view that it reads.
+pub(super) struct Names {
+    pub(super) warehouse: Arc<Warehouse>,
+    /// What `now()` gives.
+    pub(super) moment: DateTime<Utc>,
+    /// The tables and views of the warehouse, as the client sees them.
+    pub(super) sight: Sight,
+    /// With whose rights tables and views are read.
+    user: User,
+    /// What the session has besides the warehouse.
+    own: Own,
+    /// Views whose queries are being planned, the outermost first.
+    above: Vec<TableName>,
+    /// By name, for the statement and all views below it.
+    opened: Arc<Mutex<BTreeMap<TableName, Rows>>>,
+    /// Schema and name of what was not found.
+    missing: Mutex<Vec<(String, String)>>,
+}
+
+/// What a session has besides the warehouse.
+#[derive(Clone)]
+pub(super) struct Own {
+    pub(super) catalogs: Arc<dyn CatalogProviderList>,
+    pub(super) views: BTreeMap<TableName, View>,
+    pub(super) tables: BTreeMap<TableName, Arc<Staged>>,
+    pub(super) functions: BTreeMap<String, Arc<ScalarUDF>>,
+    /// In which views count; `None` is UTC.
+    pub(super) time_zone: Option<String>,
+}
+
+impl Own {
+    /// Of no session.
+    pub(super) fn nothing() -> Self {
+        let catalogs = Arc::new(MemoryCatalogProviderList::new());
+        Self { catalogs, views: BTreeMap::new(), tables: BTreeMap::new(), functions: BTreeMap::new(), time_zone: None }
+    }
+}
+
+impl fmt::Debug for Names {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Names({:?})", self.warehouse)
+    }
+}
+
+impl Names {
+    pub(super) fn new(
+        warehouse: Arc<Warehouse>,
+        sight: Sight,
+        user: User,
+        own: Own,
+        moment: DateTime<Utc>,
+    ) -> Arc<Self> {
+        let (above, opened, missing) = (Vec::new(), Arc::default(), Mutex::default());
+        Arc::new(Self { warehouse, moment, sight, user, own, above, opened, missing })
+    }
+
+    /// For the query of a view, which sees `own`.
+    pub(super) fn below(&self, view: &TableName, own: Own) -> Arc<Self> {
+        let mut above = self.above.clone();
+        above.push(view.clone());
+        let (warehouse, sight, opened) = (self.warehouse.clone(), self.sight.clone(), self.opened.clone());
+        // A temporary view gives its client no further rights.
+        let is_temporary = self.own.views.contains_key(view);
+        let user = if is_temporary { self.user.clone() } else { sight.objects.grants.owner(view) };
+        let (moment, missing) = (self.moment, Mutex::default());
+        let own = Own { time_zone: self.own.time_zone.clone(), ..own };
+        Arc::new(Self { warehouse, moment, sight, user, own, above, opened, missing })
+    }
+
+    /// The time zone in which views count; `None` is UTC.
+    pub(super) fn time_zone(&self) -> Option<&str> {
+        self.own.time_zone.as_deref()
+    }
+
+    /// Whether the query of this view is being planned.
+    pub(super) fn is_above(&self, view: &TableName) -> bool {
+        self.above.contains(view)
+    }
+
+    /// Schema and name of what was looked for and is not there.
+    pub(super) fn missing(&self) -> Vec<(String, String)> {
+        self.missing.lock().clone()
+    }
+
+    /// The rows of a table or view; `None` when there is none.
+    ///
+    /// # Errors
+    /// Those of the store; `invalid-job` for a view that cannot be planned any more.
+    pub(super) async fn find(self: &Arc<Self>, name: &TableName) -> Result<Option<Rows>> {
+        if let Some(table) = self.own.tables.get(name) {
+            return Ok(Some(Arc::new(table.provider())));
+        }
+        if let Some(view) = self.own.views.get(name) {
+            return Box::pin(view::planned(self, name, view, self.own.clone())).await.map(Some);
+        }
+        if let Some(known) = self.held(name) {
+            // A view above may have opened it with other rights. Those to the rows that a statement changes were looked at.
+            if name.table != NUMBERED {
+                self.check(name)?;
+            }
+            return Ok(Some(known));
+        }
+        let rows: Rows = match self.sight.open(&self.warehouse.tables, name).await? {
+            Some(table) => {
+                self.check(name)?;
+                Arc::new(self.sight.rows(&table))
+            }
+            None => match self.sight.objects.views.get(name) {
+                // It reads the same tables for everyone.
+                Some(view) => {
+                    self.check(name)?;
+                    Box::pin(view::planned(self, name, view, Own::nothing())).await?
+                }
+                None => return Ok(None),
+            },
+        };
+        self.hold(name, rows.clone());
+        Ok(Some(rows))
+    }
+
+    /// Refuses a table or view of the warehouse that may not be read.
+    ///
+    /// # Errors
+    /// `denied` (code `no-right`).
+    pub(super) fn check(&self, name: &TableName) -> Result<()> {
+        self.warehouse.tables.check_right(&self.sight.objects.grants, &self.user, Right::Select, name)
+    }
+
+    /// Whether it is a temporary table or view.
+    pub(super) fn is_own(&self, name: &TableName) -> bool {
+        self.own.tables.contains_key(name) || self.own.views.contains_key(name)
+    }
+
+    /// What [`Self::hold`] has fixed.
+    pub(super) fn held(&self, name: &TableName) -> Option<Rows> {
+        self.opened.lock().get(name).cloned()
+    }
+
+    /// Notes what was looked for and is not there.
+    pub(super) fn miss(&self, schema: String, table: String) {
+        self.missing.lock().push((schema, table));
+    }
+
+    /// Fixes what a name means while the statement runs.
+    pub(super) fn hold(&self, name: &TableName, rows: Rows) {
+        self.opened.lock().insert(name.clone(), rows);
+    }
+
+    /// As [`Self::find`], by the parts of a name in a query.
+    async fn in_schema(self: &Arc<Self>, schema: &str, table: &str) -> Result<Option<Rows>> {
+        if schema == PUBLIC {
+            let bare = TableName { schema: String::new(), table: table.to_owned() };
+            if let Some(found) = self.find(&bare).await? {
+                return Ok(Some(found));
+            }
+        }
+        let found = self.find(&TableName { schema: schema.to_owned(), table: table.to_owned() }).await?;
+        if found.is_none() {
+            self.miss(schema.to_owned(), table.to_owned());
+        }
+        Ok(found)
+    }
+}
+
+/// The names as a session of DataFusion takes them: whichever catalogue it asks for, it finds the same schemas.
+#[derive(Debug, Clone)]
+pub(super) struct Catalogs {
+    names: Arc<Names>,
+    older: Arc<Older>,
+}
+
+impl Catalogs {
+    /// For a statement that is planned with these options.
+    pub(super) fn new(names: Arc<Names>, options: &ConfigOptions) -> Self {
+        Self { older: Arc::new(Older::new(names.clone(), options)), names }
+    }
+
+    fn own(&self) -> Option<Arc<dyn CatalogProvider>> {
+        self.names.own.catalogs.catalog(CATALOG)
+    }
+}
+
+impl CatalogProviderList for Catalogs {
+    fn register_catalog(&self, name: String, catalog: Arc<dyn CatalogProvider>) -> Option<Arc<dyn CatalogProvider>> {
+        self.names.own.catalogs.register_catalog(name, catalog)
+    }
+
+    fn catalog_names(&self) -> Vec<String> {
+        self.names.own.catalogs.catalog_names()
+    }
+
+    fn catalog(&self, name: &str) -> Option<Arc<dyn CatalogProvider>> {
+        let own = self.names.own.catalogs.catalog(name).filter(|_| name != CATALOG);
+        own.or_else(|| Some(Arc::new(self.clone())))
+    }
+}
+
+impl CatalogProvider for Catalogs {
+    fn schema_names(&self) -> Vec<String> {
+        self.own().map(|own| own.schema_names()).unwrap_or_default()
+    }
+
+    fn schema(&self, name: &str) -> Option<Arc<dyn SchemaProvider>> {
+        if name == older_versions::SCHEMA {
+            return Some(self.older.clone());
+        }
+        let own = self.own().and_then(|own| own.schema(name));
+        Some(Arc::new(Schema { names: self.names.clone(), name: name.to_owned(), own }))
+    }
+}
+
+#[derive(Debug)]
+struct Schema {
+    names: Arc<Names>,
+    name: String,
+    /// Of the session.
+    own: Option<Arc<dyn SchemaProvider>>,
+}
+
+#[async_trait]
+impl SchemaProvider for Schema {
+    fn table_names(&self) -> Vec<String> {
+        self.own.as_ref().map(|own| own.table_names()).unwrap_or_default()
+    }
+
+    async fn table(&self, name: &str) -> Result<Option<Rows>, DataFusionError> {
+        if let Some(own) = &self.own
+            && let Some(found) = own.table(name).await?
+        {
+            return Ok(Some(found));
+        }
+        Ok(self.names.in_schema(&self.name, name).await?)
+    }
+
+    /// What is not open yet may be there all the same.
+    fn table_exist(&self, name: &str) -> bool {
+        self.own.as_ref().is_some_and(|own| own.table_exist(name))
+    }
+}

@@ -1,0 +1,170 @@
+//! How a query gets its rows: from an answer that is remembered, from this process, or from workers of a cluster. Edge.
+
+use std::iter;
+use std::sync::{Arc, Weak};
+use std::time::Instant;
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::{DataType, FieldRef, Schema};
+use datafusion::error::DataFusionError;
+use datafusion::execution::TaskContext;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::{SendableRecordBatchStream, execute_stream};
+use datafusion::prelude::SessionContext;
+use futures::{StreamExt as _, stream};
+use lake_engine_base::{EngineError, Result};
+use lake_engine_operators::{quick_aggregates, spilling_joins};
+use lake_engine_session::operators;
+use lake_engine_session::planning::{self, physical_plan};
+use lake_proto::{ErrorClass, quantity};
+use parking_lot::Mutex;
+
+use super::journal::Watch;
+use super::queue::{Place, needs_place};
+use super::remembered::Question;
+use super::session::Session;
+use super::view::Planned;
+use super::{Answer, Prepared, parts};
+
+impl Session {
+    pub(super) async fn rows(&self, prepared: &Prepared, planned: &Planned, watch: &Watch) -> Result<Answer> {
+        let of_part = match prepared.part {
+            Some(part) => Some(Box::pin(parts::only(planned, part)).await?),
+            None => None,
+        };
+        let planned = of_part.as_ref().unwrap_or(planned);
+        let Planned { context, plan: query, .. } = planned;
+        if prepared.parameters.is_empty() {
+            check_columns(&prepared.columns, planning::columns(context, query)?.as_ref())?;
+        }
+        let is_work = needs_place(query)?;
+        // What a transaction has changed has no version yet.
+        let answers = self.warehouse.answers().filter(|_| is_work && self.transaction().is_none());
+        let question = answers.and_then(|_| Question::of(&self.user, self.language, planned));
+        if let (Some(answers), Some(question)) = (answers, &question)
+            && let Some(rows) = answers.find(question)?
+        {
+            watch.remember();
+            return Ok(Answer::Rows(rows));
+        }
+        let plan = Box::pin(physical_plan(context, query)).await?;
+        watch.follow(&plan);
+        if is_work {
+            // A client that reads one part after the other may ask for all of them first. They would wait for each other.
+            let shared = if prepared.part.is_some() { Some(&self.place_of_parts) } else { self.shared_place.get() };
+            self.take_place(watch, shared).await?;
+        }
+        let mut rows = None;
+        if let Some(cluster) = self.warehouse.cluster.get() {
+            let text = prepared.asked.query().map(ToString::to_string).unwrap_or_default();
+            rows = Box::pin(cluster.rows(context, query, &plan, &text)).await?;
+        }
+        let rows = match rows {
+            Some(rows) => rows,
+            None => {
+                let plan = operators::substitute(plan)?;
+                // Joins, aggregations and what is above them are other nodes now, with figures of their own.
+                watch.follow(&plan);
+                execute_stream(plan, self.task_context(context))?
+            }
+        };
+        let rows = match (answers, question) {
+            (Some(answers), Some(question)) => answers.watch(question, rows),
+            _ => rows,
+        };
+        Ok(Answer::Rows(match self.warehouse.most_rows().filter(|_| is_work) {
+            Some(most) => at_most(most, rows),
+            None => rows,
+        }))
+    }
+
+    /// Waits until a query of this client may run. It may at once while another one has the place that they share.
+    pub(super) async fn take_place(&self, watch: &Watch, shared: Option<&Mutex<Weak<Place>>>) -> Result<()> {
+        let Some(queue) = self.warehouse.queue() else { return Ok(()) };
+        let began = Instant::now();
+        let known = shared.and_then(|place| place.lock().upgrade());
+        let place = match known {
+            Some(place) => place,
+            None => {
+                let report = |number| {
+                    watch.wait(number);
+                    self.queue_number.send_replace(number);
+                };
+                Arc::new(queue.enter(&self.user, report).await?)
+            }
+        };
+        if let Some(shared) = shared {
+            *shared.lock() = Arc::downgrade(&place);
+        }
+        watch.hold(place, began.elapsed());
+        Ok(())
+    }
+
+    /// With the memory that one query may have.
+    pub(super) fn task_context(&self, context: &SessionContext) -> Arc<TaskContext> {
+        Arc::new(TaskContext::from(context).with_runtime(self.warehouse.share()))
+    }
+}
+
+/// The same rows, with an error behind the last one that is allowed where there are more. So a client that reads only the first
+/// rows of a large table gets these.
+fn at_most(most: u64, rows: SendableRecordBatchStream) -> SendableRecordBatchStream {
+    let (columns, mut left) = (rows.schema(), usize::try_from(most).unwrap_or(usize::MAX));
+    let limited = rows.flat_map(move |batch| {
+        let (allowed, error) = match batch {
+            Ok(batch) if batch.num_rows() > left => (Ok(batch.slice(0, left)), Some(Err(too_many(most)))),
+            batch => (batch, None),
+        };
+        left -= allowed.as_ref().map_or(0, RecordBatch::num_rows);
+        stream::iter(iter::once(allowed).chain(error))
+    });
+    Box::pin(RecordBatchStreamAdapter::new(columns, limited))
+}
+
+fn too_many(most: u64) -> DataFusionError {
+    let message = format!(
+        "the answer has more than {}: expected fewer, because --max-rows of the gateway limits them; add LIMIT or a condition, or \
+         group the rows",
+        quantity::counted(most, "row")
+    );
+    EngineError::new(ErrorClass::Resource, "answer-rows", message).into()
+}
+
+/// Clients know the columns of a statement from when it was prepared, and take its rows for such.
+pub(super) fn check_columns(prepared: &Schema, now: &Schema) -> Result<()> {
+    let is_same_type = |one: &DataType, other: &DataType| match (one, other) {
+        // The session may have got another zone, and a moment is the same in all of them.
+        (DataType::Timestamp(unit, Some(_)), DataType::Timestamp(other_unit, Some(_))) => unit == other_unit,
+        _ => one == other,
+    };
+    let is_same = |(one, other): (&FieldRef, &FieldRef)| {
+        one.name() == other.name() && is_same_type(one.data_type(), other.data_type())
+    };
+    let (before, after) = (prepared.fields(), now.fields());
+    if before.len() == after.len() && before.iter().zip(after).all(is_same) {
+        return Ok(());
+    }
+    let message = "the columns of the answer have changed since the statement was prepared: prepare it again";
+    Err(EngineError::new(ErrorClass::Conflict, "columns-changed", message))
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::array::{ArrayRef, Int64Array};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn rows_come_up_to_the_limit_and_then_an_error_if_there_are_more() {
+        let ids: ArrayRef = Arc::new(Int64Array::from(vec![1, 2, 3]));
+        let batch = RecordBatch::try_from_iter([("id", ids)]).unwrap();
+        for (most, expected) in
+            [(7, vec![Some(3), Some(3)]), (6, vec![Some(3), Some(3)]), (4, vec![Some(3), Some(1), None])]
+        {
+            let batches = stream::iter([batch.clone(), batch.clone()].map(Ok::<_, DataFusionError>));
+            let rows = at_most(most, Box::pin(RecordBatchStreamAdapter::new(batch.schema(), batches)));
+            let given: Vec<Option<usize>> = rows.map(|batch| batch.ok().map(|batch| batch.num_rows())).collect().await;
+            assert_eq!(given, expected, "{most}");
+        }
+    }
+}

@@ -1,0 +1,464 @@
+//! One client's view of a warehouse: its language, settings and temporary views. Edge.
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::sync::{Arc, OnceLock, Weak};
+
+use arrow::array::RecordBatch;
+use arrow::array::timezone::Tz;
+use arrow::datatypes::{DataType, Schema, SchemaRef};
+use chrono::Utc;
+use datafusion::catalog::TableProvider;
+use datafusion::common::ScalarValue;
+use datafusion::common::config::MapKeyDedupPolicy;
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, ScalarUDF};
+use datafusion::physical_plan::execute_stream;
+use datafusion::physical_plan::memory::MemoryStream;
+use datafusion::prelude::SessionContext;
+use datafusion::sql::sqlparser::ast::{Query, Statement};
+use lake_engine_base::{EngineError, Result, titles};
+use lake_engine_operators::{quick_aggregates, spilling_joins};
+use lake_engine_session::operators;
+use lake_engine_session::planning::{self, physical_plan};
+use lake_engine_tables::catalog::{User, View};
+use lake_engine_tables::write::Staged;
+use lake_job::{Language, TableName};
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use super::commands::done;
+use super::journal::Watch;
+use super::names::{Names, Own};
+use super::queue::Place;
+use super::rounding::rounded;
+use super::rows::check_columns;
+use super::statement::{Asked, PUBLIC, Reading, refused};
+use super::transaction::Transaction;
+use super::view::{self, Planned, plan, with_columns};
+use super::warehouse::Warehouse;
+use super::{Answer, Prepared, definitions, mistakes, parameters, shown, unread, writes};
+
+/// One client's: settings, current schema, temporary views. Sessions share nothing else but the warehouse.
+pub struct Session {
+    pub(super) warehouse: Arc<Warehouse>,
+    pub(super) user: User,
+    pub(super) language: Language,
+    pub(super) context: SessionContext,
+    /// Temporary views.
+    pub(super) views: Mutex<BTreeMap<TableName, View>>,
+    /// Rows of temporary tables.
+    pub(super) tables: Mutex<BTreeMap<TableName, Arc<Staged>>>,
+    /// Functions that its client has made, which its temporary views call, too.
+    pub(super) functions: Mutex<BTreeMap<String, Arc<ScalarUDF>>>,
+    /// What was changed since BEGIN.
+    pub(super) transaction: Mutex<Option<Transaction>>,
+    /// Of its last statement that had to wait.
+    pub(super) queue_number: watch::Sender<usize>,
+    /// The place that its statements share, where one comes after the other.
+    pub(super) shared_place: OnceLock<Mutex<Weak<Place>>>,
+    /// The one that the parts of its answers share.
+    pub(super) place_of_parts: Mutex<Weak<Place>>,
+    /// The last one that its client has not taken.
+    pub(super) warning: Mutex<Option<String>>,
+}
+
+impl Session {
+    pub(super) fn new(warehouse: Arc<Warehouse>, language: Language, user: User) -> Result<Self> {
+        let context = warehouse.context(language, None)?;
+        let (views, tables, transaction) = (Mutex::default(), Mutex::default(), Mutex::default());
+        let functions = Mutex::default();
+        let (queue_number, shared_place, place_of_parts) = (watch::Sender::new(0), OnceLock::new(), Mutex::default());
+        Ok(Self {
+            warehouse,
+            user,
+            language,
+            context,
+            views,
+            tables,
+            functions,
+            transaction,
+            queue_number,
+            shared_place,
+            place_of_parts,
+            warning: Mutex::default(),
+        })
+    }
+
+    /// For a client that sends one statement after the other. While it has an answer open that it has not read to the end, its
+    /// next queries run in the same place: they would wait for their own client.
+    pub fn share_place(&self) {
+        self.shared_place.get_or_init(Mutex::default);
+    }
+
+    /// The number of the last statement that has to wait in the queue, as it changes; 0 once it runs.
+    pub fn queue_number(&self) -> watch::Receiver<usize> {
+        self.queue_number.subscribe()
+    }
+
+    /// What a statement that has succeeded warns of. A door asks after each one.
+    pub fn take_warning(&self) -> Option<String> {
+        self.warning.lock().take()
+    }
+
+    /// For whom its statements run.
+    pub fn user(&self) -> &User {
+        &self.user
+    }
+
+    /// For doors that register tables and functions of their own, such as `pg_catalog`. Tables of the warehouse are found by
+    /// statements, not here.
+    pub fn context(&self) -> &SessionContext {
+        &self.context
+    }
+
+    /// Times without a zone are in this one from now on.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `time-zone`) when there is no such zone.
+    pub fn set_time_zone(&self, zone: &str) -> Result<()> {
+        if zone.parse::<Tz>().is_err() {
+            let message = format!("there is no time zone '{zone}': write one such as Europe/Berlin");
+            return Err(EngineError::invalid("time-zone", message));
+        }
+        let shared = self.context.state_ref();
+        match self.language {
+            Language::DataFusion => {
+                shared.write().config_mut().options_mut().execution.time_zone = Some(zone.to_owned());
+            }
+            // Its planners have the zone in them.
+            Language::Spark => {
+                let mut fresh = self.warehouse.context(self.language, Some(zone))?.state();
+                let mut state = shared.write();
+                fresh.register_catalog_list(state.catalog_list().clone());
+                let schema = state.config_options().catalog.default_schema.clone();
+                fresh.config_mut().options_mut().catalog.default_schema = schema;
+                fresh.config_mut().options_mut().spark = state.config_options().spark.clone();
+                *state = fresh;
+            }
+        }
+        Ok(())
+    }
+
+    /// What becomes of a map that gets a key twice from now on: an error with `EXCEPTION`, the last value with `LAST_WIN`.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `sql-plan`) for any other word.
+    pub fn set_map_key_policy(&self, policy: &str) -> Result<()> {
+        let Ok(known) = policy.parse::<MapKeyDedupPolicy>() else {
+            let message = format!("'{policy}' is no policy for keys of maps: write EXCEPTION or LAST_WIN");
+            return Err(EngineError::invalid("sql-plan", message));
+        };
+        self.context.state_ref().write().config_mut().options_mut().spark.map_key_dedup_policy = known;
+        Ok(())
+    }
+
+    /// Names without a schema are in this one from now on; `public` is where tables without one are.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `sql-plan`) for no name.
+    pub fn set_schema(&self, schema: &str) -> Result<()> {
+        if schema.is_empty() {
+            return Err(EngineError::invalid("sql-plan", "a schema has a name"));
+        }
+        schema.clone_into(&mut self.context.state_ref().write().config_mut().options_mut().catalog.default_schema);
+        Ok(())
+    }
+
+    /// Whether it has a temporary table or view of this name, in any schema.
+    pub fn has_temporary(&self, table: &str) -> bool {
+        let has_view = self.views.lock().keys().any(|name| name.table == table);
+        has_view || self.tables.lock().keys().any(|name| name.table == table)
+    }
+
+    /// Adds a function that statements of this session can call.
+    pub fn add_function(&self, function: ScalarUDF) {
+        self.context.register_udf(function.clone());
+        self.functions.lock().insert(function.name().to_owned(), Arc::new(function));
+    }
+
+    /// Takes away what [`Self::add_function`] has added.
+    pub fn remove_function(&self, name: &str) {
+        self.context.deregister_udf(name);
+        self.functions.lock().remove(name);
+    }
+
+    /// The rows of a query as a table, over the tables as they are now. Each scan runs the query.
+    ///
+    /// # Errors
+    /// As [`Self::prepare`]; `invalid-job` for what is no query.
+    pub async fn relation(&self, text: &str) -> Result<Arc<dyn TableProvider>> {
+        let asked = self.asked(self.parsed(text)?, text)?;
+        let Some(query) = asked.query().filter(|_| matches!(asked, Asked::Rows(_))) else {
+            return Err(EngineError::invalid("sql-plan", "expected a query, found another statement"));
+        };
+        view::unnamed(self.language, Box::pin(self.planned(&asked, query)).await?)
+    }
+
+    /// Exactly one statement, planned over the tables as they are now.
+    ///
+    /// # Errors
+    /// What is wrong with it; the message begins with the place where that is known, see [`super::place`].
+    pub async fn prepare(&self, text: &str) -> Result<Prepared> {
+        if let Some(prepared) = self.prepare_upkeep(text)? {
+            return Ok(prepared);
+        }
+        self.prepare_parsed(self.parsed(text)?, text).await
+    }
+
+    /// The same for a statement that a door has parsed and rewritten; only with `Language::DataFusion`. `written` is the text of
+    /// the client.
+    ///
+    /// # Errors
+    /// As [`Self::prepare`].
+    pub async fn prepare_statement(&self, statement: Statement, written: &str) -> Result<Prepared> {
+        if self.language != Language::DataFusion {
+            return Err(EngineError::internal("a parsed statement is in PostgreSQL's language"));
+        }
+        let text = statement.to_string();
+        let prepared = self.prepare_parsed(statement, &text).await?;
+        Ok(Prepared { text: written.into(), ..prepared })
+    }
+
+    fn parsed(&self, text: &str) -> Result<Statement> {
+        lake_job::parse_statement(self.language, text).or_else(|error| {
+            let other = definitions::one_by_one(self.language, text);
+            let parsed = other.and_then(|other| lake_job::parse_statement(self.language, &other).ok());
+            parsed.ok_or_else(|| mistakes::located(error.into()))
+        })
+    }
+
+    fn asked(&self, statement: Statement, text: &str) -> Result<Asked> {
+        let schema = self.schema();
+        Reading { language: self.language, schema: &schema }.asked(statement, text)
+    }
+
+    async fn prepare_parsed(&self, statement: Statement, text: &str) -> Result<Prepared> {
+        let asked = self.asked(statement, text)?;
+        let planned = match (&asked, asked.query()) {
+            (Asked::Rework(change), _) => Some(Box::pin(self.found(change)).await?.planned),
+            (_, Some(query)) => Some(Box::pin(self.planned(&asked, query)).await?),
+            (_, None) => None,
+        };
+        let mut parameters =
+            planned.as_ref().map_or_else(|| Ok(Vec::new()), |planned| parameters::types(&planned.plan))?;
+        if let Asked::MoreRows { name, query, columns, partition: None, .. } = &asked
+            && parameters.contains(&None)
+            && let Some(table) = self.sight().await?.open(&self.warehouse.tables, name).await?
+        {
+            parameters::insert(&mut parameters, query, columns, table.schema());
+        }
+        if let Asked::Rework(change) = &asked
+            && parameters.contains(&None)
+            && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &change.table).await?
+        {
+            parameters::assigned(&mut parameters, change.assigned(), table.schema());
+        }
+        let columns = match (&asked, &planned) {
+            (Asked::Rows(_), Some(planned)) => columns(planned, &parameters)?,
+            (Asked::Explanation { .. }, _) => LogicalPlan::explain_schema(),
+            (Asked::Tables { .. } | Asked::Views { .. }, _) => shown::texts(shown::TABLES),
+            (Asked::Definition(_), _) => shown::texts(shown::DEFINITION),
+            (Asked::Schemas, _) => shown::texts(shown::SCHEMAS),
+            (Asked::Columns(_), _) => shown::texts(shown::COLUMNS),
+            _ => Arc::new(Schema::empty()),
+        };
+        let is_checked = matches!(asked, Asked::Rows(_)) && !parameters.is_empty();
+        let fingerprint = planned.as_ref().filter(|_| is_checked).map(fingerprint);
+        Ok(Prepared { asked: Arc::new(asked), text: text.into(), columns, parameters, fingerprint, part: None })
+    }
+
+    /// Runs it over the tables as they are now. Dropping the answer's stream cancels the query and frees everything.
+    ///
+    /// # Errors
+    /// What is wrong with the statement by now; `denied` (code `no-right`) when its user may not run it; those of the store. What
+    /// a query meets on its way is in its stream.
+    pub async fn run(&self, prepared: &Prepared, parameters: Vec<ScalarValue>) -> Result<Answer> {
+        let running = self.warehouse.journal.begin(&self.user, &prepared.text);
+        let watch = running.watch();
+        let answer = running.answer(Box::pin(self.start(prepared, parameters, &watch))).await?;
+        Ok(match (answer, self.warehouse.longest_pause()) {
+            (Answer::Rows(rows), Some(longest_pause)) => Answer::Rows(unread::limited(rows, longest_pause)),
+            (answer, _) => answer,
+        })
+    }
+
+    async fn start(&self, prepared: &Prepared, parameters: Vec<ScalarValue>, watch: &Watch) -> Result<Answer> {
+        let (expected, found) = (prepared.parameters.len(), parameters.len());
+        if expected != found {
+            let message = format!("the statement has {expected} parameters, and there are {found} values");
+            return Err(EngineError::invalid("parameters", message));
+        }
+        Box::pin(self.permit(&prepared.asked)).await?;
+        if prepared.asked.is_work() {
+            self.take_place(watch, self.shared_place.get()).await?;
+        }
+        let _held = Box::pin(self.hold(&prepared.asked)).await?;
+        if let Asked::Rework(change) = prepared.asked.as_ref() {
+            return Box::pin(self.rework(change, &parameters)).await;
+        }
+        let planned = match prepared.asked.query() {
+            Some(query) => {
+                let mut planned = Box::pin(self.planned(&prepared.asked, query)).await?;
+                if !parameters.is_empty() {
+                    if prepared.fingerprint.is_some_and(|before| before != fingerprint(&planned)) {
+                        // Before the values are in it, because these may give its columns other types.
+                        let now = columns(&planned, &prepared.parameters)?;
+                        check_columns(&prepared.columns, &now)?;
+                    }
+                    // Only its value says whether a parameter has a fraction.
+                    planned.plan = rounded(planned.plan.with_param_values(parameters)?, &planned.context.state())?;
+                }
+                Some(planned)
+            }
+            None => None,
+        };
+        match planned {
+            Some(planned) if matches!(*prepared.asked, Asked::Rows(_)) => {
+                Box::pin(self.rows(prepared, &planned, watch)).await
+            }
+            Some(planned) => Box::pin(self.run_planned(&prepared.asked, planned)).await,
+            None => Box::pin(self.run_command(&prepared.asked)).await,
+        }
+    }
+
+    async fn run_planned(&self, asked: &Asked, planned: Planned) -> Result<Answer> {
+        match asked {
+            Asked::Explanation { verbose, analyze, .. } => {
+                let Planned { context, plan, .. } = planned;
+                let plan = LogicalPlanBuilder::from(plan).explain(*verbose, *analyze)?.build()?;
+                let plan = Box::pin(physical_plan(&context, &plan)).await?;
+                Ok(Answer::Rows(execute_stream(operators::substitute(plan)?, self.task_context(&context))?))
+            }
+            Asked::NewView { name, columns, otherwise, is_temporary, comment, definition, .. } => {
+                let plan = with_columns(planned.plan, columns)?;
+                // A door may write a statement in another way than it was sent.
+                lake_job::parse_statement(self.language, definition).map_err(|error| {
+                    let hint = "an older version of a table is named by its number here, VERSION AS OF 12";
+                    refused(&format!("the view could not be read again: {hint}: {error}"))
+                })?;
+                let view = View {
+                    definition: definition.clone(),
+                    language: self.language,
+                    columns: planning::columns(&planned.context, &plan)?,
+                    comment: comment.clone(),
+                };
+                self.make_view(name, view, *otherwise, *is_temporary).await
+            }
+            Asked::NewTable { name, query, partition_by, required, otherwise, is_temporary, command } => {
+                writes::check_names(self.language, query, name, &planned.plan)?;
+                match is_temporary {
+                    true => self.make_temporary_table(name, planned, *otherwise, command).await,
+                    false => self.make_table(name, planned, partition_by, required, *otherwise, command).await,
+                }
+            }
+            Asked::MoreColumns { name, .. } => self.add_columns(name, planned).await,
+            Asked::MoreRows { name, columns, partition, is_overwrite, .. } => {
+                self.insert(name, planned, columns, partition.as_ref(), *is_overwrite).await
+            }
+            _ => Err(EngineError::internal("a command was planned")),
+        }
+    }
+
+    async fn run_command(&self, asked: &Asked) -> Result<Answer> {
+        let batch = match asked {
+            Asked::Tables { schema } => shown::tables(&self.entries().await?, schema.as_deref().map(in_names))?,
+            Asked::Views { schema } => shown::views(&self.entries().await?, schema.as_deref().map(in_names))?,
+            Asked::Definition(name) => Box::pin(self.definition(name)).await?,
+            Asked::Detail(name) => Box::pin(self.detail(name)).await?,
+            Asked::Schemas => shown::schemas(&self.warehouse.schemas().await?)?,
+            Asked::Columns(name) => {
+                let names = self.names().await?;
+                let Some(table) = names.find(name).await? else { return Err(self.no_table(name).await) };
+                shown::columns(&table.schema())?
+            }
+            Asked::History { table, most } => self.history(table, *most).await?,
+            Asked::Upkeep(upkeep) => {
+                let words = Box::pin(self.keep_in_order(upkeep)).await?;
+                if !upkeep.is_dry_run {
+                    return Ok(done(words.trim_end()));
+                }
+                shown::trial(&words)?
+            }
+            Asked::Truncate(name) => return Box::pin(self.truncate(name)).await,
+            Asked::DropTable { name, otherwise } => return Box::pin(self.drop_table(name, *otherwise)).await,
+            Asked::Rename { from, to, otherwise } => return Box::pin(self.rename(from, to, *otherwise)).await,
+            Asked::Properties { name, properties } => return Box::pin(self.set_properties(name, properties)).await,
+            Asked::Grant { grant, within } => return Box::pin(self.grant(grant, within)).await,
+            Asked::Change { edit, command } => return self.change(edit, command).await,
+            Asked::NoSchema { name, otherwise, is_cascade } => {
+                return Box::pin(self.drop_schema(name, *otherwise, *is_cascade)).await;
+            }
+            Asked::Schema(name) => {
+                self.set_schema(name)?;
+                return Ok(done("SET"));
+            }
+            Asked::TimeZone(zone) => {
+                self.set_time_zone(zone)?;
+                return Ok(done("SET"));
+            }
+            _ => return Err(EngineError::internal("a query was not planned")),
+        };
+        stream(batch)
+    }
+
+    async fn planned(&self, asked: &Asked, query: &Query) -> Result<Planned> {
+        let names = self.names().await?;
+        let context = SessionContext::new_with_state(self.context.state());
+        let mut planned = Box::pin(plan(context, &names, query)).await?;
+        // PostgreSQL's names are given by the door.
+        let is_for_people = matches!(asked, Asked::Rows(_)) && self.language == Language::Spark;
+        if is_for_people {
+            planned.plan = titles::write(planned.plan, query)?;
+        }
+        Ok(planned)
+    }
+
+    /// What names mean to a statement that begins now.
+    pub(super) async fn names(&self) -> Result<Arc<Names>> {
+        let (sight, user) = (self.sight().await?, self.user.clone());
+        Ok(Names::new(self.warehouse.clone(), sight, user, self.own(), Utc::now()))
+    }
+
+    pub(super) fn own(&self) -> Own {
+        let views = self.views.lock().clone();
+        let tables = self.tables.lock().clone();
+        let functions = self.functions.lock().clone();
+        let state = self.context.state_ref();
+        let catalogs = state.read().catalog_list().clone();
+        let time_zone = state.read().config_options().execution.time_zone.clone();
+        // In Spark a stored view does not follow the zone of its reader.
+        let time_zone = time_zone.filter(|_| self.language == Language::DataFusion);
+        Own { catalogs, views, tables, functions, time_zone }
+    }
+
+    pub(super) fn schema(&self) -> String {
+        let state = self.context.state_ref();
+        state.read().config_options().catalog.default_schema.clone()
+    }
+}
+
+/// The columns that a plan gives. Until parameters have values, types that depend on them are not known.
+fn columns(planned: &Planned, parameters: &[Option<DataType>]) -> Result<SchemaRef> {
+    let Planned { context, plan, .. } = planned;
+    match planning::columns(context, plan) {
+        Err(_) if !parameters.is_empty() => Ok(Arc::new(plan.schema().as_arrow().clone())),
+        columns => columns,
+    }
+}
+
+/// Covers the columns of each table that is read, and not its version. It costs far less than [`columns`].
+fn fingerprint(planned: &Planned) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    planned.plan.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// A schema as names of tables have it.
+fn in_names(schema: &str) -> &str {
+    if schema == PUBLIC { "" } else { schema }
+}
+
+fn stream(batch: RecordBatch) -> Result<Answer> {
+    let columns = batch.schema();
+    Ok(Answer::Rows(Box::pin(MemoryStream::try_new(vec![batch], columns, None)?)))
+}

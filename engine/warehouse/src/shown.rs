@@ -1,0 +1,178 @@
+//! The answers of SHOW and DESCRIBE as rows. Pure.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray, TimestampMicrosecondArray};
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
+use lake_engine_base::Result;
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_delta::Snapshot;
+use lake_engine_tables::maintain::Commit;
+use lake_job::TableName;
+
+use super::{Entry, EntryKind};
+
+/// Columns of SHOW TABLES.
+pub(super) const TABLES: &[&str] = &["schema", "name", "kind", "comment"];
+/// Of SHOW SCHEMAS.
+pub(super) const SCHEMAS: &[&str] = &["schema"];
+/// Of DESCRIBE.
+pub(super) const COLUMNS: &[&str] = &["column", "type", "null"];
+/// Of SHOW CREATE TABLE.
+pub(super) const DEFINITION: &[&str] = &["statement"];
+/// Of a DRY RUN.
+pub(super) const TRIAL: &[&str] = &["result"];
+
+/// The tables and views, of one schema or of all.
+pub(super) fn tables(entries: &[Entry], schema: Option<&str>) -> Result<RecordBatch> {
+    let wanted = entries.iter().filter(|entry| schema.is_none_or(|schema| entry.name.schema == schema));
+    let row = |entry: &Entry| {
+        let kind = match entry.kind {
+            EntryKind::Table => "table",
+            EntryKind::View => "view",
+        };
+        vec![
+            Some(entry.name.schema.clone()),
+            Some(entry.name.table.clone()),
+            Some(kind.to_owned()),
+            entry.comment.clone(),
+        ]
+    };
+    rows(TABLES, &wanted.map(row).collect::<Vec<_>>())
+}
+
+/// The views alone.
+pub(super) fn views(entries: &[Entry], schema: Option<&str>) -> Result<RecordBatch> {
+    let views: Vec<Entry> = entries.iter().filter(|entry| entry.kind == EntryKind::View).cloned().collect();
+    tables(&views, schema)
+}
+
+pub(super) fn definition(statement: String) -> Result<RecordBatch> {
+    rows(DEFINITION, &[vec![Some(statement)]])
+}
+
+/// Columns of DESCRIBE DETAIL.
+pub(super) fn detail_columns() -> SchemaRef {
+    let time = DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into()));
+    let fields = [
+        ("format", DataType::Utf8),
+        ("id", DataType::Utf8),
+        ("name", DataType::Utf8),
+        ("location", DataType::Utf8),
+        ("partition_columns", DataType::Utf8),
+        ("version", DataType::Int64),
+        ("files", DataType::Int64),
+        ("bytes", DataType::Int64),
+        ("properties", DataType::Utf8),
+        ("created_at", time.clone()),
+        ("last_modified", time),
+        ("min_reader_version", DataType::Int64),
+        ("min_writer_version", DataType::Int64),
+        ("features", DataType::Utf8),
+    ];
+    Arc::new(Schema::new(fields.map(|(name, kind)| Field::new(name, kind, true)).to_vec()))
+}
+
+/// One row for a table whose live files have so many bytes, and whose last commit is of `modified_ms`.
+pub(super) fn detail(
+    name: &TableName,
+    table: &Snapshot,
+    files: usize,
+    bytes: u64,
+    modified_ms: Option<i64>,
+) -> Result<RecordBatch> {
+    let time = |ms: Option<i64>| -> ArrayRef {
+        Arc::new(TimestampMicrosecondArray::from(vec![ms.map(|ms| ms.saturating_mul(1_000))]).with_timezone("UTC"))
+    };
+    let (reader, writer) = table.protocol_versions();
+    let text = |text: &str| -> ArrayRef { Arc::new(StringArray::from(vec![text])) };
+    let number = |number: Option<i64>| -> ArrayRef { Arc::new(Int64Array::from(vec![number])) };
+    let properties: Vec<String> = table.properties().iter().map(|(key, value)| format!("{key}={value}")).collect();
+    let columns = vec![
+        text("delta"),
+        text(table.id()),
+        text(&name.to_string()),
+        text(table.location().as_str()),
+        text(&table.partition_columns().join(", ")),
+        number(Some(table.version())),
+        number(i64::try_from(files).ok()),
+        number(i64::try_from(bytes).ok()),
+        text(&properties.join(", ")),
+        time(table.created_at_ms()),
+        time(modified_ms),
+        number(Some(i64::from(reader))),
+        number(Some(i64::from(writer))),
+        text(&table.features().join(", ")),
+    ];
+    Ok(RecordBatch::try_new(detail_columns(), columns)?)
+}
+
+pub(super) fn schemas(names: &[String]) -> Result<RecordBatch> {
+    rows(SCHEMAS, &names.iter().map(|name| vec![Some(name.clone())]).collect::<Vec<_>>())
+}
+
+/// The columns of a table.
+pub(super) fn columns(table: &Schema) -> Result<RecordBatch> {
+    let row = |field: &Arc<Field>| {
+        let null = if field.is_nullable() { "" } else { "not null" };
+        vec![Some(field.name().clone()), Some(sql_type(field.data_type())), Some(null.to_owned())]
+    };
+    rows(COLUMNS, &table.fields().iter().map(row).collect::<Vec<_>>())
+}
+
+/// What would be done, line by line: clients of some protocols get nothing of a command but its end.
+pub(super) fn trial(words: &str) -> Result<RecordBatch> {
+    rows(TRIAL, &words.lines().map(|line| vec![Some(line.to_owned())]).collect::<Vec<_>>())
+}
+
+/// Columns of DESCRIBE HISTORY.
+pub(super) fn history_columns() -> SchemaRef {
+    let time = DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into()));
+    let fields = [
+        ("version", DataType::Int64),
+        ("timestamp", time),
+        ("operation", DataType::Utf8),
+        ("job", DataType::Utf8),
+        ("run", DataType::Utf8),
+        ("rows", DataType::Int64),
+        ("files_added", DataType::Int64),
+        ("files_removed", DataType::Int64),
+    ];
+    Arc::new(Schema::new(fields.map(|(name, kind)| Field::new(name, kind, true)).to_vec()))
+}
+
+/// The commits of a table.
+pub(super) fn history(commits: &[Commit]) -> Result<RecordBatch> {
+    let numbers = |number: fn(&Commit) -> Option<u64>| -> ArrayRef {
+        let known = |commit: &Commit| number(commit).and_then(|number| i64::try_from(number).ok());
+        Arc::new(commits.iter().map(known).collect::<Int64Array>())
+    };
+    let texts = |text: fn(&Commit) -> Option<&String>| -> ArrayRef {
+        Arc::new(commits.iter().map(text).collect::<StringArray>())
+    };
+    let versions = commits.iter().map(|commit| Some(commit.version)).collect::<Int64Array>();
+    let times = commits.iter().map(|commit| Some(commit.committed_at_ms.saturating_mul(1_000)));
+    let columns: Vec<ArrayRef> = vec![
+        Arc::new(versions),
+        Arc::new(times.collect::<TimestampMicrosecondArray>().with_timezone("UTC")),
+        texts(|commit| commit.operation.as_ref()),
+        texts(|commit| commit.job.as_ref()),
+        texts(|commit| commit.run.as_ref()),
+        numbers(|commit| commit.rows),
+        numbers(|commit| commit.files_added),
+        numbers(|commit| commit.files_removed),
+    ];
+    Ok(RecordBatch::try_new(history_columns(), columns)?)
+}
+
+/// Columns with these names.
+pub(super) fn texts(names: &[&str]) -> SchemaRef {
+    Arc::new(Schema::new(names.iter().map(|name| Field::new(*name, DataType::Utf8, true)).collect::<Vec<_>>()))
+}
+
+fn rows(columns: &[&str], rows: &[Vec<Option<String>>]) -> Result<RecordBatch> {
+    let column = |at: usize| -> ArrayRef {
+        Arc::new(rows.iter().map(|row| row.get(at).cloned().flatten()).collect::<StringArray>())
+    };
+    Ok(RecordBatch::try_new(texts(columns), (0..columns.len()).map(column).collect())?)
+}

@@ -1,0 +1,493 @@
+//! What a statement asks for, out of all that the parsers can read; what else there is gets a sentence that names what works.
+//! Pure.
+
+use datafusion::sql::sqlparser::ast::{
+    CommentObject, CreateTable, CreateTableOptions, CreateView, Expr, HiveDistributionStyle, Ident, ObjectName,
+    ObjectType, Query, SchemaName, Set, ShowCreateObject, ShowStatementIn, ShowStatementOptions, Statement, Truncate,
+    Use, Value, ValueWithSpan,
+};
+use lake_engine_base::{EngineError, Result};
+use lake_engine_tables::catalog::{Edit, Grant, Otherwise};
+use lake_job::{Language, TableName, older};
+
+use super::changes::RowChange;
+use super::inserts::Partition;
+use super::{Upkeep, definitions};
+
+/// The schema of names without one, until a client chooses another: tables right below the root of the warehouse.
+pub(super) const PUBLIC: &str = "public";
+
+const SUPPORTED: &str = "SELECT, EXPLAIN, SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS, SHOW VIEWS, SHOW CREATE TABLE, \
+                         DESCRIBE, INSERT INTO, UPDATE, DELETE, MERGE INTO, TRUNCATE, COMMENT ON, USE, ALTER TABLE, GRANT, \
+                         REVOKE, OPTIMIZE, VACUUM, RESTORE, and CREATE and DROP of a TABLE, VIEW or SCHEMA are";
+
+/// What one statement asks for.
+#[derive(Debug, Clone)]
+pub(super) enum Asked {
+    Rows(Box<Query>),
+    Explanation {
+        query: Box<Query>,
+        verbose: bool,
+        analyze: bool,
+    },
+    Tables {
+        schema: Option<String>,
+    },
+    Views {
+        schema: Option<String>,
+    },
+    Schemas,
+    Columns(TableName),
+    /// The statement that makes a table or view.
+    Definition(TableName),
+    /// The place and the size of a table.
+    Detail(TableName),
+    /// The last commits of a table.
+    History {
+        table: TableName,
+        most: usize,
+    },
+    Upkeep(Upkeep),
+    /// `definition` is the whole statement.
+    NewView {
+        name: TableName,
+        query: Box<Query>,
+        columns: Vec<String>,
+        otherwise: Otherwise,
+        is_temporary: bool,
+        comment: Option<String>,
+        definition: String,
+    },
+    NewTable {
+        name: TableName,
+        query: Box<Query>,
+        partition_by: Vec<String>,
+        /// Columns that take no NULL.
+        required: Vec<String>,
+        otherwise: Otherwise,
+        is_temporary: bool,
+        /// What the answer calls it.
+        command: &'static str,
+    },
+    DropTable {
+        name: TableName,
+        otherwise: Otherwise,
+    },
+    Rename {
+        from: TableName,
+        to: TableName,
+        otherwise: Otherwise,
+    },
+    /// The query gives them, without rows.
+    MoreColumns {
+        name: TableName,
+        query: Box<Query>,
+    },
+    Properties {
+        name: TableName,
+        properties: Vec<(String, String)>,
+    },
+    /// Into these columns; into all when there are none.
+    MoreRows {
+        name: TableName,
+        query: Box<Query>,
+        columns: Vec<String>,
+        partition: Option<Partition>,
+        is_overwrite: bool,
+    },
+    /// Rows that are there change.
+    Rework(Box<RowChange>),
+    /// All rows go.
+    Truncate(TableName),
+    Change {
+        edit: Edit,
+        command: &'static str,
+    },
+    /// Also to each table that the schemas `within` have by now.
+    Grant {
+        grant: Grant,
+        within: Vec<String>,
+    },
+    NoSchema {
+        name: String,
+        otherwise: Otherwise,
+        is_cascade: bool,
+    },
+    Schema(String),
+    TimeZone(String),
+}
+
+impl Asked {
+    /// Whether it reads or writes rows before it answers.
+    pub(super) fn is_work(&self) -> bool {
+        matches!(
+            self,
+            Self::Explanation { analyze: true, .. }
+                | Self::NewTable { .. }
+                | Self::MoreRows { .. }
+                | Self::Rework(_)
+                | Self::Upkeep(_)
+        )
+    }
+
+    /// The query that is planned for it, if there is one.
+    pub(super) fn query(&self) -> Option<&Query> {
+        match self {
+            Self::Rows(query)
+            | Self::Explanation { query, .. }
+            | Self::NewView { query, .. }
+            | Self::NewTable { query, .. }
+            | Self::MoreColumns { query, .. }
+            | Self::MoreRows { query, .. } => Some(query),
+            _ => None,
+        }
+    }
+}
+
+/// How names of a statement are read.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Reading<'a> {
+    pub(super) language: Language,
+    /// The schema of names without one.
+    pub(super) schema: &'a str,
+}
+
+impl Reading<'_> {
+    /// What `statement` asks for; `text` is how it was written.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `sql-unsupported`).
+    pub(super) fn asked(self, statement: Statement, text: &str) -> Result<Asked> {
+        Ok(match statement {
+            Statement::Query(query) => Asked::Rows(query),
+            Statement::Explain { statement, verbose, analyze, .. } => match *statement {
+                Statement::Query(query) => Asked::Explanation { query, verbose, analyze },
+                _ => return Err(refused("EXPLAIN takes a SELECT")),
+            },
+            Statement::ExplainTable { table_name, .. } => Asked::Columns(self.table(&table_name)?),
+            Statement::ShowTables { show_options, .. } => Asked::Tables { schema: self.shown_in(&show_options)? },
+            Statement::ShowViews { materialized: false, show_options, .. } => {
+                Asked::Views { schema: self.shown_in(&show_options)? }
+            }
+            Statement::ShowCreate { obj_type: ShowCreateObject::Table | ShowCreateObject::View, obj_name } => {
+                Asked::Definition(self.table(&obj_name)?)
+            }
+            Statement::ShowSchemas { show_options, .. } | Statement::ShowDatabases { show_options, .. } => {
+                self.shown_in(&show_options)?;
+                Asked::Schemas
+            }
+            Statement::ShowColumns { show_options, .. } => match &show_options.show_in {
+                Some(ShowStatementIn { parent_name: Some(name), .. }) => Asked::Columns(self.table(name)?),
+                _ => return Err(refused("SHOW COLUMNS takes FROM and a table")),
+            },
+            Statement::CreateView(view) => self.view(view, text)?,
+            Statement::CreateTable(table) => self.new_table(table)?,
+            Statement::Insert(insert) => self.more_rows(insert)?,
+            Statement::CreateDatabase { .. } if self.language != Language::Spark => {
+                return Err(refused("the warehouse is the only database: write CREATE SCHEMA"));
+            }
+            Statement::CreateSchema { schema_name: SchemaName::Simple(name), if_not_exists, .. }
+            | Statement::CreateDatabase {
+                db_name: name,
+                if_not_exists,
+                location: None,
+                managed_location: None,
+                clone: None,
+                ..
+            } => {
+                let (name, otherwise) = (self.one(&name)?, unless(if_not_exists));
+                Asked::Change { edit: Edit::CreateSchema { name, otherwise }, command: "CREATE SCHEMA" }
+            }
+            Statement::Drop { object_type, if_exists, names, cascade, .. } => {
+                let [name] = names.as_slice() else { return Err(refused("DROP takes one name at a time")) };
+                let otherwise = unless(if_exists);
+                match object_type {
+                    ObjectType::View => Asked::Change {
+                        edit: Edit::DropView { name: self.table(name)?, otherwise },
+                        command: "DROP VIEW",
+                    },
+                    ObjectType::Schema | ObjectType::Database => {
+                        Asked::NoSchema { name: self.one(name)?, otherwise, is_cascade: cascade }
+                    }
+                    ObjectType::Table => Asked::DropTable { name: self.table(name)?, otherwise },
+                    _ => return Err(unsupported()),
+                }
+            }
+            Statement::Comment { object_type, object_name, comment, .. } => {
+                let edit = match object_type {
+                    CommentObject::Table => Edit::CommentOnTable { name: self.table(&object_name)?, comment },
+                    CommentObject::View => Edit::CommentOnView { name: self.table(&object_name)?, comment },
+                    CommentObject::Schema | CommentObject::Database => {
+                        Edit::CommentOnSchema { name: self.one(&object_name)?, comment }
+                    }
+                    CommentObject::Column => {
+                        let ObjectName(mut parts) = object_name;
+                        let column = parts.pop().and_then(|part| part.as_ident().map(|name| self.named(name)));
+                        let column = column.unwrap_or_default();
+                        Edit::CommentOnColumn { name: self.table(&ObjectName(parts))?, column, comment }
+                    }
+                    _ => return Err(refused("COMMENT ON takes a TABLE, VIEW, COLUMN or SCHEMA")),
+                };
+                Asked::Change { edit, command: "COMMENT" }
+            }
+            Statement::Use(Use::Object(name) | Use::Schema(name) | Use::Database(name)) => {
+                Asked::Schema(self.one(&name)?)
+            }
+            Statement::Set(Set::SetTimeZone { value, .. }) => Asked::TimeZone(text_of(&value)?),
+            Statement::Delete(delete) => Asked::Rework(Box::new(RowChange::delete(self, delete)?)),
+            Statement::Update(update) => Asked::Rework(Box::new(RowChange::update(self, update)?)),
+            Statement::Merge(merge) => Asked::Rework(Box::new(RowChange::merge(self, merge)?)),
+            Statement::Truncate(truncate) => self.truncate(&truncate)?,
+            Statement::AlterTable(alter) => self.altered(&alter)?,
+            Statement::Grant(grant) => self.grant(&grant)?,
+            Statement::Revoke(revoke) => self.revoke(&revoke)?,
+            Statement::CreateRole(_) => {
+                return Err(refused(
+                    "a role is there once it has rights: GRANT … ON … TO staff, and GRANT ROLE staff TO ann",
+                ));
+            }
+            _ => return Err(unsupported()),
+        })
+    }
+
+    /// A table by its name; a catalogue before it is the warehouse by another name.
+    pub(super) fn table(self, name: &ObjectName) -> Result<TableName> {
+        if older(name).is_some() {
+            return Err(refused(&format!("'{name}' is an older version, which only a query can read: name the table")));
+        }
+        let mut parts = self.parts(name)?;
+        let table = parts.pop().unwrap_or_default();
+        let schema = parts.pop().unwrap_or_else(|| self.schema.to_owned());
+        let schema = if schema == PUBLIC { String::new() } else { schema };
+        Ok(TableName { schema, table })
+    }
+
+    pub(super) fn one(self, name: &ObjectName) -> Result<String> {
+        Ok(self.parts(name)?.pop().unwrap_or_default())
+    }
+
+    fn parts(self, name: &ObjectName) -> Result<Vec<String>> {
+        let parts: Option<Vec<String>> =
+            name.0.iter().map(|part| part.as_ident().map(|part| self.folded(part))).collect();
+        match parts {
+            Some(parts) if (1..=3).contains(&parts.len()) => Ok(parts),
+            _ => Err(refused(&format!("'{name}' is no name of a table: expected schema.table"))),
+        }
+    }
+
+    /// A name as it is found: what stands in quotes is as it is written, but for Spark.
+    pub(super) fn folded(self, name: &Ident) -> String {
+        if name.quote_style.is_some() && self.language == Language::DataFusion {
+            name.value.clone()
+        } else {
+            name.value.to_lowercase()
+        }
+    }
+
+    /// The schema after `IN`.
+    fn shown_in(self, options: &ShowStatementOptions) -> Result<Option<String>> {
+        let ShowStatementOptions { show_in, starts_with, limit, limit_from, filter_position } = options;
+        if starts_with.is_some() || limit.is_some() || limit_from.is_some() || filter_position.is_some() {
+            return Err(refused("SHOW takes IN and a schema, and no pattern"));
+        }
+        match show_in {
+            Some(ShowStatementIn { parent_name: Some(name), .. }) => self.one(name).map(Some),
+            _ => Ok(None),
+        }
+    }
+
+    fn view(self, view: CreateView, text: &str) -> Result<Asked> {
+        let CreateView { or_replace, materialized, name, columns, query, comment, if_not_exists, temporary, .. } = view;
+        if materialized {
+            return Err(refused("a view with rows of its own is a table that a job fills: write it into job.toml"));
+        }
+        let otherwise = if or_replace { Otherwise::Replace } else { unless(if_not_exists) };
+        Ok(Asked::NewView {
+            name: self.table(&name)?,
+            query,
+            columns: columns.iter().map(|column| self.named(&column.name)).collect(),
+            otherwise,
+            is_temporary: temporary,
+            comment,
+            definition: text.trim().trim_end_matches(';').to_owned(),
+        })
+    }
+
+    fn new_table(self, table: CreateTable) -> Result<Asked> {
+        let CreateTable {
+            or_replace,
+            temporary,
+            if_not_exists,
+            name,
+            columns,
+            constraints,
+            hive_distribution,
+            table_options,
+            location,
+            query,
+            comment,
+            ..
+        } = table;
+        let is_plain = constraints.is_empty() && location.is_none() && comment.is_none();
+        if !is_plain || table_options != CreateTableOptions::None || (query.is_some() && !columns.is_empty()) {
+            let what = "CREATE TABLE takes a name, PARTITIONED BY, and either columns with their types or AS SELECT, whose columns \
+                        it gets";
+            return Err(refused(what));
+        }
+        let required = columns.iter().filter(|column| definitions::is_required(column));
+        let required: Vec<String> = required.map(|column| self.named(&column.name)).collect();
+        if or_replace && !required.is_empty() {
+            // Columns that stay are as they were.
+            return Err(refused("NOT NULL is for new tables: DROP TABLE first, and leave out OR REPLACE"));
+        }
+        let (query, command) = match query {
+            Some(query) => (query, "SELECT"),
+            None if columns.is_empty() => return Err(refused("a table has columns: write CREATE TABLE t (a INT)")),
+            None => (definitions::columns(columns.iter())?, "CREATE TABLE"),
+        };
+        let partition_by = match hive_distribution {
+            HiveDistributionStyle::PARTITIONED { columns } => {
+                columns.iter().map(|column| self.named(&column.name)).collect()
+            }
+            HiveDistributionStyle::SKEWED { .. } => return Err(unsupported()),
+            HiveDistributionStyle::NONE => Vec::new(),
+        };
+        let otherwise = if or_replace { Otherwise::Replace } else { unless(if_not_exists) };
+        let (name, is_temporary) = (self.table(&name)?, temporary);
+        Ok(Asked::NewTable { name, query, partition_by, required, otherwise, is_temporary, command })
+    }
+
+    fn truncate(self, truncate: &Truncate) -> Result<Asked> {
+        match truncate.table_names.as_slice() {
+            [target] if truncate.partitions.is_none() && !truncate.if_exists => {
+                Ok(Asked::Truncate(self.table(&target.name)?))
+            }
+            _ => Err(refused("TRUNCATE takes one table, and no partition: DELETE FROM … WHERE removes some rows")),
+        }
+    }
+
+    /// The name of a column that is made: Spark keeps its spelling.
+    pub(super) fn named(self, name: &Ident) -> String {
+        match self.language {
+            Language::DataFusion => self.folded(name),
+            Language::Spark => name.value.clone(),
+        }
+    }
+}
+
+pub(super) fn unless(is_left: bool) -> Otherwise {
+    if is_left { Otherwise::Leave } else { Otherwise::Fail }
+}
+
+fn text_of(value: &Expr) -> Result<String> {
+    match value {
+        Expr::Identifier(name) => Ok(name.value.clone()),
+        Expr::Value(ValueWithSpan {
+            value: Value::SingleQuotedString(text) | Value::DoubleQuotedString(text), ..
+        }) => Ok(text.clone()),
+        _ => Err(refused("SET TIME ZONE takes a name such as 'Europe/Berlin'")),
+    }
+}
+
+fn unsupported() -> EngineError {
+    refused(&format!("this statement is not supported: {SUPPORTED}"))
+}
+
+pub(super) fn refused(what: &str) -> EngineError {
+    EngineError::invalid("sql-unsupported", what)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn asked(language: Language, text: &str) -> Result<Asked> {
+        let statement = lake_job::parse_statement(language, text).unwrap_or_else(|error| panic!("{text}: {error}"));
+        Reading { language, schema: PUBLIC }.asked(statement, text)
+    }
+
+    #[test]
+    fn both_languages_have_the_statements_about_tables_and_views() {
+        for language in [Language::DataFusion, Language::Spark] {
+            for (text, expected) in [
+                ("SELECT 1", "Rows"),
+                ("EXPLAIN SELECT 1", "Explanation"),
+                ("SHOW TABLES IN gold", "Tables { schema: Some(\"gold\") }"),
+                ("SHOW SCHEMAS", "Schemas"),
+                ("SHOW COLUMNS FROM gold.Sales", "Columns(TableName { schema: \"gold\", table: \"sales\" })"),
+                ("DESCRIBE sales", "Columns(TableName { schema: \"\", table: \"sales\" })"),
+                ("CREATE OR REPLACE VIEW gold.v AS SELECT 1 AS a", "NewView"),
+                ("CREATE TABLE gold.t AS SELECT 1 AS a", "NewTable"),
+                ("CREATE TABLE gold.t (a INT, b DECIMAL(10, 2))", "NewTable"),
+                ("DROP TABLE IF EXISTS gold.t", "DropTable"),
+                (
+                    "ALTER TABLE gold.t RENAME TO u",
+                    "Rename { from: TableName { schema: \"gold\", table: \"t\" }, to: TableName { schema: \"gold\"",
+                ),
+                ("ALTER TABLE gold.t ADD COLUMN a INT", "MoreColumns"),
+                ("ALTER TABLE gold.t SET TBLPROPERTIES ('a.b' = 'c')", "Properties"),
+                ("INSERT INTO gold.t (a) VALUES (1)", "MoreRows"),
+                ("DELETE FROM gold.t WHERE a = 1", "Rework"),
+                ("UPDATE gold.t SET a = 1", "Rework"),
+                ("TRUNCATE TABLE gold.t", "Truncate"),
+                (
+                    "GRANT SELECT, INSERT ON gold.t TO Ann, PUBLIC",
+                    "Grant { grant: Grant { rights: {Insert, Select}, scopes: [Table(",
+                ),
+                (
+                    "GRANT USAGE, CREATE ON SCHEMA gold TO ann",
+                    "Grant { grant: Grant { rights: {Create}, scopes: [Schema(",
+                ),
+                ("GRANT ROLE staff TO ann", "Grant { grant: Grant { rights: {Member}, scopes: [Role("),
+                (
+                    "REVOKE ALL ON ALL TABLES IN SCHEMA gold FROM ann",
+                    "Grant { grant: Grant { rights: {Insert, Select, Update, Delete}",
+                ),
+                ("DROP VIEW IF EXISTS gold.v", "Change { edit: DropView"),
+                ("DROP SCHEMA gold CASCADE", "NoSchema"),
+                ("CREATE SCHEMA IF NOT EXISTS gold", "Change { edit: CreateSchema"),
+                ("COMMENT ON TABLE gold.t IS 'rows'", "Change { edit: CommentOnTable"),
+            ] {
+                let found = format!("{:?}", asked(language, text).unwrap_or_else(|error| panic!("{text}: {error}")));
+                assert!(found.starts_with(expected), "{language:?} {text}: {found}");
+            }
+        }
+    }
+
+    #[test]
+    fn what_is_not_supported_is_refused_with_what_is() {
+        for (text, words) in [
+            ("DELETE FROM t WHERE a = 1 RETURNING a", "USING and WHERE"),
+            ("UPDATE t SET (a, b) = (1, 2)", "one column at a time"),
+            ("TRUNCATE TABLE t, u", "one table"),
+            ("INSERT INTO t PARTITION (a = 1) VALUES (2)", "Spark's SQL"),
+            ("CREATE TABLE t (a INT PRIMARY KEY)", "a name, a type and NOT NULL"),
+            ("CREATE OR REPLACE TABLE t (a INT NOT NULL)", "DROP TABLE first"),
+            ("ALTER TABLE t ADD COLUMN a INT NOT NULL", "rows that are there"),
+            ("CREATE TABLE t (a INT) AS SELECT 1 AS a", "either columns"),
+            ("ALTER TABLE t DROP COLUMN a", "RENAME TO"),
+            ("DROP INDEX t", "INSERT INTO"),
+            ("SHOW MATERIALIZED VIEWS", "SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS"),
+            ("SHOW CREATE FUNCTION f", "SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS"),
+            ("GRANT SELECT (a) ON t TO ann", "a view"),
+            ("GRANT CREATE ON t TO ann", "ON SCHEMA"),
+            ("GRANT SELECT ON t TO ann WITH GRANT OPTION", "owners"),
+            ("REVOKE USAGE ON SCHEMA gold FROM ann", "REVOKE ALL"),
+            ("CREATE ROLE staff", "GRANT ROLE"),
+            ("CREATE DATABASE shop", "CREATE SCHEMA"),
+            ("CREATE MATERIALIZED VIEW v AS SELECT 1 AS a", "job.toml"),
+        ] {
+            let error = asked(Language::DataFusion, text).unwrap_err();
+            assert_eq!(error.code(), "sql-unsupported");
+            assert!(error.to_string().contains(words), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn names_in_quotes_keep_their_case_where_the_language_says_so() {
+        let reading = |language| Reading { language, schema: "gold" };
+        let name = ObjectName::from(vec![Ident::with_quote('"', "Sales")]);
+        let found = |language| reading(language).table(&name).unwrap().to_string();
+        assert_eq!([found(Language::DataFusion), found(Language::Spark)], ["gold.Sales", "gold.sales"]);
+    }
+}

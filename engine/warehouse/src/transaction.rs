@@ -1,0 +1,228 @@
+//! What a client has changed between BEGIN and COMMIT, which other clients do not see yet. Pure, but for reading the live files of a table.
+//!
+//! Changes of the catalogue are gathered, and new tables are filled at once, where no name leads to them yet. Of the tables that
+//! are there, one may get other rows: its files are gathered, too. So COMMIT is one commit of that table, and then one of the
+//! catalogue.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use deltalake_core::kernel::{Add, AddCDCFile};
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::files::FileKey;
+use lake_engine_delta::{Change, DeltaTableProvider, LiveFile, Reads, Removes, Snapshot, Written};
+use lake_engine_tables::catalog::{Edit, Objects, Tables};
+use lake_engine_tables::write::Uncommitted;
+use lake_job::TableName;
+use lake_proto::v1::RowChanges;
+use tokio::sync::OwnedRwLockReadGuard;
+
+/// The warehouse as one client sees it.
+#[derive(Clone)]
+pub(super) struct Sight {
+    pub(super) objects: Arc<Objects>,
+    changed: Option<(Snapshot, Arc<[LiveFile]>)>,
+}
+
+impl Sight {
+    /// Without a transaction.
+    pub(super) fn of(objects: Arc<Objects>) -> Self {
+        Self { objects, changed: None }
+    }
+
+    /// The table of this name; `None` when there is none.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub(super) async fn open(&self, tables: &Tables, name: &TableName) -> Result<Option<Snapshot>> {
+        let found = tables.open_by(&self.objects, name).await?;
+        Ok(found.map(|found| self.changed(&found).map_or_else(|| found.clone(), |(table, _)| table.clone())))
+    }
+
+    /// The live files of a table.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub(super) async fn files(&self, table: &Snapshot) -> Result<Arc<[LiveFile]>> {
+        match self.changed(table) {
+            Some((_, files)) => Ok(files.clone()),
+            None => table.live_files().await,
+        }
+    }
+
+    /// The rows of a table.
+    pub(super) fn rows(&self, table: &Snapshot) -> DeltaTableProvider {
+        match self.changed(table) {
+            Some((table, files)) => DeltaTableProvider::over(table.clone(), files.to_vec()),
+            None => DeltaTableProvider::new(table.clone()),
+        }
+    }
+
+    fn changed(&self, table: &Snapshot) -> Option<&(Snapshot, Arc<[LiveFile]>)> {
+        self.changed.as_ref().filter(|(changed, _)| changed.location() == table.location())
+    }
+}
+
+/// What was changed since BEGIN.
+#[derive(Clone, Default)]
+pub(super) struct Transaction {
+    pub(super) edits: Vec<Edit>,
+    /// Places of tables that it has made, each with the number of savepoints at that time.
+    made: BTreeMap<String, usize>,
+    pending: Option<Pending>,
+    /// They keep merges of small files out of the tables that it writes, by their places.
+    pub(super) holds: BTreeMap<String, Arc<OwnedRwLockReadGuard<()>>>,
+    /// What it was at each savepoint.
+    saved: Vec<(String, Transaction)>,
+}
+
+impl Transaction {
+    /// Whether its client sees something else than the others do.
+    pub(super) fn has_changes(&self) -> bool {
+        !self.edits.is_empty() || self.pending.is_some()
+    }
+
+    pub(super) fn save(&mut self, name: &str) {
+        let state = Self { saved: Vec::new(), ..self.clone() };
+        self.saved.push((name.to_owned(), state));
+    }
+
+    /// Forgets what was changed since the savepoint, which stays.
+    pub(super) fn roll_back_to(&mut self, name: &str) {
+        if let Some(at) = self.saved.iter().rposition(|(saved, _)| saved == name) {
+            self.saved.truncate(at + 1);
+            if let Some((_, state)) = self.saved.last().cloned() {
+                *self = Self { saved: std::mem::take(&mut self.saved), ..state };
+            }
+        }
+    }
+
+    /// Forgets the savepoint and those after it, and keeps what was changed since.
+    pub(super) fn release(&mut self, name: &str) {
+        if let Some(at) = self.saved.iter().rposition(|(saved, _)| saved == name) {
+            self.saved.truncate(at);
+            self.made.values_mut().for_each(|savepoints| *savepoints = at.min(*savepoints));
+        }
+    }
+
+    /// What its client sees of a warehouse with these `objects`.
+    ///
+    /// # Errors
+    /// As [`Objects::after`], when others have changed the same names meanwhile.
+    pub(super) fn sight(&self, objects: &Objects) -> Result<Sight> {
+        let objects = Arc::new(objects.after_all(&self.edits)?);
+        let changed = self.pending.as_ref().map(|pending| (pending.base.clone(), pending.files.clone().into()));
+        Ok(Sight { objects, changed })
+    }
+
+    /// Remembers a table that was made where no name leads to it.
+    pub(super) fn make(&mut self, table: &Snapshot) {
+        self.made.insert(table.location().to_string(), self.saved.len());
+    }
+
+    /// Whether the table is its own, so that other clients do not see what is committed to it. After a later savepoint it counts
+    /// as any other, because its rows may have to go again, and also once it has rows that wait for the end.
+    pub(super) fn has_made(&self, table: &Snapshot) -> bool {
+        let waits = self.pending.as_ref().is_some_and(|pending| pending.base.location() == table.location());
+        !waits && self.made.get(table.location().as_str()) == Some(&self.saved.len())
+    }
+
+    /// Takes a change of `table`, whose files were `live` when the transaction began, in place of a commit.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `sql-unsupported`) for a second table, and for a second change of a table with a change data feed.
+    pub(super) fn take(&mut self, table: Snapshot, live: &Arc<[LiveFile]>, rows: &Uncommitted) -> Result<()> {
+        if let Some(pending) = &self.pending {
+            if pending.base.location() != table.location() {
+                let message = format!(
+                    "a transaction changes the rows of one table, and this one has changed {} already: COMMIT first",
+                    pending.base.location()
+                );
+                return Err(EngineError::invalid("sql-unsupported", message));
+            }
+            if table.has_change_feed() {
+                let message =
+                    "a table with a change data feed is changed by one statement of a transaction: COMMIT first";
+                return Err(EngineError::invalid("sql-unsupported", message));
+            }
+        }
+        let pending = self.pending.get_or_insert_with(|| Pending::new(table.clone(), live.clone()));
+        pending.base = table;
+        pending.take(rows)
+    }
+
+    /// What becomes of the one table, if there is one.
+    pub(super) fn into_parts(self) -> (Option<(Snapshot, Uncommitted)>, Vec<Edit>) {
+        (self.pending.map(Pending::uncommitted), self.edits)
+    }
+}
+
+/// A table with changes that are not in its log yet.
+#[derive(Clone)]
+struct Pending {
+    base: Snapshot,
+    /// Live in the base.
+    before: Arc<[LiveFile]>,
+    /// Live after the changes.
+    files: Vec<LiveFile>,
+    adds: Vec<Add>,
+    feed: Vec<AddCDCFile>,
+    changes: RowChanges,
+    /// Whether it depends on no row of the table.
+    is_blind: bool,
+}
+
+impl Pending {
+    fn new(base: Snapshot, before: Arc<[LiveFile]>) -> Self {
+        let files = before.to_vec();
+        let (adds, feed, changes) = (Vec::new(), Vec::new(), RowChanges::default());
+        Self { base, before, files, adds, feed, changes, is_blind: true }
+    }
+
+    fn take(&mut self, rows: &Uncommitted) -> Result<()> {
+        match &rows.change.removes {
+            Removes::Nothing => {}
+            Removes::Everything => self.files.clear(),
+            Removes::Files(gone) => {
+                let gone: BTreeSet<FileKey> = gone.iter().map(LiveFile::key).collect();
+                self.files.retain(|file| !gone.contains(&file.key()));
+            }
+        }
+        self.files.extend(rows.change.returns.iter().cloned());
+        for add in rows.adds() {
+            // Without statistics no row of it is hidden by a deletion vector, which a new file cannot have.
+            self.files.push(LiveFile { stats: None, ..LiveFile::of_add(add)? });
+            self.adds.push(add.clone());
+        }
+        self.feed.extend(rows.change.feed.iter().cloned());
+        self.is_blind &= matches!((&rows.change.removes, &rows.change.reads), (Removes::Nothing, Reads::Nothing));
+        match &rows.changes {
+            Some(changes) => {
+                self.changes.inserted += changes.inserted;
+                self.changes.updated += changes.updated;
+                self.changes.deleted += changes.deleted;
+            }
+            None => self.changes.inserted += rows.written.output_rows,
+        }
+        Ok(())
+    }
+
+    /// All changes as one.
+    fn uncommitted(self) -> (Snapshot, Uncommitted) {
+        let kept: BTreeSet<FileKey> = self.files.iter().map(LiveFile::key).collect();
+        let removed: Vec<LiveFile> = self.before.iter().filter(|file| !kept.contains(&file.key())).cloned().collect();
+        let paths: BTreeSet<&str> = removed.iter().map(|file| file.path.as_str()).collect();
+        let returns = self.files.iter().filter(|file| paths.contains(file.path.as_str())).cloned().collect();
+        let is_live = |add: &Add| LiveFile::of_add(add).is_ok_and(|file| kept.contains(&file.key()));
+        let adds: Vec<Add> = self.adds.into_iter().filter(is_live).collect();
+        let change = if self.is_blind {
+            Change::append()
+        } else {
+            let change = Change::merge(Removes::Files(removed), Reads::Everything, &[]);
+            Change { returns, feed: self.feed, operation: "WRITE", parameters: Vec::new(), ..change }
+        };
+        let output_rows = self.changes.inserted + self.changes.updated;
+        let written = Written { adds, output_rows, ..Written::default() };
+        (self.base, Uncommitted { changes: Some(self.changes), ..Uncommitted::new(written, change) })
+    }
+}

@@ -1,0 +1,265 @@
+//! Tables kept in order for people who ask this process for it, on a page or by a statement, as `lake table` does it by itself.
+//! Edge.
+//!
+//! Only those may who own the table. `maintain` does the work; the journal lists it among the statements, and can cancel it.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::Schema;
+use lake_engine_base::zone::Zone;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_stores::parse_url;
+use lake_engine_tables::catalog::{Right, User, named};
+use lake_engine_tables::maintain::{
+    self, BisectOptions, History, Limits, OptimizeOptions, Pins, UndoOptions, VacuumOptions,
+};
+use lake_job::{AsOf, PinName, TableName};
+
+use super::session::Session;
+use super::statement::{Asked, Reading, refused};
+use super::warehouse::Warehouse;
+use super::{Answer, Prepared, shown, writes};
+
+/// What a person wants to have done with a table.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Upkeep {
+    /// Which one.
+    pub table: TableName,
+    /// What.
+    pub work: Work,
+    /// Nothing is written: the answer says what would change.
+    pub is_dry_run: bool,
+}
+
+/// What can be done with a table, and asked of its versions.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Work {
+    /// Small files are merged.
+    Optimize {
+        /// Only those that may have a row for which this is true, in Spark's SQL.
+        condition: Option<String>,
+        /// Rows with similar values in these columns come into the same files.
+        cluster_by: Vec<String>,
+    },
+    /// Files are removed that no version needs which the table wants to keep.
+    Vacuum {
+        /// How long versions are kept; `None` = as long as the table says.
+        retain: Option<Duration>,
+    },
+    /// The table gets back what it had.
+    Restore {
+        /// In this version. A time without an offset is in UTC.
+        then: AsOf,
+        /// The newest version when the person looked at the table. Rows that came later are not lost unseen.
+        seen: Option<i64>,
+    },
+    /// A run is taken back, in all tables that it wrote.
+    Undo {
+        /// Its application id.
+        run: String,
+        /// Rows may be lost that others have written into these tables later.
+        allow_loss: bool,
+    },
+    /// A version is kept under a name.
+    Pin {
+        /// The name.
+        name: PinName,
+        /// The version.
+        version: i64,
+    },
+    /// The name of a version is dropped.
+    Unpin {
+        /// The name.
+        name: PinName,
+    },
+    /// Nothing: the answer names the commit that broke a condition.
+    Bisect {
+        /// In Spark's SQL.
+        condition: String,
+    },
+}
+
+impl Work {
+    /// Whether the table can be another one afterwards.
+    pub fn changes(&self) -> bool {
+        !matches!(self, Self::Bisect { .. })
+    }
+}
+
+impl Warehouse {
+    /// The last commits to a table, `most` of them, for one who may read it.
+    ///
+    /// # Errors
+    /// `denied` (code `no-right`) for others; as [`maintain::history`].
+    pub async fn history(&self, table: &TableName, user: &User, most: usize) -> Result<History> {
+        self.check_reader(table, user).await?;
+        let tables = maintain::Warehouse::over(self.tables.clone());
+        Ok(Box::pin(maintain::history(&tables, &self.place(table)?, most)).await?)
+    }
+
+    /// The versions of a table that are kept under a name, for one who may read it.
+    ///
+    /// # Errors
+    /// `denied` (code `no-right`) for others; as [`maintain::pins`].
+    pub async fn pins(&self, table: &TableName, user: &User) -> Result<Pins> {
+        self.check_reader(table, user).await?;
+        let tables = maintain::Warehouse::over(self.tables.clone());
+        Ok(Box::pin(maintain::pins(&tables, &self.place(table)?)).await?)
+    }
+
+    /// Does it, for one who owns the table, and all others that change. Gives what `lake table` prints.
+    ///
+    /// # Errors
+    /// `denied` (code `no-right`) for others; `conflict` when the table was written since the person looked at it; those of the
+    /// functions of [`maintain`].
+    pub async fn keep_in_order(&self, upkeep: &Upkeep, user: &User) -> Result<String> {
+        let running = self.journal.begin(user, &upkeep.to_string());
+        let work = async {
+            let command = Box::pin(self.work(upkeep, user)).await?;
+            Ok::<_, EngineError>(Answer::Done { command, rows: None })
+        };
+        let answer = running.answer(work).await;
+        if !upkeep.is_dry_run && upkeep.work.changes() {
+            // The table may have other columns now.
+            self.forget_names().await;
+        }
+        match answer? {
+            Answer::Done { command, .. } => Ok(command),
+            Answer::Rows(_) => Err(EngineError::internal("a command has given rows")),
+        }
+    }
+
+    fn shared_limits(&self) -> Limits {
+        Limits::Shared { cores: self.cores, runtime: self.share() }
+    }
+
+    /// Where the table is. By its name another one might be found, whose name is written otherwise.
+    fn place(&self, table: &TableName) -> Result<String> {
+        let missing = || EngineError::not_found("table", format!("there is no table '{table}'"));
+        self.tables.location(table).map(String::from).ok_or_else(missing)
+    }
+
+    async fn work(&self, upkeep: &Upkeep, user: &User) -> Result<String> {
+        let Upkeep { table, work, is_dry_run: dry_run } = upkeep;
+        let (objects, dry_run) = (self.stored.objects().await?, *dry_run);
+        let may_change = |table: TableName| self.tables.check_right(&objects.grants, user, Right::Own, &table);
+        may_change(table.clone())?;
+        let (tables, place) = (maintain::Warehouse::over(self.tables.clone()), self.place(table)?);
+        let location = parse_url(&place)?;
+        let _held = self.beside.hold(&location).await;
+        Ok(match work {
+            Work::Optimize { condition, cluster_by } => {
+                let (condition, cluster_by) = (condition.clone(), cluster_by.clone());
+                let options = OptimizeOptions { condition, cluster_by, dry_run, ..OptimizeOptions::default() };
+                let (runtime, cores) = (self.share(), self.cores);
+                let done = maintain::optimize_within(runtime, cores, &tables, &place, options);
+                Box::pin(done).await?.to_string()
+            }
+            Work::Vacuum { retain } => {
+                let options = VacuumOptions { retain: *retain, dry_run, ..VacuumOptions::default() };
+                Box::pin(maintain::vacuum(&tables, &place, options)).await?.to_string()
+            }
+            Work::Restore { then, seen: Some(seen) } => {
+                let done = maintain::restore_seen(&tables, &place, *then, *seen, dry_run);
+                Box::pin(done).await?.to_string()
+            }
+            Work::Restore { then, seen: None } => {
+                Box::pin(maintain::restore(&tables, &place, *then, dry_run)).await?.to_string()
+            }
+            Work::Undo { run, allow_loss } => {
+                let wanted = UndoOptions { run: run.clone(), dry_run, allow_loss: *allow_loss };
+                let may_change = |name: &str| may_change(named(name));
+                Box::pin(maintain::undo_permitted(&tables, &wanted, &may_change)).await?.to_string()
+            }
+            Work::Pin { name, version } if dry_run => {
+                format!("version {version} would be kept as '{name}', with its files and the whole log from there on\n")
+            }
+            Work::Pin { name, version } => {
+                Box::pin(maintain::pin(&tables, &place, *name, Some(AsOf::Version(*version)))).await?.to_string()
+            }
+            Work::Unpin { name } if dry_run => {
+                format!("the name '{name}' would be dropped, and the next clean-up could remove its version\n")
+            }
+            Work::Unpin { name } => Box::pin(maintain::unpin(&tables, &place, *name)).await?.to_string(),
+            Work::Bisect { condition } => {
+                let (condition, limits) = (condition.clone(), self.shared_limits());
+                let wanted = BisectOptions { condition, from: None, to: None, pages: None, report: |_, _| {}, limits };
+                Box::pin(maintain::bisect(&tables, &place, &wanted)).await?.to_string()
+            }
+        })
+    }
+}
+
+impl Session {
+    /// A statement of Delta Lake that no parser has; `None` for any other.
+    pub(super) fn prepare_upkeep(&self, text: &str) -> Result<Option<Prepared>> {
+        let schema = self.schema();
+        let Some(mut asked) = Reading { language: self.language, schema: &schema }.of_delta_lake(text)? else {
+            return Ok(None);
+        };
+        if let Asked::Upkeep(Upkeep { work: Work::Restore { then, .. }, .. }) = &mut asked
+            && let AsOf::Time(local) = *then
+        {
+            let state = self.context.state_ref();
+            *then = AsOf::Instant(Zone::of(state.read().config_options())?.instant(local));
+        }
+        let columns = match &asked {
+            Asked::History { .. } => shown::history_columns(),
+            Asked::Detail(_) => shown::detail_columns(),
+            Asked::Upkeep(Upkeep { is_dry_run: true, .. }) => shown::texts(shown::TRIAL),
+            _ => Arc::new(Schema::empty()),
+        };
+        let (asked, text) = (Arc::new(asked), text.into());
+        Ok(Some(Prepared { asked, text, columns, parameters: Vec::new(), fingerprint: None, part: None }))
+    }
+
+    /// Does it, and gives what `lake table` prints.
+    pub(super) async fn keep_in_order(&self, upkeep: &Upkeep) -> Result<String> {
+        let is_in_transaction = self.transaction().is_some();
+        if is_in_transaction {
+            return Err(refused("OPTIMIZE, VACUUM and RESTORE are no part of a transaction: COMMIT first"));
+        }
+        self.check_table(&upkeep.table).await?;
+        let words = Box::pin(self.warehouse.work(upkeep, &self.user)).await;
+        if !upkeep.is_dry_run {
+            self.warehouse.forget_names().await;
+        }
+        words
+    }
+
+    /// The last commits of a table.
+    pub(super) async fn history(&self, table: &TableName, most: usize) -> Result<RecordBatch> {
+        self.check_table(table).await?;
+        shown::history(&Box::pin(self.warehouse.history(table, &self.user, most)).await?.commits)
+    }
+
+    /// Refuses what is no table of the warehouse, and says which one was meant.
+    async fn check_table(&self, table: &TableName) -> Result<()> {
+        self.check_not_own(table)?;
+        writes::open(&self.warehouse, &self.sight().await?, table).await.map(drop)
+    }
+}
+
+/// As the journal lists it.
+impl fmt::Display for Upkeep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let table = &self.table;
+        match &self.work {
+            Work::Optimize { .. } => write!(f, "OPTIMIZE {table}")?,
+            Work::Vacuum { .. } => write!(f, "VACUUM {table}")?,
+            Work::Restore { then: AsOf::Version(version), .. } => {
+                write!(f, "RESTORE {table} VERSION AS OF {version}")?;
+            }
+            Work::Restore { then: AsOf::Pin(name), .. } => write!(f, "RESTORE {table} VERSION AS OF '{name}'")?,
+            Work::Restore { then, .. } => write!(f, "RESTORE {table} TIMESTAMP AS OF {then}")?,
+            Work::Undo { run, .. } => write!(f, "UNDO {run}")?,
+            Work::Pin { name, version } => write!(f, "PIN {table} VERSION {version} AS {name}")?,
+            Work::Unpin { name } => write!(f, "UNPIN {table} {name}")?,
+            Work::Bisect { condition } => write!(f, "BISECT {table} {condition}")?,
+        }
+        f.write_str(if self.is_dry_run { " (dry run)" } else { "" })
+    }
+}

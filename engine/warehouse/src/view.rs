@@ -1,0 +1,222 @@
+//! What stands behind a view: its query, planned in the language that it was written in, for every client. Edge.
+//!
+//! It is a plan of its own below the scan, because the rules of one language would change the meaning of the other.
+
+use std::fmt;
+use std::sync::Arc;
+
+use arrow::datatypes::{Field, Schema, SchemaRef};
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::Column;
+use datafusion::common::tree_node::TreeNode;
+use datafusion::error::Result as DataFusionResult;
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableProviderFilterPushDown, TableType};
+use datafusion::optimizer::AnalyzerRule;
+use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::prelude::SessionContext;
+use datafusion::sql::sqlparser::ast::Query;
+use lake_engine_base::moment::{Moment, asks_for_time};
+use lake_engine_base::{EngineError, Result};
+use lake_engine_models::scores;
+use lake_engine_session::planning;
+use lake_engine_session::session::{for_cluster, is_for_cluster};
+use lake_engine_sql::spark_sql;
+use lake_engine_tables::catalog::View;
+use lake_job::{Language, TableName};
+
+use super::byte_texts::with_bytes;
+use super::doubles::beside_doubles;
+use super::local_times::in_zone;
+use super::mistakes;
+use super::names::{Catalogs, Names, Own};
+use super::rounding::rounded;
+use super::statement::{Asked, PUBLIC, Reading};
+
+/// A query that was planned, with the session that understands it.
+pub(super) struct Planned {
+    pub(super) context: SessionContext,
+    pub(super) plan: LogicalPlan,
+    /// The plan has a value of `now()` or its like, and no later one is equal to it.
+    pub(super) has_time: bool,
+}
+
+/// Plans a query in a session of its language, whose names are `names`.
+///
+/// # Errors
+/// What is wrong with the query, with its place.
+pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Query) -> Result<Planned> {
+    let catalogs = Catalogs::new(names.clone(), context.copied_config().options());
+    context.register_catalog_list(Arc::new(catalogs));
+    let state = context.state();
+    lake_job::check_query(query).map_err(|error| mistakes::located(error.into()))?;
+    match Box::pin(spark_sql::plan(&state, Box::new(query.clone()))).await {
+        Ok(plan) => {
+            let plan = Box::pin(scores::answer(plan, &context, || Ok(context.clone()))).await?;
+            let has_time = asks_for_time(&plan)?;
+            let mut plan = rounded(at(names.moment, plan, &state)?, &state)?;
+            if spark_sql::language(&state) == Language::DataFusion {
+                plan = with_bytes(plan)?;
+                plan = in_zone(beside_doubles(plan)?, state.config_options().execution.time_zone.as_deref())?;
+            }
+            Ok(Planned { plan, context, has_time })
+        }
+        Err(error) => Err(Box::pin(mistakes::explained(names, query, error)).await),
+    }
+}
+
+/// The plan with the values at one moment in place of `now()` and its like.
+fn at(moment: DateTime<Utc>, plan: LogicalPlan, state: &SessionState) -> Result<LogicalPlan> {
+    let rewrites = ApplyFunctionRewrites::new(vec![Arc::new(Moment(moment))]);
+    Ok(rewrites.analyze(plan, state.config_options())?)
+}
+
+/// The plan with these names for its columns, or with its own where there are none.
+///
+/// # Errors
+/// `invalid-job` (code `sql-plan`) when there are more or fewer names than columns, or a name is there twice.
+pub(super) fn with_columns(plan: LogicalPlan, names: &[String]) -> Result<LogicalPlan> {
+    let fields = plan.schema().fields().len();
+    if !names.is_empty() && names.len() != fields {
+        let message = format!("there are {} names for {fields} columns", names.len());
+        return Err(EngineError::invalid("sql-plan", message));
+    }
+    let mut columns = Vec::with_capacity(fields);
+    for (at, (table, field)) in plan.schema().iter().enumerate() {
+        let name = names.get(at).unwrap_or(field.name());
+        columns.push(Expr::Column(Column::new(table.cloned(), field.name())).alias(name));
+    }
+    Ok(LogicalPlanBuilder::from(plan).project(columns)?.build()?)
+}
+
+/// The rows of a view, whose query sees `own` besides the warehouse.
+///
+/// # Errors
+/// `invalid-job` for a view that reads itself, or that does not go with its tables any more.
+pub(super) async fn planned(
+    names: &Arc<Names>,
+    name: &TableName,
+    view: &View,
+    own: Own,
+) -> Result<Arc<dyn TableProvider>> {
+    let within = |error: EngineError| error.within(format!("view {name}"));
+    if names.is_above(name) {
+        return Err(within(EngineError::invalid("sql-unsupported", "it reads itself")));
+    }
+    let statement = lake_job::parse_statement(view.language, &view.definition);
+    let statement = statement.map_err(|error| within(mistakes::located(error.into())))?;
+    let reading = Reading { language: view.language, schema: PUBLIC };
+    let Asked::NewView { query, columns, .. } = reading.asked(statement, &view.definition).map_err(within)? else {
+        return Err(within(EngineError::internal("its definition is no CREATE VIEW")));
+    };
+    let context = names.warehouse.context(view.language, names.time_zone())?;
+    for function in own.functions.values() {
+        context.register_udf(function.as_ref().clone());
+    }
+    let planned = Box::pin(plan(context, &names.below(name, own), &query)).await.map_err(within)?;
+    let Planned { context, plan, has_time } = planned;
+    let plan = with_columns(plan, &columns).map_err(within)?;
+    let schema = planning::columns(&context, &plan).map_err(within)?;
+    // What a plan gives may be NULL in fewer places than it says.
+    let fields: Vec<Field> = schema.fields().iter().map(|field| field.as_ref().clone().with_nullable(true)).collect();
+    let schema = Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()));
+    Ok(Arc::new(Behind { name: name.clone(), language: view.language, context, plan, has_time, schema }))
+}
+
+/// The rows of a query that is no view, as if it were one.
+///
+/// # Errors
+/// `invalid-job` when types do not go together.
+pub(super) fn unnamed(language: Language, planned: Planned) -> Result<Arc<dyn TableProvider>> {
+    let Planned { context, plan, has_time } = planned;
+    let name = TableName { schema: String::new(), table: "a query".to_owned() };
+    let schema = planning::columns(&context, &plan)?;
+    Ok(Arc::new(Behind { name, language, context, plan, has_time, schema }))
+}
+
+/// What a scan of a view reads.
+pub(super) struct Behind {
+    name: TableName,
+    pub(super) language: Language,
+    context: SessionContext,
+    pub(super) plan: LogicalPlan,
+    /// As [`Planned`] has it.
+    pub(super) has_time: bool,
+    schema: SchemaRef,
+}
+
+impl fmt::Debug for Behind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "View({})", self.name)
+    }
+}
+
+#[async_trait]
+impl TableProvider for Behind {
+    fn schema(&self) -> SchemaRef {
+        self.schema.clone()
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::View
+    }
+
+    /// Those that mean the same in every language are evaluated here, too, so that tables leave out files.
+    fn supports_filters_pushdown(&self, filters: &[&Expr]) -> DataFusionResult<Vec<TableProviderFilterPushDown>> {
+        let support = |filter: &&Expr| {
+            if is_plain(filter) {
+                TableProviderFilterPushDown::Inexact
+            } else {
+                TableProviderFilterPushDown::Unsupported
+            }
+        };
+        Ok(filters.iter().map(support).collect())
+    }
+
+    async fn scan(
+        &self,
+        session: &dyn Session,
+        projection: Option<&Vec<usize>>,
+        filters: &[Expr],
+        limit: Option<usize>,
+    ) -> DataFusionResult<Arc<dyn ExecutionPlan>> {
+        let mut plan = LogicalPlanBuilder::from(self.plan.clone());
+        if let Some(filter) = filters.iter().cloned().reduce(Expr::and) {
+            plan = plan.filter(filter)?;
+        }
+        if let Some(projection) = projection {
+            let names = projection.iter().filter_map(|at| self.schema.fields().get(*at));
+            plan = plan.project(names.map(|field| Expr::Column(Column::new_unqualified(field.name()))))?;
+        }
+        if let Some(limit) = limit {
+            plan = plan.limit(0, Some(limit))?;
+        }
+        let plan = plan.build()?;
+        if is_for_cluster(session.config()) {
+            let context = for_cluster(&self.context, session.config().target_partitions());
+            return Ok(Box::pin(planning::physical_plan(&context, &plan)).await?);
+        }
+        Ok(Box::pin(planning::physical_plan(&self.context, &plan)).await?)
+    }
+}
+
+/// Whether it only compares columns and values: casts and functions have other results in another language.
+fn is_plain(filter: &Expr) -> bool {
+    let is_other = |node: &Expr| {
+        Ok(!matches!(
+            node,
+            Expr::Column(_)
+                | Expr::Literal(..)
+                | Expr::BinaryExpr(_)
+                | Expr::Not(_)
+                | Expr::IsNull(_)
+                | Expr::IsNotNull(_)
+                | Expr::InList(_)
+                | Expr::Between(_)
+        ))
+    };
+    filter.exists(is_other).is_ok_and(|has_other| !has_other)
+}

@@ -1,0 +1,372 @@
+//! A warehouse that a process has opened: what all of its clients share. Edge.
+
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use arrow::datatypes::{FieldRef, Schema, SchemaRef};
+use chrono::Utc;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use datafusion::prelude::SessionContext;
+use lake_engine_base::query_share::Share;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::Snapshot;
+use lake_engine_files::with_file_names;
+use lake_engine_optimizer::clock_changes;
+use lake_engine_session::session::{builder, local_config, runtime, spark_at};
+use lake_engine_sql::overflow;
+use lake_engine_stores::{Profiles, RetryLimit, Stores, parse_url};
+use lake_engine_tables::catalog::{Found, Grants, Outside, Right, Stored, Tables, User};
+use lake_job::{Language, Pipeline, SENSITIVE, TableName};
+use tokio::sync::Mutex;
+use url::Url;
+
+use super::beside::Beside;
+use super::cluster::Cluster;
+use super::journal::Journal;
+use super::queue::Queue;
+use super::remembered::Answers;
+use super::session::Session;
+use super::{AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, WarehouseOptions, with_definition};
+
+/// How long names and columns are taken from memory.
+const FRESH: Duration = Duration::from_secs(1);
+
+/// The tables below one folder, and what queries over them may use.
+pub struct Warehouse {
+    pub(super) stores: Arc<Stores>,
+    pub(super) runtime: Arc<RuntimeEnv>,
+    pub(super) cores: usize,
+    pub(super) tables: Arc<Tables>,
+    pub(super) stored: Stored,
+    /// For large queries.
+    pub(super) cluster: OnceLock<Cluster>,
+    limits: OnceLock<Limits>,
+    answers: OnceLock<Arc<Answers>>,
+    pub(super) journal: Journal,
+    pub(super) beside: Beside,
+    listed: Mutex<Option<Listed>>,
+}
+
+/// What holds where many clients ask.
+struct Limits {
+    queue: Arc<Queue>,
+    longest_pause: Duration,
+    /// Of one query.
+    memory_bytes: usize,
+    /// Of one answer.
+    most_rows: u64,
+}
+
+#[derive(Clone)]
+struct Listed {
+    at: Instant,
+    entries: Arc<Vec<Entry>>,
+    schemas: Arc<Vec<String>>,
+    grants: Arc<Grants>,
+}
+
+impl fmt::Debug for Warehouse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Warehouse({})", self.tables.root())
+    }
+}
+
+impl Warehouse {
+    /// Opens the warehouse. No table is looked at yet.
+    ///
+    /// # Errors
+    /// `not-found` (code `warehouse`) when there is no such folder; those of the store.
+    pub async fn open(options: WarehouseOptions) -> Result<Arc<Self>> {
+        Box::pin(Self::of(None, options)).await
+    }
+
+    /// The same for a job, if there is one, whose warehouse and storage profiles are in the options. Its tables are found wherever
+    /// they are.
+    ///
+    /// # Errors
+    /// As [`Self::open`]; `invalid-job` (code `url`) when the place of a table is no URL.
+    pub async fn of(job: Option<&Pipeline>, options: WarehouseOptions) -> Result<Arc<Self>> {
+        let WarehouseOptions { root, storage, cores, memory_bytes, spill_directory } = options;
+        let here = std::env::current_dir()?;
+        let location = lake_job::resolve_location(&root, &here);
+        let location = location.map_err(|expected| EngineError::invalid("warehouse", expected))?;
+        let location = parse_url(location.trim_end_matches('/'))?;
+        check_folder(&location).await?;
+        let profiles = Profiles { storage, ..Profiles::default() };
+        let stores = Arc::new(Stores::new(profiles).with_retry_limit(RetryLimit::Short));
+        let runtime = runtime(memory_bytes, &spill_directory)?;
+        let tables = Arc::new(match job {
+            Some(job) => Tables::of(stores.clone(), job)?,
+            None => Tables::below(stores.clone(), location),
+        });
+        tables.check().await?;
+        let stored = Stored::new(runtime.clone(), tables.clone());
+        let listed = Mutex::new(None);
+        let (cluster, limits, answers) = (OnceLock::new(), OnceLock::new(), OnceLock::new());
+        let (cores, journal, beside) = (cores.max(1), Journal::default(), Beside::default());
+        Ok(Arc::new(Self { stores, runtime, cores, tables, stored, cluster, limits, answers, journal, beside, listed }))
+    }
+
+    /// Has the large queries of sessions that are made from now on run on a cluster, which is asked when the first of them comes.
+    /// Only the first call counts.
+    pub fn use_cluster(&self, options: ClusterOptions) {
+        let root = self.tables.root().to_string();
+        self.cluster.get_or_init(|| Cluster::new(options, root, self.stores.clone()));
+    }
+
+    /// Has queries wait when many run, and bounds the memory of each. Without it, as many run as are sent. Only the first call
+    /// counts.
+    pub fn limit(&self, limits: QueryLimits) {
+        let QueryLimits { at_once, longest_wait, longest_pause, memory_bytes, most_rows } = limits;
+        let queue = || Arc::new(Queue::new(at_once, longest_wait));
+        self.limits.get_or_init(|| Limits { queue: queue(), longest_pause, memory_bytes, most_rows });
+    }
+
+    /// Lets all clients use the Delta tables in these folders, by the names of [`Outside::name`]. Only the first call counts.
+    pub fn allow_outside(&self, folders: Outside) {
+        self.tables.outside.get_or_init(|| folders);
+    }
+
+    /// Remembers answers that would be the same again, in so many bytes. Only the first call counts.
+    pub fn remember_answers(&self, most_bytes: usize) {
+        self.answers.get_or_init(|| Arc::new(Answers::new(most_bytes)));
+    }
+
+    /// How remembered answers are used.
+    pub fn answer_counts(&self) -> AnswerCounts {
+        self.answers().map(|answers| answers.counts()).unwrap_or_default()
+    }
+
+    /// How many queries run, and how many wait; none where there is no limit.
+    pub fn queue_counts(&self) -> (usize, usize) {
+        self.queue().map_or((0, 0), |queue| queue.counts())
+    }
+
+    /// To be called before the process ends. Says to the cluster, if there is one, that no query comes any more, so that those
+    /// which run there end. Waits for checkpoints and merges, and until files are gone that only ended sessions needed.
+    pub async fn close(&self) {
+        if let Some(cluster) = self.cluster.get() {
+            cluster.close().await;
+        }
+        self.stores.cleaned_up().await;
+    }
+
+    /// The URL of the folder that has the tables.
+    pub fn root(&self) -> &str {
+        self.tables.root().as_str()
+    }
+
+    /// Every table and view with its columns, in order of schema and name, from a cache that is refreshed at most once a
+    /// second.
+    ///
+    /// # Errors
+    /// Those of the store. A table that cannot be read is an entry that says so.
+    pub async fn entries(&self) -> Result<Arc<Vec<Entry>>> {
+        Ok(self.listed().await?.entries)
+    }
+
+    /// Every schema, with tables or without, in order of their names; from the same cache.
+    ///
+    /// # Errors
+    /// As [`Self::entries`].
+    pub async fn schemas(&self) -> Result<Arc<Vec<String>>> {
+        Ok(self.listed().await?.schemas)
+    }
+
+    /// Who may do what; from the same cache.
+    ///
+    /// # Errors
+    /// As [`Self::entries`].
+    pub async fn grants(&self) -> Result<Arc<Grants>> {
+        Ok(self.listed().await?.grants)
+    }
+
+    /// A table at the version that it has now, for a user whose programs open its files themselves; `None` when there is none.
+    ///
+    /// # Errors
+    /// `denied` (code `no-right`) when the user may not read it; as [`lake_engine_delta::DeltaTable::open`].
+    pub async fn table(&self, name: &TableName, user: &User) -> Result<Option<Snapshot>> {
+        self.check_reader(name, user).await?;
+        self.tables.open(name).await
+    }
+
+    /// A session for one client, whose SQL is in `language`: Spark's of version 2 of jobs, or DataFusion's of version 1, which
+    /// is near to that of PostgreSQL. The client may do everything.
+    ///
+    /// # Errors
+    /// `internal` when it cannot be made.
+    pub fn session(self: &Arc<Self>, language: Language) -> Result<Session> {
+        self.session_of(User::Administrator, language)
+    }
+
+    /// The same for a client that may do what this user may.
+    ///
+    /// # Errors
+    /// As [`Self::session`].
+    pub fn session_of(self: &Arc<Self>, user: User, language: Language) -> Result<Session> {
+        Session::new(self.clone(), language, user)
+    }
+
+    /// The statements of all sessions.
+    pub fn journal(&self) -> &Journal {
+        &self.journal
+    }
+
+    /// Refuses a table that a user may not read.
+    pub(super) async fn check_reader(&self, name: &TableName, user: &User) -> Result<()> {
+        let objects = self.stored.objects().await?;
+        self.tables.check_right(&objects.grants, user, Right::Select, name)
+    }
+
+    pub(super) fn answers(&self) -> Option<&Arc<Answers>> {
+        self.answers.get()
+    }
+
+    pub(super) fn queue(&self) -> Option<&Arc<Queue>> {
+        self.limits.get().map(|limits| &limits.queue)
+    }
+
+    /// How long a query waits for its client to read on, if there is a limit.
+    pub(super) fn longest_pause(&self) -> Option<Duration> {
+        self.limits.get().map(|limits| limits.longest_pause).filter(|pause| !pause.is_zero())
+    }
+
+    /// How many rows an answer may have, if there is a limit.
+    pub(super) fn most_rows(&self) -> Option<u64> {
+        self.limits.get().map(|limits| limits.most_rows).filter(|rows| *rows > 0)
+    }
+
+    /// What one query runs in: spill space of all, and its part of their memory.
+    pub(super) fn share(&self) -> Arc<RuntimeEnv> {
+        let Some(limits) = self.limits.get() else { return self.runtime.clone() };
+        let share = Share::new(limits.memory_bytes, self.runtime.memory_pool.clone());
+        Arc::new(RuntimeEnv { memory_pool: Arc::new(share), ..self.runtime.as_ref().clone() })
+    }
+
+    /// What statements of a language are planned and run in, without tables.
+    pub(super) fn context(&self, language: Language, time_zone: Option<&str>) -> Result<SessionContext> {
+        let (mut config, runtime, stores) = (local_config(self.cores), self.runtime.clone(), self.stores.clone());
+        if self.cluster.get().is_some() {
+            // Columns have the same types here and there.
+            config = config.set_bool("datafusion.sql_parser.map_string_types_to_utf8view", false);
+        }
+        match language {
+            Language::DataFusion => {
+                let config = config.set_str("datafusion.execution.time_zone", time_zone.unwrap_or("UTC"));
+                let checked = overflow::checked(builder(config, runtime, stores, Utc::now()));
+                Ok(SessionContext::new_with_state(clock_changes::resolved(checked).build()))
+            }
+            Language::Spark => {
+                // Each step of a data frame is a query over the one below, and keeps the order of its rows.
+                let config = config.set_bool("datafusion.optimizer.enable_round_robin_repartition", false);
+                spark_at(config, runtime, stores, Utc::now(), time_zone).map(with_file_names)
+            }
+        }
+    }
+
+    /// Makes the next look at names and columns a fresh one: this process has changed some.
+    pub(super) async fn forget_names(&self) {
+        *self.listed.lock().await = None;
+    }
+
+    async fn listed(&self) -> Result<Listed> {
+        let mut listed = self.listed.lock().await;
+        if let Some(known) = listed.as_ref().filter(|known| known.at.elapsed() < FRESH) {
+            return Ok(known.clone());
+        }
+        let fresh = Box::pin(self.look()).await?;
+        *listed = Some(fresh.clone());
+        Ok(fresh)
+    }
+
+    async fn look(&self) -> Result<Listed> {
+        // First: it says where tables are.
+        let objects = self.stored.objects().await?;
+        let (found, mut schemas) = self.tables.list().await?;
+        let mut entries = Vec::with_capacity(found.len() + objects.views.len());
+        for Found { name, table } in found {
+            let location = self.tables.location(&name).map(String::from).unwrap_or_default();
+            let (columns, comment) = match table {
+                Ok(table) => {
+                    let sensitive = table.properties().get(SENSITIVE).map_or("", String::as_str);
+                    let columns = marked(objects.described(&name, table.schema()), sensitive);
+                    (columns, objects.comments.get(&name).cloned())
+                }
+                Err(error) => (Arc::new(Schema::empty()), Some(format!("cannot be read: {error}"))),
+            };
+            entries.push(Entry { name, kind: EntryKind::Table, columns, comment, location });
+        }
+        for (name, view) in &objects.views {
+            // A table is there whatever was said before.
+            if entries.iter().any(|entry| entry.name == *name) {
+                continue;
+            }
+            let columns = with_definition(&objects.described(name, &view.columns), &view.definition);
+            let comment = view.comment.clone();
+            let location = String::new();
+            entries.push(Entry { name: name.clone(), kind: EntryKind::View, columns, comment, location });
+        }
+        entries.sort_by(|one, other| one.name.cmp(&other.name));
+        schemas.extend(objects.schemas.keys().cloned());
+        schemas.extend(objects.views.keys().map(|view| view.schema.clone()).filter(|schema| !schema.is_empty()));
+        schemas.sort_unstable();
+        schemas.dedup();
+        // After the look: what was done meanwhile may not be in it, and is in the next one.
+        let (entries, schemas, grants) = (Arc::new(entries), Arc::new(schemas), objects.grants.clone());
+        Ok(Listed { at: Instant::now(), entries, schemas, grants })
+    }
+}
+
+/// Columns of a table, of which those that its jobs call sensitive say so in their metadata. `names` has commas.
+fn marked(columns: SchemaRef, names: &str) -> SchemaRef {
+    if names.is_empty() {
+        return columns;
+    }
+    let mut fields: Vec<FieldRef> = Vec::with_capacity(columns.fields().len());
+    for field in columns.fields() {
+        if names.split(',').all(|name| !name.eq_ignore_ascii_case(field.name())) {
+            fields.push(field.clone());
+            continue;
+        }
+        let mut metadata = field.metadata().clone();
+        metadata.insert(SENSITIVE.to_owned(), "true".to_owned());
+        fields.push(Arc::new(field.as_ref().clone().with_metadata(metadata)));
+    }
+    Arc::new(Schema::new_with_metadata(fields, columns.metadata().clone()))
+}
+
+/// An object store has no folders: there the first table makes them.
+async fn check_folder(location: &Url) -> Result<()> {
+    let Some(path) = location.to_file_path().ok().filter(|_| location.scheme() == "file") else { return Ok(()) };
+    match tokio::fs::metadata(&path).await {
+        Ok(found) if found.is_dir() => Ok(()),
+        Ok(_) => Err(EngineError::not_found("warehouse", format!("{} is no folder", path.display()))),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+            let message = format!(
+                "there is no folder {}: expected the warehouse that jobs write their tables to",
+                path.display()
+            );
+            Err(EngineError::not_found("warehouse", message))
+        }
+        Err(error) => Err(EngineError::from(error).within(path.display())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::datatypes::{DataType, Field};
+
+    use super::*;
+
+    #[test]
+    fn sensitive_columns_are_marked_in_any_spelling() {
+        let field = |name| Field::new(name, DataType::Utf8, true);
+        let columns = Arc::new(Schema::new(vec![field("id"), field("Email")]));
+        let marks = |names| -> Vec<bool> {
+            let marked = marked(columns.clone(), names);
+            marked.fields().iter().map(|field| field.metadata().contains_key(SENSITIVE)).collect()
+        };
+        assert_eq!((marks("email,gone"), marks("")), (vec![false, true], vec![false, false]));
+    }
+}

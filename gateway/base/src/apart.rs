@@ -1,0 +1,167 @@
+//! The engine's work, each piece on a thread of its own. Edge.
+//!
+//! Its futures hold plans and trees of SQL, whose types contain each other in circles. That such a future may move from thread
+//! to thread takes the compiler minutes to prove, for every task of a client. Here only what goes in and comes out moves.
+
+use std::future::Future;
+use std::sync::Arc;
+
+use datafusion::catalog::TableProvider;
+use datafusion::common::ScalarValue;
+use datafusion::sql::sqlparser::ast::Statement;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::{LiveFile, Snapshot};
+use lake_engine_warehouse::{Answer, Entry, Grants, Part, Prepared, Session, User, Warehouse};
+use lake_job::TableName;
+use tokio::runtime::Handle;
+use tokio_util::sync::CancellationToken;
+
+use crate::held::Held;
+
+/// Understands a text.
+///
+/// # Errors
+/// As [`Session::prepare`].
+pub async fn prepare(session: &Held<Session>, text: &str) -> Result<Held<Prepared>> {
+    let (session, text) = (session.clone(), text.to_owned());
+    apart(move || async move { session.prepare(&text).await.map(Held::new) }).await
+}
+
+/// Understands a statement.
+///
+/// # Errors
+/// As [`Session::prepare_statement`].
+pub async fn prepare_statement(session: &Held<Session>, statement: Statement, written: &str) -> Result<Held<Prepared>> {
+    let (session, written) = (session.clone(), written.to_owned());
+    apart(move || async move { session.prepare_statement(statement, &written).await.map(Held::new) }).await
+}
+
+/// The rows of a query as a table.
+///
+/// # Errors
+/// As [`Session::relation`].
+pub async fn relation(session: &Held<Session>, text: &str) -> Result<Arc<dyn TableProvider>> {
+    let (session, text) = (session.clone(), text.to_owned());
+    apart(move || async move { session.relation(&text).await }).await
+}
+
+/// Starts a statement. Its rows come by a stream, which needs no thread of its own.
+///
+/// # Errors
+/// As [`Session::run`].
+pub async fn run(session: &Held<Session>, prepared: &Held<Prepared>, values: Vec<ScalarValue>) -> Result<Answer> {
+    let (session, prepared) = (session.clone(), prepared.clone());
+    apart(move || async move { session.run(&prepared, values).await }).await
+}
+
+/// The parts of an answer.
+///
+/// # Errors
+/// As [`Session::parts`].
+pub async fn parts(session: &Held<Session>, prepared: &Held<Prepared>, values: Vec<ScalarValue>) -> Result<Vec<Part>> {
+    let (session, prepared) = (session.clone(), prepared.clone());
+    apart(move || async move { session.parts(&prepared, values).await }).await
+}
+
+/// Makes the changes of a transaction.
+///
+/// # Errors
+/// As [`Session::commit`].
+pub async fn commit(session: &Held<Session>) -> Result<()> {
+    let session = session.clone();
+    apart(move || async move { session.commit().await }).await
+}
+
+/// What a session sees.
+///
+/// # Errors
+/// As [`Session::entries`].
+pub async fn entries_of(session: Held<Session>) -> Result<Arc<Vec<Entry>>> {
+    apart(move || async move { session.entries().await }).await
+}
+
+/// What a warehouse has.
+///
+/// # Errors
+/// As [`Warehouse::entries`].
+pub async fn entries(warehouse: &Held<Arc<Warehouse>>) -> Result<Arc<Vec<Entry>>> {
+    let warehouse = warehouse.clone();
+    apart(move || async move { warehouse.entries().await }).await
+}
+
+/// Who may do what.
+///
+/// # Errors
+/// As [`Warehouse::grants`].
+pub async fn grants(warehouse: &Held<Arc<Warehouse>>) -> Result<Arc<Grants>> {
+    let warehouse = warehouse.clone();
+    apart(move || async move { warehouse.grants().await }).await
+}
+
+/// A table of a warehouse, if it is there, for a user who may read it.
+///
+/// # Errors
+/// As [`Warehouse::table`].
+pub async fn table(warehouse: &Held<Arc<Warehouse>>, name: TableName, user: User) -> Result<Option<Snapshot>> {
+    let warehouse = warehouse.clone();
+    apart(move || async move { warehouse.table(&name, &user).await }).await
+}
+
+/// The data files of a table.
+///
+/// # Errors
+/// As [`Snapshot::live_files`].
+pub async fn files(table: &Snapshot) -> Result<Arc<[LiveFile]>> {
+    let table = table.clone();
+    apart(move || async move { table.live_files().await }).await
+}
+
+/// Runs the future that `work` makes. Dropping this one drops that one, too.
+///
+/// # Errors
+/// Its own; `internal` when it panics.
+pub async fn apart<T, W, F>(work: W) -> Result<T>
+where
+    T: Send + 'static,
+    W: FnOnce() -> F + Send + 'static,
+    F: Future<Output = Result<T>>,
+{
+    let (runtime, dropped) = (Handle::current(), CancellationToken::new());
+    let _guard = dropped.clone().drop_guard();
+    let working = tokio::task::spawn_blocking(move || {
+        runtime.block_on(async move {
+            tokio::select! {
+                done = work() => Some(done),
+                () = dropped.cancelled() => None,
+            }
+        })
+    });
+    let done = working.await.map_err(|error| EngineError::internal(format!("a statement panicked: {error}")))?;
+    done.unwrap_or_else(|| Err(EngineError::internal("a statement was given up")))
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::oneshot;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn work_ends_when_nobody_waits_for_it() {
+        let (started, starting) = oneshot::channel();
+        let (held, mut given_up) = oneshot::channel::<()>();
+        let waiting = apart(move || async move {
+            started.send(()).unwrap();
+            std::future::pending::<()>().await;
+            drop(held);
+            Ok(())
+        });
+        tokio::select! {
+            _ = waiting => panic!("it never ends by itself"),
+            begun = starting => begun.unwrap(),
+        }
+        // Its values are dropped with it.
+        assert!((&mut given_up).await.is_err());
+        assert_eq!(apart(|| async { Ok(7) }).await.unwrap(), 7);
+    }
+}

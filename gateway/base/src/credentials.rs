@@ -1,0 +1,45 @@
+//! Names and passwords that clients send with the scheme `Basic`. Pure.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+
+/// What a client logs in with.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Credentials {
+    pub name: String,
+    pub password: String,
+}
+
+impl Credentials {
+    /// Those of a header `Authorization`; `None` when it has others, or none that can be read.
+    pub fn parse(header: &str) -> Option<Self> {
+        // Some clients leave out the padding.
+        let bytes = STANDARD_NO_PAD.decode(of_scheme(header, "basic")?.trim_end_matches('=')).ok()?;
+        let text = String::from_utf8(bytes).ok()?;
+        let (name, password) = text.split_once(':')?;
+        Some(Self { name: name.to_owned(), password: password.to_owned() })
+    }
+}
+
+/// What a header has behind the name of this scheme.
+pub fn of_scheme<'a>(header: &'a str, scheme: &str) -> Option<&'a str> {
+    let (found, value) = header.split_once(' ')?;
+    found.eq_ignore_ascii_case(scheme).then(|| value.trim())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_header_has_a_name_and_a_password_with_padding_or_without() {
+        let ann = Credentials { name: "ann".to_owned(), password: "a:b".to_owned() };
+        for header in ["Basic YW5uOmE6Yg==", "basic YW5uOmE6Yg"] {
+            assert_eq!(Credentials::parse(header).as_ref(), Some(&ann), "{header}");
+        }
+        for header in ["", "Basic", "Basic YW5u", "Bearer YW5uOmE6Yg=="] {
+            assert_eq!(Credentials::parse(header), None, "{header}");
+        }
+        assert_eq!(of_scheme("Bearer abc", "bearer"), Some("abc"));
+    }
+}

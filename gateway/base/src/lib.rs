@@ -1,0 +1,18 @@
+//! What all protocols of the gateway share: configuration, logins, errors and cancellation. Edge.
+//!
+//! ```text
+//! credentials ─► login (users) ─► a session (held) ─► its statement (apart, interrupts) ─► rows, or a problem
+//! ```
+//!
+//! Never here: the messages of a protocol.
+
+pub mod apart;
+pub mod config;
+pub mod credentials;
+pub mod grpc;
+pub mod held;
+pub mod interrupts;
+pub mod login;
+pub mod problem;
+pub mod schemas;
+pub mod users;

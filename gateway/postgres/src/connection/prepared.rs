@@ -1,0 +1,110 @@
+//! Statements that were understood. Pure.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{Schema, SchemaRef};
+use lake_engine_warehouse::Prepared;
+use lake_gateway_base::held::Held;
+use pgwire::api::Type;
+
+use crate::statement::commands::Command;
+use crate::statement::cursors::Fetch;
+use crate::statement::settings::Setting;
+use crate::statement::{copy, naming};
+use crate::types::kinds;
+
+/// A statement, cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Statement(Arc<Action>);
+
+#[derive(Debug)]
+pub(crate) enum Action {
+    Command(Command),
+    Query(Query),
+    Copy { query: Query, format: copy::Format },
+    Declare { name: String, is_held: bool, query: Query },
+    Fetch { fetch: Fetch, columns: SchemaRef },
+}
+
+/// A statement of the engine.
+#[derive(Debug)]
+pub(crate) struct Query {
+    pub(super) prepared: Held<Prepared>,
+    /// With the names that PostgreSQL gives them, of which several may be the same.
+    columns: SchemaRef,
+    parameters: Vec<Type>,
+    /// Whether its functions look into the list of tables.
+    pub(super) needs_listing: bool,
+    /// The variables that are set before it runs.
+    pub(super) settings: Vec<Setting>,
+}
+
+impl Statement {
+    pub(super) fn new(action: Action) -> Self {
+        Self(Arc::new(action))
+    }
+
+    pub(crate) fn action(&self) -> &Action {
+        &self.0
+    }
+
+    /// The columns of its rows; `None` when it gives none.
+    pub fn columns(&self) -> Option<SchemaRef> {
+        match self.action() {
+            Action::Query(query) if !query.is_command() => Some(query.columns()),
+            Action::Fetch { columns, .. } => Some(columns.clone()),
+            Action::Command(Command::Show(name)) => Some(super::commands::shown_columns(name.as_deref())),
+            _ => None,
+        }
+    }
+
+    /// The query inside, which parameters belong to.
+    pub(crate) fn query(&self) -> Option<&Query> {
+        match self.action() {
+            Action::Query(query) | Action::Copy { query, .. } | Action::Declare { query, .. } => Some(query),
+            Action::Command(_) | Action::Fetch { .. } => None,
+        }
+    }
+}
+
+impl Query {
+    pub(super) fn new(
+        prepared: Held<Prepared>,
+        names: Option<Vec<String>>,
+        declared: &[Option<Type>],
+        needs_listing: bool,
+    ) -> Self {
+        let fields = prepared.columns().fields();
+        let of_engine = || fields.iter().map(|field| naming::shown(field.name()).to_owned()).collect();
+        let names: Vec<String> = names.filter(|names| names.len() == fields.len()).unwrap_or_else(of_engine);
+        let columns = fields.iter().zip(names).map(|(field, name)| field.as_ref().clone().with_name(name));
+        let columns = Arc::new(Schema::new(columns.collect::<Vec<_>>()));
+        let inferred = prepared.parameters().iter().enumerate();
+        let parameters = inferred.map(|(at, inferred)| {
+            let declared = declared.get(at).cloned().flatten().filter(|declared| *declared != Type::UNKNOWN);
+            let inferred = || inferred.as_ref().map_or(Type::TEXT, |inferred| kinds::of(inferred).wire);
+            declared.unwrap_or_else(inferred)
+        });
+        let parameters = parameters.collect();
+        Self { prepared, columns, parameters, needs_listing, settings: Vec::new() }
+    }
+
+    pub(crate) fn columns(&self) -> SchemaRef {
+        self.columns.clone()
+    }
+
+    /// Whether it does something instead of giving rows.
+    pub(crate) fn is_command(&self) -> bool {
+        self.columns.fields().is_empty()
+    }
+
+    /// The types in which clients send its parameters.
+    pub(crate) fn parameters(&self) -> &[Type] {
+        &self.parameters
+    }
+
+    /// The types that it takes them as, where it says.
+    pub(crate) fn wanted(&self) -> &[Option<arrow::datatypes::DataType>] {
+        self.prepared.parameters()
+    }
+}

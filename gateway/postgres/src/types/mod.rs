@@ -1,0 +1,13 @@
+//! Columns and values as PostgreSQL's clients know them. Pure.
+//!
+//! Rooms: [`kinds`] (the type of a column), [`cells`] (a column whose values can be written), [`scalars`] (single values as
+//! text), [`numeric`] (decimals in binary), [`json`] (structs, maps and nested lists), [`rows`] (batches to rows),
+//! [`parameters`] (values that clients send).
+
+pub mod cells;
+pub mod json;
+pub(crate) mod kinds;
+pub(crate) mod numeric;
+pub mod parameters;
+pub(crate) mod rows;
+pub(crate) mod scalars;

@@ -1,0 +1,272 @@
+//! One socket: its login, and then its statements. Edge.
+
+use std::any::Any;
+use std::collections::HashMap;
+use std::fmt::Debug;
+use std::sync::{Arc, OnceLock};
+
+use async_trait::async_trait;
+use futures::{Sink, SinkExt as _};
+use lake_engine_warehouse::{User, Warehouse};
+use lake_gateway_base::held::Held;
+use lake_gateway_base::interrupts::Interrupts;
+use lake_gateway_base::login::{Proof, Users};
+use lake_gateway_base::problem::Problem;
+use parking_lot::Mutex;
+use pgwire::api::auth::mechanism::AuthMechanismFactory;
+use pgwire::api::auth::sasl::scram::ScramAuth;
+use pgwire::api::auth::{
+    AuthDriver, AuthOutcome, ServerParameterProvider, StartupHandler, finish_authentication, protocol_negotiation,
+    save_startup_parameters_to_metadata,
+};
+use pgwire::api::{
+    ClientInfo, ErrorHandler, METADATA_USER, PgWireServerHandlers, PidSecretKeyGenerator, RandomPidSecretKeyGenerator,
+};
+use pgwire::error::{PgWireError, PgWireResult, SEVERITY_FATAL};
+use pgwire::messages::{PgWireBackendMessage, PgWireFrontendMessage};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_util::sync::CancellationToken;
+
+use super::cancels::Cancels;
+use super::greeting;
+use crate::catalog::Fixed;
+use crate::connection::Connection;
+
+/// What all sockets share.
+pub struct Shared {
+    pub warehouse: Held<Arc<Warehouse>>,
+    pub fixed: Fixed,
+    /// Without it everybody is who they say.
+    pub users: Option<(ScramAuth, Arc<Users>)>,
+    pub cancels: Arc<Cancels>,
+    /// One for each client that may be connected.
+    pub places: Arc<Semaphore>,
+    /// Whether clients must encrypt what they send.
+    pub is_encrypted: bool,
+    /// Variables that each connection begins with.
+    pub variables: Vec<(String, String)>,
+    pub stopping: CancellationToken,
+    pub processes: RandomPidSecretKeyGenerator,
+}
+
+impl Shared {
+    /// A connection without a socket, for a user who is known by other means than this protocol, with its place among the clients.
+    /// Its statements have the rights of `user`; `name` is what they know of it.
+    ///
+    /// # Errors
+    /// When too many are connected, and `internal` when the session cannot be made.
+    pub async fn connect(&self, name: &str, user: User) -> Result<(Connection, OwnedSemaphorePermit), Problem> {
+        let place = self.place()?;
+        let parameters = HashMap::from([("user".to_owned(), name.to_owned())]);
+        let (identity, variables) = greeting::read(&parameters, &self.variables, 0)?;
+        let interrupts = Arc::new(Interrupts::new(&self.stopping));
+        let connection = Connection::open(&self.warehouse, user, &self.fixed, identity, variables, interrupts);
+        Ok((Box::pin(connection).await?, place))
+    }
+
+    fn place(&self) -> Result<OwnedSemaphorePermit, Problem> {
+        self.places.clone().try_acquire_owned().map_err(|_| {
+            tracing::warn!("a client was refused: as many are connected as --max-connections allows");
+            Problem::fatal("53300", "sorry, too many clients already").with_hint("close others, or try again later")
+        })
+    }
+}
+
+/// The client behind a socket, once it has logged in.
+#[derive(Clone, Default)]
+pub(super) struct Client {
+    connection: Arc<OnceLock<Connection>>,
+    /// Empty where there are no users.
+    proof: Arc<OnceLock<(Arc<Users>, Proof)>>,
+}
+
+/// The handlers of one socket.
+pub struct Door {
+    shared: Arc<Shared>,
+    pub interrupts: Arc<Interrupts>,
+    client: Client,
+    logins: AuthDriver<Client>,
+    /// What ends with the socket: its place among the clients, and in the list for those who cancel.
+    held: Mutex<Vec<Box<dyn Any + Send>>>,
+}
+
+impl Client {
+    /// # Errors
+    /// Before the login has ended, which the protocol does not let happen.
+    pub(super) fn connection(&self) -> Result<&Connection, Problem> {
+        self.connection.get().ok_or_else(|| Problem::fatal("08P01", "a statement came before the end of the login"))
+    }
+
+    /// The connection, for a statement.
+    ///
+    /// # Errors
+    /// When its user was changed or removed since the login.
+    pub(super) async fn confirmed(&self) -> Result<&Connection, Problem> {
+        if let Some((users, proof)) = self.proof.get() {
+            users.confirm(proof).await?;
+        }
+        self.connection()
+    }
+}
+
+impl Door {
+    pub fn new(shared: Arc<Shared>) -> Self {
+        let interrupts = Arc::new(Interrupts::new(&shared.stopping));
+        let client = Client::default();
+        Self { shared, interrupts, logins: AuthDriver::new(client.clone()), client, held: Mutex::default() }
+    }
+
+    /// Begins a login, or goes on with it.
+    async fn log_in<C>(&self, client: &mut C, message: PgWireFrontendMessage) -> PgWireResult<AuthOutcome>
+    where
+        C: ClientInfo + Sink<PgWireBackendMessage> + Unpin + Send + Sync,
+        C::Error: Debug,
+        PgWireError: From<<C as Sink<PgWireBackendMessage>>::Error>,
+    {
+        let outcome = match message {
+            PgWireFrontendMessage::Startup(startup) => {
+                protocol_negotiation(client, &startup).await?;
+                save_startup_parameters_to_metadata(client, &startup);
+                if self.shared.is_encrypted && !client.is_secure() {
+                    let problem = Problem::fatal("28000", "this gateway takes encrypted connections only");
+                    return Err(problem.with_hint("connect with sslmode=require").into());
+                }
+                self.hold(self.shared.place()?);
+                let Some((scram, users)) = &self.shared.users else {
+                    return Ok(AuthOutcome::Authenticated { identity: None, final_message: None });
+                };
+                // It is read first, so that a password which is replaced meanwhile does not pass for the new one.
+                let name = client.metadata().get(METADATA_USER).cloned().unwrap_or_default();
+                if let Some(account) = users.account(&name).await {
+                    self.client.proof.get_or_init(|| (users.clone(), Proof { name, account }));
+                }
+                self.logins.begin_authentication(client, scram.create()).await
+            }
+            PgWireFrontendMessage::PasswordMessageFamily(answer) => {
+                self.logins.advance_authentication(client, answer).await
+            }
+            _ => return Err(Problem::fatal("08P01", "expected a login").into()),
+        };
+        outcome.map_err(|error| denied(client, error))
+    }
+
+    /// Opens the connection of a client that has logged in.
+    async fn welcome<C>(&self, client: &mut C, message: PgWireFrontendMessage) -> PgWireResult<()>
+    where
+        C: ClientInfo + Sink<PgWireBackendMessage> + Unpin + Send + Sync,
+        C::Error: Debug,
+        PgWireError: From<<C as Sink<PgWireBackendMessage>>::Error>,
+    {
+        let outcome = self.log_in(client, message).await?;
+        let AuthOutcome::Authenticated { final_message: last, .. } = outcome else { return Ok(()) };
+        let (process, secret) = self.shared.processes.generate(client);
+        let (identity, variables) = greeting::read(client.metadata(), &self.shared.variables, process)?;
+        let Shared { warehouse, fixed, cancels, users, .. } = &*self.shared;
+        let user = match self.client.proof.get() {
+            Some((users, proof)) if proof.name == identity.user => {
+                users.confirm(proof).await?;
+                proof.account.user.clone()
+            }
+            _ if users.is_none() => User::Unknown,
+            _ => return Err(Problem::fatal("28000", "the user was added during the login: connect again").into()),
+        };
+        let interrupts = self.interrupts.clone();
+        let connection = Box::pin(Connection::open(warehouse, user, fixed, identity, variables, interrupts)).await?;
+        if self.client.connection.set(connection).is_err() {
+            return Err(Problem::fatal("08P01", "a second login on one connection").into());
+        }
+        self.hold(cancels.add(process, &secret, self.interrupts.clone()));
+        client.set_pid_and_secret_key(process, secret);
+        if let Some(last) = last {
+            client.send(PgWireBackendMessage::Authentication(last)).await?;
+        }
+        tracing::debug!(process, user = client.metadata().get(METADATA_USER), "client connected");
+        finish_authentication(client, &self.client).await
+    }
+
+    fn hold(&self, held: impl Any + Send) {
+        self.held.lock().push(Box::new(held));
+    }
+}
+
+#[async_trait]
+impl StartupHandler for Door {
+    async fn on_startup<C>(&self, client: &mut C, message: PgWireFrontendMessage) -> PgWireResult<()>
+    where
+        C: ClientInfo + Sink<PgWireBackendMessage> + Unpin + Send + Sync,
+        C::Error: Debug,
+        PgWireError: From<<C as Sink<PgWireBackendMessage>>::Error>,
+    {
+        // After any other error the protocol would take statements from a client that has not logged in.
+        self.welcome(client, message).await.map_err(|error| match error {
+            PgWireError::UserError(mut info) => {
+                info.severity = SEVERITY_FATAL.to_owned();
+                info.severity_nonlocalized = Some(SEVERITY_FATAL.to_owned());
+                PgWireError::UserError(info)
+            }
+            other if other.is_fatal() => other,
+            other => Problem::fatal("XX000", other.to_string()).into(),
+        })
+    }
+}
+
+impl ServerParameterProvider for Client {
+    fn server_parameters<C>(&self, _client: &C) -> Option<HashMap<String, String>>
+    where
+        C: ClientInfo,
+    {
+        let variables = self.connection().ok()?.facts.variables();
+        Some(variables.reported().map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+    }
+}
+
+/// The refusal of a login, in the log as well.
+fn denied(client: &impl ClientInfo, error: PgWireError) -> PgWireError {
+    if !matches!(error, PgWireError::InvalidPassword(_)) {
+        return error;
+    }
+    let user = client.metadata().get(METADATA_USER).map(String::as_str).unwrap_or_default();
+    tracing::warn!(user, address = %client.socket_addr().ip(), "login refused: wrong name or password");
+    Problem::fatal("28P01", format!("password authentication failed for user \"{user}\"")).into()
+}
+
+/// What a socket is handled with.
+pub struct Handlers(pub Arc<Door>);
+
+impl PgWireServerHandlers for Handlers {
+    fn startup_handler(&self) -> Arc<impl StartupHandler> {
+        self.0.clone()
+    }
+
+    fn simple_query_handler(&self) -> Arc<impl pgwire::api::query::SimpleQueryHandler> {
+        Arc::new(self.0.client.clone())
+    }
+
+    fn extended_query_handler(&self) -> Arc<impl pgwire::api::query::ExtendedQueryHandler> {
+        Arc::new(self.0.client.clone())
+    }
+
+    fn cancel_handler(&self) -> Arc<impl pgwire::api::cancel::CancelHandler> {
+        self.0.shared.cancels.clone()
+    }
+
+    fn error_handler(&self) -> Arc<impl ErrorHandler> {
+        Arc::new(Reports)
+    }
+}
+
+/// Faults of ours are in the log; what clients do wrong is for them.
+struct Reports;
+
+impl ErrorHandler for Reports {
+    fn on_error<C>(&self, client: &C, error: &mut PgWireError)
+    where
+        C: ClientInfo,
+    {
+        let address = client.socket_addr();
+        match error.code() {
+            "XX000" => tracing::error!(%address, "a statement failed: {error}"),
+            code => tracing::debug!(%address, code, "refused: {error}"),
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! What clients ask about a data frame without running it. Edge.
+
+use arrow::array::AsArray as _;
+use arrow::compute::cast;
+use arrow::datatypes::DataType;
+use bytes::Bytes;
+use lake_engine_base::EngineError;
+use lake_proto::Fault;
+use lake_spark_proto::analyze_plan_request::Analyze;
+use lake_spark_proto::analyze_plan_request::explain::ExplainMode;
+use lake_spark_proto::analyze_plan_response::{
+    DdlParse, Explain, GetStorageLevel, InputFiles, IsLocal, IsStreaming, Persist, Result as Analysis, SameSemantics,
+    Schema as Columns, SemanticHash, SparkVersion, TreeString, Unpersist,
+};
+
+use super::answers::{columns, explanation, is_streaming, written};
+use super::client::Client;
+use super::columns::{of_row, of_value, tree, unreadable};
+use super::plan::{is_local, number_of};
+use super::problem::unsupported;
+use super::rows::Rows;
+use super::statement::columns_of;
+
+/// The release of Spark whose SQL this is.
+const VERSION: &str = "4.0.0";
+/// A plan of EXPLAIN VERBOSE that is like the one above.
+const SAME: &str = "SAME TEXT AS ABOVE";
+/// A `StorageLevel` of Spark that keeps nothing, and has one replica.
+const NOT_STORED: &[u8] = &[0x28, 1];
+/// No `StorageLevel` is longer.
+const MOST_LEVEL_BYTES: usize = 32;
+/// Data frames of a session whose levels are remembered.
+const MOST_PERSISTED: usize = 10_000;
+
+/// What one request gives.
+///
+/// # Errors
+/// What is wrong with the data frame; `invalid-job` for what is not supported.
+pub(super) async fn answer(client: &Client, asked: Option<Analyze>) -> Result<Analysis, Fault> {
+    Ok(match asked {
+        Some(Analyze::SparkVersion(_)) => Analysis::SparkVersion(SparkVersion { version: VERSION.to_owned() }),
+        Some(Analyze::Schema(asked)) => {
+            let columns = Box::pin(columns(client, asked.plan)).await?;
+            Analysis::Schema(Columns { schema: Some(of_row(&columns)) })
+        }
+        Some(Analyze::TreeString(asked)) => {
+            let columns = Box::pin(columns(client, asked.plan)).await?;
+            let depth = asked.level.and_then(|level| usize::try_from(level).ok()).unwrap_or(usize::MAX);
+            Analysis::TreeString(TreeString { tree_string: cut(&tree(&columns), depth) })
+        }
+        Some(Analyze::Explain(asked)) => {
+            let mode = ExplainMode::try_from(asked.explain_mode).unwrap_or(ExplainMode::Simple);
+            let plans = explained(&Box::pin(explanation(client, asked.plan)).await?)?;
+            let text = sections(&plans, mode);
+            Analysis::Explain(Explain { explain_string: text })
+        }
+        Some(Analyze::DdlParse(asked)) => {
+            Analysis::DdlParse(DdlParse { parsed: Some(parsed(client, &asked.ddl_string).await?) })
+        }
+        Some(Analyze::IsLocal(asked)) => Analysis::IsLocal(IsLocal { is_local: is_local(asked.plan.as_ref())? }),
+        Some(Analyze::IsStreaming(asked)) => {
+            let is_streaming = Box::pin(is_streaming(client, asked.plan)).await?;
+            Analysis::IsStreaming(IsStreaming { is_streaming })
+        }
+        Some(Analyze::Persist(asked)) => {
+            note_level(client, asked.relation.as_ref(), asked.storage_level.as_deref())?;
+            Analysis::Persist(Persist {})
+        }
+        Some(Analyze::Unpersist(asked)) => {
+            note_level(client, asked.relation.as_ref(), None)?;
+            Analysis::Unpersist(Unpersist {})
+        }
+        Some(Analyze::GetStorageLevel(asked)) => {
+            let level = number_of(asked.relation.as_ref())?.and_then(|number| client.persisted().get(&number).cloned());
+            let storage_level = level.or(Some(Bytes::from_static(NOT_STORED)));
+            Analysis::GetStorageLevel(GetStorageLevel { storage_level })
+        }
+        Some(Analyze::InputFiles(asked)) => {
+            if !is_local(asked.plan.as_ref())? {
+                return Err(unsupported("inputFiles()", "see what the data frame reads with df.explain()"));
+            }
+            Analysis::InputFiles(InputFiles { files: Vec::new() })
+        }
+        Some(Analyze::SameSemantics(asked)) => {
+            let one = Box::pin(written(client, asked.target_plan)).await?;
+            let result = one == Box::pin(written(client, asked.other_plan)).await?;
+            Analysis::SameSemantics(SameSemantics { result })
+        }
+        Some(Analyze::SemanticHash(asked)) => {
+            let text = Box::pin(written(client, asked.plan)).await?;
+            let hash = i32::from_le_bytes(crc32fast::hash(text.as_bytes()).to_le_bytes());
+            Analysis::SemanticHash(SemanticHash { result: hash })
+        }
+        _ => return Err(unsupported("this question about a data frame", "look at it with spark.sql(…)")),
+    })
+}
+
+/// Notes the level that a program wants for a data frame, or that it wants none. Programs ask for it, as in `df.is_cached`. No
+/// rows are kept: each query reads its tables anew, which is right, if not faster.
+fn note_level(client: &Client, relation: Option<&Bytes>, level: Option<&[u8]>) -> Result<(), Fault> {
+    let Some(number) = number_of(relation)? else { return Ok(()) };
+    let mut persisted = client.persisted();
+    persisted.remove(&number);
+    if let Some(level) = level.filter(|level| level.len() <= MOST_LEVEL_BYTES) {
+        if persisted.len() >= MOST_PERSISTED {
+            persisted.pop_first();
+        }
+        // A part of the request would keep all of it in memory.
+        persisted.insert(number, Bytes::copy_from_slice(level));
+    }
+    Ok(())
+}
+
+/// The kinds of the plans of a query, and the plans.
+fn explained(rows: &Rows) -> Result<Vec<(String, String)>, EngineError> {
+    let mut plans: Vec<(String, String)> = Vec::new();
+    for batch in &rows.batches {
+        let [kinds, texts] = batch.columns() else { continue };
+        let (kinds, texts) = (cast(kinds, &DataType::Utf8)?, cast(texts, &DataType::Utf8)?);
+        let texts = texts.as_string::<i32>().iter().flatten();
+        for (kind, text) in kinds.as_string::<i32>().iter().flatten().zip(texts) {
+            let text = match plans.last() {
+                Some((_, above)) if text.trim_end() == SAME => above.clone(),
+                _ => text.trim_end().to_owned(),
+            };
+            plans.push((kind.to_owned(), text));
+        }
+    }
+    Ok(plans)
+}
+
+/// The plans below the titles that Spark gives them, as far as the mode has them.
+fn sections(plans: &[(String, String)], mode: ExplainMode) -> String {
+    let (optimized, physical) = (("logical_plan", "Optimized Logical Plan"), ("physical_plan", "Physical Plan"));
+    let titles = match mode {
+        ExplainMode::Extended | ExplainMode::Codegen => vec![
+            ("initial_logical_plan", "Parsed Logical Plan"),
+            ("analyzed_logical_plan", "Analyzed Logical Plan"),
+            optimized,
+            physical,
+        ],
+        ExplainMode::Cost => vec![optimized, physical, ("physical_plan_with_stats", "Statistics")],
+        _ => vec![physical],
+    };
+    let mut text = String::new();
+    for (kind, title) in titles {
+        if let Some((_, plan)) = plans.iter().rev().find(|(other, _)| other == kind) {
+            text.push_str(&format!("== {title} ==\n{plan}\n\n"));
+        }
+    }
+    text
+}
+
+/// A tree with its upper levels only.
+fn cut(tree: &str, depth: usize) -> String {
+    let is_shown = |line: &&str| line.matches(" |   ").count() < depth;
+    tree.split_inclusive('\n').filter(is_shown).collect()
+}
+
+/// Columns or one type as SQL writes them.
+async fn parsed(client: &Client, text: &str) -> Result<Bytes, Fault> {
+    if let Some(query) = columns_of(text)
+        && let Ok(columns) = client.columns(&query).await
+    {
+        return Ok(of_row(&columns));
+    }
+    let columns = client.columns(&format!("SELECT CAST(NULL AS {text}) AS value")).await?;
+    let field = columns.fields().first().ok_or_else(|| unreadable(format!("'{text}' is no type")))?;
+    Ok(of_value(field.data_type()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn plans_have_the_titles_of_spark() {
+        let plan = |kind: &str, text: &str| (kind.to_owned(), text.to_owned());
+        let plans = [plan("initial_logical_plan", "a"), plan("logical_plan", "b"), plan("physical_plan", "c")];
+        assert_eq!(sections(&plans, ExplainMode::Simple), "== Physical Plan ==\nc\n\n");
+        let expected = "== Parsed Logical Plan ==\na\n\n== Optimized Logical Plan ==\nb\n\n== Physical Plan ==\nc\n\n";
+        assert_eq!(sections(&plans, ExplainMode::Extended), expected);
+        let plans =
+            [plan("initial_logical_plan", "a"), plan("logical_plan", "b"), plan("physical_plan_with_stats", "d")];
+        assert_eq!(sections(&plans, ExplainMode::Cost), "== Optimized Logical Plan ==\nb\n\n== Statistics ==\nd\n\n");
+    }
+
+    #[test]
+    fn a_tree_is_cut_below_the_level_that_is_asked_for() {
+        let tree = "root\n |-- a: array (nullable = true)\n |    |-- element: long (containsNull = true)\n";
+        assert_eq!(cut(tree, 1), "root\n |-- a: array (nullable = true)\n");
+        assert_eq!(cut(tree, 2), tree);
+    }
+}

@@ -1,0 +1,470 @@
+//! What a plan gives: rows as a stream, and the effects of commands. Edge.
+
+mod sending;
+mod views;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, AsArray as _, Int64Array, RecordBatch};
+use arrow::compute::cast;
+use arrow::datatypes::{DataType, Schema, SchemaRef};
+use bytes::Bytes;
+use datafusion::catalog::TableProvider;
+use datafusion::datasource::MemTable;
+use datafusion::error::DataFusionError;
+use datafusion::physical_plan::SendableRecordBatchStream;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use lake_engine_base::EngineError;
+use lake_engine_warehouse::{Answer, show_intervals};
+use lake_proto::{ErrorClass, Fault};
+use lake_spark_proto::config_request::Set;
+use lake_spark_proto::config_request::operation::OpType;
+use lake_spark_proto::execute_plan_response::ResponseType;
+use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePlanResponse, KeyValue};
+
+use self::sending::{send, send_relation};
+pub(super) use self::views::make_again;
+use self::views::{note_temporary, view_of_plan};
+use super::client::{Client, Lent};
+use super::columns::{described, plain_columns, unreadable, with_metadata};
+use super::files::Reading;
+use super::names::NO_COLUMN;
+use super::observed::{self, Observations};
+use super::operation::Operation;
+use super::part::{Known, Lendable, Query};
+use super::plan::{self, Form, Frame, Print, Source, Work};
+use super::printed::Printed;
+use super::problem::unsupported;
+use super::python::{self, Function};
+use super::relations::Writer;
+use super::rows::Rows;
+use super::saved::{INSERT_OVERWRITE, Save, Target};
+use super::shown::{self, rows, texts};
+use super::statement::{Statement, begins_query, columns_of, read, temporary_view};
+use super::words::{joined, name};
+use super::{catalog, known, pipelines, writing};
+
+/// Rows that are on their way.
+struct Found {
+    columns: SchemaRef,
+    rows: SendableRecordBatchStream,
+    /// What the query reads of the client's.
+    _lent: Vec<Lent>,
+}
+
+impl From<Rows> for Found {
+    fn from(Rows { columns, batches }: Rows) -> Self {
+        let rows = RecordBatchStreamAdapter::new(
+            columns.clone(),
+            stream::iter(batches.into_iter().map(Ok::<_, DataFusionError>)),
+        );
+        Self { columns, rows: Box::pin(rows), _lent: Vec::new() }
+    }
+}
+
+/// Runs a plan, and gives the client what comes of it.
+///
+/// # Errors
+/// What is wrong with the plan; what the query meets on its way.
+pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<Bytes>) -> Result<(), Fault> {
+    let work = understood(client, plan::work, plan.as_ref()).await?;
+    if client.is_in_doubt(&operation.id) && is_change(&work) {
+        let message = "the gateway went away while this change was on its way, and may have made it: look at the table, and run \
+                       it again if it is not there";
+        return Err(Fault::new(ErrorClass::Unavailable, "spark-in-doubt", message));
+    }
+    match work {
+        Work::Frame(frame) => {
+            let observations = match &frame.source {
+                Source::Query(query) => Observations::of(query),
+                _ => Observations::default(),
+            };
+            let found = Box::pin(find(client, frame)).await?;
+            send(operation, found).await?;
+            observed::send(operation, Box::pin(observations.found(client)).await?).await;
+            Ok(())
+        }
+        Work::Sql { text, relation } => {
+            let found = Box::pin(sql_command(client, &text, relation.clone())).await?;
+            // Without an answer Python keeps the relation that it has sent. Other clients need it back.
+            if found != relation || !client.is_python() {
+                send_relation(operation, found).await;
+            }
+            Ok(())
+        }
+        Work::Query { query, relation } => {
+            let _lent = lend(client, query.lent).await?;
+            client.columns(&query.text).await?;
+            send_relation(operation, relation).await;
+            Ok(())
+        }
+        Work::View { name: view, is_global, replaces, query } => {
+            Box::pin(view_of_plan(client, (&view, is_global), replaces, query, plan.unwrap_or_default())).await
+        }
+        Work::Save(save) => {
+            // A checkpoint is removed in this way.
+            client.tables().remove(&save.table);
+            // Afterwards the rows may be others: the table that is written may be one that they come from.
+            let found = Box::pin(Observations::of(&save.query).found(client)).await?;
+            Box::pin(writing::write(client, save)).await?;
+            observed::send(operation, found).await;
+            Ok(())
+        }
+        Work::Keep(query) => {
+            let relation_id = format!("kept_{}", uuid::Uuid::new_v4().simple());
+            let _lent = lend(client, query.lent).await?;
+            // What is written in SQL may have columns without names.
+            let text = format!("CREATE TEMPORARY TABLE public.{relation_id} AS SELECT * FROM ({}\n) AS t", query.text);
+            run(client, &text).await?;
+            client.tables().insert(format!("public.{}", name(&relation_id)), "the rows of checkpoints".to_owned());
+            let relation = Some(CachedRemoteRelation { relation_id });
+            let response_type = Some(ResponseType::CheckpointCommandResult(CheckpointCommandResult { relation }));
+            operation.send(ExecutePlanResponse { response_type, ..Default::default() }).await;
+            Ok(())
+        }
+        Work::Function(function) => name_function(client, &function).await,
+        Work::Pipeline(asked) => Box::pin(pipelines::answer(client, operation, *asked)).await,
+        Work::Stream(asked) => Box::pin(pipelines::answer_stream(client, operation, *asked)).await,
+        Work::Nothing => Ok(()),
+    }
+}
+
+/// The same for the plan of a program that reads the files of a pipeline, in which queries are only written down.
+///
+/// # Errors
+/// As [`answer`].
+pub(super) async fn note(client: &Client, operation: &Operation, plan: Option<Bytes>) -> Result<(), Fault> {
+    match plan::query_in(plan.as_ref())? {
+        Some(relation) => {
+            send_relation(operation, relation).await;
+            Ok(())
+        }
+        None => Box::pin(answer(client, operation, plan)).await,
+    }
+}
+
+/// Whether it may change what others see, so that it must not be done twice.
+fn is_change(work: &Work) -> bool {
+    match work {
+        Work::Save(_) | Work::Frame(Frame { source: Source::Change(_), .. }) => true,
+        Work::Sql { text, .. }
+        | Work::Frame(Frame { source: Source::Statement(text) | Source::Query(Query { text, .. }), .. }) => {
+            match read(text) {
+                Statement::Overwrite { .. } => true,
+                Statement::Other { text, .. } => !begins_query(&text) && temporary_view(&text).is_none(),
+                Statement::Shown(_) | Statement::Set(_) | Statement::Schema(_) => false,
+            }
+        }
+        _ => false,
+    }
+}
+
+/// `spark.udf.register(…)`
+async fn name_function(client: &Client, function: &Function) -> Result<(), Fault> {
+    let name = function.name.to_lowercase();
+    // An older one of this name is taken away before there is a new one.
+    drop(client.named_functions().remove(&name));
+    if client.functions().contains(&name) {
+        return Err(unsupported(&format!("a Python function with the name {name}, which SQL has"), "give it another"));
+    }
+    let lent = Box::pin(python::called(client, &name, function)).await?;
+    client.named_functions().insert(name, lent);
+    Ok(())
+}
+
+/// Reads a plan with what the client has sent before, and with the columns that the engine knows.
+async fn understood<T>(
+    client: &Client,
+    read: fn(Writer<'_>, Option<&Bytes>) -> Result<T, Fault>,
+    plan: Option<&Bytes>,
+) -> Result<T, Fault> {
+    let (kept, zone) = (client.kept(), client.time_zone());
+    let mut known = Known::new();
+    loop {
+        let outcome = read(Writer::new(&kept, &zone, &mut known), plan);
+        if let Some(Query { text, lent, .. }) = known.wanted_values() {
+            let _lent = lend(client, lent).await?;
+            let rows = run(client, &text).await?;
+            known.learn_values(text, first_column(&rows)?);
+            continue;
+        }
+        let Some(Query { text, lent, .. }) = known.wanted() else { return outcome };
+        let _lent = lend(client, lent).await?;
+        let columns = client.columns(&text).await?;
+        known.learn(text, columns);
+    }
+}
+
+/// The texts in the first column.
+fn first_column(rows: &Rows) -> Result<Vec<Option<String>>, EngineError> {
+    let mut found = Vec::new();
+    for batch in &rows.batches {
+        let texts = cast(batch.column(0), &DataType::Utf8)?;
+        found.extend(texts.as_string::<i32>().iter().map(|text| text.map(str::to_owned)));
+    }
+    Ok(found)
+}
+
+/// The rows of a data frame.
+async fn find(client: &Client, frame: Frame) -> Result<Found, Fault> {
+    let found: Found = match frame.source {
+        Source::Query(query) => Box::pin(found_by(client, query)).await?,
+        Source::Statement(text) => Box::pin(statement(client, &text)).await?.into(),
+        Source::Change(query) => Box::pin(changed(client, query)).await?.into(),
+        Source::Tail(query, most) => last(Box::pin(found_by(client, query)).await?, most).await?.into(),
+        Source::Rows(rows) => rows.into(),
+        Source::Catalog(asked) => Box::pin(catalog::answer(client, asked)).await?.into(),
+    };
+    match frame.print {
+        Some(print) => {
+            let zone = client.time_zone();
+            Ok(printed(found, print, &zone).await?.into())
+        }
+        None => Ok(found),
+    }
+}
+
+/// The last rows, as they come.
+async fn last(mut found: Found, most: usize) -> Result<Rows, Fault> {
+    let (mut kept, mut count) = (VecDeque::<RecordBatch>::new(), 0);
+    while let Some(batch) = found.rows.next().await {
+        let batch = batch.map_err(EngineError::from)?;
+        count += batch.num_rows();
+        kept.push_back(batch);
+        while let Some(first) = kept.front().map(RecordBatch::num_rows).filter(|first| count - first >= most) {
+            kept.pop_front();
+            count -= first;
+        }
+    }
+    if let Some(first) = kept.front_mut() {
+        let left_out = count.saturating_sub(most);
+        *first = first.slice(left_out, first.num_rows() - left_out);
+    }
+    Ok(Rows { columns: found.columns, batches: kept.into() })
+}
+
+async fn printed(mut found: Found, print: Print, zone: &str) -> Result<Rows, Fault> {
+    let Print { form, rows: most, truncate } = print;
+    let (mut batches, mut count) = (Vec::new(), 0);
+    // One row more shows whether there are more.
+    while count <= most
+        && let Some(batch) = found.rows.next().await
+    {
+        let batch = batch.map_err(EngineError::from)?;
+        let batch = batch.slice(0, batch.num_rows().min(most + 1 - count));
+        count += batch.num_rows();
+        batches.push(batch);
+    }
+    let (columns, batches) = show_intervals(&found.columns, &batches)?;
+    let plain = plain_columns(&columns);
+    let Rows { columns, batches } = Rows { columns, batches }.with_columns(plain)?;
+    let names = columns.fields().iter().map(|field| field.name().clone()).collect();
+    let printed = Printed::of(names, &batches, most, truncate, zone).map_err(EngineError::from)?;
+    let (column, text) = match form {
+        Form::Table => ("show_string", printed.table()),
+        Form::Records => ("show_string", printed.records()),
+        Form::Html => ("html_string", printed.html()),
+    };
+    rows([(column, texts([Some(text)].into_iter()))])
+}
+
+/// Rows of the client and files become tables of its session, for as long as what is returned lives.
+///
+/// # Errors
+/// Those of what is lent.
+pub(super) async fn lend(client: &Client, lendable: Vec<(String, Lendable)>) -> Result<Vec<Lent>, Fault> {
+    let mut lent = Vec::with_capacity(lendable.len());
+    for (name, lendable) in lendable {
+        let table: Arc<dyn TableProvider> = match lendable {
+            Lendable::Rows(Rows { columns, batches }) => {
+                Arc::new(MemTable::try_new(columns, vec![batches]).map_err(EngineError::from)?)
+            }
+            Lendable::Files(reading) => {
+                let columns = columns_for(client, &reading).await?;
+                Arc::new(client.files.open(*reading, columns.as_deref()).await?)
+            }
+            Lendable::Database(database) => Arc::new(database.open(&client.files.databases).await?),
+            Lendable::Function(function) => {
+                lent.push(Box::pin(python::called(client, &name, &function)).await?);
+                continue;
+            }
+            Lendable::Mapped(mapped) => Box::pin(mapped.table(client)).await?,
+            Lendable::Known(asked) => {
+                let Rows { columns, batches } = Box::pin(known::answer(client, &asked)).await?;
+                Arc::new(MemTable::try_new(columns, vec![batches]).map_err(EngineError::from)?)
+            }
+        };
+        lent.push(client.lend(&name, table)?);
+    }
+    Ok(lent)
+}
+
+/// The columns that a program names for files.
+///
+/// # Errors
+/// `invalid-job` for a text that describes none.
+pub(super) async fn columns_for(client: &Client, reading: &Reading) -> Result<Option<SchemaRef>, Fault> {
+    Ok(match &reading.schema {
+        Some(text) if text.starts_with('{') => Some(described(text, &client.time_zone())?),
+        Some(text) => {
+            let example = "write them as in 'id bigint, name string'";
+            let wrong = || unreadable(format!("'{text}' describes no columns: {example}"));
+            Some(client.columns(&columns_of(text).ok_or_else(wrong)?).await?)
+        }
+        None => None,
+    })
+}
+
+async fn found_by(client: &Client, query: Query) -> Result<Found, Fault> {
+    let lent = lend(client, query.lent).await?;
+    match client.run(&query.text).await? {
+        Answer::Rows(rows) if has_no_column(&rows.schema()) => {
+            let columns = Arc::new(Schema::empty());
+            let rows = rows.map(|batch| batch.and_then(|batch| batch.project(&[]).map_err(DataFusionError::from)));
+            Ok(Found { rows: Box::pin(RecordBatchStreamAdapter::new(columns.clone(), rows)), columns, _lent: lent })
+        }
+        Answer::Rows(rows) => Ok(Found { columns: rows.schema(), rows, _lent: lent }),
+        Answer::Done { .. } => Ok(Rows::none().into()),
+    }
+}
+
+fn has_no_column(columns: &Schema) -> bool {
+    columns.fields().len() == 1 && columns.column_with_name(NO_COLUMN).is_some()
+}
+
+/// Changes rows of a table, and gives their number, as Delta Lake does.
+async fn changed(client: &Client, query: Query) -> Result<Rows, Fault> {
+    let _lent = lend(client, query.lent).await?;
+    match client.run(&query.text).await? {
+        Answer::Done { rows, .. } => affected(rows.unwrap_or_default()),
+        Answer::Rows(_) => Err(Fault::internal("a change of a table gave rows")),
+    }
+}
+
+fn affected(rows: u64) -> Result<Rows, Fault> {
+    let rows: ArrayRef = Arc::new(Int64Array::from(vec![i64::try_from(rows).unwrap_or(i64::MAX)]));
+    shown::rows([("num_affected_rows", rows)])
+}
+
+/// The columns of a data frame. Only what is no query is run for them.
+///
+/// # Errors
+/// What is wrong with it.
+pub(super) async fn columns(client: &Client, plan: Option<Bytes>) -> Result<SchemaRef, Fault> {
+    let frame = understood(client, plan::frame_of, plan.as_ref()).await?;
+    let query = match frame {
+        Frame { source: Source::Query(query) | Source::Tail(query, _), print: None } => query,
+        Frame { source: Source::Statement(text), print: None } => Query::new(text),
+        // It would change the table.
+        Frame { source: Source::Change(_), .. } => return Ok(affected(0)?.columns),
+        frame => return Ok(Box::pin(find(client, frame)).await?.columns),
+    };
+    // The rows of the client have to be there until it is planned.
+    let _lent = lend(client, query.lent).await?;
+    let columns = client.columns(&query.text).await?;
+    Ok(if has_no_column(&columns) { Arc::new(Schema::empty()) } else { with_metadata(&columns, &query.metadata) })
+}
+
+/// Whether a data frame gives only what is new.
+///
+/// # Errors
+/// `invalid-job` for a plan that cannot be read.
+pub(super) async fn is_streaming(client: &Client, plan: Option<Bytes>) -> Result<bool, Fault> {
+    understood(client, plan::is_streaming, plan.as_ref()).await
+}
+
+/// A data frame as a text that is the same for two that do the same.
+///
+/// # Errors
+/// What is wrong with it.
+pub(super) async fn written(client: &Client, plan: Option<Bytes>) -> Result<String, Fault> {
+    let Query { mut text, lent, .. } = understood(client, plan::query_of, plan.as_ref()).await?;
+    for (table, lendable) in &lent {
+        text.push_str(&format!("\n{table}: {}", lendable.written()?));
+    }
+    for (at, (table, _)) in lent.iter().enumerate() {
+        text = text.replace(table.as_str(), &format!("lent_{at}"));
+    }
+    Ok(text)
+}
+
+/// How the engine runs a data frame.
+///
+/// # Errors
+/// What is wrong with it.
+pub(super) async fn explanation(client: &Client, plan: Option<Bytes>) -> Result<Rows, Fault> {
+    let query = understood(client, plan::query_of, plan.as_ref()).await?;
+    let _lent = lend(client, query.lent).await?;
+    run(client, &format!("EXPLAIN VERBOSE {}", query.text)).await
+}
+
+/// `spark.sql(…)`: a query is only checked, and comes back as it is; all else is run at once.
+async fn sql_command(client: &Client, text: &str, relation: Bytes) -> Result<Bytes, Fault> {
+    if let Statement::Other { text, then } = read(text)
+        && then.is_empty()
+        && !client.columns(&text).await?.fields().is_empty()
+    {
+        return Ok(relation);
+    }
+    let rows = Box::pin(statement(client, text)).await?;
+    Ok(plan::relation_of(rows.encoded()?))
+}
+
+/// Runs a statement that is no query.
+async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
+    match read(text) {
+        Statement::Shown(asked) => shown::answer(client, &asked).await,
+        Statement::Set(None) => {
+            let settings = client.settings();
+            let all = settings.all();
+            let keys = all.keys().map(|key| Some((*key).to_owned()));
+            rows([("key", texts(keys)), ("value", texts(all.values().map(|value| Some((*value).to_owned()))))])
+        }
+        Statement::Set(Some((key, value))) => {
+            let pairs = vec![KeyValue { key: key.clone(), value: Some(value.clone()) }];
+            client.configure(OpType::Set(Set { pairs, ..Set::default() }))?;
+            rows([("key", texts([Some(key)].into_iter())), ("value", texts([Some(value)].into_iter()))])
+        }
+        Statement::Schema(schema) => client.set_schema(&schema).map(|()| Rows::none()),
+        Statement::Overwrite { table, columns, query } => {
+            let (query, target) = if columns.is_empty() {
+                (query, Target::ByPlace { word: INSERT_OVERWRITE })
+            } else {
+                (format!("SELECT * FROM ({query}\n) AS q({})", joined(columns, ", ")), Target::Filled)
+            };
+            Box::pin(writing::write(client, Save::new(Query::new(query), table, target))).await?;
+            Ok(Rows::none())
+        }
+        Statement::Other { text: written, then } => {
+            // What the engine refuses is refused before anything is done.
+            for comment in &then {
+                client.columns(comment).await?;
+            }
+            let rows = Box::pin(writing::run_with(client, &written, &then)).await?;
+            note_temporary(client, &written);
+            Ok(rows)
+        }
+    }
+}
+
+/// Runs a statement of the engine to its end.
+///
+/// # Errors
+/// As [`answer`].
+pub(super) async fn run(client: &Client, text: &str) -> Result<Rows, Fault> {
+    match client.run(text).await? {
+        Answer::Rows(rows) => {
+            let columns = rows.schema();
+            let batches: Vec<RecordBatch> = rows.try_collect().await.map_err(EngineError::from)?;
+            Ok(Rows { columns, batches })
+        }
+        Answer::Done { .. } => Ok(Rows::none()),
+    }
+}
+
+#[cfg(test)]
+mod frame_tests;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,58 @@
+//! Rows and relations as the responses of an operation. Edge: waits for the client.
+//!
+//! Clients release each response by a call of its own, which takes Python about a millisecond. So responses are few.
+
+use arrow::array::RecordBatch;
+use bytes::Bytes;
+use futures::StreamExt as _;
+use lake_engine_base::EngineError;
+use lake_proto::Fault;
+use lake_spark_proto::ExecutePlanResponse;
+use lake_spark_proto::execute_plan_response::{ArrowBatch, ResponseType, SqlCommandResult};
+
+use super::Found;
+use crate::columns::of_row;
+use crate::operation::Operation;
+use crate::rows::messages;
+
+/// What `spark.sql(…)` gives: the data frame that the client has from then on.
+pub(super) async fn send_relation(operation: &Operation, relation: Bytes) {
+    let response_type = Some(ResponseType::SqlCommandResult(SqlCommandResult { relation: Some(relation) }));
+    operation.send(ExecutePlanResponse { response_type, ..Default::default() }).await;
+}
+
+/// The rows in one response or more. The first one has their columns, too.
+pub(super) async fn send(operation: &Operation, mut found: Found) -> Result<(), Fault> {
+    let mut sending = Sending { operation, schema: Some(of_row(&found.columns)), offset: 0 };
+    while let Some(batch) = found.rows.next().await {
+        let batch = batch.map_err(EngineError::from)?;
+        if batch.num_rows() > 0 {
+            sending.send(&batch).await?;
+        }
+    }
+    if sending.schema.is_some() {
+        sending.send(&RecordBatch::new_empty(found.columns)).await?;
+    }
+    Ok(())
+}
+
+struct Sending<'a> {
+    operation: &'a Operation,
+    /// The columns, until they are sent.
+    schema: Option<Bytes>,
+    /// Rows that were sent.
+    offset: i64,
+}
+
+impl Sending<'_> {
+    async fn send(&mut self, batch: &RecordBatch) -> Result<(), Fault> {
+        for (rows, data) in messages(batch)? {
+            let row_count = i64::try_from(rows).unwrap_or(i64::MAX);
+            let batch = ArrowBatch { row_count, data, start_offset: Some(self.offset), ..Default::default() };
+            self.offset += row_count;
+            let (schema, response_type) = (self.schema.take(), Some(ResponseType::ArrowBatch(batch)));
+            self.operation.send(ExecutePlanResponse { schema, response_type, ..Default::default() }).await;
+        }
+        Ok(())
+    }
+}

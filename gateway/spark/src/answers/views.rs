@@ -1,0 +1,81 @@
+//! Makes temporary views, and notes them for the record of their session. Edge.
+
+use bytes::Bytes;
+use lake_proto::Fault;
+
+use super::{lend, run, statement, understood};
+use crate::client::Client;
+use crate::part::{Lendable, Query};
+use crate::plan::{self, Work};
+use crate::record::View;
+use crate::statement::{GLOBAL, dropped, dropped_view, temporary, temporary_view};
+use crate::words::name;
+
+/// Makes a temporary view as the record of a session has it. Nothing else in a record is ever run.
+///
+/// # Errors
+/// What is wrong with the view by now.
+pub(crate) async fn make_again(client: &Client, view: &View) -> Result<(), Fault> {
+    if temporary_view(&view.statement).is_some() {
+        return Box::pin(statement(client, &view.statement)).await.map(drop);
+    }
+    match Box::pin(understood(client, plan::work, Some(&view.plan))).await? {
+        Work::View { name: called, is_global, replaces, query } if is_plain(&query) => {
+            Box::pin(view_of_plan(client, (&called, is_global), replaces, query, view.plan.clone())).await
+        }
+        _ => Err(Fault::internal(format!("the record of the view {} has another plan", view.name))),
+    }
+}
+
+/// Notes the temporary view or table that a statement has made or dropped.
+pub(super) fn note_temporary(client: &Client, text: &str) {
+    if let Some((view, stays)) = temporary(text, "view") {
+        if !stays || !client.has_view(&view) {
+            client.add_view(&view, Vec::new());
+            client.add_source(&view, text.to_owned(), Bytes::new());
+        }
+    } else if let Some(view) = dropped_view(text) {
+        client.forget_view(&view);
+    } else if let Some((table, _)) = temporary(text, "table") {
+        client.tables().insert(table.to_lowercase(), format!("the temporary table {table}"));
+    } else if let Some(table) = dropped(text, "table") {
+        client.tables().remove(&table.to_lowercase());
+    }
+}
+
+/// `df.createTempView(…)` and its like, whose plan the record of the session gets.
+pub(super) async fn view_of_plan(
+    client: &Client,
+    (view, is_global): (&str, bool),
+    replaces: bool,
+    query: Query,
+    plan: Bytes,
+) -> Result<(), Fault> {
+    let schema = if is_global { format!("{GLOBAL}.") } else { String::new() };
+    let (called, known) = (format!("{schema}{}", name(view)), format!("{schema}{view}"));
+    let is_recorded = is_plain(&query);
+    Box::pin(create_view(client, (&called, &known), replaces, query)).await?;
+    if is_recorded {
+        client.add_source(&known, String::new(), plan);
+    }
+    Ok(())
+}
+
+/// Makes a temporary view by its name in SQL, and by the one that the session has for it.
+pub(super) async fn create_view(
+    client: &Client,
+    (called, view): (&str, &str),
+    replaces: bool,
+    query: Query,
+) -> Result<(), Fault> {
+    let lent = lend(client, query.lent).await?;
+    let replace = if replaces { "OR REPLACE " } else { "" };
+    run(client, &format!("CREATE {replace}TEMPORARY VIEW {called} AS {}", query.text)).await?;
+    client.add_view(view, lent);
+    Ok(())
+}
+
+/// Whether the plan of a query may be written down: it has no code and no password.
+fn is_plain(query: &Query) -> bool {
+    query.lent.iter().all(|(_, lent)| matches!(lent, Lendable::Rows(_) | Lendable::Files(_) | Lendable::Known(_)))
+}

@@ -1,0 +1,340 @@
+//! What `spark.catalog` asks for. Edge: asks the warehouse.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, ListBuilder, StringBuilder};
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_delta::Snapshot;
+use lake_engine_warehouse::EntryKind;
+use lake_proto::{ErrorClass, Fault};
+use lake_spark_proto::catalog::CatType;
+use lake_spark_proto::data_type::Kind;
+use lake_spark_proto::{CreateTable, DataType};
+
+use super::answers::run;
+use super::client::Client;
+use super::columns::plain;
+use super::depth::Depth;
+use super::expressions::{dotted, type_of};
+use super::names::Scope;
+use super::problem::{no_schema, unsupported};
+use super::rows::Rows;
+use super::shown::{self, CATALOG, Listed, columns, comment, entry, flags, opened, rows, schemas, texts, visible};
+use super::statement::{DEFAULT, GLOBAL, Shown, Within, fits, parts, root_schema, table};
+use super::words::{literal, name};
+
+/// What one question gives.
+///
+/// # Errors
+/// `not-found` for a schema or table that is not there; `invalid-job` (code `spark-unsupported`) for what is not supported;
+/// those of the store.
+pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Fault> {
+    match asked {
+        CatType::CurrentDatabase(_) => one_text(client.schema()),
+        CatType::SetCurrentDatabase(chosen) => {
+            client.set_schema(&known(client, &chosen.db_name).await?)?;
+            Ok(Rows::none())
+        }
+        CatType::ListDatabases(asked) => {
+            let names = schemas(client).await?.into_iter().filter(|name| fits(name, asked.pattern.as_deref()));
+            databases(&names.collect::<Vec<_>>())
+        }
+        CatType::GetDatabase(asked) => {
+            let schema = known(client, &asked.db_name).await?;
+            databases(&[if root_schema(&schema).is_empty() { DEFAULT.to_owned() } else { schema }])
+        }
+        CatType::DatabaseExists(asked) => one_flag(was_found(known(client, &asked.db_name).await)?),
+        CatType::ListTables(asked) => {
+            tables(&visible(client, &Within { schema: asked.db_name, pattern: asked.pattern }).await?)
+        }
+        CatType::GetTable(asked) => {
+            let parts = named(&asked.table_name, asked.db_name.as_deref());
+            columns(client, &parts).await?;
+            let found = entry(client, &parts).await?;
+            let name = parts.last().cloned().unwrap_or_default();
+            tables(&[found.as_ref().map_or_else(|| Listed::temporary(name), Listed::of)])
+        }
+        CatType::TableExists(asked) => {
+            let parts = named(&asked.table_name, asked.db_name.as_deref());
+            let is_view = matches!(parts.as_slice(), [view] if client.views().contains(&view.to_lowercase()));
+            one_flag(is_view || entry(client, &parts).await?.is_some())
+        }
+        CatType::ListColumns(asked) => of_columns(client, &named(&asked.table_name, asked.db_name.as_deref())).await,
+        CatType::CurrentCatalog(_) => one_text(CATALOG.to_owned()),
+        CatType::SetCurrentCatalog(chosen) if chosen.catalog_name == CATALOG => Ok(Rows::none()),
+        CatType::SetCurrentCatalog(_) => Err(unsupported("another catalogue", "there is only spark_catalog")),
+        CatType::ListCatalogs(asked) => {
+            let names = || [CATALOG.to_owned()].into_iter().filter(|name| fits(name, asked.pattern.as_deref()));
+            rows([("name", texts(names().map(Some))), ("description", texts(names().map(|_| None)))])
+        }
+        CatType::ListViews(asked) => {
+            let mut found = visible(client, &Within { schema: asked.db_name, pattern: asked.pattern }).await?;
+            found.retain(|table| table.entry.as_ref().is_none_or(|entry| entry.kind == EntryKind::View));
+            tables(&found)
+        }
+        CatType::ListFunctions(asked) => {
+            let names = client.functions().into_iter().filter(|name| fits(name, asked.pattern.as_deref()));
+            functions(&names.collect::<Vec<_>>())
+        }
+        CatType::GetFunction(asked) => {
+            let name = function(&asked.function_name);
+            if !client.functions().contains(&name) {
+                let message = format!("there is no function {name}: spark.catalog.listFunctions() has all");
+                return Err(Fault::new(ErrorClass::InvalidJob, "sql-plan", message));
+            }
+            functions(&[name])
+        }
+        CatType::FunctionExists(asked) => one_flag(client.functions().contains(&function(&asked.function_name))),
+        CatType::CreateTable(made) => {
+            for text in created(&made)? {
+                run(client, &text).await?;
+            }
+            // The client has a data frame of it.
+            run(client, &format!("SELECT * FROM {}", dotted(&made.table_name))).await
+        }
+        CatType::GetTableProperties(asked) => {
+            let table = named(&asked.table_name, None);
+            Box::pin(shown::answer(client, &Shown::Properties { table, key: None })).await
+        }
+        CatType::GetCreateTableString(asked) => {
+            Box::pin(shown::answer(client, &Shown::Definition(named(&asked.table_name, None)))).await
+        }
+        CatType::ListPartitions(asked) => partitions(client, &asked.table_name).await,
+        CatType::DropTempView(dropped) => {
+            let view = &dropped.view_name;
+            let is_there = client.views().contains(&view.to_lowercase());
+            if is_there {
+                run(client, &format!("DROP VIEW {}", name(view))).await?;
+                client.forget_view(view);
+            }
+            one_flag(is_there)
+        }
+        CatType::DropGlobalTempView(dropped) => {
+            let view = format!("{GLOBAL}.{}", dropped.view_name.to_lowercase());
+            let is_there = client.forget_view(&view);
+            if is_there {
+                run(client, &format!("DROP VIEW {GLOBAL}.{}", name(&dropped.view_name))).await?;
+            }
+            one_flag(is_there)
+        }
+        // Each query reads its tables as they are, and nothing is kept from one to the next. Programs may still ask what they have
+        // wanted to be kept.
+        CatType::CacheTable(asked) => {
+            cached(client, &asked.table_name, |all, table| {
+                all.insert(table);
+            })
+            .await
+        }
+        CatType::UncacheTable(asked) => {
+            cached(client, &asked.table_name, |all, table| {
+                all.remove(&table);
+            })
+            .await
+        }
+        CatType::IsCached(asked) => {
+            let mut is_there = false;
+            cached(client, &asked.table_name, |all, table| is_there = all.contains(&table)).await?;
+            one_flag(is_there)
+        }
+        CatType::ClearCache(_) => {
+            client.cached().clear();
+            client.persisted().clear();
+            Ok(Rows::none())
+        }
+        CatType::RefreshTable(_)
+        | CatType::RefreshByPath(_)
+        | CatType::RecoverPartitions(_)
+        | CatType::AnalyzeTable(_) => Ok(Rows::none()),
+        other => match statement(&other) {
+            Some(text) => run(client, &text).await,
+            None => Err(not_here()),
+        },
+    }
+}
+
+/// The statement that SQL has for a question.
+pub(super) fn statement(asked: &CatType) -> Option<String> {
+    let only_if = |exists: bool| if exists { "IF EXISTS " } else { "" };
+    Some(match asked {
+        CatType::CreateDatabase(made) => {
+            let unless = if made.if_not_exists { "IF NOT EXISTS " } else { "" };
+            format!("CREATE SCHEMA {unless}{}", name(&made.db_name))
+        }
+        CatType::DropDatabase(dropped) => {
+            let cascade = if dropped.cascade { " CASCADE" } else { "" };
+            format!("DROP SCHEMA {}{}{cascade}", only_if(dropped.if_exists), name(&dropped.db_name))
+        }
+        CatType::DropTable(dropped) => {
+            format!("DROP TABLE {}{}", only_if(dropped.if_exists), dotted(&dropped.table_name))
+        }
+        CatType::DropView(dropped) => {
+            format!("DROP VIEW {}{}", only_if(dropped.if_exists), dotted(&dropped.view_name))
+        }
+        CatType::TruncateTable(table) => format!("TRUNCATE TABLE {}", dotted(&table.table_name)),
+        _ => return None,
+    })
+}
+
+pub(super) fn not_here() -> Fault {
+    unsupported("this call of spark.catalog", "SHOW TABLES, DESCRIBE and other statements of spark.sql(…) work")
+}
+
+/// A schema by its name, which may stand behind that of the catalogue.
+async fn known(client: &Client, called: &str) -> Result<String, Fault> {
+    let schema = parts(called).and_then(|mut parts| parts.pop()).unwrap_or_default().to_lowercase();
+    let is_known = root_schema(&schema).is_empty() || schemas(client).await?.contains(&schema);
+    if is_known && !schema.is_empty() { Ok(schema) } else { Err(no_schema(called)) }
+}
+
+/// Whether a schema was found. Any other failure says nothing about it.
+fn was_found(found: Result<String, Fault>) -> Result<bool, Fault> {
+    match found {
+        Ok(_) => Ok(true),
+        Err(fault) if fault.code == "schema" => Ok(false),
+        Err(fault) => Err(fault),
+    }
+}
+
+/// Looks at the tables that are to be kept, or changes them.
+async fn cached(client: &Client, called: &str, act: impl FnOnce(&mut BTreeSet<String>, String)) -> Result<Rows, Fault> {
+    let parts = named(called, None);
+    columns(client, &parts).await?;
+    act(&mut client.cached(), table(&parts, &client.schema()).to_string());
+    Ok(Rows::none())
+}
+
+/// The last part of a function's name: they are in no schema.
+fn function(called: &str) -> String {
+    parts(called).and_then(|mut parts| parts.pop()).unwrap_or_default().to_lowercase()
+}
+
+/// The statements that make a table.
+fn created(made: &CreateTable) -> Result<Vec<String>, Fault> {
+    if made.path.is_some() {
+        return Err(unsupported("spark.catalog.createTable() with a path", "leave it out, or read the files"));
+    }
+    let kind = made.schema.clone().unwrap_or_default();
+    let (kind, depth) = Depth::default().open::<DataType>(&kind)?;
+    let scope = Scope { columns: &[], depth };
+    let mut columns = Vec::new();
+    if let Some(Kind::Struct(row)) = kind.kind {
+        for field in row.fields {
+            columns.push(format!("{} {}", name(&field.name), type_of(&field.data_type.unwrap_or_default(), scope)?));
+        }
+    }
+    let table = dotted(&made.table_name);
+    let comment = made.description.iter().map(|text| format!("COMMENT ON TABLE {table} IS {}", literal(text)));
+    Ok(std::iter::once(format!("CREATE TABLE {table} ({})", columns.join(", "))).chain(comment).collect())
+}
+
+/// The values of the columns that a table is partitioned by, as the names of folders have them.
+async fn partitions(client: &Client, called: &str) -> Result<Rows, Fault> {
+    let parts = named(called, None);
+    columns(client, &parts).await?;
+    let found = opened(client, entry(client, &parts).await?.as_ref()).await?;
+    let columns = found.as_ref().map(Snapshot::partition_columns).unwrap_or_default();
+    if columns.is_empty() {
+        return rows([("partition", texts(std::iter::empty()))]);
+    }
+    let value =
+        |column: &String| format!("concat({}, CAST({} AS STRING))", literal(&format!("{column}=")), name(column));
+    let values: Vec<String> = columns.iter().map(value).collect();
+    let table = dotted(called);
+    run(client, &format!("SELECT DISTINCT concat_ws('/', {}) AS partition FROM {table}", values.join(", "))).await
+}
+
+fn functions(names: &[String]) -> Result<Rows, Fault> {
+    let nothing = || texts(names.iter().map(|_| None));
+    let mut namespaces = ListBuilder::new(StringBuilder::new());
+    names.iter().for_each(|_| namespaces.append(false));
+    let namespaces: ArrayRef = Arc::new(namespaces.finish());
+    rows([
+        ("name", texts(names.iter().cloned().map(Some))),
+        ("catalog", nothing()),
+        ("namespace", namespaces),
+        ("description", nothing()),
+        ("className", texts(names.iter().map(|_| Some(String::new())))),
+        ("isTemporary", flags(names.iter().map(|_| true))),
+    ])
+}
+
+/// The parts of a table's name, where its schema may be an argument of its own.
+fn named(table: &str, schema: Option<&str>) -> Vec<String> {
+    let table = parts(table).unwrap_or_else(|| vec![table.to_owned()]);
+    match schema {
+        Some(schema) if table.len() == 1 => std::iter::once(schema.to_owned()).chain(table).collect(),
+        _ => table,
+    }
+}
+
+fn one_text(value: String) -> Result<Rows, Fault> {
+    rows([("value", texts([Some(value)].into_iter()))])
+}
+
+fn one_flag(value: bool) -> Result<Rows, Fault> {
+    rows([("value", flags([value].into_iter()))])
+}
+
+fn databases(names: &[String]) -> Result<Rows, Fault> {
+    rows([
+        ("name", texts(names.iter().cloned().map(Some))),
+        ("catalog", texts(names.iter().map(|_| Some(CATALOG.to_owned())))),
+        ("description", texts(names.iter().map(|name| (name == DEFAULT).then(|| "default database".to_owned())))),
+        ("locationUri", texts(names.iter().map(|_| Some(String::new())))),
+    ])
+}
+
+fn tables(found: &[Listed]) -> Result<Rows, Fault> {
+    let mut namespaces = ListBuilder::new(StringBuilder::new());
+    for table in found {
+        if table.entry.is_some() {
+            namespaces.values().append_value(&table.namespace);
+        }
+        namespaces.append(true);
+    }
+    let namespaces: ArrayRef = Arc::new(namespaces.finish());
+    let kind = |table: &Listed| match table.entry.as_ref().map(|entry| entry.kind) {
+        None => "TEMPORARY",
+        Some(EntryKind::Table) => "MANAGED",
+        Some(EntryKind::View) => "VIEW",
+    };
+    let comment = |table: &Listed| table.entry.as_ref().and_then(|entry| entry.comment.clone());
+    rows([
+        ("name", texts(found.iter().map(|table| Some(table.name.clone())))),
+        ("catalog", texts(found.iter().map(|table| table.entry.as_ref().map(|_| CATALOG.to_owned())))),
+        ("namespace", namespaces),
+        ("description", texts(found.iter().map(comment))),
+        ("tableType", texts(found.iter().map(|table| Some(kind(table).to_owned())))),
+        ("isTemporary", flags(found.iter().map(|table| table.entry.is_none()))),
+    ])
+}
+
+async fn of_columns(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
+    let columns = columns(client, parts).await?;
+    let table = opened(client, entry(client, parts).await?.as_ref()).await?;
+    let partitions = table.as_ref().map(Snapshot::partition_columns).unwrap_or_default();
+    let fields = columns.fields();
+    rows([
+        ("name", texts(fields.iter().map(|field| Some(field.name().clone())))),
+        ("description", texts(fields.iter().map(|field| comment(field)))),
+        ("dataType", texts(fields.iter().map(|field| Some(sql_type(&plain(field.data_type())))))),
+        ("nullable", flags(fields.iter().map(|field| field.is_nullable()))),
+        ("isPartition", flags(fields.iter().map(|field| partitions.contains(field.name())))),
+        ("isBucket", flags(fields.iter().map(|_| false))),
+        ("isCluster", flags(fields.iter().map(|_| false))),
+    ])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_schema_is_missing_only_where_that_was_found_out() {
+        assert!(was_found(Ok("gold".to_owned())).unwrap());
+        assert!(!was_found(Err(no_schema("gold"))).unwrap());
+        let fault = Fault::new(ErrorClass::Unavailable, "store", "the store does not answer");
+        assert_eq!(was_found(Err(fault)).unwrap_err().code, "store");
+    }
+}

@@ -1,0 +1,288 @@
+//! A session of a client: its settings, what it has sent, what it runs. Edge.
+//!
+//! `queries` runs its statements, `lent` has its rows and functions in SQL, `views` its temporary views, `restarts` its record.
+
+mod lent;
+mod queries;
+mod restarts;
+mod views;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use lake_engine_base::EngineError;
+use lake_engine_warehouse::{Session, User, Warehouse};
+use lake_gateway_base::held::Held;
+use lake_gateway_base::schemas::PUBLIC;
+use lake_job::Language;
+use lake_proto::{ErrorClass, Fault};
+use lake_spark_proto::KeyValue;
+use lake_spark_proto::config_request::operation::OpType;
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::Mutex as AsyncMutex;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+pub(super) use self::lent::Lent;
+use self::queries::Checked;
+use super::files::Files;
+use super::operation::Operation;
+use super::pipelines::{Graph, Stream};
+use super::record::View;
+use super::records::Stored;
+use super::settings::{MAP_KEYS, Settings, TIME_ZONE};
+use super::statement::{DEFAULT, root_schema};
+
+/// What a client may keep here for its data frames.
+const MOST_KEPT_BYTES: usize = 1 << 30;
+/// A session without calls stays in memory for so long. Afterwards there is its record.
+pub(super) const IDLE: Duration = Duration::from_secs(3_600);
+/// The same for one that has more than its record.
+const LONG_IDLE: Duration = Duration::from_secs(8 * 3_600);
+
+/// One client's.
+pub(super) struct Client {
+    /// By which the client knows that it is still the same session.
+    pub(super) id: String,
+    /// How often it was restored.
+    pub(super) generation: u32,
+    /// Locked while its record is read or written.
+    pub(super) stored: AsyncMutex<Stored>,
+    pub(super) warehouse: Held<Arc<Warehouse>>,
+    /// What `spark.read` may open.
+    pub(super) files: Arc<Files>,
+    session: Held<Session>,
+    /// `spark.sql(…)` has a query checked, and the next call asks for its rows.
+    checked: Mutex<Option<Checked>>,
+    settings: Mutex<Settings>,
+    kept: Mutex<BTreeMap<String, Bytes>>,
+    /// Temporary views, with the rows of the client that they read.
+    views: Mutex<BTreeMap<String, Vec<Lent>>>,
+    /// How those of them were made that its record has, the oldest first.
+    sources: Mutex<Vec<View>>,
+    /// Temporary tables and checkpoints by their names in SQL, with what their user calls them.
+    tables: Mutex<BTreeMap<String, String>>,
+    /// What was not restored, until the client has learnt it.
+    lost: Mutex<Vec<String>>,
+    /// Operations that the session may have run before it was restored.
+    in_doubt: Mutex<BTreeSet<String>>,
+    named_functions: Mutex<BTreeMap<String, Lent>>,
+    /// Tables that programs want to be kept in memory.
+    cached: Mutex<BTreeSet<String>>,
+    /// The same of data frames, by the numbers that the client has for them, each with Spark's `StorageLevel`.
+    persisted: Mutex<BTreeMap<i64, Bytes>>,
+    /// What the program has said of its pipeline.
+    pipeline: Mutex<Option<Graph>>,
+    /// Queries of the program that go on, by the ids of their runs.
+    streams: Mutex<BTreeMap<String, Stream>>,
+    operations: Mutex<BTreeMap<String, Arc<Operation>>>,
+    used: Mutex<Instant>,
+    /// Whether its last plan came from Spark's client for Python.
+    is_python: AtomicBool,
+    /// When the session ends.
+    pub(super) ending: CancellationToken,
+}
+
+impl Client {
+    /// A session that ends with the gateway at the latest.
+    ///
+    /// # Errors
+    /// `internal` when it cannot be made.
+    pub(super) fn new(
+        warehouse: &Held<Arc<Warehouse>>,
+        files: &Arc<Files>,
+        user: User,
+        stopping: &CancellationToken,
+    ) -> Result<Self, EngineError> {
+        Ok(Self {
+            id: uuid::Uuid::new_v4().to_string(),
+            generation: 0,
+            stored: AsyncMutex::default(),
+            warehouse: warehouse.clone(),
+            files: files.clone(),
+            session: Held::new(warehouse.session_of(user, Language::Spark)?),
+            checked: Mutex::default(),
+            settings: Mutex::default(),
+            kept: Mutex::default(),
+            views: Mutex::default(),
+            sources: Mutex::default(),
+            tables: Mutex::default(),
+            lost: Mutex::default(),
+            in_doubt: Mutex::default(),
+            named_functions: Mutex::default(),
+            cached: Mutex::default(),
+            persisted: Mutex::default(),
+            pipeline: Mutex::default(),
+            streams: Mutex::default(),
+            operations: Mutex::default(),
+            used: Mutex::new(Instant::now()),
+            is_python: AtomicBool::new(false),
+            ending: stopping.child_token(),
+        })
+    }
+
+    /// For whom its statements run.
+    pub(super) fn user(&self) -> User {
+        self.session.user().clone()
+    }
+
+    /// Notes how the client names itself, as in `_SPARK_CONNECT_PYTHON spark/4.3.0 os/linux python/3.11.7`.
+    pub(super) fn set_kind(&self, client_type: &str) {
+        self.is_python.store(client_type.starts_with("_SPARK_CONNECT_PYTHON"), Ordering::Relaxed);
+    }
+
+    pub(super) fn is_python(&self) -> bool {
+        self.is_python.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn settings(&self) -> MutexGuard<'_, Settings> {
+        self.settings.lock()
+    }
+
+    /// Reads or changes settings, and with them what the engine goes by.
+    ///
+    /// # Errors
+    /// As [`Settings::answer`]; `invalid-job` for a time zone (code `time-zone`) or a policy for keys of maps (code
+    /// `sql-plan`) that there is not. Then nothing is changed.
+    pub(super) fn configure(&self, operation: OpType) -> Result<Vec<KeyValue>, Fault> {
+        let mut settings = self.settings();
+        let mut changed = settings.clone();
+        let answer = changed.answer(operation)?;
+        if let Err(error) = self.change_engine(&settings, &changed) {
+            // The policy may have been taken before the zone was refused.
+            self.session.set_map_key_policy(settings.get(MAP_KEYS).unwrap_or_default())?;
+            return Err(error.into());
+        }
+        *settings = changed;
+        Ok(answer)
+    }
+
+    /// Gives the engine those of its settings that differ.
+    fn change_engine(&self, old: &Settings, new: &Settings) -> Result<(), EngineError> {
+        if let Some(policy) = new.get(MAP_KEYS).filter(|policy| old.get(MAP_KEYS) != Some(*policy)) {
+            self.session.set_map_key_policy(policy)?;
+        }
+        if let Some(zone) = new.get(TIME_ZONE).filter(|zone| old.get(TIME_ZONE) != Some(*zone)) {
+            self.session.set_time_zone(zone)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn time_zone(&self) -> String {
+        self.settings().get(TIME_ZONE).unwrap_or("UTC").to_owned()
+    }
+
+    /// The time zone that the engine goes by.
+    fn engine_zone(&self) -> String {
+        let state = self.session.context().state_ref();
+        let zone = state.read().config_options().execution.time_zone.clone();
+        zone.unwrap_or_else(|| self.time_zone())
+    }
+
+    /// As `SET TIME ZONE` does it.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `time-zone`) when there is no such time zone.
+    pub(super) fn set_engine_zone(&self, zone: &str) -> Result<(), Fault> {
+        if zone != self.engine_zone() {
+            self.session.set_time_zone(zone)?;
+        }
+        Ok(())
+    }
+
+    /// The schema of names without one, as Spark calls it.
+    pub(super) fn schema(&self) -> String {
+        let state = self.session.context().state_ref();
+        let schema = state.read().config_options().catalog.default_schema.clone();
+        if root_schema(&schema).is_empty() { DEFAULT.to_owned() } else { schema }
+    }
+
+    /// # Errors
+    /// `invalid-job` for no name.
+    pub(super) fn set_schema(&self, schema: &str) -> Result<(), Fault> {
+        let schema = if root_schema(schema).is_empty() { PUBLIC } else { schema };
+        Ok(self.session.set_schema(schema)?)
+    }
+
+    /// What the client has sent for its data frames, by name.
+    pub(super) fn kept(&self) -> BTreeMap<String, Bytes> {
+        self.kept.lock().clone()
+    }
+
+    /// # Errors
+    /// `resource` (code `spark-kept`) when the client keeps too much already.
+    pub(super) fn keep(&self, name: String, bytes: Bytes) -> Result<(), Fault> {
+        let mut kept = self.kept.lock();
+        if kept.values().map(Bytes::len).sum::<usize>() + bytes.len() > MOST_KEPT_BYTES {
+            let message = "the data frames of this session have more than 1 GiB of rows: write them into a table, and \
+                           begin a new session";
+            return Err(Fault::new(ErrorClass::Resource, "spark-kept", message));
+        }
+        kept.insert(name, bytes);
+        Ok(())
+    }
+
+    /// The functions that the client has given names, by these.
+    pub(super) fn named_functions(&self) -> MutexGuard<'_, BTreeMap<String, Lent>> {
+        self.named_functions.lock()
+    }
+
+    pub(super) fn tables(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
+        self.tables.lock()
+    }
+
+    pub(super) fn cached(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.cached.lock()
+    }
+
+    pub(super) fn persisted(&self) -> MutexGuard<'_, BTreeMap<i64, Bytes>> {
+        self.persisted.lock()
+    }
+
+    /// The names of all functions.
+    pub(super) fn functions(&self) -> BTreeSet<String> {
+        let state = self.session.context().state_ref();
+        let state = state.read();
+        let (scalar, window) = (state.scalar_functions().keys(), state.window_functions().keys());
+        let others = state.aggregate_functions().keys().chain(state.higher_order_functions().keys());
+        scalar.chain(window).chain(others).cloned().collect()
+    }
+
+    pub(super) fn pipeline(&self) -> MutexGuard<'_, Option<Graph>> {
+        self.pipeline.lock()
+    }
+
+    pub(super) fn streams(&self) -> MutexGuard<'_, BTreeMap<String, Stream>> {
+        self.streams.lock()
+    }
+
+    pub(super) fn operations(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Operation>>> {
+        self.operations.lock()
+    }
+
+    pub(super) fn touch(&self) {
+        *self.used.lock() = Instant::now();
+    }
+
+    /// For how long it has not been used. A query that runs is a use.
+    pub(super) fn silence(&self) -> Duration {
+        let is_used = self.operations().values().any(|operation| operation.is_running());
+        if is_used { Duration::ZERO } else { self.used.lock().elapsed() }
+    }
+
+    /// Ends what lost clients have left, and says whether the session can leave the memory.
+    pub(super) fn sweep(&self) -> bool {
+        self.operations().retain(|_, operation| {
+            let is_abandoned = operation.is_abandoned();
+            if is_abandoned {
+                operation.stopped.cancel();
+            }
+            !is_abandoned
+        });
+        let silence = self.silence();
+        silence > LONG_IDLE || (silence > IDLE && self.record().left_out.is_empty() && self.kept().is_empty())
+    }
+}

@@ -1,0 +1,76 @@
+//! Rows and functions of a client, which SQL of its session sees for a while. Edge.
+
+use std::sync::Arc;
+
+use datafusion::catalog::{MemorySchemaProvider, TableProvider};
+use datafusion::common::TableReference;
+use datafusion::logical_expr::ScalarUDF;
+use lake_engine_base::EngineError;
+use lake_engine_warehouse::Session;
+use lake_gateway_base::held::Held;
+use lake_gateway_base::schemas::PUBLIC;
+use lake_job::TableName;
+use tokio_util::sync::DropGuard;
+
+use super::Client;
+
+/// Rows of a client as a table of its session, or its function as one of SQL, while this lives.
+pub(crate) struct Lent {
+    session: Held<Session>,
+    what: What,
+}
+
+enum What {
+    Table(TableReference),
+    Function { name: String, _calls: DropGuard },
+}
+
+impl Client {
+    /// Makes a table one that queries of this session see, until what is returned is dropped.
+    ///
+    /// # Errors
+    /// `internal` when the session does not take it.
+    pub(crate) fn lend(&self, name: &str, table: Arc<dyn TableProvider>) -> Result<Lent, EngineError> {
+        let name = TableReference::full("datafusion", PUBLIC, name);
+        self.session.context().register_table(name.clone(), table)?;
+        Ok(Lent { session: self.session.clone(), what: What::Table(name) })
+    }
+
+    /// The same in the place of a table of the warehouse.
+    ///
+    /// # Errors
+    /// As [`Self::lend`].
+    pub(crate) fn lend_as(&self, name: &TableName, table: Arc<dyn TableProvider>) -> Result<Lent, EngineError> {
+        let context = self.session.context();
+        if let Some(catalog) = context.catalog("datafusion")
+            && !name.schema.is_empty()
+            && catalog.schema(&name.schema).is_none()
+        {
+            catalog.register_schema(&name.schema, Arc::new(MemorySchemaProvider::new()))?;
+        }
+        let schema = if name.schema.is_empty() { PUBLIC } else { name.schema.as_str() };
+        let name = TableReference::full("datafusion", schema, name.table.as_str());
+        context.register_table(name.clone(), table)?;
+        Ok(Lent { session: self.session.clone(), what: What::Table(name) })
+    }
+
+    /// Makes a function one that SQL of this session calls, until what is returned is dropped. `calls` ends those that run then.
+    pub(crate) fn lend_function(&self, function: ScalarUDF, calls: DropGuard) -> Lent {
+        let name = function.name().to_owned();
+        self.session.add_function(function);
+        Lent { session: self.session.clone(), what: What::Function { name, _calls: calls } }
+    }
+}
+
+impl Drop for Lent {
+    fn drop(&mut self) {
+        match &self.what {
+            What::Table(name) => {
+                if let Err(error) = self.session.context().deregister_table(name.clone()) {
+                    tracing::warn!("rows of a client stay in memory until its session ends: {error}");
+                }
+            }
+            What::Function { name, .. } => self.session.remove_function(name),
+        }
+    }
+}

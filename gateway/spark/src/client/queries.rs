@@ -1,0 +1,112 @@
+//! Has the engine check and run the statements of a session. Edge.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use arrow::datatypes::SchemaRef;
+use datafusion::catalog::TableProvider;
+use datafusion::physical_plan::SendableRecordBatchStream;
+use datafusion::physical_plan::stream::RecordBatchReceiverStreamBuilder;
+use futures::StreamExt as _;
+use lake_engine_base::EngineError;
+use lake_engine_warehouse::{Answer, Prepared};
+use lake_gateway_base::apart;
+use lake_gateway_base::held::Held;
+use lake_proto::Fault;
+
+use super::Client;
+use crate::statement::begins_query;
+use crate::tables::{foreign, renamed};
+
+/// The last query whose columns were asked for.
+pub(super) struct Checked {
+    text: String,
+    /// Of names without one.
+    schema: String,
+    query: Held<Prepared>,
+}
+
+impl Client {
+    /// The columns of a query. A command has none, and is only checked.
+    ///
+    /// # Errors
+    /// What is wrong with the statement.
+    pub(crate) async fn columns(&self, text: &str) -> Result<SchemaRef, Fault> {
+        let text = self.named(text).await?;
+        let schema = self.schema();
+        let query = apart::prepare(&self.session, &text).await?;
+        let columns = query.columns().clone();
+        if !columns.fields().is_empty() && begins_query(&text) {
+            *self.checked.lock() = Some(Checked { text: text.into_owned(), schema, query });
+        }
+        Ok(columns)
+    }
+
+    /// A text with names of tables that the engine has.
+    ///
+    /// # Errors
+    /// `invalid-job` for a path where no table can be; those of the store.
+    pub(crate) async fn named<'a>(&self, text: &'a str) -> Result<Cow<'a, str>, Fault> {
+        let foreign = foreign(text);
+        if foreign.is_empty() {
+            return Ok(Cow::Borrowed(text));
+        }
+        let has_paths = foreign.iter().any(|name| name.path.is_some());
+        let entries = if has_paths { apart::entries(&self.warehouse).await? } else { Arc::default() };
+        renamed(text, &foreign, self.warehouse.root(), &entries).map(Cow::Owned)
+    }
+
+    /// Runs a statement of the engine.
+    ///
+    /// # Errors
+    /// What is wrong with the statement. What a query meets on its way is in its rows.
+    pub(crate) async fn run(&self, text: &str) -> Result<Answer, Fault> {
+        let text = self.named(text).await?;
+        Ok(match Box::pin(self.start(&text)).await? {
+            Answer::Rows(rows) if self.files.python.is_some() => Answer::Rows(in_own_task(rows)),
+            answer => answer,
+        })
+    }
+
+    /// A query that was just checked is not checked again. It reads the tables as they are now, as any other.
+    async fn start(&self, text: &str) -> Result<Answer, EngineError> {
+        if let Some(query) = self.take_checked(text) {
+            match apart::run(&self.session, &query, Vec::new()).await {
+                Err(error) if error.code() == "columns-changed" => {}
+                outcome => return outcome,
+            }
+        }
+        let prepared = apart::prepare(&self.session, text).await?;
+        apart::run(&self.session, &prepared, Vec::new()).await
+    }
+
+    fn take_checked(&self, text: &str) -> Option<Held<Prepared>> {
+        let schema = self.schema();
+        let checked = self.checked.lock().take_if(|checked| checked.text == text && checked.schema == schema);
+        checked.map(|checked| checked.query)
+    }
+
+    /// The rows of a query as a table, which runs it for each scan.
+    ///
+    /// # Errors
+    /// What is wrong with the query.
+    pub(crate) async fn relation(&self, text: &str) -> Result<Arc<dyn TableProvider>, Fault> {
+        let text = self.named(text).await?;
+        Ok(apart::relation(&self.session, &text).await?)
+    }
+}
+
+/// Rows that another task makes. A function in Python stops the thread that asks for them, which could not end the query then.
+fn in_own_task(mut rows: SendableRecordBatchStream) -> SendableRecordBatchStream {
+    let mut builder = RecordBatchReceiverStreamBuilder::new(rows.schema(), 1);
+    let sender = builder.tx();
+    builder.spawn(async move {
+        while let Some(batch) = rows.next().await {
+            if sender.send(batch).await.is_err() {
+                break;
+            }
+        }
+        Ok(())
+    });
+    builder.build()
+}

@@ -1,0 +1,48 @@
+//! The temporary views of a session, with what they read and how they were made. Edge.
+
+use bytes::Bytes;
+
+use super::{Client, Lent};
+use crate::record::{View, has_room};
+use crate::statement::GLOBAL;
+
+impl Client {
+    /// There is a temporary view now, which reads these rows for as long as it is there.
+    pub(crate) fn add_view(&self, view: &str, lent: Vec<Lent>) {
+        let view = view.to_lowercase();
+        self.sources.lock().retain(|source| source.name != view);
+        self.views.lock().insert(view, lent);
+    }
+
+    /// The view that was just added was made by this statement or plan. The record has it, if there is room.
+    pub(crate) fn add_source(&self, view: &str, statement: String, plan: Bytes) {
+        let source =
+            View { name: view.to_lowercase(), schema: self.schema(), time_zone: self.time_zone(), statement, plan };
+        let mut sources = self.sources.lock();
+        if has_room(&sources, &source) {
+            sources.push(source);
+        }
+    }
+
+    /// Whether there was this temporary view; its rows are gone now.
+    pub(crate) fn forget_view(&self, view: &str) -> bool {
+        let view = view.to_lowercase();
+        self.sources.lock().retain(|source| source.name != view);
+        self.views.lock().remove(&view).is_some()
+    }
+
+    /// Whether there is this temporary view; a global one is named with its schema.
+    pub(crate) fn has_view(&self, view: &str) -> bool {
+        self.views.lock().contains_key(&view.to_lowercase())
+    }
+
+    /// The names of the temporary views, without the global ones.
+    pub(crate) fn views(&self) -> Vec<String> {
+        self.views.lock().keys().filter(|view| !is_global(view)).cloned().collect()
+    }
+}
+
+/// Global ones are kept with their schema.
+fn is_global(view: &str) -> bool {
+    view.strip_prefix(GLOBAL).is_some_and(|rest| rest.starts_with('.'))
+}

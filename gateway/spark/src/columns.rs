@@ -1,0 +1,253 @@
+//! Types of columns: those that Spark's clients can read, as Arrow, as Spark's messages and as the JSON that clients send. Pure.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef, TimeUnit};
+use bytes::Bytes;
+pub(super) use lake_engine_base::batches::{plain, plain_columns};
+use lake_engine_base::sql_type::sql_type;
+use lake_proto::{ErrorClass, Fault};
+use lake_spark_proto::DataType as SparkType;
+use lake_spark_proto::data_type::{self as kinds, Kind};
+use serde_json::Value;
+
+use super::depth::closed;
+
+/// The key under which a field of Arrow has the metadata of Spark's column.
+const METADATA: &str = "lake.spark.metadata";
+
+/// Columns as Spark's type of a row, in the bytes of its message.
+pub(super) fn of_row(columns: &Schema) -> Bytes {
+    closed(&SparkType { kind: Some(of_fields(columns.fields())) })
+}
+
+/// The same columns with the metadata that a program has given them, by their places.
+pub(super) fn with_metadata(columns: &Schema, metadata: &[Option<String>]) -> SchemaRef {
+    let mut fields: Vec<FieldRef> = columns.fields().iter().cloned().collect();
+    for (field, json) in fields.iter_mut().zip(metadata) {
+        if let Some(json) = json {
+            let mut all = field.metadata().clone();
+            all.insert(METADATA.to_owned(), json.clone());
+            *field = Arc::new(Field::clone(field).with_metadata(all));
+        }
+    }
+    Arc::new(Schema::new(fields))
+}
+
+fn of_fields(fields: &Fields) -> Kind {
+    let field = |field: &FieldRef| kinds::StructField {
+        name: field.name().clone(),
+        data_type: Some(of_value(field.data_type())),
+        nullable: field.is_nullable(),
+        metadata: field.metadata().get(METADATA).cloned(),
+    };
+    Kind::Struct(kinds::Struct { fields: fields.iter().map(field).collect(), ..kinds::Struct::default() })
+}
+
+/// One type as Spark's message.
+pub(super) fn of_value(kind: &DataType) -> Bytes {
+    let kind = match plain(kind) {
+        DataType::Boolean => Kind::Boolean(kinds::Boolean::default()),
+        DataType::Int8 => Kind::Byte(kinds::Byte::default()),
+        DataType::Int16 => Kind::Short(kinds::Short::default()),
+        DataType::Int32 => Kind::Integer(kinds::Integer::default()),
+        DataType::Int64 => Kind::Long(kinds::Long::default()),
+        DataType::Float32 => Kind::Float(kinds::Float::default()),
+        DataType::Float64 => Kind::Double(kinds::Double::default()),
+        DataType::Decimal128(precision, scale) | DataType::Decimal256(precision, scale) => {
+            Kind::Decimal(kinds::Decimal {
+                precision: Some(precision.into()),
+                scale: Some(scale.into()),
+                ..kinds::Decimal::default()
+            })
+        }
+        DataType::Utf8 => {
+            Kind::String(kinds::String { collation: "UTF8_BINARY".to_owned(), ..kinds::String::default() })
+        }
+        DataType::Binary => Kind::Binary(kinds::Binary::default()),
+        DataType::Date32 => Kind::Date(kinds::Date::default()),
+        DataType::Time32(_) | DataType::Time64(_) => {
+            Kind::Time(kinds::Time { precision: Some(6), ..kinds::Time::default() })
+        }
+        DataType::Timestamp(_, Some(_)) => Kind::Timestamp(kinds::Timestamp::default()),
+        DataType::Timestamp(_, None) => Kind::TimestampNtz(kinds::TimestampNtz::default()),
+        DataType::Duration(_) => Kind::DayTimeInterval(kinds::DayTimeInterval {
+            start_field: Some(0),
+            end_field: Some(3),
+            ..kinds::DayTimeInterval::default()
+        }),
+        DataType::Interval(_) => Kind::CalendarInterval(kinds::CalendarInterval::default()),
+        DataType::List(item) => Kind::Array(kinds::Array {
+            element_type: Some(of_value(item.data_type())),
+            contains_null: item.is_nullable(),
+            ..kinds::Array::default()
+        }),
+        DataType::Struct(fields) => of_fields(&fields),
+        DataType::Map(entries, _) => match entries.data_type() {
+            DataType::Struct(pair) => {
+                let side = |at: usize| pair.get(at).map(|side| of_value(side.data_type()));
+                Kind::Map(kinds::Map {
+                    key_type: side(0),
+                    value_type: side(1),
+                    value_contains_null: pair.get(1).is_some_and(|value| value.is_nullable()),
+                    ..kinds::Map::default()
+                })
+            }
+            _ => Kind::Null(kinds::Null::default()),
+        },
+        _ => Kind::Null(kinds::Null::default()),
+    };
+    closed(&SparkType { kind: Some(kind) })
+}
+
+/// What `printSchema` and `SHOW TABLE EXTENDED` print: a line for each column, and for each field of a column.
+pub(super) fn tree(columns: &Schema) -> String {
+    let mut text = String::from("root\n");
+    branches(&mut text, columns.fields(), "");
+    text
+}
+
+fn branches(text: &mut String, fields: &Fields, indent: &str) {
+    for field in fields {
+        branch(text, field.name(), field.data_type(), &format!("nullable = {}", field.is_nullable()), indent);
+    }
+}
+
+fn branch(text: &mut String, name: &str, kind: &DataType, what: &str, indent: &str) {
+    let kind = plain(kind);
+    let word = match &kind {
+        DataType::Int8 => "byte".to_owned(),
+        DataType::Int16 => "short".to_owned(),
+        DataType::Int32 => "integer".to_owned(),
+        DataType::Int64 => "long".to_owned(),
+        DataType::List(_) => "array".to_owned(),
+        DataType::Struct(_) => "struct".to_owned(),
+        DataType::Map(..) => "map".to_owned(),
+        other => sql_type(other),
+    };
+    text.push_str(&format!("{indent} |-- {name}: {word} ({what})\n"));
+    let indent = format!("{indent} |   ");
+    match &kind {
+        DataType::List(item) => {
+            branch(text, "element", item.data_type(), &format!("containsNull = {}", item.is_nullable()), &indent);
+        }
+        DataType::Struct(fields) => branches(text, fields, &indent),
+        DataType::Map(entries, _) => {
+            if let DataType::Struct(pair) = entries.data_type()
+                && let [key, value] = &**pair
+            {
+                text.push_str(&format!("{indent} |-- key: {}\n", sql_type(key.data_type())));
+                let what = format!("valueContainsNull = {}", value.is_nullable());
+                branch(text, "value", value.data_type(), &what, &indent);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// The columns that a client describes in JSON. Times without a zone of their own are in `zone`.
+///
+/// # Errors
+/// `invalid-job` (code `spark-data`) for what is no such description.
+pub(super) fn described(text: &str, zone: &str) -> Result<SchemaRef, Fault> {
+    let wrong = || unreadable(format!("the types of the rows are not as Spark's clients write them: {text}"));
+    let json: Value = serde_json::from_str(text).map_err(|_| wrong())?;
+    match of_json(&json, zone) {
+        Some(DataType::Struct(fields)) => Ok(Arc::new(Schema::new(fields))),
+        _ => Err(wrong()),
+    }
+}
+
+pub(super) fn unreadable(message: String) -> Fault {
+    Fault::new(ErrorClass::InvalidJob, "spark-data", message)
+}
+
+pub(super) fn of_json(json: &Value, zone: &str) -> Option<DataType> {
+    if let Some(name) = json.as_str() {
+        return named(name, zone);
+    }
+    let nested = |key: &str| json.get(key).and_then(|kind| of_json(kind, zone));
+    let flag = |json: &Value, key: &str| json.get(key).and_then(Value::as_bool).unwrap_or(true);
+    match json.get("type")?.as_str()? {
+        "struct" => {
+            let field = |field: &Value| {
+                let name = field.get("name")?.as_str()?;
+                Some(Field::new(name, of_json(field.get("type")?, zone)?, flag(field, "nullable")))
+            };
+            let fields: Option<Vec<Field>> = json.get("fields")?.as_array()?.iter().map(field).collect();
+            fields.map(|fields| DataType::Struct(fields.into()))
+        }
+        "array" => Some(DataType::new_list(nested("elementType")?, flag(json, "containsNull"))),
+        "map" => {
+            let key = Field::new("key", nested("keyType")?, false);
+            let value = Field::new("value", nested("valueType")?, flag(json, "valueContainsNull"));
+            let entries = Field::new("entries", DataType::Struct(vec![key, value].into()), false);
+            Some(DataType::Map(Arc::new(entries), false))
+        }
+        _ => None,
+    }
+}
+
+fn named(name: &str, zone: &str) -> Option<DataType> {
+    Some(match name {
+        "void" | "null" => DataType::Null,
+        "boolean" => DataType::Boolean,
+        "byte" => DataType::Int8,
+        "short" => DataType::Int16,
+        "integer" => DataType::Int32,
+        "long" => DataType::Int64,
+        "float" => DataType::Float32,
+        "double" => DataType::Float64,
+        "string" => DataType::Utf8,
+        "binary" => DataType::Binary,
+        "date" => DataType::Date32,
+        "timestamp" => DataType::Timestamp(TimeUnit::Microsecond, Some(zone.into())),
+        "timestamp_ntz" => DataType::Timestamp(TimeUnit::Microsecond, None),
+        _ => {
+            let (precision, scale) = name.strip_prefix("decimal(")?.strip_suffix(')')?.split_once(',')?;
+            DataType::Decimal128(precision.trim().parse().ok()?, scale.trim().parse().ok()?)
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use prost::Message as _;
+
+    use super::*;
+
+    /// As `StructType.json()` writes it.
+    const JSON: &str = r#"{"fields":[{"metadata":{},"name":"a","nullable":true,"type":"long"},
+        {"metadata":{},"name":"b","nullable":false,"type":"decimal(10,2)"},
+        {"metadata":{},"name":"c","nullable":true,"type":{"containsNull":true,"elementType":"string","type":"array"}},
+        {"metadata":{},"name":"d","nullable":true,"type":{"keyType":"string","type":"map","valueContainsNull":true,
+        "valueType":"timestamp"}}],"type":"struct"}"#;
+
+    #[test]
+    fn columns_that_a_client_describes_are_shown_as_spark_shows_them() {
+        let columns = described(JSON, "UTC").unwrap();
+        let expected = "root\n |-- a: long (nullable = true)\n |-- b: decimal(10,2) (nullable = false)\n \
+                        |-- c: array (nullable = true)\n |    |-- element: string (containsNull = true)\n \
+                        |-- d: map (nullable = true)\n |    |-- key: string\n |    |-- value: timestamp \
+                        (valueContainsNull = true)\n";
+        assert_eq!(tree(&columns), expected);
+        for text in ["a INT", "{}", r#""long""#, r#"{"type":"struct","fields":[{"name":"a","type":"what"}]}"#] {
+            assert_eq!(described(text, "UTC").unwrap_err().code, "spark-data", "{text}");
+        }
+    }
+
+    #[test]
+    fn types_that_spark_lacks_become_wider_ones() {
+        for (kind, expected) in [
+            (DataType::Utf8View, DataType::Utf8),
+            (DataType::UInt64, DataType::Decimal128(20, 0)),
+            (DataType::Timestamp(TimeUnit::Nanosecond, None), DataType::Timestamp(TimeUnit::Microsecond, None)),
+            (DataType::new_large_list(DataType::UInt8, true), DataType::new_list(DataType::Int16, true)),
+        ] {
+            assert_eq!(plain(&kind), expected);
+        }
+        let row = of_row(&described(JSON, "UTC").unwrap());
+        let Some(Kind::Struct(row)) = SparkType::decode(row).unwrap().kind else { panic!("no row") };
+        assert_eq!(row.fields.iter().map(|field| field.name.as_str()).collect::<Vec<_>>(), ["a", "b", "c", "d"]);
+    }
+}

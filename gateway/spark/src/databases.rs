@@ -1,0 +1,218 @@
+//! Databases of PostgreSQL that programs read with `spark.read.jdbc`, as far as the operator of the gateway lets them. Pure, but for
+//! `open`.
+
+use std::fmt;
+use std::sync::Arc;
+
+use lake_engine_postgres::{PostgresProvider, provider};
+use lake_engine_stores::{Guard, Profiles, RetryLimit, Stores};
+use lake_gateway_base::apart::apart;
+use lake_job::{ConnectionProfile, PostgresSource, Relation, Setting};
+use lake_proto::{ErrorClass, Fault};
+use lake_settings::invalid;
+use lake_spark_proto::read::DataSource;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
+
+use super::problem::unsupported;
+
+const SCHEME: &str = "jdbc:postgresql://";
+const PORT: &str = "5432";
+/// What is encoded in a URL: all but letters, digits, `-` and `_`.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
+/// What messages call the source and its connection.
+const NAME: &str = "spark.read";
+const INSTEAD: &str = "a job reads databases with more options, into tables";
+
+/// What a program wants to read.
+#[derive(Clone)]
+pub(super) struct Database {
+    /// With their ports.
+    hosts: Vec<String>,
+    url: String,
+    password: Option<String>,
+    source: PostgresSource,
+}
+
+impl fmt::Debug for Database {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Database").field("url", &self.url).field("source", &self.source).finish_non_exhaustive()
+    }
+}
+
+/// The options that matter, as a program has written them.
+#[derive(Default)]
+struct Options {
+    url: String,
+    user: String,
+    password: Option<String>,
+    ssl: Option<String>,
+    table: Option<String>,
+    query: Option<String>,
+    partition_by: Option<String>,
+    partitions: Option<u32>,
+}
+
+impl Database {
+    /// What `spark.read` asks for.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `spark-unsupported`) for other databases and options that are not supported.
+    pub(super) fn of(asked: &DataSource) -> Result<Self, Fault> {
+        let mut options = Options::default();
+        for (option, value) in &asked.options {
+            options.set(option, value)?;
+        }
+        let url = std::mem::take(&mut options.url);
+        // Errors never repeat the URL, which may have a password.
+        let wrong = || unsupported("this url of spark.read.jdbc", "expected jdbc:postgresql://host:5432/database");
+        let (place, parameters) = url.split_once('?').unwrap_or((&url, ""));
+        let (hosts, database) = place.strip_prefix(SCHEME).and_then(|rest| rest.split_once('/')).ok_or_else(wrong)?;
+        // Whatever else a URL may have, such as an address behind a parameter, would lead past the names that are allowed.
+        let is_host =
+            |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '-' | '_' | ':' | '[' | ']');
+        let is_database = |letter: char| letter.is_alphanumeric() || matches!(letter, '.' | '-' | '_' | '%');
+        let hosts: Vec<String> = hosts.split(',').map(with_port).collect();
+        let are_hosts = hosts.iter().all(|host| !host.starts_with(':') && host.chars().all(is_host));
+        if !are_hosts || database.is_empty() || !database.chars().all(is_database) {
+            return Err(wrong());
+        }
+        for parameter in parameters.split('&').filter(|parameter| !parameter.is_empty()) {
+            let (key, value) = parameter.split_once('=').unwrap_or((parameter, "true"));
+            options.set(key, value)?;
+        }
+        let ssl = options.ssl.map(|mode| format!("?sslmode={}", encoded(&mode))).unwrap_or_default();
+        let url = format!("postgres://{}@{}/{database}{ssl}", encoded(&options.user), hosts.join(","));
+        let relation = relation(options.table, options.query, &asked.predicates)?;
+        let partitions = options.partitions.filter(|_| options.partition_by.is_some()).unwrap_or(1).max(1);
+        let (connection, partition_by) = (NAME.to_owned(), options.partition_by);
+        let source = PostgresSource { connection, relation, partition_by, partitions, changes: None };
+        Ok(Self { hosts, url, password: options.password, source })
+    }
+
+    /// Connects, and gives the rows as a table.
+    ///
+    /// # Errors
+    /// `denied` (code `address-denied`) for a server that the operator has not named; as [`provider`].
+    pub(super) async fn open(self, allowed: &[String]) -> Result<PostgresProvider, Fault> {
+        let is_allowed = |host: &&String| allowed.iter().any(|name| with_port(name).eq_ignore_ascii_case(host));
+        if let Some(host) = self.hosts.iter().find(|host| !is_allowed(host)) {
+            let message =
+                format!("this gateway does not read the database at {host}: start it with --allow-databases {host}");
+            return Err(Fault::new(ErrorClass::Denied, "address-denied", message));
+        }
+        let Self { url, password, source, .. } = self;
+        let profile =
+            ConnectionProfile::Postgres { url: Setting::Literal(url), password: password.map(Setting::Literal) };
+        let profiles = Profiles { connections: [(NAME.to_owned(), profile)].into(), ..Profiles::default() };
+        // Nothing of the host is used: no file, and no variable.
+        let guard = Guard::new("", "").map_err(invalid)?;
+        let stores = Stores::new(profiles).with_retry_limit(RetryLimit::Short).with_guard(Some(&guard));
+        let stores = Arc::new(stores);
+        let opening = stores.clone();
+        let found = apart(move || async move { provider(opening, NAME, &source).await }).await?;
+        Ok(found.opened_by(stores))
+    }
+}
+
+impl Options {
+    fn set(&mut self, option: &str, value: &str) -> Result<(), Fault> {
+        let text = || Some(value.to_owned());
+        match option.to_lowercase().as_str() {
+            "url" => value.clone_into(&mut self.url),
+            "user" => value.clone_into(&mut self.user),
+            "password" => self.password = text(),
+            "sslmode" => self.ssl = text(),
+            "ssl" if value.eq_ignore_ascii_case("true") => self.ssl = Some("verify-full".to_owned()),
+            "dbtable" => self.table = text(),
+            "query" => self.query = text(),
+            "partitioncolumn" => self.partition_by = text(),
+            "numpartitions" => self.partitions = value.parse().ok(),
+            // Where the rows are cut, and how many come at once, is decided here.
+            "driver" | "fetchsize" | "lowerbound" | "upperbound" | "ssl" | "applicationname" => {}
+            _ => return Err(unsupported(&format!("the option {option} of spark.read.jdbc"), INSTEAD)),
+        }
+        Ok(())
+    }
+}
+
+/// What is read: a table, a query in parentheses with a name, or a query.
+fn relation(table: Option<String>, query: Option<String>, predicates: &[String]) -> Result<Relation, Fault> {
+    let from = match (table, query) {
+        (Some(table), None) if predicates.is_empty() && !table.trim_start().starts_with('(') => {
+            return Ok(Relation::Table(table));
+        }
+        (Some(table), None) => table,
+        (None, Some(query)) => return Ok(Relation::Query(query)),
+        _ => return Err(unsupported("spark.read.jdbc with neither or both of dbtable and query", "give one of them")),
+    };
+    if predicates.is_empty() {
+        return Ok(Relation::Query(format!("SELECT * FROM {from}")));
+    }
+    let parts: Vec<String> = predicates.iter().map(|part| format!("SELECT * FROM {from} WHERE {part}")).collect();
+    Ok(Relation::Query(parts.join(" UNION ALL ")))
+}
+
+fn with_port(host: &str) -> String {
+    // The address in [::1] has colons of its own.
+    let has_port = host.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
+    if has_port { host.to_owned() } else { format!("{host}:{PORT}") }
+}
+
+/// A text as it stands in a URL.
+fn encoded(text: &str) -> PercentEncode<'_> {
+    utf8_percent_encode(text, ENCODED)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn asked(options: &[(&str, &str)]) -> Result<Database, Fault> {
+        let options = options.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+        Database::of(&DataSource { format: Some("jdbc".to_owned()), options, ..DataSource::default() })
+    }
+
+    /// `spark.read.jdbc(url, "public.people", properties={…})`
+    #[test]
+    fn a_table_of_a_database_is_read_with_the_account_of_the_program() {
+        let found = asked(&[
+            ("url", "jdbc:postgresql://db.internal/shop?ssl=true"),
+            ("dbtable", "public.people"),
+            ("user", "a@b"),
+            ("password", "secret"),
+            ("driver", "org.postgresql.Driver"),
+        ]);
+        let found = found.unwrap();
+        assert_eq!(found.url, "postgres://a%40b@db.internal:5432/shop?sslmode=verify-full");
+        assert_eq!(found.source.relation, Relation::Table("public.people".to_owned()));
+        assert!(!format!("{found:?}").contains("secret"));
+    }
+
+    #[test]
+    fn a_url_that_leads_elsewhere_is_refused() {
+        for url in [
+            "jdbc:mysql://db/shop",
+            "jdbc:postgresql:shop",
+            "jdbc:postgresql://other@db/shop",
+            "jdbc:postgresql://db/shop?hostaddr=192.0.2.1",
+            "jdbc:postgresql://db/",
+            "jdbc:postgresql:///shop",
+        ] {
+            assert_eq!(asked(&[("url", url), ("dbtable", "t")]).unwrap_err().code, "spark-unsupported", "{url}");
+        }
+    }
+
+    #[tokio::test]
+    async fn only_servers_that_the_operator_names_are_read() {
+        let database = asked(&[("url", "jdbc:postgresql://db:5433/shop"), ("dbtable", "t")]).unwrap();
+        let fault = database.open(&["db".to_owned()]).await.unwrap_err();
+        assert!(fault.code == "address-denied" && fault.message.contains("db:5433"), "{fault}");
+    }
+
+    #[test]
+    fn predicates_give_parts_of_a_table() {
+        let found = relation(Some("t".to_owned()), None, &["a < 1".to_owned(), "a >= 1".to_owned()]).unwrap();
+        let expected = "SELECT * FROM t WHERE a < 1 UNION ALL SELECT * FROM t WHERE a >= 1";
+        assert_eq!(found, Relation::Query(expected.to_owned()));
+    }
+}

@@ -1,0 +1,197 @@
+//! Data frames while they become queries: the text of each part, what is known of its columns, and what it reads besides the
+//! tables of the warehouse. Pure.
+
+use std::collections::BTreeMap;
+
+use arrow::datatypes::SchemaRef;
+use lake_engine_base::EngineError;
+use ring::digest::{SHA256, digest};
+
+use super::databases::Database;
+use super::depth::Depth;
+use super::files::Reading;
+use super::names::{Column, Items, Scope};
+use super::python::{Function, Mapped};
+use super::rows::Rows;
+use super::words::name;
+
+/// A data frame as a query.
+#[derive(Debug, Default)]
+pub(super) struct Query {
+    pub(super) text: String,
+    /// What it reads besides the tables of the warehouse, by the names that it has for them.
+    pub(super) lent: Vec<(String, Lendable)>,
+    pub(super) observed: Vec<Observed>,
+    /// That of each column, as JSON; empty when only the engine knows the columns.
+    pub(super) metadata: Vec<Option<String>>,
+}
+
+impl Query {
+    /// One that reads nothing else.
+    pub(super) fn new(text: String) -> Self {
+        Self { text, ..Self::default() }
+    }
+}
+
+/// What a client wants to know about the rows besides.
+#[derive(Debug, Clone)]
+pub(super) struct Observed {
+    pub(super) name: String,
+    /// The query that gives one row with it.
+    pub(super) text: String,
+}
+
+/// What becomes a table of the session while a query reads it.
+#[derive(Debug, Clone)]
+pub(super) enum Lendable {
+    /// The client has sent them.
+    Rows(Rows),
+    Files(Box<Reading>),
+    Database(Box<Database>),
+    /// What is known of a table.
+    Known(Asked),
+    /// It becomes no table, but a function of SQL.
+    Function(Box<Function>),
+    /// What a function makes of the rows of a query.
+    Mapped(Box<Mapped>),
+}
+
+impl Lendable {
+    /// A text that is the same for two with the same rows, as far as that is known without reading them.
+    ///
+    /// # Errors
+    /// `internal` for rows that cannot be written.
+    pub(super) fn written(&self) -> Result<String, EngineError> {
+        Ok(match self {
+            // What is printed of arrays leaves out most rows.
+            Self::Rows(rows) => format!("{:?}", digest(&SHA256, &rows.encoded()?)),
+            other => format!("{other:?}"),
+        })
+    }
+}
+
+/// A question about a table, by its name in SQL.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Asked {
+    /// Its commits, the newest first.
+    History {
+        table: String,
+        most: Option<usize>,
+    },
+    Detail(String),
+    /// Whether it is there.
+    IsTable(String),
+}
+
+/// What is known of the parts of one plan.
+#[derive(Debug)]
+pub(super) struct Known {
+    /// What is lent to the query has it in its name, which is the same each time that the plan is written.
+    pub(super) id: String,
+    pub(super) columns: BTreeMap<String, SchemaRef>,
+    /// A part whose columns are needed.
+    pub(super) wanted: Option<Query>,
+    /// The rows of queries that give one column of text.
+    pub(super) values: BTreeMap<String, Vec<Option<String>>>,
+    /// Such a query whose rows are needed.
+    pub(super) wanted_values: Option<Query>,
+}
+
+impl Known {
+    pub(super) fn new() -> Self {
+        Self {
+            id: uuid::Uuid::new_v4().simple().to_string(),
+            columns: BTreeMap::new(),
+            wanted: None,
+            values: BTreeMap::new(),
+            wanted_values: None,
+        }
+    }
+
+    /// The query whose columns are needed, if the plan could not be written without them.
+    pub(super) fn wanted(&mut self) -> Option<Query> {
+        self.wanted.take()
+    }
+
+    pub(super) fn learn(&mut self, query: String, columns: SchemaRef) {
+        self.columns.insert(query, columns);
+    }
+
+    /// The query whose rows are needed, if the plan could not be written without them.
+    pub(super) fn wanted_values(&mut self) -> Option<Query> {
+        self.wanted_values.take()
+    }
+
+    pub(super) fn learn_values(&mut self, query: String, values: Vec<Option<String>>) {
+        self.values.insert(query, values);
+    }
+}
+
+/// A part of a data frame as a query.
+#[derive(Debug, Default)]
+pub(super) struct Part {
+    pub(super) text: String,
+    /// None when only the engine knows them.
+    pub(super) columns: Option<Vec<Column>>,
+    /// The data frames that its columns came through; the latest is the last.
+    pub(super) through: Vec<i64>,
+    pub(super) alias: Option<String>,
+}
+
+impl Part {
+    pub(super) fn new(text: String) -> Self {
+        Self { text, ..Self::default() }
+    }
+
+    /// A query over this one that has the same columns.
+    pub(super) fn with(self, text: String) -> Self {
+        Self { text, ..self }
+    }
+
+    /// A query over this one that gives these columns.
+    pub(super) fn giving(self, items: Items, text: String) -> Self {
+        Self { text, columns: (!items.is_open).then_some(items.columns), ..self }
+    }
+
+    /// What stands after FROM. Its text may end in a comment.
+    pub(super) fn below(&self) -> String {
+        let alias = self.alias.as_deref().map_or_else(|| "t".to_owned(), name);
+        format!("{} AS {alias}", self.nested())
+    }
+
+    pub(super) fn nested(&self) -> String {
+        format!("({}\n)", self.text.trim_end().trim_end_matches(';'))
+    }
+
+    /// Its columns, as far as they are known.
+    pub(super) fn columns(&self) -> &[Column] {
+        self.columns.as_deref().unwrap_or_default()
+    }
+
+    pub(super) fn scope(&self, depth: Depth) -> Scope<'_> {
+        Scope { columns: self.columns(), depth }
+    }
+
+    /// A column that nothing is known of but its name.
+    pub(super) fn column(&self, name: &str) -> Column {
+        let through = self.through.iter().map(|plan| (*plan, name.to_owned())).collect();
+        Column { through, of: self.alias.clone(), ..Column::new(name) }
+    }
+
+    /// The client knows it by this number.
+    pub(super) fn called(mut self, plan: Option<i64>) -> Self {
+        self.through.extend(plan);
+        for column in self.columns.iter_mut().flatten() {
+            column.come_through(plan);
+        }
+        self
+    }
+
+    pub(super) fn aliased(mut self, alias: &str) -> Self {
+        for column in self.columns.iter_mut().flatten() {
+            column.of = Some(alias.to_owned());
+        }
+        self.alias = Some(alias.to_owned());
+        self
+    }
+}

@@ -1,0 +1,69 @@
+//! The port, and the end of what clients leave behind. Edge: sockets.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use lake_gateway_base::grpc::{self, Settings};
+use lake_gateway_base::login::Users;
+use lake_proto::Fault;
+use lake_proto::channel::MAX_MESSAGE_BYTES;
+use lake_spark_proto::spark_connect_service_server::SparkConnectServiceServer;
+use tokio::net::TcpListener;
+use tokio::time::{MissedTickBehavior, interval};
+use tokio_util::task::TaskTracker;
+use tonic::service::Routes;
+
+use super::files::Files;
+use super::service::Service;
+use super::sessions::Sessions;
+
+/// Connections at once. There may be as many sessions, and few clients have two.
+const MOST_SOCKETS: usize = 2_000;
+/// Between two looks for sessions that are not used any more.
+const SWEEP: Duration = Duration::from_secs(30);
+/// The same for their records.
+const SWEEP_RECORDS: Duration = Duration::from_secs(3_600);
+
+/// Serves clients until the gateway stops and their answers have ended. Programs may read `files` besides the warehouse.
+///
+/// # Errors
+/// `internal` when the port fails.
+pub async fn serve(listener: TcpListener, settings: Settings, files: Arc<Files>) -> Result<(), Fault> {
+    let Settings { warehouse, users, tls, statement_timeout, stopping, .. } = settings;
+    let ending = stopping.child_token();
+    let sessions = Arc::new(Sessions::new(warehouse, files, users.map(Users::of), ending.clone())?);
+    let tasks = TaskTracker::new();
+    let service = Service { sessions: sessions.clone(), tasks: tasks.clone(), statement_timeout };
+    let service = SparkConnectServiceServer::new(service)
+        .max_decoding_message_size(MAX_MESSAGE_BYTES)
+        .max_encoding_message_size(MAX_MESSAGE_BYTES);
+    let served = tokio::select! {
+        served = Box::pin(grpc::serve(listener, tls, MOST_SOCKETS, stopping, Routes::new(service), || ())) => served,
+        () = sweep(&sessions) => Ok(()),
+        () = Box::pin(sweep_records(&sessions)) => Ok(()),
+    };
+    ending.cancel();
+    tasks.close();
+    tasks.wait().await;
+    served
+}
+
+/// Removes old records of sessions, again and again.
+async fn sweep_records(sessions: &Sessions) {
+    let mut ticks = interval(SWEEP_RECORDS);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        ticks.tick().await;
+        sessions.sweep_records().await;
+    }
+}
+
+/// Ends what lost clients have left, again and again.
+async fn sweep(sessions: &Sessions) {
+    let mut ticks = interval(SWEEP);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        ticks.tick().await;
+        sessions.sweep();
+    }
+}

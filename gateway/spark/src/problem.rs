@@ -1,0 +1,189 @@
+//! Refusals as Spark's clients read them: `google.rpc.ErrorInfo` with the names of Spark's exceptions, by which Python chooses
+//! its own. Pure.
+
+use bytes::Bytes;
+use lake_engine_warehouse::{Outside, place};
+use lake_proto::{ErrorClass, Fault};
+use prost::Message;
+use serde_json::json;
+use tonic::{Code, Status};
+
+use super::statement::DEFAULT;
+
+const INFO: &str = "type.googleapis.com/google.rpc.ErrorInfo";
+const DOMAIN: &str = "org.apache.spark";
+/// Message and details travel in headers, which clients bound to some thousand bytes.
+const MOST_LETTERS: usize = 1_000;
+
+const ANALYSIS: &str = "org.apache.spark.sql.AnalysisException";
+const ARITHMETIC: &str = "java.lang.ArithmeticException";
+const PARSE: &str = "org.apache.spark.sql.catalyst.parser.ParseException";
+const MISSING: &str = "org.apache.spark.SparkNoSuchElementException";
+const PYTHON: &str = "org.apache.spark.api.python.PythonException";
+const RUNTIME: &str = "org.apache.spark.SparkRuntimeException";
+const SPARK: &str = "org.apache.spark.SparkException";
+const UNSUPPORTED: &str = "java.lang.UnsupportedOperationException";
+
+/// `google.rpc.Status`.
+#[derive(Clone, PartialEq, Message)]
+struct Details {
+    #[prost(int32, tag = "1")]
+    code: i32,
+    #[prost(string, tag = "2")]
+    message: String,
+    #[prost(message, repeated, tag = "3")]
+    details: Vec<prost_types::Any>,
+}
+
+/// `google.rpc.ErrorInfo`.
+#[derive(Clone, PartialEq, Message)]
+struct ErrorInfo {
+    #[prost(string, tag = "1")]
+    reason: String,
+    #[prost(string, tag = "2")]
+    domain: String,
+    #[prost(btree_map = "string, string", tag = "3")]
+    metadata: std::collections::BTreeMap<String, String>,
+}
+
+/// How the message of a row begins that would be written in the place of others, and is none of their kind.
+pub(super) const MISMATCH: &str = "a new row does not fulfil the condition of those that it replaces";
+
+/// What Spark would throw: the name of the exception, its error class and SQLSTATE.
+type Thrown = (&'static str, &'static str, &'static str);
+
+/// The refusal of something that only Spark has; `what` names it, `instead` what works here.
+pub(super) fn unsupported(what: &str, instead: &str) -> Fault {
+    Fault::new(ErrorClass::InvalidJob, "spark-unsupported", format!("{what} is not supported here: {instead}"))
+}
+
+/// A handle of the client that means nothing here; by `class` the client decides what to do.
+pub(super) fn unknown_handle(class: &'static str, message: &str) -> Status {
+    status((SPARK, class, "HY000"), message)
+}
+
+/// The status of a failure. It is never one that clients try again by themselves.
+pub(super) fn refusal(fault: &Fault) -> Status {
+    let code = format!("{}/{}", fault.class, fault.code);
+    let message = match place(&fault.message) {
+        Some(((line, column), message)) => format!("{message}; line {line} pos {}", column.saturating_sub(1)),
+        None => fault.message.clone(),
+    };
+    status(thrown(fault), &format!("{} ({code})", Outside::with_urls(&message)))
+}
+
+fn thrown(fault: &Fault) -> Thrown {
+    match (fault.class, fault.code.as_str()) {
+        (ErrorClass::InvalidJob, "sql-syntax") => (PARSE, "PARSE_SYNTAX_ERROR", "42601"),
+        (ErrorClass::InvalidJob, "spark-unsupported") => (UNSUPPORTED, "UNSUPPORTED_FEATURE", "0A000"),
+        // For SQL, Spark throws another one, and dbt waits for that.
+        (ErrorClass::InvalidJob, "sql-unsupported" | "not-supported") => (ANALYSIS, "UNSUPPORTED_FEATURE", "0A000"),
+        (ErrorClass::InvalidJob, "sql-runtime") if fault.message.contains("division by zero") => {
+            (ARITHMETIC, "DIVIDE_BY_ZERO", "22012")
+        }
+        (ErrorClass::InvalidJob, "sql-runtime") if fault.message.contains(MISMATCH) => {
+            (ANALYSIS, "DELTA_REPLACE_WHERE_MISMATCH", "44000")
+        }
+        (ErrorClass::InvalidJob, "python-exception" | "python-version") => (PYTHON, "PYTHON_EXCEPTION", "38000"),
+        (ErrorClass::InvalidJob, "sql-runtime") => (RUNTIME, "INVALID_VALUE", "22000"),
+        (ErrorClass::InvalidJob, _) if fault.message.contains("' is ambiguous") => {
+            (ANALYSIS, "AMBIGUOUS_REFERENCE", "42704")
+        }
+        (ErrorClass::InvalidJob, _) if fault.message.contains("no column '") => {
+            (ANALYSIS, "UNRESOLVED_COLUMN.WITH_SUGGESTION", "42703")
+        }
+        (ErrorClass::InvalidJob, _) => (ANALYSIS, "INVALID_STATEMENT", "42000"),
+        (ErrorClass::NotFound, "source-files") => (ANALYSIS, "PATH_NOT_FOUND", "42K03"),
+        (ErrorClass::NotFound, "schema") => (ANALYSIS, "SCHEMA_NOT_FOUND", "42704"),
+        (ErrorClass::NotFound, "spark-setting") => (MISSING, "SQL_CONF_NOT_FOUND", "42K0I"),
+        (ErrorClass::NotFound, _) => (ANALYSIS, "TABLE_OR_VIEW_NOT_FOUND", "42P01"),
+        (ErrorClass::Conflict, "schema-exists") => (ANALYSIS, "SCHEMA_ALREADY_EXISTS", "42P06"),
+        (ErrorClass::Conflict, "table-exists" | "view-exists") => (ANALYSIS, "TABLE_OR_VIEW_ALREADY_EXISTS", "42P07"),
+        (ErrorClass::Conflict, _) => (SPARK, "CONCURRENT_CHANGE", "40001"),
+        (ErrorClass::Cancelled, _) => (SPARK, "OPERATION_CANCELED", "HY008"),
+        (ErrorClass::DataQuality, _) => (RUNTIME, "CONSTRAINT_VIOLATION", "23514"),
+        (ErrorClass::Denied, _) => (SPARK, "INSUFFICIENT_PERMISSIONS", "42501"),
+        (ErrorClass::Resource, _) => (SPARK, "RESOURCE_EXHAUSTED", "53000"),
+        (ErrorClass::Unavailable, "spark-lost") => (SPARK, "SESSION_STATE_LOST", "08003"),
+        (ErrorClass::Unavailable, "spark-in-doubt") => (SPARK, "OUTCOME_UNKNOWN", "08007"),
+        (ErrorClass::Unavailable, _) => (SPARK, "STORE_UNAVAILABLE", "08006"),
+        (ErrorClass::Internal, _) => (SPARK, "INTERNAL_ERROR", "XX000"),
+    }
+}
+
+fn status((exception, class, state): Thrown, message: &str) -> Status {
+    let mut message = format!("[{class}] {message}");
+    if let Some((end, _)) = message.char_indices().nth(MOST_LETTERS) {
+        message.truncate(end);
+        message.push('…');
+    }
+    let metadata = [
+        ("classes", json!([exception]).to_string()),
+        ("errorClass", class.to_owned()),
+        ("messageParameters", json!({}).to_string()),
+        ("sqlState", state.to_owned()),
+    ];
+    let info = ErrorInfo {
+        reason: exception.to_owned(),
+        domain: DOMAIN.to_owned(),
+        metadata: metadata.into_iter().map(|(key, value)| (key.to_owned(), value)).collect(),
+    };
+    let info = prost_types::Any { type_url: INFO.to_owned(), value: info.encode_to_vec() };
+    let details = Details { code: Code::Internal.into(), message: message.clone(), details: vec![info] };
+    Status::with_details(Code::Internal, message, Bytes::from(details.encode_to_vec()))
+}
+
+/// The refusal of a schema that is not there.
+pub(super) fn no_schema(name: &str) -> Fault {
+    let message = format!("there is no schema {name}: SHOW SCHEMAS lists them; tables without one are in {DEFAULT}");
+    Fault::new(ErrorClass::NotFound, "schema", message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_reads_the_exception_that_spark_would_throw() {
+        for (class, code, exception, error_class) in [
+            (ErrorClass::InvalidJob, "sql-syntax", PARSE, "PARSE_SYNTAX_ERROR"),
+            (ErrorClass::NotFound, "table", ANALYSIS, "TABLE_OR_VIEW_NOT_FOUND"),
+            (ErrorClass::InvalidJob, "spark-unsupported", UNSUPPORTED, "UNSUPPORTED_FEATURE"),
+            (ErrorClass::Unavailable, "store", SPARK, "STORE_UNAVAILABLE"),
+        ] {
+            let status = refusal(&Fault::new(class, code, "what was found"));
+            // Any other code may be tried again.
+            assert_eq!(status.code(), Code::Internal);
+            assert_eq!(status.message(), format!("[{error_class}] what was found ({class}/{code})"));
+            let details = Details::decode(status.details()).unwrap();
+            assert_eq!((details.code, details.message.as_str()), (13, status.message()));
+            let [info] = details.details.as_slice() else { panic!("{details:?}") };
+            assert_eq!(info.type_url, INFO);
+            let info = ErrorInfo::decode(info.value.as_slice()).unwrap();
+            assert_eq!(info.metadata["classes"], format!("[\"{exception}\"]"));
+            assert_eq!(info.metadata["errorClass"], error_class);
+        }
+    }
+
+    #[test]
+    fn the_place_in_the_text_is_counted_as_spark_does() {
+        let status =
+            refusal(&Fault::new(ErrorClass::InvalidJob, "sql-plan", "2:8: there is no column 'a': expected b"));
+        let expected = "there is no column 'a': expected b; line 2 pos 7 (invalid-job/sql-plan)";
+        assert!(status.message().ends_with(expected), "{}", status.message());
+    }
+
+    #[test]
+    fn a_long_message_fits_into_a_header() {
+        let status = refusal(&Fault::internal("é".repeat(100_000)));
+        assert!(status.message().len() < 3_000 && status.details().len() < 4_000, "{}", status.details().len());
+    }
+
+    /// What Python packs into `ErrorInfo(reason="r", domain="d", metadata={"k": "v"})`.
+    #[test]
+    fn the_messages_have_googles_bytes() {
+        let metadata = [("k".to_owned(), "v".to_owned())].into();
+        let info = ErrorInfo { reason: "r".to_owned(), domain: "d".to_owned(), metadata };
+        assert_eq!(info.encode_to_vec(), b"\x0a\x01r\x12\x01d\x1a\x06\x0a\x01k\x12\x01v");
+    }
+}

@@ -1,0 +1,111 @@
+//! Functions of a program as functions and tables of its session. Edge.
+
+use std::path::absolute;
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use datafusion::catalog::TableProvider;
+use datafusion::logical_expr::ScalarUDF;
+use lake_engine_operators::python::{Called, Pickled, Pool, Ready, table};
+use lake_gateway_base::config::Config;
+use lake_proto::Fault;
+use lake_settings::invalid;
+use rustix::process::{DumpableBehavior, set_dumpable_behavior};
+use tokio_util::sync::CancellationToken;
+
+use super::function::Function;
+use crate::client::{Client, Lent};
+use crate::columns::{plain, plain_columns, unreadable};
+use crate::problem::unsupported;
+
+/// The processes of a gateway; `None` where the operator has named no Python.
+///
+/// # Errors
+/// `invalid-job` (code `config`) when the system does not hide the gateway's environment from functions.
+pub(crate) fn pool_of(config: &Config) -> Result<Option<Pool>, Fault> {
+    let Some(program) = config.python.clone() else { return Ok(None) };
+    // Its processes begin in other folders. A name alone is looked up in those for programs.
+    let is_path = program.components().count() > 1;
+    let program = if is_path { absolute(&program).unwrap_or(program) } else { program };
+    if is_path && !program.is_file() {
+        return Err(invalid(format!("python: there is no program {}", program.display())));
+    }
+    // Processes of the same user could read the environment and the memory of the gateway, with all its secrets.
+    set_dumpable_behavior(DumpableBehavior::NotDumpable)
+        .map_err(|error| invalid(format!("python: the gateway's memory cannot be hidden from functions: {error}")))?;
+    Ok(Some(Pool::of_gateway(
+        program,
+        config.python_memory_bytes,
+        config.python_timeout,
+        config.work_dir.clone(),
+        config.cores,
+    )))
+}
+
+/// Makes a function one that SQL of a session calls by `name`, until what is returned is dropped.
+///
+/// # Errors
+/// `invalid-job` (code `spark-unsupported`) where the operator has named no Python.
+pub(crate) async fn called(client: &Client, name: &str, function: &Function) -> Result<Lent, Fault> {
+    let pool = pool(client, function)?;
+    let returns = returned(client, function).await?;
+    let columns = Arc::new(Schema::new(vec![Field::new("value", plain(&returns), true)]));
+    let ready = ready(client, function, columns, 0, pool)?;
+    let ended = CancellationToken::new();
+    let called = Called::new(name, returns, ready, ended.clone());
+    Ok(client.lend_function(ScalarUDF::from(called), ended.drop_guard()))
+}
+
+/// A function over the rows of a query.
+#[derive(Debug, Clone)]
+pub(crate) struct Mapped {
+    pub(crate) function: Function,
+    pub(crate) query: String,
+    /// Of groups: so many columns behind the first one, which has the number of the group. Rows come in its order.
+    pub(crate) keys: usize,
+}
+
+impl Mapped {
+    /// What the function gives, as a table.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `spark-unsupported`) where the operator has named no Python; what is wrong with the query.
+    pub(crate) async fn table(self, client: &Client) -> Result<Arc<dyn TableProvider>, Fault> {
+        let pool = pool(client, &self.function)?;
+        let DataType::Struct(fields) = returned(client, &self.function).await? else {
+            return Err(unreadable(format!("{} gives no rows: name their columns", self.function.name)));
+        };
+        let columns = plain_columns(&Schema::new(fields));
+        let ready = ready(client, &self.function, columns, self.keys, pool)?;
+        Ok(table(client.relation(&self.query).await?, ready))
+    }
+}
+
+/// The function, which gives rows with these columns, of groups with so many `keys`.
+fn ready(client: &Client, function: &Function, columns: SchemaRef, keys: usize, pool: Pool) -> Result<Ready, Fault> {
+    let message = function.message(&columns, keys, &client.time_zone())?;
+    let (name, version, owner) = (function.name.clone(), function.version.clone(), client.id.clone());
+    Ok(Ready::new(Pickled { name, version, message, owner }, columns, pool))
+}
+
+/// The processes of the gateway.
+///
+/// # Errors
+/// As [`called`].
+fn pool(client: &Client, function: &Function) -> Result<Pool, Fault> {
+    client.files.python.clone().ok_or_else(|| {
+        let what = format!("the Python function {}", function.name);
+        unsupported(&what, "the gateway runs none without --python; use functions of SQL, or apply it to toPandas()")
+    })
+}
+
+/// The type of what a function gives.
+///
+/// # Errors
+/// `invalid-job` for what is no type.
+async fn returned(client: &Client, function: &Function) -> Result<DataType, Fault> {
+    let columns = client.columns(&format!("SELECT CAST(NULL AS {}) AS value", function.returns)).await?;
+    let value = columns.fields().first();
+    let value = value.ok_or_else(|| unreadable(format!("'{}' is no type", function.returns)))?;
+    Ok(value.data_type().clone())
+}

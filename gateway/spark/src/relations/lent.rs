@@ -1,0 +1,132 @@
+//! What a client sends or names for a data frame, as tables that are lent to its query: rows, files, tables of databases. Pure.
+
+use bytes::Bytes;
+use lake_job::RESCUED;
+use lake_proto::Fault;
+use lake_spark_proto::read::{DataSource, NamedTable};
+use lake_spark_proto::relation::RelType;
+use lake_spark_proto::{ChunkedCachedLocalRelation, LocalRelation, Relation};
+
+use super::{Writer, named, streamed};
+use crate::columns::{described, unreadable};
+use crate::databases::Database;
+use crate::depth::Depth;
+use crate::files::Reading;
+use crate::names::{Column, Items};
+use crate::part::{Lendable, Part};
+use crate::problem::unsupported;
+use crate::rows::Rows;
+use crate::tables::by_path;
+use crate::words::name;
+
+/// Under which clients keep what they send in pieces.
+const CACHE: &str = "cache/";
+
+impl Writer<'_> {
+    /// The rows of a data frame that are all from the client.
+    pub(super) fn sent_in(&self, relation: Option<&Bytes>, depth: Depth) -> Result<Option<Rows>, Fault> {
+        let Some(relation) = relation else { return Ok(None) };
+        match depth.open::<Relation>(relation)?.0.rel_type {
+            Some(RelType::LocalRelation(rows)) => self.local(&rows).map(Some),
+            Some(RelType::ChunkedCachedLocalRelation(rows)) => self.cached(&rows).map(Some),
+            _ => Ok(None),
+        }
+    }
+
+    pub(super) fn lend(&mut self, rows: Rows) -> Part {
+        let mut part = Part::new(format!("SELECT * FROM public.{}", self.next_table()));
+        let mut items = Items::default();
+        for field in rows.columns.fields() {
+            items.add(&name(field.name()), Column::new(field.name()));
+        }
+        // Columns with the same name are the engine's to refuse.
+        part.columns = items.are_as_named().then_some(items.columns);
+        let table = self.next_table();
+        self.lent.push((table, Lendable::Rows(rows)));
+        part
+    }
+
+    /// `spark.read`: a Delta table by its path, a table of a database, or files.
+    pub(super) fn opened(&mut self, source: &DataSource) -> Result<Part, Fault> {
+        let format = source.format.as_deref().unwrap_or_default().to_lowercase();
+        match (format.as_str(), source.paths.as_slice()) {
+            ("jdbc", _) => {
+                let table = self.next_table();
+                self.lent.push((table.clone(), Lendable::Database(Box::new(Database::of(source)?))));
+                Ok(Part::new(format!("SELECT * FROM public.{table}")))
+            }
+            (_, []) => Err(unsupported("spark.read.load() without a path", "name one, or a table with spark.table(…)")),
+            ("" | "delta", [path]) => {
+                named(&NamedTable { unparsed_identifier: by_path(path), options: source.options.clone() })
+            }
+            ("" | "delta", _) => Err(unsupported("spark.read of several Delta tables", "unite them, with union()")),
+            (_, paths) => {
+                let mut texts = Vec::with_capacity(paths.len());
+                for path in paths {
+                    texts.push(self.lend_files(Reading::of(source, path)?).text);
+                }
+                Ok(Part::new(texts.join(" UNION ALL ")))
+            }
+        }
+    }
+
+    /// `spark.readStream`: what is new in a Delta table or a folder.
+    pub(super) fn new_in(&mut self, source: &DataSource) -> Result<Part, Fault> {
+        let format = source.format.as_deref().unwrap_or_default().to_lowercase();
+        match (format.as_str(), source.paths.as_slice()) {
+            ("" | "delta", [path]) => {
+                streamed(&NamedTable { unparsed_identifier: by_path(path), options: source.options.clone() })
+            }
+            (_, [path]) => Ok(self.lend_files(Reading::of(source, path)?.once())),
+            _ => {
+                let instead = "a job brings its rows into a table, which spark.readStream.table(…) reads";
+                Err(unsupported(&format!("spark.readStream in the format '{format}'"), instead))
+            }
+        }
+    }
+
+    fn lend_files(&mut self, reading: Reading) -> Part {
+        let table = self.next_table();
+        let columns = if reading.has_rescued() { format!("* EXCEPT ({})", name(RESCUED)) } else { "*".to_owned() };
+        self.lent.push((table.clone(), Lendable::Files(Box::new(reading))));
+        Part::new(format!("SELECT {columns} FROM public.{table}"))
+    }
+
+    pub(super) fn next_table(&self) -> String {
+        format!("lent_{}_{}", self.known.id, self.lent.len())
+    }
+
+    /// The rows in a message.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `spark-data`) for rows that cannot be read.
+    pub(crate) fn local(&self, relation: &LocalRelation) -> Result<Rows, Fault> {
+        let columns = relation.schema.as_deref().filter(|text| !text.is_empty());
+        let columns = columns.map(|text| described(text, self.zone)).transpose()?;
+        match (relation.data.clone(), columns) {
+            (Some(data), Some(columns)) => Rows::decoded(data)?.with_columns(columns),
+            (Some(data), None) => Rows::decoded(data),
+            (None, Some(columns)) => Ok(Rows { columns, batches: Vec::new() }),
+            (None, None) => Ok(Rows::none()),
+        }
+    }
+
+    /// The rows that a client has sent in pieces.
+    pub(super) fn cached(&self, relation: &ChunkedCachedLocalRelation) -> Result<Rows, Fault> {
+        let piece = |hash: &String| {
+            let found = self.kept.get(&format!("{CACHE}{hash}")).cloned();
+            found.ok_or_else(|| unreadable(format!("the rows {hash} are not here any more: make the data frame again")))
+        };
+        let schema = relation.schema_hash.as_ref().map(piece).transpose()?;
+        let schema = schema.map(|text| String::from_utf8_lossy(&text).into_owned());
+        let mut all: Option<Rows> = None;
+        for hash in &relation.data_hashes {
+            let part = self.local(&LocalRelation { data: Some(piece(hash)?), schema: schema.clone() })?;
+            match &mut all {
+                Some(all) => all.batches.extend(part.batches),
+                None => all = Some(part),
+            }
+        }
+        all.map_or_else(|| self.local(&LocalRelation { data: None, schema }), Ok)
+    }
+}

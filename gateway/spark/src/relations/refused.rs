@@ -1,0 +1,32 @@
+//! Operations of data frames that are not supported, by the names that programs use for them. Pure.
+
+use lake_proto::Fault;
+use lake_spark_proto::relation::RelType;
+
+use super::INSTEAD;
+use crate::problem::unsupported;
+
+/// The error for an operation that has no query.
+pub(super) fn refusal(kind: &RelType) -> Fault {
+    let (what, instead) = match kind {
+        RelType::CoGroupMap(_) => ("cogroup()", "join the data frames, and use applyInPandas()"),
+        RelType::CommonInlineUserDefinedTableFunction(_) => ("a table function in Python", "use mapInPandas()"),
+        RelType::CommonInlineUserDefinedDataSource(_) => {
+            ("a data source in Python", "send its rows with spark.createDataFrame(…)")
+        }
+        RelType::AsOfJoin(_) => ("a join with the nearest row", INSTEAD),
+        RelType::NearestByJoin(_) => ("nearestByJoin()", "join the data frames, and rank the rows with row_number()"),
+        RelType::Zip(_) => ("zip()", "join the data frames by a key"),
+        RelType::Parse(_) => ("reading CSV, JSON or XML from a data frame of texts", "read the files"),
+        RelType::ApplyInPandasWithState(_) => ("applyInPandasWithState()", "keep the state in a table"),
+        RelType::CachedLocalRelation(_) => {
+            ("createDataFrame() with so many rows from this client", "use a newer client, or read the rows from files")
+        }
+        RelType::RelationChanges(_) => ("spark.read.changes()", "read the changes in a job, with stream(…)"),
+        RelType::MlRelation(_) => ("pyspark.ml", "train the model in a job, with [[model]]"),
+        RelType::ShowString(_) | RelType::HtmlString(_) => ("a query over the text of show()", INSTEAD),
+        RelType::Catalog(_) => ("a query over an answer of spark.catalog", INSTEAD),
+        _ => ("this operation of a data frame", INSTEAD),
+    };
+    unsupported(what, instead)
+}

@@ -1,0 +1,298 @@
+//! The calls of Spark Connect. Edge.
+
+use std::collections::btree_map::Entry;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::Stream;
+use lake_gateway_base::interrupts::{deadline, reached};
+use lake_proto::{ErrorClass, Fault};
+use lake_spark_proto::artifact_statuses_response::ArtifactStatus;
+use lake_spark_proto::execute_plan_request::request_option::RequestOption;
+use lake_spark_proto::interrupt_request::Interrupt;
+use lake_spark_proto::release_execute_request::Release;
+use lake_spark_proto::spark_connect_service_server::SparkConnectService;
+use lake_spark_proto::{
+    AddArtifactsRequest, AddArtifactsResponse, AnalyzePlanRequest, AnalyzePlanResponse, ArtifactStatusesRequest,
+    ArtifactStatusesResponse, CloneSessionRequest, CloneSessionResponse, ConfigRequest, ConfigResponse,
+    ExecutePlanRequest, ExecutePlanResponse, FetchErrorDetailsRequest, FetchErrorDetailsResponse, GetStatusRequest,
+    GetStatusResponse, InterruptRequest, InterruptResponse, ReattachExecuteRequest, ReleaseExecuteRequest,
+    ReleaseExecuteResponse, ReleaseSessionRequest, ReleaseSessionResponse, UserContext,
+};
+use tokio_util::task::TaskTracker;
+use tonic::metadata::MetadataMap;
+use tonic::{Request, Response, Status, Streaming};
+
+use super::client::Client;
+use super::operation::Operation;
+use super::parcels::Parcels;
+use super::problem::{refusal, unknown_handle, unsupported};
+use super::sessions::Sessions;
+use super::{analysis, answers, pipelines};
+
+/// What a client may send ahead of a query at once.
+const MOST_WAITING_BYTES: usize = 1 << 30;
+
+type Answer<T> = Result<Response<T>, Status>;
+type Responses = Pin<Box<dyn Stream<Item = Result<ExecutePlanResponse, Status>> + Send>>;
+
+pub(super) struct Service {
+    pub(super) sessions: Arc<Sessions>,
+    /// Has the queries.
+    pub(super) tasks: TaskTracker,
+    /// The longest that a statement may take; zero is no limit.
+    pub(super) statement_timeout: Duration,
+}
+
+impl Service {
+    async fn client(
+        &self,
+        metadata: &MetadataMap,
+        user: Option<UserContext>,
+        session: &str,
+        observed: Option<&str>,
+    ) -> Result<Arc<Client>, Status> {
+        let user = self.sessions.user(metadata, user.unwrap_or_default().user_id).await?;
+        Box::pin(self.sessions.client(user, session.to_owned(), observed)).await
+    }
+}
+
+#[tonic::async_trait]
+impl SparkConnectService for Service {
+    type ExecutePlanStream = Responses;
+    type ReattachExecuteStream = Responses;
+
+    async fn execute_plan(&self, request: Request<ExecutePlanRequest>) -> Answer<Responses> {
+        let (metadata, _, request) = request.into_parts();
+        let observed = request.client_observed_server_side_session_id.as_deref();
+        let is_pipeline = pipelines::is_read(request.user_context.as_ref());
+        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        client.set_kind(request.client_type.as_deref().unwrap_or_default());
+        let id = request.operation_id.filter(|id| !id.is_empty());
+        let id = id.unwrap_or_else(|| uuid::Uuid::new_v4().to_string());
+        let is_reattachable = request.request_options.iter().any(|option| {
+            matches!(&option.request_option, Some(RequestOption::ReattachOptions(options)) if options.reattachable)
+        });
+        // A client that did not see its first response may send the plan again, which runs once.
+        let operation = match client.operations().entry(id.clone()) {
+            Entry::Occupied(known) => known.get().clone(),
+            Entry::Vacant(place) => {
+                let ids = (request.session_id, client.id.clone());
+                let stopped = client.ending.child_token();
+                let operation = Operation::new(id, request.tags, ids, is_reattachable, stopped);
+                let plan = (request.plan, is_pipeline);
+                let sessions = self.sessions.clone();
+                self.tasks.spawn(run(sessions, client.clone(), operation.clone(), plan, self.statement_timeout));
+                place.insert(operation).clone()
+            }
+        };
+        let responses: Responses = Box::pin(operation.read(None)?);
+        Ok(Response::new(responses))
+    }
+
+    async fn reattach_execute(&self, request: Request<ReattachExecuteRequest>) -> Answer<Responses> {
+        let (metadata, _, request) = request.into_parts();
+        let observed = request.client_observed_server_side_session_id.as_deref();
+        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let operation = client.operations().get(&request.operation_id).cloned();
+        let operation = operation.ok_or_else(|| {
+            client.miss(&request.operation_id);
+            let message = format!("there is no operation {}: send the plan again", request.operation_id);
+            unknown_handle("INVALID_HANDLE.OPERATION_NOT_FOUND", &message)
+        })?;
+        let responses: Responses = Box::pin(operation.read(request.last_response_id.as_deref())?);
+        Ok(Response::new(responses))
+    }
+
+    async fn release_execute(&self, request: Request<ReleaseExecuteRequest>) -> Answer<ReleaseExecuteResponse> {
+        let (metadata, _, request) = request.into_parts();
+        let observed = request.client_observed_server_side_session_id.as_deref();
+        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let operation = client.operations().get(&request.operation_id).cloned();
+        match (&operation, request.release) {
+            (Some(operation), Some(Release::ReleaseUntil(until))) => operation.release(&until.response_id),
+            (Some(operation), _) => {
+                operation.stopped.cancel();
+                client.operations().remove(&operation.id);
+            }
+            (None, _) => {}
+        }
+        Ok(Response::new(ReleaseExecuteResponse {
+            session_id: request.session_id,
+            server_side_session_id: client.id.clone(),
+            operation_id: operation.map(|operation| operation.id.clone()),
+        }))
+    }
+
+    async fn analyze_plan(&self, request: Request<AnalyzePlanRequest>) -> Answer<AnalyzePlanResponse> {
+        let (metadata, _, request) = request.into_parts();
+        let observed = request.client_observed_server_side_session_id.as_deref();
+        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        if let Some(loss) = client.take_loss() {
+            return Err(refusal(&loss));
+        }
+        let result = Box::pin(analysis::answer(&client, request.analyze)).await.map_err(|fault| refusal(&fault))?;
+        Box::pin(self.sessions.write_down(&client)).await;
+        Ok(Response::new(AnalyzePlanResponse {
+            session_id: request.session_id,
+            server_side_session_id: client.id.clone(),
+            result: Some(result),
+        }))
+    }
+
+    async fn config(&self, request: Request<ConfigRequest>) -> Answer<ConfigResponse> {
+        let (metadata, _, request) = request.into_parts();
+        let observed = request.client_observed_server_side_session_id.as_deref();
+        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let pairs = match request.operation.and_then(|operation| operation.op_type) {
+            Some(operation) => client.configure(operation),
+            None => Ok(Vec::new()),
+        };
+        Box::pin(self.sessions.write_down(&client)).await;
+        Ok(Response::new(ConfigResponse {
+            session_id: request.session_id,
+            server_side_session_id: client.id.clone(),
+            pairs: pairs.map_err(|fault| refusal(&fault))?,
+            warnings: Vec::new(),
+        }))
+    }
+
+    async fn add_artifacts(&self, request: Request<Streaming<AddArtifactsRequest>>) -> Answer<AddArtifactsResponse> {
+        let (metadata, _, mut messages) = request.into_parts();
+        let (mut client, mut parcels) = (None, Parcels::default());
+        let mut response = AddArtifactsResponse::default();
+        while let Some(message) = messages.message().await? {
+            let owner = match &client {
+                Some(client) => Arc::clone(client),
+                None => {
+                    let observed = message.client_observed_server_side_session_id.as_deref();
+                    let owner = self.client(&metadata, message.user_context, &message.session_id, observed).await?;
+                    response.session_id = message.session_id;
+                    response.server_side_session_id.clone_from(&owner.id);
+                    client.insert(owner).clone()
+                }
+            };
+            let Some(payload) = message.payload else { continue };
+            for parcel in parcels.take(payload).map_err(|fault| refusal(&fault))? {
+                if parcel.summary.is_crc_successful {
+                    let kept = owner.keep(parcel.summary.name.clone(), parcel.bytes);
+                    kept.map_err(|fault| refusal(&fault))?;
+                }
+                response.artifacts.push(parcel.summary);
+            }
+            if parcels.waiting() > MOST_WAITING_BYTES {
+                let message = "a data frame has more than 1 GiB of rows: write them into a table in parts";
+                return Err(refusal(&Fault::new(ErrorClass::Resource, "spark-kept", message)));
+            }
+        }
+        Ok(Response::new(response))
+    }
+
+    async fn artifact_status(&self, request: Request<ArtifactStatusesRequest>) -> Answer<ArtifactStatusesResponse> {
+        let (metadata, _, request) = request.into_parts();
+        let observed = request.client_observed_server_side_session_id.as_deref();
+        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let kept = client.kept();
+        let status = |name: String| {
+            let exists = kept.contains_key(&name);
+            (name, ArtifactStatus { exists })
+        };
+        Ok(Response::new(ArtifactStatusesResponse {
+            session_id: request.session_id,
+            server_side_session_id: client.id.clone(),
+            statuses: request.names.into_iter().map(status).collect(),
+        }))
+    }
+
+    async fn interrupt(&self, request: Request<InterruptRequest>) -> Answer<InterruptResponse> {
+        let (metadata, _, request) = request.into_parts();
+        let observed = request.client_observed_server_side_session_id.as_deref();
+        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let is_meant = |operation: &Operation| match &request.interrupt {
+            None => true,
+            Some(Interrupt::OperationTag(tag)) => operation.tags.contains(tag),
+            Some(Interrupt::OperationId(id)) => operation.id == *id,
+        };
+        let mut interrupted_ids = Vec::new();
+        for operation in client.operations().values() {
+            if operation.is_running() && is_meant(operation) {
+                operation.stopped.cancel();
+                interrupted_ids.push(operation.id.clone());
+            }
+        }
+        Ok(Response::new(InterruptResponse {
+            session_id: request.session_id,
+            server_side_session_id: client.id.clone(),
+            interrupted_ids,
+        }))
+    }
+
+    async fn release_session(&self, request: Request<ReleaseSessionRequest>) -> Answer<ReleaseSessionResponse> {
+        let (metadata, _, request) = request.into_parts();
+        let (name, _) = self.sessions.user(&metadata, request.user_context.unwrap_or_default().user_id).await?;
+        let released = Box::pin(self.sessions.release(name, request.session_id.clone())).await;
+        Ok(Response::new(ReleaseSessionResponse {
+            session_id: request.session_id,
+            server_side_session_id: released.unwrap_or_default(),
+        }))
+    }
+
+    /// All there is to an error is in its status.
+    async fn fetch_error_details(
+        &self,
+        request: Request<FetchErrorDetailsRequest>,
+    ) -> Answer<FetchErrorDetailsResponse> {
+        let (metadata, _, request) = request.into_parts();
+        let observed = request.client_observed_server_side_session_id.as_deref();
+        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        Ok(Response::new(FetchErrorDetailsResponse {
+            session_id: request.session_id,
+            server_side_session_id: client.id.clone(),
+            ..Default::default()
+        }))
+    }
+
+    async fn clone_session(&self, _: Request<CloneSessionRequest>) -> Answer<CloneSessionResponse> {
+        Err(refusal(&unsupported("cloneSession()", "make a new session, with SparkSession.builder.create()")))
+    }
+
+    async fn get_status(&self, _: Request<GetStatusRequest>) -> Answer<GetStatusResponse> {
+        Err(refusal(&unsupported("the status of an operation", "its answer says when it has ended")))
+    }
+}
+
+/// Runs one plan to its end, or until it is stopped. `is_pipeline`: it stands in a file of a pipeline.
+async fn run(
+    sessions: Arc<Sessions>,
+    client: Arc<Client>,
+    operation: Arc<Operation>,
+    (plan, is_pipeline): (Option<Bytes>, bool),
+    limit: Duration,
+) {
+    let answer = async {
+        if let Some(loss) = client.take_loss() {
+            return Err(loss);
+        }
+        match is_pipeline {
+            true => Box::pin(answers::note(&client, &operation, plan)).await,
+            false => Box::pin(answers::answer(&client, &operation, plan)).await,
+        }
+    };
+    let outcome = tokio::select! {
+        biased;
+        () = operation.stopped.cancelled() => {
+            Err(Fault::new(ErrorClass::Cancelled, "query-cancelled", "the operation was cancelled"))
+        }
+        () = reached(deadline(limit)) => {
+            let message = "the statement took longer than the gateway's --statement-timeout: ask for less, or raise it";
+            Err(Fault::new(ErrorClass::Resource, "statement-timeout", message))
+        }
+        outcome = answer => outcome,
+    };
+    // Before the client learns of the end, so that what it has seen done outlives the gateway.
+    Box::pin(sessions.write_down(&client)).await;
+    client.touch();
+    operation.end(outcome.map_err(|fault| refusal(&fault)));
+}

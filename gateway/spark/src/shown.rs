@@ -1,0 +1,327 @@
+//! The answers of SHOW and DESCRIBE with the columns that Spark gives them. Edge: asks the warehouse.
+//!
+//! dbt-spark finds columns, owner and kind of a table in their texts.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, BooleanArray, RecordBatch, StringArray};
+use arrow::datatypes::{Field, SchemaRef};
+use lake_engine_base::EngineError;
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_delta::Snapshot;
+use lake_engine_warehouse::{Entry, EntryKind, Outside};
+use lake_gateway_base::apart;
+use lake_gateway_base::schemas::{self, PUBLIC};
+use lake_job::TableName;
+use lake_proto::Fault;
+
+use super::client::Client;
+use super::columns::{plain, tree};
+use super::known;
+use super::problem::{no_schema, unsupported};
+use super::rows::Rows;
+use super::statement::{DEFAULT, Shown, Within, fits, root_schema, table};
+use super::words::{joined, literal, name};
+
+/// The only catalogue.
+pub(super) const CATALOG: &str = "spark_catalog";
+/// Tables belong to no one.
+const OWNER: &str = "unknown";
+
+/// What one of them gives.
+///
+/// # Errors
+/// `not-found` for a schema or table that is not there; those of the store.
+pub(super) async fn answer(client: &Client, shown: &Shown) -> Result<Rows, Fault> {
+    match shown {
+        Shown::Schemas { pattern } => {
+            let names = schemas(client).await?;
+            let names = names.into_iter().filter(|name| fits(name, pattern.as_deref()));
+            rows([("namespace", texts(names.map(Some)))])
+        }
+        Shown::Definition(parts) => definition(client, parts).await,
+        Shown::Known(asked) => Box::pin(known::answer(client, asked)).await,
+        Shown::Tables(within) => of_tables(&visible(client, within).await?, "tableName"),
+        Shown::Views(within) => {
+            let mut found = visible(client, within).await?;
+            found.retain(|table| table.entry.as_ref().is_none_or(|entry| entry.kind == EntryKind::View));
+            of_tables(&found, "viewName")
+        }
+        Shown::TablesAtLength(within) => {
+            let found = listed(client, within).await?;
+            rows([
+                ("namespace", texts(found.iter().map(|table| Some(table.namespace.clone())))),
+                ("tableName", texts(found.iter().map(|table| Some(table.name.clone())))),
+                ("isTemporary", flags(found.iter().map(|_| false))),
+                ("information", texts(found.iter().map(|table| table.entry.as_ref().map(information)))),
+            ])
+        }
+        Shown::Columns(parts) => {
+            let columns = columns(client, parts).await?;
+            rows([("col_name", texts(columns.fields().iter().map(|field| Some(field.name().clone()))))])
+        }
+        Shown::Properties { table: parts, key } => properties(client, parts, key.as_deref()).await,
+        Shown::Table { table: parts, is_extended } => described(client, parts, *is_extended).await,
+        Shown::Schema(schema) => {
+            if !schemas(client).await?.contains(schema) {
+                return Err(no_schema(schema));
+            }
+            let facts = [("Catalog Name", CATALOG), ("Namespace Name", schema.as_str()), ("Owner", OWNER)];
+            rows([
+                ("info_name", texts(facts.iter().map(|(name, _)| Some((*name).to_owned())))),
+                ("info_value", texts(facts.iter().map(|(_, value)| Some((*value).to_owned())))),
+            ])
+        }
+    }
+}
+
+/// A table as lists have it.
+pub(super) struct Listed {
+    /// Empty for a temporary view.
+    pub(super) namespace: String,
+    pub(super) name: String,
+    /// `None` for a temporary view.
+    pub(super) entry: Option<Entry>,
+}
+
+impl Listed {
+    pub(super) fn temporary(name: String) -> Self {
+        Self { namespace: String::new(), name, entry: None }
+    }
+
+    pub(super) fn of(entry: &Entry) -> Self {
+        Self { namespace: spark_schema(&entry.name), name: entry.name.table.clone(), entry: Some(entry.clone()) }
+    }
+}
+
+fn spark_schema(name: &TableName) -> String {
+    if name.schema.is_empty() { DEFAULT.to_owned() } else { name.schema.clone() }
+}
+
+/// Every schema, with the one of tables that have none.
+pub(super) async fn schemas(client: &Client) -> Result<Vec<String>, Fault> {
+    let names = schemas::schemas(&client.warehouse).await?.into_iter();
+    let mut names: Vec<String> = names.map(|name| if name == PUBLIC { DEFAULT.to_owned() } else { name }).collect();
+    names.sort_unstable();
+    names.dedup();
+    Ok(names)
+}
+
+/// Without temporary views.
+///
+/// # Errors
+/// `not-found` (code `schema`) when there is no such schema.
+async fn listed(client: &Client, Within { schema, pattern }: &Within) -> Result<Vec<Listed>, Fault> {
+    let schema = schema.as_ref().map_or_else(|| client.schema(), |schema| schema.to_lowercase());
+    let schema = if root_schema(&schema).is_empty() { DEFAULT.to_owned() } else { schema };
+    if !schemas(client).await?.contains(&schema) {
+        return Err(no_schema(&schema));
+    }
+    let entries = apart::entries(&client.warehouse).await?;
+    let wanted =
+        |entry: &&Entry| entry.name.schema == root_schema(&schema) && fits(&entry.name.table, pattern.as_deref());
+    Ok(entries.iter().filter(wanted).map(Listed::of).collect())
+}
+
+/// The same, and the temporary views of the session.
+pub(super) async fn visible(client: &Client, within: &Within) -> Result<Vec<Listed>, Fault> {
+    let mut found = listed(client, within).await?;
+    let views = client.views().into_iter().filter(|view| fits(view, within.pattern.as_deref()));
+    found.extend(views.map(Listed::temporary));
+    Ok(found)
+}
+
+fn of_tables(found: &[Listed], column: &str) -> Result<Rows, Fault> {
+    rows([
+        ("namespace", texts(found.iter().map(|table| Some(table.namespace.clone())))),
+        (column, texts(found.iter().map(|table| Some(table.name.clone())))),
+        ("isTemporary", flags(found.iter().map(|table| table.entry.is_none()))),
+    ])
+}
+
+/// The columns of whatever has this name for the session.
+///
+/// # Errors
+/// `not-found` (code `table`).
+pub(super) async fn columns(client: &Client, parts: &[String]) -> Result<SchemaRef, Fault> {
+    let table = joined(parts, ".");
+    let columns = client.columns(&format!("SELECT * FROM {table}")).await?;
+    // Only lists have the comments of columns.
+    let found = entry(client, parts).await?;
+    Ok(found.map(|entry| entry.columns).filter(|known| is_same(known, &columns)).unwrap_or(columns))
+}
+
+fn is_same(known: &SchemaRef, columns: &SchemaRef) -> bool {
+    let names = |columns: &SchemaRef| columns.fields().iter().map(|field| field.name().clone()).collect::<Vec<_>>();
+    names(known) == names(columns)
+}
+
+/// A table or view of the warehouse by its name.
+pub(super) async fn entry(client: &Client, parts: &[String]) -> Result<Option<Entry>, Fault> {
+    if let [view] = parts
+        && client.views().contains(&view.to_lowercase())
+    {
+        return Ok(None);
+    }
+    let wanted = table(parts, &client.schema());
+    // No list has the tables outside the warehouse.
+    if let Some(location) = Outside::location(&wanted).map(String::from) {
+        let found = apart::table(&client.warehouse, wanted.clone(), client.user()).await?;
+        let columns = found.map(|found| found.schema().clone());
+        return Ok(columns.map(|columns| Entry {
+            name: wanted,
+            kind: EntryKind::Table,
+            columns,
+            comment: None,
+            location,
+        }));
+    }
+    Ok(apart::entries(&client.warehouse).await?.iter().find(|entry| entry.name == wanted).cloned())
+}
+
+/// The table of an entry; `None` for a view.
+pub(super) async fn opened(client: &Client, entry: Option<&Entry>) -> Result<Option<Snapshot>, Fault> {
+    let Some(entry) = entry else { return Ok(None) };
+    Ok(apart::table(&client.warehouse, entry.name.clone(), client.user()).await?)
+}
+
+pub(super) fn comment(field: &Field) -> Option<String> {
+    field.metadata().get("comment").cloned()
+}
+
+/// What `SHOW TABLE EXTENDED` says of a table.
+fn information(entry: &Entry) -> String {
+    let facts = facts(entry).into_iter().map(|(name, value)| format!("{name}: {value}\n")).collect::<String>();
+    format!("{facts}Schema: {}", tree(&entry.columns))
+}
+
+fn facts(entry: &Entry) -> Vec<(&'static str, String)> {
+    let mut facts = vec![
+        ("Catalog", CATALOG.to_owned()),
+        ("Database", spark_schema(&entry.name)),
+        ("Table", entry.name.table.clone()),
+        ("Owner", OWNER.to_owned()),
+    ];
+    match entry.kind {
+        EntryKind::Table => facts.extend([
+            ("Type", "MANAGED".to_owned()),
+            ("Provider", "delta".to_owned()),
+            ("Location", entry.location.clone()),
+        ]),
+        EntryKind::View => facts.push(("Type", "VIEW".to_owned())),
+    }
+    // A line of its own would be taken for another fact.
+    facts.extend(entry.comment.as_ref().map(|comment| ("Comment", comment.replace('\n', " "))));
+    facts
+}
+
+async fn described(client: &Client, parts: &[String], is_extended: bool) -> Result<Rows, Fault> {
+    let columns = columns(client, parts).await?;
+    let row = |name: &str, value: &str, comment: Option<String>| (name.to_owned(), value.to_owned(), comment);
+    let of_column = |field: &Arc<Field>| row(field.name(), &sql_type(&plain(field.data_type())), comment(field));
+    let mut found: Vec<(String, String, Option<String>)> = columns.fields().iter().map(of_column).collect();
+    let none = || Some(String::new());
+    let entry = entry(client, parts).await?;
+    let table = opened(client, entry.as_ref()).await?;
+    let partitions = table.as_ref().map(Snapshot::partition_columns).unwrap_or_default();
+    if !partitions.is_empty() {
+        found.push(row("# Partition Information", "", none()));
+        found.push(row("# col_name", "data_type", Some("comment".to_owned())));
+        let is_one = |field: &&Arc<Field>| partitions.contains(field.name());
+        found.extend(columns.fields().iter().filter(is_one).map(of_column));
+    }
+    if let Some(entry) = entry.filter(|_| is_extended) {
+        found.push(row("", "", none()));
+        found.push(row("# Detailed Table Information", "", none()));
+        found.extend(facts(&entry).into_iter().map(|(name, value)| row(name, &value, none())));
+    }
+    rows([
+        ("col_name", texts(found.iter().map(|(name, ..)| Some(name.clone())))),
+        ("data_type", texts(found.iter().map(|(_, kind, _)| Some(kind.clone())))),
+        ("comment", texts(found.iter().map(|(.., comment)| comment.clone()))),
+    ])
+}
+
+/// The statement that would make a table like this one.
+async fn definition(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
+    let columns = columns(client, parts).await?;
+    let entry = entry(client, parts).await?;
+    let Some(table) = opened(client, entry.as_ref()).await? else {
+        return Err(unsupported("SHOW CREATE TABLE of a view", "DESCRIBE has its columns"));
+    };
+    let of_column = |field: &Arc<Field>| {
+        let comment = comment(field).map(|text| format!(" COMMENT {}", literal(&text))).unwrap_or_default();
+        format!("\n  {} {}{comment}", name(field.name()), sql_type(&plain(field.data_type())).to_uppercase())
+    };
+    let columns: Vec<String> = columns.fields().iter().map(of_column).collect();
+    let mut text = format!("CREATE TABLE {} ({})\nUSING delta", joined(parts, "."), columns.join(","));
+    if !table.partition_columns().is_empty() {
+        text.push_str(&format!("\nPARTITIONED BY ({})", joined(table.partition_columns(), ", ")));
+    }
+    if let Some(comment) = entry.and_then(|entry| entry.comment) {
+        text.push_str(&format!("\nCOMMENT {}", literal(&comment)));
+    }
+    if !table.properties().is_empty() {
+        let pairs = table.properties().iter().map(|(key, value)| format!("\n  {} = {}", literal(key), literal(value)));
+        text.push_str(&format!("\nTBLPROPERTIES ({})", pairs.collect::<Vec<_>>().join(",")));
+    }
+    rows([("createtab_stmt", texts([Some(text)].into_iter()))])
+}
+
+async fn properties(client: &Client, parts: &[String], key: Option<&str>) -> Result<Rows, Fault> {
+    // For the error that names what is there.
+    columns(client, parts).await?;
+    let table = opened(client, entry(client, parts).await?.as_ref()).await?;
+    let mut found = table.map(|table| table.properties().clone()).unwrap_or_default();
+    if let Some(key) = key {
+        let missing = || format!("Table {} does not have property: {key}", parts.join("."));
+        let value = found.remove(key).unwrap_or_else(missing);
+        found = [(key.to_owned(), value)].into();
+    }
+    rows([("key", texts(found.keys().cloned().map(Some))), ("value", texts(found.values().cloned().map(Some)))])
+}
+
+/// Columns beside each other.
+///
+/// # Errors
+/// `internal` when they are not of one length.
+pub(super) fn rows<const N: usize>(columns: [(&str, ArrayRef); N]) -> Result<Rows, Fault> {
+    let columns = columns.into_iter().map(|(name, column)| (name, column, true));
+    let batch = RecordBatch::try_from_iter_with_nullable(columns).map_err(EngineError::from)?;
+    Ok(Rows::of(batch))
+}
+
+pub(super) fn texts(values: impl Iterator<Item = Option<String>>) -> ArrayRef {
+    Arc::new(values.collect::<StringArray>())
+}
+
+pub(super) fn flags(values: impl Iterator<Item = bool>) -> ArrayRef {
+    Arc::new(values.map(Some).collect::<BooleanArray>())
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::datatypes::{DataType, Schema};
+
+    use super::*;
+
+    /// dbt-spark looks for `Owner: …`, `Type: VIEW` and lines of columns.
+    #[test]
+    fn dbt_finds_kind_owner_and_columns_of_a_table() {
+        let field = Field::new("id", DataType::Int64, true);
+        let mut entry = Entry {
+            name: TableName { schema: "gold".to_owned(), table: "t".to_owned() },
+            kind: EntryKind::Table,
+            columns: Arc::new(Schema::new(vec![field])),
+            comment: Some("two\nlines".to_owned()),
+            location: "file:///w/gold/t".to_owned(),
+        };
+        let text = information(&entry);
+        for line in ["Database: gold", "Owner: unknown", "Type: MANAGED", "Provider: delta", "Comment: two lines"] {
+            assert!(text.lines().any(|found| found == line), "{line}: {text}");
+        }
+        assert!(text.ends_with("Schema: root\n |-- id: long (nullable = true)\n"), "{text}");
+        entry.kind = EntryKind::View;
+        assert!(information(&entry).contains("\nType: VIEW\n"));
+    }
+}

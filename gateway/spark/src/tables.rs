@@ -1,0 +1,174 @@
+//! Names of tables that Spark has and the engine does not: by the path of a Delta table, as in delta.`/data/lake/gold/sales`, and in
+//! the schema `default`. Pure.
+
+use std::ops::Range;
+use std::path::Path;
+
+use lake_engine_warehouse::{Entry, Outside};
+use lake_gateway_base::schemas::PUBLIC;
+use lake_job::{TableName, resolve_location};
+use lake_proto::{ErrorClass, Fault};
+
+use super::problem::unsupported;
+use super::statement::DEFAULT;
+use super::words::{Word, joined, name, unquoted, words};
+
+/// Such a name, or the part of it that the engine does not have, by its place in a text.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Foreign {
+    place: Range<usize>,
+    /// `None` for the schema `default`.
+    pub(super) path: Option<String>,
+}
+
+/// The name of a Delta table by its path.
+pub(super) fn by_path(path: &str) -> String {
+    format!("delta.{}", name(path))
+}
+
+/// The name of a table for the engine, whatever schema the session is in.
+pub(super) fn whole_name(table: &TableName) -> String {
+    let schema = if table.schema.is_empty() { PUBLIC } else { table.schema.as_str() };
+    joined([schema, table.table.as_str()], ".")
+}
+
+/// The names in a text that the engine does not have.
+pub(super) fn foreign(text: &str) -> Vec<Foreign> {
+    let words = words(text);
+    let is_name = |word: &Word<'_>| !word.text.starts_with(['\'', '"']);
+    let mut found = Vec::new();
+    for (at, three) in words.windows(3).enumerate() {
+        let [first, dot, second] = three else { continue };
+        if !dot.is(".") || !is_name(first) || !is_name(second) {
+            continue;
+        }
+        // Behind a catalogue stands a schema; behind anything else that is a name of its own, a column or a field.
+        let above = at.checked_sub(2).and_then(|above| words.get(above..at));
+        let is_catalog = |word: &Word<'_>| unquoted(word.text).eq_ignore_ascii_case("spark_catalog");
+        let is_below = matches!(above, Some([above, dot]) if dot.is(".") && !is_catalog(above));
+        let (schema, table) = (unquoted(first.text), unquoted(second.text));
+        if is_below {
+            continue;
+        }
+        if schema.eq_ignore_ascii_case(DEFAULT) {
+            found.push(Foreign { place: first.start..first.end(), path: None });
+        } else if schema.eq_ignore_ascii_case("delta") && (table.starts_with('/') || table.contains("://")) {
+            found.push(Foreign { place: first.start..second.end(), path: Some(table) });
+        }
+    }
+    found
+}
+
+/// The text with names that the engine has. `root` is the URL of the warehouse, and `entries` are its tables.
+///
+/// # Errors
+/// `invalid-job` for a path where no table can be: one is in a folder of the warehouse, or outside of that in S3.
+pub(super) fn renamed(text: &str, foreign: &[Foreign], root: &str, entries: &[Entry]) -> Result<String, Fault> {
+    let (mut written, mut copied) = (String::with_capacity(text.len()), 0);
+    for Foreign { place, path } in foreign {
+        written.push_str(text.get(copied..place.start).unwrap_or_default());
+        match path {
+            Some(path) => written.push_str(&at(path, root, entries)?),
+            None => written.push_str(PUBLIC),
+        }
+        copied = place.end;
+    }
+    written.push_str(text.get(copied..).unwrap_or_default());
+    Ok(written)
+}
+
+/// The name of the table at a path, there or not.
+fn at(path: &str, root: &str, entries: &[Entry]) -> Result<String, Fault> {
+    let url = resolve_location(path, Path::new("/")).map_err(|why| Fault::new(ErrorClass::InvalidJob, "url", why))?;
+    let (url, root) = (url.trim_end_matches('/'), root.trim_end_matches('/'));
+    if let Some(entry) = entries.iter().find(|entry| entry.location.trim_end_matches('/') == url) {
+        return Ok(whole_name(&entry.name));
+    }
+    let below = url.strip_prefix(root).and_then(|rest| rest.strip_prefix('/')).unwrap_or_default();
+    // The engine decides whether it may be used.
+    if let Some(outside) = Outside::name(url).filter(|_| below.is_empty() && url != root) {
+        return Ok(whole_name(&outside));
+    }
+    // The engine finds no others by their names.
+    let is_plain = |part: &&str| {
+        part.starts_with(|letter: char| letter.is_ascii_lowercase() || letter == '_')
+            && part.chars().all(|letter| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '_')
+    };
+    let parts: Vec<&str> = below.split('/').filter(is_plain).collect();
+    let (schema, table) = match parts.as_slice() {
+        [table] if below == *table => ("", *table),
+        [schema, table] if below.len() == schema.len() + table.len() + 1 => (*schema, *table),
+        _ => {
+            let instead = format!(
+                "tables are in folders of the warehouse, as in {root}/gold/sales with small letters, or outside of it in S3"
+            );
+            return Err(unsupported(&format!("a Delta table at '{path}'"), &instead));
+        }
+    };
+    Ok(whole_name(&TableName { schema: schema.to_owned(), table: table.to_owned() }))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use arrow::datatypes::Schema;
+    use lake_engine_warehouse::EntryKind;
+
+    use super::*;
+
+    fn written(text: &str) -> Result<String, Fault> {
+        let entry = Entry {
+            name: TableName { schema: "gold".to_owned(), table: "new".to_owned() },
+            kind: EntryKind::Table,
+            columns: Arc::new(Schema::empty()),
+            comment: None,
+            location: "file:///lake/gold/old".to_owned(),
+        };
+        renamed(text, &foreign(text), "file:///lake", &[entry])
+    }
+
+    #[test]
+    fn a_table_is_found_by_its_path_or_in_the_default_schema() {
+        for (text, expected) in [
+            ("select * from delta.`/lake/gold/sales/`", "select * from `gold`.`sales`"),
+            ("merge into `delta`.`file:///lake/t` as t using u", "merge into `public`.`t` as t using u"),
+            (
+                "select * from delta.`/lake/gold/old` where a.default.b = 1",
+                "select * from `gold`.`new` where a.default.b = 1",
+            ),
+            (
+                "select 'default.t' from spark_catalog.default.t, `default`.u",
+                "select 'default.t' from spark_catalog.public.t, public.u",
+            ),
+            ("select * from `spark_catalog`.`default`.`t`", "select * from `spark_catalog`.public.`t`"),
+            ("select delta.a from delta", "select delta.a from delta"),
+        ] {
+            assert_eq!(written(text).unwrap(), expected);
+        }
+    }
+
+    #[test]
+    fn a_path_elsewhere_is_refused() {
+        for path in
+            ["/other/gold/sales", "/lake/a/b/c", "/lake/.lake/catalog", "/lake/gold/Sales", "/lake", "/lake/../x"]
+        {
+            let fault = written(&format!("select * from delta.`{path}`")).unwrap_err();
+            assert!(fault.code == "spark-unsupported" && fault.message.contains(path), "{fault}");
+        }
+    }
+
+    #[test]
+    fn a_path_in_s3_is_a_table_of_the_warehouse_or_one_outside() {
+        let name = |path: &str| at(path, "s3://lake/warehouse", &[]);
+        assert_eq!(name("s3a://lake/warehouse/gold/sales/").unwrap(), "`gold`.`sales`");
+        for (path, url) in
+            [("s3a://silver/Sales/", "s3://silver/Sales"), ("s3://lake/warehouses/t", "s3://lake/warehouses/t")]
+        {
+            assert_eq!(name(path).unwrap(), whole_name(&Outside::name(url).unwrap()));
+        }
+        for path in ["s3://lake/warehouse", "s3://lake/warehouse/.lake/catalog", "s3://silver/../lake"] {
+            assert!(name(path).is_err(), "{path}");
+        }
+    }
+}
