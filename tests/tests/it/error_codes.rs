@@ -7,8 +7,7 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use lake_tests::fixture::project;
 
-const CRATES: [&str; 10] =
-    ["proto", "observe", "security", "settings", "web", "master", "engine", "worker", "client", "gateway"];
+const CRATES: [&str; 7] = ["proto", "shared", "master", "engine", "worker", "client", "gateway"];
 /// Files and folders of tests: what they make up is not documented.
 const TESTS: [&str; 5] = ["testing", "tests", "tests.rs", "simulation.rs", "bench"];
 const DOCUMENTS: [&str; 2] = ["docs/errors.md", "docs/job-toml.md"];

@@ -1,4 +1,4 @@
-"""Pictures of every page of a small cluster; web/screenshots/run runs it."""
+"""Pictures of every page of a small cluster; shared/web/screenshots/run runs it."""
 import os
 import pathlib
 import sys

@@ -25,8 +25,8 @@ fn every_call_of_the_protos_has_a_rule_and_every_rule_a_call() {
 /// The routers are read as text: this crate is below those that have them.
 #[test]
 fn every_http_route_has_a_rule_and_every_rule_a_route() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let sources = ["master/src", "worker/src", "web/src/pages", "web/assets/src", "observe/metrics/src"];
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let sources = ["master/src", "worker/src", "shared/web/src/pages", "shared/web/assets/src", "shared/metrics/src"];
     let mut texts = Vec::new();
     for folder in sources {
         read(&root.join(folder), &mut texts);
