@@ -16,6 +16,7 @@ mod log;
 mod mail;
 pub mod mlflow;
 mod post;
+mod targets;
 pub mod trace;
 mod webhook;
 
@@ -62,7 +63,7 @@ pub struct Telemetry {
 /// # Errors
 /// `invalid-job` when the filter is not valid.
 pub fn start(settings: &Settings<'_>) -> Result<Telemetry, Fault> {
-    let filter = EnvFilter::try_new(settings.filter).map_err(|error| {
+    let filter = EnvFilter::try_new(targets::expand_aliases(settings.filter)).map_err(|error| {
         let message = format!("--log-level '{}' is not valid: {error}", settings.filter);
         Fault::new(ErrorClass::InvalidJob, "config", message)
     })?;
