@@ -1,1 +1,0 @@
-lib/help.sh
