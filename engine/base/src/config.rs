@@ -1,22 +1,13 @@
 //! The configuration and the runtime of sessions: settings for plans that can be cut into tasks, memory, spill directory. Edge.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use ballista_core::config::BallistaConfig;
-use ballista_core::extension::{SessionConfigExt, SessionConfigHelperExt};
-use ballista_core::registry::BallistaFunctionRegistry;
-use ballista_core::serde::protobuf::KeyValuePair;
-use chrono::{DateTime, Utc};
-use datafusion::execution::TaskContext;
+use ballista_core::extension::SessionConfigExt;
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
-use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
-use datafusion::optimizer::Analyzer;
-use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::prelude::{SessionConfig, SessionContext};
-use lake_job::Language;
-use lake_proto::{QueryId, v1};
 
 use crate::Result;
 use crate::column_cache::ColumnCache;

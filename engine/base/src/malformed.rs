@@ -123,7 +123,6 @@ impl Reading {
     }
 
     /// The malformed records so far.
-    #[cfg(test)]
     pub fn malformed(&self) -> u64 {
         self.malformed.load(Ordering::Relaxed)
     }

@@ -14,16 +14,13 @@ use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, Field, Schema};
-use arrow::util::pretty::pretty_format_batches;
 use datafusion::datasource::TableProvider;
 use datafusion::physical_plan::{ExecutionPlan, collect};
-use datafusion::prelude::SessionContext;
 use datafusion_proto::physical_plan::{ComposedPhysicalExtensionCodec, PhysicalExtensionCodec};
 use deltalake_core::kernel::Add;
-use lake_engine_stores::{Profiles, Stores};
+use lake_engine_stores::Stores;
 use lake_engine_testing::codec::{decode_plan, encode_plan, for_node};
 use lake_engine_testing::session;
-use tempfile::TempDir;
 use url::Url;
 
 pub(crate) use self::fixture::{Lake, lake, lines, request};
@@ -45,4 +42,16 @@ fn data_files(directory: &Path) -> Vec<PathBuf> {
         }
     }
     found
+}
+
+impl Lake {
+    /// A table from a hand-written log.
+    pub(crate) fn hand_written(&self, table: &str, entries: &[&[serde_json::Value]]) {
+        let log = self.path(table).join("_delta_log");
+        std::fs::create_dir_all(&log).unwrap();
+        for (version, actions) in entries.iter().enumerate() {
+            let body: Vec<String> = actions.iter().map(serde_json::Value::to_string).collect();
+            std::fs::write(log.join(format!("{version:020}.json")), body.join("\n")).unwrap();
+        }
+    }
 }

@@ -19,7 +19,7 @@ use lake_engine_delta::{DeltaTable, DeltaTableProvider, QuarantineSpec, Snapshot
 use lake_engine_models::{self as models, scores};
 use lake_engine_session::planning::{self, physical_plan};
 use lake_engine_session::session::local_config;
-use lake_engine_sql::{spark, spark_sql};
+use lake_engine_sql::spark_sql;
 use lake_engine_stores::{Stores, parse_url};
 use lake_engine_tables::write::quarantine::{self, Quarantine};
 use lake_engine_tables::write::target::{self, Destination, Target};

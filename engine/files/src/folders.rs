@@ -22,7 +22,7 @@ const NULL: &str = "__HIVE_DEFAULT_PARTITION__";
 
 /// A column whose values are in the names of folders.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FolderColumn {
+pub(crate) struct FolderColumn {
     /// Its place among the table's columns.
     pub at: usize,
     /// Its name as folders have it, in lower case. Empty for the column with the URL of the file itself.

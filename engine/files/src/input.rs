@@ -33,7 +33,7 @@ const RECORD_LIMIT_BYTES: usize = 256 * 1024 * 1024;
 
 /// A file with the store that holds it.
 #[derive(Debug, Clone)]
-pub struct OpenFile {
+pub(crate) struct OpenFile {
     /// Where the bytes are.
     pub store: Arc<dyn ObjectStore>,
     /// What was listed.

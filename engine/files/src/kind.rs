@@ -6,7 +6,7 @@ use super::schema::UTC;
 
 /// What one value, or all values of a column, can be stored as.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// Nothing but NULL.
     #[default]
     Null,

@@ -79,7 +79,7 @@ pub(super) async fn footer(file: OpenFile, files_of_source: usize) -> Result<Foo
 
 /// The footer that was read last: a task's pieces come file by file.
 #[derive(Debug, Default)]
-pub struct LastFooter(Mutex<Option<(SourceFile, PageIndexPolicy, Arc<ParquetMetaData>)>>);
+pub(crate) struct LastFooter(Mutex<Option<(SourceFile, PageIndexPolicy, Arc<ParquetMetaData>)>>);
 
 impl LastFooter {
     fn get(&self, file: &SourceFile, page_indexes: PageIndexPolicy) -> Option<Arc<ParquetMetaData>> {

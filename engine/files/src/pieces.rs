@@ -22,7 +22,7 @@ pub(super) struct Piece {
 /// Which rows of a file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Part {
+pub(crate) enum Part {
     /// All.
     Whole,
     /// The lines that start in these bytes.

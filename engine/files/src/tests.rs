@@ -1,17 +1,13 @@
 //! Whole sources: real files in, rows or classed errors out.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
-use arrow::util::pretty::pretty_format_batches;
 use datafusion::physical_plan::{ExecutionPlan, collect};
-use datafusion::prelude::SessionContext;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::EngineError;
 use lake_engine_stores::{Profiles, Stores};
 use lake_engine_testing::session;
 use lake_job::{Column, ColumnType, CsvOptions, FileFormat, FilesSource, ParseMode};
-use tempfile::TempDir;
 
 use self::fixture::{Fixture, rows};
 use super::provider;

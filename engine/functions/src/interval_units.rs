@@ -22,8 +22,8 @@ pub const SECOND: usize = 5;
 /// From the largest unit to the smallest one: of years and months, or of days and what is shorter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Units {
-    pub(super) first: usize,
-    pub(super) last: usize,
+    pub first: usize,
+    pub last: usize,
 }
 
 impl fmt::Display for Units {
@@ -41,7 +41,7 @@ impl Units {
     pub(super) const DAY_TO_SECOND: Self = Self { first: DAY, last: SECOND };
 
     /// As [`fmt::Display`] writes them.
-    pub(super) fn read(text: &str) -> Option<Self> {
+    pub fn read(text: &str) -> Option<Self> {
         let place = |name: &str| NAMES.iter().position(|known| *known == name);
         let (first, last) = text.split_once(" TO ").unwrap_or((text, text));
         let units = Self { first: place(first)?, last: place(last)? };
@@ -49,12 +49,12 @@ impl Units {
     }
 
     /// As a column has them.
-    pub(super) fn metadata(self) -> FieldMetadata {
+    pub fn metadata(self) -> FieldMetadata {
         FieldMetadata::from(BTreeMap::from([(KEY.to_owned(), self.to_string())]))
     }
 
     /// Those of `3 weeks`.
-    pub(super) fn named(word: &str) -> Option<Self> {
+    pub fn named(word: &str) -> Option<Self> {
         let word = word.to_uppercase();
         let place = match word.strip_suffix('S').unwrap_or(&word) {
             "WEEK" => DAY,
@@ -65,13 +65,13 @@ impl Units {
     }
 
     /// `None` for years with days: an interval of Spark has one or the other.
-    pub(super) fn with(self, other: Self) -> Option<Self> {
+    pub fn with(self, other: Self) -> Option<Self> {
         let units = Self { first: self.first.min(other.first), last: self.last.max(other.last) };
         (self.is_of_months() == other.is_of_months()).then_some(units)
     }
 
     /// All that an interval with these units can have.
-    pub(super) fn all(self) -> Self {
+    pub fn all(self) -> Self {
         if self.is_of_months() { Self::YEAR_TO_MONTH } else { Self::DAY_TO_SECOND }
     }
 

@@ -85,7 +85,7 @@ pub use self::conditions::{case, common_type};
 pub use self::converted::is_converted;
 pub use self::ddl::{read as read_type, write as write_type};
 pub use self::patterns::pattern_check;
-pub(crate) use self::time_windows::micros as length_of_time;
+pub use self::time_windows::micros as length_of_time;
 pub use self::time_windows::sliding_windows;
 pub use self::times::{timestamp, wall_clock};
 pub use self::variant::variant_type;

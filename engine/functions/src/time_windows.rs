@@ -141,7 +141,7 @@ fn duration(text: &str) -> Result<i64> {
 }
 
 /// The length of `1 hour 30 minutes` in microseconds; `None` for what is none, and for months.
-pub(crate) fn micros(text: &str) -> Option<i64> {
+pub fn micros(text: &str) -> Option<i64> {
     let mut words = text.split_whitespace().filter(|word| !word.eq_ignore_ascii_case("interval")).peekable();
     words.peek()?;
     let mut sum = 0_i64;

@@ -4,7 +4,7 @@
 //! driver asks for these offsets; tasks read the records. Brokers keep nothing of it: no group, no committed offset.
 //!
 //! Rooms: `client` (edge: requests to brokers, and the only room that knows the client's crate), `registry` (schemas of
-//! values), `scan` (the plan node), `source` (as a job names it); `record`, `ranges` (which records are read), `rows` (what they
+//! values), `scan` (the plan node); `record`, `ranges` (which records are read), `rows` (what they
 //! become) with `plain` and `values` are pure. Never here: what a table remembers, which is in `source/stream`.
 
 mod client;

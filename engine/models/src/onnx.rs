@@ -2,7 +2,7 @@
 //!
 //! The graph has an input for each feature and one output, all `[rows]`. It computes with doubles, because a float cannot keep
 //! times in microseconds apart. So weights are a product of matrices: the linear operators of ONNX have floats only. Trees
-//! compare doubles, too, and give their sum as a float. scripts/test-onnx compares the scores with those of ONNX Runtime.
+//! compare doubles, too, and give their sum as a float. scripts/test onnx compares the scores with those of ONNX Runtime.
 
 mod messages;
 

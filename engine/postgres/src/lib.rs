@@ -5,7 +5,7 @@
 //! reads its pieces by binary COPY straight into Arrow buffers. So all tasks see one state of the database, however long
 //! the step takes and whatever is written meanwhile; the snapshot lives as long as the provider or a plan made from it.
 //!
-//! Rooms: `source`, `connect`, `tls`, `session`, `snapshot`, `describe`, `policies`, `bounds`, `scan` (edge: they talk to the
+//! Rooms: `connect`, `tls`, `session`, `snapshot`, `describe`, `policies`, `bounds`, `scan` (edge: they talk to the
 //! server); `options`, `types`, `ranges`, `filter`, `decode`, `errors`, `sql` (pure); `wal` (the changes of a table).
 //! Never here: writing rows to a database.
 

@@ -20,7 +20,7 @@ const SCHEMES: [&str; 2] = ["postgres://", "postgresql://"];
 #[derive(Debug, Clone)]
 pub struct Options {
     /// Hosts, user, password, database; its own `sslmode` is not used.
-    pub(super) config: Config,
+    pub config: Config,
     pub(super) tls: Tls,
     pub(super) role: Role,
 }

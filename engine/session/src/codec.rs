@@ -12,9 +12,8 @@ use datafusion::execution::TaskContext;
 use datafusion::logical_expr::ScalarUDF;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_proto::physical_plan::{
-    AsExecutionPlan, ComposedPhysicalExtensionCodec, PhysicalExtensionCodec, PhysicalProtoConverterExtension,
+    ComposedPhysicalExtensionCodec, PhysicalExtensionCodec, PhysicalProtoConverterExtension,
 };
-use datafusion_proto::protobuf::PhysicalPlanNode;
 use lake_engine_base::wire_node::{Expressions, WireNode};
 pub use lake_engine_base::wire_node::{decode_plan, encode_plan};
 use lake_engine_delta::keyed::{HistoryExec, MergeExec};

@@ -1,26 +1,21 @@
 //! The only builder of sessions: their rules, functions and stores. Edge.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use ballista_core::config::BallistaConfig;
-use ballista_core::extension::{SessionConfigExt, SessionConfigHelperExt};
+use ballista_core::extension::SessionConfigHelperExt;
 use ballista_core::registry::BallistaFunctionRegistry;
 use ballista_core::serde::protobuf::KeyValuePair;
 use chrono::{DateTime, Utc};
 use datafusion::execution::TaskContext;
-use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
-use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
+use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::optimizer::Analyzer;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::prelude::{SessionConfig, SessionContext};
-use lake_engine_base::Result;
-use lake_engine_base::column_cache::ColumnCache;
 pub use lake_engine_base::config::{cluster_config, for_cluster, is_for_cluster, local_config, runtime};
 use lake_engine_base::dialect::ExpressionPlanner;
 use lake_engine_base::moment::Moment;
-use lake_engine_base::switches::Switches;
 use lake_engine_models as models;
 use lake_engine_optimizer::rules::cheap_conditions::CheapConditions;
 use lake_engine_optimizer::rules::early_keys::EarlyKeys;

@@ -13,9 +13,7 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::prelude::{DataFrame, SessionContext};
 use datafusion::sql::parser::{DFParser, DFParserBuilder, Statement};
-use datafusion::sql::sqlparser::ast::{
-    Expr as Sql, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Query, Statement as Parsed, Value,
-};
+use datafusion::sql::sqlparser::ast::{Expr as Sql, Ident, Query, Statement as Parsed};
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::ParserError;
 use datafusion::sql::sqlparser::tokenizer::Tokenizer;
@@ -24,7 +22,7 @@ use lake_engine_base::missing_columns::{Missing, missing};
 use lake_engine_base::{new_rows, titles};
 use lake_engine_optimizer::workarounds::unique_keys;
 use lake_job::walk::{Tree, each_expression_mut};
-use lake_job::{Language, bind_distinct, strftime, unchained};
+use lake_job::{Language, bind_distinct, unchained};
 
 use crate::spark::{self, UsingJoins};
 

@@ -7,8 +7,6 @@ mod answers;
 mod brokers;
 mod cluster;
 mod connector;
-#[cfg(test)]
-mod counted;
 mod credentials;
 mod granted;
 mod guard;
@@ -178,6 +176,18 @@ impl Stores {
         };
         open.insert(key, store.clone());
         Ok(store)
+    }
+
+    /// Opens the store of `url`, and puts a layer around each open store, so that a test can observe its requests.
+    ///
+    /// # Errors
+    /// When the store cannot be opened.
+    pub fn wrap(&self, url: &Url, layer: impl Fn(Arc<dyn ObjectStore>) -> Arc<dyn ObjectStore>) -> Result<()> {
+        self.whole_store(url)?;
+        for store in self.open.lock().values_mut() {
+            *store = layer(store.clone());
+        }
+        Ok(())
     }
 
     /// The store rooted at `url` itself: a Delta table's root, for example.

@@ -5,6 +5,7 @@
 #![expect(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a fixture fails its test by a panic")]
 
 pub mod codec;
+pub mod counted;
 pub mod http;
 pub mod legacy_parquet;
 pub mod postgres;

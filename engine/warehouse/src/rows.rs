@@ -13,7 +13,6 @@ use datafusion::physical_plan::{SendableRecordBatchStream, execute_stream};
 use datafusion::prelude::SessionContext;
 use futures::{StreamExt as _, stream};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_operators::{quick_aggregates, spilling_joins};
 use lake_engine_session::operators;
 use lake_engine_session::planning::{self, physical_plan};
 use lake_proto::{ErrorClass, quantity};

@@ -17,7 +17,6 @@ use datafusion::physical_plan::memory::MemoryStream;
 use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::{Query, Statement};
 use lake_engine_base::{EngineError, Result, titles};
-use lake_engine_operators::{quick_aggregates, spilling_joins};
 use lake_engine_session::operators;
 use lake_engine_session::planning::{self, physical_plan};
 use lake_engine_tables::catalog::{User, View};

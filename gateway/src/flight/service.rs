@@ -28,7 +28,6 @@ use lake_gateway_base::grpc::Settings;
 use lake_gateway_base::held::Held;
 use lake_gateway_base::login::Users;
 use lake_gateway_base::{apart, schemas};
-use lake_gateway_postgres::catalog;
 use lake_metrics::gateway::Tally;
 use lake_proto::{ErrorClass, Fault};
 use prost::Message as _;

@@ -5,7 +5,7 @@ import sys
 import tempfile
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path[:0] = [str(ROOT / "scripts/lib"), str(ROOT / "tests/src/browser")]
 
 import places  # noqa: E402 (found by the line above)

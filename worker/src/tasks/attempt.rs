@@ -16,8 +16,8 @@ use datafusion::physical_optimizer::window_topn::WindowTopN;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_base::EngineError;
 use lake_engine_operators::python::Task;
-use lake_engine_operators::spilling_joins;
-use lake_engine_session::{codec, operators};
+use lake_engine_session::codec;
+use lake_engine_session::operators::substitute;
 use lake_proto::v1::{LaunchTask, ShuffleOutput, TaskDone, TaskMetrics};
 use lake_proto::{ErrorClass, QueryId, codes};
 use lake_telemetry::trace;
@@ -180,7 +180,7 @@ async fn collect_rows(
 ) -> Result<Output, Failed> {
     let shuffle = attempt.work.shuffle();
     let readable = open_readers(plan, &path_text(&shuffle)?, &attempt.clients)
-        .and_then(operators::substitute)
+        .and_then(substitute)
         .and_then(brake::put)
         .map_err(|error| Failed::of_writer(error, &shuffle))?;
     let root: Arc<dyn ExecutionPlan> = Arc::new(ProbeExec::new(readable, watch.clone()));
@@ -225,7 +225,7 @@ fn put_probe_below(
         return Err(DataFusionError::Internal(format!("expected a shuffle writer at the plan's root, found {found}")));
     };
     let pruned = pruning::put(Arc::clone(child), options)?;
-    let probe = Arc::new(ProbeExec::new(brake::put(operators::substitute(pruned)?)?, watch.clone()));
+    let probe = Arc::new(ProbeExec::new(brake::put(substitute(pruned)?)?, watch.clone()));
     writer.with_new_children(vec![probe])
 }
 

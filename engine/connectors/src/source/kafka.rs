@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use datafusion::catalog::TableProvider;
 use datafusion::datasource::empty::EmptyTable;
 use lake_engine_base::Result;
 use lake_engine_base::malformed::Malformed;
@@ -19,7 +20,7 @@ impl Source for KafkaSource {
     async fn open(&self, name: &str, stores: &Arc<Stores>, _table: Option<&Url>) -> Result<Opened> {
         let columns = async {
             let opened = Box::pin(lake_engine_kafka::open(self, name, stores)).await?;
-            Ok(Box::pin(opened.rows(Vec::new(), false)).await?.schema)
+            Ok(Box::pin(opened.rows(Vec::new(), false)).await?.schema())
         };
         let columns = Box::pin(columns)
             .await

@@ -1,4 +1,4 @@
-//! Where rows come from: a folder for each kind, behind the trait `Source`. Edge.
+//! Where rows come from: a module for each kind, behind the trait `Source`. Edge.
 //!
 //! [`files`] (CSV, JSON, Parquet, Avro, workbooks), [`postgres`], `http` (answers of web servers), `kafka` (topics), and `delta`,
 //! which also opens tables of the warehouse. `stream` is what is new in files, tables and topics, and `script` what a script
@@ -50,7 +50,7 @@ pub trait Source: Send + Sync {
     }
 }
 
-/// The source by its kind: the one line that a new kind needs besides its folder.
+/// The source by its kind: the one line that a new kind needs besides its module.
 pub fn of(input: &SourceInput) -> &dyn Source {
     match input {
         SourceInput::Files(files) => files,

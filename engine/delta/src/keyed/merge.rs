@@ -48,7 +48,7 @@ struct Group {
     holes: Holes,
 }
 
-pub(crate) struct MergeDecider {
+pub struct MergeDecider {
     plan: Plan,
     batches: Batches,
     answers: Answers,

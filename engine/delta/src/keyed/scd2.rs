@@ -143,7 +143,7 @@ struct Group {
 }
 
 /// Decides about the versions of keys, batch by batch.
-pub(crate) struct HistoryDecider {
+pub struct HistoryDecider {
     plan: Plan,
     batches: Batches,
     answers: Answers,

@@ -122,7 +122,7 @@ impl Snapshot {
     /// # Errors
     /// As [`Self::live_files`].
     #[cfg(test)]
-    pub async fn size(&self) -> Result<(usize, u64)> {
+    pub(crate) async fn size(&self) -> Result<(usize, u64)> {
         let files = self.live_files().await?;
         Ok((files.len(), files.iter().map(|file| file.size).sum()))
     }

@@ -147,7 +147,7 @@ mod tests {
             let entry = lake.path("t").join(format!("_delta_log/{version:020}.json"));
             std::fs::write(entry, format!("{add}\n{remove}\n{txn}\n")).unwrap();
         }
-        let reads = lake.stores.count_reads(&lake.location("t"));
+        let reads = lake_engine_testing::counted::count_reads(&lake.stores, &lake.location("t"));
         let table = lake.open("t").await;
         let files = table.live_files().await.unwrap();
         assert_eq!(files.iter().map(|file| file.path.as_str()).collect::<Vec<_>>(), ["99.parquet"]);

@@ -1,6 +1,6 @@
 //! A warehouse for tests. `lake-engine-tables` includes this file too, with whole sessions, so all of ours comes from `super`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
@@ -122,16 +122,6 @@ impl Lake {
         let direct = lines(&collect(plan, self.session.task_ctx()).await.unwrap());
         assert_eq!(travelled, direct, "a plan gives the same rows after its trip through bytes");
         direct
-    }
-
-    /// A table from a hand-written log.
-    pub(crate) fn hand_written(&self, table: &str, entries: &[&[serde_json::Value]]) {
-        let log = self.path(table).join("_delta_log");
-        std::fs::create_dir_all(&log).unwrap();
-        for (version, actions) in entries.iter().enumerate() {
-            let body: Vec<String> = actions.iter().map(serde_json::Value::to_string).collect();
-            std::fs::write(log.join(format!("{version:020}.json")), body.join("\n")).unwrap();
-        }
     }
 }
 

@@ -6,7 +6,7 @@ use memchr::memchr2;
 
 /// The characters that have a meaning.
 #[derive(Debug, Clone)]
-pub struct Dialect {
+pub(crate) struct Dialect {
     pub(super) delimiter: u8,
     pub(super) quote: u8,
     pub(super) escape: Option<u8>,

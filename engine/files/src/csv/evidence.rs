@@ -109,7 +109,7 @@ fn is_phone(text: &str) -> bool {
 
 /// Ways to read numbers, as a set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Readings(u8);
+pub(crate) struct Readings(u8);
 
 impl Default for Readings {
     /// All of them, as long as no value was seen.

@@ -18,7 +18,7 @@ const TYPOGRAPHIC_MINUS: char = '\u{2212}';
 /// How the values of a column are written, when not plainly. Travels in plans.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Written {
+pub(super) enum Written {
     /// Numbers with this decimal sign and this sign between thousands; `None` = the usual ones.
     Number {
         /// `.` or `,`.

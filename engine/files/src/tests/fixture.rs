@@ -9,7 +9,7 @@ use datafusion::physical_plan::{ExecutionPlan, collect};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::{Profiles, Stores};
-use lake_job::{Column, ColumnType, CsvOptions, FileFormat, FilesSource, ParseMode};
+use lake_job::{FileFormat, FilesSource, ParseMode};
 use tempfile::TempDir;
 
 use super::{provider, session};

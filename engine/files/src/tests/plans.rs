@@ -8,6 +8,7 @@ use lake_engine_stores::Guard;
 use lake_engine_testing::codec;
 
 use super::*;
+use crate::FilesScanExec;
 
 const SQL: &str = "SELECT k, count(*) AS n, sum(v) AS v, min(t) AS t, max(d) AS d FROM src GROUP BY k ORDER BY k";
 

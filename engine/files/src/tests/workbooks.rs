@@ -1,7 +1,7 @@
 //! Workbooks: sheets, ranges, types of cells, errors in them.
 
 use lake_engine_base::malformed;
-use lake_job::{ExcelOptions, ExportFormat, FilesTarget};
+use lake_job::ExcelOptions;
 use lake_proto::ErrorClass;
 
 use super::*;

@@ -18,7 +18,7 @@ const MOST_WHOLE: f64 = 9_007_199_254_740_992.0;
 
 /// What a cell holds.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Cell {
+pub(super) enum Cell {
     Empty,
     Text(String),
     Shared(usize),

@@ -1,4 +1,4 @@
-//! Jobs of release 0.1.0 mean what they did. They are in `tests/releases/0.1.0`, with what that release made of one.
+//! Jobs of commit 5d4509f mean what they did. They are in `tests/releases/0.1.0`, with what that release made of one.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,4 +1,4 @@
-//! What the file of each kind of model has. Its scores are tested by scripts/test-onnx.
+//! What the file of each kind of model has. Its scores are tested by scripts/test onnx.
 
 use std::collections::BTreeSet;
 

@@ -1,18 +1,15 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use arrow::array::{ArrayRef, AsArray, Float64Array, Int64Array, RecordBatch, StringArray, StringViewArray};
+use arrow::array::{ArrayRef, AsArray, Float64Array, Int64Array, RecordBatch, StringArray};
 use arrow::datatypes::Int64Type;
 use arrow::util::pretty::pretty_format_batches;
-use chrono::DateTime;
 use datafusion::datasource::MemTable;
-use datafusion::physical_plan::{collect, displayable};
+use datafusion::physical_plan::collect;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use lake_engine_base::switches::switched;
 use lake_engine_stores::Stores;
 use lake_engine_testing::session;
-use lake_job::Language;
-use url::Url;
 
 use super::*;
 

@@ -79,12 +79,10 @@ fn is_plain(condition: &Arc<dyn PhysicalExpr>, schema: &Schema) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
     use arrow::datatypes::{DataType, Field};
-    use arrow::util::pretty::pretty_format_batches;
+
     use datafusion::common::ScalarValue;
-    use datafusion::physical_plan::collect;
 
     use super::*;
 

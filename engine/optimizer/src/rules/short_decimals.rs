@@ -218,9 +218,6 @@ fn factor(from: i8, to: i8) -> Option<i64> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
-    use arrow::util::pretty::pretty_format_batches;
 
     use super::*;
 

@@ -1,4 +1,6 @@
 //! Rules of planning without which some answers would be wrong. Pure.
+//!
+//! Each has a row in docs/workarounds.md, and a probe in tests/upstream that shows when it can go.
 
 pub mod chance_rows;
 pub mod dynamic_filters;

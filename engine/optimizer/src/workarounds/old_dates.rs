@@ -203,10 +203,7 @@ impl ScalarUDFImpl for FromJulian {
 
 #[cfg(test)]
 mod tests {
-    use arrow::array::{Date32Array, ListArray, RecordBatch, TimestampMicrosecondArray};
-    use parquet::arrow::ArrowWriter;
-    use parquet::file::metadata::KeyValue;
-    use parquet::file::properties::WriterProperties;
+    use arrow::array::ListArray;
 
     use super::*;
 

@@ -47,10 +47,6 @@ fn with_seconds(text: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use arrow::util::pretty::pretty_format_batches;
-    use chrono::Utc;
 
     use super::*;
 

@@ -45,10 +45,6 @@ fn digits(value: f64, precision: u8, scale: i8) -> Option<i128> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use arrow::util::pretty::pretty_format_batches;
-    use chrono::Utc;
 
     use super::*;
 

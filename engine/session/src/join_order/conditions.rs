@@ -17,7 +17,7 @@ const ROWS_OF_LISTS: f64 = 30.0;
 
 /// What the number of a column's values is taken from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Basis {
+pub(super) enum Basis {
     /// They were counted.
     Count,
     /// They are integers or dates, of which only so many fit between the bounds.
@@ -28,7 +28,7 @@ pub enum Basis {
 
 /// The values of a column.
 #[derive(Debug, Clone, Copy)]
-pub struct Values {
+pub(super) struct Values {
     /// How many different ones there are; at least one.
     pub distinct: f64,
     /// The same before any condition.

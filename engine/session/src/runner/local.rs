@@ -12,7 +12,6 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Sendable
 use datafusion::prelude::SessionConfig;
 use futures::TryStreamExt;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_operators::{quick_aggregates, spilling_joins};
 use lake_proto::v1::StageProgress;
 use tokio::sync::watch;
 use tokio::task::JoinSet;

@@ -1,13 +1,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use datafusion::common::JoinType;
-use datafusion::common::tree_node::Transformed;
-use datafusion::error::Result;
-use datafusion::logical_expr::{Expr, Join, LogicalPlan, Projection};
-use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use datafusion::prelude::SessionContext;
-use lake_engine_base::switches::{Switches, switched};
+use lake_engine_base::switches::switched;
 use lake_engine_stores::{Profiles, Stores};
 
 use crate::session;

@@ -2,15 +2,7 @@ use std::sync::Arc;
 
 use arrow::array::AsArray;
 use arrow::util::pretty::pretty_format_batches;
-use chrono::{DateTime, Utc};
 use datafusion::common::DFSchema;
-use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
-use datafusion::error::Result;
-use datafusion::logical_expr::expr::ScalarFunction;
-use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
-use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
-use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::moment::asks_for_time;
 use lake_engine_stores::{Profiles, Stores};

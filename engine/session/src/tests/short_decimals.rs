@@ -1,27 +1,10 @@
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, Datum, Decimal128Array};
-use arrow::buffer::NullBuffer;
-use arrow::compute::kernels::numeric::{add_wrapping, mul_wrapping, sub_wrapping};
-use arrow::datatypes::{DataType, Decimal128Type, Field, FieldRef};
-use arrow::error::ArrowError;
 use arrow::util::pretty::pretty_format_batches;
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
-use datafusion::common::{DFSchema, ScalarValue, internal_err};
-use datafusion::error::Result;
-use datafusion::logical_expr::expr::ScalarFunction;
-use datafusion::logical_expr::expr_rewriter::NamePreserver;
-use datafusion::logical_expr::{
-    BinaryExpr, ColumnarValue, Expr, ExprSchemable, LogicalPlan, Operator, ReturnFieldArgs, ScalarFunctionArgs,
-    ScalarUDF, ScalarUDFImpl, Signature, Volatility,
-};
-use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
-use datafusion::physical_expr_common::datum::apply;
-use lake_engine_base::switches::{Switches, switched};
+use lake_engine_base::switches::switched;
 use lake_engine_optimizer::rules::short_decimals::MOST_NESTED;
 use lake_engine_stores::{Profiles, Stores};
-use lake_kernels::decimals::{Side, products, sums};
 
 use crate::session;
 

@@ -1,14 +1,7 @@
 use std::sync::Arc;
 
-use arrow::datatypes::DataType;
 use arrow::util::pretty::pretty_format_batches;
 use chrono::Utc;
-use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::Transformed;
-use datafusion::common::{DFSchema, ScalarValue};
-use datafusion::error::Result;
-use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
-use datafusion::logical_expr::{Cast, Expr};
 use lake_engine_stores::{Profiles, Stores};
 
 use crate::session;

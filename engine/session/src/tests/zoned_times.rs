@@ -1,13 +1,11 @@
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, StringArray, make_array};
+use arrow::array::{ArrayRef, StringArray};
 use arrow::datatypes::{DataType, Field, TimeUnit};
 use arrow::util::pretty::pretty_format_batches;
 use chrono::Utc;
 use datafusion::common::config::ConfigOptions;
-use datafusion::error::Result;
-use datafusion::functions::datetime;
-use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature};
+use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs};
 use lake_engine_stores::{Profiles, Stores};
 
 use crate::session;

@@ -6,10 +6,10 @@
 //! `lambdas`, `time_windows`, `intervals`, `seeds`, `parts`, `named_windows` and `constants`; `names` finds columns in
 //! any spelling, `stars` those of a `*`, and `calls` what does the work of a function that is not there, and which
 //! functions ask a clock. While DataFusion plans, it asks `operators` (with `binary`, `guard`, `numbers`) and `types`
-//! what Spark makes of two values and of a name. Where types are coerced, `casts` and `texts` (with `nested_texts`,
-//! `interval_units`) make of a cast what it is in Spark, and `totals` of a sum or an average; `sessions` finds the
+//! what Spark makes of two values and of a name. Where types are coerced, `casts` and `string_casts`
+//! make of a cast what it is in Spark, and `totals` of a sum or an average; `sessions` finds the
 //! groups of `session_window`, and `sliding` those of windows that overlap. `lambda_places` mends what the optimizer
-//! does to lambda functions. `functions` has those that DataFusion lacks or has with another meaning, `known` finds
+//! does to lambda functions. `lake-engine-functions` has those that DataFusion lacks or has with another meaning, `known` finds
 //! them by name; `arithmetic` has those that no one calls by name. Where a query has no plan, `text_totals` lets its sums
 //! and averages read texts as numbers. `subqueries` plans those that DataFusion does not, and `ordered_rows`
 //! gives `first` and `last` the order of one. `map_keys` lets a map have a key twice, where a session allows that.

@@ -75,7 +75,7 @@ impl Resolve for Allowed {
 }
 
 /// What a name stands for, as far as jobs may read it.
-pub(super) async fn addresses(access: Access, name: Name) -> Result<Addrs, Box<dyn Error + Send + Sync>> {
+pub async fn addresses(access: Access, name: Name) -> Result<Addrs, Box<dyn Error + Send + Sync>> {
     let found: Vec<SocketAddr> = lookup_host((name.as_str(), 0)).await?.collect();
     let (mut allowed, mut refusal) = (Vec::new(), None);
     for address in found {

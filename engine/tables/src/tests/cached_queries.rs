@@ -1,20 +1,14 @@
 //! When queries begin to use the cache, and which of their conditions it answers.
 
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use arrow::array::RecordBatch;
-use arrow::datatypes::{DataType, Field, Schema};
-use arrow::util::pretty::pretty_format_batches;
+use arrow::datatypes::DataType;
 use chrono::DateTime;
 use datafusion::datasource::TableProvider;
 use datafusion::physical_plan::{ExecutionPlan, collect};
 use datafusion::prelude::SessionContext;
-use deltalake_core::kernel::Add;
 use lake_engine_base::flow;
 use lake_engine_sql::spark_sql;
-use tempfile::TempDir;
-use url::Url;
 
 use crate::tests::*;
 

@@ -7,7 +7,7 @@ use super::words::Words;
 
 /// How rows are written.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Format {
+pub enum Format {
     Text { delimiter: u8, null: String, has_header: bool },
     Csv { delimiter: u8, null: String, has_header: bool, quote: u8, escape: u8, quotes_all: bool },
     Binary,

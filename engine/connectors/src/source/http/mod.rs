@@ -3,9 +3,8 @@
 //! The driver reads each answer once and writes its records into temporary files beside the table that they are for. Tasks
 //! read those like the files of any source, so that a task that is repeated sees the same rows.
 //!
-//! Rooms: `source` (as a job names it), `requests` (edge: they talk to the server), `client` (edge: what exports need, too);
-//! `paging` (from one answer to the next), `records` (what is in an answer), `retry` and `trust` (pure). Never here: types of
-//! columns, which `files` finds out.
+//! Rooms: `source` (as a job names it), `paging` (from one answer to the next), `records` (what is in an answer). Never here:
+//! requests, which `lake-engine-stores` sends, and types of columns, which `lake-engine-files` finds out.
 
 mod paging;
 mod records;
@@ -13,7 +12,6 @@ mod source;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
@@ -25,7 +23,7 @@ use lake_engine_files::{Temporary, in_memory, provider_of};
 use lake_engine_stores::http::requests::{Answer, Requests};
 use lake_engine_stores::http::trust;
 use lake_engine_stores::{Stores, parse_url};
-use lake_job::{FileFormat, FilesSource, HttpFormat, HttpSource, ParseMode};
+use lake_job::{FileFormat, FilesSource, HttpFormat, HttpSource};
 use lake_proto::quantity::counted;
 use lake_proto::v1::StepRead;
 use url::Url;

@@ -8,7 +8,7 @@ use lake_engine_base::error::BAD_FILE;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::http::requests::{MOST_BYTES, too_large};
 use lake_job::{HttpFormat, HttpSource, Paging};
-use lake_proto::{ErrorClass, quantity};
+use lake_proto::ErrorClass;
 use serde_json::value::RawValue;
 
 const GZIP: [u8; 2] = [0x1f, 0x8b];

@@ -11,6 +11,8 @@ use datafusion::prelude::SessionContext;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use lake_engine_session::session;
+use lake_engine_stores::http::client;
+use lake_engine_stores::http::requests::get;
 use lake_engine_stores::{Guard, Profiles};
 use lake_engine_testing::http::{Server, json, status};
 use lake_job::{LoadOptions, SourceInput};

@@ -42,7 +42,7 @@ async fn requests_do_not_grow_with_the_commits_of_a_table() {
     let lake = lake(1);
     Box::pin(long(&lake)).await;
     let warehouse = Warehouse::at(lake.location("").as_str()).unwrap();
-    let reads = warehouse.tables.stores.count_reads(&lake.location("t"));
+    let reads = lake_engine_testing::counted::count_reads(&warehouse.tables.stores, &lake.location("t"));
     let check = |verb: &str, most: usize| {
         let made = reads.swap(0, Ordering::SeqCst);
         assert!((1..=most).contains(&made), "{verb} has made {made} requests");

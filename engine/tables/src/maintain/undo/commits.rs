@@ -28,7 +28,7 @@ pub(super) struct Seen {
 
 /// What a commit says of itself.
 #[derive(Debug, Clone, Default)]
-pub struct Commit {
+pub(super) struct Commit {
     version: i64,
     operation: String,
     note: Option<String>,

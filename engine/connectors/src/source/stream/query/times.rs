@@ -12,7 +12,7 @@ const DAY: i64 = 24 * HOUR;
 pub(super) fn reach(group: &Expr) -> Option<(&str, i64)> {
     let Expr::ScalarFunction(call) = group else { return column(group).map(|name| (name, 0)) };
     let (time, length) = match (call.name(), call.args.as_slice()) {
-        (spark::WINDOW, [time, length, ..]) => (time, spark::functions::length_of_time(text(length)?)?),
+        (spark::WINDOW, [time, length, ..]) => (time, lake_engine_functions::length_of_time(text(length)?)?),
         ("date_trunc" | "spark_date_trunc", [unit, time]) => (time, longest(text(unit)?)?),
         _ => return None,
     };

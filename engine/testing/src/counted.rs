@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use async_trait::async_trait;
 use futures::stream::BoxStream;
+use lake_engine_stores::Stores;
 use object_store::path::Path;
 use object_store::{
     CopyOptions, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, ObjectStore, PutMultipartOptions,
@@ -13,19 +14,11 @@ use object_store::{
 };
 use url::Url;
 
-use super::Stores;
-
-impl Stores {
-    /// Counts from now on the requests that read or list the store of `url`.
-    pub fn count_reads(&self, url: &Url) -> Arc<AtomicUsize> {
-        self.whole_store(url).unwrap();
-        let reads = Arc::new(AtomicUsize::new(0));
-        let mut open = self.open.lock();
-        for store in open.values_mut() {
-            *store = Arc::new(Counted { inner: store.clone(), reads: reads.clone() });
-        }
-        reads
-    }
+/// Counts from now on the requests that read or list the store of `url`.
+pub fn count_reads(stores: &Stores, url: &Url) -> Arc<AtomicUsize> {
+    let reads = Arc::new(AtomicUsize::new(0));
+    stores.wrap(url, |inner| Arc::new(Counted { inner, reads: reads.clone() })).unwrap();
+    reads
 }
 
 #[derive(Debug)]
