@@ -1,8 +1,11 @@
 //! The one file of a ZIP archive as a stream, read from its start. What archivers of Macs add beside it is passed over.
 //! Edge (reads).
+//!
+//! The `zip` crate cannot do this: it streams no file whose size follows its bytes, as Finder and Java write them.
 
 use std::io::{self, BufRead, BufReader, Read};
 
+use crc32fast::Hasher;
 use flate2::bufread::DeflateDecoder;
 
 const FILE: [u8; 4] = *b"PK\x03\x04";
@@ -15,6 +18,8 @@ pub(super) struct Unzipped<R> {
     entry: Entry<R>,
     /// Name of the file that was given out.
     name: Option<String>,
+    /// The checksum of what was read of the current file.
+    checksum: Hasher,
 }
 
 enum Entry<R> {
@@ -29,6 +34,7 @@ struct Header {
     name: String,
     /// Size and checksum follow the bytes.
     has_descriptor: bool,
+    checksum: u32,
 }
 
 impl Header {
@@ -41,7 +47,11 @@ impl Header {
 impl<R: Read> Unzipped<R> {
     /// A reader over an archive from its first byte.
     pub(super) fn new(archive: R) -> Self {
-        Self { entry: Entry::Between(BufReader::with_capacity(64 * 1024, archive)), name: None }
+        Self {
+            entry: Entry::Between(BufReader::with_capacity(64 * 1024, archive)),
+            name: None,
+            checksum: Hasher::new(),
+        }
     }
 
     /// Opens the next file, or finds the end.
@@ -62,7 +72,9 @@ impl<R: Read> Unzipped<R> {
         let mut name = vec![0; short(22).into()];
         archive.read_exact(&mut name)?;
         io::copy(&mut (&mut archive).take(short(24).into()), &mut io::sink())?;
-        let header = Header { name: String::from_utf8_lossy(&name).into_owned(), has_descriptor: flags & 8 != 0 };
+        let checksum = u32::from(short(10)) | u32::from(short(12)) << 16;
+        let header =
+            Header { name: String::from_utf8_lossy(&name).into_owned(), has_descriptor: flags & 8 != 0, checksum };
         if !header.is_passed_over() {
             let of_office = ["[Content_Types].xml", "docProps/", "xl/"];
             if of_office.iter().any(|begin| header.name.starts_with(begin)) {
@@ -97,20 +109,24 @@ impl<R: Read> Read for Unzipped<R> {
                 Entry::Between(_) => (0, false),
                 Entry::Over => return Ok(0),
             };
+            self.checksum.update(target.get(..read).unwrap_or_default());
             if read > 0 && !is_passed_over {
                 return Ok(read);
             }
             if read > 0 {
                 continue;
             }
-            let (mut archive, has_descriptor) = match std::mem::replace(&mut self.entry, Entry::Over) {
-                Entry::Deflated(file, header) => (file.into_inner(), header.has_descriptor),
-                Entry::Stored(file, header) => (file.into_inner(), header.has_descriptor),
-                Entry::Between(archive) => (archive, false),
+            let (mut archive, header) = match std::mem::replace(&mut self.entry, Entry::Over) {
+                Entry::Deflated(file, header) => (file.into_inner(), Some(header)),
+                Entry::Stored(file, header) => (file.into_inner(), Some(header)),
+                Entry::Between(archive) => (archive, None),
                 Entry::Over => return Ok(0),
             };
-            if has_descriptor {
-                pass_descriptor(&mut archive)?;
+            if let Some(header) = header {
+                let expected = if header.has_descriptor { read_descriptor(&mut archive)? } else { header.checksum };
+                if std::mem::take(&mut self.checksum).finalize() != expected && !header.is_passed_over() {
+                    return Err(refused("the archive is damaged: its file has a wrong checksum; get it again"));
+                }
             }
             self.next(archive)?;
         }
@@ -118,15 +134,17 @@ impl<R: Read> Read for Unzipped<R> {
 }
 
 /// Size and checksum behind a file: with or without a mark, in 12 bytes or, of files beyond 4 GiB, in 20.
-fn pass_descriptor(archive: &mut impl BufRead) -> io::Result<()> {
-    if read::<4>(archive)? == DESCRIPTOR {
-        read::<4>(archive)?;
+/// Returns the checksum.
+fn read_descriptor(archive: &mut impl BufRead) -> io::Result<u32> {
+    let mut checksum = read::<4>(archive)?;
+    if checksum == DESCRIPTOR {
+        checksum = read::<4>(archive)?;
     }
     read::<8>(archive)?;
     if !archive.fill_buf()?.starts_with(b"PK") {
         read::<8>(archive)?;
     }
-    Ok(())
+    Ok(u32::from_le_bytes(checksum))
 }
 
 fn read<const N: usize>(archive: &mut impl Read) -> io::Result<[u8; N]> {
@@ -155,7 +173,9 @@ mod tests {
         let deflated = deflated.finish().unwrap();
         let size = u32::try_from(deflated.len()).unwrap().to_le_bytes();
         let mut bytes = FILE.to_vec();
-        bytes.extend([20, 0, if is_streamed { 8 } else { 0 }, 0, 8, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
+        bytes.extend([20, 0, if is_streamed { 8 } else { 0 }, 0, 8, 0, 0, 0, 0, 0]);
+        let checksum = crc32fast::hash(content.as_bytes()).to_le_bytes();
+        bytes.extend(if is_streamed { [0; 4] } else { checksum });
         bytes.extend(if is_streamed { [0; 4] } else { size });
         bytes.extend([0; 4]);
         bytes.extend(u16::try_from(name.len()).unwrap().to_le_bytes());
@@ -163,7 +183,7 @@ mod tests {
         bytes.extend(name.as_bytes());
         bytes.extend(deflated);
         if is_streamed {
-            bytes.extend(DESCRIPTOR.into_iter().chain([0; 4]).chain(size).chain([0; 4]));
+            bytes.extend(DESCRIPTOR.into_iter().chain(checksum).chain(size).chain([0; 4]));
         }
         bytes
     }
@@ -185,6 +205,20 @@ mod tests {
     fn one_file_is_read_and_what_finder_adds_is_not() {
         let long = "a,b\n1,2\n".repeat(20_000);
         assert_eq!(unzipped(&[("d/", ""), ("d/a.csv", &long), ("__MACOSX/._a.csv", "x")]).unwrap(), long);
+    }
+
+    #[test]
+    fn a_file_with_a_changed_digit_is_refused() {
+        let mut archive = zip::ZipWriter::new(io::Cursor::new(Vec::new()));
+        let stored = zip::write::SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
+        archive.start_file("a.csv", stored).unwrap();
+        archive.write_all(b"amount\n1000\n").unwrap();
+        let mut bytes = archive.finish().unwrap().into_inner();
+        assert_eq!(io::read_to_string(Unzipped::new(bytes.as_slice())).unwrap(), "amount\n1000\n");
+        let digit = memchr::memmem::find(&bytes, b"1000").unwrap();
+        bytes[digit] = b'9';
+        let error = io::read_to_string(Unzipped::new(bytes.as_slice())).unwrap_err().to_string();
+        assert!(error.contains("checksum"), "{error}");
     }
 
     #[test]

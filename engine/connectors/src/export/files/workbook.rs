@@ -17,7 +17,7 @@ use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
 
 use self::parts::{DATE, DECIMALS, DECLARATION, MAIN, MOMENT, MOST_DIGITS, NAMES, PLAIN};
-use super::archive::{Archive, Part};
+use super::archive::Archive;
 
 /// Rows of a sheet, with that of the names.
 const MOST_ROWS: usize = 1_048_576;
@@ -33,7 +33,7 @@ const DAY_MICROS: i64 = 86_400_000_000;
 /// A workbook under way.
 pub(in crate::export) struct Workbook {
     columns: Vec<Column>,
-    sheet: Part,
+    archive: Archive,
     /// With that of the names.
     rows: usize,
 }
@@ -73,9 +73,10 @@ impl Workbook {
         if columns.len() > MOST_COLUMNS {
             return Err(too_many("column", MOST_COLUMNS));
         }
-        let mut sheet = Part::new("xl/worksheets/sheet1.xml");
-        sheet.write(beginning(&columns).as_bytes())?;
-        Ok(Self { columns, sheet, rows: 1 })
+        let mut archive = Archive::new();
+        archive.start_part("xl/worksheets/sheet1.xml")?;
+        archive.write(beginning(&columns).as_bytes())?;
+        Ok(Self { columns, archive, rows: 1 })
     }
 
     /// Appends what the rows give by now to `out`.
@@ -102,8 +103,8 @@ impl Workbook {
             }
             text.push_str("</row>");
         }
-        self.sheet.write(text.as_bytes())?;
-        self.sheet.take(out);
+        self.archive.write(text.as_bytes())?;
+        self.archive.take(out);
         Ok(())
     }
 
@@ -112,11 +113,9 @@ impl Workbook {
     /// # Errors
     /// `invalid-job` (code `export-files`) for a sheet that is too large.
     pub(in crate::export) fn finish(self, out: &mut Vec<u8>) -> Result<()> {
-        let Self { columns, mut sheet, rows } = self;
+        let Self { columns, mut archive, rows } = self;
         let last = cell_name(columns.len().saturating_sub(1), rows);
-        sheet.write(format!("</sheetData><autoFilter ref=\"A1:{last}\"/></worksheet>").as_bytes())?;
-        let mut archive = Archive::default();
-        archive.end(sheet, out)?;
+        archive.write(format!("</sheetData><autoFilter ref=\"A1:{last}\"/></worksheet>").as_bytes())?;
         let letters = last.trim_end_matches(|sign: char| sign.is_ascii_digit());
         for (name, text) in [
             ("xl/workbook.xml", parts::workbook(&format!("$A$1:${letters}${rows}"))),
@@ -128,9 +127,8 @@ impl Workbook {
             ("_rels/.rels", parts::relations(&[("officeDocument", "xl/workbook.xml")])),
             ("[Content_Types].xml", parts::content_types()),
         ] {
-            let mut part = Part::new(name);
-            part.write(text.as_bytes())?;
-            archive.end(part, out)?;
+            archive.start_part(name)?;
+            archive.write(text.as_bytes())?;
         }
         archive.finish(out)
     }
