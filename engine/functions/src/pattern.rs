@@ -1,5 +1,6 @@
 //! Patterns of dates and times with Spark's letters, as in `dd/MM/yyyy HH:mm`, to write times and to read texts. Pure.
 //!
+//! The grammar is `lake_job::pattern_syntax`.
 //! `lake_job::TimePattern` reads columns of files and so wants a whole date; here `HH:mm` is a pattern too.
 
 use std::fmt::Write as _;
@@ -9,6 +10,7 @@ use chrono::{Datelike, Month, NaiveDate, Weekday};
 use datafusion::common::exec_datafusion_err;
 use datafusion::error::Result;
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone, day_of, time_of};
+use lake_job::pattern_syntax::{self, Item, read_items};
 
 use super::written::{fraction, number};
 use super::zone_names;
@@ -19,7 +21,7 @@ const SHORT_NAME: usize = 3;
 /// A pattern, ready to use.
 #[derive(Debug)]
 pub(super) struct Pattern {
-    parts: Vec<Part>,
+    items: Vec<Item<Part>>,
 }
 
 #[derive(Debug)]
@@ -42,9 +44,6 @@ enum Part {
     ZoneName {
         is_short: bool,
     },
-    Literal(char),
-    /// May be missing as a whole in what is read.
-    Optional(Vec<Part>),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,27 +86,31 @@ impl Pattern {
     /// # Errors
     /// What is wrong with it and what to write instead.
     pub(super) fn new(pattern: &str) -> Result<Self> {
-        let characters: Vec<char> = pattern.chars().collect();
-        let parts = parts(&mut characters.as_slice(), false);
-        Ok(Self { parts: parts.map_err(|problem| exec_datafusion_err!("the pattern '{pattern}': {problem}"))? })
+        let items = pattern_syntax::parse(pattern, |letter, count| match (letter, count) {
+            ('Q' | 'q', 3) => {
+                Ok(Item::Optional(vec![Item::Literal('Q'), Item::Letters(Part::Number(Field::Quarter, 1))]))
+            }
+            _ => part(letter, count).map(Item::Letters),
+        });
+        Ok(Self { items: items.map_err(|problem| exec_datafusion_err!("the pattern '{pattern}': {problem}"))? })
     }
 
     /// Writes what clocks of `zone` show at a moment. `None` when it is out of range, or the zone's name is not known.
     pub(super) fn write(&self, instant: i64, zone: &Zone, text: &mut String) -> Option<()> {
         let local = zone.local(instant);
         let date = Date32Type::to_naive_date_opt(day_of(local))?;
-        write_all(&self.parts, &Written { instant, zone, date, time: time_of(local) }, text)
+        write_all(&self.items, &Written { instant, zone, date, time: time_of(local) }, text)
     }
 
     /// Whether it has the letter `z`.
     pub(super) fn has_zone_name(&self) -> bool {
-        self.parts.iter().any(|part| matches!(part, Part::ZoneName { .. }))
+        self.items.iter().any(|item| matches!(item, Item::Letters(Part::ZoneName { .. })))
     }
 
     /// What a clock shows by `text`, and the zone that it names. `None` when it is not written so.
     pub(super) fn read(&self, text: &str) -> Option<(i64, Option<Zone>)> {
         let mut reading = Reading::default();
-        let rest = read_all(&self.parts, text, &mut reading)?;
+        let rest = read_items(&self.items, text, &mut reading, &read_part)?;
         if rest.is_empty() { reading.local().map(|local| (local, reading.zone)) } else { None }
     }
 }
@@ -183,8 +186,12 @@ impl Written<'_> {
     }
 }
 
-fn write_all(parts: &[Part], moment: &Written<'_>, text: &mut String) -> Option<()> {
-    parts.iter().try_for_each(|part| write_part(part, moment, text))
+fn write_all(items: &[Item<Part>], moment: &Written<'_>, text: &mut String) -> Option<()> {
+    items.iter().try_for_each(|item| match item {
+        Item::Letters(part) => write_part(part, moment, text),
+        Item::Literal(character) => text.write_char(*character).ok(),
+        Item::Optional(section) => write_all(section, moment, text),
+    })
 }
 
 fn write_part(part: &Part, moment: &Written<'_>, text: &mut String) -> Option<()> {
@@ -209,8 +216,6 @@ fn write_part(part: &Part, moment: &Written<'_>, text: &mut String) -> Option<()
             let (short, long) = zone_names::names(moment.zone, moment.instant)?;
             text.write_str(if *is_short { &short } else { &long })
         }
-        Part::Literal(character) => text.write_char(*character),
-        Part::Optional(parts) => return write_all(parts, moment, text),
     };
     written.ok()
 }
@@ -237,19 +242,12 @@ fn write_offset(letter: char, letters: usize, seconds: i32, text: &mut String) -
     }
 }
 
-fn read_all<'a>(parts: &[Part], mut text: &'a str, reading: &mut Reading) -> Option<&'a str> {
-    for (at, part) in parts.iter().enumerate() {
-        // Numbers that nothing divides have as many digits as letters.
-        let is_divided = !matches!(parts.get(at + 1), Some(Part::Number(..)));
-        text = read_part(part, is_divided, text, reading)?;
-    }
-    Some(text)
-}
-
 /// Reads one part from the start of `text` and gives what follows.
-fn read_part<'a>(part: &Part, is_divided: bool, text: &'a str, reading: &mut Reading) -> Option<&'a str> {
+fn read_part<'a>(part: &Part, next: Option<&Item<Part>>, text: &'a str, reading: &mut Reading) -> Option<&'a str> {
     match part {
         Part::Number(field, letters) => {
+            // Numbers that nothing divides have as many digits as letters.
+            let is_divided = !matches!(next, Some(Item::Letters(Part::Number(..))));
             let most = match (field, letters) {
                 (_, 2) => 2,
                 (_, 3..) if !is_divided => *letters,
@@ -290,13 +288,6 @@ fn read_part<'a>(part: &Part, is_divided: bool, text: &'a str, reading: &mut Rea
             reading.zone = Some(if is_name { zone_names::find(name)? } else { Zone::find(name)? });
             Some(rest)
         }
-        Part::Literal(character) => text.strip_prefix(*character),
-        Part::Optional(parts) => {
-            let mut with = reading.clone();
-            let Some(rest) = read_all(parts, text, &mut with) else { return Some(text) };
-            *reading = with;
-            Some(rest)
-        }
     }
 }
 
@@ -304,60 +295,6 @@ fn read_part<'a>(part: &Part, is_divided: bool, text: &'a str, reading: &mut Rea
 fn name(text: &str, is_short: bool) -> Option<(&str, &str)> {
     let most = if is_short { SHORT_NAME } else { usize::MAX };
     text.split_at_checked(text.bytes().take(most).take_while(u8::is_ascii_alphabetic).count())
-}
-
-fn parts(rest: &mut &[char], is_optional: bool) -> std::result::Result<Vec<Part>, String> {
-    let mut parts = Vec::new();
-    while let Some((first, after)) = rest.split_first() {
-        match first {
-            '\'' => quoted(rest, &mut parts)?,
-            '[' => {
-                *rest = after;
-                parts.push(Part::Optional(self::parts(rest, true)?));
-            }
-            ']' if is_optional => {
-                *rest = after;
-                return Ok(parts);
-            }
-            letter if letter.is_ascii_alphabetic() => {
-                let count = rest.iter().take_while(|next| *next == letter).count();
-                parts.push(part(*letter, count)?);
-                *rest = rest.get(count..).unwrap_or_default();
-            }
-            other => {
-                *rest = after;
-                parts.push(Part::Literal(*other));
-            }
-        }
-    }
-    if is_optional { Err("a '[' has no ']'".to_owned()) } else { Ok(parts) }
-}
-
-/// Text in quotes; two quotes are one.
-fn quoted(rest: &mut &[char], parts: &mut Vec<Part>) -> std::result::Result<(), String> {
-    let mut inside = rest.get(1..).unwrap_or_default();
-    if let ['\'', after @ ..] = inside {
-        parts.push(Part::Literal('\''));
-        *rest = after;
-        return Ok(());
-    }
-    loop {
-        inside = match inside {
-            ['\'', '\'', after @ ..] => {
-                parts.push(Part::Literal('\''));
-                after
-            }
-            ['\'', after @ ..] => {
-                *rest = after;
-                return Ok(());
-            }
-            [character, after @ ..] => {
-                parts.push(Part::Literal(*character));
-                after
-            }
-            [] => return Err("a quote is not closed".to_owned()),
-        };
-    }
 }
 
 fn part(letter: char, count: usize) -> std::result::Result<Part, String> {
@@ -372,7 +309,6 @@ fn part(letter: char, count: usize) -> std::result::Result<Part, String> {
         ('M' | 'L', 3 | 4) => Ok(Part::MonthName { is_short: count == SHORT_NAME }),
         ('M' | 'L', _) => number(Field::Month, 2),
         ('E', 1..=4) => Ok(Part::DayName { is_short: count <= SHORT_NAME }),
-        ('Q' | 'q', 3) => Ok(Part::Optional(vec![Part::Literal('Q'), Part::Number(Field::Quarter, 1)])),
         ('Q' | 'q', _) => number(Field::Quarter, 2),
         ('d', _) => number(Field::Day, 2),
         ('D', _) => number(Field::DayOfYear, 3),

@@ -32,6 +32,7 @@ mod names;
 mod nested_types;
 mod overrides;
 mod params;
+pub mod pattern_syntax;
 mod pin_name;
 pub mod pipeline;
 mod replay;
@@ -46,24 +47,22 @@ mod version;
 
 pub use as_of::AsOf;
 pub use comments::without_comments;
+use document::{Node, Place, SourceFile};
+use errors::Report;
 pub use errors::{Code, Error, Errors, Position};
 pub use location::{resolve as resolve_location, split_wildcards};
 pub use lower::properties::{STATS_COLUMNS, check_property, column_names};
+use lower::{Declared, Lowering};
 pub use pin_name::PinName;
 pub use pipeline::*;
 pub use select::keep as keep_steps;
-pub use sql::walk;
-pub use sql::{ASK_MODELS, DRIFT, DRIFT_BY_FEATURE};
 pub use sql::{
-    EVERY_COLUMN, Language, MAKE_ROWS, PREDICT, Unnamed, bind_distinct, check_query, older, parse_statement,
-    spark_expression, spark_query, stream_of, streamed, table_places, tokens, unchained, unnamed_columns, with_older,
+    ASK_MODELS, DRIFT, DRIFT_BY_FEATURE, EVERY_COLUMN, Language, MAKE_ROWS, PREDICT, Unnamed, bind_distinct,
+    check_query, older, parse_statement, spark_expression, spark_query, stream_of, streamed, table_places, tokens,
+    unchained, unnamed_columns, walk, with_older,
 };
 pub use time_pattern::{TimePattern, strftime};
 pub use version::with_version;
-
-use document::{Node, Place, SourceFile};
-use errors::Report;
-use lower::{Declared, Lowering};
 
 /// The largest job.toml or SQL file that is read.
 pub const MAX_FILE_BYTES: usize = 1 << 20;

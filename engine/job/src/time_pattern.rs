@@ -4,6 +4,8 @@
 
 use std::fmt::Write as _;
 
+use crate::pattern_syntax::{self, Item, read_items};
+
 const MONTHS: [&str; 12] = [
     "January",
     "February",
@@ -21,13 +23,11 @@ const MONTHS: [&str; 12] = [
 const DAYS: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 /// Letters of a short name.
 const SHORT_NAME: usize = 3;
-/// How deep parts in [ ] may stand inside each other. They are read by recursion, also by masters that get a job from elsewhere.
-const MAX_DEPTH: usize = 8;
 
 /// A pattern, ready to read texts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TimePattern {
-    parts: Vec<Part>,
+    items: Vec<Item<Part>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,9 +46,6 @@ enum Part {
     Fraction(usize),
     HalfDay,
     Offset,
-    Literal(char),
-    /// May be missing as a whole.
-    Optional(Vec<Part>),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,25 +85,26 @@ impl TimePattern {
         if pattern.contains('%') {
             return Err("it has Spark's letters, not those of strftime: dd/MM/yyyy, not %d/%m/%Y".to_owned());
         }
-        let characters: Vec<char> = pattern.chars().collect();
-        let mut rest = characters.as_slice();
-        let parts = parts(&mut rest, 0)?;
-        let has = |field: Field| parts.iter().any(|part| matches!(part, Part::Number(found, ..) if *found == field));
-        let has_year = has(Field::Year) || parts.contains(&Part::ShortYear);
-        let has_month = has(Field::Month) || parts.iter().any(|part| matches!(part, Part::MonthName { .. }));
+        let items = parse(pattern)?;
+        let has = |field: Field| {
+            items.iter().any(|item| matches!(item, Item::Letters(Part::Number(found, ..)) if *found == field))
+        };
+        let has_year = has(Field::Year) || items.contains(&Item::Letters(Part::ShortYear));
+        let has_month =
+            has(Field::Month) || items.iter().any(|item| matches!(item, Item::Letters(Part::MonthName { .. })));
         if !(has_year && has_month) {
             return Err("it needs a year (yyyy) and a month (MM)".to_owned());
         }
-        let has_half = parts.contains(&Part::HalfDay);
+        let has_half = items.contains(&Item::Letters(Part::HalfDay));
         if has(Field::HourOfHalf) != has_half {
             return Err("hours from 1 to 12 (hh) and AM or PM (a) go together; HH is the hour from 0 to 23".to_owned());
         }
-        Ok(Self { parts })
+        Ok(Self { items })
     }
 
     /// Whether texts of it have a time of day.
     pub fn has_time(&self) -> bool {
-        self.parts.iter().any(|part| matches!(part, Part::Number(Field::Hour | Field::HourOfHalf, ..)))
+        self.items.iter().any(|item| matches!(item, Item::Letters(Part::Number(Field::Hour | Field::HourOfHalf, ..))))
     }
 
     /// Puts the date that `text` says into `iso`, as in `2025-12-31`. `None` when it is not written so.
@@ -136,7 +134,7 @@ impl TimePattern {
 
     fn read(&self, text: &str) -> Option<Moment> {
         let mut moment = Moment::default();
-        let rest = read_all(&self.parts, text, &mut moment)?;
+        let rest = read_items(&self.items, text, &mut moment, &|part, _, text, moment| read(part, text, moment))?;
         rest.is_empty().then_some(moment)
     }
 }
@@ -165,8 +163,17 @@ impl Moment {
 /// # Errors
 /// What is wrong with it, or has no such letter.
 pub fn strftime(pattern: &str) -> Result<String, String> {
-    let characters: Vec<char> = pattern.chars().collect();
-    parts(&mut characters.as_slice(), 0)?.iter().map(letters).collect()
+    let convert = |item: &Item<Part>| match item {
+        Item::Letters(part) => letters(part),
+        Item::Literal('%') => Ok("%%".to_owned()),
+        Item::Literal(character) => Ok(character.to_string()),
+        Item::Optional(_) => Err("parts in [ ] are not supported here".to_owned()),
+    };
+    parse(pattern)?.iter().map(convert).collect()
+}
+
+fn parse(pattern: &str) -> Result<Vec<Item<Part>>, String> {
+    pattern_syntax::parse(pattern, |letter, count| field(letter, count).map(Item::Letters))
 }
 
 fn letters(part: &Part) -> Result<String, String> {
@@ -188,68 +195,7 @@ fn letters(part: &Part) -> Result<String, String> {
         Part::Fraction(_) => return Err("'S' stands there 3, 6 or 9 times: SSS".to_owned()),
         Part::HalfDay => "%p".to_owned(),
         Part::Offset => "%:z".to_owned(),
-        Part::Literal('%') => "%%".to_owned(),
-        Part::Literal(character) => character.to_string(),
-        Part::Optional(_) => return Err("parts in [ ] are not supported here".to_owned()),
     })
-}
-
-/// The parts up to the end of the pattern, or of the [ ] that they stand in when `depth` is above zero.
-fn parts(rest: &mut &[char], depth: usize) -> Result<Vec<Part>, String> {
-    if depth > MAX_DEPTH {
-        return Err(format!("more than {MAX_DEPTH} pairs of [ ] stand inside each other"));
-    }
-    let mut parts = Vec::new();
-    while let Some((first, after)) = rest.split_first() {
-        match first {
-            '\'' => quoted(rest, &mut parts)?,
-            '[' => {
-                *rest = after;
-                parts.push(Part::Optional(self::parts(rest, depth + 1)?));
-            }
-            ']' if depth > 0 => {
-                *rest = after;
-                return Ok(parts);
-            }
-            letter if letter.is_ascii_alphabetic() => {
-                let count = rest.iter().take_while(|next| *next == letter).count();
-                parts.push(field(*letter, count)?);
-                *rest = rest.get(count..).unwrap_or_default();
-            }
-            other => {
-                *rest = after;
-                parts.push(Part::Literal(*other));
-            }
-        }
-    }
-    if depth > 0 { Err("a '[' has no ']'".to_owned()) } else { Ok(parts) }
-}
-
-/// Text in quotes; two quotes are one.
-fn quoted(rest: &mut &[char], parts: &mut Vec<Part>) -> Result<(), String> {
-    let mut inside = rest.get(1..).unwrap_or_default();
-    if let Some(after) = inside.strip_prefix(&['\'']) {
-        parts.push(Part::Literal('\''));
-        *rest = after;
-        return Ok(());
-    }
-    loop {
-        match inside {
-            ['\'', '\'', after @ ..] => {
-                parts.push(Part::Literal('\''));
-                inside = after;
-            }
-            ['\'', after @ ..] => {
-                *rest = after;
-                return Ok(());
-            }
-            [character, after @ ..] => {
-                parts.push(Part::Literal(*character));
-                inside = after;
-            }
-            [] => return Err("a quote is not closed".to_owned()),
-        }
-    }
 }
 
 fn field(letter: char, count: usize) -> Result<Part, String> {
@@ -277,13 +223,6 @@ fn field(letter: char, count: usize) -> Result<Part, String> {
         ('T', _) => Err("letters that mean themselves stand in quotes: 'T'".to_owned()),
         _ => Err(format!("'{letter}' is not understood; a pattern is made as in dd/MM/yyyy HH:mm:ss")),
     }
-}
-
-fn read_all<'a>(parts: &[Part], mut text: &'a str, moment: &mut Moment) -> Option<&'a str> {
-    for part in parts {
-        text = read(part, text, moment)?;
-    }
-    Some(text)
 }
 
 /// Reads one part from the start of `text` and gives what follows.
@@ -320,13 +259,6 @@ fn read<'a>(part: &Part, text: &'a str, moment: &mut Moment) -> Option<&'a str> 
             Some(rest)
         }
         Part::Offset => offset(text, moment),
-        Part::Literal(character) => text.strip_prefix(*character),
-        Part::Optional(parts) => {
-            let mut with = moment.clone();
-            let Some(rest) = read_all(parts, text, &mut with) else { return Some(text) };
-            *moment = with;
-            Some(rest)
-        }
     }
 }
 
