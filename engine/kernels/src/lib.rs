@@ -1,12 +1,13 @@
 //! The loops of the engine that touch every value. Pure.
 //!
 //! This crate is small, so releases can optimise it fully ([decision 54](../../../docs/adr/0054-a-crate-for-loops.md)).
-//! Its public functions take whole arrays and have no type parameters: a generic function is compiled in the crate that calls it.
+//! Its loops take whole arrays and have no type parameters: a generic function is compiled in the crate that calls it.
 //!
 //! Never here: plans, files, async.
 
 pub mod aggregates;
 pub mod blocks;
+pub mod calendar;
 pub mod csv;
 pub mod decimals;
 pub mod distinct;

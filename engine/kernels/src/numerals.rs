@@ -5,10 +5,10 @@
 use arrow::array::{Array, ArrayAccessor, AsArray, Decimal128Array};
 use arrow::datatypes::DataType;
 
+use crate::calendar::days_from_civil;
+
 /// Digits that an `i64` always holds.
 const MOST_DIGITS: usize = 18;
-/// From the 1st of March of the year -400 to the 1st of January 1970.
-const DAYS_BEFORE_EPOCH: i64 = 719_468 + 146_097;
 
 /// A column of text as decimals, when each text is `[+-]digits[.digits]` and fits the type without rounding.
 pub fn plain_decimals(texts: &dyn Array, precision: u8, scale: i8) -> Option<Decimal128Array> {
@@ -92,10 +92,7 @@ pub(crate) fn date(text: &[u8]) -> Option<i64> {
         2 => 28 + i64::from(year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)),
         _ => return None,
     };
-    // These years begin with March, so that a leap day is their last day.
-    let (years, months) = (year + 400 - i64::from(month <= 2), (month + 9) % 12);
-    let days = years * 365 + years / 4 - years / 100 + years / 400 + (153 * months + 2) / 5 + day - 1;
-    (1..=last_day).contains(&day).then_some(days - DAYS_BEFORE_EPOCH)
+    (1..=last_day).contains(&day).then_some(days_from_civil(year, month, day))
 }
 
 /// The text has at most [`MOST_DIGITS`] bytes.

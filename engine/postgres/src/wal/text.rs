@@ -2,6 +2,7 @@
 //!
 //! So a row that was changed is read by the same code as one that was copied, and becomes the same row.
 
+use lake_kernels::calendar::days_from_civil;
 use uuid::Uuid;
 
 use crate::types::Wire;
@@ -117,13 +118,9 @@ fn days(text: &str, is_before_christ: bool) -> Option<i64> {
     if !(1..=12).contains(&month) || !(1..=31).contains(&day) {
         return None;
     }
-    // There is no year 0: 1 BC is the one before 1. Years begin in March here, so that a leap day is the last one.
+    // There is no year 0: 1 BC is the one before 1.
     let year = if is_before_christ { 1 - year } else { year };
-    let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
-    let leap_days = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
-    let in_year = (153 * month + 2) / 5 + day - 1;
-    // 719 468 days are between the first of March of year 0 and 1970.
-    Some(365 * year + leap_days + in_year - 719_468 - EPOCH_DAYS)
+    Some(days_from_civil(year, month, day) - EPOCH_DAYS)
 }
 
 /// Microseconds of `03:04:05.123456`.

@@ -5,6 +5,7 @@ use std::fmt::{self, Write};
 use arrow::array::timezone::Tz;
 use bytes::BytesMut;
 use chrono::{DateTime, Offset, TimeZone};
+use lake_kernels::calendar::civil_from_days;
 
 pub(crate) const MICROS_PER_SECOND: i64 = 1_000_000;
 const MICROS_PER_DAY: i64 = 86_400 * MICROS_PER_SECOND;
@@ -52,7 +53,7 @@ fn float(scientific: &str, longest: i32, out: &mut BytesMut) -> fmt::Result {
 
 /// Days since 1970.
 pub(crate) fn date(days: i64, out: &mut BytesMut) -> fmt::Result {
-    let (year, month, day) = civil(days);
+    let (year, month, day) = civil_from_days(days);
     write!(out, "{:04}-{month:02}-{day:02}", shown_year(year))?;
     era(year, out)
 }
@@ -86,7 +87,7 @@ fn offset(micros: i64, zone: &Tz) -> i32 {
 }
 
 fn moment(micros: i64, between: char, out: &mut BytesMut) -> Result<i64, fmt::Error> {
-    let (year, month, day) = civil(micros.div_euclid(MICROS_PER_DAY));
+    let (year, month, day) = civil_from_days(micros.div_euclid(MICROS_PER_DAY));
     write!(out, "{:04}-{month:02}-{day:02}{between}", shown_year(year))?;
     time(micros.rem_euclid(MICROS_PER_DAY), out)?;
     Ok(year)
@@ -132,22 +133,6 @@ pub(crate) fn interval(months: i32, days: i32, micros: i64, out: &mut BytesMut) 
 pub(crate) fn bytes(value: &[u8], out: &mut BytesMut) -> fmt::Result {
     out.write_str("\\x")?;
     value.iter().try_for_each(|byte| write!(out, "{byte:02x}"))
-}
-
-/// Year, month and day of the proleptic Gregorian calendar. Years begin in March here, so that a leap day is a year's last.
-///
-/// chrono cannot do this: its years end at 262142, PostgreSQL's timestamps at 294276, and its dates at 5874897.
-fn civil(days: i64) -> (i64, i64, i64) {
-    const DAYS_BEFORE_1970: i64 = 719_468;
-    const DAYS_OF_400_YEARS: i64 = 146_097;
-    let days = days.saturating_add(DAYS_BEFORE_1970);
-    let (era, day_of_era) = (days.div_euclid(DAYS_OF_400_YEARS), days.rem_euclid(DAYS_OF_400_YEARS));
-    let year = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year + year / 4 - year / 100);
-    let month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month + 2) / 5 + 1;
-    let month = if month < 10 { month + 3 } else { month - 9 };
-    (year + era * 400 + i64::from(month <= 2), month, day)
 }
 
 /// There is no year 0: before 1 is 1 BC.
