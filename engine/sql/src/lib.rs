@@ -10,3 +10,4 @@
 pub mod overflow;
 pub mod spark;
 pub mod spark_sql;
+pub mod token_cursor;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use datafusion::sql::sqlparser::ast::{Ident, ObjectName};
 use lake_engine_base::Result;
+use lake_engine_sql::token_cursor::TokenCursor;
 use lake_job::{AsOf, Language, TableName};
 
 use super::statement::{Asked, Reading, refused};
@@ -32,14 +33,15 @@ impl Reading<'_> {
         // What has no tokens is for the parser to refuse.
         let all = lake_job::tokens(self.language, text).unwrap_or_default();
         let end = all.iter().rposition(|word| word != ";").map_or(0, |last| last + 1);
-        let mut words = Words(all.get(..end).unwrap_or_default());
+        let mut words = Words::new(all.iter().take(end).map(String::as_str));
         let (asked, usage) = if words.take("OPTIMIZE") {
             (self.optimize(&mut words)?, OPTIMIZE)
         } else if words.take("VACUUM") {
             (self.vacuum(&mut words)?, VACUUM)
         } else if words.take("RESTORE") {
             (self.restore(&mut words)?, RESTORE)
-        } else if (words.take("DESCRIBE") || words.take("DESC")) && words.0.get(1).is_some_and(|word| word != ".") {
+        } else if (words.take("DESCRIBE") || words.take("DESC")) && words.rest().get(1).is_some_and(|word| *word != ".")
+        {
             // Otherwise the next word is the name of a table, or of its schema.
             if words.take("HISTORY") {
                 (self.history(&mut words)?, HISTORY)
@@ -51,7 +53,7 @@ impl Reading<'_> {
         } else {
             return Ok(None);
         };
-        if words.0.is_empty() { Ok(Some(asked)) } else { Err(refused(usage)) }
+        if words.is_at_end() { Ok(Some(asked)) } else { Err(refused(usage)) }
     }
 
     fn optimize(self, words: &mut Words<'_>) -> Result<Asked> {
@@ -60,7 +62,7 @@ impl Reading<'_> {
         let mut condition = None;
         if words.take("WHERE") {
             let mut parts: Vec<String> = Vec::new();
-            while !words.0.is_empty() && !words.is_next("ZORDER") {
+            while !words.is_at_end() && !words.is_next("ZORDER") {
                 parts.extend(words.take_next().map(|word| self.in_spark(word)));
             }
             if parts.is_empty() {
@@ -158,36 +160,4 @@ fn ident(word: &str) -> Ident {
     }
 }
 
-/// The words and signs that are left.
-struct Words<'a>(&'a [String]);
-
-impl<'a> Words<'a> {
-    fn take_next(&mut self) -> Option<&'a str> {
-        let (first, rest) = self.0.split_first()?;
-        self.0 = rest;
-        Some(first.as_str())
-    }
-
-    fn is_next(&self, wanted: &str) -> bool {
-        self.0.first().is_some_and(|word| word.eq_ignore_ascii_case(wanted))
-    }
-
-    /// Takes a word when it is the next one.
-    fn take(&mut self, wanted: &str) -> bool {
-        let is_next = self.is_next(wanted);
-        if is_next {
-            self.take_next();
-        }
-        is_next
-    }
-
-    /// Takes all of these words, or none.
-    fn take_all(&mut self, wanted: &[&str]) -> bool {
-        let before = self.0;
-        let are_next = wanted.iter().all(|word| self.take(word));
-        if !are_next {
-            self.0 = before;
-        }
-        are_next
-    }
-}
+type Words<'a> = TokenCursor<&'a str>;

@@ -3,6 +3,8 @@
 
 use std::ops::Range;
 
+use lake_engine_sql::token_cursor::TokenCursor;
+
 use super::reader::Reader;
 use super::words::{Word, joined, listed_in, literal, name, unquoted};
 
@@ -30,54 +32,54 @@ fn without(text: &str, left_out: impl IntoIterator<Item = Range<usize>>) -> Stri
 /// The same CREATE without IF NOT EXISTS, if it has that.
 pub(super) fn unconditional(text: &str) -> Option<String> {
     let mut statement = Reader::of(text);
-    if !statement.takes("create") || !(statement.takes("table") || statement.takes("view")) {
+    if !statement.take("create") || !(statement.take("table") || statement.take("view")) {
         return None;
     }
     let condition = statement.at..statement.at + 3;
-    if !["if", "not", "exists"].iter().all(|word| statement.takes(word)) {
+    if !["if", "not", "exists"].iter().all(|word| statement.take(word)) {
         return None;
     }
-    Some(without(text, statement.words.get(condition)?.iter().map(|word| word.start..word.end())))
+    Some(without(text, statement.tokens.get(condition)?.iter().map(|word| word.start..word.end())))
 }
 
 /// `ALTER TABLE t CHANGE COLUMN a COMMENT 'text'`, `ALTER TABLE t ADD COLUMNS (a INT, b INT)`, constraints, and new names of views
 /// in other words.
 fn altered(text: &str, statement: &mut Reader<'_>) -> Option<String> {
-    if !statement.takes("alter") {
+    if !statement.take("alter") {
         return None;
     }
-    let is_view = statement.takes("view");
-    if !is_view && !statement.takes("table") {
+    let is_view = statement.take("view");
+    if !is_view && !statement.take("table") {
         return None;
     }
     let table = joined(statement.name()?, ".");
     if is_view {
-        let is_renamed = statement.takes("rename") && statement.takes("to");
+        let is_renamed = statement.take("rename") && statement.take("to");
         let new = joined(statement.name().filter(|_| is_renamed)?, ".");
         return Some(format!("ALTER TABLE {table} RENAME TO {new}"));
     }
-    if statement.takes("add") {
-        if statement.takes("constraint") {
+    if statement.take("add") {
+        if statement.take("constraint") {
             let constraint = statement.part()?;
-            let condition = if statement.takes("check") { inside(text, statement)? } else { return None };
+            let condition = if statement.take("check") { inside(text, statement)? } else { return None };
             return Some(constrained(&table, &constraint, condition));
         }
-        return if statement.takes("columns") { added(text, &table, statement) } else { None };
+        return if statement.take("columns") { added(text, &table, statement) } else { None };
     }
-    if !statement.takes("change") && !statement.takes("alter") {
+    if !statement.take("change") && !statement.take("alter") {
         return None;
     }
-    statement.takes("column");
+    statement.take("column");
     let column = statement.part()?;
-    if statement.takes("set") && statement.takes("not") && statement.takes("null") {
+    if statement.take("set") && statement.take("not") && statement.take("null") {
         let condition = format!("{} IS NOT NULL", name(&column));
         return Some(constrained(&table, &format!("{column}_not_null"), &condition));
     }
-    if !statement.takes("comment") {
+    if !statement.take("comment") {
         return None;
     }
-    let comment = statement.words.get(statement.at).filter(|word| word.text.starts_with(['\'', '"']))?;
-    let is_last = statement.words.iter().skip(statement.at + 1).all(|word| word.is(";"));
+    let comment = statement.tokens.get(statement.at).filter(|word| word.text.starts_with(['\'', '"']))?;
+    let is_last = statement.tokens.iter().skip(statement.at + 1).all(|word| word.is(";"));
     is_last.then(|| format!("COMMENT ON COLUMN {table}.{} IS {}", name(&column), comment.text))
 }
 
@@ -89,10 +91,9 @@ fn constrained(table: &str, constraint: &str, condition: &str) -> String {
 
 /// What stands in the parentheses that come next, which are read then.
 fn inside<'a>(text: &'a str, statement: &mut Reader<'_>) -> Option<&'a str> {
-    let open = statement.words.get(statement.at).filter(|word| word.is("("))?.end();
+    let open = statement.tokens.get(statement.at).filter(|word| word.is("("))?.end();
     let mut depth = 0_usize;
-    while let Some(word) = statement.words.get(statement.at) {
-        statement.at += 1;
+    while let Some(word) = statement.take_next() {
         match word.text {
             "(" => depth += 1,
             ")" if depth == 1 => return text.get(open..word.start).map(str::trim),
@@ -104,7 +105,7 @@ fn inside<'a>(text: &'a str, statement: &mut Reader<'_>) -> Option<&'a str> {
 }
 
 fn added(text: &str, table: &str, statement: &Reader<'_>) -> Option<String> {
-    let columns = statement.words.get(statement.at..)?;
+    let columns = statement.tokens.get(statement.at..)?;
     let columns = match columns {
         [open, columns @ .., close] if open.is("(") && close.is(")") => columns,
         [open, columns @ .., close, end] if open.is("(") && close.is(")") && end.is(";") => columns,
@@ -125,24 +126,24 @@ struct Created {
 }
 
 fn created(whole: &str, mut statement: Reader<'_>) -> Option<Created> {
-    if !statement.takes("create") {
+    if !statement.take("create") {
         return None;
     }
-    if statement.takes("or") {
-        statement.takes("replace");
+    if statement.take("or") {
+        statement.take("replace");
     }
-    let kind = if statement.takes("table") { "TABLE" } else { "VIEW" };
-    if kind == "VIEW" && !statement.takes("view") {
+    let kind = if statement.take("table") { "TABLE" } else { "VIEW" };
+    if kind == "VIEW" && !statement.take("view") {
         return None;
     }
-    if statement.takes("if") {
-        let _ = statement.takes("not") && statement.takes("exists");
+    if statement.take("if") {
+        let _ = statement.take("not") && statement.take("exists");
     }
     let table = joined(statement.name()?, ".");
     let (columns, mut column, mut depth) = (statement.at, statement.at, 0_usize);
     let (mut is_column, mut found) = (false, Created::default());
-    for (at, word) in statement.words.iter().enumerate().skip(columns) {
-        let next = statement.words.get(at + 1);
+    for (at, word) in statement.tokens.iter().enumerate().skip(columns) {
+        let next = statement.tokens.get(at + 1);
         let text = next.filter(|next| next.text.starts_with(['\'', '"']));
         match (word.text, text) {
             ("(" | "<", _) => {
@@ -156,7 +157,7 @@ fn created(whole: &str, mut statement: Reader<'_>) -> Option<Created> {
             (",", _) if depth == 1 => column = at + 1,
             (_, Some(text)) if word.is("comment") && (depth == 0 || (depth == 1 && is_column)) => {
                 found.left_out.push(word.start..text.end());
-                let place = match statement.words.get(column).filter(|_| depth == 1) {
+                let place = match statement.tokens.get(column).filter(|_| depth == 1) {
                     Some(column) => format!("COLUMN {table}.{}", name(&unquoted(column.text))),
                     None => format!("{kind} {table}"),
                 };
@@ -164,9 +165,9 @@ fn created(whole: &str, mut statement: Reader<'_>) -> Option<Created> {
             }
             _ if depth > 0 => {}
             _ if kind == "TABLE" && word.is("tblproperties") => {
-                let mut rest = Reader { words: statement.words.clone(), at: at + 1 };
+                let mut rest = Reader(TokenCursor { tokens: statement.tokens.clone(), at: at + 1 });
                 let properties = inside(whole, &mut rest)?;
-                let end = rest.words.get(rest.at.saturating_sub(1))?.end();
+                let end = rest.tokens.get(rest.at.saturating_sub(1))?.end();
                 found.left_out.push(word.start..end);
                 found.then.push(format!("ALTER TABLE {table} SET TBLPROPERTIES ({properties})"));
             }

@@ -68,22 +68,22 @@ pub(super) struct Within {
 /// What `text` is.
 pub(super) fn read(text: &str) -> Statement {
     let mut statement = Reader::of(text);
-    while statement.words.last().is_some_and(|word| word.is(";")) {
-        statement.words.pop();
+    while statement.tokens.last().is_some_and(|word| word.is(";")) {
+        statement.tokens.pop();
     }
     let shown = match statement.first() {
         Some("show") => show(&mut statement),
         Some("describe" | "desc") => describe(&mut statement),
         Some("set") => return set(text, &mut statement),
         Some("use") => {
-            let _ = statement.takes("schema") || statement.takes("database") || statement.takes("namespace");
+            let _ = statement.take("schema") || statement.take("database") || statement.take("namespace");
             match statement.name().as_deref() {
-                Some([.., schema]) if statement.is_over() => return Statement::Schema(schema.to_lowercase()),
+                Some([.., schema]) if statement.is_at_end() => return Statement::Schema(schema.to_lowercase()),
                 _ => None,
             }
         }
         Some("insert") => {
-            return overwritten(text, &mut statement).unwrap_or_else(|| other(&with_missing(text, &statement.words)));
+            return overwritten(text, &mut statement).unwrap_or_else(|| other(&with_missing(text, &statement.tokens)));
         }
         Some("create" | "alter") => {
             let (text, then) = comments::apart(text);
@@ -91,7 +91,7 @@ pub(super) fn read(text: &str) -> Statement {
         }
         _ => None,
     };
-    shown.filter(|_| statement.is_over()).map_or_else(|| other(text), Statement::Shown)
+    shown.filter(|_| statement.is_at_end()).map_or_else(|| other(text), Statement::Shown)
 }
 
 fn other(text: &str) -> Statement {
@@ -106,9 +106,9 @@ pub(super) fn temporary_view(text: &str) -> Option<String> {
 /// The name of the temporary `view` or `table` that `text` makes, and whether one that is there stays as it is.
 pub(super) fn temporary(text: &str, kind: &str) -> Option<(String, bool)> {
     let mut statement = Reader::of(text);
-    let is_made = statement.takes("create") && (!statement.takes("or") || statement.takes("replace"));
-    let is_made = is_made && (statement.takes("temporary") || statement.takes("temp")) && statement.takes(kind);
-    let stays = is_made && statement.takes("if") && statement.takes("not") && statement.takes("exists");
+    let is_made = statement.take("create") && (!statement.take("or") || statement.take("replace"));
+    let is_made = is_made && (statement.take("temporary") || statement.take("temp")) && statement.take(kind);
+    let stays = is_made && statement.take("if") && statement.take("not") && statement.take("exists");
     let mut parts = statement.name().filter(|_| is_made)?;
     Some((global(&parts).or_else(|| parts.pop())?, stays))
 }
@@ -121,9 +121,9 @@ pub(super) fn dropped_view(text: &str) -> Option<String> {
 /// The same for a `view` or a `table`.
 pub(super) fn dropped(text: &str, kind: &str) -> Option<String> {
     let mut statement = Reader::of(text);
-    let is_dropped = statement.takes("drop") && statement.takes(kind);
-    if is_dropped && statement.takes("if") {
-        statement.takes("exists");
+    let is_dropped = statement.take("drop") && statement.take(kind);
+    if is_dropped && statement.take("if") {
+        statement.take("exists");
     }
     let mut parts = statement.name().filter(|_| is_dropped)?;
     if parts.len() == 1 { parts.pop() } else { global(&parts) }
@@ -150,7 +150,7 @@ pub(super) fn root_schema(schema: &str) -> &str {
 /// The parts of a name such as `` gold.`my table` ``; `None` for what is no name.
 pub(super) fn parts(text: &str) -> Option<Vec<String>> {
     let mut name = Reader::of(text);
-    name.name().filter(|_| name.is_over())
+    name.name().filter(|_| name.is_at_end())
 }
 
 /// Columns as `createDataFrame` takes them in one text, `a int, b array<string> not null`, as a query without rows.
@@ -191,22 +191,22 @@ fn is_like(text: &str, pattern: &str) -> bool {
 }
 
 fn show(statement: &mut Reader<'_>) -> Option<Shown> {
-    if statement.takes("databases") || statement.takes("schemas") || statement.takes("namespaces") {
+    if statement.take("databases") || statement.take("schemas") || statement.take("namespaces") {
         // There is one catalogue.
         let _ = statement.place();
         return Some(Shown::Schemas { pattern: statement.pattern() });
     }
-    if statement.takes("tables") {
+    if statement.take("tables") {
         return Some(Shown::Tables(within(statement)));
     }
-    if statement.takes("views") {
+    if statement.take("views") {
         return Some(Shown::Views(within(statement)));
     }
-    if statement.takes("table") {
-        return statement.takes("extended").then(|| Shown::TablesAtLength(within(statement)));
+    if statement.take("table") {
+        return statement.take("extended").then(|| Shown::TablesAtLength(within(statement)));
     }
-    if statement.takes("columns") {
-        let _ = statement.takes("in") || statement.takes("from");
+    if statement.take("columns") {
+        let _ = statement.take("in") || statement.take("from");
         let mut table = statement.name()?;
         if table.len() == 1
             && let Some(schema) = within(statement).schema
@@ -215,12 +215,12 @@ fn show(statement: &mut Reader<'_>) -> Option<Shown> {
         }
         return Some(Shown::Columns(table));
     }
-    if statement.takes("create") {
-        return statement.takes("table").then(|| statement.name()).flatten().map(Shown::Definition);
+    if statement.take("create") {
+        return statement.take("table").then(|| statement.name()).flatten().map(Shown::Definition);
     }
-    if statement.takes("tblproperties") {
+    if statement.take("tblproperties") {
         let table = statement.name()?;
-        let key = if statement.takes("(") { Some(property(statement)?) } else { None };
+        let key = if statement.take("(") { Some(property(statement)?) } else { None };
         return Some(Shown::Properties { table, key });
     }
     None
@@ -232,54 +232,54 @@ fn within(statement: &mut Reader<'_>) -> Within {
 
 fn property(statement: &mut Reader<'_>) -> Option<String> {
     let key = statement.text().or_else(|| statement.name().map(|parts| parts.join(".")))?;
-    statement.takes(")").then_some(key)
+    statement.take(")").then_some(key)
 }
 
 fn describe(statement: &mut Reader<'_>) -> Option<Shown> {
-    if statement.takes("database") || statement.takes("schema") || statement.takes("namespace") {
-        statement.takes("extended");
+    if statement.take("database") || statement.take("schema") || statement.take("namespace") {
+        statement.take("extended");
         return statement.name()?.pop().map(|schema| Shown::Schema(schema.to_lowercase()));
     }
     // A table may have the name of what is asked for.
-    if statement.words.len() > statement.at + 1 {
-        if statement.takes("history") {
+    if statement.tokens.len() > statement.at + 1 {
+        if statement.take("history") {
             let table = joined(statement.name()?, ".");
-            let most = if statement.takes("limit") { Some(statement.part()?.parse().ok()?) } else { None };
+            let most = if statement.take("limit") { Some(statement.part()?.parse().ok()?) } else { None };
             return Some(Shown::Known(Asked::History { table, most }));
         }
-        if statement.takes("detail") {
+        if statement.take("detail") {
             return statement.name().map(|table| Shown::Known(Asked::Detail(joined(table, "."))));
         }
     }
-    statement.takes("table");
-    let is_extended = statement.takes("extended") || statement.takes("formatted");
+    statement.take("table");
+    let is_extended = statement.take("extended") || statement.take("formatted");
     Some(Shown::Table { table: statement.name()?, is_extended })
 }
 
 /// `INSERT OVERWRITE t PARTITION (d) SELECT …`. A statement with values for partitions is for the engine.
 fn overwritten(text: &str, statement: &mut Reader<'_>) -> Option<Statement> {
-    if !statement.takes("overwrite") {
+    if !statement.take("overwrite") {
         return None;
     }
-    statement.takes("table");
+    statement.take("table");
     let table = joined(statement.name()?, ".");
-    if statement.takes("partition") {
-        if !statement.takes("(") {
+    if statement.take("partition") {
+        if !statement.take("(") {
             return None;
         }
-        while !statement.takes(")") {
+        while !statement.take(")") {
             statement.part()?;
-            statement.takes(",");
+            statement.take(",");
         }
     }
     let mut columns = Vec::new();
-    if statement.words.get(statement.at + 1).is_some_and(|inner| !is_query(inner)) && statement.takes("(") {
-        while !statement.takes(")") {
+    if statement.tokens.get(statement.at + 1).is_some_and(|inner| !is_query(inner)) && statement.take("(") {
+        while !statement.take(")") {
             columns.push(statement.part()?);
-            statement.takes(",");
+            statement.take(",");
         }
     }
-    let (first, last) = (statement.words.get(statement.at)?, statement.words.last()?);
+    let (first, last) = (statement.tokens.get(statement.at)?, statement.tokens.last()?);
     let query = text.get(first.start..last.end())?.to_owned();
     Some(Statement::Overwrite { table, columns, query })
 }
@@ -309,12 +309,12 @@ fn with_missing(text: &str, words: &[Word<'_>]) -> String {
 
 /// `SET key = value`; what else begins with SET is for the engine.
 fn set(text: &str, statement: &mut Reader<'_>) -> Statement {
-    if statement.is_over() {
+    if statement.is_at_end() {
         return Statement::Set(None);
     }
     let Some(key) = statement.name().filter(|parts| parts.len() > 1) else { return other(text) };
-    let begin = statement.words.get(statement.at).filter(|word| word.is("=")).map(Word::end);
-    let end = statement.words.last().map(Word::end);
+    let begin = statement.tokens.get(statement.at).filter(|word| word.is("=")).map(Word::end);
+    let end = statement.tokens.last().map(Word::end);
     match begin.zip(end).and_then(|(begin, end)| text.get(begin..end)) {
         Some(value) => Statement::Set(Some((key.join("."), unquoted(value.trim())))),
         None => other(text),

@@ -26,32 +26,32 @@ pub(super) fn add(graph: &mut Graph, text: &str) -> Result<(), Fault> {
 
 fn element(graph: &mut Graph, text: &str) -> Result<(), Fault> {
     let mut statement = Reader::of(text);
-    if !statement.takes("create") {
+    if !statement.take("create") {
         return Err(other(text));
     }
-    if statement.takes("or") {
-        let _ = statement.takes("refresh") || statement.takes("replace");
+    if statement.take("or") {
+        let _ = statement.take("refresh") || statement.take("replace");
     }
-    if statement.takes("flow") {
+    if statement.take("flow") {
         return flow(graph, text, statement);
     }
-    let kind = if statement.takes("materialized") {
-        statement.takes("view").then_some(Kind::MaterializedView)
-    } else if statement.takes("streaming") {
-        statement.takes("table").then_some(Kind::StreamingTable)
-    } else if statement.takes("temporary") || statement.takes("temp") {
-        statement.takes("view").then_some(Kind::TemporaryView)
+    let kind = if statement.take("materialized") {
+        statement.take("view").then_some(Kind::MaterializedView)
+    } else if statement.take("streaming") {
+        statement.take("table").then_some(Kind::StreamingTable)
+    } else if statement.take("temporary") || statement.take("temp") {
+        statement.take("view").then_some(Kind::TemporaryView)
     } else {
         None
     };
     let Some(kind) = kind else { return Err(other(text)) };
-    if statement.takes("if") {
-        let _ = statement.takes("not") && statement.takes("exists");
+    if statement.take("if") {
+        let _ = statement.take("not") && statement.take("exists");
     }
     let name = statement.name().ok_or_else(|| other(text))?;
     let name = graph.name_of(&name);
     let output = described(&mut statement, kind).ok_or_else(|| {
-        let found = statement.words.get(statement.at).map_or("its end", |word| word.text);
+        let found = statement.tokens.get(statement.at).map_or("its end", |word| word.text);
         let instead = "COMMENT, PARTITIONED BY, CLUSTER BY and TBLPROPERTIES may stand before AS and the query";
         unsupported(&format!("'{found}' after the name of '{name}'"), instead)
     })?;
@@ -66,20 +66,20 @@ fn element(graph: &mut Graph, text: &str) -> Result<(), Fault> {
 /// What stands between the name and the query; `None` for what is not known, where the reader then is.
 fn described(statement: &mut Reader<'_>, kind: Kind) -> Option<Output> {
     let mut output = Output::new(kind);
-    while !statement.is_over() && !statement.takes("as") {
+    while !statement.is_at_end() && !statement.take("as") {
         let begin = statement.at;
-        let is_known = if statement.takes("comment") {
+        let is_known = if statement.take("comment") {
             output.comment = statement.text();
             output.comment.is_some()
-        } else if statement.takes("partitioned") {
-            statement.takes("by") && list(statement, &mut output.partition_by)
-        } else if statement.takes("cluster") {
-            statement.takes("by") && list(statement, &mut output.cluster_by)
-        } else if statement.takes("tblproperties") {
+        } else if statement.take("partitioned") {
+            statement.take("by") && list(statement, &mut output.partition_by)
+        } else if statement.take("cluster") {
+            statement.take("by") && list(statement, &mut output.cluster_by)
+        } else if statement.take("tblproperties") {
             properties(statement, &mut output)
         } else {
             // All tables are Delta tables.
-            statement.takes("using") && statement.part().is_some()
+            statement.take("using") && statement.part().is_some()
         };
         if !is_known {
             statement.at = begin;
@@ -91,48 +91,48 @@ fn described(statement: &mut Reader<'_>, kind: Kind) -> Option<Output> {
 
 /// `(a, b)`
 fn list(statement: &mut Reader<'_>, found: &mut Vec<String>) -> bool {
-    if !statement.takes("(") {
+    if !statement.take("(") {
         return false;
     }
     while let Some(column) = statement.part() {
         found.push(column);
-        if !statement.takes(",") {
+        if !statement.take(",") {
             break;
         }
     }
-    statement.takes(")")
+    statement.take(")")
 }
 
 /// `('team' = 'sales', delta.appendOnly = true)`
 fn properties(statement: &mut Reader<'_>, output: &mut Output) -> bool {
-    if !statement.takes("(") {
+    if !statement.take("(") {
         return false;
     }
     while let Some(key) = statement.text().or_else(|| statement.name().map(|parts| parts.join("."))) {
-        statement.takes("=");
+        statement.take("=");
         let Some(value) = statement.text().or_else(|| statement.part()) else { return false };
         output.properties.insert(key, value);
-        if !statement.takes(",") {
+        if !statement.take(",") {
             break;
         }
     }
-    statement.takes(")")
+    statement.take(")")
 }
 
 /// `CREATE FLOW f AS INSERT INTO t BY NAME SELECT …`
 fn flow(graph: &mut Graph, text: &str, mut statement: Reader<'_>) -> Result<(), Fault> {
     let name = statement.name().ok_or_else(|| other(text))?.join(".");
-    if statement.takes("comment") {
+    if statement.take("comment") {
         let _ = statement.text();
     }
-    let is_insert = statement.takes("as") && statement.takes("insert") && statement.takes("into");
-    if !is_insert || statement.takes("once") {
+    let is_insert = statement.take("as") && statement.take("insert") && statement.take("into");
+    if !is_insert || statement.take("once") {
         let instead = "write CREATE FLOW … AS INSERT INTO … BY NAME SELECT …";
         return Err(unsupported(&format!("the flow '{name}' of a pipeline"), instead));
     }
     let target = statement.name().ok_or_else(|| other(text))?;
-    if statement.takes("by") {
-        let _ = statement.takes("name");
+    if statement.take("by") {
+        let _ = statement.take("name");
     }
     let query = rest(text, &statement).ok_or_else(|| other(text))?;
     graph.fill(graph.name_of(&target), Flow::Text(query.to_owned()));
@@ -141,7 +141,7 @@ fn flow(graph: &mut Graph, text: &str, mut statement: Reader<'_>) -> Result<(), 
 
 /// The text from the next word on.
 fn rest<'a>(text: &'a str, statement: &Reader<'_>) -> Option<&'a str> {
-    text.get(statement.words.get(statement.at)?.start..)
+    text.get(statement.tokens.get(statement.at)?.start..)
 }
 
 fn other(text: &str) -> Fault {
