@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use lake_tests::fixture::project;
 
-const CRATES: [&str; 7] = ["proto", "shared", "master", "engine", "worker", "client", "gateway"];
+const CRATES: [&str; 8] = ["cli", "proto", "shared", "master", "engine", "worker", "client", "gateway"];
 /// Files and folders of tests: what they make up is not documented.
 const TESTS: [&str; 5] = ["testing", "tests", "tests.rs", "simulation.rs", "bench"];
 const DOCUMENTS: [&str; 2] = ["docs/errors.md", "docs/job-toml.md"];
@@ -140,7 +140,7 @@ fn relative(path: &Path, root: &Path) -> String {
 }
 
 /// The text before the tests at its end.
-fn production(text: &str) -> &str {
+pub(crate) fn production(text: &str) -> &str {
     let mut end = 0;
     let mut lines = text.split_inclusive('\n').peekable();
     while let Some(line) = lines.next() {

@@ -10,6 +10,7 @@ mod calls;
 mod clickhouse;
 mod column_cache;
 mod controller;
+mod crate_map;
 mod cut_off;
 mod data_files;
 mod drain;

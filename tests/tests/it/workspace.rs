@@ -1,4 +1,4 @@
-//! The map of the workspace: which of our crates may use which. No modules of a crate need each other in a circle.
+//! Pure crates stay pure, and no modules of a crate need each other in a circle.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
@@ -8,89 +8,6 @@ use lake_tests::fixture::project;
 use serde_json::Value;
 
 use crate::error_codes::{Source, Token, after, path, sources, tokens};
-
-/// Normal dependencies between our crates. A new edge needs a decision record in docs/adr.
-const ALLOWED: [(&str, &[&str]); 23] = [
-    ("lake-proto", &[]),
-    ("lake-spark-proto", &[]),
-    ("lake-assets", &[]),
-    ("lake-http", &["lake-proto"]),
-    ("lake-metrics", &["lake-proto"]),
-    ("lake-telemetry", &["lake-proto"]),
-    ("lake-security", &["lake-proto"]),
-    ("lake-settings", &["lake-proto"]),
-    ("lake-master-core", &["lake-proto"]),
-    ("lake-raft", &["lake-proto", "lake-master-core", "lake-metrics"]),
-    ("lake-record", &["lake-proto", "lake-job", "lake-master-core"]),
-    ("lake-web", &["lake-proto", "lake-assets", "lake-job", "lake-record"]),
-    ("lake-scheduler-core", &["lake-proto"]),
-    ("lake-job", &["lake-proto"]),
-    ("lake-kernels", &[]),
-    ("lake-engine", &["lake-proto", "lake-job", "lake-kernels", "lake-telemetry"]),
-    (
-        "lake-scheduler",
-        &["lake-proto", "lake-record", "lake-scheduler-core", "lake-engine", "lake-metrics", "lake-telemetry"],
-    ),
-    (
-        "lake-master",
-        &[
-            "lake-proto",
-            "lake-web",
-            "lake-http",
-            "lake-master-core",
-            "lake-raft",
-            "lake-record",
-            "lake-scheduler",
-            "lake-engine",
-            "lake-metrics",
-            "lake-security",
-            "lake-settings",
-            "lake-telemetry",
-        ],
-    ),
-    (
-        "lake-worker",
-        &[
-            "lake-proto",
-            "lake-assets",
-            "lake-http",
-            "lake-engine",
-            "lake-metrics",
-            "lake-security",
-            "lake-settings",
-            "lake-telemetry",
-        ],
-    ),
-    ("lake-client", &["lake-proto", "lake-job", "lake-engine", "lake-security", "lake-telemetry"]),
-    (
-        "lake-gateway",
-        &[
-            "lake-proto",
-            "lake-http",
-            "lake-job",
-            "lake-engine",
-            "lake-metrics",
-            "lake-security",
-            "lake-settings",
-            "lake-spark-proto",
-            "lake-telemetry",
-            "lake-web",
-        ],
-    ),
-    ("lake", &["lake-client", "lake-gateway", "lake-master", "lake-worker"]),
-    (
-        "lake-bench",
-        &[
-            "lake-proto",
-            "lake-job",
-            "lake-engine",
-            "lake-record",
-            "lake-scheduler",
-            "lake-scheduler-core",
-            "lake-tests",
-        ],
-    ),
-];
 
 /// Pure crates: no runtime, no sockets, no engine.
 const PURE: [&str; 8] = [
@@ -110,14 +27,15 @@ const CLOCKS: [&str; 4] = ["Instant", "SystemTime", "Utc", "Local"];
 /// Modules as large as crates, by folder and name: their own modules are not to need each other in a circle either.
 const LARGE: [(&str, &str); 2] = [("shared/web/src/api", "api"), ("shared/web/src/pages", "pages")];
 
-fn packages() -> Result<Vec<Value>> {
+pub(crate) fn cargo(arguments: &[&str]) -> Result<String> {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let output = Command::new(cargo)
-        .args(["metadata", "--format-version", "1", "--no-deps", "--offline"])
-        .current_dir(project()?)
-        .output()?;
-    anyhow::ensure!(output.status.success(), "cargo metadata: {}", String::from_utf8_lossy(&output.stderr));
-    let document: Value = serde_json::from_slice(&output.stdout)?;
+    let output = Command::new(cargo).args(arguments).arg("--offline").current_dir(project()?).output()?;
+    anyhow::ensure!(output.status.success(), "cargo {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+pub(crate) fn packages() -> Result<Vec<Value>> {
+    let document: Value = serde_json::from_str(&cargo(&["metadata", "--format-version", "1", "--no-deps"])?)?;
     document.get("packages").and_then(Value::as_array).cloned().context("no packages")
 }
 
@@ -132,19 +50,6 @@ fn normal_dependencies() -> Result<BTreeMap<String, BTreeSet<String>>> {
         all.insert(name, normal.filter_map(|dependency| text(dependency, "name")).collect());
     }
     Ok(all)
-}
-
-#[test]
-fn our_crates_use_each_other_only_as_the_map_says() -> Result<()> {
-    let dependencies = normal_dependencies()?;
-    let allowed: BTreeMap<&str, &[&str]> = ALLOWED.into_iter().collect();
-    for (name, used) in dependencies.iter().filter(|(name, _)| name.as_str() != "lake-tests") {
-        let allowed = allowed.get(name.as_str()).with_context(|| format!("{name} is not on the map"))?;
-        for other in used.iter().filter(|other| other.starts_with("lake-")) {
-            assert!(allowed.contains(&other.as_str()), "{name} uses {other}, which the map does not allow");
-        }
-    }
-    Ok(())
 }
 
 #[test]
@@ -179,9 +84,10 @@ fn the_clients_engine_is_optional() -> Result<()> {
     let client = packages()?.into_iter().find(|package| package.get("name").is_some_and(|name| name == "lake-client"));
     let dependencies =
         client.and_then(|client| client.get("dependencies")?.as_array().cloned()).context("no client")?;
-    let engine =
-        dependencies.iter().find(|dependency| dependency.get("name").is_some_and(|name| name == "lake-engine"));
-    assert_eq!(engine.and_then(|engine| engine.get("optional")), Some(&Value::Bool(true)));
+    let is_engine =
+        |dependency: &&Value| dependency["name"].as_str().is_some_and(|name| name.starts_with("lake-engine"));
+    let engine: Vec<&Value> = dependencies.iter().filter(is_engine).collect();
+    assert!(!engine.is_empty() && engine.iter().all(|dependency| dependency["optional"] == true), "{engine:?}");
     Ok(())
 }
 

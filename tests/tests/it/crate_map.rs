@@ -1,0 +1,133 @@
+//! What keeps builds short: the direction of dependencies, the size of crates, one set of features, no empty harness.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result};
+use lake_tests::fixture::project;
+use serde_json::Value;
+
+use crate::error_codes::{production, sources};
+use crate::workspace::{cargo, packages};
+
+const MAP: &str = include_str!("crate_map.txt");
+const MAX_PRODUCTION_LINES: usize = 20_000;
+/// Tests that use a crate beside their own, and so wait for it.
+const TEST_EDGES: [(&str, &str); 2] = [("engine-connectors", "engine-session"), ("engine-warehouse", "engine-driver")];
+
+#[test]
+fn our_crates_use_each_other_only_as_the_map_says() -> Result<()> {
+    let map = map();
+    for package in packages()? {
+        let name = short_name(&package);
+        let allowed = map.get(name).with_context(|| format!("{name} is not in crate_map.txt"))?;
+        assert_eq!(&our_dependencies(&package, None), allowed, "the dependencies of {name}, and those on the map");
+    }
+    Ok(())
+}
+
+#[test]
+fn daemons_do_not_link_the_parts_of_others() {
+    for (daemon, part) in [("master", "engine-driver"), ("master", "engine-warehouse"), ("worker", "engine-warehouse")]
+    {
+        assert!(!reachable(daemon).contains(part), "{daemon} links {part}");
+    }
+    assert!(!reachable("gateway-spark").contains("gateway-postgres"));
+    assert!(!reachable("lake").contains("engine-testing"));
+    assert!(reachable("master").contains("engine-delta"), "dependencies are followed through other crates");
+}
+
+#[test]
+fn tests_of_the_engine_wait_for_no_crate_above_their_own() -> Result<()> {
+    for package in packages()?.iter().filter(|package| short_name(package).starts_with("engine-")) {
+        let name = short_name(package);
+        let below = &reachable(name) | &reachable("engine-testing");
+        for used in our_dependencies(package, Some("dev")) {
+            assert!(below.contains(used) || TEST_EDGES.contains(&(name, used)), "the tests of {name} use {used}");
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn no_crate_outgrows_its_limit() -> Result<()> {
+    let mut sizes: BTreeMap<String, usize> = BTreeMap::new();
+    for source in sources()? {
+        let Some((folder, _)) = source.path.split_once("/src/") else { continue };
+        let code = fs::read_to_string(project()?.join(&source.path))?;
+        *sizes.entry(folder.to_owned()).or_default() += production(&code).lines().count();
+    }
+    assert!(sizes.values().sum::<usize>() > MAX_PRODUCTION_LINES, "the scan finds only {sizes:?}");
+    sizes.retain(|_, lines| *lines > MAX_PRODUCTION_LINES);
+    assert!(sizes.is_empty(), "split these crates: {sizes:?}");
+    Ok(())
+}
+
+#[test]
+fn a_crate_alone_has_the_features_of_the_workspace() -> Result<()> {
+    let together = features(&["--workspace"])?;
+    let packages = packages()?;
+    let tested = packages.iter().filter_map(|package| Some((package["name"].as_str()?, "normal,build,dev")));
+    for (name, edges) in tested.chain([("lake", "no-dev")]) {
+        let differing = &features(&["--package", name, "--edges", edges])? - &together;
+        assert!(differing.is_empty(), "{name} compiles these again; run 'cargo hakari generate': {differing:#?}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_target_has_a_harness_exactly_when_it_has_tests() -> Result<()> {
+    for package in packages()? {
+        let targets = package["targets"].as_array().into_iter().flatten();
+        for target in targets.filter(|target| target["kind"][0] == "lib" || target["kind"][0] == "bin") {
+            let root = Path::new(target["src_path"].as_str().context("a target has no path")?);
+            let folder = root.parent().filter(|_| root.ends_with("lib.rs") || root.ends_with("main.rs"));
+            let has_tests = has_tests(folder.unwrap_or(root))?;
+            assert_eq!(target["test"], has_tests, "set 'test = {has_tests}' for the target {}", target["name"]);
+        }
+    }
+    Ok(())
+}
+
+fn map() -> BTreeMap<&'static str, BTreeSet<&'static str>> {
+    let rows = MAP.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(':'));
+    rows.map(|(name, used)| (name, used.split_whitespace().collect())).collect()
+}
+
+/// The crate, and all that it links of ours.
+fn reachable(name: &str) -> BTreeSet<&str> {
+    let map = map();
+    let (mut found, mut open) = (BTreeSet::new(), vec![name]);
+    while let Some(next) = open.pop() {
+        if found.insert(next) {
+            open.extend(&map[next]);
+        }
+    }
+    found
+}
+
+fn short_name(package: &Value) -> &str {
+    package["name"].as_str().unwrap_or_default().trim_start_matches("lake-")
+}
+
+/// A normal dependency has no `kind`.
+fn our_dependencies<'a>(package: &'a Value, kind: Option<&str>) -> BTreeSet<&'a str> {
+    let all = package["dependencies"].as_array().into_iter().flatten();
+    let ours = all.filter(|dependency| dependency["path"].is_string() && dependency["kind"].as_str() == kind);
+    ours.map(short_name).filter(|name| *name != "workspace-hack").collect()
+}
+
+/// Each crate of a build, with its features.
+fn features(selection: &[&str]) -> Result<BTreeSet<String>> {
+    let tree = cargo(&[&["tree", "--prefix", "none", "--format", "{p} [{f}]"], selection].concat())?;
+    Ok(tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect())
+}
+
+fn has_tests(path: &Path) -> Result<bool> {
+    if path.is_dir() {
+        return fs::read_dir(path)?.try_fold(false, |found, entry| Ok(found || has_tests(&entry?.path())?));
+    }
+    Ok(path.extension().is_some_and(|extension| extension == "rs")
+        && fs::read_to_string(path)?.contains("#[cfg(test)]"))
+}
