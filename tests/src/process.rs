@@ -10,11 +10,17 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{DEADLINE, wait_for};
 
-/// The program `name` of this workspace: beside the running test, in the target directory.
+/// The program `name` of this workspace: in the folder `LAKE_BIN`, or else in the target directory of the running test.
+/// The servers that only tests need are always in the target directory.
 ///
 /// # Errors
 /// When it was not built; `scripts/build` builds it.
 pub fn binary(name: &str) -> Result<PathBuf> {
+    if let Some(folder) = std::env::var_os("LAKE_BIN").filter(|_| name.starts_with("lake")) {
+        let path = std::path::absolute(folder)?.join(name);
+        anyhow::ensure!(path.is_file(), "no program {}: correct LAKE_BIN, or leave it out", path.display());
+        return Ok(path);
+    }
     let test = std::env::current_exe()?;
     let path = test.ancestors().skip(1).map(|folder| folder.join(name)).find(|path| path.is_file());
     path.with_context(|| format!("no program {name} near {}: run scripts/build first", test.display()))

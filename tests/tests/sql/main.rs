@@ -1,0 +1,73 @@
+//! Runs `tests/sql/**/*.slt` against a built `lake`. Each file is a test for each of its dialects and each deployment.
+//!
+//! `tests/sql/README.md` describes the files. Never here: a crate of the engine, so that the runner outlives its changes.
+
+mod client;
+mod deployment;
+mod docs;
+mod rows;
+mod script;
+mod self_tests;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::{Context, Result, ensure};
+use lake_tests::fixture::files_below;
+use sqllogictest::Runner;
+use sqllogictest::harness::{self, Arguments, Trial};
+
+use self::client::{Client, Dialect};
+use self::deployment::{Deployment, Mode};
+use self::script::Script;
+
+fn main() -> Result<ExitCode> {
+    let folder = tests_folder().join("sql");
+    let mut files = files_below(&folder, ".slt");
+    ensure!(!files.is_empty(), "no .slt file below {}", folder.display());
+    files.sort();
+    let mut trials = Vec::new();
+    for file in files {
+        let name = file.strip_prefix(&folder)?.display().to_string();
+        match script::dialects(&file) {
+            Ok(dialects) => trials.extend(dialects.into_iter().flat_map(|dialect| {
+                Mode::ALL.map(|mode| {
+                    let (name, file) = (format!("{name}::{}::{}", dialect.name(), mode.name()), file.clone());
+                    trial(&name, move || run(Script::read(&file)?, dialect, mode))
+                })
+            })),
+            Err(error) => trials.push(trial(&name, || Err(error))),
+        }
+    }
+    trials.push(trial("docs::the_page_about_sql_has_the_examples", docs::check));
+    trials.extend(self_tests::trials());
+    Ok(harness::run(&Arguments::from_args(), trials).exit_code())
+}
+
+/// Runs all records over an empty warehouse, and reports each one that fails.
+fn run(script: Script, dialect: Dialect, mode: Mode) -> Result<()> {
+    let mut deployment = Deployment::start(mode)?;
+    let address = deployment.address(dialect)?;
+    let mut runner = Runner::new(|| std::future::ready(Client::connect(dialect, &address)));
+    runner.add_label(dialect.name());
+    runner.add_label(mode.name());
+    // The default comparison ignores whitespace.
+    runner.with_validator(|_, found, expected| found.concat() == expected);
+    runner.with_column_validator(|found, expected| found.len() == expected.len());
+    let mut failures = Vec::new();
+    for record in script.records {
+        failures.extend(runner.run(record).err().map(|error| error.to_string()));
+    }
+    failures.extend(deployment.check_workers().context("on the cluster").err().map(|error| format!("{error:#}")));
+    ensure!(failures.is_empty(), "{}", failures.join("\n"));
+    Ok(())
+}
+
+fn trial(name: &str, test: impl FnOnce() -> Result<()> + Send + 'static) -> Trial {
+    Trial::test(name, || test().map_err(|error| format!("{error:#}").into()))
+}
+
+/// Checkouts share a target directory, so the one that runs this program may not be the one that has compiled it.
+fn tests_folder() -> PathBuf {
+    std::env::var_os("CARGO_MANIFEST_DIR").map_or_else(|| env!("CARGO_MANIFEST_DIR").into(), PathBuf::from)
+}
