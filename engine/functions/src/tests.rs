@@ -1,4 +1,4 @@
-//! Calls and Spark's answers to them, in tables by family.
+//! Properties of functions, and calls that Spark SQL cannot write. The other calls are in `tests/sql/spark/functions`.
 
 use std::collections::HashSet;
 
@@ -6,24 +6,10 @@ use arrow::array::Array;
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 use datafusion::execution::FunctionRegistry;
 use datafusion::execution::session_state::SessionStateBuilder;
+use datafusion::logical_expr::Volatility;
 use datafusion::prelude::{SessionConfig, SessionContext};
 
 use super::all;
-
-mod aggregates;
-mod ciphers;
-mod collections;
-mod csv;
-mod dates;
-mod json;
-mod numbers;
-mod shapes;
-mod sketches;
-mod texts;
-mod times;
-mod variants;
-mod vectors;
-mod xml;
 
 /// A call by its name, its arguments as SQL, and the answer as text.
 type Row = (&'static str, &'static [&'static str], &'static str);
@@ -71,32 +57,12 @@ async fn check(zone: &str, rows: &[Row]) {
             .map(|(at, argument)| format!("CASE WHEN random() >= 0 THEN {argument} END AS a{at}"))
             .collect();
         let names: Vec<String> = (0..arguments.len()).map(|at| format!("a{at}")).collect();
-        if columns.is_empty() {
-            continue;
-        }
         let query = format!(
             "SELECT {name}({}) AS v FROM (SELECT {} FROM (VALUES (1), (2)) AS r(i))",
             names.join(", "),
             columns.join(", ")
         );
         assert_eq!(answer(&session, &query).await, format!("{expected}\n{expected}"), "{call} of columns");
-    }
-}
-
-/// Expressions whose arguments must be constants, or that are no single call.
-async fn check_expressions(rows: &[(&str, &str)]) {
-    let session = session("UTC");
-    for (expression, expected) in rows {
-        assert_eq!(answer(&session, &format!("SELECT {expression} AS v")).await, *expected, "{expression}");
-    }
-}
-
-/// Calls that are refused, and a part of what they say.
-async fn check_errors(rows: &[(&str, &str)]) {
-    let session = session("UTC");
-    for (call, says) in rows {
-        let found = answer(&session, &format!("SELECT {call} AS v")).await;
-        assert!(found.starts_with("error: ") && found.contains(says), "{call}: {found}");
     }
 }
 
@@ -123,4 +89,36 @@ async fn a_column_is_named_after_the_call() {
     let frame = session("UTC").sql("SELECT dateadd(DATE '2026-01-30', 1)").await.unwrap();
     let name = frame.schema().field(0).name();
     assert!(name.starts_with("dateadd("), "{name}");
+}
+
+/// A task that runs again may give other bytes, which the scheduler has to know.
+#[test]
+fn only_kll_sketches_are_made_by_chance() {
+    for function in all().aggregate.iter().filter(|function| function.name().contains("_agg")) {
+        let is_by_chance = function.signature().volatility == Volatility::Volatile;
+        assert_eq!(is_by_chance, function.name().starts_with("spark_kll_"), "{}", function.name());
+    }
+}
+
+/// In Spark SQL a name in this place is the unit itself.
+#[tokio::test]
+async fn a_unit_of_time_may_be_a_column() {
+    check(
+        "UTC",
+        &[
+            ("timestampdiff", &["'MONTH'", "DATE '2026-01-31'", "DATE '2026-02-28'"], "0"),
+            ("timestampdiff", &["'DAY'", "'2026-01-02 12:00:00'", "'2026-01-01'"], "-1"),
+            ("timestampadd", &["'QUARTER'", "1", "DATE '2026-11-30'"], "2027-02-28 00:00:00"),
+            ("timestampadd", &["'MINUTE'", "-1", "DATE '2026-01-01'"], "2025-12-31 23:59:00"),
+        ],
+    )
+    .await;
+    check("Europe/Berlin", &[("timestampdiff", &["'HOUR'", "'2026-03-29 00:00:00'", "'2026-03-29 12:00:00'"], "12")])
+        .await;
+}
+
+/// Spark SQL has it only as a generator, which takes the struct apart.
+#[tokio::test]
+async fn json_tuple_gives_a_struct() {
+    check("UTC", &[("json_tuple", &[r#"'{"a":1, "b":"x"}'"#, "'a'", "'b'"], "{c0: 1, c1: x}")]).await;
 }

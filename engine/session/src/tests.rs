@@ -13,8 +13,6 @@ mod python;
 mod short_decimals;
 mod short_times;
 mod spark;
-mod using_joins;
 mod window_calls;
-mod workarounds;
 mod written_decimals;
 mod zoned_times;

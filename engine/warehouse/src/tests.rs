@@ -1,13 +1,9 @@
 //! Statements over small tables on disk, as a client sends them.
 
-mod byte_texts;
 mod describing;
-mod doubles;
-mod local_times;
 mod overflow;
 mod partitions;
 mod parts;
-mod rounding;
 mod schemas;
 mod upkeep;
 

@@ -1,9 +1,11 @@
-//! Queries with the answers that Spark 4 gives. Each plan is run as it arrives at a worker.
+//! What the files in `tests/sql/spark` cannot test: plans, places of errors, a fixed clock. Each plan is run as it arrives
+//! at a worker.
 
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::util::display::{ArrayFormatter, FormatOptions};
+use arrow::util::pretty::pretty_format_batches;
 use chrono::DateTime;
 use datafusion::datasource::MemTable;
 use datafusion::error::Result;
@@ -14,16 +16,9 @@ use lake_engine_sql::spark_sql;
 use lake_engine_stores::{Profiles, Stores};
 use tempfile::TempDir;
 
-use self::answers::{ANSWERS, Answers, REFUSED};
-use self::functions::FUNCTIONS;
-use self::recorded::RECORDED;
 use crate::codec::{codec, decode_plan, encode_plan};
 use crate::session;
 
-mod answers;
-mod as_of;
-mod functions;
-mod recorded;
 mod tpch;
 
 const TIME: &str = "%Y-%m-%d %H:%M:%S%.f";
@@ -63,7 +58,7 @@ impl Spark {
         Ok(collect(arrived, Arc::new(context)).await?)
     }
 
-    /// As [`answers`] has it.
+    /// Blanks between values, commas between rows. One row stands for all where they are equal.
     async fn answer(&self, query: &str) -> lake_engine_base::Result<String> {
         let options = FormatOptions::default()
             .with_null("NULL")
@@ -93,50 +88,45 @@ fn full(sql: &str) -> String {
     format!("SELECT {sql} AS v FROM orders ORDER BY order_id")
 }
 
+/// A gateway sends no query over `VALUES` to workers, but a job does.
 #[tokio::test]
-async fn queries_have_the_answers_of_spark() {
-    let mut wrong = Vec::new();
-    for Answers { time_zone, rows, .. } in ANSWERS.into_iter().chain(FUNCTIONS).chain(RECORDED) {
+async fn the_examples_of_the_manual_give_the_same_rows_after_the_codec() {
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/sql/spark/examples");
+    let table = |batches: Vec<RecordBatch>| pretty_format_batches(&batches).unwrap().to_string();
+    let mut count = 0;
+    for file in std::fs::read_dir(folder).unwrap() {
+        let text = std::fs::read_to_string(file.unwrap().path()).unwrap();
+        let time_zone = text.lines().find_map(|line| line.strip_prefix("SET TIME ZONE '")?.strip_suffix('\''));
         let spark = Spark::new(time_zone).await;
-        for (sql, expected) in rows {
-            let found = spark.answer(sql).await.unwrap_or_else(|error| format!("error: {error}"));
-            if found != *expected {
-                wrong.push(format!("{sql}\n  gives {found}\n  not   {expected}"));
+        for record in text.split("\nquery T").skip(1) {
+            let (query, _) = record.split_once('\n').unwrap().1.split_once("\n----").unwrap();
+            // These read a column, so their files run them on workers.
+            if query.ends_with(" FROM orders ORDER BY order_id") {
+                continue;
             }
+            let direct = spark_sql::query(&spark.session, query).await.expect(query).collect().await.expect(query);
+            assert_eq!(table(spark.run(query).await.expect(query)), table(direct), "{query}");
+            count += 1;
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(count > 0);
+}
+
+/// Its file skips it on a cluster.
+#[tokio::test]
+async fn an_aggregate_takes_an_in_subquery() {
+    let query = "SELECT count_if(customer IN (SELECT customer FROM orders WHERE order_id = 1)) AS n FROM orders";
+    assert_eq!(Spark::new(None).await.answer(query).await.unwrap(), "2");
 }
 
 #[tokio::test]
-async fn a_table_can_have_the_numbers_of_rows() {
+async fn functions_of_the_clock_give_the_time_of_the_job() {
     let spark = Spark::new(None).await;
-    for call in ["row_number()", "rank()", "dense_rank()", "ntile(2)"] {
-        let found = spark.answer(&format!("typeof({call} OVER (ORDER BY order_id))")).await;
-        assert_eq!(found.unwrap(), "int", "{call}");
+    for (call, expected) in
+        [("curdate()", "2026-07-01"), ("localtimestamp()", "2026-07-01 00:00:00"), ("unix_timestamp()", "1782864000")]
+    {
+        assert_eq!(spark.answer(call).await.unwrap(), expected, "{call}");
     }
-}
-
-#[tokio::test]
-async fn what_cannot_be_answered_is_an_error_that_says_what_can() {
-    let spark = Spark::new(None).await;
-    let mut wrong = Vec::new();
-    for (sql, expected) in REFUSED {
-        let found = match spark.answer(sql).await {
-            Ok(answer) => format!("the answer {answer}"),
-            Err(error) => error.to_string(),
-        };
-        if !found.contains(expected) {
-            wrong.push(format!("{sql}\n  gives {found}\n  not   {expected}"));
-        }
-    }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-}
-
-#[tokio::test]
-async fn errors_have_names_of_columns_in_backticks() {
-    let error = Spark::new(None).await.answer("SELECT upper(Notee) AS note FROM orders").await.unwrap_err().to_string();
-    assert!(error.contains("did you mean '`Note`'?"), "{error}");
 }
 
 #[tokio::test]
@@ -222,21 +212,6 @@ async fn the_first_rows_of_each_key_are_found_without_sorting_all_of_them() {
 }
 
 #[tokio::test]
-async fn a_name_of_an_inner_query_is_no_column_of_the_table_around_it() {
-    let query =
-        "SELECT (SELECT max(value) FROM (SELECT 1 AS value) a, (SELECT 2 AS value) b) AS m, explode(map('a', 1))
-                 FROM (SELECT 3 AS value)";
-    let error = Spark::new(None).await.answer(query).await.unwrap_err().to_string();
-    assert!(error.contains("'value' may be one of several tables"), "{error}");
-}
-
-#[tokio::test]
-async fn a_time_without_a_known_name_is_an_error_of_the_letter_z() {
-    let error = Spark::new(Some("Asia/Kathmandu")).await.answer("date_format(ordered, 'z')").await.unwrap_err();
-    assert!(error.to_string().contains("write XXX or VV"), "{error}");
-}
-
-#[tokio::test]
 async fn a_job_has_one_zone_and_one_now() {
     let spark = Spark::new(Some("Europe/Berlin")).await;
     assert_eq!(spark.answer("CAST(now() AS STRING)").await.unwrap(), "2026-07-01 02:00:00");
@@ -270,52 +245,11 @@ async fn percentiles_from_the_greatest_value_on_are_values_as_they_are() {
 }
 
 #[tokio::test]
-async fn columns_keep_the_spelling_of_their_table() {
-    let spark = Spark::new(None).await;
-    let columns = spark.run("SELECT NOTE, total AS Sum FROM orders").await.unwrap()[0].schema();
-    assert_eq!((columns.field(0).name().as_str(), columns.field(1).name().as_str()), ("Note", "Sum"));
-}
-
-#[tokio::test]
 async fn conditions_of_jobs_are_read_in_the_same_language() {
     let spark = Spark::new(None).await;
     let frame = spark_sql::query(&spark.session, "SELECT * FROM orders").await.unwrap();
     let condition = expression(&spark.session.state(), "Total / 2 > 1 AND customer = \"Ada\"", frame.schema()).unwrap();
     assert_eq!(frame.filter(condition).unwrap().count().await.unwrap(), 1);
-}
-
-/// What follows the last heading of docs/sql.md.
-fn examples() -> String {
-    let cell = |text: &str| {
-        let text = text.split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|");
-        if text.contains('`') { format!("`` {text} ``") } else { format!("`{text}`") }
-    };
-    let mut page = String::new();
-    for Answers { about, rows, .. } in ANSWERS.into_iter().chain(FUNCTIONS).chain(RECORDED) {
-        page.push_str(&format!("\n### {about}\n| written | gives |\n|---|---|\n"));
-        for (sql, answer) in rows {
-            page.push_str(&format!("| {} | {} |\n", cell(sql), cell(answer)));
-        }
-    }
-    page.push_str("\n### Errors\n| written | the message has |\n|---|---|\n");
-    for (sql, message) in REFUSED {
-        page.push_str(&format!("| {} | {message} |\n", cell(sql)));
-    }
-    page
-}
-
-/// Run with `LAKE_WRITE_DOCS=1` to rewrite the page.
-#[test]
-fn the_page_about_sql_has_these_answers() {
-    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/sql.md");
-    let page = std::fs::read_to_string(&path).unwrap();
-    let (about, _) = page.split_once("\n### ").unwrap();
-    let current = format!("{about}{}", examples());
-    if std::env::var_os("LAKE_WRITE_DOCS").is_some() {
-        std::fs::write(&path, &current).unwrap();
-    } else {
-        assert!(page == current, "docs/sql.md is out of date: LAKE_WRITE_DOCS=1 rewrites it");
-    }
 }
 
 #[tokio::test]

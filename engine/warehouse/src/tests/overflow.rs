@@ -10,30 +10,6 @@ async fn with_limits() -> Client {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_result_that_does_not_fit_is_an_error() {
-    let client = with_limits().await;
-    for value in
-        ["2147483647::int + 1", "high + high", "2 * high", "low - high", "-low", "abs(low)", "big + 1", "sum(big)"]
-    {
-        let error = client.error(&format!("SELECT {value} AS v FROM gold.limits")).await;
-        assert!(error.code() == "sql-runtime" && error.to_string().contains("overflow"), "{value}: {error}");
-    }
-    let error = client.error("SELECT sum(big) AS v FROM gold.limits").await;
-    assert!(error.to_string().contains("cast the values to decimal(38,0)"), "{error}");
-    let wide = "SELECT sum(big::decimal(38,0)) AS v FROM gold.limits";
-    assert_eq!(client.run(wide).await, ["9223372036854775808"]);
-    let error = client.error("UPDATE gold.limits SET big = big + 1").await;
-    assert!(error.to_string().contains("overflow"), "{error}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn addends_that_are_bigints_do_not_overflow() {
-    let client = with_limits().await;
-    let query = "SELECT sum(addend(big)) AS a, sum(addend(high)) AS b FROM gold.limits";
-    assert_eq!(client.run(query).await, ["9223372036854775808|2147483648"]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn what_fits_is_computed() {
     let client = with_limits().await;
     for (query, expected) in [
