@@ -79,7 +79,7 @@ fn main() -> ExitCode {
 fn name_process(called: &str) {
     let name = called.rsplit('/').next().filter(|name| !name.is_empty() && !name.starts_with("lake "));
     if let Some(name) = name.and_then(|name| CString::new(name).ok()) {
-        // Nothing of ours depends on the name.
+        // Of ours, only messages use the name.
         let _ = nix::sys::prctl::set_name(&name);
     }
 }

@@ -1,6 +1,6 @@
 //! Fixtures that the tests of several engine crates share. Edge.
 //!
-//! Never here: a dependency on a crate above `lake-engine-stores`, because every test would wait for it.
+//! Never here: a dependency on a crate above stores and optimizer, because every test would wait for it.
 
 #![expect(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a fixture fails its test by a panic")]
 

@@ -31,6 +31,7 @@ mod ha_client;
 mod history;
 mod init;
 mod latest_rows;
+mod launchers;
 mod leaders;
 mod mapped_ports;
 mod masters;

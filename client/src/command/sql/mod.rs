@@ -24,7 +24,7 @@ use std::time::Instant;
 use console::Term;
 use futures::StreamExt as _;
 use lake_engine_warehouse::{
-    self as interactive, Answer, ClusterOptions, EntryKind, Masters, Session, Warehouse, WarehouseOptions,
+    self as warehouse, Answer, ClusterOptions, EntryKind, Masters, Session, Warehouse, WarehouseOptions,
 };
 use lake_job::{Language, StorageProfile};
 use lake_proto::quantity::{count, counted, duration};
@@ -307,7 +307,7 @@ fn width(is_file: bool) -> usize {
 
 /// The fault with the line that it is about, and a mark below its place.
 fn placed(fault: Fault, statement: Statement<'_>) -> Fault {
-    let Some(((line, column), rest)) = interactive::place(&fault.message) else { return fault };
+    let Some(((line, column), rest)) = warehouse::place(&fault.message) else { return fault };
     let (line, column) = (usize::try_from(line).unwrap_or(1), usize::try_from(column).unwrap_or(1));
     let shown = statement.text.lines().nth(line.saturating_sub(1)).unwrap_or_default().replace('\t', " ");
     let head = format!("  line {}: ", statement.line + line.saturating_sub(1));

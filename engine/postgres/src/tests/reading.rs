@@ -6,6 +6,7 @@ use datafusion::catalog::TableProvider;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::physical_plan::{ExecutionPlanProperties, collect, displayable};
 use lake_engine_base::switches::switched;
+use lake_engine_optimizer::rules::plain_not_in::PlainNotIn;
 use lake_engine_testing::codec;
 
 use super::*;
@@ -173,6 +174,7 @@ async fn a_subquery_is_looked_at_twice_only_where_it_has_the_same_rows_again() {
         let config = switched(session::local_config(2), &switches).unwrap();
         let runtime = session::runtime(64 << 20, directory.path()).unwrap();
         let context = session::session(config, runtime, Arc::clone(&database.stores));
+        context.add_optimizer_rule(Arc::new(PlainNotIn));
         context.register_table("t", Arc::new(database.provider(&source).await.unwrap())).unwrap();
         let sql = "SELECT value FROM generate_series(1, 20) WHERE value NOT IN (SELECT id FROM t)";
         let frame = context.sql(sql).await.unwrap();

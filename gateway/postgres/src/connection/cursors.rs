@@ -7,7 +7,7 @@ use arrow::datatypes::SchemaRef;
 use datafusion::common::ScalarValue;
 use futures::StreamExt as _;
 use futures::stream::try_unfold;
-use lake_engine_warehouse as interactive;
+use lake_engine_warehouse as warehouse;
 use lake_gateway_base::problem::Problem;
 use tokio::sync::Mutex;
 
@@ -87,7 +87,7 @@ impl Connection {
         if self.state.lock().cursors.contains_key(name) {
             return Err(Problem::new("42P03", format!("cursor \"{name}\" already exists")));
         }
-        let interactive::Answer::Rows(stream) = self.start(query, parameters).await? else {
+        let warehouse::Answer::Rows(stream) = self.start(query, parameters).await? else {
             return Err(Problem::new("42601", "DECLARE CURSOR takes a query that gives rows"));
         };
         let rest = Arc::new(Mutex::new(Rest { batch: None, batches: batches(stream) }));

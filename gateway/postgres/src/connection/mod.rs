@@ -14,7 +14,7 @@ use std::sync::atomic::AtomicUsize;
 
 use datafusion::common::ScalarValue;
 use datafusion::sql::sqlparser::tokenizer::TokenWithSpan;
-use lake_engine_warehouse::{self as interactive, Session, User, Warehouse};
+use lake_engine_warehouse::{self as warehouse, Session, User, Warehouse};
 use lake_gateway_base::apart;
 use lake_gateway_base::held::Held;
 use lake_gateway_base::interrupts::Interrupts;
@@ -140,17 +140,17 @@ impl Connection {
         match action {
             Action::Command(command) => self.command(command, is_failed).await,
             Action::Query(query) => match self.start(query, parameters).await? {
-                interactive::Answer::Rows(stream) => {
+                warehouse::Answer::Rows(stream) => {
                     Ok(Answer::Rows(Rows { tag: "SELECT", columns: query.columns(), batches: batches(stream) }))
                 }
-                interactive::Answer::Done { command, rows } => Ok(Answer::Done { command, rows }),
+                warehouse::Answer::Done { command, rows } => Ok(Answer::Done { command, rows }),
             },
             Action::Copy { query, format } => match self.start(query, parameters).await? {
-                interactive::Answer::Rows(stream) => {
+                warehouse::Answer::Rows(stream) => {
                     let rows = Rows { tag: "COPY", columns: query.columns(), batches: batches(stream) };
                     Ok(Answer::Copy { rows, format: format.clone() })
                 }
-                interactive::Answer::Done { .. } => Err(Problem::new("42601", "COPY takes a query that gives rows")),
+                warehouse::Answer::Done { .. } => Err(Problem::new("42601", "COPY takes a query that gives rows")),
             },
             Action::Declare { name, is_held, query } => self.declare(name, *is_held, query, parameters).await,
             Action::Fetch { fetch, columns } => {
@@ -160,7 +160,7 @@ impl Connection {
         }
     }
 
-    async fn start(&self, query: &Query, parameters: Vec<ScalarValue>) -> Result<interactive::Answer, Problem> {
+    async fn start(&self, query: &Query, parameters: Vec<ScalarValue>) -> Result<warehouse::Answer, Problem> {
         if query.is_command() && self.facts.variables().is_read_only() {
             return Err(Problem::new("25006", "cannot change anything in a read-only transaction"));
         }
