@@ -5,7 +5,7 @@ use lake_job::ExcelOptions;
 use lake_proto::ErrorClass;
 
 use super::*;
-use crate::xlsx::archive_of;
+use crate::unzip::archive_of;
 
 const RELATIONS: &str = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
 

@@ -1,14 +1,10 @@
 //! Workbooks of Excel (Office Open XML): a sheet of each file is read whole, by one task. Edge (reads).
 //!
-//! Rooms: `archive` (ZIP), `workbook` (its parts), `sheet` (cells), `table` (names, types, texts).
+//! Rooms: `workbook` (its parts), `sheet` (cells), `table` (names, types, texts).
 
-mod archive;
 mod sheet;
 mod table;
 mod workbook;
-
-#[cfg(test)]
-pub(super) use archive::tests::archive as archive_of;
 
 use std::sync::Arc;
 

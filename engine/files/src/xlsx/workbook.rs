@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::{BytesStart, Event};
 
-use super::archive::Archive;
+use crate::unzip::Archive;
 
 /// What old workbooks, and those with a password, begin with.
 const COMPOUND_FILE: &[u8] = b"\xd0\xcf\x11\xe0";
@@ -343,7 +343,7 @@ mod tests {
     fn what_is_no_workbook_says_what_it_is() {
         let old = Workbook::open(Bytes::from_static(b"\xd0\xcf\x11\xe0\xa1")).unwrap_err();
         assert!(old.contains(".xls"), "{old}");
-        let zip = super::super::archive::tests::archive(&[("a.txt", "x")]);
+        let zip = crate::unzip::archive_of(&[("a.txt", "x")]);
         assert!(Workbook::open(zip.into()).unwrap_err().contains("no workbook"));
     }
 }
