@@ -29,7 +29,7 @@ const LARGE: [(&str, &str); 2] = [("shared/web/src/api", "api"), ("shared/web/sr
 
 pub(crate) fn cargo(arguments: &[&str]) -> Result<String> {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let output = Command::new(cargo).args(arguments).arg("--offline").current_dir(project()?).output()?;
+    let output = Command::new(cargo).args(arguments).arg("--locked").current_dir(project()?).output()?;
     anyhow::ensure!(output.status.success(), "cargo {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     Ok(String::from_utf8(output.stdout)?)
 }
