@@ -59,6 +59,8 @@ pub struct Session {
     pub(super) place_of_parts: Mutex<Weak<Place>>,
     /// The last one that its client has not taken.
     pub(super) warning: Mutex<Option<String>>,
+    /// What its client has set, by the keys of Spark.
+    spark_settings: Mutex<BTreeMap<String, String>>,
 }
 
 impl Session {
@@ -80,6 +82,7 @@ impl Session {
             shared_place,
             place_of_parts,
             warning: Mutex::default(),
+            spark_settings: Mutex::default(),
         })
     }
 
@@ -97,6 +100,16 @@ impl Session {
     /// What a statement that has succeeded warns of. A door asks after each one.
     pub fn take_warning(&self) -> Option<String> {
         self.warning.lock().take()
+    }
+
+    /// Replaces the settings of Spark that statements go by.
+    pub fn set_spark_settings(&self, settings: BTreeMap<String, String>) {
+        *self.spark_settings.lock() = settings;
+    }
+
+    /// The value that the client has given to a setting of Spark.
+    pub fn spark_setting(&self, key: &str) -> Option<String> {
+        self.spark_settings.lock().get(key).cloned()
     }
 
     /// For whom its statements run.

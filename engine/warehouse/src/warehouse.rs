@@ -1,6 +1,7 @@
 //! A warehouse that a process has opened: what all of its clients share. Edge.
 
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -46,6 +47,7 @@ pub struct Warehouse {
     pub(super) journal: Journal,
     pub(super) beside: Beside,
     listed: Mutex<Option<Listed>>,
+    is_private: AtomicBool,
 }
 
 /// What holds where many clients ask.
@@ -105,7 +107,20 @@ impl Warehouse {
         let listed = Mutex::new(None);
         let (cluster, limits, answers) = (OnceLock::new(), OnceLock::new(), OnceLock::new());
         let (cores, journal, beside) = (cores.max(1), Journal::default(), Beside::default());
-        Ok(Arc::new(Self { stores, runtime, cores, tables, stored, cluster, limits, answers, journal, beside, listed }))
+        Ok(Arc::new(Self {
+            stores,
+            runtime,
+            cores,
+            tables,
+            stored,
+            cluster,
+            limits,
+            answers,
+            journal,
+            beside,
+            listed,
+            is_private: AtomicBool::default(),
+        }))
     }
 
     /// Has the large queries of sessions that are made from now on run on a cluster, which is asked when the first of them comes.
@@ -126,6 +141,17 @@ impl Warehouse {
     /// Lets all clients use the Delta tables in these folders, by the names of [`Outside::name`]. Only the first call counts.
     pub fn allow_outside(&self, folders: Outside) {
         self.tables.outside.get_or_init(|| folders);
+    }
+
+    /// Gives the warehouse to one program, which has the rights of this process. Statements then refuse what Spark refuses, where
+    /// a shared warehouse accepts it with a warning.
+    pub fn make_private(&self) {
+        self.is_private.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether [`Self::make_private`] was called.
+    pub fn is_private(&self) -> bool {
+        self.is_private.load(Ordering::Relaxed)
     }
 
     /// Remembers answers that would be the same again, in so many bytes. Only the first call counts.

@@ -156,6 +156,7 @@ impl Client {
             self.session.set_map_key_policy(settings.get(MAP_KEYS).unwrap_or_default())?;
             return Err(error.into());
         }
+        self.session.set_spark_settings(changed.own().clone());
         *settings = changed;
         Ok(answer)
     }
