@@ -6,6 +6,7 @@ mod lent;
 mod queries;
 mod restarts;
 mod views;
+mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use tokio_util::sync::CancellationToken;
 
 pub(super) use self::lent::Lent;
 use self::queries::Checked;
+use self::warnings::Warnings;
 use super::files::Files;
 use super::operation::Operation;
 use super::pipelines::{Graph, Stream};
@@ -79,6 +81,7 @@ pub(super) struct Client {
     /// Queries of the program that go on, by the ids of their runs.
     streams: Mutex<BTreeMap<String, Stream>>,
     operations: Mutex<BTreeMap<String, Arc<Operation>>>,
+    warnings: Mutex<Warnings>,
     used: Mutex<Instant>,
     /// Whether its last plan came from Spark's client for Python.
     is_python: AtomicBool,
@@ -118,6 +121,7 @@ impl Client {
             pipeline: Mutex::default(),
             streams: Mutex::default(),
             operations: Mutex::default(),
+            warnings: Mutex::default(),
             used: Mutex::new(Instant::now()),
             is_python: AtomicBool::new(false),
             ending: stopping.child_token(),

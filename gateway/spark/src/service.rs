@@ -10,6 +10,7 @@ use futures::Stream;
 use lake_gateway_base::interrupts::{deadline, reached};
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::artifact_statuses_response::ArtifactStatus;
+use lake_spark_proto::config_request::operation::OpType;
 use lake_spark_proto::execute_plan_request::request_option::RequestOption;
 use lake_spark_proto::interrupt_request::Interrupt;
 use lake_spark_proto::release_execute_request::Release;
@@ -146,7 +147,10 @@ impl SparkConnectService for Service {
         let (metadata, _, request) = request.into_parts();
         let observed = request.client_observed_server_side_session_id.as_deref();
         let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
-        let pairs = match request.operation.and_then(|operation| operation.op_type) {
+        let operation = request.operation.and_then(|operation| operation.op_type);
+        // Clients show the warnings of these answers only.
+        let is_change = matches!(operation, Some(OpType::Set(_) | OpType::Unset(_)));
+        let pairs = match operation {
             Some(operation) => client.configure(operation),
             None => Ok(Vec::new()),
         };
@@ -155,7 +159,7 @@ impl SparkConnectService for Service {
             session_id: request.session_id,
             server_side_session_id: client.id.clone(),
             pairs: pairs.map_err(|fault| refusal(&fault))?,
-            warnings: Vec::new(),
+            warnings: if is_change { client.take_warnings() } else { Vec::new() },
         }))
     }
 

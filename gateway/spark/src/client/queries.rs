@@ -62,7 +62,11 @@ impl Client {
     /// What is wrong with the statement. What a query meets on its way is in its rows.
     pub(crate) async fn run(&self, text: &str) -> Result<Answer, Fault> {
         let text = self.named(text).await?;
-        Ok(match Box::pin(self.start(&text)).await? {
+        let answer = Box::pin(self.start(&text)).await?;
+        if let Some(warning) = self.session.take_warning() {
+            self.warn(warning);
+        }
+        Ok(match answer {
             Answer::Rows(rows) if self.files.python.is_some() => Answer::Rows(in_own_task(rows)),
             answer => answer,
         })
