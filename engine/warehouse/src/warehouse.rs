@@ -178,6 +178,11 @@ impl Warehouse {
         self.stores.cleaned_up().await;
     }
 
+    /// What its tables are opened with.
+    pub fn stores(&self) -> &Arc<Stores> {
+        &self.stores
+    }
+
     /// The URL of the folder that has the tables.
     pub fn root(&self) -> &str {
         self.tables.root().as_str()

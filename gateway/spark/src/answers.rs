@@ -285,7 +285,10 @@ pub(super) async fn lend(client: &Client, lendable: Vec<(String, Lendable)>) -> 
                 let columns = columns_for(client, &reading).await?;
                 Arc::new(client.files.open(*reading, columns.as_deref()).await?)
             }
-            Lendable::Database(database) => Arc::new(database.open(&client.files.databases).await?),
+            Lendable::Database(database) => {
+                let allowed = database.allowed_hosts(&client.files);
+                Arc::new(database.open(&allowed).await?)
+            }
             Lendable::Function(function) => {
                 lent.push(Box::pin(python::called(client, &name, &function)).await?);
                 continue;

@@ -13,6 +13,7 @@ use lake_settings::invalid;
 use lake_spark_proto::read::DataSource;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 
+use super::files::Files;
 use super::problem::unsupported;
 
 const SCHEME: &str = "jdbc:postgresql://";
@@ -87,6 +88,11 @@ impl Database {
         let (connection, partition_by) = (NAME.to_owned(), options.partition_by);
         let source = PostgresSource { connection, relation, partition_by, partitions, changes: None };
         Ok(Self { hosts, url, password: options.password, source })
+    }
+
+    /// The servers that the program may use: on a private gateway, those that it names.
+    pub(super) fn allowed_hosts(&self, files: &Files) -> Vec<String> {
+        if files.is_private() { self.hosts.clone() } else { files.databases.clone() }
     }
 
     /// Connects, and gives the rows as a table.

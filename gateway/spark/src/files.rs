@@ -49,6 +49,8 @@ pub struct Files {
     pub(super) python: Option<Pool>,
     /// Where pipelines run.
     pub(super) jobs: Option<Place>,
+    /// Those of a private gateway, which open every path and every bucket.
+    unrestricted: Option<Arc<Stores>>,
 }
 
 /// What a program wants to read.
@@ -77,6 +79,17 @@ impl Files {
         let files = Self::within(&on_host(&config.allow_local), &on_host(&config.allow_write), &own)?;
         let files = files.with_buckets(&config.allow_local, &config.allow_write, &config.warehouse)?;
         Ok(Self { databases, python: pool_of(config)?, jobs: Some(Place::new(config)?), ..files })
+    }
+
+    /// Every path and database that this process can open, for the one program of a private gateway. `stores` are those of its
+    /// warehouse.
+    pub fn private(stores: Arc<Stores>) -> Self {
+        Self { unrestricted: Some(stores), ..Self::default() }
+    }
+
+    /// Whether they are those of [`Self::private`].
+    pub fn is_private(&self) -> bool {
+        self.unrestricted.is_some()
     }
 
     /// What may be written may be read, too.
@@ -161,6 +174,9 @@ impl Files {
 
     /// The stores with which programs may do this at a URL. Those of the host decide about each file when they open it.
     fn stores_for(&self, url: &str, right: Right) -> Result<&Arc<Stores>, Fault> {
+        if let Some(stores) = &self.unrestricted {
+            return Ok(stores);
+        }
         if is_in_s3(url) {
             self.outside.check(url, right)?;
             return self
