@@ -35,6 +35,7 @@ mod merges;
 mod names;
 mod observed;
 mod operation;
+pub mod options;
 mod parameters;
 mod parcels;
 mod part;

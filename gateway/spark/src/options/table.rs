@@ -1,0 +1,92 @@
+//! The rows of the table of options. Pure.
+
+use super::Verdict::{Honoured, NoEffect, Only, Refused};
+use super::{Direction, FILE_FORMATS as FILES, OptionRow, Verdict};
+
+const READ: &[Direction] = &[Direction::Read];
+const WRITE: &[Direction] = &[Direction::Write];
+const BOTH: &[Direction] = &[Direction::Read, Direction::Write];
+
+const CSV: &[&str] = &["csv"];
+const JSON: &[&str] = &["json"];
+const CSV_JSON: &[&str] = &["csv", "json"];
+const TEXT: &[&str] = &["text"];
+const PARQUET: &[&str] = &["parquet"];
+const JDBC: &[&str] = &["jdbc"];
+const DELTA: &[&str] = &["delta"];
+
+const CONVERT: &str = "use a string column, and convert it in the query";
+const LEAVE_OUT: &str = "leave it out";
+
+/// All options of readers and writers. The first row that has an option decides.
+pub const OPTIONS: &[OptionRow] = &[
+    // Reading Delta tables.
+    row(DELTA, READ, "versionAsOf timestampAsOf", Honoured),
+    // All plain files.
+    row(FILES, BOTH, "path timeZone", Honoured),
+    row(FILES, READ, "basePath pathGlobFilter recursiveFileLookup modifiedBefore modifiedAfter", Honoured),
+    row(FILES, READ, "ignoreMissingFiles", Honoured),
+    row(FILES, READ, "maxFilesPerTrigger maxBytesPerTrigger", NoEffect),
+    row(FILES, READ, "ignoreCorruptFiles", Only("false", "move damaged files away, or choose files by pathGlobFilter")),
+    row(FILES, READ, "ignoreInvalidPartitionPaths", Only("false", "name the folders, and set basePath")),
+    row(FILES, READ, "paths", Refused("pass a list of paths to load()")),
+    row(FILES, READ, "badRecordsPath rescuedDataColumn", Refused("add a string column _corrupt_record to the schema")),
+    row(FILES, WRITE, "compression maxRecordsPerFile partitionOverwriteMode", Honoured),
+    row(FILES, WRITE, "mapreduce.fileoutputcommitter.marksuccessfuljobs", Honoured),
+    row(FILES, WRITE, "replaceWhere", Refused("write a Delta table, or set partitionOverwriteMode to dynamic")),
+    row(FILES, BOTH, "fs.*", Refused("set it in the session's builder, with spark.hadoop. before its name")),
+    // CSV and JSON.
+    row(CSV_JSON, BOTH, "dateFormat timestampFormat timestampNTZFormat encoding charset lineSep", Honoured),
+    row(CSV_JSON, READ, "mode columnNameOfCorruptRecord multiLine", Honoured),
+    // Types are inferred from all records, which is one of the samples that Spark may draw.
+    row(CSV_JSON, READ, "samplingRatio", NoEffect),
+    row(CSV_JSON, BOTH, "locale", Only("en-US", CONVERT)),
+    row(CSV_JSON, BOTH, "timeFormat singleVariantColumn", Refused(CONVERT)),
+    row(CSV_JSON, READ, "enableDateTimeParsingFallback", Only("false", CONVERT)),
+    row(CSV, BOTH, "header sep delimiter quote escape comment nullValue emptyValue", Honoured),
+    row(CSV, BOTH, "ignoreLeadingWhiteSpace ignoreTrailingWhiteSpace", Honoured),
+    row(CSV, READ, "inferSchema preferDate enforceSchema nanValue positiveInf negativeInf", Honoured),
+    row(CSV, READ, "maxColumns maxCharsPerColumn maxMalformedLogPerPartition inputBufferSize", NoEffect),
+    row(CSV, READ, "unescapedQuoteHandling", Only("STOP_AT_DELIMITER", "set escape to what the files have")),
+    row(CSV, READ, "skipRows", Refused("set comment, or filter the rows")),
+    row(CSV, READ, "columnPruning", Honoured),
+    row(CSV, BOTH, "charToEscapeQuoteEscaping", Refused("leave it out: the escape character escapes itself")),
+    row(CSV, WRITE, "quoteAll escapeQuotes codec extension", Honoured),
+    row(JSON, READ, "primitivesAsString prefersDecimal dropFieldIfAllNull inferTimestamp", Honoured),
+    row(JSON, READ, "allowComments allowSingleQuotes allowUnquotedFieldNames allowNumericLeadingZeros", Honoured),
+    row(JSON, READ, "allowNonNumericNumbers allowBackslashEscapingAnyCharacter allowUnquotedControlChars", Honoured),
+    row(JSON, READ, "useUnsafeRow", NoEffect),
+    row(JSON, WRITE, "ignoreNullFields", Honoured),
+    row(JSON, WRITE, "pretty sortKeys writeNonAsciiCharacterAsCodePoint", Only("false", LEAVE_OUT)),
+    // Text and Parquet.
+    row(TEXT, BOTH, "lineSep", Honoured),
+    row(TEXT, READ, "wholetext", Honoured),
+    row(TEXT, BOTH, "encoding", Only("UTF-8", "use the format csv, which has other encodings")),
+    row(PARQUET, READ, "mergeSchema", Honoured),
+    row(PARQUET, BOTH, "datetimeRebaseMode int96RebaseMode", Only("CORRECTED", LEAVE_OUT)),
+    row(PARQUET, WRITE, "parquet.compression", Honoured),
+    row(PARQUET, WRITE, "parquet.block.size parquet.page.* parquet.enable.dictionary parquet.bloom.*", NoEffect),
+    // Writing Delta tables.
+    row(DELTA, WRITE, "mergeSchema overwriteSchema partitionOverwriteMode replaceWhere", Honoured),
+    // PostgreSQL. Parameters of the URL count as options.
+    row(JDBC, BOTH, "url user password ssl sslmode dbtable", Honoured),
+    row(JDBC, READ, "query partitionColumn numPartitions", Honoured),
+    row(JDBC, WRITE, "truncate cascadeTruncate createTableColumnTypes", Honoured),
+    row(JDBC, BOTH, "driver fetchsize batchsize lowerBound upperBound partitionColumn numPartitions", NoEffect),
+    row(JDBC, BOTH, "ApplicationName isolationLevel reWriteBatchedInserts stringtype truncate pushDown*", NoEffect),
+    row(JDBC, BOTH, "connectTimeout loginTimeout socketTimeout tcpKeepAlive prepareThreshold", NoEffect),
+    row(JDBC, BOTH, "queryTimeout", Only("0", LEAVE_OUT)),
+    row(JDBC, BOTH, "currentSchema", Refused("write schema.table")),
+    row(JDBC, READ, "customSchema", Refused("cast the columns after the read")),
+    row(JDBC, READ, "sessionInitStatement prepareQuery", Refused("put all of it into the option query")),
+    row(JDBC, WRITE, "createTableOptions tableComment", Refused("create the table first, and set truncate to true")),
+];
+
+const fn row(
+    formats: &'static [&'static str],
+    directions: &'static [Direction],
+    names: &'static str,
+    verdict: Verdict,
+) -> OptionRow {
+    OptionRow { formats, directions, names, verdict }
+}
