@@ -70,7 +70,7 @@ pub use lake_engine_functions::ColumnPattern;
 pub use lake_engine_session::runner::Masters;
 pub use lake_engine_sql::overflow::ADDEND;
 pub use lake_engine_sql::spark::show_intervals;
-pub use lake_engine_tables::catalog::{Grants, Outside, Right, Scope, User};
+pub use lake_engine_tables::catalog::{Grants, Outside, Right, Scope, User, table_url};
 use lake_job::{Language, StorageProfile, TableName};
 use lake_proto::Fault;
 use lake_proto::channel::Way;

@@ -7,6 +7,7 @@ use datafusion::common::utils::datafusion_strsim::levenshtein;
 use datafusion::error::DataFusionError;
 use datafusion::sql::sqlparser::ast::{ObjectName, ObjectNamePart, Query, Spanned, TableFactor, Visitor};
 use lake_engine_base::{EngineError, places};
+use lake_engine_tables::catalog::{Outside, named};
 use lake_job::walk::walk;
 use lake_job::{TableName, older, streamed};
 
@@ -117,6 +118,11 @@ fn is_named(relation: &ObjectName, (schema, table): &(String, String)) -> bool {
 /// The sentence about a table that is not there.
 pub(super) fn no_table(wanted: &str, entries: &[Entry]) -> String {
     let problem = format!("there is no table '{wanted}'");
+    if Outside::location(&named(wanted)).is_some() {
+        return format!(
+            "{problem}: the path does not exist or is not a Delta table; expected a folder with _delta_log"
+        );
+    }
     if entries.is_empty() {
         return format!(
             "{problem}: expected a job to fill the warehouse, which is empty; is it the `root` in job.toml?"

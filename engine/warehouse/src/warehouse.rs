@@ -17,7 +17,7 @@ use lake_engine_optimizer::clock_changes;
 use lake_engine_session::session::{builder, local_config, runtime, spark_at};
 use lake_engine_sql::overflow;
 use lake_engine_stores::{Profiles, RetryLimit, Stores, parse_url};
-use lake_engine_tables::catalog::{Found, Grants, Outside, Right, Stored, Tables, User};
+use lake_engine_tables::catalog::{Found, Grants, Objects, Outside, Right, Stored, Tables, User};
 use lake_job::{Language, Pipeline, SENSITIVE, TableName};
 use tokio::sync::Mutex;
 use url::Url;
@@ -30,7 +30,7 @@ use super::remembered::Answers;
 use super::session::Session;
 use super::{AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, WarehouseOptions, with_definition};
 
-/// How long names and columns are taken from memory.
+/// How long a shared warehouse takes names and columns from memory. The program of a private one removes folders by itself.
 const FRESH: Duration = Duration::from_secs(1);
 
 /// The tables below one folder, and what queries over them may use.
@@ -147,6 +147,12 @@ impl Warehouse {
     /// a shared warehouse accepts it with a warning.
     pub fn make_private(&self) {
         self.is_private.store(true, Ordering::Relaxed);
+        self.allow_all_locations();
+    }
+
+    /// Lets Delta tables be at any path, for a process that has the rights of its only user.
+    pub fn allow_all_locations(&self) {
+        self.tables.allow_all_locations();
     }
 
     /// Whether [`Self::make_private`] was called.
@@ -195,6 +201,19 @@ impl Warehouse {
     /// Those of the store. A table that cannot be read is an entry that says so.
     pub async fn entries(&self) -> Result<Arc<Vec<Entry>>> {
         Ok(self.listed().await?.entries)
+    }
+
+    /// One table or view as it is now, without the cache. The name may be that of a path.
+    ///
+    /// # Errors
+    /// As [`Self::entries`]; `denied` (code `local-denied`) for a path that may not be read.
+    pub async fn entry(&self, name: &TableName) -> Result<Option<Entry>> {
+        let objects = self.stored.objects().await?;
+        match self.tables.open_by(&objects, name).await.transpose() {
+            Some(Err(error)) if error.is_transient() || Outside::location(name).is_some() => Err(error),
+            Some(table) => Ok(Some(self.table_entry(&objects, Found { name: name.clone(), table }))),
+            None => Ok(view_entry(&objects, name)),
+        }
     }
 
     /// Every schema, with tables or without, in order of their names; from the same cache.
@@ -303,7 +322,7 @@ impl Warehouse {
 
     async fn listed(&self) -> Result<Listed> {
         let mut listed = self.listed.lock().await;
-        if let Some(known) = listed.as_ref().filter(|known| known.at.elapsed() < FRESH) {
+        if let Some(known) = listed.as_ref().filter(|known| known.at.elapsed() < FRESH && !self.is_private()) {
             return Ok(known.clone());
         }
         let fresh = Box::pin(self.look()).await?;
@@ -316,27 +335,12 @@ impl Warehouse {
         let objects = self.stored.objects().await?;
         let (found, mut schemas) = self.tables.list().await?;
         let mut entries = Vec::with_capacity(found.len() + objects.views.len());
-        for Found { name, table } in found {
-            let location = self.tables.location(&name).map(String::from).unwrap_or_default();
-            let (columns, comment) = match table {
-                Ok(table) => {
-                    let sensitive = table.properties().get(SENSITIVE).map_or("", String::as_str);
-                    let columns = marked(objects.described(&name, table.schema()), sensitive);
-                    (columns, objects.comments.get(&name).cloned())
-                }
-                Err(error) => (Arc::new(Schema::empty()), Some(format!("cannot be read: {error}"))),
-            };
-            entries.push(Entry { name, kind: EntryKind::Table, columns, comment, location });
-        }
-        for (name, view) in &objects.views {
+        entries.extend(found.into_iter().map(|found| self.table_entry(&objects, found)));
+        for name in objects.views.keys() {
             // A table is there whatever was said before.
-            if entries.iter().any(|entry| entry.name == *name) {
-                continue;
+            if entries.iter().all(|entry| entry.name != *name) {
+                entries.extend(view_entry(&objects, name));
             }
-            let columns = with_definition(&objects.described(name, &view.columns), &view.definition);
-            let comment = view.comment.clone();
-            let location = String::new();
-            entries.push(Entry { name: name.clone(), kind: EntryKind::View, columns, comment, location });
         }
         entries.sort_by(|one, other| one.name.cmp(&other.name));
         schemas.extend(objects.schemas.keys().cloned());
@@ -347,6 +351,31 @@ impl Warehouse {
         let (entries, schemas, grants) = (Arc::new(entries), Arc::new(schemas), objects.grants.clone());
         Ok(Listed { at: Instant::now(), entries, schemas, grants })
     }
+
+    fn table_entry(&self, objects: &Objects, Found { name, table }: Found) -> Entry {
+        let location = self.tables.location_by(objects, &name).map(String::from).unwrap_or_default();
+        let (columns, comment) = match table {
+            Ok(table) => {
+                let sensitive = table.properties().get(SENSITIVE).map_or("", String::as_str);
+                let columns = marked(objects.described(&name, table.schema()), sensitive);
+                (columns, objects.comments.get(&name).cloned())
+            }
+            Err(error) => (Arc::new(Schema::empty()), Some(format!("cannot be read: {error}"))),
+        };
+        Entry { name, kind: EntryKind::Table, columns, comment, location }
+    }
+}
+
+fn view_entry(objects: &Objects, name: &TableName) -> Option<Entry> {
+    let view = objects.views.get(name)?;
+    let columns = with_definition(&objects.described(name, &view.columns), &view.definition);
+    Some(Entry {
+        name: name.clone(),
+        kind: EntryKind::View,
+        columns,
+        comment: view.comment.clone(),
+        location: String::new(),
+    })
 }
 
 /// Columns of a table, of which those that its jobs call sensitive say so in their metadata. `names` has commas.

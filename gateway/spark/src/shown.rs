@@ -9,7 +9,7 @@ use arrow::datatypes::{Field, SchemaRef};
 use lake_engine_base::EngineError;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::Snapshot;
-use lake_engine_warehouse::{Entry, EntryKind, Outside};
+use lake_engine_warehouse::{Entry, EntryKind};
 use lake_gateway_base::apart;
 use lake_gateway_base::schemas::{self, PUBLIC};
 use lake_job::TableName;
@@ -163,20 +163,9 @@ pub(super) async fn entry(client: &Client, parts: &[String]) -> Result<Option<En
     {
         return Ok(None);
     }
-    let wanted = table(parts, &client.schema());
-    // No list has the tables outside the warehouse.
-    if let Some(location) = Outside::location(&wanted).map(String::from) {
-        let found = apart::table(&client.warehouse, wanted.clone(), client.user()).await?;
-        let columns = found.map(|found| found.schema().clone());
-        return Ok(columns.map(|columns| Entry {
-            name: wanted,
-            kind: EntryKind::Table,
-            columns,
-            comment: None,
-            location,
-        }));
-    }
-    Ok(apart::entries(&client.warehouse).await?.iter().find(|entry| entry.name == wanted).cloned())
+    let resolved = super::statement::parts(&client.named(&joined(parts, ".")).await?);
+    let (wanted, warehouse) = (table(resolved.as_deref().unwrap_or(parts), &client.schema()), client.warehouse.clone());
+    Ok(apart::apart(move || async move { warehouse.entry(&wanted).await }).await?)
 }
 
 /// The table of an entry; `None` for a view.

@@ -4,14 +4,17 @@
 use std::ops::Range;
 use std::path::Path;
 
-use lake_engine_warehouse::{Entry, Outside};
+use lake_engine_warehouse::{Entry, Outside, table_url};
 use lake_gateway_base::schemas::PUBLIC;
-use lake_job::{TableName, resolve_location};
-use lake_proto::{ErrorClass, Fault};
+use lake_job::TableName;
+use lake_proto::Fault;
 
 use super::problem::unsupported;
 use super::statement::DEFAULT;
 use super::words::{Word, joined, name, unquoted, words};
+
+/// Spark keeps the table `gold.sales` in the folder `gold.db/sales` of its warehouse.
+pub(super) const DATABASE_FOLDER: &str = ".db/";
 
 /// Such a name, or the part of it that the engine does not have, by its place in a text.
 #[derive(Debug, PartialEq, Eq)]
@@ -23,7 +26,13 @@ pub(super) struct Foreign {
 
 /// The name of a Delta table by its path.
 pub(super) fn by_path(path: &str) -> String {
-    format!("delta.{}", name(path))
+    let prefix = match path {
+        // An empty path is to be refused, and not to mean the working directory.
+        "" => "file://",
+        _ if path.starts_with('/') || path.contains(":/") => "",
+        _ => "./",
+    };
+    format!("delta.{}", name(&format!("{prefix}{path}")))
 }
 
 /// The name of a table for the engine, whatever schema the session is in.
@@ -52,23 +61,58 @@ pub(super) fn foreign(text: &str) -> Vec<Foreign> {
         }
         if schema.eq_ignore_ascii_case(DEFAULT) {
             found.push(Foreign { place: first.start..first.end(), path: None });
-        } else if schema.eq_ignore_ascii_case("delta") && (table.starts_with('/') || table.contains("://")) {
+        } else if schema.eq_ignore_ascii_case("delta")
+            && is_path(&table, at.checked_sub(1).and_then(|before| words.get(before)))
+        {
             found.push(Foreign { place: first.start..second.end(), path: Some(table) });
         }
     }
     found
 }
 
-/// The text with names that the engine has. `root` is the URL of the warehouse, and `entries` are its tables.
+/// Whether what follows `delta.` is a path. After other words than these, delta.`km/h` is a column of a relation called `delta`.
+fn is_path(name: &str, before: Option<&Word<'_>>) -> bool {
+    const BEFORE_TABLES: [&str; 19] = [
+        "from",
+        "join",
+        "into",
+        "table",
+        "update",
+        "using",
+        "overwrite",
+        "exists",
+        "optimize",
+        "vacuum",
+        "restore",
+        "history",
+        "detail",
+        "describe",
+        "desc",
+        "extended",
+        "formatted",
+        "tblproperties",
+        "clone",
+    ];
+    let is_table = before.is_none_or(|before| BEFORE_TABLES.iter().any(|word| before.is(word)));
+    ["/", "./", "../"].iter().any(|start| name.starts_with(start))
+        || name.contains(":/")
+        || (is_table && name.contains('/'))
+}
+
+/// The text with names that the engine has.
 ///
 /// # Errors
-/// `invalid-job` for a path where no table can be: one is in a folder of the warehouse, or outside of that in S3.
-pub(super) fn renamed(text: &str, foreign: &[Foreign], root: &str, entries: &[Entry]) -> Result<String, Fault> {
+/// Those of `resolve`, which gives the name of a path.
+pub(super) fn renamed(
+    text: &str,
+    foreign: &[Foreign],
+    resolve: impl Fn(&str) -> Result<String, Fault>,
+) -> Result<String, Fault> {
     let (mut written, mut copied) = (String::with_capacity(text.len()), 0);
     for Foreign { place, path } in foreign {
         written.push_str(text.get(copied..place.start).unwrap_or_default());
         match path {
-            Some(path) => written.push_str(&at(path, root, entries)?),
+            Some(path) => written.push_str(&resolve(path)?),
             None => written.push_str(PUBLIC),
         }
         copied = place.end;
@@ -77,17 +121,45 @@ pub(super) fn renamed(text: &str, foreign: &[Foreign], root: &str, entries: &[En
     Ok(written)
 }
 
-/// The name of the table at a path, there or not.
-fn at(path: &str, root: &str, entries: &[Entry]) -> Result<String, Fault> {
-    let url = resolve_location(path, Path::new("/")).map_err(|why| Fault::new(ErrorClass::InvalidJob, "url", why))?;
-    let (url, root) = (url.trim_end_matches('/'), root.trim_end_matches('/'));
-    if let Some(entry) = entries.iter().find(|entry| entry.location.trim_end_matches('/') == url) {
-        return Ok(whole_name(&entry.name));
+/// The name of the table at any path, there or not. `root` is the URL of the warehouse, and `entries` are its tables.
+///
+/// # Errors
+/// `invalid-job` (code `url`) for a path that is neither local nor in S3.
+pub(super) fn private_name(
+    path: &str,
+    working_directory: &Path,
+    root: &str,
+    entries: &[Entry],
+) -> Result<String, Fault> {
+    let (url, root) = (table_url(path, working_directory)?, root.trim_end_matches('/'));
+    let is_there_in_spark = |entry: &&Entry| {
+        let TableName { schema, table } = &entry.name;
+        url.as_str() == format!("{root}/{schema}{DATABASE_FOLDER}{table}")
+            && entry.location.starts_with(&format!("{root}/{schema}/"))
+    };
+    let name =
+        entries.iter().find(is_there_in_spark).map(|entry| entry.name.clone()).or_else(|| Outside::name(url.as_str()));
+    name.as_ref().map(whole_name).ok_or_else(|| Fault::internal("the URL of a table has no name"))
+}
+
+/// The same on a shared gateway, where a folder of the warehouse has the name, and so the rights, of its table.
+///
+/// # Errors
+/// `invalid-job` for a path where no table can be: one is in a folder of the warehouse, or outside of that in S3.
+pub(super) fn shared_name(path: &str, root: &str, entries: &[Entry]) -> Result<String, Fault> {
+    if !path.starts_with('/') && !path.contains(":/") {
+        let instead = "a shared gateway takes absolute paths, and spark-submit any";
+        return Err(unsupported(&format!("a Delta table at the relative path '{path}'"), instead));
     }
+    let url = table_url(path, Path::new("/"))?;
+    let (is_local, url, root) = (url.scheme() == "file", url.as_str(), root.trim_end_matches('/'));
     let below = url.strip_prefix(root).and_then(|rest| rest.strip_prefix('/')).unwrap_or_default();
     // The engine decides whether it may be used.
-    if let Some(outside) = Outside::name(url).filter(|_| below.is_empty() && url != root) {
+    if let Some(outside) = Outside::name(url).filter(|_| !is_local && below.is_empty() && url != root) {
         return Ok(whole_name(&outside));
+    }
+    if let Some(entry) = entries.iter().find(|entry| entry.location.trim_end_matches('/') == url) {
+        return Ok(whole_name(&entry.name));
     }
     // The engine finds no others by their names.
     let is_plain = |part: &&str| {
@@ -105,7 +177,13 @@ fn at(path: &str, root: &str, entries: &[Entry]) -> Result<String, Fault> {
             return Err(unsupported(&format!("a Delta table at '{path}'"), &instead));
         }
     };
-    Ok(whole_name(&TableName { schema: schema.to_owned(), table: table.to_owned() }))
+    let name = TableName { schema: schema.to_owned(), table: table.to_owned() };
+    let is_elsewhere = |entry: &Entry| !entry.location.is_empty() && !entry.location.starts_with(&format!("{root}/"));
+    if entries.iter().any(|entry| entry.name == name && is_elsewhere(entry)) {
+        let instead = format!("the name {name} has another LOCATION, so use another folder");
+        return Err(unsupported(&format!("a Delta table at '{path}'"), &instead));
+    }
+    Ok(whole_name(&name))
 }
 
 #[cfg(test)]
@@ -125,7 +203,7 @@ mod tests {
             comment: None,
             location: "file:///lake/gold/old".to_owned(),
         };
-        renamed(text, &foreign(text), "file:///lake", &[entry])
+        renamed(text, &foreign(text), |path| shared_name(path, "file:///lake", std::slice::from_ref(&entry)))
     }
 
     #[test]
@@ -142,7 +220,7 @@ mod tests {
                 "select 'default.t' from spark_catalog.public.t, public.u",
             ),
             ("select * from `spark_catalog`.`default`.`t`", "select * from `spark_catalog`.public.`t`"),
-            ("select delta.a from delta", "select delta.a from delta"),
+            ("select delta.a, delta.`km/h` from delta", "select delta.a, delta.`km/h` from delta"),
         ] {
             assert_eq!(written(text).unwrap(), expected);
         }
@@ -160,7 +238,7 @@ mod tests {
 
     #[test]
     fn a_path_in_s3_is_a_table_of_the_warehouse_or_one_outside() {
-        let name = |path: &str| at(path, "s3://lake/warehouse", &[]);
+        let name = |path: &str| shared_name(path, "s3://lake/warehouse", &[]);
         assert_eq!(name("s3a://lake/warehouse/gold/sales/").unwrap(), "`gold`.`sales`");
         for (path, url) in
             [("s3a://silver/Sales/", "s3://silver/Sales"), ("s3://lake/warehouses/t", "s3://lake/warehouses/t")]

@@ -1,7 +1,7 @@
 //! Where tables are, by their names: [`resolved`] and [`placed`] put that into a job. `tables` has those of a warehouse by its
 //! folders, which are the truth; `objects` what folders cannot say, such as views, and `stored` its way into a small table of
 //! the warehouse and back. `grants` says who may do what. `dropped` removes what tables leave behind.
-//! `outside` names tables in S3 that are no part of the warehouse.
+//! `outside` names tables by their paths.
 //!
 //! Never here: SQL, and what a statement does.
 
@@ -26,7 +26,7 @@ pub use self::dropped::remove_files;
 pub use self::grants::{Grant, Grantee, Grants, Right, Scope, User, denied};
 use self::objects::Place;
 pub use self::objects::{Edit, Objects, Otherwise, View, name_taken, schema_exists};
-pub use self::outside::Outside;
+pub use self::outside::{Outside, table_url};
 pub use self::stored::Stored;
 pub use self::tables::{Found, Tables, named};
 

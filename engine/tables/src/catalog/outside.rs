@@ -1,4 +1,4 @@
-//! Folders in S3 outside the warehouse that a gateway lets its clients use, and the names of Delta tables there. Pure.
+//! Folders in S3 outside the warehouse that a gateway lets its clients use, and the names of Delta tables by path. Pure.
 //!
 //! Such a name has the URL of its table in hexadecimal digits. So it needs no entry in the catalogue, and keeps the case of its
 //! path in every language. The folders alone decide who may use it: the rights of the warehouse do not know it.
@@ -16,6 +16,7 @@ const SCHEMA: &str = "_lake_outside";
 /// Before the digits, because a name begins with a letter.
 const LETTER: char = 't';
 const SCHEME: &str = "s3://";
+const LOCAL_SCHEME: &str = "file://";
 
 /// Folders with what may be done there; none at first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -69,9 +70,9 @@ impl Outside {
         Err(EngineError::new(ErrorClass::Denied, "local-denied", message))
     }
 
-    /// The name of the table at a URL, as [`resolve_location`] writes it; `None` for one that is not in S3.
+    /// The name of the table at a URL, as [`resolve_location`] writes it; `None` for one that is neither in S3 nor local.
     pub fn name(url: &str) -> Option<TableName> {
-        let path = url.strip_prefix(SCHEME)?.trim_end_matches('/');
+        let path = url.strip_prefix(SCHEME).or_else(|| url.strip_prefix(LOCAL_SCHEME))?.trim_end_matches('/');
         let digits: Vec<String> = path.bytes().map(|byte| format!("{byte:02x}")).collect();
         Some(TableName { schema: SCHEMA.to_owned(), table: format!("{LETTER}{}", digits.concat()) })
     }
@@ -84,7 +85,8 @@ impl Outside {
         let digits = name.table.strip_prefix(LETTER)?;
         let byte = |at: usize| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok();
         let bytes: Option<Vec<u8>> = (0..digits.len()).step_by(2).map(byte).collect();
-        let text = format!("{SCHEME}{}", String::from_utf8(bytes?).ok()?);
+        let path = String::from_utf8(bytes?).ok()?;
+        let text = format!("{}{path}", if path.starts_with('/') { LOCAL_SCHEME } else { SCHEME });
         // A client can write such a name by itself.
         Url::parse(&resolve_location(&text, Path::new("/")).ok()?).ok()
     }
@@ -105,7 +107,41 @@ impl Outside {
     }
 }
 
-fn is_within(url: &str, folder: &str) -> bool {
+/// The URL of a table's folder, without a trailing slash. A relative path begins in `working_directory`.
+///
+/// # Errors
+/// `invalid-job` (code `url`) for what is neither a local path nor one in S3.
+pub fn table_url(path: &str, working_directory: &Path) -> Result<Url> {
+    let invalid = |message: String| EngineError::invalid("url", message);
+    let path = match path.split_once(':') {
+        // Hadoop prints local URLs with one slash.
+        Some(("file", rest)) if rest.starts_with('/') && !rest.starts_with("//") => format!("{LOCAL_SCHEME}{rest}"),
+        Some((scheme, rest))
+            if rest.starts_with('/') && !scheme.contains('/') && !matches!(scheme, "file" | "s3" | "s3a") =>
+        {
+            return Err(invalid(format!(
+                "'{scheme}:' is not supported for tables: use a local path or s3a://bucket/path"
+            )));
+        }
+        _ => path.to_owned(),
+    };
+    // Programs put `file://` before paths with `..` in them.
+    let escaped = path.replace('?', "%3F").replace('#', "%23");
+    let local =
+        Url::parse(&escaped).ok().filter(|_| path.starts_with(LOCAL_SCHEME)).and_then(|url| url.to_file_path().ok());
+    let path = local.map_or(path, |local| local.to_string_lossy().into_owned());
+    let url = resolve_location(&path, working_directory).map_err(invalid)?;
+    let mut url = Url::parse(&url).map_err(|error| invalid(format!("'{path}' is no location of a table: {error}")))?;
+    let segments: String = url.path().split('/').filter(|part| !part.is_empty()).flat_map(|part| ["/", part]).collect();
+    if segments.is_empty() && url.scheme() == "file" {
+        return Err(invalid("the root of the file system is no location of a table: name a folder".to_owned()));
+    }
+    url.set_path(&segments);
+    Ok(url)
+}
+
+/// Whether `url` is the folder, or lies inside it.
+pub(super) fn is_within(url: &str, folder: &str) -> bool {
     url.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
@@ -145,6 +181,18 @@ mod tests {
     }
 
     #[test]
+    fn all_spellings_of_a_folder_give_one_url() {
+        let url = |path| table_url(path, Path::new("/work")).map(String::from);
+        for path in ["My Data/t", "./x/../My Data//t/", "file:/work/My Data/t", "file:///work/x/../My%20Data/t"] {
+            assert_eq!(url(path).unwrap(), "file:///work/My%20Data/t", "{path}");
+        }
+        assert_eq!(url("s3a://silver//t/").unwrap(), "s3://silver/t");
+        for path in ["", "/", "dbfs:/mnt/t", "hdfs://host/t", "s3://silver/../t"] {
+            assert_eq!(url(path).unwrap_err().code(), "url", "{path}");
+        }
+    }
+
+    #[test]
     fn a_name_keeps_its_url_and_messages_show_that() {
         let name = Outside::name("s3://silver/Sales/day=1/").unwrap();
         assert_eq!(name.table, name.table.to_lowercase());
@@ -153,7 +201,8 @@ mod tests {
         let expected = format!("there is no table 's3://silver/Sales/day=1', nor {SCHEMA}.other");
         assert_eq!(Outside::with_urls(&message), expected);
 
-        assert_eq!(Outside::name("file:///silver"), None);
+        assert_eq!(Outside::name("hdfs://silver"), None);
+        assert_eq!(Outside::location(&Outside::name("file:///Silver").unwrap()).unwrap().as_str(), "file:///Silver");
         assert_eq!(Outside::location(&Outside::name("s3://silver/a/../b").unwrap()), None);
         assert_eq!(Outside::location(&TableName { schema: "gold".to_owned(), table: name.table }), None);
     }

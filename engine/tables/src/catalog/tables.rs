@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use futures::future::join_all;
@@ -11,6 +12,7 @@ use lake_engine_delta::newest::{Mark, is_newest, mark};
 use lake_engine_delta::{DeltaTable, Snapshot, elsewhere};
 use lake_engine_stores::{Stores, parse_url};
 use lake_job::{Pipeline, TableName};
+use lake_proto::ErrorClass;
 use lake_proto::places::Right as Use;
 use parking_lot::Mutex;
 use url::Url;
@@ -34,6 +36,7 @@ pub struct Tables {
     of_job: BTreeMap<TableName, Url>,
     /// Where tables may be that are named by their URLs.
     pub outside: OnceLock<Outside>,
+    allows_all_locations: AtomicBool,
     /// What folders cannot say, as it was read last.
     objects: Mutex<Arc<Objects>>,
     /// By their places.
@@ -63,7 +66,25 @@ impl Tables {
     /// Those below `root`.
     pub fn below(stores: Arc<Stores>, root: Url) -> Self {
         let (of_job, outside) = (BTreeMap::new(), OnceLock::new());
-        Self { stores, root, of_job, outside, objects: Mutex::default(), known: Mutex::default() }
+        Self {
+            stores,
+            root,
+            of_job,
+            outside,
+            allows_all_locations: AtomicBool::new(false),
+            objects: Mutex::default(),
+            known: Mutex::default(),
+        }
+    }
+
+    /// Lets tables be anywhere, for a process that has the rights of its only user.
+    pub fn allow_all_locations(&self) {
+        self.allows_all_locations.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether [`Self::allow_all_locations`] was called.
+    pub fn allows_all_locations(&self) -> bool {
+        self.allows_all_locations.load(Ordering::Relaxed)
     }
 
     /// Those of a job and of its warehouse.
@@ -169,7 +190,7 @@ impl Tables {
     /// # Errors
     /// `denied` (code `local-denied`); those of the store.
     pub async fn check_files(&self, name: &TableName, table: &Snapshot) -> Result<()> {
-        if Outside::location(name).is_none() {
+        if self.allows_all_locations() || Outside::location(name).is_none() {
             return Ok(());
         }
         let files = Box::pin(table.live_files()).await?;
@@ -183,6 +204,17 @@ impl Tables {
     }
 
     fn check_outside(&self, url: &Url, right: Use) -> Result<()> {
+        if self.allows_all_locations() {
+            return Ok(());
+        }
+        // Links can lead out of a folder, and scans of tables open their files without a guard.
+        if url.scheme() == "file" {
+            let message = format!(
+                "'{url}' is on the host of a shared gateway, whose tables are in its warehouse or in S3: use one of these, or run \
+                 the program with spark-submit"
+            );
+            return Err(EngineError::new(ErrorClass::Denied, "local-denied", message));
+        }
         self.outside.get().unwrap_or(&Outside::default()).check(url.as_str(), right)
     }
 

@@ -16,7 +16,7 @@ use lake_proto::Fault;
 
 use super::Client;
 use crate::statement::begins_query;
-use crate::tables::{foreign, renamed};
+use crate::tables::{DATABASE_FOLDER, foreign, private_name, renamed, shared_name};
 
 /// The last query whose columns were asked for.
 pub(super) struct Checked {
@@ -51,9 +51,16 @@ impl Client {
         if foreign.is_empty() {
             return Ok(Cow::Borrowed(text));
         }
-        let has_paths = foreign.iter().any(|name| name.path.is_some());
-        let entries = if has_paths { apart::entries(&self.warehouse).await? } else { Arc::default() };
-        renamed(text, &foreign, self.warehouse.root(), &entries).map(Cow::Owned)
+        let (root, is_private) = (self.warehouse.root(), self.warehouse.is_private());
+        let mut paths = foreign.iter().filter_map(|name| name.path.as_deref());
+        let needs_entries = paths.any(|path| !is_private || path.contains(DATABASE_FOLDER));
+        let entries = if needs_entries { apart::entries(&self.warehouse).await? } else { Arc::default() };
+        if !is_private {
+            return renamed(text, &foreign, |path| shared_name(path, root, &entries)).map(Cow::Owned);
+        }
+        // Absolute paths still work after the program has removed its working directory.
+        let here = std::env::current_dir().unwrap_or_default();
+        renamed(text, &foreign, |path| private_name(path, &here, root, &entries)).map(Cow::Owned)
     }
 
     /// Runs a statement of the engine.
