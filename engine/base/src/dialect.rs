@@ -1,11 +1,13 @@
 //! What crates below the SQL planner know of a session's SQL. Pure.
 
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use datafusion::common::{DFSchema, internal_err, plan_err};
 use datafusion::error::Result;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::Expr;
+use datafusion::prelude::SessionConfig;
 use datafusion::sql::sqlparser::ast::{Expr as Sql, FunctionArg, FunctionArgExpr, FunctionArguments, Value};
 use lake_job::strftime;
 use lake_job::walk::{Tree, each_expression_mut};
@@ -23,6 +25,34 @@ pub struct Spoken;
 /// Whether the session's SQL is Spark's.
 pub fn is_spoken(state: &SessionState) -> bool {
     state.config().get_extension::<Spoken>().is_some()
+}
+
+/// What Spark's SQL does with invalid values: `spark.sql.ansi.enabled`. It decides how SQL is planned, and a finished plan
+/// means the same in any session.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum EvalMode {
+    /// They are errors, as in Spark 4.
+    #[default]
+    Ansi,
+    /// They become NULL and integers wrap around, as in Spark 3.
+    Legacy,
+}
+
+impl EvalMode {
+    /// The mode for a value of `spark.sql.ansi.enabled`.
+    pub const fn from_ansi(is_enabled: bool) -> Self {
+        if is_enabled { Self::Ansi } else { Self::Legacy }
+    }
+
+    /// The mode of a session.
+    pub fn from_config(config: &SessionConfig) -> Self {
+        config.get_extension::<Self>().as_deref().copied().unwrap_or_default()
+    }
+
+    /// The configuration for a new session in this mode.
+    pub fn configure(self, config: SessionConfig) -> SessionConfig {
+        config.with_extension(Arc::new(self))
+    }
 }
 
 /// Plans SQL expressions in a session's dialect. Every session has one as an extension of its configuration.

@@ -57,6 +57,9 @@ pub struct Slice {
     pub predicate: String,
     pub language: Language,
     pub time_zone: Option<String>,
+    /// Whether ANSI mode is off.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_legacy: bool,
     /// What `now()` gives, in microseconds since 1970.
     pub moment_us: i64,
 }
@@ -184,6 +187,7 @@ mod tests {
             predicate: "n > 1".to_owned(),
             language: Language::Spark,
             time_zone: Some("Europe/Berlin".to_owned()),
+            is_legacy: false,
             moment_us: 5,
         };
         let adds = lake.write(&table, "SELECT 1 AS n").await.adds;

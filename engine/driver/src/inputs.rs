@@ -20,6 +20,7 @@ use datafusion::common::utils::datafusion_strsim::levenshtein;
 use datafusion::datasource::empty::EmptyTable;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::prelude::{SessionConfig, SessionContext};
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::switches::switched;
 use lake_engine_base::{EngineError, Result, new_rows, older_versions};
 use lake_engine_connectors::source::stream::{Cursor, Reader, Whole};
@@ -65,7 +66,7 @@ impl Planning<'_> {
     /// # Errors
     /// `invalid-job` when there is no such time zone as the job's, or a switch of the engine does not take its value.
     pub(super) fn session(&self, config: SessionConfig) -> Result<SessionContext> {
-        let config = switched(config, &self.pipeline.engine)?;
+        let config = EvalMode::from_ansi(self.pipeline.ansi).configure(switched(config, &self.pipeline.engine)?);
         let (language, time_zone) = (self.pipeline.language(), self.pipeline.time_zone.as_deref());
         session::session_in(language, time_zone, config, self.runtime.clone(), self.stores.clone(), self.moment)
             .map(with_file_names)

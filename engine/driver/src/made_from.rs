@@ -92,6 +92,7 @@ async fn recipe(pipeline: &Pipeline, table: &Table, inputs: &Pinned) -> Option<S
     let time_zone = pipeline.time_zone.clone().unwrap_or_default();
     let step = serde_json::to_string(&plain(pipeline, table)?).ok()?;
     let mut texts = vec![env!("CARGO_PKG_VERSION").to_owned(), pipeline.version.to_string(), time_zone, step];
+    texts.extend(mode_marker(pipeline).map(str::to_owned));
     texts.extend(sources(pipeline, table, inputs)?);
     for shown in &inputs.shown {
         let Some(table) = &shown.table else { continue };
@@ -101,6 +102,11 @@ async fn recipe(pipeline: &Pipeline, table: &Table, inputs: &Pinned) -> Option<S
         texts.extend([version.to_string(), changed_at_ms.to_string()]);
     }
     Some(digest(texts.iter().map(String::as_str)))
+}
+
+/// What digests of a step's definition contain for `job.ansi`. The default adds nothing, so that stored digests stay valid.
+pub(crate) fn mode_marker(pipeline: &Pipeline) -> Option<&'static str> {
+    (!pipeline.ansi).then_some("ansi = false")
 }
 
 /// The sources that the step reads, with their files. `None` when one is neither files nor a Delta table: others do not say

@@ -29,6 +29,7 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
     lowering.language = language(version);
     let name = job_name(&file.job, root, lowering);
     let time_zone = time_zone(&file.job, root, lowering);
+    let ansi = ansi(&file.job, root, lowering);
     let timeout_ms = limit(file.job.timeout.as_deref(), "timeout", root, lowering);
     let task_timeout_ms = limit(file.job.task_timeout.as_deref(), "task_timeout", root, lowering);
     let trigger = trigger::trigger(&file.job, root, lowering);
@@ -82,7 +83,7 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
     let steps = tables.split_off(table_count.min(tables.len()));
     let exports = steps.into_iter().zip(targets).map(|(step, target)| Export { step, target }).collect();
     streams::name_followers(&mut sources, &tables);
-    lowering.endpoints = endpoint::endpoints(root, lowering);
+    lowering.endpoints = endpoint::endpoints(root, ansi, lowering);
     histories::check(&tables, &sources, &modes, &mut refusals, lowering);
     if lowering.report.count() > 0 {
         return None;
@@ -92,6 +93,7 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
         name,
         version,
         time_zone,
+        ansi,
         trigger,
         schedule,
         max_attempts: file.job.max_attempts.unwrap_or(match trigger.keeps_running() {
@@ -179,6 +181,18 @@ fn time_zone(job: &spec::Job, root: &Node, lowering: &mut Lowering<'_>) -> Optio
         lowering.error(job.place_of("time_zone"), Code::InvalidValue, "job.time_zone", message);
     }
     Some(written.clone())
+}
+
+/// `job.ansi`: a mode that only Spark's SQL has.
+fn ansi(job: &spec::Job, root: &Node, lowering: &mut Lowering<'_>) -> bool {
+    if job.ansi.is_some()
+        && lowering.language == sql::Language::DataFusion
+        && let Some(node) = root.get("job")
+    {
+        let message = "'ansi' goes with version = 2; in version 1 write TRY_CAST where a cast may fail";
+        lowering.error(node.key_place("ansi"), Code::KeyCombination, "job.ansi", message);
+    }
+    job.ansi.unwrap_or(true)
 }
 
 /// The milliseconds of `job.<key>`.

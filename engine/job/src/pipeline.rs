@@ -55,6 +55,9 @@ pub struct Pipeline {
     /// The zone in which times without one are, by its IANA name; `None` = UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
+    /// Whether Spark's SQL is in ANSI mode.
+    #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
+    pub ansi: bool,
     /// When its steps run.
     #[serde(default, skip_serializing_if = "is_default")]
     pub trigger: Trigger,

@@ -90,6 +90,9 @@ pub struct Job {
     pub version: Option<u32>,
     /// version 2: the zone in which times without one are, such as `Europe/Berlin`. `UTC` by default.
     pub time_zone: Option<String>,
+    /// version 2: with `false`, invalid casts and division by zero give NULL and integers wrap around, as in Spark 3.
+    #[schemars(extend("default" = true))]
+    pub ansi: Option<bool>,
     /// How many times the driver is started before the job has failed.
     #[schemars(range(min = 1, max = 1000), extend("default" = 3))]
     pub max_attempts: Option<u32>,

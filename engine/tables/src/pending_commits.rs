@@ -9,6 +9,7 @@ use std::sync::Arc;
 use chrono::{DateTime, Utc};
 use deltalake_core::kernel::Add;
 use lake_engine_base::Result;
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::malformed::Malformed;
 use lake_engine_delta::commit::MayWrite;
 use lake_engine_delta::pending::{self, Fate, Note, Pending, Replaces, Slice};
@@ -170,7 +171,8 @@ async fn replace_slice(
 ) -> Result<(Change, Vec<Add>)> {
     let moment = DateTime::from_timestamp_micros(slice.moment_us).unwrap_or_default();
     let (runtime, stores) = (session::runtime(MEMORY_BYTES, &std::env::temp_dir())?, there.stores().clone());
-    let (config, time_zone) = (local_config(1), slice.time_zone.as_deref());
+    let config = EvalMode::from_ansi(!slice.is_legacy).configure(local_config(1));
+    let time_zone = slice.time_zone.as_deref();
     let session = session::session_in(slice.language, time_zone, config, runtime.clone(), stores, moment)?;
     let state = session::state_at(&session, moment);
     let predicate = parse_predicate(&state, there, &slice.predicate)?;

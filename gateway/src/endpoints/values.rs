@@ -123,6 +123,7 @@ mod tests {
             sql: String::new(),
             language: Language::Spark,
             time_zone: None,
+            ansi: true,
             parameters: vec![
                 parameter("day", ParamType::Date, Some("yesterday")),
                 parameter("shop", ParamType::String, None),

@@ -48,10 +48,11 @@ fn of_query(pipeline: &Pipeline, table: &Table) -> Option<(String, i64)> {
     if table.streams.on_change != OnChange::Apply || pipeline.sources.iter().any(is_followed) {
         return None;
     }
-    let words = tokens(pipeline.language(), text)?;
+    let mut words = tokens(pipeline.language(), text)?;
     if words.windows(2).any(|pair| matches!(pair, [name, open] if name.eq_ignore_ascii_case("stream") && open == "(")) {
         return None;
     }
+    words.extend(crate::made_from::mode_marker(pipeline).map(str::to_owned));
     let digits = digest(words.iter().map(String::as_str));
     let number = i64::from_str_radix(digits.get(..DIGITS)?, 16).ok()?;
     let (step, _) = transaction(pipeline, table, 0);

@@ -20,7 +20,7 @@ const OF_PAGES: [&str; 2] = ["limit", "offset"];
 const DESCRIPTION: &str = "openapi.json";
 
 /// The endpoints of a job; errors are in the report.
-pub(crate) fn endpoints(root: &Node, lowering: &mut Lowering<'_>) -> Vec<Endpoint> {
+pub(crate) fn endpoints(root: &Node, ansi: bool, lowering: &mut Lowering<'_>) -> Vec<Endpoint> {
     let time_zone = root.get("job").and_then(|job| job.get("time_zone")).and_then(Node::text);
     let time_zone = time_zone.map(|zone| zone.text.clone());
     let mut endpoints: Vec<Endpoint> = Vec::new();
@@ -31,6 +31,7 @@ pub(crate) fn endpoints(root: &Node, lowering: &mut Lowering<'_>) -> Vec<Endpoin
             lowering.error(node.place_of("path"), Code::DuplicateName, "endpoint.path", message);
         }
         endpoint.time_zone.clone_from(&time_zone);
+        endpoint.ansi = ansi;
         endpoints.push(endpoint);
     }
     endpoints
@@ -56,6 +57,7 @@ fn endpoint(node: &Node, lowering: &mut Lowering<'_>) -> Option<Endpoint> {
         sql,
         language: lowering.language,
         time_zone: None,
+        ansi: true,
         parameters,
         description: written.description,
         page_size: usize::try_from(written.page_size.unwrap_or(DEFAULT_PAGE_SIZE)).unwrap_or(usize::MAX),

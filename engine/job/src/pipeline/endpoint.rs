@@ -16,6 +16,8 @@ pub struct Endpoint {
     pub language: Language,
     /// The zone in which times without one are; `None` = UTC.
     pub time_zone: Option<String>,
+    /// Whether Spark's SQL is in ANSI mode.
+    pub ansi: bool,
     /// Values that a request has, in the order in which the query numbers them.
     pub parameters: Vec<EndpointParameter>,
     /// What it is for.

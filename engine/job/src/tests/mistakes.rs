@@ -154,6 +154,7 @@ fn job_section() {
     let found = "job.toml:3:16: error[invalid-value]: job.task_timeout";
     assert_one(&with("task_timeout = \"0s\""), found, "above zero");
     assert_one(&with("speculation = \"often\""), "job.toml:3:15: error[wrong-type]: job.speculation", "true or false");
+    assert_one(&with("ansi = false"), "job.toml:3:1: error[key-combination]: job.ansi", "version = 2");
     let berlin = "time_zone = \"Europe/Berlin\"";
     assert_one(&with(berlin), "job.toml:3:1: error[key-combination]: job.time_zone", "version = 2");
     let zone = "version = 2\ntime_zone = \"Berlin time\"";

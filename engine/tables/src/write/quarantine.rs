@@ -91,6 +91,7 @@ pub fn replaces(pipeline: &Pipeline, table: &Table, moment: DateTime<Utc>) -> Re
             predicate: predicate.to_owned(),
             language: pipeline.language(),
             time_zone: pipeline.time_zone.clone(),
+            is_legacy: !pipeline.ansi,
             moment_us: moment.timestamp_micros(),
         }),
     }

@@ -92,6 +92,9 @@ impl Properties {
             value.iter().for_each(|value| self.add(key, value.to_string()));
         }
         self.add("lake.job.speculation", pipeline.speculation.to_string());
+        if !pipeline.ansi {
+            self.add("lake.job.ansi", "false".to_owned());
+        }
         if !pipeline.join_filters {
             self.add("lake.job.join_filters", "false".to_owned());
         }
@@ -224,6 +227,7 @@ mod tests {
             name: "orders".to_owned(),
             version: 1,
             time_zone: None,
+            ansi: true,
             trigger: Trigger::Once,
             max_attempts: 3,
             timeout_ms: Some(60_000),

@@ -36,6 +36,9 @@ pub(crate) fn render(pipeline: &Pipeline) -> String {
     if pipeline.speculation {
         pair(&mut text, "speculation", "true");
     }
+    if !pipeline.ansi {
+        pair(&mut text, "ansi", "false");
+    }
     if !pipeline.join_filters {
         pair(&mut text, "join_filters", "false");
     }
