@@ -131,10 +131,25 @@ fn query(language: Language, text: &str) -> Result<Box<Query>, Problem> {
 /// # Errors
 /// What is wrong with the text, with its place.
 pub fn parse_statement(language: Language, text: &str) -> Result<Statement, ParserError> {
+    parse_rest(language, &mut statement_parser(language, text)?)
+}
+
+/// A parser before the first token of `text`, for statements with a grammar of their own.
+///
+/// # Errors
+/// What is wrong with its tokens, with the place.
+pub fn statement_parser(language: Language, text: &str) -> Result<Parser<'static>, ParserError> {
     let tokens = located_tokens(language, text).and_then(older::in_names).map_err(Problem::into_error)?;
-    let mut parser = parser_of(language, tokens);
-    let (_, mut parsed) = first_statement(&mut parser, "a statement").map_err(Problem::into_error)?;
-    expect_end(&mut parser).map_err(Problem::into_error)?;
+    Ok(parser_of(language, tokens))
+}
+
+/// The one statement in the tokens that are left, such as the query after `CREATE TABLE t AS`.
+///
+/// # Errors
+/// As [`parse_statement`].
+pub fn parse_rest(language: Language, parser: &mut Parser<'_>) -> Result<Statement, ParserError> {
+    let (_, mut parsed) = first_statement(parser, "a statement").map_err(Problem::into_error)?;
+    expect_end(parser).map_err(Problem::into_error)?;
     if language == Language::Spark {
         pipes::unfold(&mut parsed).map_err(Problem::into_error)?;
     }
