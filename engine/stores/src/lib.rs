@@ -16,6 +16,7 @@ mod keys;
 mod local;
 mod long_logs;
 mod probe;
+mod program;
 mod retry_limit;
 mod s3;
 #[cfg(test)]
@@ -66,6 +67,8 @@ pub struct Stores {
     profiles: Profiles,
     /// Those of the cluster, with their secrets. They never travel on.
     cluster: Profiles,
+    /// Those of a PySpark program, with its keys. Locked after `open`.
+    program: Mutex<Profiles>,
     retry_limit: RetryLimit,
     access: Access,
     places: Places,
@@ -153,20 +156,20 @@ impl Stores {
 
     /// What distinguishes the store that holds `url` from all others: two servers may have buckets of one name. Never shown.
     pub fn origin(&self, url: &Url) -> String {
-        let endpoint = self.profile(url).1.and_then(|profile| profile.options.get("endpoint"));
+        let endpoint = self.profile(url).1.and_then(|profile| profile.options.get("endpoint").cloned());
         format!("{}://{} {endpoint:?}", url.scheme(), url.host_str().unwrap_or_default())
     }
 
     fn whole_store(&self, url: &Url) -> Result<Arc<dyn ObjectStore>> {
+        let mut open = self.open.lock();
         let (prefix, profile) = self.profile(url);
         let key = format!("{}://{} {prefix}", url.scheme(), url.host_str().unwrap_or_default());
-        let mut open = self.open.lock();
         if let Some(store) = open.get(&key) {
             return Ok(store.clone());
         }
         let store: Arc<dyn ObjectStore> = match url.scheme() {
             "file" => Arc::new(local::SyncedFiles::new(self.access.clone())),
-            "s3" | "s3a" => Arc::new(s3::open(url, profile, &self.access, self.retry_limit)?),
+            "s3" | "s3a" => Arc::new(s3::open(url, profile.as_ref(), &self.access, self.retry_limit)?),
             other => {
                 return Err(EngineError::invalid(
                     "url-scheme",
@@ -294,10 +297,11 @@ impl Stores {
         self.clean_ups.wait().await;
     }
 
-    fn profile(&self, url: &Url) -> (String, Option<&StorageProfile>) {
+    fn profile(&self, url: &Url) -> (String, Option<StorageProfile>) {
         let text = url.as_str().replacen("s3a://", "s3://", 1);
-        let best = longest(&self.profiles, &text).or_else(|| longest(&self.cluster, &text));
-        best.map_or((String::new(), None), |(prefix, profile)| (prefix.clone(), Some(profile)))
+        let program = self.program.lock();
+        let best = [&*program, &self.profiles, &self.cluster].into_iter().find_map(|profiles| longest(profiles, &text));
+        best.map_or((String::new(), None), |(prefix, profile)| (prefix.clone(), Some(profile.clone())))
     }
 }
 

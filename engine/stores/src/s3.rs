@@ -78,6 +78,7 @@ struct Declared {
     secret_access_key: Option<String>,
     session_token: Option<String>,
     has_bucket_in_host: Option<bool>,
+    is_anonymous: bool,
 }
 
 impl Declared {
@@ -103,7 +104,15 @@ impl Declared {
                 "secret_access_key" => declared.secret_access_key = Some(value),
                 "session_token" => declared.session_token = Some(value),
                 "virtual_hosted_style" => declared.has_bucket_in_host = Some(is_true(&value)),
+                "anonymous" => declared.is_anonymous = is_true(&value),
                 "allow_http" => {}
+                other if other.starts_with("fs.s3a.") => {
+                    let message = format!(
+                        "the setting {other} is not supported: remove it, and use keys and defaults of the bucket that do \
+                         the same"
+                    );
+                    return Err(EngineError::invalid("storage-key", message));
+                }
                 other => {
                     return Err(EngineError::invalid("storage-key", format!("storage key '{other}' is not known")));
                 }
@@ -152,6 +161,9 @@ fn configured(
     builder = builder.with_bucket_name(bucket).with_virtual_hosted_style_request(address.has_bucket_in_host);
     if let Some(endpoint) = address.endpoint {
         builder = builder.with_endpoint(endpoint);
+    }
+    if declared.is_anonymous {
+        builder = builder.with_skip_signature(true);
     }
     if let Some(region) = declared.region {
         builder = builder.with_region(region);

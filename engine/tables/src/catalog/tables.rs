@@ -109,6 +109,11 @@ impl Tables {
         Ok(tables)
     }
 
+    /// Has each table opened anew at its next use.
+    pub fn forget_snapshots(&self) {
+        self.known.lock().clear();
+    }
+
     /// Finds tables from now on where `objects` says.
     pub(super) fn follow(&self, objects: &Arc<Objects>) {
         *self.objects.lock() = objects.clone();

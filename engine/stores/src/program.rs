@@ -1,0 +1,63 @@
+//! The storage profiles of a PySpark program, which have its keys and change while it runs. Pure.
+
+use std::collections::BTreeMap;
+
+use lake_job::{Setting, StorageProfile};
+
+use super::{Profiles, Stores};
+
+/// Secret keys of a profile, with the variables from which a worker takes its own.
+const KEY_VARIABLES: [(&str, &str); 2] =
+    [("access_key_id", "AWS_ACCESS_KEY_ID"), ("secret_access_key", "AWS_SECRET_ACCESS_KEY")];
+
+impl Stores {
+    /// Replaces the profiles of the program, by URL prefix, and says whether they differ. Buckets are then opened anew.
+    pub fn set_program_storage(&self, storage: BTreeMap<String, StorageProfile>) -> bool {
+        let mut open = self.open.lock();
+        let mut program = self.program.lock();
+        if program.storage == storage {
+            return false;
+        }
+        program.storage = storage;
+        open.retain(|key, _| key.starts_with("file:"));
+        true
+    }
+
+    /// The profiles of the program with its keys. They must reach no log and no file.
+    pub fn program_profiles(&self) -> Profiles {
+        self.program.lock().clone()
+    }
+}
+
+impl Profiles {
+    /// The same storage profiles, with references to the `AWS_…` variables in the place of their keys.
+    #[must_use]
+    pub fn with_key_references(mut self) -> Self {
+        for profile in self.storage.values_mut() {
+            profile.options.remove("session_token");
+            for (key, variable) in KEY_VARIABLES {
+                if let Some(setting) = profile.options.get_mut(key) {
+                    *setting = Setting::Env(variable.to_owned());
+                }
+            }
+        }
+        self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn references_leave_the_endpoint_and_no_key() {
+        let secrets = ["access_key_id", "secret_access_key", "session_token"].map(|key| (key, "hunter2"));
+        let options = secrets.into_iter().chain([("endpoint", "http://store.test")]);
+        let options = options.map(|(key, value)| (key.to_owned(), Setting::Literal(value.to_owned()))).collect();
+        let stores = Stores::default();
+        assert!(stores.set_program_storage([("s3://".to_owned(), StorageProfile { options })].into()));
+        assert_eq!(*stores.profiles(), Profiles::default());
+        let sent = serde_json::to_string(&stores.program_profiles().with_key_references()).unwrap();
+        assert!(sent.contains("store.test") && !sent.contains("hunter2"), "{sent}");
+    }
+}
