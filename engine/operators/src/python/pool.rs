@@ -1,5 +1,6 @@
 //! Which process runs a function. Each has functions of one session only, and waits a while for the next ones. Edge.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
@@ -29,6 +30,8 @@ pub struct Pool(Arc<Shared>);
 pub(super) enum Host {
     Gateway,
     Worker,
+    /// A private gateway, whose functions have the rights and the environment of their program.
+    Program,
 }
 
 impl fmt::Display for Host {
@@ -36,6 +39,7 @@ impl fmt::Display for Host {
         f.write_str(match self {
             Self::Gateway => "the gateway",
             Self::Worker => "a worker",
+            Self::Program => "the program",
         })
     }
 }
@@ -58,6 +62,8 @@ struct Kept {
     idle: Vec<(Instant, Process)>,
     /// With those that run.
     processes: usize,
+    /// What the processes of a program get beside its environment.
+    variables: BTreeMap<String, String>,
 }
 
 /// What a process counts as, until it is dropped.
@@ -95,6 +101,31 @@ impl Pool {
     pub fn of_worker(program: PathBuf, memory_bytes: usize, work: PathBuf, cores: usize) -> Self {
         // Each task may have one for a function of rows, and one for the functions of columns that make these rows.
         Self::new(Host::Worker, program, memory_bytes, Duration::ZERO, work, cores.saturating_mul(2))
+    }
+
+    /// That of a private gateway: the program's own Python in its folder and environment, without limits.
+    pub fn for_program(python: PathBuf, work: PathBuf, cores: usize) -> Self {
+        Self::new(Host::Program, python, usize::MAX, Duration::ZERO, work, cores.saturating_mul(LEAST_PROCESSES))
+    }
+
+    /// Sets or removes a variable for the functions of a program. When that is a change, idle processes end.
+    pub fn set_variable(&self, name: &str, value: Option<&str>) {
+        let mut kept = self.0.kept.lock();
+        let before = match value {
+            Some(value) => kept.variables.insert(name.to_owned(), value.to_owned()),
+            None => kept.variables.remove(name),
+        };
+        drop(kept);
+        if before.as_deref() != value {
+            self.end_idle();
+        }
+    }
+
+    /// Ends the processes that wait for a function.
+    pub fn end_idle(&self) {
+        let ended = std::mem::take(&mut self.0.kept.lock().idle);
+        // Each takes the lock when it is dropped.
+        drop(ended);
     }
 
     fn new(
@@ -136,8 +167,9 @@ impl Pool {
             match shared.free(owner, function) {
                 Free::Process(process) => return Ok(*process),
                 Free::Place(place) => {
-                    return Process::start(shared.host, &shared.program, memory_bytes, &shared.work, owner, place)
-                        .await;
+                    let variables = shared.kept.lock().variables.clone();
+                    let Shared { host, program, work, .. } = shared.as_ref();
+                    return Process::start(*host, program, &variables, memory_bytes, work, owner, place).await;
                 }
                 Free::Nothing => {}
             }

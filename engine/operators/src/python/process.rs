@@ -1,7 +1,9 @@
-//! One Python, started in a group and a folder of its own, without the environment of its daemon. Edge: processes.
+//! One Python, started in a group and a folder of its own, without the environment of its daemon. That of a private gateway
+//! has the folder and the environment of its program. Edge: processes.
 //!
 //! `worker.py` bounds its memory and describes the messages. What it answers is not trusted: functions of users can write it.
 
+use std::collections::BTreeMap;
 use std::fs::DirBuilder;
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -56,6 +58,7 @@ impl Process {
     pub(super) async fn start(
         host: Host,
         program: &Path,
+        variables: &BTreeMap<String, String>,
         memory_bytes: usize,
         work: &Path,
         owner: &str,
@@ -66,29 +69,28 @@ impl Process {
             match host {
                 Host::Gateway => EngineError::unavailable("python-start", message),
                 Host::Worker => refusal(message),
+                Host::Program => {
+                    let message = format!("{} does not start for the program's functions: {why}", program.display());
+                    EngineError::unavailable("python-start", message)
+                }
             }
         };
         let folder = absolute(work).map_err(|error| failed(&error))?;
         let folder = folder.join(format!("python-{}", uuid::Uuid::new_v4().simple()));
         let made = DirBuilder::new().recursive(true).mode(0o700).create(&folder);
         made.map_err(|error| failed(&error))?;
-        let started = Command::new(program)
-            .args(["-I", "-c", WORKER])
+        let mut command = Command::new(program);
+        match host {
+            Host::Gateway | Host::Worker => isolate(&mut command, &folder),
+            // The current folder is searched for modules only if the program's path has it.
+            Host::Program => _ = command.arg("-u").envs(variables).env("PYTHONSAFEPATH", "1"),
+        }
+        let started = command
+            .args(["-c", WORKER])
             .arg(memory_bytes.to_string())
             .arg(std::process::id().to_string())
-            .env_clear()
-            .env("PATH", "/usr/local/bin:/usr/bin:/bin")
-            .env("HOME", &folder)
-            .env("TMPDIR", &folder)
-            .env("LANG", "C.UTF-8")
-            // Their threads and pools would take address space, which is what is limited.
-            .env("ARROW_DEFAULT_MEMORY_POOL", "system")
-            .env("OMP_NUM_THREADS", "1")
-            .env("OPENBLAS_NUM_THREADS", "1")
-            .current_dir(&folder)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(Stdio::null())
             .process_group(0)
             .kill_on_drop(true)
             .spawn();
@@ -132,6 +134,23 @@ impl Drop for Process {
         }
         remove(&self.folder);
     }
+}
+
+/// Gives the process nothing of its daemon.
+fn isolate(command: &mut Command, folder: &Path) {
+    command
+        .arg("-I")
+        .env_clear()
+        .env("PATH", "/usr/local/bin:/usr/bin:/bin")
+        .env("HOME", folder)
+        .env("TMPDIR", folder)
+        .env("LANG", "C.UTF-8")
+        // Their threads and pools would take address space, which is what is limited.
+        .env("ARROW_DEFAULT_MEMORY_POOL", "system")
+        .env("OMP_NUM_THREADS", "1")
+        .env("OPENBLAS_NUM_THREADS", "1")
+        .current_dir(folder)
+        .stderr(Stdio::null());
 }
 
 fn remove(folder: &Path) {

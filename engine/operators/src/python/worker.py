@@ -24,7 +24,7 @@ RECEIVED = os.fdopen(os.dup(0), "rb")
 SENT = os.fdopen(os.dup(1), "wb")
 with open(os.devnull, "r+b") as nothing:
     os.dup2(nothing.fileno(), 0)
-    os.dup2(nothing.fileno(), 1)
+os.dup2(2, 1)
 
 # The client and the gateway cut longer messages, at the end, where the exception is.
 MOST_LETTERS = 700
@@ -64,7 +64,9 @@ except Exception as error:
 
 
 def limit(memory: int) -> None:
-    """Bounds what functions may take beyond what this program has."""
+    """Bounds what functions may take beyond what this program has. More than can be addressed is no limit."""
+    if memory > sys.maxsize:
+        return
     with open("/proc/self/statm") as sizes:
         own = int(sizes.read().split()[0]) * resource.getpagesize()
     for kind, most in [(resource.RLIMIT_AS, own + memory), (resource.RLIMIT_FSIZE, memory), (resource.RLIMIT_CORE, 0)]:
