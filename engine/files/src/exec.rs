@@ -158,6 +158,11 @@ impl FilesScanExec {
         self.scan.spec.estimates.iter().find(|(known, _)| is_same(known)).map(|(_, estimate)| estimate)
     }
 
+    /// The file or folder that it reads.
+    pub fn location(&self) -> &Url {
+        &self.scan.spec.base
+    }
+
     pub(super) fn scan(&self) -> &Scan {
         &self.scan
     }

@@ -65,6 +65,7 @@ impl Locks {
 impl Warehouse {
     /// Begins what is due after `version` was committed on top of `base`. Work that is still under way for the table is left out.
     pub(super) fn after_commit(&self, base: &Snapshot, version: i64) {
+        self.record_output(base.location().as_str());
         let Locks { checkpoint, merge, holds } = self.beside.locks(base.location());
         if wants_checkpoint(base, version)
             && let Ok(turn) = checkpoint.try_lock_owned()

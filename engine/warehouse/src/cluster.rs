@@ -27,8 +27,8 @@ const LABEL_CHARACTERS: usize = 200;
 
 /// The cluster of a warehouse.
 pub(super) struct Cluster {
-    application: Application,
-    above_bytes: u64,
+    pub(super) application: Application,
+    pub(super) above_bytes: u64,
 }
 
 impl Cluster {
@@ -111,7 +111,7 @@ fn table_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
 
 /// Whether masters and workers understand the plan. They do not know what a session has of its own, such as the catalogue of
 /// PostgreSQL.
-fn can_travel(plan: &Arc<dyn ExecutionPlan>, session: &SessionContext) -> Result<bool> {
+pub(super) fn can_travel(plan: &Arc<dyn ExecutionPlan>, session: &SessionContext) -> Result<bool> {
     let codec = codec::codec();
     let Ok(bytes) = codec::encode_plan(plan, codec.as_ref()) else { return Ok(false) };
     let (id, runtime) = (fresh_query_id()?, Arc::new(RuntimeEnv::default()));
@@ -120,7 +120,7 @@ fn can_travel(plan: &Arc<dyn ExecutionPlan>, session: &SessionContext) -> Result
 }
 
 /// The statement on one line, not all of it when it is long.
-fn label(text: &str) -> String {
+pub(super) fn label(text: &str) -> String {
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
     match line.char_indices().nth(LABEL_CHARACTERS) {
         Some((end, _)) => format!("{}…", line.get(..end).unwrap_or_default()),

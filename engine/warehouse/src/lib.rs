@@ -16,6 +16,7 @@
 //! `local_times` has expressions count in the time zone of the session, and `rounding` has casts to integers round.
 //! `doubles` makes doubles of decimal constants that meet one, and `byte_texts` bytes of texts.
 //! `describing` answers SHOW CREATE TABLE and DESCRIBE DETAIL, and `dependents` finds views that lose a table.
+//! `program` is what only the warehouse of one PySpark program has, and `placement` has its queries and writes run on workers.
 //! Never here: protocols of clients, how an answer is printed.
 
 mod beside;
@@ -40,6 +41,8 @@ mod names;
 mod older;
 mod parameters;
 mod parts;
+mod placement;
+mod program;
 mod properties;
 mod queue;
 mod remembered;
@@ -67,7 +70,7 @@ use arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::sql::sqlparser::ast::Statement;
 pub use lake_engine_functions::ColumnPattern;
-pub use lake_engine_session::runner::Masters;
+pub use lake_engine_session::runner::{Masters, ProgramOptions};
 pub use lake_engine_sql::overflow::ADDEND;
 pub use lake_engine_sql::spark::show_intervals;
 pub use lake_engine_tables::catalog::{Grants, Outside, Right, Scope, User, table_url};
@@ -78,6 +81,7 @@ use lake_proto::channel::Way;
 pub use self::journal::{Journal, Recorded};
 pub use self::mistakes::place;
 pub use self::parts::Part;
+pub use self::program::ProgramLineage;
 pub use self::remembered::AnswerCounts;
 pub use self::session::Session;
 use self::statement::Asked;

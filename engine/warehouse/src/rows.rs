@@ -54,7 +54,9 @@ impl Session {
             self.take_place(watch, shared).await?;
         }
         let mut rows = None;
-        if let Some(cluster) = self.warehouse.cluster.get() {
+        if self.warehouse.is_private() {
+            rows = Box::pin(self.warehouse.program_rows(context, query, &plan, &prepared.text)).await?;
+        } else if let Some(cluster) = self.warehouse.cluster.get() {
             let text = prepared.asked.query().map(ToString::to_string).unwrap_or_default();
             rows = Box::pin(cluster.rows(context, query, &plan, &text)).await?;
         }

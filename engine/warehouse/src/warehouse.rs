@@ -25,6 +25,7 @@ use url::Url;
 use super::beside::Beside;
 use super::cluster::Cluster;
 use super::journal::Journal;
+use super::program::ProgramState;
 use super::queue::Queue;
 use super::remembered::Answers;
 use super::session::Session;
@@ -46,6 +47,7 @@ pub struct Warehouse {
     answers: OnceLock<Arc<Answers>>,
     pub(super) journal: Journal,
     pub(super) beside: Beside,
+    pub(super) program: Arc<ProgramState>,
     listed: Mutex<Option<Listed>>,
     is_private: AtomicBool,
 }
@@ -89,12 +91,16 @@ impl Warehouse {
     /// # Errors
     /// As [`Self::open`]; `invalid-job` (code `url`) when the place of a table is no URL.
     pub async fn of(job: Option<&Pipeline>, options: WarehouseOptions) -> Result<Arc<Self>> {
+        check_folder(&root_url(&options.root)?).await?;
+        let warehouse = Self::new(job, options)?;
+        warehouse.tables.check().await?;
+        Ok(warehouse)
+    }
+
+    /// The same without a request to its store.
+    pub(super) fn new(job: Option<&Pipeline>, options: WarehouseOptions) -> Result<Arc<Self>> {
         let WarehouseOptions { root, storage, cores, memory_bytes, spill_directory } = options;
-        let here = std::env::current_dir()?;
-        let location = lake_job::resolve_location(&root, &here);
-        let location = location.map_err(|expected| EngineError::invalid("warehouse", expected))?;
-        let location = parse_url(location.trim_end_matches('/'))?;
-        check_folder(&location).await?;
+        let location = root_url(&root)?;
         let profiles = Profiles { storage, ..Profiles::default() };
         let stores = Arc::new(Stores::new(profiles).with_retry_limit(RetryLimit::Short));
         let runtime = runtime(memory_bytes, &spill_directory)?;
@@ -102,7 +108,6 @@ impl Warehouse {
             Some(job) => Tables::of(stores.clone(), job)?,
             None => Tables::below(stores.clone(), location),
         });
-        tables.check().await?;
         let stored = Stored::new(runtime.clone(), tables.clone());
         let listed = Mutex::new(None);
         let (cluster, limits, answers) = (OnceLock::new(), OnceLock::new(), OnceLock::new());
@@ -118,6 +123,7 @@ impl Warehouse {
             answers,
             journal,
             beside,
+            program: Arc::default(),
             listed,
             is_private: AtomicBool::default(),
         }))
@@ -322,7 +328,9 @@ impl Warehouse {
 
     async fn listed(&self) -> Result<Listed> {
         let mut listed = self.listed.lock().await;
-        if let Some(known) = listed.as_ref().filter(|known| known.at.elapsed() < FRESH && !self.is_private()) {
+        if let Some(known) =
+            listed.as_ref().filter(|known| !self.is_private() && known.at.elapsed() < FRESH && !self.is_private())
+        {
             return Ok(known.clone());
         }
         let fresh = Box::pin(self.look()).await?;
@@ -394,6 +402,12 @@ fn marked(columns: SchemaRef, names: &str) -> SchemaRef {
         fields.push(Arc::new(field.as_ref().clone().with_metadata(metadata)));
     }
     Arc::new(Schema::new_with_metadata(fields, columns.metadata().clone()))
+}
+
+fn root_url(root: &str) -> Result<Url> {
+    let location = lake_job::resolve_location(root, &std::env::current_dir()?);
+    let location = location.map_err(|expected| EngineError::invalid("warehouse", expected))?;
+    parse_url(location.trim_end_matches('/'))
 }
 
 /// An object store has no folders: there the first table makes them.

@@ -65,6 +65,11 @@ struct Header {
 }
 
 impl DeltaFilesScanExec {
+    /// The root of its table.
+    pub fn location(&self) -> &url::Url {
+        &self.layout.location
+    }
+
     pub(super) fn new(
         layout: Arc<Layout>,
         predicate: Option<Arc<dyn PhysicalExpr>>,

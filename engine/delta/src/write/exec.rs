@@ -43,6 +43,11 @@ struct Header {
 }
 
 impl DeltaWriteExec {
+    /// The folder that the paths of its files start from.
+    pub fn location(&self) -> &url::Url {
+        self.spec.location()
+    }
+
     /// # Errors
     /// `invalid-job` when the columns of `input` do not fit the table, or those of the table its quarantine.
     pub(super) fn new(mut spec: WriteSpec, input: Arc<dyn ExecutionPlan>) -> lake_engine_base::Result<Self> {

@@ -2,8 +2,11 @@
 //!
 //! To them it is a driver in client mode. It commits nothing under them, so no lease ends it: when the masters have given it up,
 //! its next query makes another application.
+//!
+//! A PySpark program is a job without steps instead of a session, so that it can fail, and has a history under its name.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use lake_engine_base::{EngineError, Result};
@@ -28,6 +31,17 @@ const SIGN_OF_LIFE: Duration = Duration::from_secs(4);
 const TIME_LIMIT: Duration = Duration::from_secs(35);
 /// How long the masters may take to hear of the end.
 const LAST_WORD: Duration = Duration::from_secs(5);
+/// Programs of one name that run at once.
+const MAX_NAMESAKES: u32 = 1_000;
+
+/// What a PySpark program asks of its cluster.
+#[derive(Debug, Clone, Copy)]
+pub struct ProgramOptions {
+    /// Cores that it may use at once; 0 = all.
+    pub max_cores: u32,
+    /// Its keys for S3 go to the workers of a cluster without TLS, too.
+    pub sends_keys_in_clear: bool,
+}
 
 /// This process, as the masters know it.
 pub struct Application {
@@ -40,6 +54,9 @@ pub struct Application {
     certified: Certified,
     /// That it may use at once; 0 = all.
     most_cores: u32,
+    /// `None` for a session.
+    program: Option<ProgramOptions>,
+    is_killed: Arc<AtomicBool>,
     registered: Mutex<Option<Registered>>,
 }
 
@@ -55,7 +72,34 @@ struct Registered {
 impl Application {
     /// Nothing is sent yet.
     pub fn new(masters: Masters, name: String, warehouse: String, stores: Arc<Stores>, certified: Certified) -> Self {
-        Self { masters, name, warehouse, stores, certified, most_cores: 0, registered: Mutex::new(None) }
+        let (is_killed, registered) = (Arc::default(), Mutex::new(None));
+        Self { masters, name, warehouse, stores, certified, most_cores: 0, program: None, is_killed, registered }
+    }
+
+    /// The same for a PySpark program, which does not go on after it was killed.
+    #[must_use]
+    pub fn for_program(self, program: ProgramOptions) -> Self {
+        Self { most_cores: program.max_cores, program: Some(program), ..self }
+    }
+
+    /// Makes it known to the masters before its first query, and gives its id.
+    ///
+    /// # Errors
+    /// As [`Self::runner`].
+    pub async fn register(&self) -> Result<String> {
+        Ok(Box::pin(self.find()).await?.1.app_id)
+    }
+
+    /// Refuses further work of a program that was killed on request.
+    ///
+    /// # Errors
+    /// `cancelled` (code `killed`).
+    pub fn check_not_killed(&self) -> Result<()> {
+        if self.program.is_some() && self.is_killed.load(Ordering::Relaxed) {
+            let message = "the application was killed on request: start the program again";
+            return Err(EngineError::new(ErrorClass::Cancelled, "killed", message));
+        }
+        Ok(())
     }
 
     /// The same, which uses so many cores at once at most; 0 = all.
@@ -78,7 +122,15 @@ impl Application {
             false => (self.certified)(&started.credentials)?,
         };
         let cores = usize::try_from(started.cores).unwrap_or(1);
-        let runner = ClusterRunner::new(self.masters.clone(), driver, cores, self.stores.clone());
+        let stores = match self.program {
+            None => self.stores.clone(),
+            // Only a cluster with TLS gives out certificates.
+            Some(program) if program.sends_keys_in_clear || !started.credentials.is_empty() => {
+                Arc::new(Stores::new(self.stores.program_profiles()))
+            }
+            Some(_) => Arc::new(Stores::new(self.stores.program_profiles().with_key_references())),
+        };
+        let runner = ClusterRunner::new(self.masters.clone(), driver, cores, stores);
         Ok(runner.reading_by(to_workers).with_python(started.workers_have_python))
     }
 
@@ -90,33 +142,50 @@ impl Application {
                 Ok(started) => return Ok((driver.clone(), started)),
                 Err(error) if is_over(error.class()) => {
                     tracing::info!(error.code = error.code(), "the masters have ended this application: {error}");
+                    self.is_killed.fetch_or(error.class() == ErrorClass::Cancelled, Ordering::Relaxed);
                     end(&self.masters, driver, Some(error)).await;
                 }
                 Err(error) => return Err(error),
             }
         }
         *registered = None;
+        self.check_not_killed()?;
         let driver = self.submit().await?;
         let started = start(&self.masters, &driver).await?;
         let mut signs = JoinSet::new();
-        signs.spawn(give_signs(self.masters.clone(), driver.clone()));
+        signs.spawn(give_signs(self.masters.clone(), driver.clone(), self.is_killed.clone()));
         *registered = Some(Registered { driver: driver.clone(), _signs: signs });
         Ok((driver, started))
     }
 
     async fn submit(&self) -> Result<DriverIdentity> {
+        if self.program.is_none() {
+            return self.submit_as("session", &self.name).await;
+        }
+        // A job has one run at a time. The suffix keeps programs apart from a job.toml of their name, and from each other.
+        let mut outcome = self.submit_as("job", &format!("{} (PySpark)", self.name)).await;
+        for number in 2..=MAX_NAMESAKES {
+            if !outcome.as_ref().is_err_and(|error| error.class() == ErrorClass::Conflict) {
+                break;
+            }
+            outcome = self.submit_as("job", &format!("{} (PySpark {number})", self.name)).await;
+        }
+        outcome
+    }
+
+    async fn submit_as(&self, kind: &str, job_name: &str) -> Result<DriverIdentity> {
         let options = v1::SubmitOptions {
             name: self.name.clone(),
-            job_name: self.name.clone(),
+            job_name: job_name.to_owned(),
             total_executor_cores: self.most_cores,
             max_attempts: 1,
             deploy_mode: "client".to_owned(),
-            kind: "session".to_owned(),
+            kind: kind.to_owned(),
             ..v1::SubmitOptions::default()
         };
         let request = v1::SubmitRequest {
             submission_id: uuid::Uuid::now_v7().to_string(),
-            pipeline: pipeline(&self.name, &self.warehouse).into(),
+            pipeline: pipeline(job_name, &self.warehouse).into(),
             options: Some(options),
             traceparent: trace::current(),
         };
@@ -131,9 +200,14 @@ impl Application {
 
     /// Says that this process asks nothing more. Queries that still run there end.
     pub async fn close(&self) {
+        self.finish(None).await;
+    }
+
+    /// The same, with the failure of a program.
+    pub async fn finish(&self, failure: Option<EngineError>) {
         let registered = self.registered.lock().await.take();
         if let Some(Registered { driver, .. }) = &registered {
-            end(&self.masters, driver, None).await;
+            end(&self.masters, driver, failure).await;
         }
     }
 }
@@ -165,7 +239,7 @@ async fn start(masters: &Masters, driver: &DriverIdentity) -> Result<v1::DriverS
 }
 
 /// Ends when the masters want nothing more from the driver.
-async fn give_signs(masters: Masters, driver: DriverIdentity) {
+async fn give_signs(masters: Masters, driver: DriverIdentity, is_killed: Arc<AtomicBool>) {
     let report = v1::DriverProgressRequest { driver: Some(driver.clone()), steps: Vec::new(), is_complete: true };
     loop {
         sleep(SIGN_OF_LIFE).await;
@@ -175,7 +249,10 @@ async fn give_signs(masters: Masters, driver: DriverIdentity) {
         });
         match said.await.map_err(EngineError::from) {
             Ok(_) => {}
-            Err(error) if is_over(error.class()) => return end(&masters, &driver, Some(error)).await,
+            Err(error) if is_over(error.class()) => {
+                is_killed.fetch_or(error.class() == ErrorClass::Cancelled, Ordering::Relaxed);
+                return end(&masters, &driver, Some(error)).await;
+            }
             Err(error) => {
                 tracing::debug!(error.code = error.code(), "no master has heard that this process lives: {error}")
             }

@@ -18,9 +18,10 @@ pub use lake_proto::masters::Masters;
 use lake_proto::v1::StageProgress;
 use tokio::sync::watch;
 
-pub use self::application::{Application, is_over};
+pub use self::application::{Application, ProgramOptions, is_over};
 
 /// One physical plan to run.
+#[derive(Clone)]
 pub struct Query {
     /// Fresh for every run: shuffle files are named after it.
     pub id: QueryId,
