@@ -5,6 +5,7 @@
 //!                    ├─► lake-gateway-spark
 //!                    ├─► flight (Flight SQL)
 //!                    └─► http ─► pages, endpoints, iceberg
+//! program ─► private ──► lake-gateway-spark, for one PySpark program
 //! ```
 //!
 //! Never here: how a query is planned and run, which is in `lake-engine-warehouse`.
@@ -15,5 +16,6 @@ mod flight;
 mod http;
 mod iceberg;
 mod pages;
+mod private;
 pub mod program;
 pub mod user_command;

@@ -1,4 +1,5 @@
-//! The program `lake-gateway`: the daemon; with `user` as its first argument the command that prints a user's line. Edge.
+//! The program `lake-gateway`: the daemon; with `user` as its first argument the command that prints a user's line; with
+//! `private` the gateway of one PySpark program. Edge.
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -11,17 +12,22 @@ use lake_telemetry::Settings;
 use tokio::signal::unix::SignalKind;
 
 use crate::daemon::Gateway;
-use crate::user_command;
+use crate::{private, user_command};
 
 /// Beyond one for each core that a query may use: clients are served meanwhile.
-const SERVICE_THREADS: usize = 2;
+pub(crate) const SERVICE_THREADS: usize = 2;
 /// Threads for files; each costs only what it touches.
-const FILE_THREADS: usize = 512;
+pub(crate) const FILE_THREADS: usize = 512;
 
 /// Runs the program with these arguments, the first of which is its name. It writes to stdout and stderr, and the daemon
 /// ends on SIGTERM and SIGINT.
 pub fn main(arguments: Vec<OsString>) -> ExitCode {
     let mut arguments: Vec<String> = arguments.into_iter().map(|word| word.to_string_lossy().into_owned()).collect();
+    if arguments.get(1).is_some_and(|word| word == "private") {
+        keep_memory(config::NAME, &arguments);
+        // Its program reports the failure.
+        return private::run().map_or_else(|fault| ExitCode::from(fault.class.exit_code()), |()| ExitCode::SUCCESS);
+    }
     let outcome = if arguments.get(1).is_some_and(|word| word == "user") {
         arguments.remove(1);
         run_user(arguments)

@@ -152,6 +152,9 @@ impl Client {
     /// As [`Settings::answer`]; `invalid-job` for a time zone (code `time-zone`) or a policy for keys of maps (code
     /// `sql-plan`) that there is not. Then nothing is changed.
     pub(super) fn configure(&self, operation: OpType) -> Result<Vec<KeyValue>, Fault> {
+        if let Some(program) = &self.files.program {
+            program.configure(&operation)?;
+        }
         let mut settings = self.settings();
         let mut changed = settings.clone();
         let answer = changed.answer(operation)?;

@@ -26,6 +26,7 @@ use lake_spark_proto::read::DataSource;
 
 use super::pipelines::Place;
 use super::problem::unsupported;
+use super::program::Program;
 use super::python::{Pool, pool_of};
 
 const INSTEAD: &str = "a job reads more kinds of files, with more options, into tables";
@@ -51,6 +52,8 @@ pub struct Files {
     pub(super) jobs: Option<Place>,
     /// Those of a private gateway, which open every path and every bucket.
     unrestricted: Option<Arc<Stores>>,
+    /// The one client of a private gateway.
+    pub(super) program: Option<Program>,
 }
 
 /// What a program wants to read.

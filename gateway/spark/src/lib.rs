@@ -12,7 +12,7 @@
 //! that, and `analysis` says what a plan would give. `rows`, `columns` and `printed` are the forms of rows and types, `settings`
 //! the keys that clients ask for, `parcels` rows that are sent ahead, `problem` the exceptions of Spark. `python` runs functions that
 //! programs send along, `pipelines` makes jobs of pipelines. `record` is what is written down of a session, `records` keeps that
-//! in the warehouse, and `restore` makes a session of it again.
+//! in the warehouse, and `restore` makes a session of it again. `program` is the one client of a private gateway.
 //!
 //! Never here: how a query is planned and run, which is the engine's (`lake_engine_warehouse`).
 
@@ -44,6 +44,7 @@ mod plan;
 mod port;
 mod printed;
 mod problem;
+mod program;
 mod python;
 mod reader;
 mod record;
@@ -67,4 +68,5 @@ mod words;
 mod writing;
 
 pub use self::files::Files;
-pub use self::port::serve;
+pub use self::port::{PrivateServer, serve};
+pub use self::program::PrivateOptions;

@@ -276,6 +276,7 @@ async fn run(
     limit: Duration,
 ) {
     let answer = async {
+        client.warehouse.check_not_killed().map_err(Fault::from)?;
         if let Some(loss) = client.take_loss() {
             return Err(loss);
         }

@@ -40,7 +40,8 @@ pub(super) struct Sessions {
     known: Mutex<BTreeMap<Vec<u8>, (Instant, Proof)>>,
     /// By user and by the id that the client has chosen.
     clients: Mutex<BTreeMap<(String, String), Arc<Client>>>,
-    records: Records,
+    /// A private gateway has none: its sessions end with it, and their settings have secrets.
+    records: Option<Records>,
     /// For so long after a call, a session is used without a look at its record.
     trusted_for: Duration,
     stopping: CancellationToken,
@@ -55,7 +56,7 @@ impl Sessions {
         users: Option<Users>,
         stopping: CancellationToken,
     ) -> Result<Self, Fault> {
-        let records = Records::of(warehouse.root())?;
+        let records = if files.is_private() { None } else { Some(Records::of(warehouse.root())?) };
         let (known, clients) = (Mutex::default(), Mutex::default());
         Ok(Self { warehouse, files, users, known, clients, records, trusted_for: TRUSTED_FOR, stopping })
     }
@@ -65,8 +66,14 @@ impl Sessions {
     /// # Errors
     /// `denied` for a wrong name or password.
     pub(super) async fn user(&self, metadata: &MetadataMap, said: String) -> Result<(String, User), Status> {
-        let Some(users) = &self.users else { return Ok((said, User::Unknown)) };
         let header = metadata.get("authorization").and_then(|header| header.to_str().ok()).unwrap_or_default();
+        if let Some(program) = &self.files.program {
+            if !program.accepts(header) {
+                return Err(denied("this gateway serves only the program that has started it"));
+            }
+            return Ok((said, User::Administrator));
+        }
+        let Some(users) = &self.users else { return Ok((said, User::Unknown)) };
         let Some(credentials) = credentials(header) else {
             return Err(denied("this gateway has users: connect with ;token=NAME:PASSWORD at the end of the address"));
         };
@@ -115,10 +122,12 @@ impl Sessions {
             return Ok(client.clone());
         }
         let file = file_of(&key.0, self.users.is_some(), &key.1);
-        let record = if observed.is_some() || here.is_some() {
-            Box::pin(self.records.read(&file)).await.map_err(|error| refusal(&error.into()))?
-        } else {
-            Box::pin(self.records.glance(&file)).await
+        let record = match &self.records {
+            None => None,
+            Some(records) if observed.is_some() || here.is_some() => {
+                Box::pin(records.read(&file)).await.map_err(|error| refusal(&error.into()))?
+            }
+            Some(records) => Box::pin(records.glance(&file)).await,
         };
         let record = record.filter(|record| is_meant(observed, &record.id));
         if record.is_none() && observed.is_some() {
@@ -136,11 +145,12 @@ impl Sessions {
 
     /// Whether the client has been at another gateway since its last call here.
     async fn has_moved(&self, client: &Client) -> bool {
+        let Some(records) = &self.records else { return false };
         if client.silence() < self.trusted_for {
             return false;
         }
         let stored = client.stored.lock().await;
-        self.records.has_changed(&stored).await
+        records.has_changed(&stored).await
     }
 
     /// A session with what its record has, if there is one.
@@ -188,9 +198,10 @@ impl Sessions {
 
     /// Writes the record of a session, when that has changed.
     pub(super) async fn write_down(&self, client: &Client) {
+        let Some(records) = &self.records else { return };
         let mut stored = client.stored.lock().await;
         let record = client.record();
-        self.records.write(&mut stored, record).await;
+        records.write(&mut stored, record).await;
     }
 
     /// Ends a session and all that runs in it, for every gateway; its id on this side.
@@ -201,13 +212,24 @@ impl Sessions {
             client.stored.lock().await.is_over = true;
             client.ending.cancel();
         }
-        self.records.remove(&file).await;
+        if let Some(records) = &self.records {
+            records.remove(&file).await;
+        }
         client.map(|client| client.id.clone())
+    }
+
+    /// Drops all sessions with their temporary tables, and ends the processes of their functions.
+    pub(super) fn clear(&self) {
+        self.clients.lock().clear();
+        if let Some(python) = &self.files.python {
+            python.end_idle();
+        }
     }
 
     /// Removes the records of sessions that have not been used for long.
     pub(super) async fn sweep_records(&self) {
-        if let Err(error) = self.records.sweep(Utc::now()).await {
+        let Some(records) = &self.records else { return };
+        if let Err(error) = records.sweep(Utc::now()).await {
             tracing::warn!("old records of sessions of Spark Connect were not removed: {error}");
         }
     }
@@ -218,7 +240,8 @@ impl Sessions {
             python.sweep();
         }
         self.clients.lock().retain(|(user, _), client| {
-            let is_over = client.sweep();
+            // A notebook may rest for days, and no record would bring its session back.
+            let is_over = client.sweep() && self.records.is_some();
             if is_over {
                 tracing::debug!(user, "a session of Spark Connect has left the memory unused");
                 client.ending.cancel();

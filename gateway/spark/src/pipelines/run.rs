@@ -72,6 +72,14 @@ impl Place {
         Ok(Self { masters, guard: Guard::new(&folders, "").map_err(invalid)?, ..Self::here(resources) })
     }
 
+    /// This process, with every folder of its user.
+    ///
+    /// # Errors
+    /// As [`Guard::new`].
+    pub(crate) fn private(resources: Resources) -> Result<Self, Fault> {
+        Ok(Self { guard: Guard::new("*", "").map_err(invalid)?, ..Self::here(resources) })
+    }
+
     /// This process.
     pub(super) fn here(resources: Resources) -> Self {
         Self {

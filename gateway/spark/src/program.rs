@@ -1,0 +1,123 @@
+//! The one program of a private gateway: its token, and those of its settings that hold for the whole process. Edge.
+
+mod s3a;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use lake_engine_driver::Resources;
+use lake_engine_warehouse::Warehouse;
+use lake_gateway_base::credentials::of_scheme;
+use lake_gateway_base::held::Held;
+use lake_proto::Fault;
+use lake_settings::invalid;
+use lake_spark_proto::config_request::operation::OpType;
+use parking_lot::Mutex;
+use ring::digest::{Digest, SHA256, digest};
+
+use self::s3a::S3Settings;
+use super::files::Files;
+use super::pipelines::Place;
+use super::python::Pool;
+
+const WORKING_DIRECTORY: &str = "spark.lake.workingDirectory";
+const PYTHON_PATH: &str = "spark.lake.pythonPath";
+const EXECUTOR_VARIABLE: &str = "spark.executorEnv.";
+
+/// What a private gateway serves its program with.
+pub struct PrivateOptions {
+    /// What each call must carry.
+    pub token: String,
+    /// The program's interpreter, which runs its functions.
+    pub python: PathBuf,
+    /// Spark's settings at the start.
+    pub settings: BTreeMap<String, String>,
+    /// Cores of this process.
+    pub cores: usize,
+    /// Memory of its queries.
+    pub memory_bytes: usize,
+    /// A folder that goes with the gateway.
+    pub directory: PathBuf,
+}
+
+pub(super) struct Program {
+    /// Digests are compared, so that the time of a comparison says nothing about the token.
+    token: Digest,
+    warehouse: Held<Arc<Warehouse>>,
+    python: Pool,
+    s3: Mutex<S3Settings>,
+}
+
+impl fmt::Debug for Program {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Program").finish_non_exhaustive()
+    }
+}
+
+/// All that the program may use besides its warehouse.
+///
+/// # Errors
+/// As [`Program::configure`].
+pub(super) fn files_for(warehouse: &Held<Arc<Warehouse>>, options: PrivateOptions) -> Result<Files, Fault> {
+    let PrivateOptions { token, python, settings, cores, memory_bytes, directory } = options;
+    let python = Pool::for_program(python, directory.clone(), cores);
+    let program = Program {
+        token: digest(&SHA256, token.as_bytes()),
+        warehouse: warehouse.clone(),
+        python: python.clone(),
+        s3: Mutex::new(S3Settings::from_environment(|name| std::env::var(name).ok())),
+    };
+    program.apply(settings.iter().map(|(key, value)| (key.as_str(), Some(value.as_str()))))?;
+    let resources = Resources { cores, memory_bytes: memory_bytes / 2, spill_directory: directory };
+    let mut files = Files::private(warehouse.stores().clone());
+    files.python = Some(python);
+    files.jobs = Some(Place::private(resources)?);
+    files.program = Some(program);
+    Ok(files)
+}
+
+impl Program {
+    /// Whether the header `authorization` has the token.
+    pub(super) fn accepts(&self, header: &str) -> bool {
+        of_scheme(header, "bearer")
+            .is_some_and(|token| digest(&SHA256, token.as_bytes()).as_ref() == self.token.as_ref())
+    }
+
+    /// Follows a change of settings in any session of the program.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `config`) when the program's folder cannot be entered.
+    pub(super) fn configure(&self, operation: &OpType) -> Result<(), Fault> {
+        match operation {
+            OpType::Set(set) => self.apply(set.pairs.iter().map(|pair| (pair.key.as_str(), pair.value.as_deref()))),
+            OpType::Unset(unset) => self.apply(unset.keys.iter().map(|key| (key.as_str(), None))),
+            _ => Ok(()),
+        }
+    }
+
+    fn apply<'a>(&self, changes: impl Iterator<Item = (&'a str, Option<&'a str>)>) -> Result<(), Fault> {
+        let mut s3 = self.s3.lock();
+        for (key, value) in changes {
+            match (key, value) {
+                (WORKING_DIRECTORY, Some(folder)) => {
+                    std::env::set_current_dir(folder).map_err(|error| {
+                        invalid(format!("the program's folder {folder} cannot be entered: {error}"))
+                    })?;
+                    // This also ends the idle processes, which are still in the last folder.
+                    self.python.set_variable("PWD", value);
+                }
+                (PYTHON_PATH, _) => self.python.set_variable("PYTHONPATH", value),
+                _ => match key.strip_prefix(EXECUTOR_VARIABLE) {
+                    // Functions have the whole `sys.path` of the program.
+                    Some("PYTHONPATH") => {}
+                    Some(name) => self.python.set_variable(name, value),
+                    None => s3.set(key, value),
+                },
+            }
+        }
+        self.warehouse.set_program_storage(s3.profiles());
+        Ok(())
+    }
+}

@@ -1,0 +1,175 @@
+//! `lake gateway private`: Spark Connect for the one PySpark program that has started this process. Edge.
+//!
+//! The program sends a line of JSON with its settings, and gets one with the port and the token, or with `error`. Its last line
+//! may have its `exit_code`. Secrets travel only by these pipes. The gateway ends when its standard input closes or its parent is
+//! gone.
+
+mod config;
+mod directory;
+mod lineage;
+
+use std::collections::BTreeMap;
+use std::io::stdin;
+use std::net::Ipv4Addr;
+use std::os::unix::process::parent_id;
+use std::sync::Arc;
+use std::time::Duration;
+
+use lake_engine_warehouse::{ClusterOptions, Masters, Warehouse, WarehouseOptions};
+use lake_gateway_base::config::NAME;
+use lake_gateway_base::held::Held;
+use lake_gateway_spark::{PrivateOptions, PrivateServer};
+use lake_proto::host::{now_ms, raise_open_files};
+use lake_proto::program::{listen, print, runtime};
+use lake_proto::{ErrorClass, Fault, MASTER_SEARCH};
+use lake_security::{bundle, source};
+use lake_settings::invalid;
+use lake_telemetry::{LogFormat, Settings};
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use tokio::signal::unix::{Signal, SignalKind};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+use uuid::Uuid;
+
+use self::config::Config;
+use self::directory::Directory;
+use self::lineage::ProgramRun;
+use crate::program::{FILE_THREADS, SERVICE_THREADS};
+
+/// Between two looks at the parent. A child that the program has forked may keep the pipe open.
+const PARENT_POLL: Duration = Duration::from_millis(100);
+/// How long checkpoints and clean-ups may take after the program's end.
+const CLOSE_LIMIT: Duration = Duration::from_secs(30);
+
+/// Serves the parent process until it ends.
+///
+/// # Errors
+/// Why the gateway did not start, which the program has got as its answer.
+pub(crate) fn run() -> Result<(), Fault> {
+    start().inspect_err(|fault| {
+        // The program may be gone.
+        let _ = print(&format!("{}\n", json!({ "error": fault.message })));
+    })
+}
+
+fn start() -> Result<(), Fault> {
+    let parent = parent_id();
+    // Signals to the program's group must not reach the process that cleans up after it. This fails only for the leader of a
+    // group, which is apart already.
+    let _ = rustix::process::setsid();
+    let mut line = String::new();
+    stdin().read_line(&mut line).map_err(|error| invalid(format!("the settings cannot be read: {error}")))?;
+    let config = Config::parse(&line)?;
+    let settings = Settings { service: NAME, format: LogFormat::Text, filter: &config.log_filter };
+    let _telemetry = lake_telemetry::start(&settings)?;
+    raise_open_files();
+    let directory = Directory::create(&config.local_directory)?;
+    let runtime = runtime(config.cores.saturating_add(SERVICE_THREADS), FILE_THREADS)?;
+    let outcome = runtime.block_on(Box::pin(serve(config, &directory, parent)));
+    // As in the daemon: threads that still read must neither hold up the end nor be detached.
+    std::mem::forget(runtime);
+    outcome
+}
+
+async fn serve(config: Config, directory: &Directory, parent: u32) -> Result<(), Fault> {
+    let mut parent = Parent::watch(parent)?;
+    // Ctrl-C ends a cell of a notebook, and the session goes on.
+    let _ignored = (listen(SignalKind::interrupt())?, listen(SignalKind::hangup())?);
+    let (cores, memory_bytes, directory) = (config.cores, config.memory_bytes, directory.path().to_owned());
+    let (root, storage, spill_directory) = (config.warehouse.clone(), BTreeMap::new(), directory.clone());
+    let warehouse = Warehouse::open_private(WarehouseOptions { root, storage, cores, memory_bytes, spill_directory });
+    let warehouse = Held::new(warehouse.map_err(|error| error.within("spark.sql.warehouse.dir"))?);
+    let token = format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple());
+    let (python, settings) = (config.python.clone(), config.settings.clone());
+    let options = PrivateOptions { token: token.clone(), python, settings, cores, memory_bytes, directory };
+    let server = PrivateServer::new(&warehouse, options)?;
+    let unbound = |error: std::io::Error| {
+        Fault::new(ErrorClass::Resource, "bind", format!("cannot listen on the loopback interface: {error}"))
+    };
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(unbound)?;
+    let port = listener.local_addr().map_err(unbound)?.port();
+    let application_id = tokio::select! {
+        biased;
+        id = Box::pin(register(&warehouse, &config)) => id?,
+        _ = parent.ended() => return Ok(()),
+    };
+    let run = ProgramRun::start(&config);
+    let answer =
+        json!({ "port": port, "token": token, "application_id": application_id, "ui_url": null, "cores": cores });
+    let failure = match print(&format!("{answer}\n")) {
+        Ok(()) => tokio::select! {
+            served = Box::pin(server.serve(listener)) => served.err(),
+            failure = parent.ended() => failure,
+        },
+        Err(fault) => Some(fault),
+    };
+    let closing = async {
+        server.stop().await;
+        warehouse.finish_program(failure.clone()).await;
+        warehouse.close().await;
+    };
+    if timeout(CLOSE_LIMIT, Box::pin(closing)).await.is_err() {
+        tracing::warn!("the gateway ends before its checkpoints and clean-ups");
+    }
+    run.finish(&warehouse.program_lineage(), failure).await;
+    Ok(())
+}
+
+/// The id of the program's application, which its masters give if it has some.
+async fn register(warehouse: &Held<Arc<Warehouse>>, config: &Config) -> Result<String, Fault> {
+    let Some(url) = &config.master else { return Ok(format!("local-{}", now_ms())) };
+    let masters = Masters::new(url, MASTER_SEARCH)?.by(source::way(None, url)?);
+    let (name, above_bytes) = (config.name.clone(), config.cluster_above_bytes);
+    let cluster = ClusterOptions { masters, certified: bundle::to_workers, name, above_bytes };
+    warehouse.register_program(cluster, config.program).await.map_err(|error| {
+        let fault = Fault::from(error);
+        Fault { message: format!("{}; the master local[*] runs the program without a cluster", fault.message), ..fault }
+    })
+}
+
+/// The process of the program.
+struct Parent {
+    id: u32,
+    /// The last one that it has sent. The channel closes with standard input.
+    exit_code: watch::Receiver<Option<i64>>,
+    terminate: Signal,
+}
+
+impl Parent {
+    fn watch(id: u32) -> Result<Self, Fault> {
+        let (sender, exit_code) = watch::channel(None);
+        let read = move || {
+            for line in stdin().lines().map_while(Result::ok) {
+                let message: Value = serde_json::from_str(&line).unwrap_or_default();
+                if let Some(code) = message.get("exit_code").and_then(Value::as_i64) {
+                    sender.send_replace(Some(code));
+                }
+            }
+        };
+        let started = std::thread::Builder::new().name("stdin".to_owned()).spawn(read);
+        started.map_err(|error| Fault::internal(format!("cannot start threads: {error}")))?;
+        Ok(Self { id, exit_code, terminate: listen(SignalKind::terminate())? })
+    }
+
+    /// Waits for the program's end, and gives its failure.
+    async fn ended(&mut self) -> Option<Fault> {
+        loop {
+            let is_over = tokio::select! {
+                changed = self.exit_code.changed() => changed.is_err(),
+                _ = self.terminate.recv() => true,
+                () = sleep(PARENT_POLL) => parent_id() != self.id,
+            };
+            if is_over {
+                break;
+            }
+        }
+        let exit_code = *self.exit_code.borrow();
+        let message = match exit_code {
+            Some(0) => return None,
+            Some(code) => format!("the program ended with exit code {code}: its own output has the reason"),
+            None => "the program ended without an exit code, as it does when a signal kills it".to_owned(),
+        };
+        Some(Fault::new(ErrorClass::InvalidJob, "program-failed", message))
+    }
+}
