@@ -15,6 +15,9 @@ use called::{Called, Program};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+/// The files of `python/lake_spark`, as `build.rs` lists them.
+const LAKE_SPARK: lake_client::Package = include!(concat!(env!("OUT_DIR"), "/lake_spark.rs"));
+
 const OVERVIEW: &str = "\
 Lake runs jobs that turn files and databases into checked Delta Lake tables.
 
@@ -24,7 +27,7 @@ To begin, without a cluster:
 
 Commands:
   init           write a first job, over your files or over an example
-  submit         run a job, here or on a cluster; list, follow and end jobs
+  submit         run a job or a PySpark program, here or on a cluster; list, follow and end jobs
   sql            ask the tables of a warehouse, or open a shell
   table          show the tables of a warehouse and keep them in order
   master         start the daemon that accepts jobs and plans their work
@@ -43,7 +46,7 @@ fn main() -> ExitCode {
         Called::As(Program::Master, arguments) => lake_master::program::main(arguments),
         Called::As(Program::Worker, arguments) => lake_worker::program::main(arguments),
         Called::As(Program::Gateway, arguments) => lake_gateway::program::main(arguments),
-        Called::As(Program::Submit, arguments) => lake_client::program::main(arguments),
+        Called::As(Program::Submit, arguments) => lake_client::program::main(&arguments, LAKE_SPARK),
         Called::As(Program::Init, arguments) => {
             let options = arguments.iter().skip(1).map(|word| word.to_string_lossy().into_owned());
             let submit = format!("{} submit", lake_client::in_shell(&this));

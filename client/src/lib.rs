@@ -5,7 +5,7 @@
 //! Spark's spelling of it), [`command`] (one file per verb), [`view`] (progress on a terminal and as lines),
 //! [`report`] and [`remedy`] (what is printed in the end), [`order`] (of steps), [`engine`] (the only door to the engine,
 //! behind the feature `local`, as are `command/init`, `command/sql` and `command/controller`) with [`directory`] (what it spills)
-//! and [`signals`] (what ends it).
+//! and [`signals`] (what ends it). `python` starts a PySpark program.
 //! Never here: scheduling, plans, anything a job means.
 
 pub mod client;
@@ -15,6 +15,7 @@ mod engine;
 pub mod options;
 mod order;
 pub mod program;
+mod python;
 pub mod report;
 mod signals;
 pub mod spark;
@@ -25,3 +26,4 @@ pub use command::run;
 #[cfg(feature = "local")]
 pub use command::{ControllerOptions, InitOptions, SqlOptions, TableOptions, in_shell};
 pub use lake_proto::remedy;
+pub use python::Package;

@@ -29,7 +29,7 @@ pub(crate) const DEFAULT_MASTER: &str = "lake://127.0.0.1:7077";
         .required(true)
 ))]
 pub struct Options {
-    /// The job to run.
+    /// The job to run, or a PySpark program: `job.py`, with the options of spark-submit before it and its own behind it.
     #[arg(value_name = "job.toml")]
     pub job: Option<PathBuf>,
 

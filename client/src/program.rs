@@ -13,14 +13,19 @@ use lake_telemetry::{LogFormat, Settings};
 use crate::command::{ControllerOptions, InitOptions, SqlOptions, TableOptions, in_shell};
 use crate::command::{TokenOptions, report_failure, say};
 use crate::options::{Options, Output};
+use crate::python::{self, Package};
 use crate::spark;
 
 /// Beside the main one, in a process that only speaks to masters.
 const CONNECTION_THREADS: usize = 1;
 
-/// Runs the program with these arguments, the first of which is its name.
-pub fn main(arguments: Vec<OsString>) -> ExitCode {
-    let mut arguments: Vec<String> = arguments.into_iter().map(|word| word.to_string_lossy().into_owned()).collect();
+/// Runs the program with these arguments, the first of which is its name. A PySpark program runs with `package`.
+pub fn main(words: &[OsString], package: Package) -> ExitCode {
+    let mut arguments: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
+    if let Some(at) = python::find_program(&arguments) {
+        let Err(fault) = python::exec(words, at, package);
+        return refused(fault);
+    }
     #[cfg(feature = "local")]
     if let [program, verb, options @ ..] = arguments.as_slice()
         && !spark::is_spark(program)

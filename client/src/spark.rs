@@ -90,7 +90,7 @@ pub fn translate(arguments: &[String]) -> Result<Translation, Fault> {
             Some((name, value)) if name.starts_with("--") => (name, Some(value.to_owned())),
             _ => (argument.as_str(), None),
         };
-        let takes_value = name == "--conf" || name == "-c" || DROPPED.contains(&name) || KEPT.contains(&name);
+        let takes_value = takes_value(name);
         if let Some(parameter) =
             name.strip_prefix("--").filter(|long| spark.submits && !takes_value && !is_option(long))
         {
@@ -112,6 +112,11 @@ pub fn translate(arguments: &[String]) -> Result<Translation, Fault> {
         spark.option(name, value);
     }
     Ok(spark.finish(arguments.first().cloned().unwrap_or_default()))
+}
+
+/// Whether this is an option of Spark's spelling that has a value.
+pub(crate) fn takes_value(name: &str) -> bool {
+    name == "--conf" || name == "-c" || DROPPED.contains(&name) || KEPT.contains(&name)
 }
 
 /// Whether a name behind `--` means something to this program.

@@ -1,0 +1,162 @@
+//! `spark-submit job.py`: this process becomes the caller's Python, which runs the program with the package `lake_spark`. So exit
+//! code, signals and output are the program's own. Edge: reads the environment.
+//!
+//! `arguments` reads the command line, `properties` Spark's files of settings, and `package` puts `lake_spark` on the disk.
+
+mod arguments;
+mod package;
+mod properties;
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::env;
+use std::ffi::OsString;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use lake_proto::{ErrorClass, Fault};
+
+pub(crate) use self::arguments::find_program;
+use self::arguments::{DEPLOY_MODE, MASTER, Submission, local_path, usage};
+pub use self::package::Package;
+use crate::command::say;
+
+type Settings = BTreeMap<String, String>;
+
+/// Parts of the names of libraries whose work Lake does itself.
+const BUILT_IN: [&str; 12] = [
+    "delta-",
+    "hadoop-aws",
+    "hadoop-common",
+    "hadoop-client",
+    "aws-java-sdk",
+    "awssdk",
+    "bundle-2.",
+    "wildfly-openssl",
+    "kafka",
+    "commons-pool2",
+    "spark-avro",
+    "postgresql",
+];
+
+/// Replaces this process by Python with the program that is the argument number `at`.
+///
+/// # Errors
+/// `invalid-job` (code `usage`) for options that do not go with a program; `not-found` (code `program-start`) when a file or Python
+/// is missing; as [`package::unpack`].
+pub(crate) fn exec(arguments: &[OsString], at: usize, package: Package) -> Result<Infallible, Fault> {
+    let words: Vec<String> = arguments.iter().take(at + 1).map(|word| word.to_string_lossy().into_owned()).collect();
+    let submission = Submission::parse(&words)?;
+    let mut settings = settings(&submission)?;
+    check_mode(&mut settings)?;
+    check_file(&submission.program)?;
+    for key in ["spark.submit.pyFiles", "spark.files"] {
+        if let Some(list) = settings.get_mut(key) {
+            *list = absolute_files(list)?;
+        }
+    }
+    note_libraries(&settings);
+    let python = interpreter(&settings);
+    let mut path = package::unpack(package)?.into_os_string();
+    if let Some(others) = env::var_os("PYTHONPATH").filter(|others| !others.is_empty()) {
+        path.push(":");
+        path.push(others);
+    }
+    let executable = env::current_exe().map_err(|error| missing(format!("cannot find the program lake: {error}")))?;
+    let error = Command::new(&python)
+        .args(["-m", "lake_spark", &submission.program])
+        .args(arguments.iter().skip(at + 1))
+        .envs(&submission.environment)
+        .env("PYTHONPATH", path)
+        // As Spark does it, so that a scheduler's log has each line at once.
+        .env("PYTHONUNBUFFERED", "YES")
+        .env("LAKE_EXECUTABLE", executable)
+        .env("LAKE_SPARK", "1")
+        .env("LAKE_SPARK_CONF", serde_json::json!(settings).to_string())
+        .exec();
+    Err(missing(format!("cannot start '{python}': {error}; set PYSPARK_PYTHON to a Python that has PySpark")))
+}
+
+/// From the weakest to the strongest: the environment, `spark-defaults.conf`, `--properties-file`, `--conf`, other options.
+fn settings(submission: &Submission) -> Result<Settings, Fault> {
+    let mut settings = Settings::new();
+    settings.extend(variable("MASTER").or_else(|| variable("LAKE_MASTER")).map(|url| (MASTER.to_owned(), url)));
+    let folder = variable("SPARK_CONF_DIR").or_else(|| variable("SPARK_HOME").map(|home| format!("{home}/conf")));
+    let wants_defaults = submission.properties_file.is_none() || submission.loads_defaults;
+    let defaults = folder.map(|folder| Path::new(&folder).join("spark-defaults.conf"));
+    let defaults = defaults.filter(|file| wants_defaults && file.is_file());
+    for file in defaults.into_iter().chain(submission.properties_file.as_ref().map(PathBuf::from)) {
+        let bytes =
+            std::fs::read(&file).map_err(|error| missing(format!("cannot read {}: {error}", file.display())))?;
+        settings.extend(properties::parse(&String::from_utf8_lossy(&bytes)));
+    }
+    settings.extend(submission.settings.clone());
+    let file_name = submission.program.rsplit('/').next().unwrap_or_default();
+    settings.entry("spark.app.name".to_owned()).or_insert_with(|| file_name.to_owned());
+    Ok(settings)
+}
+
+/// Leaves the settings in client mode, the only one that programs have.
+fn check_mode(settings: &mut Settings) -> Result<(), Fault> {
+    if settings.get("spark.archives").is_some_and(|list| !list.is_empty()) {
+        return Err(usage("--archives is not supported: unpack the archive, and name its files by their paths"));
+    }
+    let is_local = settings.get(MASTER).is_none_or(|master| master.starts_with("local"));
+    match settings.insert(DEPLOY_MODE.to_owned(), "client".to_owned()).as_deref() {
+        None | Some("client") => Ok(()),
+        Some("cluster" | "local") if is_local => Ok(()),
+        Some("local") => {
+            settings.insert(MASTER.to_owned(), "local[*]".to_owned());
+            Ok(())
+        }
+        Some("cluster") => Err(usage(
+            "a Python program does not run in cluster mode: use --deploy-mode client, in which its large queries and writes \
+             run on the workers",
+        )),
+        Some(other) => Err(usage(format!("the deploy mode '{other}' is not known: expected client or local"))),
+    }
+}
+
+fn check_file(path: &str) -> Result<(), Fault> {
+    std::fs::metadata(path).map(drop).map_err(|error| missing(format!("cannot open {path}: {error}")))
+}
+
+/// A list between commas, whose files are still found after the program has changed its folder.
+fn absolute_files(list: &str) -> Result<String, Fault> {
+    let mut files = Vec::new();
+    for entry in list.split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
+        let path = local_path(entry)?;
+        // `file#name` gives a file another name.
+        check_file(path.split('#').next().unwrap_or(path))?;
+        files.push(std::path::absolute(path).map_or_else(|_| path.to_owned(), |path| path.display().to_string()));
+    }
+    Ok(files.join(","))
+}
+
+fn note_libraries(settings: &Settings) {
+    let lists = ["spark.jars.packages", "spark.jars"].into_iter().filter_map(|key| settings.get(key));
+    for library in lists.flat_map(|list| list.split(',')) {
+        // The rest of a URL may have a password.
+        let name = library.split('?').next().and_then(|path| path.rsplit('/').next()).unwrap_or_default().trim();
+        if !name.is_empty() && !BUILT_IN.iter().any(|part| name.contains(part)) {
+            say(format_args!("note: {name} is left out, because Lake has no JVM; a call that needs it fails"));
+        }
+    }
+}
+
+/// In Spark's order.
+fn interpreter(settings: &Settings) -> String {
+    let keys = ["spark.pyspark.driver.python", "spark.pyspark.python"];
+    let chosen = keys.into_iter().find_map(|key| settings.get(key).cloned());
+    let chosen = chosen.or_else(|| variable("PYSPARK_DRIVER_PYTHON")).or_else(|| variable("PYSPARK_PYTHON"));
+    chosen.unwrap_or_else(|| "python3".to_owned())
+}
+
+fn variable(name: &str) -> Option<String> {
+    env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+fn missing(message: String) -> Fault {
+    Fault::new(ErrorClass::NotFound, "program-start", message)
+}
