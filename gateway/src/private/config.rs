@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use lake_engine_warehouse::ProgramOptions;
 use lake_proto::host::memory_bytes;
 use lake_proto::{Fault, quantity};
+use lake_security::bundle;
 use lake_settings::invalid;
 use lake_telemetry::lineage::Parent;
 use serde::Deserialize;
@@ -65,6 +66,7 @@ impl Config {
         let max_cores = get("spark.cores.max").filter(|_| master.is_some()).map_or(Ok(0), str::parse::<u32>);
         let program = ProgramOptions {
             max_cores: max_cores.map_err(|_| invalid("spark.cores.max: expected a number of cores"))?,
+            requires_tls: bundle::requires_tls,
             sends_keys_in_clear: get("spark.lake.sendKeysInClear").is_some_and(|on| on.eq_ignore_ascii_case("true")),
         };
         let name = get("spark.app.name").unwrap_or("pyspark-shell").replace(char::is_control, " ");

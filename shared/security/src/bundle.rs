@@ -94,6 +94,11 @@ pub fn to_workers(bytes: &[u8]) -> Result<Way, Fault> {
     Ok(unpack(bytes)?.to_workers)
 }
 
+/// Whether these are bytes of [`pack`] from a cluster that has no channel in clear.
+pub fn requires_tls(bytes: &[u8]) -> bool {
+    serde_json::from_slice::<Bundle>(bytes).is_ok_and(|bundle| bundle.wants_certificates)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -104,6 +109,7 @@ mod tests {
         let driver = Identity::Driver { id: "driver-1".parse().unwrap(), epoch: 7 };
         for wanted in [true, false] {
             let packed = pack(&authority, driver.clone(), 1_800_000_000, wanted).unwrap();
+            assert_eq!(requires_tls(&packed), wanted);
             let ways = unpack(&packed).unwrap();
             assert_eq!((ways.to_masters.is_plain(), ways.to_workers.is_plain()), (false, false));
         }

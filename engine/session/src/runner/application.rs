@@ -41,6 +41,8 @@ pub struct ProgramOptions {
     pub max_cores: u32,
     /// Its keys for S3 go to the workers of a cluster without TLS, too.
     pub sends_keys_in_clear: bool,
+    /// Reads from the certificate that masters send whether all channels of their cluster have TLS.
+    pub requires_tls: fn(&[u8]) -> bool,
 }
 
 /// This process, as the masters know it.
@@ -124,8 +126,7 @@ impl Application {
         let cores = usize::try_from(started.cores).unwrap_or(1);
         let stores = match self.program {
             None => self.stores.clone(),
-            // Only a cluster with TLS gives out certificates.
-            Some(program) if program.sends_keys_in_clear || !started.credentials.is_empty() => {
+            Some(program) if program.sends_keys_in_clear || (program.requires_tls)(&started.credentials) => {
                 Arc::new(Stores::new(self.stores.program_profiles()))
             }
             Some(_) => Arc::new(Stores::new(self.stores.program_profiles().with_key_references())),
