@@ -1,4 +1,4 @@
-"""The Python wheel: no Python, but the program and launchers for its other names, which pip puts on the PATH."""
+"""The Python wheel: the program and launchers for its other names, which pip puts on the PATH, and the package lake_spark."""
 import base64
 import hashlib
 import pathlib
@@ -36,6 +36,7 @@ def make(release: Release, folder: pathlib.Path) -> pathlib.Path:
         f"{about}/WHEEL": f"Wheel-Version: 1.0\nGenerator: lake-scripts-package\nRoot-Is-Purelib: false\nTag: {tag}\n".encode(),
         f"{about}/sboms/lake.spdx.json": release.bill,
         **notices(about),
+        **python_files(),
     }
     date = time.gmtime(max(release.moment, YEAR_1980))[:6]
     record = []
@@ -44,7 +45,7 @@ def make(release: Release, folder: pathlib.Path) -> pathlib.Path:
             info = zipfile.ZipInfo(name, date)
             info.compress_type = zipfile.ZIP_DEFLATED
             info.create_system = 3
-            info.external_attr = (stat.S_IFREG | (0o755 if name.startswith(scripts) else 0o644)) << 16
+            info.external_attr = (stat.S_IFREG | (0o755 if name.startswith(scripts) or "/bin/" in name else 0o644)) << 16
             return info
 
         def note(name: str, digest: bytes, size: int) -> None:
@@ -64,6 +65,13 @@ def make(release: Release, folder: pathlib.Path) -> pathlib.Path:
         own = f"{about}/RECORD"
         archive.writestr(entry(own), "".join([*record, f"{own},,\n"]))
     return wheel
+
+
+def python_files() -> dict[str, bytes]:
+    """The package lake_spark, and the file by which Python activates it when LAKE_SPARK is 1."""
+    folder = HERE.parents[1] / "python"
+    paths = [folder / "lake_spark.pth", *(folder / "lake_spark").rglob("*")]
+    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in paths if path.is_file() and path.suffix != ".pyc"}
 
 
 def platform_tag(release: Release) -> str:

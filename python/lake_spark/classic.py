@@ -1,0 +1,84 @@
+"""Puts the classes of this package under PySpark's names, and gives data frames their classic attributes."""
+from __future__ import annotations
+
+import atexit
+import os
+import sys
+from collections.abc import Callable
+from typing import Any
+
+import pyspark
+from pyspark import cloudpickle
+from pyspark.sql.connect import functions
+from pyspark.sql.connect.dataframe import DataFrame
+
+from lake_spark import context, spark_files
+from lake_spark.jvm import JavaDataFrame
+from lake_spark.py4j_names import publish
+from lake_spark.rdd import RDD, DataFrameRDD
+from lake_spark.session import SparkSession, SQLContext
+from lake_spark.variables import Accumulator, Broadcast
+
+# Classes whose Connect version does not derive from the classic one, at least in PySpark 3, by their module in pyspark.sql.
+CONNECT_CLASSES = {"dataframe": ("DataFrame", "DataFrameNaFunctions", "DataFrameStatFunctions"), "column": ("Column",),
+                   "window": ("WindowSpec",), "group": ("GroupedData",),
+                   "readwriter": ("DataFrameReader", "DataFrameWriter", "DataFrameWriterV2")}
+
+
+def install() -> None:
+    publish_classes()
+    extend_data_frames()
+    if pyspark.__version__.startswith("3."):
+        from lake_spark import spark3
+        spark3.install()
+    cloudpickle.register_pickle_by_value(spark_files)
+    atexit.register(context.stop_at_exit)
+    os.register_at_fork(after_in_child=context.release_after_fork)
+
+
+def publish_classes() -> None:
+    core = {"context": context.SparkContext, "rdd": RDD, "files": spark_files.SparkFiles, "broadcast": Broadcast}
+    for module, kind in core.items():
+        publish(f"pyspark.{module}", **{kind.__name__: kind})
+        publish("pyspark", **{kind.__name__: kind})
+    publish("pyspark.context", SparkConf=pyspark.SparkConf)
+    # pyspark-client lists names that it lacks, which breaks `from pyspark import *`.
+    publish("pyspark", Accumulator=Accumulator, __all__=[name for name in pyspark.__all__ if hasattr(pyspark, name)])
+    for module in ("pyspark", "pyspark.sql", "pyspark.sql.context"):
+        publish(module, SQLContext=SQLContext, HiveContext=SQLContext)
+    for module in ("pyspark.sql", "pyspark.sql.session", "pyspark.sql.context"):
+        publish(module, SparkSession=SparkSession)
+    for module, names in CONNECT_CLASSES.items():
+        connect = __import__(f"pyspark.sql.connect.{module}", fromlist=names)
+        for name in names:
+            if not issubclass(getattr(connect, name), getattr(pyspark.sql, name)):
+                for place in ("pyspark.sql", f"pyspark.sql.{module}", "pyspark.sql.functions"):
+                    if hasattr(sys.modules[place], name):
+                        publish(place, **{name: getattr(connect, name)})
+
+
+def extend_data_frames() -> None:
+    add_attribute("rdd", DataFrameRDD)
+    add_attribute("_sc", lambda frame: frame.sparkSession.sparkContext)
+    add_attribute("sql_ctx", lambda frame: SQLContext(frame._sc, frame.sparkSession))
+    add_attribute("_jdf", JavaDataFrame)
+    add_attribute("foreach", lambda frame: frame.rdd.foreach)
+    add_attribute("foreachPartition", lambda frame: frame.rdd.foreachPartition)
+    add_attribute("toJSON", lambda frame: lambda use_unicode=True: to_json(frame) if use_unicode else to_json(frame).map(str.encode))
+
+
+def add_attribute(name: str, compute: Callable[[Any], Any]) -> None:
+    """Data frames of other Connect servers keep the attribute as PySpark has it."""
+    original = getattr(DataFrame, name, None)
+
+    def get(frame: Any) -> Any:
+        if isinstance(frame._session, SparkSession):
+            return compute(frame)
+        return original.__get__(frame) if original else frame.__getattr__(name)
+
+    setattr(DataFrame, name, property(get))
+
+
+def to_json(frame: Any) -> RDD[str]:
+    columns = [functions.col("`" + name.replace("`", "``") + "`") for name in frame.columns]
+    return frame.select(functions.to_json(functions.struct(*columns))).rdd.map(lambda row: row[0])

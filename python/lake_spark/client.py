@@ -1,0 +1,97 @@
+"""PySpark's Connect client, as it talks to a private gateway."""
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import sys
+import urllib.parse
+import warnings
+from typing import Any, NoReturn
+
+import grpc
+from google.rpc.error_details_pb2 import ErrorInfo
+from grpc_status import rpc_status
+from pyspark.errors import PySparkRuntimeError
+from pyspark.sql.connect import proto
+from pyspark.sql.connect.client import SparkConnectClient
+
+from lake_spark import wire
+from lake_spark.errors import add_classic_class
+from lake_spark.gateway import Gateway
+
+CHANNEL_OPTIONS = [("grpc.enable_http_proxy", 0)]
+
+
+class Client(SparkConnectClient):
+    """A connection on loopback breaks only when the gateway has ended, so calls are neither repeated nor reattached."""
+
+    def __init__(self, gateway: Gateway) -> None:
+        # The parameter `token` would turn TLS on. One that PySpark does not know becomes a header.
+        url = f"sc://127.0.0.1:{gateway.port}/;authorization={urllib.parse.quote(f'Bearer {gateway.token}', safe='')}"
+        super().__init__(url, channel_options=CHANNEL_OPTIONS, retry_policy={"max_retries": 0}, use_reattachable_execute=False)
+        if hasattr(self, "set_retry_policies"):
+            self.set_retry_policies([])
+        self._gateway = gateway
+        self._process_id = os.getpid()
+
+    def set_all(self, settings: dict[str, str]) -> None:
+        """Sets them as a builder does: the gateway refuses a setting at the first statement that it would change."""
+        operation = proto.ConfigRequest.Operation()
+        # Field 2 is `silent`, which PySpark 3 lacks.
+        operation.set.MergeFromString(wire.encode({1: wire.map_entries(settings), 2: True}))
+        for warning in self.config(operation).warnings:
+            warnings.warn(warning, stacklevel=2)
+
+    def _execute_plan_request_with_metadata(self, *arguments: Any, **options: Any) -> Any:
+        self._send_folders()
+        return super()._execute_plan_request_with_metadata(*arguments, **options)
+
+    def _analyze_plan_request_with_metadata(self) -> Any:
+        self._send_folders()
+        return super()._analyze_plan_request_with_metadata()
+
+    def _config_request_with_metadata(self) -> Any:
+        self._check_usable()
+        return super()._config_request_with_metadata()
+
+    def _check_usable(self) -> None:
+        if self._process_id != os.getpid():
+            raise PySparkRuntimeError("a session cannot be used in a forked process: use threads, or the start method 'spawn'")
+        if self.is_closed:
+            raise PySparkRuntimeError("the session was stopped: get another one with SparkSession.builder.getOrCreate()")
+
+    def _send_folders(self) -> None:
+        """The protocol has no working directory, and functions are pickled by the names of their modules."""
+        self._check_usable()
+        try:
+            module_path = os.pathsep.join(os.path.abspath(entry) for entry in sys.path)
+            folders = {"spark.lake.workingDirectory": os.getcwd(), "spark.lake.pythonPath": module_path}
+        except FileNotFoundError:
+            # The working directory was removed, and absolute paths still work.
+            return
+        # All sessions share the gateway's one working directory.
+        if self._gateway.sent_folders != (self._session_id, folders):
+            self.set_all(folders)
+            self._gateway.sent_folders = (self._session_id, folders)
+
+    def _handle_rpc_error(self, rpc_error: Any) -> NoReturn:
+        if rpc_error.code() == grpc.StatusCode.UNAVAILABLE and self._gateway.ends_within(0.5):
+            raise PySparkRuntimeError(f"the gateway of this program has ended with status {self._gateway.process.returncode}: "
+                                      "see its messages on stderr, call spark.stop(), and start another session") from None
+        try:
+            super()._handle_rpc_error(rpc_error)
+        except Exception as error:
+            add_classic_class(error, java_classes(rpc_error))
+            raise
+
+    def _cleanup_ml_cache(self) -> None:
+        """Saves a call at exit: the gateway ends with the program."""
+
+
+def java_classes(rpc_error: Any) -> list[str]:
+    with contextlib.suppress(ValueError):
+        status, details = rpc_status.from_call(rpc_error), ErrorInfo()
+        if status and any(packed.Unpack(details) for packed in status.details):
+            return json.loads(details.metadata.get("classes", "[]"))
+    return []

@@ -1,0 +1,136 @@
+"""`_jvm`, `_jsc`, `_jsparkSession` and `_jdf`: the few objects of Java that programs reach for."""
+from __future__ import annotations
+
+import contextlib
+import io
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from lake_spark import hadoop, hadoop_path, log4j
+from lake_spark.errors import Substitute, unsupported
+
+if TYPE_CHECKING:
+    from lake_spark.context import SparkContext
+
+CLASSES: dict[str, Any] = {
+    "java.net.URI": hadoop_path.URI,
+    "org.apache.hadoop.conf.Configuration": hadoop.Configuration,
+    "org.apache.hadoop.fs.Path": hadoop_path.Path,
+    "org.apache.hadoop.fs.FileSystem": hadoop.FileSystem,
+    "org.apache.hadoop.fs.FileUtil": hadoop.FileUtil,
+    "org.apache.log4j.Level": log4j.Level,
+    "org.apache.log4j.Logger": log4j.Logger,
+    "org.apache.log4j.LogManager": log4j.Logger,
+    "org.apache.logging.log4j.Level": log4j.Level,
+    "org.apache.logging.log4j.LogManager": log4j.Logger,
+    "org.slf4j.LoggerFactory": log4j.Logger,
+}
+# Remedies by the beginning of a name. The first that fits is taken.
+ALTERNATIVES = {
+    "java.sql.": "connect with a driver for Python, such as psycopg",
+    "java.io.": "use open(), or readAllBytes() and write() of the stream",
+    "io.delta.": "use delta.tables.DeltaTable",
+    "org.apache.spark.sql.delta.": "use delta.tables.DeltaTable",
+    "org.apache.spark.ml.": "train the model in a job, with [[model]]",
+    "org.apache.hadoop.": "use Hadoop's FileSystem and Path, or pyarrow.fs",
+    "": Substitute._remedy,
+}
+
+
+class JavaName:
+    """A package, class or member. As with py4j, a name that does not exist fails only when it is called."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+        self._imports: list[str] = []
+
+    def __getattr__(self, member: str) -> Any:
+        if member.startswith("_"):
+            raise AttributeError(member)
+        if hasattr(CLASSES.get(self._name), member):
+            return getattr(CLASSES[self._name], member)
+        for imported in self._imports:
+            if imported.endswith(f".{member}") or (imported.endswith("*") and imported[:-1] + member in CLASSES):
+                return JavaName(imported.replace("*", member))
+        return JavaName(f"{self._name}.{member}".lstrip("."))
+
+    def __call__(self, *arguments: Any) -> Any:
+        return CLASSES.get(self._name, self._refuse)(*arguments)
+
+    def _refuse(self, *_: object) -> NoReturn:
+        raise unsupported(f"_jvm.{self._name}", next(remedy for start, remedy in ALTERNATIVES.items() if self._name.startswith(start)))
+
+
+class JavaSparkContext(Substitute):
+    """Also stands for Scala's context, which `sc()` gives."""
+
+    _remedy = "use spark.sparkContext"
+
+    def __init__(self, context: SparkContext) -> None:
+        self._context = context
+
+    def hadoopConfiguration(self) -> hadoop.Configuration:
+        return self._context._hadoop
+
+    def sc(self) -> JavaSparkContext:
+        return self
+
+    def isStopped(self) -> bool:
+        return self._context._jsc is None
+
+    def applicationId(self) -> str:
+        return self._context.applicationId
+
+    def clearJobGroup(self) -> None:
+        self._context.setJobGroup(None, None)
+
+
+class JavaSparkSession(Substitute):
+    """Also stands for its `sessionState()`."""
+
+    _remedy = "use the calls of the SparkSession itself"
+
+    def __init__(self, session: Any) -> None:
+        self._session = session
+
+    def catalog(self) -> JavaCatalog:
+        return JavaCatalog(self._session.catalog)
+
+    def sparkContext(self) -> JavaSparkContext:
+        return self._session._jsc
+
+    def sessionState(self) -> JavaSparkSession:
+        return self
+
+    def newHadoopConf(self) -> hadoop.Configuration:
+        return hadoop.Configuration(self.sparkContext().hadoopConfiguration())
+
+
+class JavaCatalog(Substitute):
+    _remedy = "use spark.catalog"
+
+    def __init__(self, catalog: Any) -> None:
+        self._catalog = catalog
+        self.databaseExists, self.currentDatabase = catalog.databaseExists, catalog.currentDatabase
+
+    def tableExists(self, *names: str) -> bool:
+        return self._catalog.tableExists(".".join(names))
+
+
+class JavaDataFrame(Substitute):
+    """Gives the output of `show()` and `printSchema()` as strings. Also stands for its `schema()`."""
+
+    _remedy = "use the calls of the data frame itself, such as explain()"
+
+    def __init__(self, frame: Any) -> None:
+        self._frame = frame
+
+    def showString(self, rows: int, truncate: int = 20, vertical: bool = False) -> str:
+        return self._frame._show_string(rows, truncate, vertical)
+
+    def schema(self) -> JavaDataFrame:
+        return self
+
+    def treeString(self) -> str:
+        with contextlib.redirect_stdout(io.StringIO()) as output:
+            self._frame.printSchema()
+        return output.getvalue().removesuffix("\n")

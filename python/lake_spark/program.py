@@ -1,0 +1,81 @@
+"""Runs a program as `__main__`, with the arguments, module path, tracebacks and exit code that plain Python gives it."""
+from __future__ import annotations
+
+import builtins
+import importlib.machinery
+import os
+import runpy
+import sys
+from types import ModuleType, TracebackType
+
+from lake_spark import activate, gateway, settings
+
+USAGE = "usage: python -m lake_spark (PROGRAM.py | -m MODULE) [ARGUMENT...]"
+NOTEBOOK_HEADER = b"# Databricks notebook source"
+PACKAGE = os.path.dirname(os.path.abspath(__file__))
+
+
+def main() -> None:
+    arguments = sys.argv[1:]
+    if arguments[:1] in (["-h"], ["--help"]):
+        print(USAGE)
+        return
+    if arguments in ([], ["-m"]):
+        print(USAGE, file=sys.stderr)
+        sys.exit(2)
+    activate()
+    activate_in_children()
+    try:
+        for path in reversed(settings.split_list(settings.launch_settings().get("spark.submit.pyFiles"))):
+            if local := settings.local_path(path):
+                settings.add_to_module_path(local)
+        if arguments[0] == "-m":
+            sys.argv[:] = arguments[1:]
+            runpy.run_module(arguments[1], run_name="__main__", alter_sys=True)
+        else:
+            sys.argv[:] = arguments
+            run_file(os.path.abspath(arguments[0]))
+    except BaseException as error:
+        gateway.Gateway.program_exit_code = gateway.exit_code_for(error)
+        hide_own_frames()
+        raise
+    gateway.Gateway.program_exit_code = 0
+
+
+def run_file(path: str) -> None:
+    try:
+        with open(path, "rb") as file:
+            source = file.read()
+    except OSError as error:
+        print(f"cannot open the program {path}: {error.strerror}", file=sys.stderr)
+        sys.exit(2)
+    if not (sys.flags.isolated or getattr(sys.flags, "safe_path", False)):
+        sys.path[0] = os.path.dirname(os.path.realpath(path))
+    # Unlike runpy's, this module stays `__main__` for threads and exit handlers that run after its last line.
+    module = sys.modules["__main__"] = ModuleType("__main__")
+    loader = importlib.machinery.SourceFileLoader("__main__", path)
+    vars(module).update(__file__=path, __cached__=None, __loader__=loader, __builtins__=builtins)
+    if source.removeprefix(b"\xef\xbb\xbf").startswith(NOTEBOOK_HEADER):
+        importlib.import_module("pyspark")
+        from lake_spark import notebook
+        notebook.run_main(path, vars(module), sys.argv[1:])
+    else:
+        exec(compile(source, path, "exec", dont_inherit=True), vars(module))
+
+
+def activate_in_children() -> None:
+    os.environ["LAKE_SPARK"] = "1"
+    startup, inherited = os.path.join(PACKAGE, "startup"), os.environ.get("PYTHONPATH", "").split(os.pathsep)
+    os.environ["PYTHONPATH"] = os.pathsep.join(dict.fromkeys(filter(None, [startup, *inherited])))
+
+
+def hide_own_frames() -> None:
+    """Makes the traceback of the exception that ends Python begin in the program."""
+    report = sys.excepthook
+
+    def report_trimmed(kind: type[BaseException], error: BaseException, frames: TracebackType | None) -> None:
+        while frames and (frames.tb_frame.f_code.co_filename.startswith(PACKAGE + os.sep) or frames.tb_frame.f_globals is vars(runpy)):
+            frames = frames.tb_next
+        report(kind, error.with_traceback(frames), frames)
+
+    sys.excepthook = report_trimmed

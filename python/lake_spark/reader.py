@@ -1,0 +1,64 @@
+"""`spark.read` as classic Spark has it: paths are resolved and errors raised at the call, and an RDD of strings is a source."""
+from __future__ import annotations
+
+import copy
+import os
+import re
+import tempfile
+from collections.abc import Iterable
+from typing import Any
+
+from pyspark.sql.connect import plan as plans
+from pyspark.sql.connect import readwriter
+from pyspark.sql.types import StructType
+
+from lake_spark.rdd import RDD
+from lake_spark.settings import absolute_path
+
+
+class DataFrameReader(readwriter.DataFrameReader):
+    def _df(self, plan: Any) -> Any:
+        if isinstance(plan, plans.DataSource):
+            plan._paths = plan._paths and [absolute_path(path) for path in plan._paths]
+            plan._options = {key: absolute_path(value) if key.lower() in ("path", "basepath") else value
+                             for key, value in (plan._options or {}).items()}
+        frame = super()._df(plan)
+        _ = frame.schema
+        return frame
+
+    def json(self, path: Any, *arguments: Any, **options: Any) -> Any:
+        if not isinstance(path, RDD):
+            return super().json(path, *arguments, **options)
+        # Each item is a record, in which line breaks are white space.
+        records = [re.sub("[\r\n]", " ", record) for record in to_strings(path.collect())]
+        return self._read_records("json", records, arguments, options)
+
+    def csv(self, path: Any, *arguments: Any, **options: Any) -> Any:
+        if not isinstance(path, RDD):
+            return super().csv(path, *arguments, **options)
+        records = to_strings(path.collect())
+        chosen = {key.lower(): str(value).lower() for key, value in {**self._options, **options}.items()}
+        if chosen.get("header") == "true":
+            # The lines may come from several files, so Spark drops each that equals the header.
+            records[1:] = [record for record in records[1:] if record != records[0]]
+        return self._read_records("csv", records, arguments, options)
+
+    def _read_records(self, kind: str, records: list[str], arguments: tuple[Any, ...], options: dict[str, Any]) -> Any:
+        """Reads them from a file, and has the gateway keep the rows, so that the file can go at once."""
+        if not (records or self._schema or arguments or options.get("schema")):
+            return self._client.createDataFrame([], StructType())
+        about_files = ("multiline", "linesep", "encoding", "charset")
+        reader = copy.copy(self)
+        reader._options = {key: value for key, value in self._options.items() if key.lower() not in about_files}
+        options = {key: value for key, value in options.items() if key.lower() not in about_files}
+        if any("\n" in record.rstrip("\n") for record in records):
+            options["multiLine"] = True
+        with tempfile.TemporaryDirectory(prefix="lake-spark-records-") as folder:
+            path = os.path.join(folder, f"records.{kind}")
+            with open(path, "w", encoding="utf-8") as file:
+                file.writelines(record + "\n" for record in records)
+            return getattr(reader, kind)(path, *arguments, **options).localCheckpoint()
+
+
+def to_strings(items: Iterable[Any]) -> list[str]:
+    return [item.decode() if isinstance(item, bytes) else str(item) for item in items]

@@ -1,0 +1,209 @@
+"""`SparkSession`, its builder and `SQLContext`: a Connect session with the life cycle and attributes of a classic one."""
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from typing import Any
+
+import pyspark
+from pyspark.sql.connect.session import SparkSession as ConnectSession
+from pyspark.sql.session import SparkSession as ClassicSession
+from pyspark.sql.session import classproperty
+from pyspark.sql.types import StructType, _make_type_verifier
+
+from lake_spark.client import Client
+from lake_spark.context import SparkContext
+from lake_spark.errors import Substitute, unsupported
+from lake_spark.jvm import JavaSparkSession
+from lake_spark.rdd import RDD
+from lake_spark.reader import DataFrameReader
+from lake_spark.settings import launch_settings
+
+# A later builder cannot change these, as in Spark.
+STATIC_SETTINGS = ("spark.master", "spark.sql.warehouse.dir", "spark.sql.extensions", "spark.sql.catalogImplementation")
+
+
+class SessionBuilder(ClassicSession.Builder):
+    """Gives sessions of the private gateway. A program that names a Connect server gets a plain session there."""
+
+    def getOrCreate(self) -> Any:
+        if remote := self._remote_builder():
+            return remote.getOrCreate()
+        with SparkContext._lock:
+            session = ConnectSession.getActiveSession() or ConnectSession._default_session
+            if session is None or session.is_stopped:
+                return self.create()
+            if isinstance(session, SparkSession):
+                session._apply(self._settings())
+            else:
+                ConnectSession.Builder().config(map=self._options)._apply_options(session)
+            ConnectSession._active_session.session = session
+            return session
+
+    def create(self) -> Any:
+        if remote := self._remote_builder():
+            return remote.create()
+        with SparkContext._lock:
+            context = SparkContext._active_spark_context
+            session = SparkSession._open(context or SparkContext(conf=pyspark.SparkConf().setAll(list(self._settings().items()))))
+            if context:
+                session._apply(self._settings())
+            ConnectSession._active_session.session = session
+            ConnectSession._set_default_and_active_session(session)
+            return session
+
+    def _settings(self) -> dict[str, str]:
+        settings = {key: str(value) for key, value in self._options.items() if value is not None}
+        if "spark.remote" in settings:
+            settings["spark.master"] = settings.pop("spark.remote")
+        return settings
+
+    def _remote_builder(self) -> Any:
+        url = self._options.get("spark.remote") or os.environ.get("SPARK_REMOTE") or launch_settings().get("spark.remote")
+        if not url or url.startswith("local"):
+            return None
+        return ConnectSession.Builder().config(map={**self._options, "spark.remote": url})
+
+
+class SparkSession(ConnectSession):
+    """A session of the program's private gateway."""
+
+    Builder: Any = SessionBuilder
+    builder: Any = classproperty(lambda _: SessionBuilder())
+    _instantiatedSession: Any = classproperty(lambda _: ConnectSession._default_session)
+    _activeSession: Any = classproperty(lambda _: ConnectSession.getActiveSession())
+    _client: Client
+    _sc: SparkContext
+
+    def __new__(cls, sparkContext: SparkContext, jsparkSession: None = None, options: dict[str, Any] | None = None) -> Any:
+        return cls._getActiveSessionOrCreate(**(options or {}))
+
+    def __init__(self, *_: Any, **__: Any) -> None:
+        """`SparkSession(sc)` is the default session, which is complete."""
+
+    @classmethod
+    def _getActiveSessionOrCreate(cls, **settings: Any) -> Any:
+        return SessionBuilder().config(map=settings).getOrCreate()
+
+    @classmethod
+    def _open(cls, context: SparkContext) -> SparkSession:
+        session = object.__new__(cls)
+        session._sc, session._client = context, context._connect()
+        session._session_id = session._client._session_id
+        return session
+
+    def _apply(self, settings: dict[str, str]) -> None:
+        if modifiable := {key: value for key, value in settings.items() if key not in STATIC_SETTINGS}:
+            self._client.set_all(modifiable)
+
+    @classmethod
+    def getActiveSession(cls) -> Any:
+        session = ConnectSession.getActiveSession()
+        return None if session is None or session.is_stopped else session
+
+    @property
+    def sparkContext(self) -> SparkContext:
+        return self._sc
+
+    @property
+    def version(self) -> str:
+        """That of PySpark, because programs choose their calls by it."""
+        return self._sc.version
+
+    @property
+    def read(self) -> DataFrameReader:
+        return DataFrameReader(self)
+
+    @property
+    def _jsc(self) -> Any:
+        return self._sc._jsc
+
+    @property
+    def _jvm(self) -> Any:
+        return self._sc._jvm
+
+    @property
+    def _jsparkSession(self) -> JavaSparkSession:
+        return JavaSparkSession(self)
+
+    def newSession(self) -> SparkSession:
+        """A session with the same tables, and with its own settings and temporary views."""
+        return self._open(self._sc)
+
+    def createDataFrame(self, data: Any, schema: Any = None, samplingRatio: float | None = None, verifySchema: bool | None = True) -> Any:
+        """Also takes an RDD. Types are inferred from all rows, whatever `samplingRatio` says."""
+        if isinstance(data, RDD):
+            data = data.collect()
+        elif isinstance(data, (Iterator, tuple)):
+            data = list(data)
+        if isinstance(schema, str):
+            schema = self._client._analyze(method="ddl_parse", ddl_string=schema).parsed
+        if verifySchema and isinstance(data, list) and isinstance(schema, StructType):
+            # Arrow would store 2.7 in a column of integers as 2.
+            verify = _make_type_verifier(schema)
+            for row in data:
+                verify(row)
+        return super().createDataFrame(data, schema)
+
+    def addArtifacts(self, *path: str, pyfile: bool = False, archive: bool = False, file: bool = False) -> None:
+        if archive or pyfile == file:
+            raise unsupported("addArtifacts() of archives and JAR files", "add single files with file=True or pyfile=True")
+        for location in path:
+            (self._sc.addPyFile if pyfile else self._sc.addFile)(location)
+
+    addArtifact = addArtifacts
+
+    def stop(self) -> None:
+        """Stops the context, and with it all its sessions."""
+        self._sc.stop()
+
+    def __enter__(self) -> SparkSession:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    def __del__(self) -> None:
+        """The context owns the connection."""
+
+
+class SQLContext(Substitute):
+    """The entry point of Spark 1, which passes its calls on to a session."""
+
+    _remedy = "use the SparkSession"
+
+    def __init__(self, sparkContext: Any, sparkSession: Any = None) -> None:
+        self.sparkSession = sparkSession or SessionBuilder().getOrCreate()
+        self._sc = sparkContext
+
+    @classmethod
+    def getOrCreate(cls, sc: Any = None) -> SQLContext:
+        return cls(sc)
+
+    def newSession(self) -> SQLContext:
+        return type(self)(self._sc, self.sparkSession.newSession())
+
+    def setConf(self, key: str, value: Any) -> None:
+        self.sparkSession.conf.set(key, value)
+
+    def getConf(self, key: str, defaultValue: Any = pyspark._NoValue) -> Any:
+        return self.sparkSession.conf.get(key, defaultValue)
+
+    def registerDataFrameAsTable(self, df: Any, tableName: str) -> None:
+        df.createOrReplaceTempView(tableName)
+
+    def dropTempTable(self, tableName: str) -> None:
+        self.sparkSession.catalog.dropTempView(tableName)
+
+    def tables(self, dbName: str | None = None) -> Any:
+        return self.sparkSession.sql(f"SHOW TABLES IN {dbName}" if dbName else "SHOW TABLES")
+
+    def tableNames(self, dbName: str | None = None) -> list[str]:
+        return [table.name for table in self.sparkSession.catalog.listTables(dbName)]
+
+    def __getattr__(self, name: str) -> Any:
+        if name in ("sql", "table", "range", "read", "readStream", "streams", "createDataFrame", "udf", "udtf", "_jsc", "_jvm"):
+            return getattr(self.sparkSession, name)
+        if name in ("cacheTable", "uncacheTable", "clearCache", "refreshTable", "registerFunction", "createExternalTable"):
+            return getattr(self.sparkSession.catalog, name)
+        return super().__getattr__(name)

@@ -1,0 +1,98 @@
+"""The settings that a program starts with, and the paths in them. Nothing here imports PySpark."""
+from __future__ import annotations
+
+import importlib
+import json
+import os
+import re
+import shlex
+import sys
+import time
+import zoneinfo
+
+SCHEME = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*):")
+SUBMIT_OPTIONS = {"--master": "spark.master", "--name": "spark.app.name", "--py-files": "spark.submit.pyFiles",
+                  "--files": "spark.files", "--packages": "spark.jars.packages", "--jars": "spark.jars",
+                  "--driver-memory": "spark.driver.memory", "--driver-java-options": "spark.driver.extraJavaOptions"}
+
+
+def application_settings(chosen: dict[str, str]) -> dict[str, str]:
+    """Defaults, overridden by the settings of the launch, overridden by those that the program has `chosen`."""
+    defaults = {"spark.master": os.environ.get("MASTER") or "local[*]", "spark.submit.deployMode": "client",
+                "spark.app.name": os.path.basename(sys.argv[0]) if sys.argv and sys.argv[0].endswith(".py") else "pyspark-shell"}
+    settings = {**defaults, **launch_settings(), **chosen}
+    settings["spark.sql.warehouse.dir"] = absolute_path(settings.get("spark.sql.warehouse.dir", "spark-warehouse"))
+    jvm_zone = re.search(r"-Duser\.timezone=[\"']?([^\s\"']+)", settings.get("spark.driver.extraJavaOptions", ""))
+    settings.setdefault("spark.sql.session.timeZone", jvm_zone[1] if jvm_zone else host_time_zone())
+    return settings
+
+
+def launch_settings() -> dict[str, str]:
+    """What spark-submit has passed on. Without it, spark-defaults.conf and PYSPARK_SUBMIT_ARGS, as in classic PySpark."""
+    if submitted := os.environ.get("LAKE_SPARK_CONF"):
+        return json.loads(submitted)
+    home = os.environ.get("SPARK_HOME")
+    folder = os.environ.get("SPARK_CONF_DIR") or (home and os.path.join(home, "conf"))
+    path = folder and os.path.join(folder, "spark-defaults.conf")
+    defaults = read_properties(path) if path and os.path.isfile(path) else {}
+    settings = {}
+    words = shlex.split(os.environ.get("PYSPARK_SUBMIT_ARGS", ""))
+    words = [part for word in words for part in (word.split("=", 1) if word.startswith("--") else [word])]
+    for option, argument in zip(words, words[1:]):
+        if option in ("--conf", "-c"):
+            key, _, value = argument.partition("=")
+            settings[key] = value
+        elif option == "--properties-file":
+            defaults = read_properties(argument)
+        elif option in SUBMIT_OPTIONS:
+            settings[SUBMIT_OPTIONS[option]] = argument
+    return {**defaults, **settings}
+
+
+def read_properties(path: str) -> dict[str, str]:
+    with open(path, encoding="utf-8") as file:
+        text = re.sub(r"\\\n[ \t]*", "", file.read())
+    pairs = re.findall(r"^[ \t]*(spark\.[^\s=:]+)[ \t]*[=:]?(.*)$", text, re.MULTILINE)
+    return {key: re.sub(r"\\(\W)", r"\1", value.strip()) for key, value in pairs}
+
+
+def host_time_zone() -> str:
+    """The name of this process's zone, or its current offset where it has no name."""
+    names = [os.environ["TZ"].lstrip(":")] if "TZ" in os.environ else [os.path.realpath("/etc/localtime")]
+    if "TZ" not in os.environ and os.path.isfile("/etc/timezone"):
+        with open("/etc/timezone") as file:
+            names.append(file.read().strip())
+    for name in names:
+        name = re.sub(r".*/zoneinfo/(posix/)?", "", os.path.realpath(name)) if name.startswith("/") else name
+        try:
+            zoneinfo.ZoneInfo(name)
+        except (KeyError, ValueError, OSError):
+            continue
+        return "UTC" if name == "Etc/UTC" else name
+    offset = time.strftime("%z")
+    return "UTC" if offset == "+0000" else f"{offset[:3]}:{offset[3:]}"
+
+
+def absolute_path(path: str) -> str:
+    """Resolves a relative path now, because the program may change its folder before the path is read."""
+    return path if not path or SCHEME.match(path) else os.path.abspath(path)
+
+
+def local_path(location: str) -> str | None:
+    """The path on this host, or None for the URL of another place."""
+    path = re.sub(r"^(file|local):(//(localhost)?(?=/))?", "", location)
+    return None if SCHEME.match(path) else os.path.abspath(path)
+
+
+def split_list(value: str | None) -> list[str]:
+    return [item.strip() for item in (value or "").split(",") if item.strip()]
+
+
+def add_to_module_path(path: str) -> None:
+    """Makes a module, or the modules of an archive or a folder, importable."""
+    if not os.path.exists(path):
+        raise FileNotFoundError(f"the Python file {path} does not exist: correct --py-files or addPyFile()")
+    entry = os.path.dirname(path) if path.endswith(".py") else path
+    if entry not in sys.path[1:]:
+        sys.path.insert(1, entry)
+    importlib.invalidate_caches()

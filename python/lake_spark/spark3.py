@@ -1,0 +1,75 @@
+"""Calls that classic PySpark 3.5 has and its Connect client lacks."""
+from __future__ import annotations
+
+import string
+import uuid
+from typing import Any
+
+import grpc
+from google.protobuf.unknown_fields import UnknownFieldSet
+from google.protobuf.wrappers_pb2 import BytesValue
+from pyspark.sql import Observation
+from pyspark.sql.connect import plan, proto
+from pyspark.sql.connect.column import Column
+from pyspark.sql.connect.dataframe import DataFrame
+from pyspark.sql.connect.session import SparkSession as ConnectSession
+
+from lake_spark import wire
+from lake_spark.errors import unsupported
+from lake_spark.py4j_names import publish
+from lake_spark.session import SparkSession
+
+# Fields of `Command` and `ExecutePlanResponse` in the protocol of Spark 4.
+CHECKPOINT_COMMAND, CHECKPOINT_RESULT = 14, 19
+
+
+def install() -> None:
+    for owner, name, member in ((DataFrame, "localCheckpoint", checkpoint), (DataFrame, "checkpoint", checkpoint),
+                                (SparkSession, "sql", sql), (Observation, "get", property(refuse_observation))):
+        setattr(owner, name, member)
+    publish("pyspark.sql.types", _parse_datatype_string=parse_type)
+
+
+def checkpoint(frame: Any, eager: bool = True) -> Any:
+    client = frame.sparkSession.client
+    request = client._execute_plan_request_with_metadata()
+    request.plan.command.MergeFromString(wire.encode({CHECKPOINT_COMMAND: {1: frame._plan.plan(client), 2: True, 3: eager}}))
+    try:
+        responses = list(client._stub.ExecutePlan(request, metadata=client._builder.metadata()))
+    except grpc.RpcError as error:
+        client._handle_rpc_error(error)
+    result, = (field.data for response in responses for field in UnknownFieldSet(response) if field.field_number == CHECKPOINT_RESULT)
+    # The result has the relation in field 1, where BytesValue has its bytes.
+    relation = proto.CachedRemoteRelation.FromString(BytesValue.FromString(result).value)
+    cached_relation: Any = plan.CachedRemoteRelation
+    return frame.withPlan(cached_relation(relation.relation_id), frame.sparkSession)
+
+
+def sql(session: ConnectSession, sqlQuery: str, args: Any = None, **kwargs: Any) -> Any:
+    return ConnectSession.sql(session, SqlFormatter().format(sqlQuery, **kwargs) if kwargs else sqlQuery, args)
+
+
+class SqlFormatter(string.Formatter):
+    """Fills in `spark.sql("SELECT * FROM {frame}", frame=…)`."""
+
+    def format_field(self, value: Any, format_spec: str) -> str:
+        if isinstance(value, DataFrame):
+            # The view must stay, because each action resolves the query again.
+            name = f"_pyspark_{uuid.uuid4().hex}"
+            value.createTempView(name)
+            return name
+        if isinstance(value, Column):
+            if not hasattr(value._expr, "_unparsed_identifier"):
+                raise ValueError(f"{value} is no plain column: write the expression into the SQL text")
+            return value._expr._unparsed_identifier
+        if isinstance(value, str):
+            return "'" + value.replace("\\", "\\\\").replace("'", "\\'") + "'"
+        return format(value, format_spec)
+
+
+def parse_type(text: str) -> Any:
+    return ConnectSession.active().client._analyze(method="ddl_parse", ddl_string=text).parsed
+
+
+def refuse_observation(_: Observation) -> None:
+    raise unsupported("Observation with PySpark 3", "use df.agg(), or install PySpark 4")
