@@ -46,16 +46,19 @@ install_packages() {
 # browser and fetches none of its own. Functions of Spark's programs run with pyspark and pandas.
 make_python() {
     local venv="$cache/python" wanted='deltalake==1.6.6 pyarrow>=18 playwright==1.65.2 ruff==0.17.8 mypy==2.5.0'
-    wanted+=' pyspark-client==4.3.0 pandas<3'
+    wanted+=' pyspark-client==4.3.0 pandas<3 pytest==9.2.0 importlib_metadata'
+    # It depends on the full pyspark, whose files would replace those of pyspark-client.
+    local delta='delta-spark==4.4.1'
     export LAKE_TEST_PYTHON="$venv/bin/python"
-    if [ "$(cat "$venv/lake-packages" 2>/dev/null)" = "$wanted" ] && "$LAKE_TEST_PYTHON" -c 'import deltalake, playwright, pyarrow, pyspark'; then
+    if [ "$(cat "$venv/lake-packages" 2>/dev/null)" = "$wanted $delta" ] && "$LAKE_TEST_PYTHON" -c 'import deltalake, playwright, pyarrow, pyspark'; then
         return 0
     fi
     rm -rf "$venv"
     python3 -m venv "$venv"
     # shellcheck disable=SC2086 # a list of words
     "$venv/bin/pip" install --quiet $wanted
-    echo "$wanted" >"$venv/lake-packages"
+    "$venv/bin/pip" install --quiet --no-deps "$delta"
+    echo "$wanted $delta" >"$venv/lake-packages"
 }
 
 step 'packages'
