@@ -51,7 +51,7 @@ use document::{Node, Place, SourceFile};
 use errors::Report;
 pub use errors::{Code, Error, Errors, Position};
 pub use location::{resolve as resolve_location, split_wildcards};
-pub use lower::properties::{STATS_COLUMNS, check_property, column_names};
+pub use lower::properties::{STATS_COLUMNS, check_property, column_names, property_spelling};
 use lower::{Declared, Lowering};
 pub use pin_name::PinName;
 pub use pipeline::*;

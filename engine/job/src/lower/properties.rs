@@ -121,6 +121,12 @@ pub fn check_property(key: &str, value: &str) -> Result<(), String> {
     })
 }
 
+/// The spelling of a property of Delta that is written in another case; any other key as it is.
+pub fn property_spelling(key: &str) -> &str {
+    let mut known = KNOWN.iter().map(|(known, _)| *known).chain(NOT_HONOURED.iter().map(|(known, _)| *known));
+    known.find(|known| known.eq_ignore_ascii_case(key)).unwrap_or(key)
+}
+
 /// What is wrong with a property of Delta that is no constraint.
 fn problem(key: &str, value: &str) -> Option<(Code, String)> {
     let why = NOT_HONOURED.iter().find(|(known, _)| *known == key).map(|(_, why)| *why);
