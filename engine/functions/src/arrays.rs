@@ -43,15 +43,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         renamed_with("array_join", takes_texts, &array_to_string_udf()),
         renamed("array_repeat", &array::array_repeat()),
         renamed("slice", &array::slice()),
-        function("size cardinality array_size", takes(1, &[Kind::Any]), gives(DataType::Int32), |call| {
-            let values = call.array(0)?;
-            match values.data_type() {
-                DataType::Map(..) => Ok(length(&ListArray::from(as_map_array(&values)?.clone()))?),
-                DataType::List(_) => Ok(length(&values)?),
-                DataType::Null => Ok(new_null_array(call.gives(), call.rows)),
-                other => exec_err!("size takes an array or a map, not {other}"),
-            }
-        }),
+        size("size cardinality array_size"),
         item("element_at", First::One, OnError::Fail),
         item("try_element_at", First::One, OnError::Null),
         item("get", First::Zero, OnError::Null),
@@ -104,6 +96,19 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             _ => texts::join(call),
         }),
     ]
+}
+
+/// The number of items of an array or a map.
+pub(super) fn size(names: &str) -> Arc<ScalarUDF> {
+    function(names, takes(1, &[Kind::Any]), gives(DataType::Int32), |call| {
+        let values = call.array(0)?;
+        match values.data_type() {
+            DataType::Map(..) => Ok(length(&ListArray::from(as_map_array(&values)?.clone()))?),
+            DataType::List(_) => Ok(length(&values)?),
+            DataType::Null => Ok(new_null_array(call.gives(), call.rows)),
+            other => exec_err!("size takes an array or a map, not {other}"),
+        }
+    })
 }
 
 /// Values of one type.

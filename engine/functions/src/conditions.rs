@@ -116,7 +116,7 @@ pub fn case(arguments: Vec<Expr>) -> Result<Expr> {
 }
 
 /// Whether an argument of such a call is a result.
-fn is_result(at: usize, count: usize) -> bool {
+pub(super) fn is_result(at: usize, count: usize) -> bool {
     at > 0 && (at.is_multiple_of(2) || at + 1 == count)
 }
 

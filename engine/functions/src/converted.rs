@@ -12,6 +12,7 @@ use arrow::util::display::FormatOptions;
 use datafusion::common::exec_err;
 use datafusion::error::Result;
 use datafusion::logical_expr::ScalarUDF;
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::{MICROS_PER_DAY, Zone, day_of};
 
@@ -21,13 +22,13 @@ use super::function::{function, gives_type_of};
 use super::rounding::unscaled;
 use super::times::wall_clock;
 use super::written;
-use crate::string_casts;
+use crate::{legacy, string_casts};
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     // The second argument is a NULL of the type that is wanted.
     let converted = |names, on_error| {
         function(names, takes(2, &[Kind::Any, Kind::Any]), gives_type_of(1), move |call| {
-            Conversion { zone: call.zone()?, on_error }.of(&call.array(0)?, call.gives())
+            Conversion { zone: call.zone()?, on_error, mode: EvalMode::Ansi }.of(&call.array(0)?, call.gives())
         })
     };
     vec![
@@ -57,7 +58,12 @@ fn without_exponents(call: &Call<'_>) -> Result<ArrayRef> {
 
 /// The values as `CAST` gives them.
 pub(super) fn convert(call: &Call<'_>, values: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
-    Conversion { zone: call.zone()?, on_error: OnError::Fail }.of(values, to)
+    Conversion { zone: call.zone()?, on_error: OnError::Fail, mode: EvalMode::Ansi }.of(values, to)
+}
+
+/// The first argument as `CAST` gives it when ANSI mode is off.
+pub(super) fn convert_without_ansi(call: &Call<'_>) -> Result<ArrayRef> {
+    Conversion { zone: call.zone()?, on_error: OnError::Null, mode: EvalMode::Legacy }.of(&call.array(0)?, call.gives())
 }
 
 /// Whether the cast is one of these.
@@ -84,10 +90,16 @@ struct Conversion {
     /// That of the session.
     zone: Zone,
     on_error: OnError,
+    mode: EvalMode,
 }
 
 impl Conversion {
     fn of(&self, values: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
+        if self.mode == EvalMode::Legacy
+            && let Some(converted) = legacy::casts::convert(values, to)?
+        {
+            return Ok(converted);
+        }
         let converted: ArrayRef = match (values.data_type(), to) {
             (from, to) if from == to => return Ok(values.clone()),
             (DataType::List(_), DataType::List(item)) => {

@@ -45,7 +45,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
                 Ok(first_of_next.and_then(|next| next.pred_opt()))
             })
         }),
-        function("next_day", takes(2, &[Kind::Date, Kind::Text]), date(), next_day),
+        function("next_day", takes(2, &[Kind::Date, Kind::Text]), date(), |call| next_day(call, OnError::Fail)),
         function("trunc", takes(2, &[Kind::Date, Kind::Text]), date(), |call| {
             let units = call.texts(1)?;
             dates(call, |day, row| Ok(units.get(row).and_then(|unit| first_day(day, unit))))
@@ -109,11 +109,14 @@ pub(super) fn add_months(day: NaiveDate, months: i32) -> Result<NaiveDate> {
     moved.ok_or_else(|| exec_datafusion_err!("{day} and {months} months are out of range"))
 }
 
-fn next_day(call: &Call<'_>) -> Result<ArrayRef> {
+pub(super) fn next_day(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
     let (days, names) = (call.dates(0)?, call.texts(1)?);
     call.compute::<Date32Type>(|row| {
         let (Some(day), Some(name)) = (days.get(row), names.get(row)) else { return Ok(None) };
         let Some((wanted, _)) = (0_i64..).zip(DAYS).find(|(_, full)| is_short_for(full, name)) else {
+            if on_error == OnError::Null {
+                return Ok(None);
+            }
             return exec_err!("'{name}' is no day of the week; write one as Monday or Mon");
         };
         // 1970 began with a Thursday, three days after a Monday.

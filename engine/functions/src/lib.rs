@@ -40,6 +40,7 @@ mod java_regex;
 mod json;
 mod lambdas;
 mod last;
+pub mod legacy;
 mod made;
 mod maps;
 mod nested_texts;
@@ -78,7 +79,7 @@ mod xor_shift;
 mod xpath;
 mod zone_names;
 
-pub use self::aggregates::{checked_sum, rounded_average};
+pub use self::aggregates::{checked_sum, rounded_average, try_average, try_sum};
 pub use self::arrays::ALL_FIELDS;
 pub use self::column_patterns::ColumnPattern;
 pub use self::conditions::{case, common_type};
@@ -87,7 +88,7 @@ pub use self::ddl::{read as read_type, write as write_type};
 pub use self::patterns::pattern_check;
 pub use self::time_windows::micros as length_of_time;
 pub use self::time_windows::sliding_windows;
-pub use self::times::{timestamp, wall_clock};
+pub use self::times::{DEFAULT_PATTERN, timestamp, wall_clock};
 pub use self::variant::variant_type;
 pub use self::written::is_time;
 

@@ -54,16 +54,21 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         function("e", takes(0, &[]), gives(DataType::Float64), |call| {
             Ok(call.find::<Float64Type>(|_| Some(std::f64::consts::E)))
         }),
-        function("conv", takes(3, &[Kind::Text, Kind::Int, Kind::Int]), gives(DataType::Utf8), |call| {
-            let texts = call.texts(0)?;
-            let (from, to) = (call.numbers::<Int32Type>(1)?, call.numbers::<Int32Type>(2)?);
-            call.write_texts(|row, text| match (texts.get(row), from.get(row), to.get(row)) {
-                (Some(number), Some(from), Some(to)) => convert(number, from, to, text),
-                _ => Ok(None),
-            })
-        }),
+        conv("conv", None),
         function("format_number", takes_formatted, gives(DataType::Utf8), format_number),
     ]
+}
+
+/// A number of more than 64 bits counts as `on_overflow`, and is an error without that.
+pub(super) fn conv(names: &str, on_overflow: Option<u64>) -> Arc<ScalarUDF> {
+    function(names, takes(3, &[Kind::Text, Kind::Int, Kind::Int]), gives(DataType::Utf8), move |call| {
+        let texts = call.texts(0)?;
+        let (from, to) = (call.numbers::<Int32Type>(1)?, call.numbers::<Int32Type>(2)?);
+        call.write_texts(|row, text| match (texts.get(row), from.get(row), to.get(row)) {
+            (Some(number), Some(from), Some(to)) => convert(number, from, to, on_overflow, text),
+            _ => Ok(None),
+        })
+    })
 }
 
 fn of_double(names: &str, compute: fn(f64) -> Option<f64>) -> Arc<ScalarUDF> {
@@ -90,7 +95,7 @@ fn log(call: &Call<'_>) -> Result<ArrayRef> {
 }
 
 /// Writes a number of 64 bits in another base. A base below 0 is one for numbers with a sign.
-fn convert(number: &str, from: i32, to: i32, text: &mut String) -> Result<Option<()>> {
+fn convert(number: &str, from: i32, to: i32, on_overflow: Option<u64>, text: &mut String) -> Result<Option<()>> {
     let number = number.trim();
     let (Ok(from), base) = (u32::try_from(from), to.unsigned_abs()) else { return Ok(None) };
     if number.is_empty() || !(2..=36).contains(&from) || !(2..=36).contains(&base) {
@@ -100,7 +105,7 @@ fn convert(number: &str, from: i32, to: i32, text: &mut String) -> Result<Option
     let mut value = 0_u64;
     for digit in number.strip_prefix('-').unwrap_or(number).chars().map_while(|digit| digit.to_digit(from)) {
         let next = value.checked_mul(u64::from(from)).and_then(|value| value.checked_add(u64::from(digit)));
-        let Some(next) = next else { return exec_err!("{number} does not fit in 64 bits") };
+        let Some(next) = next.or(on_overflow) else { return exec_err!("{number} does not fit in 64 bits") };
         value = next;
     }
     if is_negative {

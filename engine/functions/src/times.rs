@@ -22,7 +22,7 @@ use super::units::{Unit, find_unit};
 use super::written;
 
 /// How texts are written where no pattern says it.
-const DEFAULT_PATTERN: &str = "yyyy-MM-dd HH:mm:ss";
+pub const DEFAULT_PATTERN: &str = "yyyy-MM-dd HH:mm:ss";
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     let text = || gives(DataType::Utf8);

@@ -31,6 +31,14 @@ pub fn is_time(text: &str) -> bool {
     local(text).is_some()
 }
 
+/// `08:30` as `1970-01-01 08:30`. `None` for what is no time of day.
+pub(super) fn time_with_date(text: &str) -> Option<String> {
+    let text = text.trim();
+    let time = text.strip_prefix('T').unwrap_or(text);
+    let has_hour = time.bytes().take(3).any(|byte| byte == b':');
+    has_hour.then(|| format!("1970-01-01 {time}")).filter(|dated| is_time(dated))
+}
+
 /// What a clock shows by a text such as `2026-01-05 8:30:00.5`, and the zone that it names.
 pub(super) fn local(text: &str) -> Option<(i64, Option<Zone>)> {
     let (day, rest) = day(text.trim())?;

@@ -14,7 +14,7 @@ use datafusion::optimizer::Analyzer;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::prelude::{SessionConfig, SessionContext};
 pub use lake_engine_base::config::{cluster_config, for_cluster, is_for_cluster, local_config, runtime};
-use lake_engine_base::dialect::ExpressionPlanner;
+use lake_engine_base::dialect::{EvalMode, ExpressionPlanner};
 use lake_engine_base::moment::Moment;
 use lake_engine_models as models;
 use lake_engine_optimizer::rules::cheap_conditions::CheapConditions;
@@ -171,7 +171,10 @@ pub fn builder(
     functions.extend(zoned_times::functions().into_iter().chain([models::unanswered()]));
     builder.aggregate_functions().get_or_insert_default().extend(models::drifts());
     builder.relation_planners().get_or_insert_default().insert(0, Arc::new(KeylessTables));
-    builder.relation_planners().get_or_insert_default().push(Arc::new(CountedSets(Language::DataFusion)));
+    builder
+        .relation_planners()
+        .get_or_insert_default()
+        .push(Arc::new(CountedSets(Language::DataFusion, EvalMode::Ansi)));
     *builder.analyzer() = Some(analyzer);
     let mut optimizer = lossy_casts::optimizer();
     spark::keep_late_conditions(&mut optimizer);

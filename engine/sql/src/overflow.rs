@@ -16,6 +16,7 @@ use datafusion::execution::session_state::SessionStateBuilder;
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
 use datafusion::logical_expr::{BinaryExpr, Cast, Expr, ExprSchemable, Operator, ScalarUDF, TryCast, cast, try_cast};
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
+use lake_engine_base::dialect::EvalMode;
 
 pub use self::addend::ADDEND;
 use crate::spark::{Operation, Sums};
@@ -27,7 +28,7 @@ pub fn checked(mut builder: SessionStateBuilder) -> SessionStateBuilder {
         analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(Operators)])));
     }
     builder.scalar_functions().get_or_insert_default().push(Arc::new(addend::function()));
-    builder.with_optimizer_rule(Arc::new(Sums))
+    builder.with_optimizer_rule(Arc::new(Sums(EvalMode::Ansi)))
 }
 
 /// Every process that decodes plans must know them.

@@ -1,9 +1,12 @@
 //! What an INSERT asks for, with Spark's `PARTITION (day = '2026-03-01', country)`. Pure.
 
+use std::sync::Arc;
+
 use datafusion::common::DFSchema;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr;
 use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Insert, TableObject, UnaryOperator, Value};
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
@@ -76,8 +79,11 @@ impl Partition {
     /// `invalid-job` (code `write-columns`) for a column that is named twice, or is no partition column.
     pub(super) fn values(&self, table: &Snapshot, state: &SessionState) -> Result<Vec<(String, logical_expr::Expr)>> {
         let mut values = Vec::with_capacity(self.0.len());
+        // A value that its column cannot store is an error in both modes.
+        let mut state = state.clone();
+        state.config_mut().set_extension(Arc::new(EvalMode::Ansi));
         for (column, value) in self.written(table)? {
-            let value = spark_sql::expression(state, value.as_deref().unwrap_or("NULL"), &DFSchema::empty())?;
+            let value = spark_sql::expression(&state, value.as_deref().unwrap_or("NULL"), &DFSchema::empty())?;
             values.push((column, value));
         }
         Ok(values)

@@ -32,6 +32,7 @@ mod dependents;
 mod describing;
 mod doubles;
 mod dropping;
+mod eval_mode;
 mod grants;
 mod inserts;
 mod journal;

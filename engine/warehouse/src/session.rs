@@ -16,6 +16,7 @@ use datafusion::physical_plan::execute_stream;
 use datafusion::physical_plan::memory::MemoryStream;
 use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::{Query, Statement};
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::{EngineError, Result, titles};
 use lake_engine_session::operators;
 use lake_engine_session::planning::{self, physical_plan};
@@ -65,7 +66,7 @@ pub struct Session {
 
 impl Session {
     pub(super) fn new(warehouse: Arc<Warehouse>, language: Language, user: User) -> Result<Self> {
-        let context = warehouse.context(language, None)?;
+        let context = warehouse.context(language, None, EvalMode::Ansi)?;
         let (views, tables, transaction) = (Mutex::default(), Mutex::default(), Mutex::default());
         let functions = Mutex::default();
         let (queue_number, shared_place, place_of_parts) = (watch::Sender::new(0), OnceLock::new(), Mutex::default());
@@ -137,16 +138,7 @@ impl Session {
             Language::DataFusion => {
                 shared.write().config_mut().options_mut().execution.time_zone = Some(zone.to_owned());
             }
-            // Its planners have the zone in them.
-            Language::Spark => {
-                let mut fresh = self.warehouse.context(self.language, Some(zone))?.state();
-                let mut state = shared.write();
-                fresh.register_catalog_list(state.catalog_list().clone());
-                let schema = state.config_options().catalog.default_schema.clone();
-                fresh.config_mut().options_mut().catalog.default_schema = schema;
-                fresh.config_mut().options_mut().spark = state.config_options().spark.clone();
-                *state = fresh;
-            }
+            Language::Spark => self.replace_planners(Some(zone), self.eval_mode())?,
         }
         Ok(())
     }
@@ -351,7 +343,7 @@ impl Session {
                 let view = View {
                     definition: definition.clone(),
                     language: self.language,
-                    columns: planning::columns(&planned.context, &plan)?,
+                    columns: view::with_mode(planning::columns(&planned.context, &plan)?.as_ref(), self.eval_mode()),
                     comment: comment.clone(),
                 };
                 self.make_view(name, view, *otherwise, *is_temporary).await

@@ -19,6 +19,7 @@ use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::Query;
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::moment::{Moment, asks_for_time};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_models::scores;
@@ -35,6 +36,9 @@ use super::mistakes;
 use super::names::{Catalogs, Names, Own};
 use super::rounding::rounded;
 use super::statement::{Asked, PUBLIC, Reading};
+
+/// The key among the metadata of a view's columns that has its mode. Older releases keep it when they write the catalogue.
+const ANSI: &str = "spark.sql.ansi.enabled";
 
 /// A query that was planned, with the session that understands it.
 pub(super) struct Planned {
@@ -92,6 +96,19 @@ pub(super) fn with_columns(plan: LogicalPlan, names: &[String]) -> Result<Logica
     Ok(LogicalPlanBuilder::from(plan).project(columns)?.build()?)
 }
 
+/// The columns of a new view with the mode of its session. As in Spark, the view has that mode for every reader.
+pub(super) fn with_mode(columns: &Schema, mode: EvalMode) -> SchemaRef {
+    let mut metadata = columns.metadata().clone();
+    if mode == EvalMode::Legacy {
+        metadata.insert(ANSI.to_owned(), false.to_string());
+    }
+    Arc::new(columns.clone().with_metadata(metadata))
+}
+
+fn mode(view: &View) -> EvalMode {
+    EvalMode::from_ansi(!view.columns.metadata().contains_key(ANSI))
+}
+
 /// The rows of a view, whose query sees `own` besides the warehouse.
 ///
 /// # Errors
@@ -112,7 +129,7 @@ pub(super) async fn planned(
     let Asked::NewView { query, columns, .. } = reading.asked(statement, &view.definition).map_err(within)? else {
         return Err(within(EngineError::internal("its definition is no CREATE VIEW")));
     };
-    let context = names.warehouse.context(view.language, names.time_zone())?;
+    let context = names.warehouse.context(view.language, names.time_zone(), mode(view))?;
     for function in own.functions.values() {
         context.register_udf(function.as_ref().clone());
     }

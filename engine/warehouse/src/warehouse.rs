@@ -9,6 +9,7 @@ use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use chrono::Utc;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::prelude::SessionContext;
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::query_share::Share;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
@@ -301,7 +302,12 @@ impl Warehouse {
     }
 
     /// What statements of a language are planned and run in, without tables.
-    pub(super) fn context(&self, language: Language, time_zone: Option<&str>) -> Result<SessionContext> {
+    pub(super) fn context(
+        &self,
+        language: Language,
+        time_zone: Option<&str>,
+        mode: EvalMode,
+    ) -> Result<SessionContext> {
         let (mut config, runtime, stores) = (local_config(self.cores), self.runtime.clone(), self.stores.clone());
         if self.cluster.get().is_some() {
             // Columns have the same types here and there.
@@ -316,7 +322,7 @@ impl Warehouse {
             Language::Spark => {
                 // Each step of a data frame is a query over the one below, and keeps the order of its rows.
                 let config = config.set_bool("datafusion.optimizer.enable_round_robin_repartition", false);
-                spark_at(config, runtime, stores, Utc::now(), time_zone).map(with_file_names)
+                spark_at(mode.configure(config), runtime, stores, Utc::now(), time_zone).map(with_file_names)
             }
         }
     }

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use lake_engine_base::EngineError;
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_warehouse::{Session, User, Warehouse};
 use lake_gateway_base::held::Held;
 use lake_gateway_base::schemas::PUBLIC;
@@ -35,7 +36,7 @@ use super::operation::Operation;
 use super::pipelines::{Graph, Stream};
 use super::record::View;
 use super::records::Stored;
-use super::settings::{MAP_KEYS, Settings, TIME_ZONE};
+use super::settings::{ANSI, MAP_KEYS, Settings, TIME_ZONE};
 use super::statement::{DEFAULT, root_schema};
 
 /// What a client may keep here for its data frames.
@@ -170,11 +171,21 @@ impl Client {
 
     /// Gives the engine those of its settings that differ.
     fn change_engine(&self, old: &Settings, new: &Settings) -> Result<(), EngineError> {
+        let ansi = new.get(ANSI).unwrap_or("true");
+        let Ok(is_ansi) = ansi.trim().to_ascii_lowercase().parse::<bool>() else {
+            return Err(EngineError::invalid(
+                "sql-plan",
+                format!("'{ansi}' is no value of {ANSI}: write true or false"),
+            ));
+        };
         if let Some(policy) = new.get(MAP_KEYS).filter(|policy| old.get(MAP_KEYS) != Some(*policy)) {
             self.session.set_map_key_policy(policy)?;
         }
         if let Some(zone) = new.get(TIME_ZONE).filter(|zone| old.get(TIME_ZONE) != Some(*zone)) {
             self.session.set_time_zone(zone)?;
+        }
+        if is_ansi != self.is_ansi() {
+            self.set_engine_ansi(is_ansi)?;
         }
         Ok(())
     }
@@ -199,6 +210,18 @@ impl Client {
             self.session.set_time_zone(zone)?;
         }
         Ok(())
+    }
+
+    /// Whether the engine is in ANSI mode.
+    pub(super) fn is_ansi(&self) -> bool {
+        self.session.eval_mode() == EvalMode::Ansi
+    }
+
+    /// Changes the mode of the engine, and not the setting.
+    pub(super) fn set_engine_ansi(&self, is_enabled: bool) -> Result<(), EngineError> {
+        // Its columns may have other types now.
+        *self.checked.lock() = None;
+        self.session.set_ansi(is_enabled)
     }
 
     /// The schema of names without one, as Spark calls it.

@@ -70,6 +70,9 @@ pub(super) struct View {
     /// As the client has sent it.
     #[prost(bytes = "bytes", tag = "5")]
     pub(super) plan: Bytes,
+    /// Whether ANSI mode was off then.
+    #[prost(bool, tag = "6")]
+    pub(super) is_legacy: bool,
 }
 
 /// Whether a record with these views has room for one more.
@@ -107,6 +110,7 @@ mod tests {
             time_zone: "z".to_owned(),
             statement: "t".to_owned(),
             plan: Bytes::from_static(b"p"),
+            is_legacy: false,
         };
         let expected = Record {
             id: "i".to_owned(),

@@ -47,6 +47,8 @@ pub(super) async fn restore(client: &Client, record: &Record) -> Result<(), Faul
 
 async fn make(client: &Client, view: &View) -> Result<(), Fault> {
     set(client, &BTreeMap::from([(TIME_ZONE.to_owned(), view.time_zone.clone())]))?;
+    // The next change of settings puts the mode of the session back.
+    client.set_engine_ansi(!view.is_legacy)?;
     client.set_schema(&view.schema)?;
     Box::pin(answers::make_again(client, view)).await
 }

@@ -6,6 +6,9 @@ use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::operation::OpType;
 
+/// The setting for whether invalid values are errors.
+pub(super) const ANSI: &str = "spark.sql.ansi.enabled";
+
 /// The setting for times without a zone.
 pub(super) const TIME_ZONE: &str = "spark.sql.session.timeZone";
 
@@ -20,7 +23,7 @@ const DEFAULTS: [(&str, &str); 32] = [
     ("spark.connect.session.planCompression.defaultAlgorithm", "NONE"),
     ("spark.connect.session.planCompression.threshold", "-1"),
     ("spark.python.sql.dataFrameDebugging.enabled", "true"),
-    ("spark.sql.ansi.enabled", "true"),
+    (ANSI, "true"),
     ("spark.sql.caseSensitive", "false"),
     ("spark.sql.connect.serverStacktrace.enabled", "false"),
     ("spark.sql.execution.arrow.pyspark.enabled", "true"),

@@ -120,6 +120,7 @@ impl Endpoints {
             return Ok(ready.clone());
         }
         let session = Held::new(self.warehouse.session_of(caller.user.clone(), endpoint.language)?);
+        session.set_ansi(endpoint.ansi)?;
         if let Some(zone) = &endpoint.time_zone {
             session.set_time_zone(zone)?;
         }

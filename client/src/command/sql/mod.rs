@@ -106,6 +106,9 @@ async fn execute(options: &SqlOptions) -> Result<u8, Failed> {
     {
         session.set_time_zone(zone).map_err(Fault::from)?;
     }
+    if let Place::Job(job) = &place {
+        session.set_ansi(job.ansi).map_err(Fault::from)?;
+    }
     let client = Client { options, warehouse: warehouse.clone(), session, language, has_file: Cell::new(false) };
     let ended = Box::pin(answer(&client, text)).await;
     drop(client);

@@ -109,7 +109,7 @@ async fn what_decides_the_rows_runs_a_step_again() {
         job(&folder, SQL, ""),
         job(&folder, SQL, check),
         Pipeline { ansi: false, ..job(&folder, SQL, check) },
-        Pipeline { time_zone: Some("Europe/Berlin".to_owned()), ..job(&folder, SQL, check) },
+        Pipeline { ansi: false, time_zone: Some("Europe/Berlin".to_owned()), ..job(&folder, SQL, check) },
     ];
     for (number, pipeline) in (2..).zip(others) {
         assert_eq!(run(&folder, pipeline, number).await["a.one"], Made(number));

@@ -38,11 +38,13 @@ pub fn rounded_average() -> Arc<AggregateUDF> {
     total("spark_avg", &[], Measure::Average, OnError::Fail)
 }
 
-pub(super) fn try_sum() -> Arc<AggregateUDF> {
+/// `sum` that is NULL when it overflows.
+pub fn try_sum() -> Arc<AggregateUDF> {
     total("spark_try_sum", &["try_sum"], Measure::Sum, OnError::Null)
 }
 
-pub(super) fn try_average() -> Arc<AggregateUDF> {
+/// `avg` that is NULL when it overflows.
+pub fn try_average() -> Arc<AggregateUDF> {
     total("spark_try_avg", &["try_avg"], Measure::Average, OnError::Null)
 }
 

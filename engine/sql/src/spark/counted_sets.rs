@@ -12,6 +12,7 @@ use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::planner::{PlannedRelation, RelationPlanner, RelationPlannerContext, RelationPlanning};
 use datafusion::logical_expr::{Expr, ExprFunctionExt, LogicalPlan, LogicalPlanBuilder};
 use datafusion::sql::sqlparser::ast::{Query, SetExpr, SetOperator, SetQuantifier, TableFactor, VisitorMut};
+use lake_engine_base::dialect::EvalMode;
 use lake_job::Language;
 use lake_job::walk::{Tree, walk_mut};
 
@@ -68,7 +69,7 @@ fn is_ours(body: &SetExpr, language: Language) -> bool {
 
 /// Plans such subqueries.
 #[derive(Debug)]
-pub struct CountedSets(pub Language);
+pub struct CountedSets(pub Language, pub EvalMode);
 
 impl RelationPlanner for CountedSets {
     fn plan_relation(
@@ -87,7 +88,7 @@ impl RelationPlanner for CountedSets {
         };
         let (mut left, mut right) = (planned(left, context)?, planned(right, context)?);
         if self.0 == Language::Spark {
-            (left, right) = with_common_types(left, right)?;
+            (left, right) = with_common_types(left, right, self.1)?;
         }
         let is_counted = set_quantifier == SetQuantifier::All;
         if is_counted {

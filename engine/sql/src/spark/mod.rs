@@ -13,6 +13,7 @@
 //! them by name; `arithmetic` has those that no one calls by name. Where a query has no plan, `text_totals` lets its sums
 //! and averages read texts as numbers. `subqueries` plans those that DataFusion does not, and `ordered_rows`
 //! gives `first` and `last` the order of one. `map_keys` lets a map have a key twice, where a session allows that.
+//! `legacy` has what differs when ANSI mode is off.
 //!
 //! Version 1 has `using_joins`, `counted_sets`, `subqueries`, `correlated` (subqueries with a condition on the row around
 //! them) and `late_conditions` (those that must stay above an aggregate) too, because DataFusion gives wrong rows without them.
@@ -36,6 +37,7 @@ mod known;
 mod lambda_places;
 mod lambdas;
 mod late_conditions;
+mod legacy;
 mod map_keys;
 mod named_windows;
 mod names;
@@ -73,7 +75,7 @@ use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{ExprWithAlias, Query, Statement as Sql};
-use lake_engine_base::dialect::Spoken;
+use lake_engine_base::dialect::{EvalMode, Spoken};
 use lake_engine_base::error::words::IN_BACKTICKS;
 use lake_engine_base::missing_columns::missing;
 use lake_engine_base::{EngineError, new_rows, titles};
@@ -96,6 +98,7 @@ pub(crate) use self::using_joins::UsingJoins;
 const DEFAULT_ZONE: &str = "UTC";
 
 /// The session that `builder` begins with this configuration, but its SQL is Spark's, and times without a zone are in `time_zone`.
+/// It has the [`EvalMode`] of the configuration.
 ///
 /// # Errors
 /// `invalid-job` when there is no such zone.
@@ -109,8 +112,10 @@ pub fn session_of(
         let message = format!("there is no time zone '{time_zone}': write one such as Europe/Berlin");
         return Err(EngineError::invalid("time-zone", message).within("job.time_zone"));
     }
+    let mode = EvalMode::from_config(&config);
     let config = config
         .set_str("datafusion.execution.time_zone", time_zone)
+        // Also when the mode is off: plans call other functions then.
         .set_bool("datafusion.execution.enable_ansi_mode", true)
         // Names keep their spelling; `names` compares them without regard to it.
         .set_bool("datafusion.sql_parser.enable_ident_normalization", false)
@@ -120,9 +125,12 @@ pub fn session_of(
         .set_bool("datafusion.sql_parser.enable_subquery_sort_elimination", false)
         .with_extension(Arc::new(Spoken));
     let mut builder = builder(config)
-        .with_optimizer_rule(Arc::new(Sums))
+        .with_optimizer_rule(Arc::new(Sums(mode)))
         .with_physical_optimizer_rule(Arc::new(lambda_places::LambdaPlaces));
-    let functions = functions::all();
+    let mut functions = functions::all();
+    if mode == EvalMode::Legacy {
+        functions.scalar = functions::legacy::with_legacy_coercion(functions.scalar);
+    }
     let known = known::Known::new(&functions.scalar);
     if let Some(analyzer) = builder.analyzer() {
         let is_utc = time_zone == DEFAULT_ZONE;
@@ -145,10 +153,13 @@ pub fn session_of(
     }
     let operators = operators::Operators { time_zone: Arc::from(time_zone), functions: known };
     builder.expr_planners().get_or_insert_default().insert(0, Arc::new(operators));
+    if mode == EvalMode::Legacy {
+        builder.expr_planners().get_or_insert_default().insert(0, Arc::new(legacy::LegacyOperators));
+    }
     // The first place is that of `KeylessTables`.
     builder.relation_planners().get_or_insert_default().insert(1, Arc::new(views::Views));
-    builder.relation_planners().get_or_insert_default().insert(2, Arc::new(unions::Unions));
-    builder.relation_planners().get_or_insert_default().insert(3, Arc::new(CountedSets(Language::Spark)));
+    builder.relation_planners().get_or_insert_default().insert(2, Arc::new(unions::Unions(mode)));
+    builder.relation_planners().get_or_insert_default().insert(3, Arc::new(CountedSets(Language::Spark, mode)));
     if let Some(optimizer) = builder.optimizer() {
         let marking = MarkedRows(Language::Spark);
         optimizer.rules.retain(|rule| rule.name() != marking.name());
@@ -164,6 +175,7 @@ pub fn session_of(
 pub fn planned_functions() -> functions::Functions {
     let mut functions = functions::all();
     functions.scalar.extend(arithmetic::all());
+    functions.scalar.extend(functions::legacy::all());
     functions.scalar.push(string_casts::function());
     functions.scalar.push(functions::sliding_windows());
     functions.aggregate.extend(totals::all());
@@ -218,6 +230,10 @@ async fn planned_with_joins(state: &SessionState, query: &mut Query, joins: &mut
 async fn planned_as_written(state: &SessionState, mut query: Box<Query>, joins: &UsingJoins) -> Result<LogicalPlan> {
     syntax::rewrite(&mut *query)?;
     calls::check(state, &*query)?;
+    let mode = EvalMode::from_config(state.config());
+    if mode == EvalMode::Legacy {
+        legacy::check_literals(&*query)?;
+    }
     loop {
         let statement = Statement::Statement(Box::new(Sql::Query(query.clone())));
         match state.statement_to_plan(statement).await {
@@ -234,7 +250,8 @@ async fn planned_as_written(state: &SessionState, mut query: Box<Query>, joins: 
                 }
             }
             // With the types of the table that is made of them.
-            Ok(planned) => return unions::typed(planned),
+            Ok(planned) if mode == EvalMode::Ansi => return unions::typed(planned, mode),
+            Ok(planned) => return legacy::rewrite_plan(unions::typed(planned, mode)?),
         }
     }
 }
@@ -255,6 +272,10 @@ pub fn expression(state: &SessionState, text: &str, schema: &DFSchema) -> Result
             planned => break planned.map_err(with_backticks)?,
         }
     };
+    if EvalMode::from_config(state.config()) == EvalMode::Legacy {
+        legacy::check_literals(&expr)?;
+        planned = legacy::rewrite_expression(planned, schema)?;
+    }
     // What a plan gets from its analyzer.
     for rewrite in state.analyzer().function_rewrites() {
         planned = planned.transform_up(|node| rewrite.rewrite(node, schema, state.config_options()))?.data;

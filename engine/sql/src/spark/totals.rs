@@ -15,6 +15,7 @@ use datafusion::logical_expr::expr::WindowFunctionParams;
 use datafusion::logical_expr::expr_rewriter::{FunctionRewrite, NamePreserver};
 use datafusion::logical_expr::{AggregateUDF, Expr, ExprSchemable, LogicalPlan, WindowFunctionDefinition, cast};
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_functions::{checked_sum, rounded_average};
 
 /// The functions; every process that decodes plans must know them.
@@ -46,9 +47,9 @@ impl FunctionRewrite for Averages {
     }
 }
 
-/// Puts the sum that fails when it is too large in the place of DataFusion's.
+/// Puts the sum that fails when it is too large in the place of DataFusion's, which wraps around as it should without ANSI mode.
 #[derive(Debug)]
-pub(crate) struct Sums;
+pub(crate) struct Sums(pub(crate) EvalMode);
 
 impl OptimizerRule for Sums {
     fn name(&self) -> &str {
@@ -65,10 +66,14 @@ impl OptimizerRule for Sums {
             LogicalPlan::Window(window) => window.input.schema().clone(),
             _ => return Ok(Transformed::no(plan)),
         };
+        let find: Find = match self.0 {
+            EvalMode::Ansi => sum,
+            EvalMode::Legacy => |_, _, _| None,
+        };
         let names = NamePreserver::new(&plan);
         plan.map_expressions(|expression| {
             let name = names.save(&expression);
-            let rewritten = expression.transform_up(|node| Ok(replaced(node, &schema, sum)))?;
+            let rewritten = expression.transform_up(|node| Ok(replaced(node, &schema, find)))?;
             Ok(rewritten.update_data(|expression| name.restore(expression)))
         })
     }

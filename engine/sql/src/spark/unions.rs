@@ -12,7 +12,9 @@ use datafusion::logical_expr::planner::{PlannedRelation, RelationPlanner, Relati
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, Union, cast};
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercionRewriter;
 use datafusion::sql::sqlparser::ast::{Cte, Query, SetExpr, SetOperator, TableFactor, With};
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_functions::common_type;
+use lake_engine_functions::legacy::promoted_type;
 
 use super::pivots::query;
 
@@ -45,7 +47,7 @@ fn is_union(query: &Query) -> bool {
 
 /// Plans subqueries that are a UNION.
 #[derive(Debug)]
-pub(super) struct Unions;
+pub(super) struct Unions(pub(super) EvalMode);
 
 impl RelationPlanner for Unions {
     fn plan_relation(
@@ -62,7 +64,7 @@ impl RelationPlanner for Unions {
             std::mem::swap(&mut inner.body, &mut subquery.body);
             *subquery.body = SetExpr::Query(inner);
         }
-        let plan = typed(context.plan(relation)?)?;
+        let plan = typed(context.plan(relation)?, self.0)?;
         Ok(RelationPlanning::Planned(Box::new(PlannedRelation::new(plan, None))))
     }
 }
@@ -71,12 +73,12 @@ impl RelationPlanner for Unions {
 ///
 /// # Errors
 /// When the parts of one have no types in common.
-pub(super) fn typed(plan: LogicalPlan) -> Result<LogicalPlan> {
+pub(super) fn typed(plan: LogicalPlan, mode: EvalMode) -> Result<LogicalPlan> {
     if !has_union(&plan) {
         return Ok(plan);
     }
-    match plan.map_children(|input| typed(input).map(Transformed::yes))?.data {
-        LogicalPlan::Union(union) => TypeCoercionRewriter::coerce_union(aligned(union)?),
+    match plan.map_children(|input| typed(input, mode).map(Transformed::yes))?.data {
+        LogicalPlan::Union(union) => TypeCoercionRewriter::coerce_union(aligned(union, mode)?),
         other => other.recompute_schema(),
     }
 }
@@ -96,9 +98,9 @@ fn has_union(plan: &LogicalPlan) -> bool {
 
 /// The UNION with its parts cast where DataFusion would give a column another type than Spark: a decimal beside a double,
 /// a wall-clock time beside an instant.
-fn aligned(union: Union) -> Result<Union> {
+fn aligned(union: Union, mode: EvalMode) -> Result<Union> {
     let columns = union.schema.fields().len();
-    let wanted: Vec<Option<DataType>> = (0..columns).map(|at| common_type_of(&union.inputs, at)).collect();
+    let wanted: Vec<Option<DataType>> = (0..columns).map(|at| common_type_of(&union.inputs, at, mode)).collect();
     if wanted.iter().all(Option::is_none) {
         return Ok(union);
     }
@@ -110,10 +112,14 @@ fn aligned(union: Union) -> Result<Union> {
 ///
 /// # Errors
 /// None that a text can cause.
-pub(super) fn with_common_types(left: LogicalPlan, right: LogicalPlan) -> Result<(LogicalPlan, LogicalPlan)> {
+pub(super) fn with_common_types(
+    left: LogicalPlan,
+    right: LogicalPlan,
+    mode: EvalMode,
+) -> Result<(LogicalPlan, LogicalPlan)> {
     let columns = left.schema().fields().len();
     let sides = [Arc::new(left), Arc::new(right)];
-    let wanted: Vec<Option<DataType>> = (0..columns).map(|at| common_type_of(&sides, at)).collect();
+    let wanted: Vec<Option<DataType>> = (0..columns).map(|at| common_type_of(&sides, at, mode)).collect();
     let is_kept =
         wanted.iter().all(Option::is_none) || sides.iter().any(|side| side.schema().fields().len() != columns);
     let [left, right] = sides.map(|side| if is_kept { Ok(side) } else { cast_columns(side, &wanted) });
@@ -121,9 +127,14 @@ pub(super) fn with_common_types(left: LogicalPlan, right: LogicalPlan) -> Result
 }
 
 /// The type of a column that has several types of numbers, or times beside dates and texts.
-fn common_type_of(parts: &[Arc<LogicalPlan>], at: usize) -> Option<DataType> {
+fn common_type_of(parts: &[Arc<LogicalPlan>], at: usize, mode: EvalMode) -> Option<DataType> {
     let kinds = parts.iter().map(|part| part.schema().fields().get(at).map(|field| field.data_type()));
     let kinds: Vec<&DataType> = kinds.collect::<Option<_>>()?;
+    if mode == EvalMode::Legacy
+        && let Some(promoted) = promoted_type(&kinds)
+    {
+        return Some(promoted);
+    }
     let is_time = |kind: &&DataType| matches!(kind, DataType::Timestamp(..));
     let are_numbers = kinds.iter().all(|kind| kind.is_numeric());
     let may_be_time = |kind: &&DataType| kind.is_temporal() || kind.is_string() || kind.is_null();

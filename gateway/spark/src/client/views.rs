@@ -16,8 +16,14 @@ impl Client {
 
     /// The view that was just added was made by this statement or plan. The record has it, if there is room.
     pub(crate) fn add_source(&self, view: &str, statement: String, plan: Bytes) {
-        let source =
-            View { name: view.to_lowercase(), schema: self.schema(), time_zone: self.time_zone(), statement, plan };
+        let source = View {
+            name: view.to_lowercase(),
+            schema: self.schema(),
+            time_zone: self.time_zone(),
+            statement,
+            plan,
+            is_legacy: !self.is_ansi(),
+        };
         let mut sources = self.sources.lock();
         if has_room(&sources, &source) {
             sources.push(source);

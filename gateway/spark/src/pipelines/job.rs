@@ -40,6 +40,7 @@ pub(super) struct Job {
     /// URL of the warehouse.
     pub(super) root: String,
     pub(super) time_zone: String,
+    pub(super) ansi: bool,
     pub(super) sources: Sources,
     /// Each comes after those that it reads.
     pub(super) steps: Vec<Step>,
@@ -67,9 +68,9 @@ impl Job {
     }
 
     fn text(&self) -> String {
-        let Self { name, root, time_zone, sources, steps } = self;
+        let Self { name, root, time_zone, ansi, sources, steps } = self;
         let mut text = format!(
-            "[job]\nname = {}\nversion = 2\ntime_zone = {}\n[warehouse]\nroot = {}\n",
+            "[job]\nname = {}\nversion = 2\nansi = {ansi}\ntime_zone = {}\n[warehouse]\nroot = {}\n",
             quoted(name),
             quoted(time_zone),
             quoted(root)
@@ -149,6 +150,7 @@ mod tests {
             name: name_of("file:///home/ann/my shop/pipeline-storage"),
             root: "file:///lake".to_owned(),
             time_zone: "Europe/Vienna".to_owned(),
+            ansi: true,
             sources: Sources {
                 tables: [("landing".to_owned(), "file:///lake/landing".to_owned())].into(),
                 files: [("arrived".to_owned(), files.clone())].into(),

@@ -122,7 +122,7 @@ pub(super) async fn start(client: &Client, operation: &Operation, graph: &Graph,
 pub(super) async fn job_of(client: &Client, graph: &Graph, storage: &str) -> Result<Job, Fault> {
     let (steps, sources) = Box::pin(written(client, graph)).await?;
     let (root, time_zone) = (client.warehouse.root().to_owned(), client.time_zone());
-    Ok(Job { name: name_of(storage), root, time_zone, sources, steps })
+    Ok(Job { name: name_of(storage), root, time_zone, ansi: client.is_ansi(), sources, steps })
 }
 
 /// Fills the tables of a job once.

@@ -37,6 +37,7 @@ pub(crate) fn render(pipeline: &Pipeline) -> String {
         pair(&mut text, "speculation", "true");
     }
     if !pipeline.ansi {
+        pair(&mut text, "version", &pipeline.version.to_string());
         pair(&mut text, "ansi", "false");
     }
     if !pipeline.join_filters {

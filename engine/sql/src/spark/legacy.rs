@@ -1,0 +1,120 @@
+//! Spark's SQL with ANSI mode off. Pure.
+//!
+//! What changes the type of a result is decided while SQL is planned, in `operators`. All else is one pass over the finished
+//! plan of the query. It is no rule of the analyzer, because the casts that a write puts on top must still fail: Spark's
+//! policy for stores does not depend on the mode.
+
+use std::ops::ControlFlow;
+
+use arrow::datatypes::DataType;
+use datafusion::common::DFSchema;
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::error::Result;
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::utils::merge_schema;
+use datafusion::logical_expr::{BinaryExpr, Cast, Expr, ExprSchemable, LogicalPlan, binary_expr, cast, try_cast};
+use datafusion::sql::sqlparser::ast::{DataType as SqlType, Expr as Sql};
+use lake_engine_functions::legacy::{self, cast_depends_on_mode};
+use lake_engine_functions::{is_time, variant_type};
+use lake_engine_optimizer::rules::cheap_conditions::compares;
+use lake_job::walk::{Tree, each_expression};
+
+pub(super) use self::operators::LegacyOperators;
+use super::syntax::refused;
+
+mod calls;
+mod comparisons;
+mod operators;
+
+/// Constants that Spark casts to dates. They stay errors, because NULL would be a wrong answer.
+const SPECIAL_DATES: [&str; 5] = ["epoch", "now", "today", "tomorrow", "yesterday"];
+
+/// The plan of a query, with NULL in place of errors.
+pub(super) fn rewrite_plan(plan: LogicalPlan) -> Result<LogicalPlan> {
+    let rewritten = plan.transform_up_with_subqueries(|node| {
+        let (schema, names) = (merge_schema(&node.inputs()), NamePreserver::new(&node));
+        let rewrite = |expression: Expr| -> Result<Transformed<Expr>> {
+            let name = names.save(&expression);
+            Ok(Transformed::yes(name.restore(rewrite_expression(expression, &schema)?)))
+        };
+        let node = node.map_expressions(|expression| match expression {
+            // It cannot have a name. Its members are the columns.
+            Expr::GroupingSet(_) => expression.map_children(&rewrite),
+            _ => rewrite(expression),
+        })?;
+        // More columns may be NULL now.
+        node.data.recompute_schema().map(Transformed::yes)
+    })?;
+    Ok(rewritten.data)
+}
+
+/// The same for one expression.
+pub(super) fn rewrite_expression(expression: Expr, schema: &DFSchema) -> Result<Expr> {
+    Ok(expression.transform_up(|node| rewrite_node(node, schema).map(Transformed::yes))?.data)
+}
+
+/// Refuses `DATE '2026-02-30'`. DataFusion plans it as a cast, which would give NULL.
+pub(super) fn check_literals(sql: &dyn Tree) -> Result<()> {
+    let checked = each_expression(sql, |node| {
+        if let Sql::TypedString(literal) = node
+            && matches!(literal.data_type, SqlType::Date | SqlType::Timestamp(..) | SqlType::TimestampNtz(_))
+            && literal.value.value.clone().into_string().is_some_and(|string| !is_time(&string))
+        {
+            let message = format!("{node} is invalid: write a value such as '2026-03-01' or '2026-03-01 08:30:00'");
+            return ControlFlow::Break(refused(literal.value.span, message));
+        }
+        ControlFlow::Continue(())
+    });
+    checked.break_value().map_or(Ok(()), Err)
+}
+
+fn rewrite_node(node: Expr, schema: &DFSchema) -> Result<Expr> {
+    match node {
+        Expr::Cast(Cast { expr, field }) if may_fail(&expr, field.data_type(), schema) => {
+            legacy::cast(*expr, field.data_type())
+        }
+        Expr::Cast(Cast { expr, field }) if type_of(&expr, schema) == variant_type() => {
+            Ok(try_cast(*expr, field.data_type().clone()))
+        }
+        Expr::Negative(value) => calls::negate(*value, schema),
+        Expr::BinaryExpr(BinaryExpr { left, op, right }) if compares(op) => {
+            let (left, right) = comparisons::coerce(*left, *right, schema)?;
+            Ok(binary_expr(left, op, right))
+        }
+        Expr::Between(between) => comparisons::between(between, schema),
+        Expr::InList(list) => comparisons::in_list(list, schema),
+        Expr::InSubquery(lookup) => comparisons::in_subquery(lookup, schema),
+        Expr::ScalarFunction(call) => calls::scalar(call, schema),
+        Expr::AggregateFunction(call) => calls::aggregate(call, schema),
+        Expr::WindowFunction(call) => calls::window(call, schema),
+        other => Ok(other),
+    }
+}
+
+/// Casts that cannot fail stay casts, which the optimizer knows.
+fn convert(value: Expr, to: &DataType, schema: &DFSchema) -> Result<Expr> {
+    if may_fail(&value, to, schema) {
+        return legacy::cast(value, to);
+    }
+    Ok(if type_of(&value, schema) == *to { value } else { cast(value, to.clone()) })
+}
+
+/// Whether the cast of ANSI mode has to be replaced.
+fn may_fail(value: &Expr, to: &DataType, schema: &DFSchema) -> bool {
+    let from = type_of(value, schema);
+    if from == variant_type() || !cast_depends_on_mode(&from, to) {
+        return false;
+    }
+    let Expr::Literal(constant, _) = value else { return true };
+    match constant.try_as_str().flatten() {
+        Some(string) if matches!(to, DataType::Date32 | DataType::Timestamp(..)) => {
+            !is_time(string) && !SPECIAL_DATES.iter().any(|word| word.eq_ignore_ascii_case(string.trim()))
+        }
+        _ => !(from.is_integer() && to.is_numeric() && constant.cast_to(to).is_ok()),
+    }
+}
+
+/// What has no type counts as NULL and is left alone. The analyzer reports it.
+fn type_of(value: &Expr, schema: &DFSchema) -> DataType {
+    value.get_type(schema).unwrap_or(DataType::Null)
+}
