@@ -1,0 +1,144 @@
+"""A program with a master and with S3: its application, what workers run, and what they cannot."""
+import json
+import subprocess
+
+import processes
+import pytest
+from conftest import PROGRAMS
+
+SECRET = "secret-of-the-program"
+
+
+@pytest.fixture(scope="module")
+def folders(tmp_path_factory):
+    """Workers may use `shared` and `apart`. Where a test may mount, they have a disk of their own at `apart`."""
+    return {name: tmp_path_factory.mktemp(name) for name in ("shared", "apart")}
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory, folders):
+    mount = ["unshare", "-rm", "sh", "-c", 'mount -t tmpfs none "$0" && exec "$@"', folders["apart"]]
+    can_mount = subprocess.run([*mount, "true"], capture_output=True).returncode == 0
+    options = ["--allow-local", ",".join(map(str, folders.values()))]
+    with processes.Cluster(tmp_path_factory.mktemp("cluster"), workers=1, cores=2, memory="1g", worker_options=options,
+                           wrap=lambda _, command: [*mount, *command] if can_mount else command, programs=PROGRAMS) as started:
+        started.has_own_disk = can_mount
+        yield started
+
+
+@pytest.fixture
+def connect(cluster, tmp_path, monkeypatch):
+    """Starts a program on the cluster, for which every scan is large."""
+    from pyspark.sql import SparkSession
+
+    monkeypatch.chdir(tmp_path)
+    sessions = []
+
+    def start(**settings):
+        builder = SparkSession.builder.master(cluster.url.replace("lake:", "spark:")).appName("orders")
+        sessions.append(builder.config(map={"spark.lake.clusterAbove": "0", **settings}).getOrCreate())
+        return sessions[-1]
+
+    yield start
+    for session in sessions:
+        session.stop()
+
+
+@pytest.fixture
+def s3(tmp_path):
+    """The address of a store with the bucket `lake`."""
+    (tmp_path / "s3/lake").mkdir(parents=True)
+    server = processes.Daemon([PROGRAMS / "s3_server", "--access-key", "key", "--secret-key", SECRET, tmp_path / "s3"], tmp_path / "s3.log")
+    yield server.listening("s3")["s3"]
+    server.stop()
+
+
+def read_orders(spark, folder):
+    folder.mkdir()
+    for part in range(2):
+        (folder / f"{part}.csv").write_text("".join(f"{number},a {number % 2}%\n" for number in range(part * 50, part * 50 + 50)))
+    return spark.read.csv(str(folder), schema="id int, shop string")
+
+
+def totals(spark, table):
+    return tuple(spark.read.format("delta").load(str(table)).selectExpr("count(*)", "sum(id)").first())
+
+
+def queries(cluster, spark):
+    """How many queries the workers have finished."""
+    jobs = cluster.get(f"/api/v1/applications/{spark.sparkContext.applicationId}/jobs")
+    return sum(job["status"] == "SUCCEEDED" for job in jobs)
+
+
+def test_scans_of_files_writes_and_merges_run_on_workers(connect, cluster, folders, capfd, monkeypatch, tmp_path):
+    monkeypatch.setenv("LAKE_OPENLINEAGE_FILE", str(tmp_path / "lineage"))
+    spark, source, table = connect(), folders["shared"] / "in", folders["shared"] / "orders"
+    orders = read_orders(spark, source)
+    merge = f"""MERGE INTO delta.`{table}` t USING (SELECT CAST(id AS INT) AS id, 'new' AS shop FROM range(99, 101)) s ON t.id = s.id
+                WHEN MATCHED THEN UPDATE SET * WHEN NOT MATCHED THEN INSERT *"""
+    for statement in (orders.groupBy("shop").count().collect, lambda: orders.write.format("delta").partitionBy("shop").save(str(table)),
+                      lambda: spark.sql(merge), lambda: orders.write.parquet(str(tmp_path / "plain"))):
+        before = queries(cluster, spark)
+        statement()
+        processes.wait_for("a query on the workers", lambda before=before: queries(cluster, spark) > before, 10)
+    assert totals(spark, table) == (101, 5050)
+    application = spark.sparkContext.applicationId
+    spark.stop()
+    assert cluster.ended(application)["state"] == "FINISHED" and "WARN" not in capfd.readouterr().err
+    start, end = map(json.loads, (tmp_path / "lineage").read_text().splitlines())
+    assert (start["eventType"], end["eventType"], end["job"]["name"]) == ("START", "COMPLETE", "orders")
+    assert {found["name"] for found in end["inputs"]} == {str(source), str(table)}
+    assert {found["name"] for found in end["outputs"]} == {str(table), str(tmp_path / "plain")}
+
+
+def test_paths_that_workers_may_not_open_are_used_by_the_program(connect, tmp_path, capfd):
+    spark = connect()
+    read_orders(spark, tmp_path / "in").write.format("delta").save("orders")
+    assert totals(spark, "orders") == (100, 4950)
+    assert capfd.readouterr().err.count("the workers could not run it") == 1
+
+
+def test_files_on_a_workers_own_disk_are_never_committed(connect, cluster, folders, capfd):
+    if not cluster.has_own_disk:
+        pytest.skip("this user cannot make a mount namespace")
+    spark, table = connect(), folders["apart"] / "orders"
+    read_orders(spark, folders["shared"] / "more").write.format("delta").save(str(table))
+    assert totals(spark, table) == (100, 4950)
+    assert "that this host does not have" in capfd.readouterr().err
+
+
+@pytest.mark.parametrize("sends_keys", [False, True])
+def test_keys_go_to_workers_in_clear_only_on_request_and_into_no_file(connect, cluster, s3, capfd, sends_keys):
+    spark = connect(**{"spark.lake.sendKeysInClear": sends_keys, "spark.sql.warehouse.dir": "s3a://lake/warehouse",
+                       "spark.hadoop.fs.s3a.endpoint": s3, "fs.s3a.connection.ssl.enabled": "false",
+                       "spark.hadoop.fs.s3a.access.key": "other", "spark.hadoop.fs.s3a.secret.key": "wrong"})
+    spark.conf.set("fs.s3a.bucket.lake.access.key", "key")
+    spark.sparkContext._jsc.hadoopConfiguration().set("fs.s3a.bucket.lake.secret.key", SECRET)
+    spark.range(100).write.format("delta").saveAsTable("numbers")
+    spark.table("numbers").write.format("delta").save("s3a://lake/copy")
+    assert totals(spark, "s3a://lake/copy") == (100, 4950)
+    assert (queries(cluster, spark) > 0) == sends_keys
+    spark.conf.set("fs.s3a.encryption.algorithm", "SSE-KMS")
+    with pytest.raises(Exception, match=r"fs\.s3a\.encryption\.algorithm"):
+        spark.range(1).write.format("delta").mode("append").save("s3a://lake/copy")
+    spark.stop()
+    log = capfd.readouterr().err
+    assert ("sendKeysInClear" in log) != sends_keys and SECRET not in log
+    assert subprocess.run(["grep", "-rqs", SECRET, cluster.folder, "s3"]).returncode != 0
+
+
+def test_namesakes_run_at_once_and_end_by_exit_code_or_kill(connect, cluster, submit):
+    spark = connect()
+    done = submit("--master", cluster.url, "--name", "orders", """
+        import sys
+        from pyspark.sql import SparkSession
+        print(SparkSession.builder.getOrCreate().sparkContext.applicationId)
+        sys.exit(3)
+    """)
+    assert done.returncode == 3, done.stderr
+    status = cluster.ended(done.stdout.strip())
+    assert status["state"] == "FAILED" and "exit code 3" in json.dumps(status)
+    cluster.cancel(spark.sparkContext.applicationId)
+    assert cluster.ended(spark.sparkContext.applicationId)["state"] == "KILLED"
+    with pytest.raises(Exception, match="killed on request"):
+        spark.range(1).collect()
