@@ -13,7 +13,7 @@ use super::expressions::{arguments, call, name, number};
 use super::syntax::refused;
 
 /// How the functions with a seed are called in sessions, after the name that SQL has for them.
-const BY_SEED: &str = "_by_seed";
+pub(super) const BY_SEED: &str = "_by_seed";
 
 /// The call of a function with a seed, its last argument; `None` for any other one.
 ///
