@@ -8,8 +8,9 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Column, plan_err};
 use datafusion::datasource::empty::EmptyTable;
-use datafusion::datasource::{provider_as_source, source_as_provider};
+use datafusion::datasource::{MemTable, TableType, provider_as_source, source_as_provider};
 use datafusion::error::Result;
+use datafusion::functions_table::generate_series::GenerateSeriesTable;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection, TableScan, Union, lit};
 use datafusion::optimizer::AnalyzerRule;
@@ -78,6 +79,7 @@ fn with_name(plan: LogicalPlan) -> Result<LogicalPlan> {
     }
     match plan {
         LogicalPlan::TableScan(scan) => scanned(scan),
+        LogicalPlan::Values(_) | LogicalPlan::EmptyRelation(_) => without_file(plan),
         LogicalPlan::Projection(Projection { mut expr, input, .. }) => {
             let input = with_name(Arc::unwrap_or_clone(input))?;
             expr.extend(name_in(&input));
@@ -104,12 +106,10 @@ fn over_names(plan: LogicalPlan) -> Result<LogicalPlan> {
 
 fn scanned(scan: TableScan) -> Result<LogicalPlan> {
     let Ok(rows) = source_as_provider(&scan.source) else { return refused() };
-    // It stands for a source in a dry run, and for one without new files.
-    if rows.is::<EmptyTable>() {
-        let plan = LogicalPlan::TableScan(scan);
-        let mut columns = all_columns(&plan);
-        columns.push(lit("").alias(COLUMN));
-        return selected(columns, plan);
+    // An empty table stands for a source in a dry run, and for one without new files. A temporary one has cached rows.
+    let is_in_memory = rows.is::<EmptyTable>() || rows.is::<MemTable>() || rows.is::<GenerateSeriesTable>();
+    if is_in_memory || rows.table_type() == TableType::Temporary {
+        return without_file(LogicalPlan::TableScan(scan));
     }
     let is_whole = scan.projection.is_none() && scan.filters.is_empty() && scan.fetch.is_none();
     match rows.downcast_ref::<FilesProvider>().and_then(|files| files.with_file_name(COLUMN)) {
@@ -118,6 +118,13 @@ fn scanned(scan: TableScan) -> Result<LogicalPlan> {
         }
         _ => refused(),
     }
+}
+
+/// Rows that come from no file have an empty name, as in Spark.
+fn without_file(plan: LogicalPlan) -> Result<LogicalPlan> {
+    let mut columns = all_columns(&plan);
+    columns.push(lit("").alias(COLUMN));
+    selected(columns, plan)
 }
 
 fn is_call(expression: &Expr) -> bool {
