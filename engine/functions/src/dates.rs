@@ -15,7 +15,7 @@ use super::arguments::{Kind, takes};
 use super::call::{Call, OnError};
 use super::function::{function, gives, rising};
 use super::last::Last;
-use super::pattern::Pattern;
+use super::pattern::{Pattern, legacy};
 use super::times::takes_written;
 use super::{ranges, written};
 
@@ -200,7 +200,7 @@ fn to_date(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
         match last.get(pattern, Pattern::new)?.read(text) {
             Some((local, own)) => Ok(Some(day_of(own.map_or(local, |own| zone.local(own.instant(local)))))),
             None if on_error == OnError::Null => Ok(None),
-            None => exec_err!("'{text}' is not written as {pattern}; try_to_date gives NULL for it"),
+            None => exec_err!("'{text}' is not written as {}; try_to_date gives NULL for it", legacy::split(pattern).1),
         }
     })
 }

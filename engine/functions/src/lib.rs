@@ -85,6 +85,7 @@ pub use self::column_patterns::ColumnPattern;
 pub use self::conditions::{case, common_type};
 pub use self::converted::is_converted;
 pub use self::ddl::{read as read_type, write as write_type};
+pub use self::pattern::legacy::legacy_pattern_prefix;
 pub use self::patterns::pattern_check;
 pub use self::time_windows::micros as length_of_time;
 pub use self::time_windows::sliding_windows;

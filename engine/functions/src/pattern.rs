@@ -3,6 +3,8 @@
 //! The grammar is `lake_job::pattern_syntax`.
 //! `lake_job::TimePattern` reads columns of files and so wants a whole date; here `HH:mm` is a pattern too.
 
+pub(crate) mod legacy;
+
 use std::fmt::Write as _;
 
 use arrow::datatypes::Date32Type;
@@ -10,7 +12,7 @@ use chrono::{Datelike, Month, NaiveDate, Weekday};
 use datafusion::common::exec_datafusion_err;
 use datafusion::error::Result;
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone, day_of, time_of};
-use lake_job::pattern_syntax::{self, Item, read_items};
+use lake_job::pattern_syntax::{self, Alphabet, Item, read_items};
 
 use super::written::{fraction, number};
 use super::zone_names;
@@ -22,6 +24,8 @@ const SHORT_NAME: usize = 3;
 #[derive(Debug)]
 pub(super) struct Pattern {
     items: Vec<Item<Part>>,
+    /// Set for a pattern that is read in the [`legacy`] way.
+    legacy_today: Option<NaiveDate>,
 }
 
 #[derive(Debug)]
@@ -63,12 +67,16 @@ enum Field {
     },
     Minute,
     Second,
+    /// The letter `S` of a legacy pattern.
+    Millisecond,
 }
 
 /// What a text has said so far.
 #[derive(Debug, Clone, Default)]
 struct Reading {
     year: Option<i32>,
+    /// Whether a legacy pattern has read only two digits of the year.
+    lacks_century: bool,
     month: Option<u32>,
     day: Option<u32>,
     day_of_year: Option<u32>,
@@ -86,13 +94,11 @@ impl Pattern {
     /// # Errors
     /// What is wrong with it and what to write instead.
     pub(super) fn new(pattern: &str) -> Result<Self> {
-        let items = pattern_syntax::parse(pattern, |letter, count| match (letter, count) {
-            ('Q' | 'q', 3) => {
-                Ok(Item::Optional(vec![Item::Literal('Q'), Item::Letters(Part::Number(Field::Quarter, 1))]))
-            }
-            _ => part(letter, count).map(Item::Letters),
-        });
-        Ok(Self { items: items.map_err(|problem| exec_datafusion_err!("the pattern '{pattern}': {problem}"))? })
+        let (legacy_today, pattern) = legacy::split(pattern);
+        let alphabet: Alphabet<Part> = if legacy_today.is_some() { legacy::item } else { item };
+        let items = pattern_syntax::parse(pattern, alphabet);
+        let items = items.map_err(|problem| exec_datafusion_err!("the pattern '{pattern}': {problem}"))?;
+        Ok(Self { items, legacy_today })
     }
 
     /// Writes what clocks of `zone` show at a moment. `None` when it is out of range, or the zone's name is not known.
@@ -109,6 +115,10 @@ impl Pattern {
 
     /// What a clock shows by `text`, and the zone that it names. `None` when it is not written so.
     pub(super) fn read(&self, text: &str) -> Option<(i64, Option<Zone>)> {
+        if let Some(today) = self.legacy_today {
+            let reading = legacy::read(&self.items, text, today)?;
+            return Some((reading.local()?, reading.zone));
+        }
         let mut reading = Reading::default();
         let rest = read_items(&self.items, text, &mut reading, &read_part)?;
         if rest.is_empty() { reading.local().map(|local| (local, reading.zone)) } else { None }
@@ -145,6 +155,7 @@ impl Reading {
             Field::HalfHour { is_from_one } => self.hour = clock_hour(value, 12, is_from_one)?,
             Field::Minute => self.minute = value,
             Field::Second => self.second = value,
+            Field::Millisecond => self.micros = (value < 1000).then(|| value * 1000)?,
         }
         Some(())
     }
@@ -182,6 +193,7 @@ impl Written<'_> {
             Field::HalfHour { is_from_one } => from_one(hour, 12, is_from_one),
             Field::Minute => self.time / MICROS_PER_SECOND / 60 % 60,
             Field::Second => self.time / MICROS_PER_SECOND % 60,
+            Field::Millisecond => self.time % MICROS_PER_SECOND / 1000,
         }
     }
 }
@@ -295,6 +307,13 @@ fn read_part<'a>(part: &Part, next: Option<&Item<Part>>, text: &'a str, reading:
 fn name(text: &str, is_short: bool) -> Option<(&str, &str)> {
     let most = if is_short { SHORT_NAME } else { usize::MAX };
     text.split_at_checked(text.bytes().take(most).take_while(u8::is_ascii_alphabetic).count())
+}
+
+fn item(letter: char, count: usize) -> std::result::Result<Item<Part>, String> {
+    match (letter, count) {
+        ('Q' | 'q', 3) => Ok(Item::Optional(vec![Item::Literal('Q'), Item::Letters(Part::Number(Field::Quarter, 1))])),
+        _ => part(letter, count).map(Item::Letters),
+    }
 }
 
 fn part(letter: char, count: usize) -> std::result::Result<Part, String> {
