@@ -138,7 +138,7 @@ pub(super) fn person(name: &Ident) -> String {
 
 impl Asked {
     /// The table that it makes, or whose rows, columns or properties it changes.
-    fn written_table(&self) -> Option<&TableName> {
+    pub(super) fn written_table(&self) -> Option<&TableName> {
         match self {
             Self::NewTable { name, is_temporary: false, .. }
             | Self::MoreRows { name, .. }

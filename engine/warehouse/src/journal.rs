@@ -191,6 +191,10 @@ impl Watch {
         self.0.progress.lock().number = number;
     }
 
+    pub(super) fn has_place(&self) -> bool {
+        self.0.progress.lock().place.is_some()
+    }
+
     /// Holds a place that it has waited for until the statement ends.
     pub(super) fn hold(&self, place: Arc<Place>, waited: Duration) {
         let mut progress = self.0.progress.lock();

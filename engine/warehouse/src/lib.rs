@@ -17,11 +17,13 @@
 //! `doubles` makes doubles of decimal constants that meet one, and `byte_texts` bytes of texts.
 //! `describing` answers SHOW CREATE TABLE and DESCRIBE DETAIL, and `dependents` finds views that lose a table.
 //! `program` is what only the warehouse of one PySpark program has, and `placement` has its queries and writes run on workers.
+//! `cache` keeps the rows of queries for a session, and `legacy_times` follows Spark's legacy policy for patterns of times.
 //! Never here: protocols of clients, how an answer is printed.
 
 mod beside;
 mod block;
 mod byte_texts;
+mod cache;
 mod changes;
 mod changing;
 mod cluster;
@@ -36,6 +38,7 @@ mod eval_mode;
 mod grants;
 mod inserts;
 mod journal;
+mod legacy_times;
 mod local_times;
 mod mistakes;
 mod names;

@@ -23,6 +23,7 @@ use lake_engine_tables::write::Staged;
 use lake_job::TableName;
 use parking_lot::Mutex;
 
+use super::cache::CacheEntry;
 use super::changes::NUMBERED;
 use super::older::Older;
 use super::statement::PUBLIC;
@@ -60,6 +61,9 @@ pub(super) struct Own {
     pub(super) catalogs: Arc<dyn CatalogProviderList>,
     pub(super) views: BTreeMap<TableName, View>,
     pub(super) tables: BTreeMap<TableName, Arc<Staged>>,
+    pub(super) caches: BTreeMap<TableName, Arc<CacheEntry>>,
+    /// Whether patterns of times are read as Spark 2 read them.
+    pub(super) has_legacy_times: bool,
     pub(super) functions: BTreeMap<String, Arc<ScalarUDF>>,
     /// In which views count; `None` is UTC.
     pub(super) time_zone: Option<String>,
@@ -69,7 +73,15 @@ impl Own {
     /// Of no session.
     pub(super) fn nothing() -> Self {
         let catalogs = Arc::new(MemoryCatalogProviderList::new());
-        Self { catalogs, views: BTreeMap::new(), tables: BTreeMap::new(), functions: BTreeMap::new(), time_zone: None }
+        Self {
+            catalogs,
+            views: BTreeMap::new(),
+            tables: BTreeMap::new(),
+            caches: BTreeMap::new(),
+            has_legacy_times: false,
+            functions: BTreeMap::new(),
+            time_zone: None,
+        }
     }
 }
 
@@ -109,6 +121,10 @@ impl Names {
         self.own.time_zone.as_deref()
     }
 
+    pub(super) fn has_legacy_times(&self) -> bool {
+        self.own.has_legacy_times
+    }
+
     /// Whether the query of this view is being planned.
     pub(super) fn is_above(&self, view: &TableName) -> bool {
         self.above.contains(view)
@@ -124,6 +140,14 @@ impl Names {
     /// # Errors
     /// Those of the store; `invalid-job` for a view that cannot be planned any more.
     pub(super) async fn find(self: &Arc<Self>, name: &TableName) -> Result<Option<Rows>> {
+        match self.own.caches.get(name) {
+            Some(entry) => Box::pin(entry.table(self, name)).await,
+            None => Box::pin(self.find_uncached(name)).await,
+        }
+    }
+
+    /// As [`Self::find`], whether or not the session has cached it.
+    pub(super) async fn find_uncached(self: &Arc<Self>, name: &TableName) -> Result<Option<Rows>> {
         if let Some(table) = self.own.tables.get(name) {
             return Ok(Some(Arc::new(table.provider())));
         }

@@ -81,7 +81,7 @@ impl Session {
 
     /// Waits until a query of this client may run. It may at once while another one has the place that they share.
     pub(super) async fn take_place(&self, watch: &Watch, shared: Option<&Mutex<Weak<Place>>>) -> Result<()> {
-        let Some(queue) = self.warehouse.queue() else { return Ok(()) };
+        let Some(queue) = self.warehouse.queue().filter(|_| !watch.has_place()) else { return Ok(()) };
         let began = Instant::now();
         let known = shared.and_then(|place| place.lock().upgrade());
         let place = match known {

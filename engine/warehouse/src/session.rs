@@ -26,8 +26,10 @@ use lake_job::{Language, TableName};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::cache::CacheEntry;
 use super::commands::done;
 use super::journal::Watch;
+use super::legacy_times::POLICY;
 use super::names::{Names, Own};
 use super::queue::Place;
 use super::rounding::rounded;
@@ -48,6 +50,8 @@ pub struct Session {
     pub(super) views: Mutex<BTreeMap<TableName, View>>,
     /// Rows of temporary tables.
     pub(super) tables: Mutex<BTreeMap<TableName, Arc<Staged>>>,
+    /// Queries and views whose rows are kept.
+    pub(super) caches: Mutex<BTreeMap<TableName, Arc<CacheEntry>>>,
     /// Functions that its client has made, which its temporary views call, too.
     pub(super) functions: Mutex<BTreeMap<String, Arc<ScalarUDF>>>,
     /// What was changed since BEGIN.
@@ -77,6 +81,7 @@ impl Session {
             context,
             views,
             tables,
+            caches: Mutex::default(),
             functions,
             transaction,
             queue_number,
@@ -223,7 +228,7 @@ impl Session {
         Ok(Prepared { text: written.into(), ..prepared })
     }
 
-    fn parsed(&self, text: &str) -> Result<Statement> {
+    pub(super) fn parsed(&self, text: &str) -> Result<Statement> {
         lake_job::parse_statement(self.language, text).or_else(|error| {
             let other = definitions::one_by_one(self.language, text);
             let parsed = other.and_then(|other| lake_job::parse_statement(self.language, &other).ok());
@@ -279,7 +284,9 @@ impl Session {
     pub async fn run(&self, prepared: &Prepared, parameters: Vec<ScalarValue>) -> Result<Answer> {
         let running = self.warehouse.journal.begin(&self.user, &prepared.text);
         let watch = running.watch();
+        let changed = Box::pin(self.changed_location(&prepared.asked)).await;
         let answer = running.answer(Box::pin(self.start(prepared, parameters, &watch))).await?;
+        self.invalidate_caches(&prepared.asked, changed.as_deref());
         Ok(match (answer, self.warehouse.longest_pause()) {
             (Answer::Rows(rows), Some(longest_pause)) => Answer::Rows(unread::limited(rows, longest_pause)),
             (answer, _) => answer,
@@ -293,7 +300,7 @@ impl Session {
             return Err(EngineError::invalid("parameters", message));
         }
         Box::pin(self.permit(&prepared.asked)).await?;
-        if prepared.asked.is_work() {
+        if prepared.asked.is_work() || (prepared.asked.query().is_some() && self.has_pending_cache()) {
             self.take_place(watch, self.shared_place.get()).await?;
         }
         let _held = Box::pin(self.hold(&prepared.asked)).await?;
@@ -426,13 +433,15 @@ impl Session {
     pub(super) fn own(&self) -> Own {
         let views = self.views.lock().clone();
         let tables = self.tables.lock().clone();
+        let caches = self.caches.lock().clone();
+        let has_legacy_times = self.spark_setting(POLICY).is_some_and(|policy| policy.eq_ignore_ascii_case("legacy"));
         let functions = self.functions.lock().clone();
         let state = self.context.state_ref();
         let catalogs = state.read().catalog_list().clone();
         let time_zone = state.read().config_options().execution.time_zone.clone();
         // In Spark a stored view does not follow the zone of its reader.
         let time_zone = time_zone.filter(|_| self.language == Language::DataFusion);
-        Own { catalogs, views, tables, functions, time_zone }
+        Own { catalogs, views, tables, caches, has_legacy_times, functions, time_zone }
     }
 
     pub(super) fn schema(&self) -> String {

@@ -31,6 +31,7 @@ use lake_job::{Language, TableName};
 
 use super::byte_texts::with_bytes;
 use super::doubles::beside_doubles;
+use super::legacy_times::mark_patterns;
 use super::local_times::in_zone;
 use super::mistakes;
 use super::names::{Catalogs, Names, Own};
@@ -62,6 +63,9 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
             let plan = Box::pin(scores::answer(plan, &context, || Ok(context.clone()))).await?;
             let has_time = asks_for_time(&plan)?;
             let mut plan = rounded(at(names.moment, plan, &state)?, &state)?;
+            if names.has_legacy_times() {
+                plan = mark_patterns(plan, names.moment.date_naive(), state.config_options())?;
+            }
             if spark_sql::language(&state) == Language::DataFusion {
                 plan = with_bytes(plan)?;
                 plan = in_zone(beside_doubles(plan)?, state.config_options().execution.time_zone.as_deref())?;
@@ -158,7 +162,7 @@ pub(super) fn unnamed(language: Language, planned: Planned) -> Result<Arc<dyn Ta
 pub(super) struct Behind {
     name: TableName,
     pub(super) language: Language,
-    context: SessionContext,
+    pub(super) context: SessionContext,
     pub(super) plan: LogicalPlan,
     /// As [`Planned`] has it.
     pub(super) has_time: bool,
