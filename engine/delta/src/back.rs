@@ -109,6 +109,15 @@ impl Way {
         self.adds.len()
     }
 
+    /// Bytes of the data files that come back, and of those that go.
+    pub fn bytes(&self) -> (u64, u64) {
+        let removed = match &self.change.removes {
+            Removes::Files(files) => files.iter().map(|file| file.size).sum(),
+            Removes::Nothing | Removes::Everything => 0,
+        };
+        (self.adds.iter().map(|add| add.size.unsigned_abs()).sum(), removed)
+    }
+
     /// Whether columns, partitions or properties change.
     pub fn is_reshaped(&self) -> bool {
         self.base.is_reshaped()

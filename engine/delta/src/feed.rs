@@ -4,6 +4,8 @@
 //! has added are new, and those of files that it has taken out are gone. That is also true of rows that were only written
 //! again: they go and come back in one commit. Compactions change no row.
 
+mod range;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use arrow::datatypes::{FieldRef, Schema};
@@ -36,6 +38,8 @@ pub(super) const BEFORE: &str = "update_preimage";
 pub(super) const AFTER: &str = "update_postimage";
 /// When a row was changed, in milliseconds since the epoch: a partition column of our own.
 pub(super) const COMMITTED: &str = "_lake_committed_ms";
+/// The version that changed a row: a partition column of the feeds of [`Feed::between`].
+pub(super) const COMMIT_VERSION: &str = "_commit_version";
 /// The property of tables with a change data feed.
 const ENABLED: &str = "delta.enableChangeDataFeed";
 /// Files that are looked for at once.

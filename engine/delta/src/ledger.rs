@@ -9,6 +9,7 @@ use object_store::ObjectMeta;
 use object_store::path::Path;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::Value;
 use url::Url;
 
 use super::after::History;
@@ -74,6 +75,19 @@ pub async fn describe(table: &Snapshot, version: i64) -> Result<Option<Descripti
     let Some((file, bytes)) = beginning(table, version).await? else { return Ok(None) };
     let is_whole = bytes.len() as u64 == file.size;
     Ok(Some(described(version, &bytes, file.last_modified.timestamp_millis(), is_whole)))
+}
+
+/// The same with the whole `commitInfo`, which is null for an entry without one.
+///
+/// # Errors
+/// The store's class.
+pub async fn describe_in_full(table: &Snapshot, version: i64) -> Result<Option<(Description, Value)>> {
+    let Some((file, bytes)) = beginning(table, version).await? else { return Ok(None) };
+    let description =
+        described(version, &bytes, file.last_modified.timestamp_millis(), bytes.len() as u64 == file.size);
+    let in_line = |line: &[u8]| serde_json::from_slice::<BTreeMap<String, Value>>(line).ok()?.remove("commitInfo");
+    let commit_info = bytes.split(|byte| *byte == b'\n').find_map(in_line).unwrap_or_default();
+    Ok(Some((description, commit_info)))
 }
 
 /// What the beginning of an entry says. Lines that say something else are passed over, as the one that is cut is.

@@ -19,8 +19,10 @@
 //! `ledger` has what commits say of themselves, for people and for those who keep tables in order; `log_files` what the files
 //! of a log are good for, and `expire` removes those that are good for nothing. `clustered` says which columns files may be
 //! clustered by. `pins` has the versions that are kept under a name. `mentions` reads an entry line by line, and
-//! `readable` finds by entries how far back a table can be read.
+//! `readable` finds by entries how far back a table can be read. [`adopt`] converts and clones, and [`manifest`] lists the
+//! data files for readers that know no log.
 
+pub mod adopt;
 mod after;
 mod back;
 pub mod change;
@@ -45,6 +47,7 @@ pub mod keyed;
 pub mod ledger;
 mod log;
 pub mod log_files;
+pub mod manifest;
 pub mod mentions;
 mod metadata;
 pub mod newest;

@@ -3,6 +3,8 @@
 //! Reader features bind both readers and writers; writer features bind writers only. A feature that is listed but
 //! not in use (a legacy writer version implies several) is no obstacle.
 
+mod change;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, SchemaRef};
@@ -10,6 +12,7 @@ use delta_kernel::actions::Protocol as Action;
 use lake_engine_base::{EngineError, Result};
 use serde::{Deserialize, Serialize};
 
+pub use self::change::ProtocolChange;
 use super::constraints::CONSTRAINT;
 use super::widening;
 

@@ -37,6 +37,7 @@ mod past;
 mod replaying;
 mod reshaped;
 mod segment;
+mod upgraded;
 
 /// The code of a run whose job has written the table with a later number.
 pub const OVERTAKEN: &str = "delta-overtaken";

@@ -18,7 +18,7 @@ use datafusion::physical_plan::union::UnionExec;
 use lake_job::change;
 
 use super::provider::DeltaTableProvider;
-use crate::feed::{AFTER, BEFORE, COMMITTED, DELETE, Feed, INSERT};
+use crate::feed::{AFTER, BEFORE, COMMIT_VERSION, COMMITTED, DELETE, Feed, INSERT};
 use crate::table::Snapshot;
 use crate::write::CHANGE_TYPE;
 
@@ -38,22 +38,43 @@ impl ChangesProvider {
     /// # Errors
     /// `invalid-job` when the table has a column with a name of ours.
     pub fn new(table: &Snapshot, feed: Feed) -> lake_engine_base::Result<Self> {
-        let committed = Field::new(COMMITTED, DataType::Int64, true);
-        let kind = Field::new(CHANGE_TYPE, DataType::Utf8, true);
-        let (stores, location) = (table.stores(), table.location());
-        let part = |columns, files| DeltaTableProvider::apart(stores.clone(), location.clone(), columns, files);
-        let mut parts = Vec::new();
-        if !feed.listed.is_empty() {
-            let columns = table.columns_with(from_ref(&committed), from_ref(&kind))?;
-            parts.push(part(columns, feed.listed));
-        }
-        if !feed.alike.is_empty() || parts.is_empty() {
-            parts.push(part(table.columns_with(&[kind, committed], &[])?, feed.alike));
-        }
+        let parts = parts(table, feed, &[COMMITTED])?;
         let schema = with_changes(table.scan_schema());
         let columns = schema.fields().iter().map(made_of).collect::<Result<_>>()?;
         Ok(Self { parts, schema, columns })
     }
+
+    /// The changes of [`Feed::between`], with `_change_type`, `_commit_version` and `_commit_timestamp` behind the table's columns.
+    ///
+    /// # Errors
+    /// As [`Self::new`].
+    pub fn with_commit_columns(table: &Snapshot, feed: Feed) -> lake_engine_base::Result<Self> {
+        let parts = parts(table, feed, &[COMMITTED, COMMIT_VERSION])?;
+        let mut fields = table.scan_schema().fields().to_vec();
+        fields.push(Arc::new(Field::new(CHANGE_TYPE, DataType::Utf8, true)));
+        fields.push(Arc::new(Field::new(COMMIT_VERSION, DataType::Int64, true)));
+        let mut columns: Vec<Expr> = fields.iter().map(|field| ident(field.name())).collect();
+        fields.push(Arc::new(Field::new("_commit_timestamp", type_of(change::CHANGED_AT), true)));
+        columns.push(ident(COMMITTED) * lit(1000_i64));
+        Ok(Self { parts, schema: Arc::new(Schema::new(fields)), columns })
+    }
+}
+
+/// The scans of a feed whose files have these numbers among their partition values.
+fn parts(table: &Snapshot, feed: Feed, numbers: &[&str]) -> lake_engine_base::Result<Vec<DeltaTableProvider>> {
+    let mut partitions: Vec<Field> = numbers.iter().map(|name| Field::new(*name, DataType::Int64, true)).collect();
+    let kind = Field::new(CHANGE_TYPE, DataType::Utf8, true);
+    let (stores, location) = (table.stores(), table.location());
+    let part = |columns, files| DeltaTableProvider::apart(stores.clone(), location.clone(), columns, files);
+    let mut parts = Vec::new();
+    if !feed.listed.is_empty() {
+        parts.push(part(table.columns_with(&partitions, from_ref(&kind))?, feed.listed));
+    }
+    if !feed.alike.is_empty() || parts.is_empty() {
+        partitions.insert(0, kind);
+        parts.push(part(table.columns_with(&partitions, &[])?, feed.alike));
+    }
+    Ok(parts)
 }
 
 /// Columns of a table, followed by those that say how a row was changed. They take the place of columns with their names: those
