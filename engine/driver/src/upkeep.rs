@@ -138,6 +138,8 @@ async fn rearrange(run: &Run, table: &Table, location: &Url) -> Result<()> {
     let place = Place { runner: run.runner.as_ref(), session: &session, label, may_write: &may_write };
     let wanted = Wanted {
         condition: None,
+        condition_text: None,
+        clusters_all: false,
         target_bytes: table.target_file_size_bytes,
         cluster_by: table.cluster_by.clone(),
         least_files: MANY_FILES,

@@ -105,6 +105,7 @@ impl Session {
             | Asked::MoreRows { name, is_overwrite: true, .. }
             | Asked::Truncate(name) => name,
             Asked::Rework(change) => &change.table,
+            Asked::Delta(command) => &command.table,
             // Later statements of the transaction change the version that the first one has seen.
             Asked::MoreRows { name, .. } | Asked::MoreColumns { name, .. } | Asked::Properties { name, .. }
                 if is_in_transaction =>

@@ -217,7 +217,7 @@ impl Session {
     }
 
     /// Whose is what this client makes. Until rights are granted, all belongs to the administrators.
-    fn owner(&self, sight: &Sight) -> User {
+    pub(super) fn owner(&self, sight: &Sight) -> User {
         if sight.objects.grants.is_open() { User::Administrator } else { self.user.clone() }
     }
 

@@ -1,5 +1,14 @@
 //! Statements of Delta Lake that the parsers do not have, as Spark writes them: OPTIMIZE, VACUUM, RESTORE, DESCRIBE HISTORY
 //! and DETAIL. Pure.
+//!
+//! `syntax` reads the further ones, which `commands` runs. `maintenance` and `metrics` answer clients of Spark as Delta Lake does,
+//! and `table_changes` gives queries the change data feed.
+
+mod commands;
+mod maintenance;
+mod metrics;
+mod syntax;
+mod table_changes;
 
 use std::time::Duration;
 
@@ -8,6 +17,8 @@ use lake_engine_base::Result;
 use lake_engine_sql::token_cursor::TokenCursor;
 use lake_job::{AsOf, Language, TableName};
 
+pub(crate) use self::syntax::DeltaCommand;
+pub(crate) use self::table_changes::{feed_key, with_feeds};
 use super::statement::{Asked, Reading, refused};
 use super::{Upkeep, Work};
 
@@ -34,6 +45,9 @@ impl Reading<'_> {
         let all = lake_job::tokens(self.language, text).unwrap_or_default();
         let end = all.iter().rposition(|word| word != ";").map_or(0, |last| last + 1);
         let mut words = Words::new(all.iter().take(end).map(String::as_str));
+        if let Some(command) = self.delta_command(words.clone())? {
+            return Ok(Some(Asked::Delta(Box::new(command))));
+        }
         let (asked, usage) = if words.take("OPTIMIZE") {
             (self.optimize(&mut words)?, OPTIMIZE)
         } else if words.take("VACUUM") {
@@ -89,14 +103,15 @@ impl Reading<'_> {
     fn vacuum(self, words: &mut Words<'_>) -> Result<Asked> {
         words.take("TABLE");
         let table = self.named_by(words, VACUUM)?;
+        words.take("FULL");
         let mut retain = None;
         if words.take("RETAIN") {
-            let hours = words.take_next().and_then(|word| word.parse::<u32>().ok());
+            let hours = words.take_next().and_then(|word| word.parse::<f64>().ok());
             if !(words.take("HOURS") || words.take("HOUR")) {
                 return Err(refused(VACUUM));
             }
-            let hours = hours.ok_or_else(|| refused(VACUUM))?;
-            retain = Some(Duration::from_secs(u64::from(hours) * 3_600));
+            let seconds = hours.ok_or_else(|| refused(VACUUM))? * 3_600.0;
+            retain = Some(Duration::try_from_secs_f64(seconds).map_err(|_| refused(VACUUM))?);
         }
         let is_dry_run = words.take_all(&["DRY", "RUN"]);
         Ok(asked(table, Work::Vacuum { retain }, is_dry_run))
@@ -106,16 +121,8 @@ impl Reading<'_> {
         words.take("TABLE");
         let table = self.named_by(words, RESTORE)?;
         words.take("TO");
-        let is_number = words.take_all(&["VERSION", "AS", "OF"]);
-        if !is_number && !words.take_all(&["TIMESTAMP", "AS", "OF"]) {
-            return Err(refused(RESTORE));
-        }
-        let text = words.take_next().unwrap_or_default().trim_matches(['\'', '"']);
-        let then = text.parse().map(AsOf::Pin).or_else(|_: String| text.parse::<AsOf>()).ok();
-        match then.filter(|then| matches!(then, AsOf::Version(_) | AsOf::Pin(_)) == is_number) {
-            Some(then) => Ok(asked(table, Work::Restore { then, seen: None }, false)),
-            None => Err(refused(RESTORE)),
-        }
+        let then = as_of(words, RESTORE)?.ok_or_else(|| refused(RESTORE))?;
+        Ok(asked(table, Work::Restore { then, seen: None }, false))
     }
 
     fn history(self, words: &mut Words<'_>) -> Result<Asked> {
@@ -147,6 +154,31 @@ impl Reading<'_> {
             _ => word.to_owned(),
         }
     }
+}
+
+/// `VERSION AS OF 12` or `TIMESTAMP AS OF '…'`, if one of them comes next.
+fn as_of(words: &mut Words<'_>, usage: &str) -> Result<Option<AsOf>> {
+    let is_version = words.take_all(&["VERSION", "AS", "OF"]);
+    if !is_version && !words.take_all(&["TIMESTAMP", "AS", "OF"]) {
+        return Ok(None);
+    }
+    let text = words.take_next().ok_or_else(|| refused(usage))?.trim_matches(['\'', '"']);
+    if !is_version {
+        return timestamp(text).map(Some);
+    }
+    match text.parse().map(AsOf::Pin).or_else(|_: String| text.parse::<AsOf>()) {
+        Ok(version @ (AsOf::Version(_) | AsOf::Pin(_))) => Ok(Some(version)),
+        _ => Err(refused(usage)),
+    }
+}
+
+fn timestamp(text: &str) -> Result<AsOf> {
+    text.parse::<AsOf>().ok().filter(|then| matches!(then, AsOf::Time(_) | AsOf::Instant(_))).ok_or_else(|| {
+        // Programs recognise this error by Delta Lake's wording.
+        refused(&format!(
+            "The provided timestamp ('{text}') cannot be converted to a valid timestamp: write '2026-12-01 08:00:00'"
+        ))
+    })
 }
 
 fn asked(table: TableName, work: Work, is_dry_run: bool) -> Asked {

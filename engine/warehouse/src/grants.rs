@@ -146,6 +146,7 @@ impl Asked {
             | Self::Properties { name, .. }
             | Self::Truncate(name) => Some(name),
             Self::Rework(change) => Some(&change.table),
+            Self::Delta(command) => Some(&command.table),
             _ => None,
         }
     }
@@ -184,6 +185,7 @@ impl Asked {
             }
             Self::Rework(change) => change.rights().into_iter().map(|right| (right, table(&change.table))).collect(),
             Self::Truncate(name) => vec![(Right::Delete, table(name))],
+            Self::Delta(command) => command.needs(),
             Self::NoSchema { name, is_cascade, .. } => {
                 let views = objects.views.keys().filter(|view| *is_cascade && view.schema == *name);
                 let views = views.map(|view| (Right::Own, table(view)));

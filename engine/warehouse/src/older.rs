@@ -13,6 +13,7 @@ use lake_engine_base::{Result, older_versions};
 use lake_engine_delta::{DeltaTableProvider, Wanted, as_it_was};
 use lake_job::TableName;
 
+use super::delta_lake::feed_key;
 use super::names::Names;
 use super::statement::{PUBLIC, refused};
 
@@ -40,7 +41,9 @@ impl Older {
 
     /// The rows of one that is named `written`; `None` when there is no such table.
     async fn find(&self, written: &str) -> Result<Option<Arc<dyn TableProvider>>> {
-        let Some((mut parts, as_of)) = older_versions::parts(written) else { return Ok(None) };
+        let Some((mut parts, as_of)) = older_versions::parts(written) else {
+            return Ok(self.names.held(&feed_key(written)));
+        };
         let table = parts.pop().unwrap_or_default();
         let schema = parts.pop().unwrap_or_else(|| self.schema.clone());
         let wanted = Wanted::of(as_of, self.time_zone.as_deref())?;

@@ -58,7 +58,7 @@ impl Session {
     }
 }
 
-fn check(key: &str, value: &str) -> Result<(), String> {
+pub(super) fn check(key: &str, value: &str) -> Result<(), String> {
     let lower = key.to_ascii_lowercase();
     if lower.starts_with("lake.") {
         return Err(format!("'{key}' is kept by Lake itself: leave it out"));

@@ -46,6 +46,8 @@ pub struct Session {
     pub(super) user: User,
     pub(super) language: Language,
     pub(super) context: SessionContext,
+    /// Set when its client expects the answers of Delta Lake.
+    delta_answers: OnceLock<()>,
     /// Temporary views.
     pub(super) views: Mutex<BTreeMap<TableName, View>>,
     /// Rows of temporary tables.
@@ -79,6 +81,7 @@ impl Session {
             user,
             language,
             context,
+            delta_answers: OnceLock::new(),
             views,
             tables,
             caches: Mutex::default(),
@@ -96,6 +99,16 @@ impl Session {
     /// next queries run in the same place: they would wait for their own client.
     pub fn share_place(&self) {
         self.shared_place.get_or_init(Mutex::default);
+    }
+
+    /// For a client of Spark: OPTIMIZE, VACUUM, RESTORE, CLONE and CONVERT give the rows of Delta Lake. They stay commands, whose
+    /// [`Prepared::columns`] are none.
+    pub fn answer_as_delta(&self) {
+        self.delta_answers.get_or_init(|| ());
+    }
+
+    pub(super) fn answers_as_delta(&self) -> bool {
+        self.delta_answers.get().is_some()
     }
 
     /// The number of the last statement that has to wait in the queue, as it changes; 0 once it runs.
@@ -383,6 +396,8 @@ impl Session {
                 shown::columns(&table.schema())?
             }
             Asked::History { table, most } => self.history(table, *most).await?,
+            Asked::Delta(command) => return Box::pin(self.run_delta_command(command)).await,
+            Asked::Upkeep(upkeep) if self.answers_as_delta() => Box::pin(self.maintain_as_delta(upkeep)).await?,
             Asked::Upkeep(upkeep) => {
                 let words = Box::pin(self.keep_in_order(upkeep)).await?;
                 if !upkeep.is_dry_run {
@@ -471,7 +486,7 @@ fn in_names(schema: &str) -> &str {
     if schema == PUBLIC { "" } else { schema }
 }
 
-fn stream(batch: RecordBatch) -> Result<Answer> {
+pub(super) fn stream(batch: RecordBatch) -> Result<Answer> {
     let columns = batch.schema();
     Ok(Answer::Rows(Box::pin(MemoryStream::try_new(vec![batch], columns, None)?)))
 }

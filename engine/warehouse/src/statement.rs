@@ -11,6 +11,7 @@ use lake_engine_tables::catalog::{Edit, Grant, Otherwise};
 use lake_job::{Language, TableName, older};
 
 use super::changes::RowChange;
+use super::delta_lake::DeltaCommand;
 use super::inserts::Partition;
 use super::{Upkeep, definitions};
 
@@ -48,6 +49,7 @@ pub(super) enum Asked {
         most: usize,
     },
     Upkeep(Upkeep),
+    Delta(Box<DeltaCommand>),
     /// `definition` is the whole statement.
     NewView {
         name: TableName,
@@ -127,6 +129,7 @@ impl Asked {
                 | Self::MoreRows { .. }
                 | Self::Rework(_)
                 | Self::Upkeep(_)
+                | Self::Delta(_)
         )
     }
 

@@ -209,7 +209,7 @@ impl Session {
         let columns = match &asked {
             Asked::History { .. } => shown::history_columns(),
             Asked::Detail(_) => shown::detail_columns(),
-            Asked::Upkeep(Upkeep { is_dry_run: true, .. }) => shown::texts(shown::TRIAL),
+            Asked::Upkeep(Upkeep { is_dry_run: true, .. }) if !self.answers_as_delta() => shown::texts(shown::TRIAL),
             _ => Arc::new(Schema::empty()),
         };
         let (asked, text) = (Arc::new(asked), text.into());

@@ -30,6 +30,7 @@ use lake_engine_tables::catalog::View;
 use lake_job::{Language, TableName};
 
 use super::byte_texts::with_bytes;
+use super::delta_lake::with_feeds;
 use super::doubles::beside_doubles;
 use super::legacy_times::mark_patterns;
 use super::local_times::in_zone;
@@ -57,8 +58,9 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     let catalogs = Catalogs::new(names.clone(), context.copied_config().options());
     context.register_catalog_list(Arc::new(catalogs));
     let state = context.state();
-    lake_job::check_query(query).map_err(|error| mistakes::located(error.into()))?;
-    match Box::pin(spark_sql::plan(&state, Box::new(query.clone()))).await {
+    let resolved = Box::pin(with_feeds(names, state.config_options(), query)).await?;
+    lake_job::check_query(&resolved).map_err(|error| mistakes::located(error.into()))?;
+    match Box::pin(spark_sql::plan(&state, resolved)).await {
         Ok(plan) => {
             let plan = Box::pin(scores::answer(plan, &context, || Ok(context.clone()))).await?;
             let has_time = asks_for_time(&plan)?;

@@ -39,6 +39,7 @@ async fn execute(options: &TableOptions) -> Result<(), Failed> {
     match &options.verb {
         Verb::Optimize { table, condition, cluster_by, target_size, master, total_executor_cores, dry_run } => {
             let wanted = OptimizeOptions {
+                follows_delta: false,
                 condition: condition.clone(),
                 target_bytes: *target_size,
                 cluster_by: cluster_by.clone(),
@@ -84,6 +85,7 @@ async fn execute(options: &TableOptions) -> Result<(), Failed> {
         }
         Verb::Vacuum { table, retain, dry_run, allow_loss } => {
             let wanted = VacuumOptions {
+                removes_strays: false,
                 retain: *retain,
                 dry_run: *dry_run,
                 allow_loss: *allow_loss,

@@ -1,16 +1,18 @@
 //! The commits of a table, the newest first. Edge.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::Result;
 use lake_engine_delta::Snapshot;
-use lake_engine_delta::ledger::{Description, describe};
+use lake_engine_delta::ledger::{Description, describe, describe_in_full, log_of};
 use lake_proto::Fault;
 use lake_proto::quantity::count;
 use lake_proto::visible::{aligned, one_line};
 use serde::Serialize;
+use serde_json::Value;
 
 use super::figures::{known, time};
 use super::{UNDO, Warehouse};
@@ -80,6 +82,25 @@ pub async fn history(warehouse: &Warehouse, name: &str, limit: usize) -> Result<
 pub async fn commits(table: &Snapshot, most: usize) -> Result<Vec<Commit>> {
     let found: Vec<Option<Description>> = newest(table, most).try_collect().await?;
     Ok(found.into_iter().map_while(|found| found.map(Commit::of)).collect())
+}
+
+/// The same, each with its `commitInfo`, and with the time by which time travel finds it.
+///
+/// # Errors
+/// The store's class.
+pub async fn commits_in_full(table: &Snapshot, most: usize) -> Result<Vec<(Commit, Value)>> {
+    let times: BTreeMap<i64, i64> = log_of(table).await?.times(0..table.version() + 1).collect();
+    let looks: Vec<_> = times.keys().rev().take(most).map(|version| describe_in_full(table, *version)).collect();
+    let (mut entries, mut commits) = (stream::iter(looks).buffered(AT_ONCE), Vec::new());
+    while let Some(Some((mut description, commit_info))) = entries.try_next().await? {
+        if commit_info.get("inCommitTimestamp").is_none_or(Value::is_null)
+            && let Some(at_ms) = times.get(&description.version)
+        {
+            description.committed_at_ms = *at_ms;
+        }
+        commits.push((Commit::of(description), commit_info));
+    }
+    Ok(commits)
 }
 
 /// The last commits of a table, the newest first, `most` of them; `None` for one that the log has no entry of any more.

@@ -4,7 +4,8 @@
 //! Rooms: `warehouse` (tables by their names), `list`, `show` and `history` (what there is), with `figures` (as text);
 //! `vacuum` (removing files that no version needs), `optimize` (merging small files), `restore` (going back to an earlier
 //! version), `diff` (what two versions differ in), `bisect` (which commit broke a condition), `undo` (taking back a run in all
-//! its tables), with `limits` (of queries); `pins` (versions that are kept under a name). Never here: jobs and their steps.
+//! its tables), with `limits` (of queries); `pins` (versions that are kept under a name), `notes` (commits without files).
+//! Never here: jobs and their steps.
 
 pub mod bisect;
 pub mod diff;
@@ -12,6 +13,7 @@ mod figures;
 pub mod history;
 mod limits;
 pub mod list;
+mod notes;
 pub mod optimize;
 pub mod pins;
 pub mod restore;
@@ -26,9 +28,10 @@ pub use lake_engine_session::session::Resources;
 
 pub use self::bisect::{BisectOptions, Bisected, bisect};
 pub use self::diff::{Cell, ChangedCell, ChangedRow, ColumnDiff, DiffOptions, TableDiff, diff};
-pub use self::history::{Commit, History, commits, history, newest};
+pub use self::history::{Commit, History, commits, commits_in_full, history, newest};
 pub use self::limits::{Limits, Workers};
 pub use self::list::{ListedTable, Tables, list};
+pub use self::notes::{commit_operation, next_transaction};
 pub use self::optimize::{
     AUTO_COMPACT, Cluster, OptimizeOptions, Optimized, Place, Wanted, compact, merge_unasked, optimize, optimize_on,
     optimize_within, wants_merge,

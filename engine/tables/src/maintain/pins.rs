@@ -102,8 +102,13 @@ mod tests {
     use crate::tests::{Lake, lake};
 
     /// Everything that the newest version does not need.
-    const NOW: VacuumOptions =
-        VacuumOptions { retain: Some(Duration::ZERO), dry_run: false, allow_loss: true, report: None };
+    const NOW: VacuumOptions = VacuumOptions {
+        retain: Some(Duration::ZERO),
+        dry_run: false,
+        allow_loss: true,
+        removes_strays: false,
+        report: None,
+    };
 
     /// A table whose versions up to `newest` have one file each, with as many rows as their number.
     async fn overwritten(lake: &Lake, newest: i64) -> Warehouse {

@@ -43,6 +43,9 @@ pub struct Restored {
     pub reshaped: bool,
     /// Transactions that say what steps have read or deleted, and go back.
     pub remembered: Vec<String>,
+    /// The metrics of Delta Lake, in the order of its answer.
+    #[serde(skip)]
+    pub metrics: Vec<(&'static str, u64)>,
 }
 
 /// Gives a table the rows that it had. A time without an offset is in UTC.
@@ -88,6 +91,7 @@ async fn settle(mut table: Snapshot, wanted: Wanted, dry_run: bool) -> Result<Re
 pub(super) async fn go_back(table: &Snapshot, wanted: Wanted, dry_run: bool) -> Result<Restored> {
     let version = version_of(table, wanted).await?;
     let way = Box::pin(Back { to: version, from: table.version() }.way(table)).await?;
+    let (after, (added_bytes, removed_bytes)) = (way.before.count(Size::default(), |_| true).await?, way.bytes());
     let mut done = Restored {
         location: table.location().to_string(),
         dry_run,
@@ -95,16 +99,25 @@ pub(super) async fn go_back(table: &Snapshot, wanted: Wanted, dry_run: bool) -> 
         committed_at_ms: describe(table, version).await?.map(|commit| commit.committed_at_ms),
         version: None,
         rows_before: table.count(Size::default(), |_| true).await?.rows(),
-        rows_after: way.before.count(Size::default(), |_| true).await?.rows(),
+        rows_after: after.rows(),
         files_added: way.added() as u64,
         files_removed: way.removed as u64,
         reshaped: way.is_reshaped(),
         remembered: way.states.iter().map(|(id, _)| id.clone()).collect(),
+        metrics: vec![
+            ("tableSizeAfterRestore", after.bytes),
+            ("numOfFilesAfterRestore", after.files),
+            ("numRemovedFiles", way.removed as u64),
+            ("numRestoredFiles", way.added() as u64),
+            ("removedFilesSize", removed_bytes),
+            ("restoredFilesSize", added_bytes),
+        ],
     };
     if dry_run || !way.has_changes() {
         return Ok(done);
     }
-    let (base, request) = way.request((TRANSACTION.to_owned(), next_number(table).await?), Vec::new(), None);
+    let (base, mut request) = way.request((TRANSACTION.to_owned(), next_number(table).await?), Vec::new(), None);
+    request.metrics.extend(done.metrics.iter().map(|(name, number)| ((*name).to_owned(), number.to_string())));
     let outcome = Box::pin(commit(table.stores(), &base, request)).await?;
     if let CommitOutcome::Committed(version) = outcome {
         checkpoint_if_due(table, version).await;

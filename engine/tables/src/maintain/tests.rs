@@ -187,7 +187,7 @@ impl Trial {
         self.write(other).await;
         let version = self.lake.open("t").await.version();
         self.versions.insert(version, sorted(&self.rows));
-        let outcome = replace(&table, &group, &written, None, &place).await;
+        let outcome = replace(&table, &group, &written, Vec::new(), &place).await;
         let is_in_the_way = match other {
             Step::Merge(_) => !group.is_empty(),
             _ => self.rows.len() < before,

@@ -1,8 +1,9 @@
 //! What has become of the files of a table, for people and scripts. Pure.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use lake_engine_delta::{LiveFile, Snapshot};
+use lake_engine_delta::{LiveFile, Snapshot, Written};
 use lake_proto::quantity::{bytes, counted};
 use serde::Serialize;
 
@@ -30,6 +31,44 @@ pub struct Optimized {
     pub version: Option<i64>,
     /// Files that were left as they are, because others wrote the table meanwhile.
     pub files_left: u64,
+    /// What the metrics of Delta Lake are computed from.
+    #[serde(skip)]
+    pub sizes: FileSizes,
+}
+
+/// The files of an OPTIMIZE, one by one.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct FileSizes {
+    /// Bytes of each new file.
+    pub added: Vec<u64>,
+    /// Bytes of each file that was replaced.
+    pub removed: Vec<u64>,
+    /// The number of files that the condition selects.
+    pub considered: u64,
+    /// The number of groups of files that were written together.
+    pub bins: u64,
+    /// The partitions that they are in.
+    pub partitions: BTreeSet<BTreeMap<String, Option<String>>>,
+    /// Rows of each deletion vector that is gone.
+    pub deleted_rows: Vec<u64>,
+}
+
+/// The `operationMetrics` of one commit, but for those of the removed files.
+pub(super) fn commit_metrics(written: &Written) -> BTreeMap<String, String> {
+    let mut sizes: Vec<u64> = written.adds.iter().map(|add| add.size.unsigned_abs()).collect();
+    sizes.sort_unstable();
+    let quartile = |number: usize| sizes.get(sizes.len() * number / 4).or(sizes.last()).copied().unwrap_or_default();
+    let metrics = [
+        ("numOutputRows", written.output_rows),
+        ("numAddedFiles", sizes.len() as u64),
+        ("numAddedBytes", written.output_bytes),
+        ("minFileSize", quartile(0)),
+        ("p25FileSize", quartile(1)),
+        ("p50FileSize", quartile(2)),
+        ("p75FileSize", quartile(3)),
+        ("maxFileSize", quartile(4)),
+    ];
+    metrics.into_iter().map(|(name, number)| (name.to_owned(), number.to_string())).collect()
 }
 
 impl Optimized {
@@ -43,6 +82,10 @@ impl Optimized {
     pub(super) fn count_removed(&mut self, bins: &[Vec<LiveFile>]) {
         self.files_removed += bins.iter().map(|bin| bin.len() as u64).sum::<u64>();
         self.bytes_removed += bins.iter().map(|bin| size(bin)).sum::<u64>();
+        self.sizes.bins += bins.len() as u64;
+        self.sizes.partitions.extend(bins.iter().filter_map(|bin| Some(bin.first()?.partition_values.clone())));
+        self.sizes.removed.extend(bins.iter().flatten().map(|file| file.size));
+        self.sizes.deleted_rows.extend(bins.iter().flatten().map(LiveFile::deleted_rows).filter(|rows| *rows > 0));
     }
 }
 

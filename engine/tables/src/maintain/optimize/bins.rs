@@ -32,6 +32,13 @@ pub(super) fn is_worn(file: &LiveFile) -> bool {
 /// Groups of files of one partition, each of which becomes one file of about the target size. A file that would be alone stays
 /// as it is, unless many of its rows are deleted.
 pub(super) fn bins(files: Vec<LiveFile>, target_bytes: u64) -> Vec<Vec<LiveFile>> {
+    let mut bins = in_partitions(files, target_bytes);
+    bins.retain(|bin| bin.len() > 1 || bin.iter().any(is_worn));
+    bins
+}
+
+/// All files, in groups of one partition and about this size.
+pub(super) fn in_partitions(files: Vec<LiveFile>, target_bytes: u64) -> Vec<Vec<LiveFile>> {
     let mut partitions: BTreeMap<_, Vec<LiveFile>> = BTreeMap::new();
     for file in files {
         partitions.entry(file.partition_values.clone()).or_default().push(file);
@@ -40,7 +47,6 @@ pub(super) fn bins(files: Vec<LiveFile>, target_bytes: u64) -> Vec<Vec<LiveFile>
     for files in partitions.into_values() {
         bins.extend(in_order(files, target_bytes));
     }
-    bins.retain(|bin| bin.len() > 1 || bin.iter().any(is_worn));
     bins
 }
 

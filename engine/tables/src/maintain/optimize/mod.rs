@@ -10,10 +10,11 @@ mod answer;
 mod bins;
 mod clusters;
 mod on_cluster;
+mod predicate;
 mod sorted;
 mod unasked;
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use chrono::Utc;
@@ -32,7 +33,7 @@ use lake_engine_delta::commit::MayWrite;
 use lake_engine_delta::files::FileKey;
 use lake_engine_delta::replace::parse_predicate;
 use lake_engine_delta::{
-    CONFLICT, Change, CommitOutcome, CommitRequest, DeltaTable, DeltaTableProvider, LiveFile, Removes, Snapshot,
+    CONFLICT, Change, CommitOutcome, CommitRequest, DeltaTable, DeltaTableProvider, LiveFile, Removes, Size, Snapshot,
     WriteSpec, Written, checkpoint_if_due, commit_while, plan_write, stats,
 };
 use lake_engine_session::planning::estimated_scan_bytes;
@@ -42,10 +43,11 @@ use lake_engine_session::session::{self, Resources};
 use lake_proto::{ErrorClass, Fault};
 use object_store::ObjectStoreExt;
 use object_store::path::Path;
+use serde_json::json;
 use tokio::sync::watch;
 
-pub use self::answer::Optimized;
-use self::bins::{bins, is_wanted, without_heavy};
+pub use self::answer::{FileSizes, Optimized};
+use self::bins::{bins, in_partitions, is_wanted, without_heavy};
 use self::clusters::{ClusterBy, clusters, is_free, run_bytes, size};
 pub use self::on_cluster::{Cluster, optimize_on};
 pub use self::unasked::{AUTO_COMPACT, merge_unasked, wants_merge};
@@ -69,6 +71,8 @@ pub struct OptimizeOptions {
     pub target_bytes: Option<u64>,
     /// The new files have rows with similar values in these columns; none = files are only merged.
     pub cluster_by: Vec<String>,
+    /// As in Delta Lake, the condition has only partition columns, and files that are clustered already are clustered again.
+    pub follows_delta: bool,
     /// Nothing is written.
     pub dry_run: bool,
     /// Gets how many files are done, and of how many, after each commit but the last one.
@@ -121,31 +125,53 @@ async fn optimize_by(
         return Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message).into());
     }
     let stores = table.stores().clone();
+    let mut condition_text = None;
     let condition = match &options.condition {
         Some(text) => {
             let now = Utc::now();
             let session = session::spark_at(session::local_config(1), runtime.clone(), stores.clone(), now, None)?;
             let state = session::state_at(&session, now);
             let predicate = parse_predicate(&state, &table, text)?;
+            if options.follows_delta {
+                predicate::check_partitions_only(&predicate, table.partition_columns())?;
+            }
+            condition_text = Some(predicate::in_history(&predicate).unwrap_or_else(|| text.clone()));
             let schema = DFSchema::try_from(table.scan_schema().as_ref().clone()).map_err(EngineError::from)?;
             Some(state.create_physical_expr(predicate, &schema).map_err(EngineError::from)?)
         }
         None => None,
     };
     let target_bytes = options.target_bytes.unwrap_or_else(|| table.target_file_bytes());
-    let OptimizeOptions { cluster_by, dry_run, report, .. } = options;
+    let OptimizeOptions { cluster_by, follows_delta: clusters_all, dry_run, report, .. } = options;
     let (least_files, most_bytes) = (1, u64::MAX);
-    let wanted = Wanted { condition, target_bytes, cluster_by, least_files, most_bytes, dry_run, report };
+    let wanted = Wanted {
+        condition,
+        condition_text,
+        target_bytes,
+        cluster_by,
+        clusters_all,
+        least_files,
+        most_bytes,
+        dry_run,
+        report,
+    };
     let session = session::session(runner.session_config(), runtime, stores);
     let place = Place { runner, session: &session, label: name.to_owned(), may_write: &|| Ok(()) };
-    Ok(Box::pin(compact(table, &wanted, &place)).await?)
+    let considered = Box::pin(considered(&table, &wanted)).await?;
+    let mut done = Box::pin(compact(table, &wanted, &place)).await?;
+    done.sizes.considered = considered;
+    Ok(done)
 }
 
 /// As [`OptimizeOptions`], for one table.
 pub struct Wanted {
     pub condition: Option<Arc<dyn PhysicalExpr>>,
+    /// The condition as the history shows it.
+    pub condition_text: Option<String>,
     pub target_bytes: u64,
     pub cluster_by: Vec<String>,
+    /// Files that are clustered already are written again, too.
+    pub clusters_all: bool,
     /// Fewer files are not worth a new one. Above 1, a file that outweighs the smaller ones is not worth it either.
     pub least_files: usize,
     /// Bytes that are written again at most.
@@ -194,11 +220,12 @@ pub async fn compact(table: Snapshot, wanted: &Wanted, place: &Place<'_>) -> Res
     while !open.is_empty() {
         let group = next_group(&mut open, commit_bytes);
         let written = Box::pin(write(&table, &group, wanted.target_bytes, by.as_ref(), place)).await?;
-        let outcome = Box::pin(replace(&table, &group, &written, by.as_ref(), place)).await;
+        let outcome = Box::pin(replace(&table, &group, &written, parameters(wanted, by.as_ref()), place)).await;
         match outcome {
             Ok(version) => {
                 done.version = Some(version);
                 done.count_removed(&group);
+                done.sizes.added.extend(written.adds.iter().map(|add| add.size.unsigned_abs()));
                 done.files_added += written.adds.len() as u64;
                 done.bytes_added = done.bytes_added.map(|bytes| bytes + written.output_bytes);
                 checkpoint_if_due(&table, version).await;
@@ -227,6 +254,7 @@ pub async fn compact(table: Snapshot, wanted: &Wanted, place: &Place<'_>) -> Res
 async fn chosen(table: &Snapshot, wanted: &Wanted, by: Option<&ClusterBy>) -> Result<Vec<Vec<LiveFile>>> {
     let files = candidates(table, wanted, by).await?;
     let mut open = match by {
+        Some(_) if wanted.clusters_all => in_partitions(files, sorted_bytes(wanted)),
         Some(by) => clusters(files, by, wanted.target_bytes, sorted_bytes(wanted)),
         None if wanted.least_files > 1 => bins(files, wanted.target_bytes).into_iter().map(without_heavy).collect(),
         None => bins(files, wanted.target_bytes),
@@ -240,6 +268,22 @@ async fn chosen(table: &Snapshot, wanted: &Wanted, by: Option<&ClusterBy>) -> Re
         is_taken
     });
     Ok(open)
+}
+
+/// The number of files that may have a row for which the condition is true.
+async fn considered(table: &Snapshot, wanted: &Wanted) -> Result<u64> {
+    let Some(condition) = &wanted.condition else { return Ok(table.count(Size::default(), |_| true).await?.files) };
+    let files = table.live_files().await?;
+    Ok(stats::may_match(table.columns(), condition, files.iter())?.into_iter().map(u64::from).sum())
+}
+
+/// The `operationParameters` of its commits.
+fn parameters(wanted: &Wanted, by: Option<&ClusterBy>) -> Vec<(&'static str, String)> {
+    let names = by.map(|by| by.names.as_slice()).unwrap_or_default();
+    let predicates = wanted.condition_text.as_slice();
+    let mut parameters = vec![("predicate", json!(predicates).to_string()), ("zOrderBy", json!(names).to_string())];
+    parameters.extend(by.map(|by| ("clusterBy", by.names.join(", "))));
+    parameters
 }
 
 /// What one task sorts.
@@ -372,7 +416,7 @@ pub(super) async fn replace(
     table: &Snapshot,
     group: &[Vec<LiveFile>],
     written: &Written,
-    by: Option<&ClusterBy>,
+    parameters: Vec<(&'static str, String)>,
     place: &Place<'_>,
 ) -> Result<i64> {
     let request = CommitRequest {
@@ -380,13 +424,13 @@ pub(super) async fn replace(
             removes: Removes::Files(group.concat()),
             is_copying: true,
             operation: COMPACTION,
-            parameters: by.map(|by| ("clusterBy", by.names.join(", "))).into_iter().collect(),
+            parameters,
             ..Change::append()
         },
         adds: written.adds.clone(),
         txn: (TRANSACTION.to_owned(), next_number(table).await?),
         states: Vec::new(),
-        metrics: BTreeMap::from([("numOutputRows".to_owned(), written.output_rows.to_string())]),
+        metrics: answer::commit_metrics(written),
         user_metadata: None,
     };
     match commit_while(table.stores(), table, request, place.may_write).await? {

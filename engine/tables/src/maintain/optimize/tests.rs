@@ -63,7 +63,7 @@ async fn late(lake: &Lake, table: &Snapshot) -> Result<i64> {
     let place = Place { runner: &runner, session: &lake.session, label: "t".to_owned(), may_write: &|| Ok(()) };
     let group = group(table).await;
     let written = write(table, &group, 128 << 20, None, &place).await?;
-    replace(table, &group, &written, None, &place).await
+    replace(table, &group, &written, Vec::new(), &place).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -104,6 +104,8 @@ async fn few_files_and_many_bytes_are_left_alone_where_that_is_wanted() {
     let place = Place { runner: &runner, session: &lake.session, label: "t".to_owned(), may_write: &|| Ok(()) };
     let all = Wanted {
         condition: None,
+        condition_text: None,
+        clusters_all: false,
         target_bytes: 1 << 20,
         cluster_by: Vec::new(),
         least_files: 4,

@@ -45,6 +45,8 @@ pub async fn merge_unasked(older: &Snapshot, runtime: Arc<RuntimeEnv>, holds: &R
     let Some(table) = Box::pin(DeltaTable::open(older.stores(), older.location())).await? else { return Ok(0) };
     let wanted = Wanted {
         condition: None,
+        condition_text: None,
+        clusters_all: false,
         target_bytes: table.target_file_bytes().min(MOST_BYTES),
         cluster_by: Vec::new(),
         least_files: MANY_FILES,
@@ -65,7 +67,7 @@ pub async fn merge_unasked(older: &Snapshot, runtime: Arc<RuntimeEnv>, holds: &R
         discard(&table, &written).await;
         return Ok(0);
     };
-    let outcome = Box::pin(replace(&table, &group, &written, None, &place)).await;
+    let outcome = Box::pin(replace(&table, &group, &written, vec![("auto", "true".to_owned())], &place)).await;
     drop(held);
     match outcome {
         Ok(version) => {

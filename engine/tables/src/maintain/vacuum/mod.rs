@@ -25,13 +25,14 @@ use object_store::{ObjectMeta, ObjectStore};
 use serde::Serialize;
 
 use self::needed::{Needed, Others};
-use self::objects::{Ages, Object, YOUNG_MS, object};
+use self::objects::{Ages, Object, YOUNG_MS, is_hidden, object};
 use super::Warehouse;
 
 /// Files that are removed with one request.
 const BATCH: usize = 1000;
 /// Files that an answer names.
 const EXAMPLES: usize = 10;
+const MAX_PATHS: usize = 1000;
 /// Files that are looked at between two reports.
 const REPORT_EVERY: u64 = 100_000;
 
@@ -45,6 +46,8 @@ pub struct VacuumOptions {
     pub dry_run: bool,
     /// Versions may become unreadable that the table says it keeps.
     pub allow_loss: bool,
+    /// As in Delta Lake, files that are neither hidden nor of a kind that tables have go, too.
+    pub removes_strays: bool,
     /// Gets now and then how many files of the table's folder were looked at.
     pub report: Option<fn(u64)>,
 }
@@ -62,6 +65,9 @@ pub struct Vacuumed {
     pub bytes: u64,
     /// The first of them, relative to the table's root.
     pub examples: Vec<String>,
+    /// The first thousand of them, as Delta Lake lists them in a dry run.
+    #[serde(skip)]
+    pub paths: Vec<String>,
     /// The oldest version that can be read now.
     pub readable_since: i64,
     /// Tables of the warehouse that cannot be read, so that it is not known what they still need of this one.
@@ -177,7 +183,10 @@ impl Sweep<'_> {
                 continue;
             }
             if found.examples.len() < EXAMPLES {
-                found.examples.push(path);
+                found.examples.push(path.clone());
+            }
+            if found.paths.len() < MAX_PATHS {
+                found.paths.push(path);
             }
             batch.push(file);
             if batch.len() >= BATCH {
@@ -191,6 +200,9 @@ impl Sweep<'_> {
     fn is_rubbish(&self, path: &str, file: &ObjectMeta) -> bool {
         let (object, written_ms) = (object(path), file.last_modified.timestamp_millis());
         let is_needed = self.needed.contains(object, &file.location, written_ms);
+        if self.options.removes_strays && object == Object::Other && !path.split('/').any(is_hidden) {
+            return !is_needed && written_ms < self.ages.kept_ms;
+        }
         self.ages.is_rubbish(object, written_ms, is_needed, self.needed.was_removed(&file.location))
     }
 

@@ -23,7 +23,6 @@ pub(super) enum Object {
 /// What the object with this path is, relative to the table's root.
 pub(super) fn object(path: &str) -> Object {
     let (folders, name) = path.rsplit_once('/').unwrap_or(("", path));
-    let is_hidden = |part: &str| part.starts_with(['.', '_']) && !part.contains('=');
     let is_rows = name.ends_with(".parquet");
     if is_hidden(name) {
         return Object::Other;
@@ -42,6 +41,11 @@ pub(super) fn object(path: &str) -> Object {
     }
     let is_vector = name.starts_with("deletion_vector_") && name.ends_with(".bin");
     if (is_rows || is_vector) && !folders.split('/').any(is_hidden) { Object::Data } else { Object::Other }
+}
+
+/// Whether readers pass over a file or folder of this name.
+pub(super) fn is_hidden(part: &str) -> bool {
+    part.starts_with(['.', '_']) && !part.contains('=')
 }
 
 /// From when on things are kept, in milliseconds since the epoch.

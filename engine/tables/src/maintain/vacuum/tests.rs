@@ -14,8 +14,13 @@ use crate::tests::{Lake, lake, request};
 const COLUMNS: [(&str, DataType); 1] = [("n", DataType::Int64)];
 const ROWS: &str = "SELECT value AS n FROM generate_series(1, 10)";
 /// Everything that the newest version does not need.
-const NOW: VacuumOptions =
-    VacuumOptions { retain: Some(Duration::ZERO), dry_run: false, allow_loss: true, report: None };
+const NOW: VacuumOptions = VacuumOptions {
+    retain: Some(Duration::ZERO),
+    dry_run: false,
+    allow_loss: true,
+    removes_strays: false,
+    report: None,
+};
 
 fn warehouse(lake: &Lake) -> Warehouse {
     Warehouse::at(lake.location("").as_str()).unwrap()

@@ -1,0 +1,148 @@
+//! Runs CLONE, CONVERT TO DELTA, GENERATE, and the changes of a protocol. Edge.
+
+use std::sync::Arc;
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::Schema;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::adopt::{CloneDepth, CloneMetrics, TableClone, convert};
+use lake_engine_delta::constraints::CONSTRAINT;
+use lake_engine_delta::manifest::write_manifests;
+use lake_engine_delta::protocol::ProtocolChange;
+use lake_engine_delta::{Shape, Snapshot, Wanted, as_it_was};
+use lake_engine_tables::catalog::{Edit, Otherwise, Outside, User, name_taken};
+use lake_engine_tables::maintain::{commit_operation, next_transaction};
+use lake_job::TableName;
+
+use super::metrics;
+use super::syntax::{Action, CloneSpec, DeltaCommand};
+use crate::commands::done;
+use crate::session::{Session, stream};
+use crate::statement::refused;
+use crate::transaction::Sight;
+use crate::{Answer, properties, writes};
+
+impl Session {
+    /// Runs a statement that [`Session::permit`] has let through.
+    pub(crate) async fn run_delta_command(&self, command: &DeltaCommand) -> Result<Answer> {
+        let is_in_transaction = self.transaction().is_some();
+        if is_in_transaction {
+            return Err(refused(
+                "CLONE, CONVERT, GENERATE and changes of a protocol are no part of a transaction: COMMIT first",
+            ));
+        }
+        let (name, sight) = (&command.table, self.sight().await?);
+        self.check_not_own(name)?;
+        let (word, rows) = match &command.action {
+            Action::Clone(spec) => {
+                let cloned = Box::pin(self.clone_table(&sight, name, spec)).await?;
+                ("CREATE TABLE", cloned.as_ref().map(metrics::cloned).transpose()?)
+            }
+            Action::Convert(partitions) => {
+                ("CONVERT", Some(Box::pin(self.convert_folder(&sight, name, partitions)).await?))
+            }
+            Action::Generate => {
+                Box::pin(write_manifests(&writes::open(&self.warehouse, &sight, name).await?)).await?;
+                ("GENERATE", None)
+            }
+            Action::Protocol(change) => {
+                Box::pin(change_protocol(&writes::open(&self.warehouse, &sight, name).await?, change)).await?;
+                ("ALTER TABLE", None)
+            }
+        };
+        self.warehouse.forget_names().await;
+        rows.filter(|_| self.answers_as_delta()).map_or_else(|| Ok(done(word)), stream)
+    }
+
+    /// `None` when the target is there, and stays as it is.
+    async fn clone_table(&self, sight: &Sight, name: &TableName, spec: &CloneSpec) -> Result<Option<CloneMetrics>> {
+        writes::check_name(name)?;
+        let tables = &self.warehouse.tables;
+        let clone = TableClone { source: Box::pin(self.clone_source(sight, spec)).await?, depth: spec.depth };
+        let is_outside = Outside::location(name).is_some();
+        let is_crossing = is_outside != Outside::location(&spec.source).is_some();
+        if is_crossing && spec.depth == CloneDepth::Shallow && !self.warehouse.is_private() {
+            return Err(refused(
+                "tables inside and outside of a shared warehouse have no files in common: make a DEEP CLONE",
+            ));
+        }
+        match (sight.open(tables, name).await?, spec.otherwise) {
+            (Some(_), Otherwise::Leave) => return Ok(None),
+            (Some(target), Otherwise::Replace) => {
+                return Box::pin(clone.replace(&target, next_transaction(&target).await?)).await.map(Some);
+            }
+            (Some(_), _) => return Err(name_taken("table", name)),
+            (None, _) if sight.objects.views.contains_key(name) => return Err(name_taken("view", name)),
+            (None, _) if spec.needs_target => return Err(self.no_table(name).await),
+            (None, _) => {}
+        }
+        let path = tables.path_apart(&sight.objects, name, false);
+        let location = path.as_ref().map_or_else(|| tables.location_by(&sight.objects, name), |path| tables.at(path));
+        let location = location.ok_or_else(|| EngineError::internal("a new table has no place"))?;
+        let cloned = Box::pin(clone.create(&location)).await?;
+        if let Some(path) = path {
+            Box::pin(self.edit(Edit::PlaceTable { name: name.clone(), path })).await?;
+        }
+        let owner = self.owner(sight);
+        if owner != User::Administrator && !is_outside {
+            Box::pin(self.edit(Edit::Own { name: name.clone(), owner })).await?;
+        }
+        Ok(Some(cloned))
+    }
+
+    /// The version that is cloned, with the properties of the clone.
+    async fn clone_source(&self, sight: &Sight, spec: &CloneSpec) -> Result<Snapshot> {
+        self.check_not_own(&spec.source)?;
+        self.warehouse.check_reader(&spec.source, &self.user).await?;
+        let mut source = writes::open(&self.warehouse, sight, &spec.source).await?;
+        if let Some(as_of) = spec.as_of {
+            let zone = self.context.copied_config().options().execution.time_zone.clone();
+            source = Box::pin(as_it_was(&source, Wanted::of(as_of, zone.as_deref())?)).await?;
+            Box::pin(self.warehouse.tables.check_files(&spec.source, &source)).await?;
+        }
+        if spec.properties.is_empty() {
+            return Ok(source);
+        }
+        for (key, value) in &spec.properties {
+            properties::check(key, value).map_err(|message| EngineError::invalid("delta-property", message))?;
+            if key.starts_with(CONSTRAINT) || key.starts_with("delta.columnMapping.") {
+                return Err(refused(&format!(
+                    "a clone takes no property '{key}': set it afterwards, with ALTER TABLE"
+                )));
+            }
+        }
+        let (schema, partition_by) = (source.schema().clone(), source.partition_columns().to_vec());
+        source.reshaped(&Shape { schema, partition_by, properties: spec.properties.clone() })
+    }
+
+    /// Gives the name of the table. One that is there stays as it is.
+    async fn convert_folder(
+        &self,
+        sight: &Sight,
+        name: &TableName,
+        partitions: &[(String, String)],
+    ) -> Result<RecordBatch> {
+        let tables = &self.warehouse.tables;
+        let Some(location) = tables.location_by(&sight.objects, name) else { return Err(self.no_table(name).await) };
+        if sight.open(tables, name).await?.is_none() {
+            let columns: Vec<String> =
+                partitions.iter().map(|(name, kind)| format!("CAST(NULL AS {kind}) AS {name}")).collect();
+            let partitions = match columns.is_empty() {
+                true => Arc::new(Schema::empty()),
+                false => Box::pin(self.prepare(&format!("SELECT {}", columns.join(", ")))).await?.columns().clone(),
+            };
+            Box::pin(convert(&self.warehouse.stores, &location, &partitions)).await?;
+        }
+        let path = location.to_file_path().map_or_else(|()| location.to_string(), |path| path.display().to_string());
+        metrics::strings("identifier", vec![format!("delta.`{path}`")])
+    }
+}
+
+async fn change_protocol(table: &Snapshot, change: &ProtocolChange) -> Result<()> {
+    let Some(changed) = table.with_protocol(change)? else { return Ok(()) };
+    let (operation, parameter) = match change {
+        ProtocolChange::Upgrade { .. } => ("UPGRADE PROTOCOL", ("newProtocol", changed.next_protocol().to_json())),
+        ProtocolChange::Drop(feature) => ("DROP FEATURE", ("featureName", feature.clone())),
+    };
+    Box::pin(commit_operation(&changed, operation, vec![parameter], &[])).await
+}

@@ -1,0 +1,153 @@
+//! OPTIMIZE, VACUUM and RESTORE for clients of Spark, with the settings and the answers of Delta Lake. Edge.
+//!
+//! A private warehouse also has Delta Lake's refusals, and its commits, so that versions have the same numbers.
+
+use std::time::Duration;
+
+use arrow::array::RecordBatch;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::Snapshot;
+use lake_engine_tables::catalog::Right;
+use lake_engine_tables::maintain::{self, OptimizeOptions, VacuumOptions, commit_operation};
+use lake_job::{AsOf, TableName};
+use lake_proto::quantity::period;
+
+use super::metrics;
+use crate::session::Session;
+use crate::{Upkeep, Work, shown, writes};
+
+const RETENTION_CHECK: &str = "spark.databricks.delta.retentionDurationCheck.enabled";
+const VACUUM_LOGGING: &str = "spark.databricks.delta.vacuum.logging.enabled";
+const MAX_FILE_SIZE: &str = "spark.databricks.delta.optimize.maxFileSize";
+
+impl Session {
+    /// Does it for a user who owns the table.
+    pub(crate) async fn maintain_as_delta(&self, upkeep: &Upkeep) -> Result<RecordBatch> {
+        let (name, sight) = (&upkeep.table, self.sight().await?);
+        self.check_not_own(name)?;
+        let table = writes::open(&self.warehouse, &sight, name).await?;
+        self.warehouse.tables.check_right(&sight.objects.grants, &self.user, Right::Own, name)?;
+        let _held = self.warehouse.beside.hold(table.location()).await;
+        let answer = match &upkeep.work {
+            Work::Optimize { condition, cluster_by } => {
+                Box::pin(self.optimize(&table, condition.clone(), cluster_by)).await
+            }
+            Work::Vacuum { retain } => {
+                let options = VacuumOptions { dry_run: upkeep.is_dry_run, ..self.vacuum_options(&table, *retain)? };
+                Box::pin(self.vacuum(name, &table, options)).await
+            }
+            Work::Restore { then, .. } => Box::pin(self.restore(&table, *then)).await,
+            Work::Undo { .. } | Work::Pin { .. } | Work::Unpin { .. } | Work::Bisect { .. } => {
+                Err(EngineError::internal("no statement asks for this work"))
+            }
+        };
+        self.warehouse.forget_names().await;
+        answer
+    }
+
+    async fn optimize(&self, table: &Snapshot, condition: Option<String>, z_order: &[String]) -> Result<RecordBatch> {
+        let is_partition =
+            |name: &&String| table.partition_columns().iter().any(|column| column.eq_ignore_ascii_case(name));
+        if let Some(name) = z_order.iter().find(is_partition) {
+            // Programs recognise this error by Delta Lake's wording.
+            let message =
+                format!("{name} is a partition column. Z-Ordering can only be performed on data columns: leave it out");
+            return Err(EngineError::invalid("cluster-by", message));
+        }
+        let follows_delta = self.warehouse.is_private();
+        let target_bytes =
+            self.spark_setting(MAX_FILE_SIZE).and_then(|bytes| bytes.parse::<u64>().ok()).filter(|bytes| *bytes > 0);
+        let options = OptimizeOptions {
+            condition,
+            cluster_by: z_order.to_vec(),
+            follows_delta,
+            target_bytes,
+            ..OptimizeOptions::default()
+        };
+        let (tables, started_ms) = (self.maintained_tables(), chrono::Utc::now().timestamp_millis());
+        let (runtime, cores) = (self.warehouse.share(), self.warehouse.cores);
+        let done =
+            Box::pin(maintain::optimize_within(runtime, cores, &tables, table.location().as_str(), options)).await?;
+        let strategy = if follows_delta { "all" } else { "incremental" };
+        metrics::optimized(
+            &done,
+            strategy,
+            table.schema().fields().len(),
+            started_ms..chrono::Utc::now().timestamp_millis(),
+        )
+    }
+
+    fn vacuum_options(&self, table: &Snapshot, retain: Option<Duration>) -> Result<VacuumOptions> {
+        let is_unchecked = self.is_switched_off(RETENTION_CHECK);
+        if !self.warehouse.is_private() {
+            return Ok(VacuumOptions { retain, allow_loss: is_unchecked, ..VacuumOptions::default() });
+        }
+        let kept = table.keeps_removed_files();
+        if let (Some(retain), Some(kept)) = (retain, kept)
+            && retain < kept
+            && !is_unchecked
+        {
+            let message = format!(
+                "table '{}' has a retention period of {}, and a shorter one can break its readers and writers: set \
+                 {RETENTION_CHECK} = false if none is running",
+                table.location(),
+                period(kept)
+            );
+            return Err(EngineError::invalid("retention", message));
+        }
+        Ok(VacuumOptions {
+            retain: retain.or(kept),
+            allow_loss: true,
+            removes_strays: is_unchecked,
+            ..VacuumOptions::default()
+        })
+    }
+
+    async fn vacuum(&self, name: &TableName, table: &Snapshot, options: VacuumOptions) -> Result<RecordBatch> {
+        let (tables, location) = (self.maintained_tables(), table.location().as_str());
+        let is_logged = self.warehouse.is_private() && !options.dry_run && !self.is_switched_off(VACUUM_LOGGING);
+        if is_logged {
+            let trial =
+                Box::pin(maintain::vacuum(&tables, location, VacuumOptions { dry_run: true, ..options })).await?;
+            let millis = |time: Option<Duration>| time.unwrap_or_default().as_millis().to_string();
+            let parameters = vec![
+                ("retentionCheckEnabled", (!self.is_switched_off(RETENTION_CHECK)).to_string()),
+                ("defaultRetentionMillis", millis(table.keeps_removed_files())),
+                ("specifiedRetentionMillis", millis(options.retain)),
+            ];
+            let numbers = [("numFilesToDelete", trial.files), ("sizeOfDataToDelete", trial.bytes)];
+            Box::pin(commit_operation(table, "VACUUM START", parameters, &numbers)).await?;
+        }
+        let done = Box::pin(maintain::vacuum(&tables, location, options)).await?;
+        if is_logged {
+            let newest = writes::open(&self.warehouse, &self.sight().await?, name).await?;
+            let parameters = vec![("status", "COMPLETED".to_owned())];
+            Box::pin(commit_operation(&newest, "VACUUM END", parameters, &[("numDeletedFiles", done.files)])).await?;
+        }
+        match (options.dry_run, self.warehouse.is_private()) {
+            (true, true) => {
+                metrics::strings("path", done.paths.iter().map(|path| format!("{location}/{path}")).collect())
+            }
+            (true, false) => shown::trial(&done.to_string()),
+            (false, _) => metrics::strings("path", vec![done.location]),
+        }
+    }
+
+    async fn restore(&self, table: &Snapshot, then: AsOf) -> Result<RecordBatch> {
+        let done =
+            Box::pin(maintain::restore(&self.maintained_tables(), table.location().as_str(), then, false)).await?;
+        if done.version.is_none() && self.warehouse.is_private() {
+            let parameters = vec![("version", done.restored_version.to_string())];
+            Box::pin(commit_operation(table, "RESTORE", parameters, &done.metrics)).await?;
+        }
+        metrics::in_snake_case(&done.metrics)
+    }
+
+    fn maintained_tables(&self) -> maintain::Warehouse {
+        maintain::Warehouse::over(self.warehouse.tables.clone())
+    }
+
+    fn is_switched_off(&self, setting: &str) -> bool {
+        self.spark_setting(setting).is_some_and(|value| value.trim().eq_ignore_ascii_case("false"))
+    }
+}
