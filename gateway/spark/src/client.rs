@@ -101,13 +101,15 @@ impl Client {
         user: User,
         stopping: &CancellationToken,
     ) -> Result<Self, EngineError> {
+        let session = warehouse.session_of(user, Language::Spark)?;
+        session.answer_as_delta();
         Ok(Self {
             id: uuid::Uuid::new_v4().to_string(),
             generation: 0,
             stored: AsyncMutex::default(),
             warehouse: warehouse.clone(),
             files: files.clone(),
-            session: Held::new(warehouse.session_of(user, Language::Spark)?),
+            session: Held::new(session),
             checked: Mutex::default(),
             settings: Mutex::default(),
             kept: Mutex::default(),

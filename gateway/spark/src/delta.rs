@@ -1,6 +1,12 @@
 //! Delta Lake's own messages, which `DeltaTable` of its Python package sends within those of Spark. Pure.
 //!
 //! They are few and small, so they are written here. Relations and expressions in them are bytes, as everywhere (`depth`).
+//! `calls` and `builder` have those that are statements. `read` has the options of readers, `table_names` the strings of SQL that name tables.
+
+mod builder;
+mod calls;
+mod read;
+mod table_names;
 
 use bytes::Bytes;
 use lake_proto::Fault;
@@ -9,19 +15,21 @@ use lake_spark_proto::relation::RelType;
 use prost::{Message, Oneof};
 use prost_types::Any;
 
+pub(crate) use self::calls::command;
+use self::calls::{Convert, Optimize, Restore};
+pub(crate) use self::read::read_source;
+pub(crate) use self::table_names::with_table_names;
 use super::columns::unreadable;
 use super::depth::Depth;
-use super::expressions::{dotted, type_of};
+use super::expressions::dotted;
 use super::merges::{Changed, Clause, Deed, When, refuse_growth};
-use super::names::Scope;
 use super::part::{Asked, Query};
 use super::problem::unsupported;
 use super::relations::Writer;
-use super::saved::{Save, Target, partitioned_by, with_properties};
+use super::statement::parts;
 use super::tables::by_path;
-use super::words::{literal, name};
 
-const INSTEAD: &str = "OPTIMIZE, VACUUM and RESTORE in spark.sql(…) keep tables in order, and so does `lake table`";
+const INSTEAD: &str = "write it in SQL, with spark.sql(…)";
 
 /// `delta.connect.DeltaTable`
 #[derive(Clone, PartialEq, Message)]
@@ -41,7 +49,7 @@ struct Path {
 /// `delta.connect.DeltaRelation`
 #[derive(Clone, PartialEq, Message)]
 struct DeltaRelation {
-    #[prost(oneof = "Kind", tags = "1, 2, 3, 6, 7, 8, 9")]
+    #[prost(oneof = "Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
     kind: Option<Kind>,
 }
 
@@ -53,6 +61,10 @@ enum Kind {
     History(OfTable),
     #[prost(message, tag = "3")]
     Detail(OfTable),
+    #[prost(message, tag = "4")]
+    Convert(Convert),
+    #[prost(message, tag = "5")]
+    Restore(Restore),
     #[prost(message, tag = "6")]
     IsTable(Path),
     #[prost(message, tag = "7")]
@@ -61,6 +73,8 @@ enum Kind {
     Update(Update),
     #[prost(message, tag = "9")]
     Merge(Merge),
+    #[prost(message, tag = "10")]
+    Optimize(Optimize),
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -137,49 +151,6 @@ struct Assignments {
 #[derive(Clone, PartialEq, Message)]
 struct Nothing {}
 
-/// `delta.connect.DeltaCommand`, as far as it makes tables.
-#[derive(Clone, PartialEq, Message)]
-struct DeltaCommand {
-    #[prost(message, optional, tag = "5")]
-    create: Option<Create>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Create {
-    #[prost(int32, tag = "1")]
-    mode: i32,
-    #[prost(string, optional, tag = "2")]
-    table: Option<String>,
-    #[prost(string, optional, tag = "3")]
-    location: Option<String>,
-    #[prost(string, optional, tag = "4")]
-    comment: Option<String>,
-    #[prost(message, repeated, tag = "5")]
-    columns: Vec<NewColumn>,
-    #[prost(string, repeated, tag = "6")]
-    partition_by: Vec<String>,
-    #[prost(btree_map = "string, string", tag = "7")]
-    properties: std::collections::BTreeMap<String, String>,
-    #[prost(string, repeated, tag = "8")]
-    cluster_by: Vec<String>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct NewColumn {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(bytes = "bytes", tag = "2")]
-    kind: Bytes,
-    #[prost(bool, tag = "3")]
-    is_nullable: bool,
-    #[prost(string, optional, tag = "4")]
-    generated: Option<String>,
-    #[prost(string, optional, tag = "5")]
-    comment: Option<String>,
-    #[prost(bytes = "bytes", optional, tag = "6")]
-    identity: Option<Bytes>,
-}
-
 /// What a relation of Delta Lake is.
 pub(super) enum Extension {
     /// All rows of a table, by its name in SQL.
@@ -188,6 +159,8 @@ pub(super) enum Extension {
     Known(Asked),
     /// It changes a table, and gives the number of rows that have changed.
     Change(Change),
+    /// It is this statement, and gives its rows.
+    Statement(String),
 }
 
 /// Rows that change when the relation is executed.
@@ -203,6 +176,9 @@ pub(super) fn extension(bytes: &Bytes) -> Result<Extension, Fault> {
         Some(Kind::History(of)) => Extension::Known(Asked::History { table: named(of.table)?, most: None }),
         Some(Kind::Detail(of)) => Extension::Known(Asked::Detail(named(of.table)?)),
         Some(Kind::IsTable(path)) => Extension::Known(Asked::IsTable(by_path(&path.path))),
+        Some(Kind::Convert(call)) => Extension::Statement(call.statement()?),
+        Some(Kind::Restore(call)) => Extension::Statement(call.statement()?),
+        Some(Kind::Optimize(call)) => Extension::Statement(call.statement()?),
         Some(kind) => Extension::Change(Change(kind)),
         None => return Err(unsupported("this call of DeltaTable", INSTEAD)),
     })
@@ -244,51 +220,27 @@ impl Change {
                 let target = changed(merge.target.as_ref(), depth)?;
                 target.merged(writer, merge.source.as_ref(), merge.condition.as_ref(), &clauses, depth)
             }
-            Kind::Scan(_) | Kind::History(_) | Kind::Detail(_) | Kind::IsTable(_) => {
-                Err(Fault::internal("a question about a table was taken for a change"))
-            }
+            Kind::Scan(_)
+            | Kind::History(_)
+            | Kind::Detail(_)
+            | Kind::IsTable(_)
+            | Kind::Convert(_)
+            | Kind::Restore(_)
+            | Kind::Optimize(_) => Err(Fault::internal("a question about a table was taken for a change")),
         }
     }
 }
 
-/// `DeltaTable.create(…)` and its like. All else that its commands do, `lake table` does.
-///
-/// # Errors
-/// `invalid-job` (code `spark-unsupported`) for what SQL cannot say.
-pub(super) fn command(writer: Writer<'_>, bytes: &Bytes, depth: Depth) -> Result<Save, Fault> {
-    let command = opened::<DeltaCommand>(bytes, "delta.connect.DeltaCommand")?;
-    let Some(create) = command.create else { return Err(unsupported("this command of DeltaTable", INSTEAD)) };
-    let table = match (&create.table, &create.location) {
-        (Some(table), None) => dotted(table),
-        (None, Some(path)) => by_path(path),
-        _ => return Err(unsupported("a DeltaTable with both a name and a location", "leave the location out")),
-    };
-    if !create.cluster_by.is_empty() {
-        return Err(unsupported("clusterBy() of a DeltaTable", "use partitionedBy()"));
-    }
-    let scope = Scope { columns: &[], depth };
-    let (mut columns, mut then) = (Vec::new(), Vec::new());
-    for column in &create.columns {
-        let called = name(&column.name);
-        if column.generated.is_some() || column.identity.is_some() || !column.is_nullable {
-            let what = format!("the column {called} of a DeltaTable with a formula or without NULL");
-            return Err(unsupported(&what, "give it a name and a type"));
-        }
-        columns.push(format!("{called} {}", type_of(&column.kind, scope)?));
-        let comment =
-            column.comment.iter().map(|text| format!("COMMENT ON COLUMN {table}.{called} IS {}", literal(text)));
-        then.extend(comment);
-    }
-    then.extend(create.comment.iter().map(|text| format!("COMMENT ON TABLE {table} IS {}", literal(text))));
-    then.extend(with_properties(&table, create.properties.iter()));
-    let how = match create.mode {
-        2 => "TABLE IF NOT EXISTS",
-        3 | 4 => "OR REPLACE TABLE",
-        _ => "TABLE",
-    };
-    let partitions: Vec<String> = create.partition_by.iter().map(|column| name(column)).collect();
-    let text = format!("CREATE {how} {table} ({}){}", columns.join(", "), partitioned_by(&partitions));
-    Ok(Save { then, ..Save::new(writer.query(text), table, Target::Changed) })
+/// Whether a data frame is the whole history of a table.
+pub(super) fn is_history(relation: Option<&Bytes>, depth: Depth) -> bool {
+    let kind = relation.and_then(|bytes| depth.open::<Relation>(bytes).ok()).and_then(|(opened, _)| opened.rel_type);
+    let Some(RelType::Extension(bytes)) = kind else { return false };
+    matches!(extension(&bytes), Ok(Extension::Known(Asked::History { .. })))
+}
+
+/// The name in SQL of what a program gives as either. The client asks for a clone at a path by that path as its name.
+fn name_or_path(text: &str) -> String {
+    if parts(text).is_none() && text.contains('/') { by_path(text) } else { dotted(text) }
 }
 
 fn opened<M: Message + Default>(bytes: &Bytes, kind: &str) -> Result<M, Fault> {
@@ -329,7 +281,7 @@ fn pairs(assignments: Vec<Assignment>) -> Vec<(Bytes, Bytes)> {
 fn named(table: Option<Table>) -> Result<String, Fault> {
     match table {
         Some(Table { path: Some(path), .. }) => Ok(by_path(&path.path)),
-        Some(Table { name, .. }) if !name.is_empty() => Ok(dotted(&name)),
+        Some(Table { name, .. }) if !name.is_empty() => Ok(name_or_path(&name)),
         _ => Err(unreadable("a DeltaTable has neither a name nor a path".to_owned())),
     }
 }
@@ -388,11 +340,8 @@ mod tests {
     #[test]
     fn a_table_is_made_with_its_comments_and_properties() {
         let Some(CommandType::Extension(bytes)) = Command::decode(CREATE).unwrap().command_type else { panic!("none") };
-        let (kept, mut known) = (BTreeMap::new(), Known::new());
-        let save = command(Writer::new(&kept, "UTC", &mut known), &bytes, Depth::default()).unwrap();
-        assert_eq!(save.query.text, "CREATE TABLE IF NOT EXISTS `gold`.`t` (`id` BIGINT) PARTITIONED BY (`id`)");
-        let then =
-            ["COMMENT ON COLUMN `gold`.`t`.`id` IS 'key'", "ALTER TABLE `gold`.`t` SET TBLPROPERTIES ('a.b' = 'c')"];
-        assert_eq!(save.then, then);
+        let expected = "CREATE TABLE IF NOT EXISTS `gold`.`t` (`id` BIGINT COMMENT 'key') USING delta PARTITIONED BY (`id`) \
+                        TBLPROPERTIES ('a.b' = 'c')";
+        assert_eq!(command(&bytes, Depth::default()).unwrap(), expected);
     }
 }

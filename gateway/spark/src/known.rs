@@ -1,5 +1,7 @@
 //! What is known of a Delta table: its commits, where it is and how large, whether it is there. Edge: opens tables.
 
+mod history;
+
 use std::sync::Arc;
 
 use arrow::array::{
@@ -7,19 +9,17 @@ use arrow::array::{
 };
 use lake_engine_base::EngineError;
 use lake_engine_delta::Snapshot;
-use lake_engine_tables::maintain::{Commit, commits};
+use lake_engine_tables::maintain::{commits, commits_in_full};
 use lake_gateway_base::apart::{self, apart};
 use lake_proto::{ErrorClass, Fault};
 
+use self::history::History;
 use super::client::Client;
 use super::part::Asked;
 use super::problem::unsupported;
 use super::rows::Rows;
 use super::shown::{entry, flags, opened, rows, texts};
 use super::statement::parts;
-
-/// Commits that are looked at: each is a file of the log.
-const MOST_COMMITS: usize = 1_000;
 
 /// The answer to a question.
 ///
@@ -28,8 +28,9 @@ const MOST_COMMITS: usize = 1_000;
 pub(super) async fn answer(client: &Client, asked: &Asked) -> Result<Rows, Fault> {
     match asked {
         Asked::History { table: name, most } => {
-            let (table, most) = (table(client, name, "history").await?, most.unwrap_or(MOST_COMMITS).min(MOST_COMMITS));
-            history(&apart(move || async move { commits(&table, most).await }).await?)
+            let (table, most) = (table(client, name, "history").await?, most.unwrap_or(usize::MAX));
+            let history = History(apart(move || async move { commits_in_full(&table, most).await }).await?);
+            if client.warehouse.is_private() { history.private_rows() } else { history.shared_rows() }
         }
         Asked::Detail(name) => {
             let table = table(client, name, "details").await?;
@@ -57,37 +58,6 @@ async fn table(client: &Client, name: &str, wanted: &str) -> Result<Snapshot, Fa
     let parts = parts(&client.named(name).await?).unwrap_or_default();
     let found = opened(client, entry(client, &parts).await?.as_ref()).await?;
     found.ok_or_else(|| unsupported(&format!("asking for the {wanted} of {name}, which is a view,"), "name a table"))
-}
-
-fn history(found: &[Commit]) -> Result<Rows, Fault> {
-    let versions: ArrayRef = Arc::new(found.iter().map(|commit| Some(commit.version)).collect::<Int64Array>());
-    let times = found.iter().map(|commit| Some(commit.committed_at_ms.saturating_mul(1_000)));
-    let times: ArrayRef = Arc::new(times.collect::<TimestampMicrosecondArray>().with_timezone("UTC"));
-    let mut metrics = MapBuilder::new(None, StringBuilder::new(), StringBuilder::new());
-    for commit in found {
-        let numbers = [
-            ("numOutputRows", commit.rows),
-            ("numFiles", commit.files_added),
-            ("numRemovedFiles", commit.files_removed),
-        ];
-        for (key, number) in numbers {
-            if let Some(number) = number {
-                metrics.keys().append_value(key);
-                metrics.values().append_value(number.to_string());
-            }
-        }
-        metrics.append(true).map_err(EngineError::from)?;
-    }
-    let metrics: ArrayRef = Arc::new(metrics.finish());
-    rows([
-        ("version", versions),
-        ("timestamp", times),
-        ("operation", texts(found.iter().map(|commit| commit.operation.clone()))),
-        ("job", texts(found.iter().map(|commit| commit.job.clone()))),
-        ("operationMetrics", metrics),
-        ("userMetadata", texts(found.iter().map(|commit| commit.run.clone()))),
-        ("engineInfo", texts(found.iter().map(|commit| commit.engine.clone()))),
-    ])
 }
 
 /// With Spark's columns in their order. `modified_ms` is the time of the last commit.

@@ -218,11 +218,11 @@ fn source(writer: Writer<'_>, bytes: &Bytes, depth: Depth) -> Result<Source, Fau
             let Some(input) = &tail.input else { return Err(unsupported("an empty data frame", INSTEAD)) };
             return Ok(Source::Tail(writer.written(input, below)?, most));
         }
-        Some(RelType::Extension(bytes)) => {
-            if let Extension::Change(change) = extension(&bytes)? {
-                return change.written(writer, below).map(Source::Change);
-            }
-        }
+        Some(RelType::Extension(bytes)) => match extension(&bytes)? {
+            Extension::Change(change) => return change.written(writer, below).map(Source::Change),
+            Extension::Statement(text) => return Ok(Source::Statement(text)),
+            Extension::Table(_) | Extension::Known(_) => {}
+        },
         Some(RelType::Sql(query)) => {
             let text = with_values(&query, below)?;
             if !matches!(read(&text), Statement::Other { .. }) {
@@ -260,7 +260,10 @@ fn command(writer: Writer<'_>, bytes: &Bytes) -> Result<Work, Fault> {
             let (table, query) = merged_into(writer, &merge, depth)?;
             Ok(Work::Save(Save::new(query, table, Target::Changed)))
         }
-        Some(CommandType::Extension(bytes)) => delta::command(writer, &bytes, depth).map(Work::Save),
+        Some(CommandType::Extension(bytes)) => {
+            let text = delta::command(&bytes, depth)?;
+            Ok(Work::Frame(Frame { source: Source::Statement(text), print: None }))
+        }
         Some(CommandType::RegisterFunction(sent)) => {
             let function = Function::of(&sent, Scope { columns: &[], depth })?;
             if function.kind != Kind::Values {

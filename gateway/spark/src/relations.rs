@@ -5,6 +5,7 @@
 
 mod chance;
 mod fields;
+mod history;
 mod lateral;
 mod lent;
 mod mapped;
@@ -21,7 +22,7 @@ use lake_spark_proto::read::{NamedTable, ReadType};
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{Aggregate, CallFunction, Expression, Relation, Sort, ToDf, WithRelations};
 
-use super::delta::{Extension, extension};
+use super::delta::{Extension, extension, is_history, read_source};
 use super::depth::{Depth, closed};
 use super::expressions::{dotted, keys, sorted, sql, subquery};
 use super::items::{items, pivoted};
@@ -32,7 +33,7 @@ use super::problem::unsupported;
 use super::python::taken_out;
 use super::statement::parts;
 use super::summaries::DESCRIBED;
-use super::words::{literal, name};
+use super::words::name;
 
 /// Columns that values become.
 const MOST_VALUES: usize = 1_000;
@@ -234,6 +235,7 @@ impl<'a> Writer<'a> {
                 range.end,
                 range.step
             )),
+            RelType::Limit(limit) if is_history(limit.input.as_ref(), depth) => self.last_commits(limit, depth)?,
             RelType::Limit(limit) => self.over(limit.input.as_ref(), depth, &format!("LIMIT {}", limit.limit))?,
             RelType::Offset(offset) => self.over(offset.input.as_ref(), depth, &format!("OFFSET {}", offset.offset))?,
             RelType::ToDf(named) => self.renamed(named, depth)?,
@@ -306,7 +308,7 @@ impl<'a> Writer<'a> {
                     self.lent.push((table.clone(), Lendable::Known(asked)));
                     Part::new(format!("SELECT * FROM public.{table}"))
                 }
-                Extension::Change(_) => {
+                Extension::Change(_) | Extension::Statement(_) => {
                     return Err(unsupported("a query over a change of a DeltaTable", "make the change first"));
                 }
             },
@@ -431,14 +433,7 @@ impl<'a> Writer<'a> {
 
 /// A table of the warehouse, at the version that its reader has asked for.
 fn named(table: &NamedTable) -> Result<Part, Fault> {
-    let mut text = format!("SELECT * FROM {}", dotted(&table.unparsed_identifier));
-    for (option, value) in &table.options {
-        text.push_str(&match option.to_lowercase().as_str() {
-            "versionasof" => format!(" VERSION AS OF {}", literal(value)),
-            "timestampasof" => format!(" TIMESTAMP AS OF {}", literal(value)),
-            _ => return Err(unsupported(&format!("the option {option} of a table"), INSTEAD)),
-        });
-    }
+    let text = format!("SELECT * FROM {}", read_source(&dotted(&table.unparsed_identifier), table.options.iter())?);
     let alias = parts(&table.unparsed_identifier).and_then(|mut parts| parts.pop());
     Ok(Part { alias, ..Part::new(text) })
 }

@@ -6,6 +6,7 @@ use lake_job::TableName;
 use super::comments;
 use super::part::Asked;
 use super::reader::Reader;
+use super::tables::by_path;
 use super::words::{Word, joined, listed_in, name, unquoted, words};
 
 /// What Spark calls the schema of tables without one.
@@ -235,6 +236,11 @@ fn property(statement: &mut Reader<'_>) -> Option<String> {
     statement.take(")").then_some(key)
 }
 
+/// The name in SQL of the table that comes next, by its name or by its path as a string.
+fn table_or_path(statement: &mut Reader<'_>) -> Option<String> {
+    statement.text().map(|path| by_path(&path)).or_else(|| Some(joined(statement.name()?, ".")))
+}
+
 fn describe(statement: &mut Reader<'_>) -> Option<Shown> {
     if statement.take("database") || statement.take("schema") || statement.take("namespace") {
         statement.take("extended");
@@ -243,12 +249,12 @@ fn describe(statement: &mut Reader<'_>) -> Option<Shown> {
     // A table may have the name of what is asked for.
     if statement.tokens.len() > statement.at + 1 {
         if statement.take("history") {
-            let table = joined(statement.name()?, ".");
+            let table = table_or_path(statement)?;
             let most = if statement.take("limit") { Some(statement.part()?.parse().ok()?) } else { None };
             return Some(Shown::Known(Asked::History { table, most }));
         }
         if statement.take("detail") {
-            return statement.name().map(|table| Shown::Known(Asked::Detail(joined(table, "."))));
+            return table_or_path(statement).map(|table| Shown::Known(Asked::Detail(table)));
         }
     }
     statement.take("table");

@@ -15,6 +15,7 @@ use lake_gateway_base::held::Held;
 use lake_proto::Fault;
 
 use super::Client;
+use crate::delta::with_table_names;
 use crate::statement::begins_query;
 use crate::tables::{DATABASE_FOLDER, foreign, private_name, renamed, shared_name};
 
@@ -47,20 +48,21 @@ impl Client {
     /// # Errors
     /// `invalid-job` for a path where no table can be; those of the store.
     pub(crate) async fn named<'a>(&self, text: &'a str) -> Result<Cow<'a, str>, Fault> {
-        let foreign = foreign(text);
+        let text = with_table_names(text);
+        let foreign = foreign(&text);
         if foreign.is_empty() {
-            return Ok(Cow::Borrowed(text));
+            return Ok(text);
         }
         let (root, is_private) = (self.warehouse.root(), self.warehouse.is_private());
         let mut paths = foreign.iter().filter_map(|name| name.path.as_deref());
         let needs_entries = paths.any(|path| !is_private || path.contains(DATABASE_FOLDER));
         let entries = if needs_entries { apart::entries(&self.warehouse).await? } else { Arc::default() };
         if !is_private {
-            return renamed(text, &foreign, |path| shared_name(path, root, &entries)).map(Cow::Owned);
+            return renamed(&text, &foreign, |path| shared_name(path, root, &entries)).map(Cow::Owned);
         }
         // Absolute paths still work after the program has removed its working directory.
         let here = std::env::current_dir().unwrap_or_default();
-        renamed(text, &foreign, |path| private_name(path, &here, root, &entries)).map(Cow::Owned)
+        renamed(&text, &foreign, |path| private_name(path, &here, root, &entries)).map(Cow::Owned)
     }
 
     /// Runs a statement of the engine.

@@ -21,7 +21,18 @@ const LEAVE_OUT: &str = "leave it out";
 /// All options of readers and writers. The first row that has an option decides.
 pub const OPTIONS: &[OptionRow] = &[
     // Reading Delta tables.
-    row(DELTA, READ, "versionAsOf timestampAsOf", Honoured),
+    row(DELTA, READ, "path versionAsOf timestampAsOf readChangeFeed readChangeData", Honoured),
+    row(DELTA, READ, "startingVersion startingTimestamp endingVersion endingTimestamp", Honoured),
+    // A batch read of Delta Lake ignores the options of writers and of streams.
+    row(DELTA, READ, "mergeSchema overwriteSchema maxFilesPerTrigger maxBytesPerTrigger withEventTimeOrder", NoEffect),
+    row(
+        DELTA,
+        READ,
+        "ignoreDeletes ignoreChanges ignoreFileDeletion skipChangeCommits failOnDataLoss excludeRegex",
+        NoEffect,
+    ),
+    row(DELTA, READ, "ignoreMissingFiles ignoreCorruptFiles", Only("false", "restore the files, or an intact version")),
+    row(DELTA, READ, "fs.* dfs.*", Refused("set it for the session, as spark.hadoop.fs.s3a.…")),
     // All plain files.
     row(FILES, BOTH, "path timeZone", Honoured),
     row(FILES, READ, "basePath pathGlobFilter recursiveFileLookup modifiedBefore modifiedAfter", Honoured),
