@@ -57,6 +57,8 @@ pub enum Reads {
 
 /// The operation of a commit after which the table has the same rows in other files: who reads only new rows finds none.
 pub const COMPACTION: &str = "OPTIMIZE";
+/// The parameter that says the same of another operation, with the value `false`.
+pub const DATA_CHANGE: &str = "dataChange";
 
 impl Change {
     /// Rows are added.
@@ -126,5 +128,6 @@ impl Change {
     /// Whether rows come or go, and do not only move from file to file.
     pub(super) fn changes_rows(&self) -> bool {
         self.operation != COMPACTION
+            && !self.parameters.iter().any(|(name, value)| *name == DATA_CHANGE && value == "false")
     }
 }

@@ -20,7 +20,7 @@ use super::columns::Mapping;
 use super::conflict::{Conflict, Intent, Winner, check};
 use super::create::warn_of_names;
 use super::files::LiveFile;
-use super::log::{COMMIT_ID, Draft, Entry, Put, Removal, put, read};
+use super::log::{COMMIT_ID, Draft, Entry, Put, Removal, Return, put, read};
 use super::newest::outdated;
 use super::table::Snapshot;
 use super::{short_lived, stats};
@@ -265,11 +265,6 @@ fn draft(snapshot: &Snapshot, request: &CommitRequest, removed: &[LiveFile], id:
         // Rows that are written again get new numbers.
         info.info.insert("tags".to_owned(), json!({ "delta.rowTracking.preserved": (!change.is_copying).to_string() }));
     }
-    let transaction =
-        |(id, version): &(String, i64), at_ms| Transaction::new_with_last_update(id, *version, Some(at_ms));
-    // A table may forget transactions after a time (`delta.setTransactionRetentionDuration`), which would also be the end of
-    // what it remembers of its rows.
-    let states = request.states.iter().map(|state| transaction(state, now_ms.saturating_add(HUNDRED_YEARS_MS)));
     let reshaping = snapshot.reshaping();
     let removal = |file: &LiveFile| Removal {
         data_change: change.changes_rows(),
@@ -281,16 +276,29 @@ fn draft(snapshot: &Snapshot, request: &CommitRequest, removed: &[LiveFile], id:
         protocol: reshaping.and_then(|reshaping| reshaping.protocol.clone()),
         metadata: reshaping.map(|reshaping| reshaping.metadata.clone()),
         highest_row_id: None,
-        txns: std::iter::once(transaction(&request.txn, now_ms)).chain(states).collect(),
+        txns: transactions(request, now_ms),
         removes: removed.iter().map(removal).collect(),
         adds: request.adds.clone(),
-        returns: change.returns.iter().map(LiveFile::back).collect(),
+        returns: change
+            .returns
+            .iter()
+            .map(|file| Return { data_change: change.changes_rows(), ..file.back() })
+            .collect(),
         feed: change.feed.clone(),
     })
 }
 
+pub(super) fn transactions(request: &CommitRequest, now_ms: i64) -> Vec<Transaction> {
+    let transaction =
+        |(id, version): &(String, i64), at_ms| Transaction::new_with_last_update(id, *version, Some(at_ms));
+    // A table may forget transactions after a time (`delta.setTransactionRetentionDuration`), which would also be the end of
+    // what it remembers of its rows.
+    let states = request.states.iter().map(|state| transaction(state, now_ms.saturating_add(HUNDRED_YEARS_MS)));
+    std::iter::once(transaction(&request.txn, now_ms)).chain(states).collect()
+}
+
 /// Spark's names, values as text.
-fn metrics(request: &CommitRequest, removed: &[LiveFile]) -> Value {
+pub(super) fn metrics(request: &CommitRequest, removed: &[LiveFile]) -> Value {
     let Change { returns, feed, .. } = &request.change;
     let stays: BTreeSet<&str> = returns.iter().map(|file| file.path.as_str()).collect();
     let removed: Vec<&LiveFile> = removed.iter().filter(|file| !stays.contains(file.path.as_str())).collect();

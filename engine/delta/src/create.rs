@@ -1,4 +1,4 @@
-//! Creating a table: an entry of its own with protocol and metadata, no data. Edge.
+//! Creating a table: version 0, with protocol and metadata. A job leaves it empty, and a statement puts its rows there. Edge.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,9 +16,10 @@ use serde_json::json;
 use url::Url;
 
 use super::columns::physical_path;
+use super::commit::{CONFLICT, CommitRequest, metrics, transactions};
 use super::log::{Draft, Put, put};
 use super::protocol::Protocol;
-use super::table::{DeltaTable, NewTable, Snapshot};
+use super::table::{DeltaTable, NewTable, Snapshot, annotate};
 use super::types::table_schema;
 
 /// The code of a table that cannot be created; with class `conflict`, because others have created another one there.
@@ -36,16 +37,50 @@ pub(super) async fn create(stores: &Arc<Stores>, location: &Url, table: &NewTabl
         return agreeing(existing, &schema, table);
     }
     let id = uuid::Uuid::new_v4().to_string();
-    let body = draft(&id, &schema, table)?.encode()?;
-    let root = stores.rooted(location)?;
     warn_of_names(&schema, &table.name);
+    let created = Box::pin(put_first(stores, location, &draft(&id, &schema, table)?)).await?;
+    // Others may have been first, or have committed since.
+    let is_our_entry = created.version() == 0 && created.id() == id.as_str();
+    agreeing(if is_our_entry { created.blank() } else { created }, &schema, table)
+}
+
+pub(super) async fn create_with_rows(
+    stores: &Arc<Stores>,
+    location: &Url,
+    table: &NewTable,
+    request: &CommitRequest,
+) -> Result<Snapshot> {
+    let schema = planned_schema(table)?;
+    let id = uuid::Uuid::new_v4().to_string();
+    let mut draft = draft(&id, &schema, table)?;
+    let parameters = request.change.parameters.iter().map(|(name, value)| ((*name).to_owned(), json!(value)));
+    draft.info.operation_parameters.get_or_insert_default().extend(parameters);
+    draft.info.operation = Some(request.change.operation.to_owned());
+    draft.info.user_metadata.clone_from(&request.user_metadata);
+    draft.info.info.insert("operationMetrics".to_owned(), metrics(request, &[]));
+    draft.txns = transactions(request, chrono::Utc::now().timestamp_millis());
+    draft.adds.clone_from(&request.adds);
+    // An old table may have no version 0 any more.
+    if DeltaTable::open(stores, location).await?.is_none() {
+        warn_of_names(&schema, &table.name);
+        lake_proto::point::reached("commit-before-put");
+        let created = Box::pin(put_first(stores, location, &draft)).await?;
+        if created.id() == id.as_str() {
+            return Ok(created);
+        }
+    }
+    let message = format!("table '{location}' was created by others while this statement ran: run it again");
+    Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message))
+}
+
+/// Writes version 0 unless there is one, and opens the table that is there afterwards.
+async fn put_first(stores: &Arc<Stores>, location: &Url, draft: &Draft) -> Result<Snapshot> {
+    let (root, body) = (stores.rooted(location)?, draft.encode()?);
     for attempt in 0..ATTEMPTS {
         let answer = put(root.as_ref(), 0, body.clone()).await;
         // Whatever was said: what is there counts.
         if let Some(created) = DeltaTable::open(stores, location).await? {
-            // Others may have been first, or have committed since.
-            let is_our_entry = created.version() == 0 && created.id() == id.as_str();
-            return agreeing(if is_our_entry { created.blank() } else { created }, &schema, table);
+            return Ok(created);
         }
         match answer {
             Put::Doubtful(error) if !error.is_transient() || attempt + 1 == ATTEMPTS => {
@@ -129,11 +164,13 @@ fn draft(id: &str, schema: &SchemaRef, table: &NewTable) -> Result<Draft> {
     let protocol = Protocol::for_new(schema, &table.properties);
     let kernel: StructType = schema.as_ref().try_into_kernel()?;
     let wrong = |error: serde_json::Error| EngineError::internal(error.to_string());
+    let mut fields = serde_json::to_value(&kernel).map_err(wrong)?;
+    annotate(&mut fields, &table.schema);
     let metadata = json!({
         "id": id,
         "name": table.name,
         "format": { "provider": "parquet", "options": {} },
-        "schemaString": serde_json::to_string(&kernel).map_err(wrong)?,
+        "schemaString": fields.to_string(),
         "partitionColumns": table.partition_by,
         "configuration": table.properties,
         "createdTime": chrono::Utc::now().timestamp_millis(),

@@ -94,7 +94,7 @@ pub use readable::readable_since;
 pub use replace::{Replacement, split_replace};
 pub use scan::{ChangesProvider, DeltaFilesScanExec, DeltaTableProvider, FILE, ROW_NUMBER, with_changes};
 pub use state::Memory;
-pub use table::{DeltaTable, NewTable, OVERTAKEN, Snapshot};
+pub use table::{COLUMN_METADATA, DeltaTable, NewTable, OVERTAKEN, Snapshot};
 pub use types::{table_schema, without_null};
 pub use versions::{Wanted, as_it_was, opens_since, version_of};
 pub use write::{

@@ -14,6 +14,7 @@ use lake_job::{STATS_COLUMNS, column_names};
 use serde_json::{Value, json};
 
 use super::columns::{COLUMN_ID, Columns, Mapping, PHYSICAL_NAME, physical_path};
+use super::table::{COLUMN_METADATA, annotate};
 use super::widening::{self, CHANGES, is_widening};
 
 /// The property of tables with column mapping that has the highest number of a column so far.
@@ -54,8 +55,15 @@ pub(super) fn reshaped(known: &Metadata, columns: &Columns, shape: &Shape) -> Re
     };
     let mut maker = Maker { last_id, may_widen: may_widen(&configuration, shape) };
     let there = fields_of(&schema);
-    let fields = maker.fields(&there, columns.table.fields(), shape.schema.fields())?;
+    let mut fields = maker.fields(&there, columns.table.fields(), shape.schema.fields())?;
+    // A column that brings its own metadata is defined anew.
+    for (field, column) in fields.iter_mut().zip(shape.schema.fields()) {
+        if column.metadata().contains_key(COLUMN_METADATA) {
+            set(field, "nullable", json!(column.is_nullable()))?;
+        }
+    }
     set(&mut schema, "fields", Value::Array(fields))?;
+    annotate(&mut schema, &shape.schema);
     if let Some(last_id) = maker.last_id {
         configuration.insert(LAST_ID.to_owned(), last_id.to_string());
     }
@@ -139,19 +147,48 @@ impl Maker {
 
     /// The field `wanted`, of which the log has an older one of another type or of the same.
     fn changed(&mut self, written: &Value, kind: &DataType, wanted: &Field) -> Result<Value> {
-        match (kind, wanted.data_type()) {
-            (kind, wanted) if kind == wanted => Ok(written.clone()),
-            (DataType::Struct(types), DataType::Struct(inside)) => {
-                let mut changed = written.clone();
-                if let Some(kind) = changed.get_mut("type") {
-                    let fields = self.fields(&fields_of(kind), types, inside)?;
-                    set(kind, "fields", Value::Array(fields))?;
-                }
-                Ok(changed)
-            }
-            (kind, wider) if self.may_widen && is_widening(kind, wider) => widened(written, wanted),
-            _ => self.new_field(wanted),
+        if self.may_widen && is_widening(kind, wanted.data_type()) {
+            return widened(written, wanted);
         }
+        let mut changed = written.clone();
+        if self.evolve(changed.get_mut("type"), kind, wanted.data_type())? {
+            Ok(changed)
+        } else {
+            self.new_field(wanted)
+        }
+    }
+
+    /// Makes `wanted` of a type in the log; false when files with the older one cannot be read so.
+    fn evolve(&mut self, written: Option<&mut Value>, kind: &DataType, wanted: &DataType) -> Result<bool> {
+        let Some(written) = written else { return Ok(false) };
+        match (kind, wanted) {
+            (kind, wanted) if kind == wanted => {}
+            (DataType::Struct(types), DataType::Struct(inside)) => {
+                let fields = self.fields(&fields_of(written), types, inside)?;
+                set(written, "fields", Value::Array(fields))?;
+            }
+            (DataType::List(item), DataType::List(wanted)) => {
+                set(written, "containsNull", json!(wanted.is_nullable()))?;
+                return self.evolve(written.get_mut("elementType"), item.data_type(), wanted.data_type());
+            }
+            (DataType::Map(entries, _), DataType::Map(wanted, _)) => {
+                let (DataType::Struct(sides), DataType::Struct(wanted)) = (entries.data_type(), wanted.data_type())
+                else {
+                    return Ok(false);
+                };
+                set(written, "valueContainsNull", json!(wanted.last().is_some_and(|value| value.is_nullable())))?;
+                for (key, (side, wanted)) in ["keyType", "valueType"].into_iter().zip(sides.iter().zip(wanted)) {
+                    if !self.evolve(written.get_mut(key), side.data_type(), wanted.data_type())? {
+                        return Ok(false);
+                    }
+                }
+            }
+            // Parquet stores all three alike.
+            (DataType::Int8, DataType::Int16) => *written = json!("short"),
+            (DataType::Int8 | DataType::Int16, DataType::Int32) => *written = json!("integer"),
+            _ => return Ok(false),
+        }
+        Ok(true)
     }
 
     fn new_field(&mut self, field: &Field) -> Result<Value> {

@@ -22,7 +22,10 @@ use object_store::{ObjectStore, ObjectStoreExt};
 use tokio::sync::OnceCell;
 use url::Url;
 
+pub use self::annotations::COLUMN_METADATA;
+pub(crate) use self::annotations::annotate;
 use super::columns::{Columns, Mapping};
+use super::commit::CommitRequest;
 use super::files::LiveFile;
 use super::metadata::Reshaping;
 use super::position::Position;
@@ -30,6 +33,7 @@ use super::protocol::{Protocol, is_computed, is_true};
 use super::stats::KnownStatistics;
 use super::{constraints, damage, log};
 
+mod annotations;
 mod fallback;
 mod features;
 mod live;
@@ -141,6 +145,19 @@ impl DeltaTable {
     /// is there already.
     pub async fn create(stores: &Arc<Stores>, location: &Url, table: &NewTable) -> Result<Snapshot> {
         super::create::create(stores, &normal(location), table).await
+    }
+
+    /// Creates the table with the files of `request` in its version 0, and opens it.
+    ///
+    /// # Errors
+    /// `invalid-job` as [`Self::create`]; `conflict` (code `delta-conflict`) when any other table is there, or gets there first.
+    pub async fn create_with_rows(
+        stores: &Arc<Stores>,
+        location: &Url,
+        table: &NewTable,
+        request: &CommitRequest,
+    ) -> Result<Snapshot> {
+        Box::pin(super::create::create_with_rows(stores, &normal(location), table, request)).await
     }
 }
 

@@ -57,9 +57,9 @@ pub use pin_name::PinName;
 pub use pipeline::*;
 pub use select::keep as keep_steps;
 pub use sql::{
-    ASK_MODELS, DRIFT, DRIFT_BY_FEATURE, EVERY_COLUMN, Language, MAKE_ROWS, PREDICT, Unnamed, bind_distinct,
-    check_query, older, parse_rest, parse_statement, spark_expression, spark_query, statement_parser, stream_of,
-    streamed, table_places, tokens, unchained, unnamed_columns, walk, with_older,
+    ASK_MODELS, DRIFT, DRIFT_BY_FEATURE, EVERY_COLUMN, EVOLVING_MERGE, Language, MAKE_ROWS, PREDICT, Unnamed,
+    bind_distinct, check_query, older, parse_rest, parse_statement, spark_expression, spark_query, statement_parser,
+    stream_of, streamed, table_places, tokens, unchained, unnamed_columns, walk, with_older,
 };
 pub use time_pattern::{TimePattern, strftime};
 pub use version::with_version;

@@ -35,7 +35,7 @@ pub use self::older::{older, with_older};
 pub use self::places::table_places;
 use self::reads::Reads;
 pub use self::spark::{spark_expression, spark_query};
-pub use self::stars::EVERY_COLUMN;
+pub use self::stars::{EVERY_COLUMN, EVOLVING_MERGE};
 pub use self::streams::{stream_of, streamed};
 pub(crate) use self::values::named_values;
 use crate::as_of::AsOf;

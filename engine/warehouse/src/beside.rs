@@ -16,6 +16,7 @@ use url::Url;
 use super::session::Session;
 use super::statement::Asked;
 use super::warehouse::Warehouse;
+use super::writes::SaveMode;
 
 /// The tables that are held or worked on, by their places.
 #[derive(Default)]
@@ -104,6 +105,7 @@ impl Session {
             Asked::NewTable { name, is_temporary: false, .. }
             | Asked::MoreRows { name, is_overwrite: true, .. }
             | Asked::Truncate(name) => name,
+            Asked::Write { name, write, .. } if write.mode != SaveMode::Append => name,
             Asked::Rework(change) => &change.table,
             Asked::Delta(command) => &command.table,
             // Later statements of the transaction change the version that the first one has seen.

@@ -33,7 +33,7 @@ impl Session {
             self.warehouse.stored.objects().await?.after_all(&edits)?;
         }
         if let Some((table, rows)) = rows {
-            Box::pin(writes::commit_rows(&self.warehouse, table, &rows)).await?;
+            Box::pin(writes::commit_rows(self, table, &rows)).await?;
         }
         drop(holds);
         for edit in &mut edits {

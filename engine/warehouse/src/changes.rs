@@ -1,11 +1,14 @@
 //! DELETE, UPDATE and MERGE as queries: each gives the rows that change, with their places in the table and their new values.
 //! Pure.
 
+mod assignments;
+mod history;
+
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    Assignment, AssignmentTarget, Delete, Expr, FromTable, Ident, Join, JoinConstraint, JoinOperator, Merge,
+    self, Assignment, AssignmentTarget, Delete, Expr, FromTable, Ident, Join, JoinConstraint, JoinOperator, Merge,
     MergeAction, MergeClause, MergeClauseKind, MergeInsertExpr, MergeInsertKind, ObjectName, Query, SetExpr,
     TableFactor, TableWithJoins, Update, UpdateTableFromKind,
 };
@@ -13,8 +16,9 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::keyed::decision::{OUTCOME, Outcome};
 use lake_engine_delta::{FILE, ROW_NUMBER};
 use lake_engine_tables::catalog::Right;
+use lake_engine_tables::write::UNMATCHED;
 use lake_job::walk::{Tree, each_expression_mut};
-use lake_job::{EVERY_COLUMN, TableName};
+use lake_job::{EVERY_COLUMN, EVOLVING_MERGE, TableName};
 use lake_proto::quantity::counted;
 
 use super::statement::{PUBLIC, Reading, refused};
@@ -35,7 +39,14 @@ pub(super) struct RowChange {
     alias: Ident,
     with: With,
     clauses: Vec<Clause>,
+    /// The queries of a WITH before the statement.
+    pub(super) ctes: Option<ast::With>,
+    /// Whether it is a `MERGE WITH SCHEMA EVOLUTION`.
+    pub(super) evolves_schema: bool,
 }
+
+/// A column, or a field inside one, perhaps behind the name of its table.
+type ColumnPath = Vec<String>;
 
 /// Which rows the table's are compared with.
 #[derive(Debug, Clone)]
@@ -58,7 +69,7 @@ struct Clause {
 enum Deed {
     Delete,
     /// These columns get values; others keep theirs.
-    Update(Vec<(String, Expr)>),
+    Update(Vec<(ColumnPath, Expr)>),
     /// Values for these columns; for all when there are none.
     Insert(Vec<String>, Vec<Expr>),
     /// Every column gets the value that the source has under its name.
@@ -92,7 +103,7 @@ impl RowChange {
         shorten(reading, &table, &alias, &mut delete);
         let with = With::Others { tables: delete.using.unwrap_or_default(), condition: delete.selection };
         let clauses = vec![Clause { kind: None, condition: None, deed: Deed::Delete }];
-        Ok(Self { table, command: "DELETE", alias, with, clauses })
+        Ok(Self { table, command: "DELETE", alias, with, clauses, ctes: None, evolves_schema: false })
     }
 
     pub(super) fn update(reading: Reading<'_>, mut update: Update) -> Result<Self> {
@@ -113,7 +124,7 @@ impl RowChange {
         let with = With::Others { tables, condition: update.selection };
         let deed = Deed::Update(assigned(reading, update.assignments)?);
         let clauses = vec![Clause { kind: None, condition: None, deed }];
-        Ok(Self { table, command: "UPDATE", alias, with, clauses })
+        Ok(Self { table, command: "UPDATE", alias, with, clauses, ctes: None, evolves_schema: false })
     }
 
     pub(super) fn merge(reading: Reading<'_>, mut merge: Merge) -> Result<Self> {
@@ -133,7 +144,8 @@ impl RowChange {
             return Err(refused("MERGE takes WHEN MATCHED THEN … or WHEN NOT MATCHED THEN …"));
         }
         let with = With::Source { source: Box::new(merge.source), alias: source, on: *merge.on };
-        Ok(Self { table, command: "MERGE", alias, with, clauses })
+        let evolves_schema = merge.merge_token.0.token.to_string() == EVOLVING_MERGE;
+        Ok(Self { table, command: "MERGE", alias, with, clauses, ctes: None, evolves_schema })
     }
 
     /// Whether it deletes all rows, whatever is in them.
@@ -169,7 +181,7 @@ impl RowChange {
             Deed::Update(assigned) => Some(assigned),
             _ => None,
         });
-        updates.flatten().map(|(column, value)| (column.as_str(), value))
+        updates.flatten().map(|(path, value)| (last_name(path), value))
     }
 
     /// A clause of MERGE for rows without a partner has the columns of one side only. This is the statement with that side
@@ -198,7 +210,7 @@ impl RowChange {
     }
 
     /// The query that finds the rows of a table with these columns. It gives what becomes of a row, then its new values where
-    /// there are some, its file and its number there. Rows that stay as they are have no outcome.
+    /// there are some, its file, its number there, and whether it lacks a partner in a source. Rows that stay have no outcome.
     ///
     /// # Errors
     /// `invalid-job` (code `write-columns`) for columns that the table does not have.
@@ -217,6 +229,11 @@ impl RowChange {
             items.push(named(chosen(values.into_iter()), column.name));
         }
         items.extend([FILE, ROW_NUMBER].map(|name| named(self.column(name), name)));
+        let is_unmatched = match &self.with {
+            With::Source { alias, .. } if self.has_rows_of_table() => Expr::IsNull(Box::new(of(alias, GIVEN))),
+            _ => expression("FALSE")?,
+        };
+        items.push(named(is_unmatched, UNMATCHED));
         let (mut query, mut select) = template(match &self.with {
             // A row is deleted once, however many others it matches.
             With::Others { tables, .. } if !self.has_values() && !tables.is_empty() => "SELECT DISTINCT 1 FROM a",
@@ -225,7 +242,23 @@ impl RowChange {
         select.projection = items;
         (select.from, select.selection) = self.relations()?;
         query.body = Box::new(SetExpr::Select(select));
+        query.with.clone_from(&self.ctes);
         Ok(query)
+    }
+
+    /// The query that gives `items` of the source of a MERGE; `None` for other statements.
+    pub(super) fn source_query(&self, items: &str) -> Result<Option<Box<Query>>> {
+        let With::Source { source, .. } = &self.with else { return Ok(None) };
+        let (mut query, mut select) = template(&format!("SELECT {items} FROM a"))?;
+        select.from = vec![TableWithJoins { relation: source.as_ref().clone(), joins: Vec::new() }];
+        (query.with, *query.body) = (self.ctes.clone(), SetExpr::Select(select));
+        Ok(Some(query))
+    }
+
+    /// Whether a MERGE deletes each row that has a partner, so that it does not matter how many it has.
+    pub(super) fn deletes_all_matches(&self) -> bool {
+        let first = self.clauses.iter().find(|clause| clause.kind == Some(MergeClauseKind::Matched));
+        matches!(first, Some(Clause { condition: None, deed: Deed::Delete, .. }))
     }
 
     /// What the rows are read from, and the condition that they fulfil.
@@ -265,7 +298,7 @@ impl RowChange {
     }
 
     /// Whether something is done with rows of the table that match none of the source.
-    fn has_rows_of_table(&self) -> bool {
+    pub(super) fn has_rows_of_table(&self) -> bool {
         self.clauses.iter().any(|clause| clause.kind == Some(MergeClauseKind::NotMatchedBySource))
     }
 
@@ -298,9 +331,9 @@ impl RowChange {
             Deed::Delete => columns.iter().map(|_| expression("NULL")).collect(),
             Deed::UpdateAll | Deed::InsertAll => columns.iter().map(of_source).collect(),
             Deed::Update(assigned) => {
-                check_columns(assigned.iter().map(|(name, _)| name.as_str()), columns)?;
+                check_columns(assigned.iter().map(|(path, _)| last_name(path)), columns)?;
                 let value = |column: &Column<'_>| {
-                    let found = assigned.iter().find(|(name, _)| name.eq_ignore_ascii_case(column.name));
+                    let found = assigned.iter().find(|(path, _)| last_name(path).eq_ignore_ascii_case(column.name));
                     found.map_or_else(|| self.column(column.name), |(_, value)| value.clone())
                 };
                 Ok(columns.iter().map(value).collect())
@@ -380,13 +413,14 @@ fn shorten(reading: Reading<'_>, table: &TableName, alias: &Ident, statement: &m
     });
 }
 
-fn assigned(reading: Reading<'_>, assignments: Vec<Assignment>) -> Result<Vec<(String, Expr)>> {
+fn assigned(reading: Reading<'_>, assignments: Vec<Assignment>) -> Result<Vec<(ColumnPath, Expr)>> {
     let mut columns = Vec::with_capacity(assignments.len());
     for Assignment { target, value } in assignments {
         let AssignmentTarget::ColumnName(name) = target else {
             return Err(refused("SET takes one column at a time: write a = 1, b = 2"));
         };
-        columns.push((last(reading, &name)?, value));
+        let path = name.0.iter().filter_map(|part| part.as_ident()).map(|part| reading.folded(part));
+        columns.push((path.collect(), value));
     }
     Ok(columns)
 }
@@ -399,7 +433,7 @@ fn deed(reading: Reading<'_>, action: MergeAction) -> Result<Deed> {
                 return Err(refused("a condition of MERGE stands before THEN: WHEN MATCHED AND … THEN UPDATE"));
             }
             let columns = assigned(reading, update.assignments)?;
-            let is_all = matches!(columns.as_slice(), [(name, _)] if name == EVERY_COLUMN);
+            let is_all = matches!(columns.as_slice(), [(path, _)] if last_name(path) == EVERY_COLUMN);
             Ok(if is_all { Deed::UpdateAll } else { Deed::Update(columns) })
         }
         MergeAction::Insert(MergeInsertExpr { columns, kind, insert_predicate: None, .. }) => {
@@ -420,6 +454,10 @@ fn deed(reading: Reading<'_>, action: MergeAction) -> Result<Deed> {
             Err(refused("a condition of MERGE stands before THEN: WHEN NOT MATCHED AND … THEN INSERT"))
         }
     }
+}
+
+fn last_name(path: &[String]) -> &str {
+    path.last().map_or("", String::as_str)
 }
 
 /// The column in `t.column`.

@@ -7,13 +7,18 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Fields};
 use datafusion::common::{Column, ScalarValue};
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, lit};
+use datafusion::functions_window::expr_fn::row_number;
+use datafusion::logical_expr::{Expr, ExprFunctionExt, LogicalPlan, LogicalPlanBuilder, cast, ident, lit};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::keyed::decision::{OUTCOME, ROWS};
-use lake_engine_delta::{DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, stats};
+use lake_engine_delta::{Change, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, Written, stats};
+use lake_engine_session::planning;
+use lake_engine_tables::catalog::{Right, Scope};
+use lake_engine_tables::write::{UNMATCHED, Uncommitted};
 use lake_job::{Language, TableName};
 use lake_proto::quantity::counted;
+use lake_proto::v1::RowChanges;
 
 use super::byte_texts::stored;
 use super::changes::{self, NUMBERED, RowChange};
@@ -21,16 +26,21 @@ use super::names::Names;
 use super::rounding::rounded;
 use super::session::Session;
 use super::statement::refused;
-use super::transaction::Sight;
 use super::view::{Planned, plan};
 use super::writes;
+use super::writes::schema_merge::{MergedSchema, Widening};
+
+/// Counts the partners of a row of the table.
+const MATCH_NUMBER: &str = "_lake_match";
 
 /// A statement that was planned over the table as it was then.
 pub(super) struct Found {
     pub(super) planned: Planned,
     table: Snapshot,
     files: Arc<[LiveFile]>,
-    sight: Sight,
+    names: Arc<Names>,
+    /// Whether the table gets columns of the source.
+    is_evolved: bool,
 }
 
 impl Found {
@@ -38,11 +48,25 @@ impl Found {
     ///
     /// # Errors
     /// `not-found` when there is no such table; what is wrong with the statement, with its place.
-    pub(super) async fn of(context: SessionContext, names: &Arc<Names>, change: &RowChange) -> Result<Self> {
-        let table = writes::open(&names.warehouse, &names.sight, &change.table).await?;
+    pub(super) async fn of(session: &Session, names: Arc<Names>, change: &RowChange) -> Result<Self> {
+        let context = SessionContext::new_with_state(session.context.state());
+        let mut table = writes::open(&names.warehouse, &names.sight, &change.table).await?;
         let files = names.sight.files(&table).await?;
         // Where the statement reads its own table, it reads the same version.
         names.hold(&change.table, Arc::new(names.sight.rows(&table)));
+        let (mut change, before) = (change.clone(), table.schema().clone());
+        if (change.evolves_schema || session.merges_schemas())
+            && let Some(query) = change.source_query("*")?
+        {
+            let source = Box::pin(plan(context.clone(), &names, &query)).await?.plan;
+            let source = planning::columns(&context, &source)?;
+            let widening = Widening { small_integers: false, by_protocol: true };
+            let merged = MergedSchema::new(&table, &change.evolving_columns(source.fields()), widening)?;
+            table = merged.apply(table)?;
+            change = change.expand_stars(source.fields(), table.schema().fields())?;
+        }
+        let is_evolved = *table.schema() != before;
+        let change = change.assign_whole_columns(table.schema().fields())?;
         let numbered = DeltaTableProvider::numbered(&table, files.iter().enumerate())?;
         names.hold(&TableName { schema: String::new(), table: NUMBERED.to_owned() }, Arc::new(numbered));
         let computed: Vec<&str> = table.computed_columns().collect();
@@ -50,44 +74,72 @@ impl Found {
         let columns: Vec<_> = table.schema().fields().iter().map(|field| column(field.name().as_str())).collect();
         let query = change.query(&columns)?;
         let qualified = change.qualified(&columns).map(|change| change.query(&columns)).transpose()?;
-        let planned = Box::pin(plan(context.clone(), names, qualified.as_ref().unwrap_or(&query))).await;
+        let planned = Box::pin(plan(context.clone(), &names, qualified.as_ref().unwrap_or(&query))).await;
         let planned = match planned {
             // A name may also be a unit of time, or a column that only the other side has, which is NULL.
-            Err(error) if qualified.is_some() => Box::pin(plan(context, names, &query)).await.map_err(|_| error)?,
+            Err(error) if qualified.is_some() => Box::pin(plan(context, &names, &query)).await.map_err(|_| error)?,
             planned => planned?,
         };
-        Ok(Self { planned, table, files, sight: names.sight.clone() })
+        Ok(Self { planned, table, files, names, is_evolved })
     }
 
-    /// Changes the rows, in one commit; their number.
+    /// Changes the rows, in one commit.
     ///
     /// # Errors
     /// `conflict` (code `delta-conflict`) when others have changed the table since it was planned, as for a job.
-    pub(super) async fn apply(self, session: &Session, change: &RowChange, parameters: &[ScalarValue]) -> Result<u64> {
-        let Self { planned: Planned { context, mut plan, .. }, table, files, sight } = self;
-        let writing = session.writing(&change.table, &context, &sight);
-        if change.is_of_all_rows()
-            && let Some(rows) = files.iter().map(stats::live_rows).sum::<Option<u64>>()
+    pub(super) async fn apply(
+        self,
+        session: &Session,
+        change: &RowChange,
+        parameters: &[ScalarValue],
+    ) -> Result<RowChanges> {
+        let Self { planned: Planned { context, plan: query, .. }, table, files, names, is_evolved } = self;
+        let writing = session.writing(&change.table, &context, &names.sight);
+        let transaction = session.write_transaction()?;
+        if writes::is_applied(&table, transaction.as_ref()).await? {
+            return Ok(RowChanges::default());
+        }
+        if is_evolved {
+            writing.require(Right::Own, &Scope::Table(change.table.clone()))?;
+        }
+        let bound = |plan: LogicalPlan| {
+            if parameters.is_empty() { Ok(plan) } else { plan.with_param_values(parameters.to_vec()) }
+        };
+        let mut rows = if change.is_of_all_rows()
+            && let Some(deleted) = files.iter().map(stats::live_rows).sum::<Option<u64>>()
         {
-            writing.remove_all(table, change.command).await?;
-            return Ok(rows);
+            let emptied =
+                Uncommitted::new(Written::default(), Change { operation: change.command, ..Change::overwrite() });
+            Uncommitted { changes: Some(RowChanges { deleted, ..RowChanges::default() }), ..emptied }
+        } else {
+            let decisions = decisions(bound(query)?, table.schema().fields(), change, session.language)?;
+            let decisions = rounded(decisions, &context.state())?;
+            let source_rows = match change.source_query("count(*)")?.filter(|_| session.language == Language::Spark) {
+                Some(query) => Some(bound(Box::pin(plan(context.clone(), &names, &query)).await?.plan)?),
+                None => None,
+            };
+            Box::pin(writing.change(&table, &files, &decisions, source_rows, change.command)).await?
+        };
+        let changes = rows.changes.unwrap_or_default();
+        if changes.inserted + changes.updated + changes.deleted > 0 || is_evolved || transaction.is_some() {
+            rows.change.parameters = change.operation_parameters();
+            rows.states.extend(transaction);
+            Box::pin(writing.finish(table, &rows)).await?;
         }
-        if !parameters.is_empty() {
-            plan = plan.with_param_values(parameters.to_vec())?;
+        if is_evolved {
+            session.warehouse.forget_names().await;
         }
-        let decisions = decisions(plan, table.schema().fields(), change.has_values(), session.language)?;
-        let decisions = rounded(decisions, &context.state())?;
-        writing.change(table, &files, &decisions, change.command).await
+        Ok(changes)
     }
 }
 
 /// What the query of a change gives, as decisions: the columns of the table, what becomes of the row, its file, how many rows it
 /// stands for, and its number in the file.
-fn decisions(plan: LogicalPlan, fields: &Fields, has_values: bool, language: Language) -> Result<LogicalPlan> {
-    let plan = if has_values { typed(plan, fields, language)? } else { plan };
+fn decisions(plan: LogicalPlan, fields: &Fields, change: &RowChange, language: Language) -> Result<LogicalPlan> {
+    let plan = if change.has_values() { typed(plan, fields, language)? } else { plan };
     let given = plan.schema().iter().map(|(table, field)| Column::new(table.cloned(), field.name()));
     let given: Vec<Expr> = given.map(Expr::Column).collect();
-    let [outcome, values @ .., file, row] = given.as_slice() else {
+    let [outcome, values @ .., file, row, is_unmatched] = given.as_slice() else {
         return Err(EngineError::internal("a change was planned without the places of its rows"));
     };
     let mut columns = Vec::with_capacity(fields.len() + 4);
@@ -102,8 +154,15 @@ fn decisions(plan: LogicalPlan, fields: &Fields, has_values: bool, language: Lan
     columns.push(file.clone().alias(FILE));
     columns.push(lit(1_i64).alias(ROWS));
     columns.push(row.clone().alias(ROW_NUMBER));
-    let is_decided = outcome.clone().is_not_null();
-    Ok(LogicalPlanBuilder::from(plan).filter(is_decided)?.project(columns)?.build()?)
+    if change.has_rows_of_table() {
+        columns.push(is_unmatched.clone().alias(UNMATCHED));
+    }
+    let mut decided = LogicalPlanBuilder::from(plan).filter(outcome.clone().is_not_null())?;
+    if language == Language::Spark && change.deletes_all_matches() {
+        let number = row_number().partition_by(vec![file.clone(), row.clone()]).build()?.alias(MATCH_NUMBER);
+        decided = decided.window([number])?.filter(file.clone().is_null().or(ident(MATCH_NUMBER).eq(lit(1_u64))))?;
+    }
+    Ok(decided.project(columns)?.build()?)
 }
 
 /// The plan with the types of the table for all new values.
@@ -116,7 +175,19 @@ fn typed(plan: LogicalPlan, fields: &Fields, language: Language) -> Result<Logic
     if columns.first().is_some_and(Expr::is_volatile) {
         return Err(refused("a condition of MERGE gives another answer each time: put random() into the source"));
     }
+    let has_clauses = columns.first().is_some_and(|outcome| !outcome.column_refs().is_empty());
     for (column, field) in columns.iter_mut().skip(1).zip(fields) {
+        if let Expr::ScalarFunction(mut case) = column.clone().unalias()
+            && has_clauses
+            && case.func.name() == "spark_case"
+            && !field.data_type().is_nested()
+        {
+            // Its arguments are an operand, and then a condition and a value for each clause.
+            for value in case.args.iter_mut().skip(2).step_by(2) {
+                *value = stored(value.clone(), field.data_type(), language);
+            }
+            *column = Expr::ScalarFunction(case);
+        }
         *column = as_type(column.clone().unalias(), field.data_type(), language).alias(field.name());
     }
     Ok(LogicalPlanBuilder::from(Arc::unwrap_or_clone(projection.input)).project(columns)?.build()?)

@@ -19,7 +19,7 @@ use super::session::Session;
 use super::statement::refused;
 use super::transaction::Sight;
 use super::view::Planned;
-use super::writes::{self, Writing};
+use super::writes::{self, SaveMode, TableWrite, Writing};
 use super::{Answer, Entry, EntryKind, dependents, mistakes};
 
 impl Session {
@@ -36,7 +36,13 @@ impl Session {
         let sight = self.sight().await?;
         let is_new = sight.open(&self.warehouse.tables, name).await?.is_none();
         let writing = self.writing(name, &planned.context, &sight);
-        let rows = Box::pin(writing.create(planned.plan, partition_by, required, otherwise)).await?;
+        let operation = match (otherwise, command) {
+            (Otherwise::Replace, "SELECT") => "CREATE OR REPLACE TABLE AS SELECT",
+            (Otherwise::Replace, _) => "CREATE OR REPLACE TABLE",
+            (_, "SELECT") => "CREATE TABLE AS SELECT",
+            _ => "CREATE TABLE",
+        };
+        let rows = Box::pin(writing.create(planned.plan, partition_by, required, otherwise, operation)).await?;
         let owner = self.owner(&sight);
         // Without rows another client has made it meanwhile.
         if is_new && rows.is_some() && owner != User::Administrator && Outside::location(name).is_none() {
@@ -76,7 +82,10 @@ impl Session {
         self.check_not_own(name)?;
         let sight = self.sight().await?;
         let writing = self.writing(name, &planned.context, &sight);
-        Box::pin(writing.insert(planned.plan, columns, partition, is_overwrite)).await
+        let table = writes::open(&self.warehouse, &sight, name).await?;
+        let write =
+            TableWrite::insert(if is_overwrite { SaveMode::Overwrite } else { SaveMode::Append }, columns.to_vec());
+        Box::pin(writing.save_into(table, planned.plan, &write, partition)).await.map(writes::inserted)
     }
 
     /// Changes rows that are there. When others have written the table meanwhile, it is done again on what they have left.
@@ -88,7 +97,10 @@ impl Session {
             match Box::pin(found.apply(self, change, parameters)).await {
                 Err(error) if error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
                 Err(error) => return Err(error),
-                Ok(rows) => return Ok(Answer::Done { command: change.command.to_owned(), rows: Some(rows) }),
+                Ok(changes) => {
+                    let rows = Some(changes.inserted + changes.updated + changes.deleted);
+                    return Ok(Answer::Done { command: change.command.to_owned(), rows, changes: Some(changes) });
+                }
             }
         }
     }
@@ -97,7 +109,7 @@ impl Session {
     pub(super) async fn found(&self, change: &RowChange) -> Result<Found> {
         self.check_not_own(&change.table)?;
         let names = self.names().await?;
-        Box::pin(Found::of(SessionContext::new_with_state(self.context.state()), &names, change)).await
+        Box::pin(Found::of(self, names, change)).await
     }
 
     pub(super) async fn truncate(&self, name: &TableName) -> Result<Answer> {
@@ -340,11 +352,11 @@ pub(super) fn is_elsewhere(name: &TableName) -> EngineError {
 /// A table was made of so many rows; `None` when there was one.
 fn made(command: &str, rows: Option<u64>) -> Answer {
     match rows.filter(|_| command == "SELECT") {
-        Some(rows) => Answer::Done { command: command.to_owned(), rows: Some(rows) },
+        Some(rows) => Answer::Done { command: command.to_owned(), rows: Some(rows), changes: None },
         None => done("CREATE TABLE"),
     }
 }
 
 pub(super) fn done(command: &str) -> Answer {
-    Answer::Done { command: command.to_owned(), rows: None }
+    Answer::Done { command: command.to_owned(), rows: None, changes: None }
 }

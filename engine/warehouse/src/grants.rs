@@ -145,6 +145,7 @@ impl Asked {
             | Self::MoreColumns { name, .. }
             | Self::Properties { name, .. }
             | Self::Truncate(name) => Some(name),
+            Self::Write { name, .. } => Some(name),
             Self::Rework(change) => Some(&change.table),
             Self::Delta(command) => Some(&command.table),
             _ => None,
@@ -183,6 +184,7 @@ impl Asked {
                 let removed = is_overwrite.then(|| (Right::Delete, table(name)));
                 std::iter::once((Right::Insert, table(name))).chain(removed).collect()
             }
+            Self::Write { name, write, .. } => write.rights(name),
             Self::Rework(change) => change.rights().into_iter().map(|right| (right, table(&change.table))).collect(),
             Self::Truncate(name) => vec![(Right::Delete, table(name))],
             Self::Delta(command) => command.needs(),

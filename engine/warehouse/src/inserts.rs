@@ -5,15 +5,18 @@ use std::sync::Arc;
 use datafusion::common::DFSchema;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr;
-use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Insert, TableObject, UnaryOperator, Value};
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, Expr, Insert, Query, SetExpr, Statement, TableObject, UnaryOperator, Value,
+};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
 use lake_engine_sql::spark_sql;
-use lake_job::{Language, WriteMode};
+use lake_job::Language;
 
 use super::statement::{Asked, Reading, refused};
+use super::trees::template;
 
 /// The columns after PARTITION, each with its value as text. The query gives those without one.
 #[derive(Debug, Clone)]
@@ -49,6 +52,27 @@ impl Reading<'_> {
         }
         let partition = partitioned.map(|items| self.partition(&items)).transpose()?;
         Ok(Asked::MoreRows { name: self.table(&name)?, query, columns: into, partition, is_overwrite: overwrite })
+    }
+
+    /// A query, or the INSERT, UPDATE, DELETE or MERGE behind its WITH.
+    pub(super) fn query_or_change(self, query: Box<Query>, text: &str) -> Result<Asked> {
+        let statement: Statement = match query.body.as_ref() {
+            SetExpr::Insert(inner) | SetExpr::Update(inner) | SetExpr::Delete(inner) | SetExpr::Merge(inner) => {
+                inner.clone()
+            }
+            _ => return Ok(Asked::Rows(query)),
+        };
+        let mut asked = self.asked(statement, text)?;
+        match &mut asked {
+            Asked::Rework(change) => change.ctes = query.with,
+            Asked::MoreRows { query: rows, .. } => {
+                let (mut outer, _) = template("SELECT 1")?;
+                (outer.with, *outer.body) = (query.with, SetExpr::Query(rows.clone()));
+                *rows = outer;
+            }
+            _ => return Err(refused("WITH takes a SELECT, INSERT, UPDATE, DELETE or MERGE")),
+        }
+        Ok(asked)
     }
 
     fn partition(self, items: &[Expr]) -> Result<Partition> {
@@ -89,19 +113,12 @@ impl Partition {
         Ok(values)
     }
 
-    /// The mode that replaces the rows of this partition.
+    /// The conditions that the rows of this partition fulfil, one for each column with a value.
     ///
     /// # Errors
-    /// As [`Self::values`]; `invalid-job` (code `sql-unsupported`) when a partition column has no value. In Spark a setting says
-    /// which rows go then.
-    pub(super) fn replacing(&self, table: &Snapshot) -> Result<WriteMode> {
-        let (values, all) = (self.written(table)?, table.partition_columns());
-        if values.len() < all.len() {
-            let all = all.join(", ");
-            return Err(refused(&format!(
-                "INSERT OVERWRITE with PARTITION takes a value for each of {all}: MERGE INTO can replace several partitions"
-            )));
-        }
+    /// As [`Self::values`].
+    pub(super) fn conditions(&self, table: &Snapshot) -> Result<Vec<String>> {
+        let values = self.written(table)?;
         let mut conditions = Vec::with_capacity(values.len());
         for (column, value) in values {
             let column = column.replace('`', "``");
@@ -110,7 +127,7 @@ impl Partition {
                 None => format!("`{column}` IS NULL"),
             });
         }
-        Ok(WriteMode::ReplaceWhere { predicate: conditions.join(" AND "), origin: None })
+        Ok(conditions)
     }
 
     /// The columns with a value as the table spells them, and the values in Spark's SQL; `None` for NULL.

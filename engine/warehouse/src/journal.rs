@@ -223,10 +223,10 @@ impl Running {
         };
         match outcome {
             Ok(Answer::Rows(rows)) => Ok(Answer::Rows(self.counted(rows))),
-            Ok(Answer::Done { command, rows }) => {
+            Ok(Answer::Done { command, rows, changes }) => {
                 self.0.progress.lock().rows = rows.unwrap_or_default();
                 self.end(QueryState::Finished, None);
-                Ok(Answer::Done { command, rows })
+                Ok(Answer::Done { command, rows, changes })
             }
             Err(error) => {
                 self.fail(&error);
@@ -323,7 +323,7 @@ mod tests {
         let journal = Journal::default();
         let first = journal.begin(&User::Unknown, "the first one");
         for _ in 0..MOST_KEPT {
-            let done = Answer::Done { command: "INSERT 0".to_owned(), rows: Some(3) };
+            let done = Answer::Done { command: "INSERT 0".to_owned(), rows: Some(3), changes: None };
             journal.begin(&User::Administrator, "insert").answer(async { Ok(done) }).await.unwrap();
         }
         let all = journal.all();

@@ -27,6 +27,7 @@ mod cache;
 mod changes;
 mod changing;
 mod cluster;
+mod column_metadata;
 mod commands;
 mod definitions;
 mod delta_lake;
@@ -81,6 +82,7 @@ pub use lake_engine_tables::catalog::{Grants, Outside, Right, Scope, User, table
 use lake_job::{Language, StorageProfile, TableName};
 use lake_proto::Fault;
 use lake_proto::channel::Way;
+use lake_proto::v1::RowChanges;
 
 pub use self::journal::{Journal, Recorded};
 pub use self::mistakes::place;
@@ -91,6 +93,7 @@ pub use self::session::Session;
 use self::statement::Asked;
 pub use self::upkeep::{Upkeep, Work};
 pub use self::warehouse::Warehouse;
+pub use self::writes::{Creation, Matching, SaveMode, TableWrite, parse_transaction};
 
 /// The key under which the columns of a view have the statement that made it.
 const DEFINITION: &str = "lake.definition";
@@ -224,5 +227,7 @@ pub enum Answer {
         command: String,
         /// Rows that it has changed, where it has some.
         rows: Option<u64>,
+        /// What DELETE, UPDATE or MERGE has done to them.
+        changes: Option<RowChanges>,
     },
 }

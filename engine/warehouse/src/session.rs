@@ -27,6 +27,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::cache::CacheEntry;
+use super::column_metadata::annotated;
 use super::commands::done;
 use super::journal::Watch;
 use super::legacy_times::POLICY;
@@ -38,6 +39,7 @@ use super::statement::{Asked, PUBLIC, Reading, refused};
 use super::transaction::Transaction;
 use super::view::{self, Planned, plan, with_columns};
 use super::warehouse::Warehouse;
+use super::writes::TableWrite;
 use super::{Answer, Prepared, definitions, mistakes, parameters, shown, unread, writes};
 
 /// One client's: settings, current schema, temporary views. Sessions share nothing else but the warehouse.
@@ -129,6 +131,12 @@ impl Session {
     /// The value that the client has given to a setting of Spark.
     pub fn spark_setting(&self, key: &str) -> Option<String> {
         self.spark_settings.lock().get(key).cloned()
+    }
+
+    /// The settings whose keys begin with `prefix`, by the rest of the key.
+    pub(super) fn spark_settings_below(&self, prefix: &str) -> Vec<(String, String)> {
+        let settings = self.spark_settings.lock();
+        settings.iter().filter_map(|(key, value)| Some((key.strip_prefix(prefix)?.to_owned(), value.clone()))).collect()
     }
 
     /// For whom its statements run.
@@ -241,6 +249,21 @@ impl Session {
         Ok(Prepared { text: written.into(), ..prepared })
     }
 
+    /// The statement that writes the rows of `query` into `table`. Both are SQL.
+    ///
+    /// # Errors
+    /// `invalid-job` when they do not parse. All else is found when it runs.
+    pub fn prepare_write(&self, table: &str, query: &str, write: TableWrite) -> Result<Prepared> {
+        let (text, target) = (format!("-- written into {table}\n{query}"), format!("INSERT INTO {table} SELECT 1"));
+        let parts = (self.asked(self.parsed(&target)?, &target)?, self.asked(self.parsed(query)?, query)?);
+        let (Asked::MoreRows { name, .. }, Asked::Rows(query)) = parts else {
+            return Err(refused("only the rows of a query can be written into a table"));
+        };
+        let (asked, columns) =
+            (Arc::new(Asked::Write { name, query, write: Box::new(write) }), Arc::new(Schema::empty()));
+        Ok(Prepared { asked, text: text.into(), columns, parameters: Vec::new(), fingerprint: None, part: None })
+    }
+
     pub(super) fn parsed(&self, text: &str) -> Result<Statement> {
         lake_job::parse_statement(self.language, text).or_else(|error| {
             let other = definitions::one_by_one(self.language, text);
@@ -276,6 +299,9 @@ impl Session {
             parameters::assigned(&mut parameters, change.assigned(), table.schema());
         }
         let columns = match (&asked, &planned) {
+            (Asked::Rows(_), Some(planned)) if self.language == Language::Spark => {
+                annotated(columns(planned, &parameters)?.as_ref(), &planned.plan, &[])
+            }
             (Asked::Rows(_), Some(planned)) => columns(planned, &parameters)?,
             (Asked::Explanation { .. }, _) => LogicalPlan::explain_schema(),
             (Asked::Tables { .. } | Asked::Views { .. }, _) => shown::texts(shown::TABLES),
@@ -319,6 +345,9 @@ impl Session {
         let _held = Box::pin(self.hold(&prepared.asked)).await?;
         if let Asked::Rework(change) = prepared.asked.as_ref() {
             return Box::pin(self.rework(change, &parameters)).await;
+        }
+        if let Asked::Write { name, query, write } = prepared.asked.as_ref() {
+            return Box::pin(self.save_rows(&prepared.asked, name, query, write)).await;
         }
         let planned = match prepared.asked.query() {
             Some(query) => {
@@ -427,7 +456,7 @@ impl Session {
         stream(batch)
     }
 
-    async fn planned(&self, asked: &Asked, query: &Query) -> Result<Planned> {
+    pub(super) async fn planned(&self, asked: &Asked, query: &Query) -> Result<Planned> {
         let names = self.names().await?;
         let context = SessionContext::new_with_state(self.context.state());
         let mut planned = Box::pin(plan(context, &names, query)).await?;

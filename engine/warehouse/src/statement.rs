@@ -13,6 +13,7 @@ use lake_job::{Language, TableName, older};
 use super::changes::RowChange;
 use super::delta_lake::DeltaCommand;
 use super::inserts::Partition;
+use super::writes::TableWrite;
 use super::{Upkeep, definitions};
 
 /// The schema of names without one, until a client chooses another: tables right below the root of the warehouse.
@@ -97,6 +98,12 @@ pub(super) enum Asked {
         partition: Option<Partition>,
         is_overwrite: bool,
     },
+    /// The rows of a data frame.
+    Write {
+        name: TableName,
+        query: Box<Query>,
+        write: Box<TableWrite>,
+    },
     /// Rows that are there change.
     Rework(Box<RowChange>),
     /// All rows go.
@@ -127,6 +134,7 @@ impl Asked {
             Self::Explanation { analyze: true, .. }
                 | Self::NewTable { .. }
                 | Self::MoreRows { .. }
+                | Self::Write { .. }
                 | Self::Rework(_)
                 | Self::Upkeep(_)
                 | Self::Delta(_)
@@ -162,7 +170,7 @@ impl Reading<'_> {
     /// `invalid-job` (code `sql-unsupported`).
     pub(super) fn asked(self, statement: Statement, text: &str) -> Result<Asked> {
         Ok(match statement {
-            Statement::Query(query) => Asked::Rows(query),
+            Statement::Query(query) => self.query_or_change(query, text)?,
             Statement::Explain { statement, verbose, analyze, .. } => match *statement {
                 Statement::Query(query) => Asked::Explanation { query, verbose, analyze },
                 _ => return Err(refused("EXPLAIN takes a SELECT")),

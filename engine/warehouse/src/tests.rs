@@ -127,7 +127,7 @@ async fn answer(answer: Answer) -> Result<Vec<String>> {
             let batches: Vec<RecordBatch> = rows.try_collect().await?;
             Ok(lines(&batches))
         }
-        Answer::Done { command, rows } => Ok(vec![match rows {
+        Answer::Done { command, rows, .. } => Ok(vec![match rows {
             Some(rows) => format!("{command} {rows}"),
             None => command,
         }]),

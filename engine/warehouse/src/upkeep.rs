@@ -119,7 +119,7 @@ impl Warehouse {
         let running = self.journal.begin(user, &upkeep.to_string());
         let work = async {
             let command = Box::pin(self.work(upkeep, user)).await?;
-            Ok::<_, EngineError>(Answer::Done { command, rows: None })
+            Ok::<_, EngineError>(Answer::Done { command, rows: None, changes: None })
         };
         let answer = running.answer(work).await;
         if !upkeep.is_dry_run && upkeep.work.changes() {

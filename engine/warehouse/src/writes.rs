@@ -1,12 +1,22 @@
 //! How statements write tables, over the modes that jobs have. Edge.
 //!
-//! Columns are taken by their place in the query, as SQL has it, and get the names that a mode looks for.
+//! `request` says what a data frame or an INSERT wants, and `save` does it. `conform` and `schema_merge` fit rows and table to each
+//! other, `settings` has what the session adds, and `history` what the commit says of itself.
+
+mod conform;
+pub(crate) mod history;
+mod request;
+mod save;
+pub(crate) mod schema_merge;
+mod settings;
 
 use std::collections::BTreeMap;
 
+use arrow::array::AsArray;
+use arrow::datatypes::{Int64Type, Schema};
 use chrono::{DateTime, Utc};
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::prelude::SessionContext;
+use datafusion::prelude::{DataFrame, SessionContext};
 use datafusion::sql::sqlparser::ast::Query;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::constraints::CONSTRAINT;
@@ -22,14 +32,15 @@ use lake_engine_tables::write::{self, Placed, Rows, Staged, Uncommitted, Writer}
 use lake_job::{Evolution, Language, Origin, Table, TableInput, TableName, WriteMode, unnamed_columns};
 use url::Url;
 
-use super::changing::placed;
-use super::inserts::Partition;
-use super::rounding::rounded;
+pub use self::request::{Creation, Matching, SaveMode, TableWrite};
+pub(crate) use self::save::inserted;
+pub(crate) use self::settings::is_applied;
+pub use self::settings::parse_transaction;
+use super::column_metadata::annotated;
+use super::mistakes;
 use super::session::Session;
-use super::statement::refused;
 use super::transaction::Sight;
 use super::warehouse::Warehouse;
-use super::{Answer, mistakes};
 
 /// Others that write a table while a statement does.
 pub(super) const ATTEMPTS: usize = 50;
@@ -113,6 +124,7 @@ impl Writing<'_> {
         partition_by: &[String],
         required: &[String],
         otherwise: Otherwise,
+        operation: &'static str,
     ) -> Result<Option<u64>> {
         check_name(self.name)?;
         let found = self.sight.open(&self.session.warehouse.tables, self.name).await?;
@@ -125,79 +137,66 @@ impl Writing<'_> {
             _ => {}
         }
         let evolve = if found.is_some() { Evolution::Overwrite } else { Evolution::None };
-        let (tables, objects, is_hidden) =
-            (&self.session.warehouse.tables, &self.sight.objects, self.session.transaction().is_some());
-        let path = if found.is_none() { tables.path_apart(objects, self.name, is_hidden) } else { None };
-        let location = match &path {
-            Some(path) => tables.at(path),
-            None => tables.location_by(objects, self.name),
+        let (location, path) = match &found {
+            Some(table) => (table.location().clone(), None),
+            None => self.new_location()?,
         };
-        let location = location.ok_or_else(|| EngineError::internal("a new table has no place"))?;
         let mut step = self.step(&location, WriteMode::Overwrite, evolve);
         step.partition_by = partition_by.to_vec();
-        let rows = self.write(&step, &location, found, &plan, required).await?;
+        let columns = annotated(&without_null(planning::columns(self.context, &plan)?.as_ref(), required), &plan, &[]);
+        let (target, mut rows) = Box::pin(self.write_files(step, &location, found, &plan, &columns)).await?;
+        history::describe_definition(&mut rows, operation, &target);
+        match (Box::pin(self.publish(target, &location, &rows)).await, otherwise) {
+            (Err(error), Otherwise::Leave) if error.code() == CONFLICT => return Ok(None),
+            (Err(error), Otherwise::Fail) if error.code() == CONFLICT => return Err(name_taken("table", self.name)),
+            (published, _) => published?,
+        }
         if let Some(path) = path {
             let edit = Edit::PlaceTable { name: self.name.clone(), path };
             self.session.edit(edit).await?;
         }
         self.session.warehouse.forget_names().await;
-        Ok(Some(rows))
+        Ok(Some(rows.written.output_rows))
     }
 
-    /// Adds the rows that `plan` gives, or puts them in the place of all others, or of those of `partition`.
-    ///
-    /// # Errors
-    /// `not-found` when there is no such table; as a step of a job that appends to its table.
-    pub(super) async fn insert(
-        &self,
-        plan: LogicalPlan,
-        columns: &[String],
-        partition: Option<&Partition>,
-        is_overwrite: bool,
-    ) -> Result<Answer> {
-        let found = open(&self.session.warehouse, self.sight, self.name).await?;
-        let location = found.location().clone();
-        let is_in_transaction = self.session.transaction().is_some();
-        let mode = match partition {
-            _ if !is_overwrite => WriteMode::Append,
-            // The mode looks into the log, which lacks the files of the transaction.
-            Some(_) if is_in_transaction => return Err(refused("a transaction replaces no partition: COMMIT first")),
-            Some(partition) => partition.replacing(&found)?,
-            None => WriteMode::Overwrite,
+    /// Where a new table goes; with the path that the catalogue has to note, when that is not the folder of its name.
+    fn new_location(&self) -> Result<(Url, Option<String>)> {
+        let (tables, objects) = (&self.session.warehouse.tables, &self.sight.objects);
+        let is_hidden = self.session.transaction().is_some();
+        let path = tables.path_apart(objects, self.name, is_hidden);
+        let location = match &path {
+            Some(path) => tables.at(path),
+            None => tables.location_by(objects, self.name),
         };
-        let fixed = match partition {
-            Some(partition) => partition.values(&found, &self.context.state())?,
-            None => Vec::new(),
-        };
-        let plan = rounded(placed(plan, &found, columns, &fixed, self.session.language)?, &self.context.state())?;
-        let step = self.step(&location, mode, Evolution::None);
-        let rows = self.write(&step, &location, Some(found), &plan, &[]).await?;
-        Ok(Answer::Done { command: "INSERT 0".to_owned(), rows: Some(rows) })
+        Ok((location.ok_or_else(|| EngineError::internal("a new table has no place"))?, path))
     }
 
-    /// Changes rows of `table`, whose live `files` are, as `decisions` say; their number.
+    /// Writes the files that change rows of `table`, whose live `files` are, as `decisions` say. `source_rows` counts the source of a
+    /// MERGE for the history.
     ///
     /// # Errors
-    /// `conflict` when others have written the table since; `data-quality` when new rows break its constraints.
+    /// `data-quality` when new rows break its constraints.
     pub(super) async fn change(
         &self,
-        table: Snapshot,
+        table: &Snapshot,
         files: &[LiveFile],
         decisions: &LogicalPlan,
+        source_rows: Option<LogicalPlan>,
         operation: &'static str,
-    ) -> Result<u64> {
+    ) -> Result<Uncommitted> {
         let (moment, location, columns) = (Utc::now(), table.location().clone(), table.schema().clone());
         let step = self.step(&location, WriteMode::Append, Evolution::None);
         let destination = target::plan(&step, &location, Some(table.clone()), &columns, self.context, moment)?;
         let runner = LocalRunner::new(self.session.warehouse.cores, self.session.warehouse.share());
         let writer = self.writer(destination.spec, moment, &runner);
-        let placed = Placed { table: &table, files, decisions, checks: destination.checks, operation };
-        let rows = Box::pin(placed.write(&writer)).await?;
-        let changed = rows.changes.as_ref().map_or(0, |changes| changes.inserted + changes.updated + changes.deleted);
-        if changed > 0 {
-            Box::pin(self.finish(table, &rows)).await?;
+        let placed = Placed { table, files, decisions, checks: destination.checks, operation };
+        let mut rows = Box::pin(placed.write(&writer)).await?;
+        if let Some(plan) = source_rows {
+            let batches = Box::pin(writer.rows(&DataFrame::new(self.context.state(), plan))).await?;
+            let counts = batches.iter().filter_map(|batch| batch.columns().first()?.as_primitive_opt::<Int64Type>());
+            rows.metrics.insert(history::SOURCE_ROWS, counts.flatten().flatten().map(i64::unsigned_abs).sum());
         }
-        Ok(changed)
+        Ok(rows)
     }
 
     /// Removes all rows of `table`.
@@ -228,10 +227,10 @@ impl Writing<'_> {
     }
 
     /// Commits what was written, or keeps it for the end of the transaction.
-    async fn finish(&self, base: Snapshot, rows: &Uncommitted) -> Result<()> {
+    pub(super) async fn finish(&self, base: Snapshot, rows: &Uncommitted) -> Result<()> {
         let is_kept = self.session.transaction().as_ref().is_some_and(|transaction| !transaction.has_made(&base));
         if !is_kept {
-            return Box::pin(commit_rows(&self.session.warehouse, base, rows)).await;
+            return Box::pin(commit_rows(self.session, base, rows)).await;
         }
         let live = base.live_files().await?;
         match self.session.transaction().as_mut() {
@@ -285,40 +284,48 @@ impl Writing<'_> {
         }
     }
 
-    /// Writes and commits the rows; their number.
-    async fn write(
+    /// Writes the rows of `plan`, which has these `columns`, into files that no log names yet.
+    async fn write_files(
         &self,
-        step: &Table,
+        mut step: Table,
         location: &Url,
         found: Option<Snapshot>,
         plan: &LogicalPlan,
-        required: &[String],
-    ) -> Result<u64> {
+        columns: &Schema,
+    ) -> Result<(Target, Uncommitted)> {
+        if found.is_none() {
+            for (key, value) in self.session.default_properties()? {
+                step.properties.entry(key).or_insert(value);
+            }
+        }
         let moment = Utc::now();
         let physical = Box::pin(physical_plan(self.context, plan)).await?;
-        let columns = without_null(planning::columns(self.context, plan)?.as_ref(), required);
-        let destination = target::plan(step, location, found, &columns, self.context, moment)?;
-        let Destination { target, spec, checks, .. } = destination;
+        let destination = target::plan(&step, location, found, columns, self.context, moment)?;
+        let Destination { target, spec, mut checks, .. } = destination;
+        if !self.session.checks_replacing_rows() {
+            checks.retain(|check| !check.name.starts_with("replace_where ("));
+        }
         let runner = LocalRunner::new(self.session.warehouse.cores, self.session.warehouse.share());
         let writer = self.writer(spec, moment, &runner);
         let rows = Rows { query: plan, plan: physical, checks };
-        let rows = Box::pin(write::mode(step).write(rows, &target, &writer)).await?;
-        let base = match target {
-            Target::Exists(snapshot) => snapshot,
-            Target::New(new) => {
-                let made = Box::pin(DeltaTable::create(&self.session.warehouse.stores, location, &new)).await?;
-                if made.version() > 0 {
-                    return Err(name_taken("table", self.name));
-                }
+        let rows = Box::pin(write::mode(&step).write(rows, &target, &writer)).await?;
+        Ok((target, rows))
+    }
+
+    /// Commits the rows. A new table has them in its version 0.
+    async fn publish(&self, target: Target, location: &Url, rows: &Uncommitted) -> Result<()> {
+        match target {
+            Target::Exists(table) => Box::pin(self.finish(table, rows)).await?,
+            Target::New(table) => {
+                let (stores, request) = (&self.session.warehouse.stores, commit_request(self.session, rows, 0));
+                let made = DeltaTable::create_with_rows(stores, location, &table, &request).await?;
                 if let Some(transaction) = self.session.transaction().as_mut() {
                     transaction.make(&made);
                 }
-                made
             }
-        };
-        Box::pin(self.finish(base, &rows)).await?;
+        }
         self.session.warehouse.forget_names().await;
-        Ok(rows.written.output_rows)
+        Ok(())
     }
 }
 
@@ -326,31 +333,25 @@ impl Writing<'_> {
 ///
 /// # Errors
 /// As [`commit`].
-pub(super) async fn commit_rows(warehouse: &Warehouse, mut base: Snapshot, rows: &Uncommitted) -> Result<()> {
-    let (stores, columns) = (&warehouse.stores, base.schema().clone());
+pub(super) async fn commit_rows(session: &Session, mut base: Snapshot, rows: &Uncommitted) -> Result<()> {
+    let (warehouse, stores) = (&session.warehouse, &session.warehouse.stores);
     // A newer version of the table would not have its new shape.
     let is_added = matches!(rows.change.removes, Removes::Nothing) && !base.is_reshaped();
     for attempt in 1.. {
         let last = base.txn_version(TRANSACTION).await?.unwrap_or(0);
-        let number = last + 1 + i64::from(uuid::Uuid::new_v4().as_fields().0);
-        let request = CommitRequest {
-            change: rows.change.clone(),
-            adds: rows.adds().cloned().collect(),
-            txn: (TRANSACTION.to_owned(), number),
-            states: rows.states.clone(),
-            metrics: metrics(rows),
-            user_metadata: None,
-        };
-        match commit(stores, &base, request).await {
+        match commit(stores, &base, commit_request(session, rows, last)).await {
             Ok(outcome) => {
                 warehouse.after_commit(&base, outcome.version());
                 return Ok(());
             }
             Err(error) if error.code() == CONFLICT && is_added && attempt < ATTEMPTS => {
                 base = match DeltaTable::open(stores, base.location()).await? {
-                    Some(newer) if newer.id() == base.id() && *newer.schema() == columns => newer,
+                    Some(newer) if takes_same_files(&newer, &base) => newer,
                     _ => return Err(error),
                 };
+                if is_applied(&base, rows.states.first()).await? {
+                    return Ok(());
+                }
             }
             Err(error) => return Err(error),
         }
@@ -358,13 +359,23 @@ pub(super) async fn commit_rows(warehouse: &Warehouse, mut base: Snapshot, rows:
     Ok(())
 }
 
-/// What the table's history says of the commit.
-fn metrics(rows: &Uncommitted) -> BTreeMap<String, String> {
-    let mut metrics = vec![("numOutputRows", rows.written.output_rows)];
-    if let Some(changes) = &rows.changes {
-        metrics.push(("numTargetRowsInserted", changes.inserted));
-        metrics.push(("numTargetRowsUpdated", changes.updated));
-        metrics.push(("numTargetRowsDeleted", changes.deleted));
+/// Whether files that were written and checked for one version of a table fit another.
+fn takes_same_files(one: &Snapshot, other: &Snapshot) -> bool {
+    one.id() == other.id()
+        && one.schema() == other.schema()
+        && one.columns().physical == other.columns().physical
+        && one.partition_columns() == other.partition_columns()
+        && one.constraints() == other.constraints()
+}
+
+/// `last` is the version that the table has of [`TRANSACTION`].
+fn commit_request(session: &Session, rows: &Uncommitted, last: i64) -> CommitRequest {
+    CommitRequest {
+        change: rows.change.clone(),
+        adds: rows.adds().cloned().collect(),
+        txn: (TRANSACTION.to_owned(), last + 1 + i64::from(uuid::Uuid::new_v4().as_fields().0)),
+        states: rows.states.clone(),
+        metrics: history::metrics(rows),
+        user_metadata: rows.user_metadata.clone().or_else(|| session.spark_setting(settings::USER_METADATA)),
     }
-    metrics.into_iter().map(|(name, rows)| (name.to_owned(), rows.to_string())).collect()
 }

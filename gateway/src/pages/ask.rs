@@ -89,8 +89,8 @@ impl Session {
                 let problem = Problem::new("25000", "nothing was changed, because the transaction was not committed");
                 Err(problem.with_hint("write COMMIT at the end"))
             }
-            Some(Answer::Done { command, rows: Some(rows) }) => Ok(Reply::Done(format!("{command} {rows}"))),
-            Some(Answer::Done { command, rows: None }) => Ok(Reply::Done(command)),
+            Some(Answer::Done { command, rows: Some(rows), .. }) => Ok(Reply::Done(format!("{command} {rows}"))),
+            Some(Answer::Done { command, rows: None, .. }) => Ok(Reply::Done(command)),
             None => Err(Problem::new("42601", "there is no statement").with_hint("write one such as SELECT 1")),
         }
     }

@@ -202,8 +202,8 @@ impl Client<'_> {
             note(&format!("warning: {}\n", lines(&warning)));
         }
         match answer {
-            Answer::Done { command, rows: None } => note(&format!("{command} ({})\n", time())),
-            Answer::Done { command, rows: Some(rows) } => {
+            Answer::Done { command, rows: None, .. } => note(&format!("{command} ({})\n", time())),
+            Answer::Done { command, rows: Some(rows), .. } => {
                 let command = command.trim_end_matches(" 0");
                 note(&format!("{command} ({}, {})\n", counted(rows, "row"), time()));
             }

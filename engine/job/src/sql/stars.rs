@@ -4,14 +4,35 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 /// The column that stands for all in `UPDATE SET *` and `INSERT *`, and the value that it gets.
 pub const EVERY_COLUMN: &str = "*";
+/// These words become the one token that a parsed MERGE begins with, because the parser does not know them either.
+pub const EVOLVING_MERGE: &str = "MERGE WITH SCHEMA EVOLUTION";
 
 /// The tokens of a MERGE with that column; those of other statements as they are.
-pub(super) fn named(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+pub(super) fn named(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let is_word =
         |token: &Token, word: &str| matches!(token, Token::Word(found) if found.value.eq_ignore_ascii_case(word));
     let is_content = |token: &&TokenWithSpan| !matches!(token.token, Token::Whitespace(_) | Token::SemiColon);
-    if !tokens.iter().find(is_content).is_some_and(|first| is_word(&first.token, "MERGE")) {
+    let begins_with = |word: &str| tokens.iter().find(is_content).is_some_and(|first| is_word(&first.token, word));
+    if !begins_with("MERGE") && !begins_with("WITH") {
         return tokens;
+    }
+    let content: Vec<(usize, &TokenWithSpan)> =
+        tokens.iter().enumerate().filter(|(_, token)| is_content(token)).collect();
+    let find = |words: &[&str]| {
+        let mut windows = content.windows(words.len());
+        let found =
+            windows.find(|found| found.iter().zip(words).all(|((_, token), word)| is_word(&token.token, word)))?;
+        Some((found.first()?.0, found.last()?.0))
+    };
+    let evolving = find(&["MERGE", "WITH", "SCHEMA", "EVOLUTION"]);
+    if evolving.is_none() && !begins_with("MERGE") && find(&["MERGE", "INTO"]).is_none() {
+        return tokens;
+    }
+    if let Some((first, last)) = evolving {
+        tokens.drain(first + 1..=last);
+        if let Some(TokenWithSpan { token: Token::Word(word), .. }) = tokens.get_mut(first) {
+            EVOLVING_MERGE.clone_into(&mut word.value);
+        }
     }
     let every = || Token::make_word(EVERY_COLUMN, Some('"'));
     let mut named: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());

@@ -25,6 +25,7 @@ pub mod target;
 mod track;
 mod writer;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
@@ -33,6 +34,7 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::physical_plan::ExecutionPlan;
 use deltalake_core::kernel::Add;
 use lake_engine_base::Result;
+use lake_engine_delta::change::DATA_CHANGE;
 use lake_engine_delta::{Change, Check, Snapshot, WriteSpec, Written, plan_write};
 use lake_job::{Condition, Evolution, Table, WriteMode};
 use lake_proto::v1::RowChanges;
@@ -40,7 +42,7 @@ use lake_proto::v1::RowChanges;
 pub use self::evolve::{Difference, Loss};
 use self::expectations::Conditions;
 use self::keyed::ByKeys;
-pub use self::keyed::placed::Placed;
+pub use self::keyed::placed::{Placed, UNMATCHED, UNMATCHED_DELETED, UNMATCHED_UPDATED};
 use self::merge::Merge;
 use self::plain::Plain;
 use self::replace_where::ReplaceWhere;
@@ -151,12 +153,34 @@ pub struct Uncommitted {
     pub states: Vec<(String, i64)>,
     /// For people: what they may want to change about the job or the table.
     pub hint: Option<String>,
+    /// What a statement has measured for the table's history, by Delta Lake's names.
+    pub metrics: BTreeMap<&'static str, u64>,
+    /// What its program wants the history to say.
+    pub user_metadata: Option<String>,
 }
 
 impl Uncommitted {
     /// New rows that were compared with none.
     pub fn new(written: Written, change: Change) -> Self {
-        Self { written, copied: Vec::new(), change, changes: None, states: Vec::new(), hint: None }
+        Self {
+            written,
+            copied: Vec::new(),
+            change,
+            changes: None,
+            states: Vec::new(),
+            hint: None,
+            metrics: BTreeMap::new(),
+            user_metadata: None,
+        }
+    }
+
+    /// Says that rows only move from file to file, so that readers of changes find none.
+    pub fn mark_rearranged(&mut self) {
+        self.change.parameters.push((DATA_CHANGE, "false".to_owned()));
+        self.change.feed.clear();
+        for add in self.written.adds.iter_mut().chain(&mut self.copied) {
+            add.data_change = false;
+        }
     }
 
     /// All files that the commit brings into the table.

@@ -33,6 +33,9 @@ async fn only_the_rows_of_the_named_partition_are_replaced() {
         client.run(&format!("INSERT OVERWRITE TABLE gold.sold {partition} VALUES ({n})")).await;
     }
     assert_eq!(client.run(ROWS).await, ["1|2026-03-01|a", r"4|2026-03-01|it's \", "5|2026-03-01|-"]);
+    client.run("INSERT INTO gold.sold VALUES (DATE '2026-03-02', 6, 'a')").await;
+    client.run("INSERT OVERWRITE gold.sold PARTITION (day = '2026-03-01', shop) VALUES (7, 'b')").await;
+    assert_eq!(client.run(ROWS).await, ["6|2026-03-02|a", "7|2026-03-01|b"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -44,7 +47,6 @@ async fn a_partition_that_is_not_clear_changes_nothing() {
         ("INSERT INTO gold.sold (n, shop) PARTITION (shop = 'a') VALUES (2, 'b')", "named twice"),
         ("INSERT INTO gold.sold PARTITION (shop = 'a') VALUES (NULL, 2, 'b')", "3 values for 2 columns"),
         ("INSERT INTO gold.sold PARTITION (day = current_date()) VALUES (2, 'b')", "constants"),
-        ("INSERT OVERWRITE gold.sold PARTITION (day = '2026-03-01', shop) VALUES (2, 'b')", "each of day, shop"),
     ] {
         let error = client.error(text).await;
         assert!(error.to_string().contains(words), "{text}: {error}");

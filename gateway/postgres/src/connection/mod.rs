@@ -143,7 +143,7 @@ impl Connection {
                 warehouse::Answer::Rows(stream) => {
                     Ok(Answer::Rows(Rows { tag: "SELECT", columns: query.columns(), batches: batches(stream) }))
                 }
-                warehouse::Answer::Done { command, rows } => Ok(Answer::Done { command, rows }),
+                warehouse::Answer::Done { command, rows, .. } => Ok(Answer::Done { command, rows }),
             },
             Action::Copy { query, format } => match self.start(query, parameters).await? {
                 warehouse::Answer::Rows(stream) => {

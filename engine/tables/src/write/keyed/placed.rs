@@ -2,6 +2,9 @@
 //!
 //! What was found is staged first: it is read several times, and says which files are written again.
 
+use std::collections::BTreeMap;
+use std::time::Instant;
+
 use datafusion::functions_aggregate::expr_fn::count;
 use datafusion::logical_expr::{LogicalPlan, ident, lit};
 use lake_engine_base::{EngineError, Result};
@@ -17,6 +20,12 @@ use crate::write::{Rows, Uncommitted, Writer};
 
 /// How often a row was found.
 const TIMES: &str = "_lake_times";
+/// A column that decisions may have: whether no row of a source matches the row of the table.
+pub const UNMATCHED: &str = "_lake_unmatched";
+/// The metric of such rows that were updated.
+pub const UNMATCHED_UPDATED: &str = "numTargetRowsNotMatchedBySourceUpdated";
+/// The metric of such rows that were deleted.
+pub const UNMATCHED_DELETED: &str = "numTargetRowsNotMatchedBySourceDeleted";
 
 /// What a statement does to the rows of a table.
 pub struct Placed<'a> {
@@ -38,12 +47,21 @@ impl Placed<'_> {
     /// `data-quality` (code `matched-twice`) when a row was found more than once; those of its queries.
     pub async fn write(self, writer: &Writer<'_>) -> Result<Uncommitted> {
         let Self { table, files, decisions, checks, operation } = self;
+        let started = Instant::now();
+        let elapsed_ms = || u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
         let plan = physical_plan(writer.session, decisions).await?;
         let columns = table_schema(&plan.schema())?;
         let rows = Rows { query: decisions, plan, checks: Vec::new() };
         let (decided, _) = Staged::write(writer, columns, rows).await?;
         check_once(&decided, writer).await?;
+        let mut metrics = BTreeMap::new();
+        if decisions.schema().has_column_with_unqualified_name(UNMATCHED) {
+            let unmatched = tally(decided.read(writer.session)?.filter(ident(UNMATCHED))?)?;
+            let changes = Tally::of(&Box::pin(writer.rows(&unmatched)).await?)?.changes;
+            metrics.extend([(UNMATCHED_UPDATED, changes.updated), (UNMATCHED_DELETED, changes.deleted)]);
+        }
         let tally = Tally::of(&writer.rows(&tally(decided.read(writer.session)?)?).await?)?;
+        let scan_ms = elapsed_ms();
         let written = match tally.changes.inserted + tally.changes.updated {
             0 => Written::default(),
             _ => write_new(writer, &decided, checks).await?,
@@ -58,8 +76,10 @@ impl Placed<'_> {
         // What was found depends on every row that was there.
         let change = Change::merge(Removes::Files(removed), Reads::Everything, &[]);
         let change = Change { returns, feed, operation, parameters: Vec::new(), ..change };
+        let all_ms = elapsed_ms();
+        metrics.extend([("scanTimeMs", scan_ms), ("rewriteTimeMs", all_ms - scan_ms), ("executionTimeMs", all_ms)]);
         let uncommitted = Uncommitted::new(written, change);
-        Ok(Uncommitted { copied: copied.adds, changes: Some(tally.changes), ..uncommitted })
+        Ok(Uncommitted { copied: copied.adds, changes: Some(tally.changes), metrics, ..uncommitted })
     }
 }
 

@@ -1,0 +1,50 @@
+//! The metadata that programs give to columns, such as a comment or a unit. Pure.
+//!
+//! On its way into the log it is one JSON object in the Arrow field, because Arrow's own metadata has only strings as values.
+
+use arrow::datatypes::Schema;
+use serde_json::{Map, Value};
+
+use super::Snapshot;
+
+/// The key under which an Arrow field has the metadata of a Spark column, as a JSON object.
+pub const COLUMN_METADATA: &str = "lake.spark.metadata";
+
+impl Snapshot {
+    /// What programs have attached to a column, as a JSON object; `None` when there is nothing.
+    pub fn column_metadata(&self, column: &str) -> Option<String> {
+        let schema = self.inner.kernel.schema();
+        let entries = schema.field(column)?.metadata().iter().filter(|(key, _)| !is_reserved(key));
+        let mut entries: Vec<(String, Value)> =
+            entries.filter_map(|(key, value)| Some((key.clone(), serde_json::to_value(value).ok()?))).collect();
+        entries.sort_by(|one, other| one.0.cmp(&other.0));
+        (!entries.is_empty()).then(|| Value::Object(entries.into_iter().collect()).to_string())
+    }
+
+    /// The expression of a generated column, in Spark's SQL.
+    pub fn generation_expression(&self, column: &str) -> Option<&str> {
+        let field = self.inner.schema.field_with_name(column).ok()?;
+        field.metadata().get("delta.generationExpression").map(String::as_str)
+    }
+}
+
+/// Gives the fields of a schema in the log the [`COLUMN_METADATA`] of `columns`, where these have some.
+pub(crate) fn annotate(schema: &mut Value, columns: &Schema) {
+    let fields = schema.get_mut("fields").and_then(Value::as_array_mut);
+    for (field, column) in fields.into_iter().flatten().zip(columns.fields()) {
+        let given = column.metadata().get(COLUMN_METADATA);
+        let Some(given) = given.and_then(|json| serde_json::from_str::<Map<String, Value>>(json).ok()) else {
+            continue;
+        };
+        if let Some(stored) = field.get_mut("metadata").and_then(Value::as_object_mut) {
+            stored.retain(|key, _| is_reserved(key) && key != COLUMN_METADATA);
+            stored.extend(given.into_iter().filter(|(key, _)| !is_reserved(key)));
+        }
+    }
+}
+
+/// Whether a key decides how a column is read or written, so that no program may copy it from another table.
+fn is_reserved(key: &str) -> bool {
+    ["delta.", "parquet.", "PARQUET:", "lake.", "__"].iter().any(|prefix| key.starts_with(prefix))
+        || matches!(key, "CURRENT_DEFAULT" | "EXISTS_DEFAULT")
+}

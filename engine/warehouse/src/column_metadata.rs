@@ -1,0 +1,59 @@
+//! Finds the metadata of the columns that a query takes unchanged from Delta tables. Pure.
+//!
+//! Scans carry no metadata, because DataFusion compares it between the sides of a union and between its plans.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{FieldRef, Schema, SchemaRef};
+use datafusion::common::Column;
+use datafusion::common::tree_node::TreeNode;
+use datafusion::datasource::source_as_provider;
+use datafusion::logical_expr::{Expr, LogicalPlan};
+use lake_engine_delta::{COLUMN_METADATA, DeltaTableProvider, Snapshot};
+
+/// The `columns` of `plan` with their metadata: what is `given` by position, or else that of their tables.
+pub(super) fn annotated(columns: &Schema, plan: &LogicalPlan, given: &[Option<String>]) -> SchemaRef {
+    let has_metadata =
+        |table: Snapshot| table.schema().fields().iter().any(|field| table.column_metadata(field.name()).is_some());
+    let is_worth_tracing = plan.exists(|node| Ok(scanned(node).is_some_and(has_metadata))).unwrap_or(false);
+    let mut fields: Vec<FieldRef> = columns.fields().iter().cloned().collect();
+    for (index, field) in fields.iter_mut().enumerate() {
+        let inherited = || if is_worth_tracing { trace(plan, index) } else { None };
+        if let Some(json) = given.get(index).cloned().flatten().or_else(inherited) {
+            Arc::make_mut(field).metadata_mut().insert(COLUMN_METADATA.to_owned(), json);
+        }
+    }
+    Arc::new(Schema::new_with_metadata(fields, columns.metadata().clone()))
+}
+
+fn trace(mut plan: &LogicalPlan, mut index: usize) -> Option<String> {
+    loop {
+        let (relation, field) = plan.schema().iter().nth(index)?;
+        let column = match plan {
+            LogicalPlan::TableScan(_) => return scanned(plan)?.column_metadata(field.name()),
+            LogicalPlan::SubqueryAlias(_) | LogicalPlan::Union(_) => {
+                plan = plan.inputs().first().copied()?;
+                continue;
+            }
+            LogicalPlan::Projection(projection) => plain_column(projection.expr.get(index)?)?.clone(),
+            LogicalPlan::Unnest(_) => return None,
+            _ => Column::new(relation.cloned(), field.name()),
+        };
+        let mut inputs = plan.inputs().into_iter();
+        (plan, index) = inputs.find_map(|input| Some((input, input.schema().maybe_index_of_column(&column)?)))?;
+    }
+}
+
+fn plain_column(value: &Expr) -> Option<&Column> {
+    match value {
+        Expr::Alias(alias) => plain_column(&alias.expr),
+        Expr::Column(column) => Some(column),
+        _ => None,
+    }
+}
+
+fn scanned(node: &LogicalPlan) -> Option<Snapshot> {
+    let LogicalPlan::TableScan(scan) = node else { return None };
+    let rows = source_as_provider(&scan.source).ok()?;
+    rows.downcast_ref::<DeltaTableProvider>().and_then(DeltaTableProvider::table).cloned()
+}
