@@ -170,7 +170,8 @@ impl Reading<'_> {
     /// `invalid-job` (code `sql-unsupported`).
     pub(super) fn asked(self, statement: Statement, text: &str) -> Result<Asked> {
         Ok(match statement {
-            Statement::Query(query) => self.query_or_change(query, text)?,
+            Statement::Query(query) if self.language == Language::Spark => self.query_or_change(query, text)?,
+            Statement::Query(query) => Asked::Rows(query),
             Statement::Explain { statement, verbose, analyze, .. } => match *statement {
                 Statement::Query(query) => Asked::Explanation { query, verbose, analyze },
                 _ => return Err(refused("EXPLAIN takes a SELECT")),

@@ -17,7 +17,8 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use lake_engine_base::EngineError;
-use lake_engine_warehouse::{Answer, show_intervals};
+use lake_engine_warehouse::{Answer, SaveMode, TableWrite, show_intervals};
+use lake_proto::v1::RowChanges;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::config_request::Set;
 use lake_spark_proto::config_request::operation::OpType;
@@ -40,10 +41,10 @@ use super::problem::unsupported;
 use super::python::{self, Function};
 use super::relations::Writer;
 use super::rows::Rows;
-use super::saved::{INSERT_OVERWRITE, Save, Target};
+use super::saved::{Save, Target};
 use super::shown::{self, rows, texts};
 use super::statement::{Statement, begins_query, columns_of, read, temporary_view};
-use super::words::{joined, name};
+use super::words::{name, words};
 use super::{catalog, known, pipelines, writing};
 
 /// Rows that are on their way.
@@ -340,15 +341,22 @@ fn has_no_column(columns: &Schema) -> bool {
 /// Changes rows of a table, and gives their number, as Delta Lake does.
 async fn changed(client: &Client, query: Query) -> Result<Rows, Fault> {
     let _lent = lend(client, query.lent).await?;
-    match client.run(&query.text).await? {
-        Answer::Done { rows, .. } => affected(rows.unwrap_or_default()),
-        Answer::Rows(_) => Err(Fault::internal("a change of a table gave rows")),
-    }
+    run(client, &query.text).await
 }
 
-fn affected(rows: u64) -> Result<Rows, Fault> {
-    let rows: ArrayRef = Arc::new(Int64Array::from(vec![i64::try_from(rows).unwrap_or(i64::MAX)]));
-    shown::rows([("num_affected_rows", rows)])
+fn affected(command: &str, changes: RowChanges) -> Result<Rows, Fault> {
+    let RowChanges { inserted, updated, deleted, .. } = changes;
+    let count = |rows: u64| -> ArrayRef { Arc::new(Int64Array::from(vec![i64::try_from(rows).unwrap_or(i64::MAX)])) };
+    let all = ("num_affected_rows", count(inserted + updated + deleted));
+    if command != "MERGE" {
+        return shown::rows([all]);
+    }
+    shown::rows([
+        all,
+        ("num_updated_rows", count(updated)),
+        ("num_deleted_rows", count(deleted)),
+        ("num_inserted_rows", count(inserted)),
+    ])
 }
 
 /// The columns of a data frame. Only what is no query is run for them.
@@ -361,7 +369,10 @@ pub(super) async fn columns(client: &Client, plan: Option<Bytes>) -> Result<Sche
         Frame { source: Source::Query(query) | Source::Tail(query, _), print: None } => query,
         Frame { source: Source::Statement(text), print: None } => Query::new(text),
         // It would change the table.
-        Frame { source: Source::Change(_), .. } => return Ok(affected(0)?.columns),
+        Frame { source: Source::Change(query), .. } => {
+            let command = words(&query.text).first().map_or("", |word| word.text);
+            return Ok(affected(command, RowChanges::default())?.columns);
+        }
         frame => return Ok(Box::pin(find(client, frame)).await?.columns),
     };
     // The rows of the client have to be there until it is planned.
@@ -432,11 +443,7 @@ async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
         }
         Statement::Schema(schema) => client.set_schema(&schema).map(|()| Rows::none()),
         Statement::Overwrite { table, columns, query } => {
-            let (query, target) = if columns.is_empty() {
-                (query, Target::ByPlace { word: INSERT_OVERWRITE })
-            } else {
-                (format!("SELECT * FROM ({query}\n) AS q({})", joined(columns, ", ")), Target::Filled)
-            };
+            let target = Target::Table(Box::new(TableWrite::insert(SaveMode::Overwrite, columns)));
             Box::pin(writing::write(client, Save::new(Query::new(query), table, target))).await?;
             Ok(Rows::none())
         }
@@ -463,6 +470,7 @@ pub(super) async fn run(client: &Client, text: &str) -> Result<Rows, Fault> {
             let batches: Vec<RecordBatch> = rows.try_collect().await.map_err(EngineError::from)?;
             Ok(Rows { columns, batches })
         }
+        Answer::Done { command, changes: Some(changes), .. } => affected(&command, changes),
         Answer::Done { .. } => Ok(Rows::none()),
     }
 }

@@ -6,15 +6,13 @@ use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef, Tim
 use bytes::Bytes;
 pub(super) use lake_engine_base::batches::{plain, plain_columns};
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_delta::COLUMN_METADATA;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::DataType as SparkType;
 use lake_spark_proto::data_type::{self as kinds, Kind};
 use serde_json::Value;
 
 use super::depth::closed;
-
-/// The key under which a field of Arrow has the metadata of Spark's column.
-const METADATA: &str = "lake.spark.metadata";
 
 /// Columns as Spark's type of a row, in the bytes of its message.
 pub(super) fn of_row(columns: &Schema) -> Bytes {
@@ -27,7 +25,7 @@ pub(super) fn with_metadata(columns: &Schema, metadata: &[Option<String>]) -> Sc
     for (field, json) in fields.iter_mut().zip(metadata) {
         if let Some(json) = json {
             let mut all = field.metadata().clone();
-            all.insert(METADATA.to_owned(), json.clone());
+            all.insert(COLUMN_METADATA.to_owned(), json.clone());
             *field = Arc::new(Field::clone(field).with_metadata(all));
         }
     }
@@ -39,7 +37,7 @@ fn of_fields(fields: &Fields) -> Kind {
         name: field.name().clone(),
         data_type: Some(of_value(field.data_type())),
         nullable: field.is_nullable(),
-        metadata: field.metadata().get(METADATA).cloned(),
+        metadata: field.metadata().get(COLUMN_METADATA).cloned(),
     };
     Kind::Struct(kinds::Struct { fields: fields.iter().map(field).collect(), ..kinds::Struct::default() })
 }
@@ -156,6 +154,19 @@ pub(super) fn described(text: &str, zone: &str) -> Result<SchemaRef, Fault> {
         Some(DataType::Struct(fields)) => Ok(Arc::new(Schema::new(fields))),
         _ => Err(wrong()),
     }
+}
+
+/// As [`described`], with the metadata of the columns.
+///
+/// # Errors
+/// As [`described`].
+pub(super) fn described_with_metadata(text: &str, zone: &str) -> Result<SchemaRef, Fault> {
+    let json: Value = serde_json::from_str(text).unwrap_or_default();
+    let fields = json.get("fields").and_then(Value::as_array).into_iter().flatten();
+    let has_entries = |metadata: &&Value| metadata.as_object().is_some_and(|entries| !entries.is_empty());
+    let metadata: Vec<_> =
+        fields.map(|field| field.get("metadata").filter(has_entries).map(Value::to_string)).collect();
+    Ok(with_metadata(described(text, zone)?.as_ref(), &metadata))
 }
 
 pub(super) fn unreadable(message: String) -> Fault {

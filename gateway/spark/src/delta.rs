@@ -22,7 +22,7 @@ pub(crate) use self::table_names::with_table_names;
 use super::columns::unreadable;
 use super::depth::Depth;
 use super::expressions::dotted;
-use super::merges::{Changed, Clause, Deed, When, refuse_growth};
+use super::merges::{Changed, Clause, Deed, When, with_schema_evolution};
 use super::part::{Asked, Query};
 use super::problem::unsupported;
 use super::relations::Writer;
@@ -198,7 +198,6 @@ impl Change {
                 changed(target.as_ref(), depth)?.updated(writer, condition.as_ref(), &pairs(assignments), depth)
             }
             Kind::Merge(merge) => {
-                refuse_growth(merge.with_schema_evolution.unwrap_or_default())?;
                 let mut clauses = Vec::new();
                 for (when, actions) in [
                     (When::Matched, merge.matched),
@@ -218,7 +217,8 @@ impl Change {
                     }
                 }
                 let target = changed(merge.target.as_ref(), depth)?;
-                target.merged(writer, merge.source.as_ref(), merge.condition.as_ref(), &clauses, depth)
+                let query = target.merged(writer, merge.source.as_ref(), merge.condition.as_ref(), &clauses, depth)?;
+                Ok(if merge.with_schema_evolution == Some(true) { with_schema_evolution(query) } else { query })
             }
             Kind::Scan(_)
             | Kind::History(_)

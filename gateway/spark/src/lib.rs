@@ -65,6 +65,7 @@ mod summaries;
 mod tables;
 mod titles;
 mod words;
+mod write_options;
 mod writing;
 
 pub use self::files::Files;

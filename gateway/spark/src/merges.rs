@@ -1,6 +1,7 @@
 //! Changes of tables that programs describe with data frames and columns, as statements of SQL. Pure.
 
 use bytes::Bytes;
+use lake_job::EVOLVING_MERGE;
 use lake_proto::Fault;
 use lake_spark_proto::expression::ExprType;
 use lake_spark_proto::merge_action::ActionType;
@@ -13,7 +14,7 @@ use super::part::Query;
 use super::problem::unsupported;
 use super::relations::Writer;
 use super::statement::parts;
-use super::words::name;
+use super::words::joined;
 
 const INSTEAD: &str = "write MERGE INTO in SQL, with spark.sql(…)";
 
@@ -149,7 +150,6 @@ pub(super) fn merged_into(
     merge: &MergeIntoTableCommand,
     depth: Depth,
 ) -> Result<(String, Query), Fault> {
-    refuse_growth(merge.with_schema_evolution)?;
     let table = dotted(&merge.target_table_name);
     let alias = parts(&merge.target_table_name).and_then(|mut parts| parts.pop());
     let mut clauses = Vec::new();
@@ -169,16 +169,13 @@ pub(super) fn merged_into(
     }
     let changed = Changed { table: table.clone(), alias, plans: Vec::new() };
     let (source, on) = (merge.source_table_plan.as_ref(), merge.merge_condition.as_ref());
-    Ok((table, changed.merged(writer, source, on, &clauses, depth)?))
+    let query = changed.merged(writer, source, on, &clauses, depth)?;
+    Ok((table, if merge.with_schema_evolution { with_schema_evolution(query) } else { query }))
 }
 
-/// Refuses a merge that would give the table new columns.
-///
-/// # Errors
-/// `invalid-job` (code `spark-unsupported`) if it would.
-pub(super) fn refuse_growth(is_wanted: bool) -> Result<(), Fault> {
-    let instead = "add the columns first, with ALTER TABLE … ADD COLUMN";
-    if is_wanted { Err(unsupported("withSchemaEvolution()", instead)) } else { Ok(()) }
+/// The same MERGE, which gives its table the new columns of the source.
+pub(super) fn with_schema_evolution(merge: Query) -> Query {
+    Query { text: merge.text.replacen("MERGE", EVOLVING_MERGE, 1), ..merge }
 }
 
 fn deed(action: MergeAction) -> Result<Deed, Fault> {
@@ -220,10 +217,14 @@ fn each(assigned: &[(Bytes, Bytes)], columns: &[Column], depth: Depth) -> Result
             Some(ExprType::ExpressionString(text)) => parts(&text.expression),
             _ => None,
         };
-        let Some(column) = column.and_then(|mut parts| parts.pop()) else {
+        let Some(path) = column else {
             return Err(unsupported("a value for something else than a column", INSTEAD));
         };
-        into.push(name(&column));
+        let is_alias = |name: &str| {
+            columns.iter().filter_map(|column| column.of.as_deref()).any(|alias| alias.eq_ignore_ascii_case(name))
+        };
+        let has_alias = matches!(path.as_slice(), [first, _, ..] if is_alias(first));
+        into.push(joined(path.iter().skip(usize::from(has_alias)), "."));
         values.push(sql(value, Scope { columns, depth })?);
     }
     Ok((into, values))

@@ -290,9 +290,18 @@ fn overwritten(text: &str, statement: &mut Reader<'_>) -> Option<Statement> {
     Some(Statement::Overwrite { table, columns, query })
 }
 
-/// Whether a text is a query, by its first word.
+/// Whether a text is a query, by its first word. A WITH may also stand before a change.
 pub(super) fn begins_query(text: &str) -> bool {
-    words(text).first().is_some_and(is_query)
+    let words = words(text);
+    let begins_change = |three: &[Word<'_>]| {
+        let [close, verb, next] = three else { return false };
+        close.is(")")
+            && ((verb.is("merge") && (next.is("into") || next.is("with")))
+                || (verb.is("insert") && (next.is("into") || next.is("overwrite")))
+                || (verb.is("delete") && next.is("from"))
+                || (verb.is("update") && words.iter().any(|word| word.is("set"))))
+    };
+    words.first().is_some_and(|first| is_query(first) && !(first.is("with") && words.windows(3).any(begins_change)))
 }
 
 fn is_query(word: &Word<'_>) -> bool {

@@ -9,7 +9,7 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchReceiverStreamBuilder;
 use futures::StreamExt as _;
 use lake_engine_base::EngineError;
-use lake_engine_warehouse::{Answer, Prepared};
+use lake_engine_warehouse::{Answer, Prepared, TableWrite};
 use lake_gateway_base::apart;
 use lake_gateway_base::held::Held;
 use lake_proto::Fault;
@@ -79,6 +79,24 @@ impl Client {
             Answer::Rows(rows) if self.files.python.is_some() => Answer::Rows(in_own_task(rows)),
             answer => answer,
         })
+    }
+
+    /// Writes the rows of a query into a Delta table.
+    ///
+    /// # Errors
+    /// What is wrong with the rows or the table; those of the store.
+    pub(crate) async fn write(&self, table: &str, query: &str, write: TableWrite) -> Result<(), Fault> {
+        let (table, query) = (self.named(table).await?.into_owned(), self.named(query).await?.into_owned());
+        let session = self.session.clone();
+        let work = move || async move { session.prepare_write(&table, &query, write).map(Held::new) };
+        let prepared = apart::apart(work).await?;
+        let written = apart::run(&self.session, &prepared, Vec::new()).await;
+        let warning = self.session.take_warning();
+        written?;
+        if let Some(warning) = warning {
+            self.warn(warning);
+        }
+        Ok(())
     }
 
     /// A query that was just checked is not checked again. It reads the tables as they are now, as any other.

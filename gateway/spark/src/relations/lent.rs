@@ -1,6 +1,7 @@
 //! What a client sends or names for a data frame, as tables that are lent to its query: rows, files, tables of databases. Pure.
 
 use bytes::Bytes;
+use lake_engine_delta::COLUMN_METADATA;
 use lake_job::RESCUED;
 use lake_proto::Fault;
 use lake_spark_proto::read::{DataSource, NamedTable};
@@ -8,7 +9,7 @@ use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{ChunkedCachedLocalRelation, LocalRelation, Relation};
 
 use super::{Writer, named, streamed};
-use crate::columns::{described, unreadable};
+use crate::columns::{described_with_metadata, plain_columns, unreadable};
 use crate::databases::Database;
 use crate::depth::Depth;
 use crate::files::Reading;
@@ -33,11 +34,16 @@ impl Writer<'_> {
         }
     }
 
-    pub(super) fn lend(&mut self, rows: Rows) -> Part {
+    pub(super) fn lend(&mut self, mut rows: Rows) -> Part {
         let mut part = Part::new(format!("SELECT * FROM public.{}", self.next_table()));
         let mut items = Items::default();
         for field in rows.columns.fields() {
-            items.add(&name(field.name()), Column::new(field.name()));
+            let metadata = field.metadata().get(COLUMN_METADATA).cloned();
+            items.add(&name(field.name()), Column { metadata, ..Column::new(field.name()) });
+        }
+        if items.columns.iter().any(|column| column.metadata.is_some()) {
+            // The engine compares the metadata of fields, for example between the sides of a union.
+            rows = rows.clone().with_columns(plain_columns(&rows.columns)).unwrap_or(rows);
         }
         // Columns with the same name are the engine's to refuse.
         part.columns = items.are_as_named().then_some(items.columns);
@@ -102,7 +108,7 @@ impl Writer<'_> {
     /// `invalid-job` (code `spark-data`) for rows that cannot be read.
     pub(crate) fn local(&self, relation: &LocalRelation) -> Result<Rows, Fault> {
         let columns = relation.schema.as_deref().filter(|text| !text.is_empty());
-        let columns = columns.map(|text| described(text, self.zone)).transpose()?;
+        let columns = columns.map(|text| described_with_metadata(text, self.zone)).transpose()?;
         match (relation.data.clone(), columns) {
             (Some(data), Some(columns)) => Rows::decoded(data)?.with_columns(columns),
             (Some(data), None) => Rows::decoded(data),
