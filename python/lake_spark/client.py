@@ -26,13 +26,13 @@ CHANNEL_OPTIONS = [("grpc.enable_http_proxy", 0)]
 class Client(SparkConnectClient):
     """A connection on loopback breaks only when the gateway has ended, so calls are neither repeated nor reattached."""
 
-    def __init__(self, gateway: Gateway) -> None:
+    def __init__(self, gateway: Gateway, context_settings: dict[str, str]) -> None:
         # The parameter `token` would turn TLS on. One that PySpark does not know becomes a header.
         url = f"sc://127.0.0.1:{gateway.port}/;authorization={urllib.parse.quote(f'Bearer {gateway.token}', safe='')}"
         super().__init__(url, channel_options=CHANNEL_OPTIONS, retry_policy={"max_retries": 0}, use_reattachable_execute=False)
         if hasattr(self, "set_retry_policies"):
             self.set_retry_policies([])
-        self._gateway = gateway
+        self._gateway, self._context_settings = gateway, context_settings
         self._process_id = os.getpid()
 
     def set_all(self, settings: dict[str, str]) -> None:
@@ -42,6 +42,18 @@ class Client(SparkConnectClient):
         operation.set.MergeFromString(wire.encode({1: wire.map_entries(settings), 2: True}))
         for warning in self.config(operation).warnings:
             warnings.warn(warning, stacklevel=2)
+
+    def config(self, operation: Any) -> Any:
+        """The gateway has one set of `fs.s3a.*` for all sessions. The context follows it, so files are listed where they are read."""
+        result = super().config(operation)
+        for key, value in [*((pair.key, pair.value) for pair in operation.set.pairs), *((key, None) for key in operation.unset.keys)]:
+            name = key.removeprefix("spark.hadoop.")
+            if name.startswith("fs.s3a."):
+                self._context_settings.pop(name, None)
+                self._context_settings.pop(f"spark.hadoop.{name}", None)
+                if value is not None:
+                    self._context_settings[f"spark.hadoop.{name}"] = value
+        return result
 
     def _execute_plan_request_with_metadata(self, *arguments: Any, **options: Any) -> Any:
         self._send_folders()
@@ -67,13 +79,14 @@ class Client(SparkConnectClient):
         try:
             module_path = os.pathsep.join(os.path.abspath(entry) for entry in sys.path)
             folders = {"spark.lake.workingDirectory": os.getcwd(), "spark.lake.pythonPath": module_path}
+            # All sessions share the gateway's one working directory, which may have been removed and made again.
+            state = (self._session_id, os.stat(".").st_ino, folders)
         except FileNotFoundError:
             # The working directory was removed, and absolute paths still work.
             return
-        # All sessions share the gateway's one working directory.
-        if self._gateway.sent_folders != (self._session_id, folders):
+        if self._gateway.sent_folders != state:
             self.set_all(folders)
-            self._gateway.sent_folders = (self._session_id, folders)
+            self._gateway.sent_folders = state
 
     def _handle_rpc_error(self, rpc_error: Any) -> NoReturn:
         if rpc_error.code() == grpc.StatusCode.UNAVAILABLE and self._gateway.ends_within(0.5):

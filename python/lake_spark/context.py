@@ -117,7 +117,7 @@ class SparkContext(Substitute):
             ConnectSession._active_session.session = None
 
     def _connect(self) -> Client:
-        client = Client(self._private_gateway)
+        client = Client(self._private_gateway, self._settings)
         self._clients.append(client)
         client.set_all(self._settings)
         return client

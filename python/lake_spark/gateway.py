@@ -38,8 +38,8 @@ class Gateway:
         self.application_id: str = answer["application_id"]
         self.ui_url: str | None = answer["ui_url"]
         self.cores: int = answer["cores"]
-        # The session that last sent the folders of the program, and those settings.
-        self.sent_folders: tuple[str, dict[str, str]] | None = None
+        # What a client last sent about the program's folders.
+        self.sent_folders: object = None
 
     def stop(self, exit_code: int) -> None:
         """Reports how the program has ended, and waits until the gateway has cleaned up."""

@@ -13,7 +13,6 @@ from typing import Any
 
 from pyarrow import fs
 from pyspark.errors import IllegalArgumentException
-from pyspark.sql.connect import proto
 from pyspark.sql.connect.conf import RuntimeConf
 
 from lake_spark.client import Client
@@ -28,10 +27,7 @@ class Configuration(Substitute):
     _remedy = "use get() and set()"
 
     def __init__(self, other: Configuration | bool = True) -> None:
-        self._settings: dict[str, str] = other._current() if isinstance(other, Configuration) else {}
-
-    def _current(self) -> dict[str, str]:
-        return dict(self._settings)
+        self._settings: dict[str, str] = dict(other._settings) if isinstance(other, Configuration) else {}
 
     def get(self, key: str, default: str | None = None) -> str | None:
         return self._settings.get(PREFIX + key, "file:///" if key == "fs.defaultFS" else default)
@@ -55,7 +51,7 @@ class Configuration(Substitute):
             return FileSystem.getLocal(self)
         if root.scheme not in ("s3", "s3a", "s3n"):
             raise unsupported(f"the file system {root.scheme}:", "use a local path or s3a://")
-        return FileSystem(root, connect_s3(**s3_options(self._current(), root.authority)))
+        return FileSystem(root, connect_s3(**s3_options(self._settings, root.authority)))
 
 
 class SessionConfiguration(Configuration):
@@ -63,13 +59,6 @@ class SessionConfiguration(Configuration):
 
     def __init__(self, settings: dict[str, str], clients: list[Client]) -> None:
         self._settings, self._clients = settings, clients
-
-    def _current(self) -> dict[str, str]:
-        """With what the program has set by `spark.conf`, so that files are listed where they are read."""
-        request = proto.ConfigRequest.Operation(get_all=proto.ConfigRequest.GetAll())
-        pairs = [pair for client in self._clients[:1] for pair in client.config(request).pairs]
-        later = {PREFIX + key.removeprefix(PREFIX): value for key, value in pairs if value and "fs.s3a." in key}
-        return {**later, **self._settings}
 
     def _store(self, key: str, value: str) -> None:
         for client in self._clients:

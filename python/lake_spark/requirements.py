@@ -7,13 +7,11 @@ import os
 import re
 import sys
 
-from lake_spark import INSTALL_PYSPARK
-
 
 def install() -> None:
     version = getattr(sys.modules["pyspark"], "__version__", "without a version")
     if not [3, 5] <= [int(number) for number in re.findall(r"\d+", version)[:2]] < [5]:
-        remedy = INSTALL_PYSPARK.replace(">=3.5", "==3.5.*" if version < "4" else "==4.*")
+        remedy = install_command("3.5.*" if version < "4" else "4.*")
         raise ImportError(f"Lake needs PySpark 3.5 or 4, and found PySpark {version}: run {remedy}")
     os.environ["SPARK_CONNECT_MODE_ENABLED"] = "1"
     # As in classic PySpark, df["x"] and hasattr(df, "x") check that the column exists.
@@ -44,8 +42,8 @@ def import_connect_client() -> None:
 
 def install_command(version: str) -> str:
     if version.startswith("3."):
-        # It imports distutils, which newer Pythons have only through setuptools.
-        packages = f"'pyspark[connect]=={version}' setuptools"
+        # It imports distutils, which newer Pythons have only through setuptools. It needs NumPy 1, which the newest PyArrow refuses.
+        packages = f"'pyspark[connect]=={version}' 'pyarrow<21' 'pandas<3' setuptools"
     else:
         packages = f"'pyspark[connect]=={version}'" if "pyspark.core" in sys.modules else f"pyspark-client=={version}"
     return f"{sys.executable} -m pip install {packages}"

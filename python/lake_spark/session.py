@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pyspark
+from pyspark._globals import _NoValue
 from pyspark.sql.connect.session import SparkSession as ConnectSession
 from pyspark.sql.session import SparkSession as ClassicSession
 from pyspark.sql.session import classproperty
@@ -186,7 +187,7 @@ class SQLContext(Substitute):
     def setConf(self, key: str, value: Any) -> None:
         self.sparkSession.conf.set(key, value)
 
-    def getConf(self, key: str, defaultValue: Any = pyspark._NoValue) -> Any:
+    def getConf(self, key: str, defaultValue: Any = _NoValue) -> Any:
         return self.sparkSession.conf.get(key, defaultValue)
 
     def registerDataFrameAsTable(self, df: Any, tableName: str) -> None:
