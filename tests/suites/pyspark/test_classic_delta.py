@@ -1,0 +1,35 @@
+"""`DeltaTable` is the same with delta-spark 3 and 4."""
+import pytest
+from delta import DeltaTable
+from pyspark.errors import AnalysisException
+from pyspark.sql import functions as F
+from pyspark.sql.types import StructType
+
+
+def test_a_table_is_made_changed_and_restored(spark):
+    assert DeltaTable.isDeltaTable(spark, "stock") is False
+    with pytest.raises(AnalysisException):
+        DeltaTable.forPath(spark, "stock")
+    key = StructType().add("id", "long", metadata={"comment": "key"})
+    table = DeltaTable.createIfNotExists().location("stock").addColumns(key).addColumn("n", "INT").property("team", "shop").execute()
+    assert isinstance(table, DeltaTable) and table.detail().first().properties["team"] == "shop"
+    arrivals = spark.createDataFrame([(1, 10), (2, 20)], "id long, n int")
+    merge = table.alias("t").merge(arrivals.alias("s"), "t.id = s.id")
+    result = merge.whenNotMatchedInsertAll().execute()
+    before = table.history(1)
+    table.delete(F.col("id") == 1)
+    table.update(set={"n": "n + 1"})
+    merge.whenMatchedUpdate("s.n > 0", {"n": F.col("t.n") + F.col("s.n")}).execute()
+    assert (result.first().num_inserted_rows, table.toDF().collect()) == (2, [(2, 41)])
+    table.restoreToVersion(before.first().version)
+    assert sorted(table.toDF().collect()) == [(1, 10), (2, 20)]
+
+
+def test_a_folder_is_converted_optimized_and_vacuumed(spark, tmp_path):
+    for _ in range(2):
+        spark.range(2).coalesce(1).write.mode("append").parquet("rows")
+    table = DeltaTable.convertToDelta(spark, f"parquet.`{tmp_path}/rows`")
+    assert table.optimize().executeCompaction().first().metrics.numFilesRemoved == 2
+    spark.conf.set("spark.databricks.delta.retentionDurationCheck.enabled", False)
+    table.vacuum(0)
+    assert (len(list(tmp_path.glob("rows/*.parquet"))), table.toDF().count()) == (1, 4)

@@ -1,0 +1,56 @@
+"""Hadoop's file system, its configuration and log4j, through `_jvm`."""
+import pytest
+from py4j.java_gateway import java_import
+from py4j.protocol import Py4JJavaError
+from pyspark.errors import IllegalArgumentException
+
+from lake_spark.hadoop import s3_options
+
+
+def test_files_are_listed_moved_and_removed(spark, tmp_path):
+    java_import(spark._jvm, "org.apache.hadoop.fs.*")
+    Path, configuration = spark._jvm.Path, spark._jsc.hadoopConfiguration()
+    system = spark._jvm.FileSystem.get(spark._jvm.java.net.URI.create("file:///"), configuration)
+    for name in ("in/a b.txt", "in/.a b.txt.crc", "in/deep/c.log"):
+        stream = system.create(Path(name))
+        stream.write(bytearray(b"abc"))
+        stream.close()
+    assert [str(entry.getPath()) for entry in system.listStatus(Path("in"))] == [f"file:{tmp_path}/in/a b.txt", f"file:{tmp_path}/in/deep"]
+    assert [entry.getPath().getName() for entry in system.globStatus(Path("in/{*.txt,*/?.log}"))] == ["a b.txt", "c.log"]
+    assert (system.globStatus(Path("absent")), system.globStatus(Path("absent/*"))) == (None, [])
+    assert system.getContentSummary(Path("in")).getLength() == 6
+    assert system.rename(Path("in/a b.txt"), Path("in/deep")) and system.rename(Path("in/deep"), Path("done/day"))
+    assert system.open(Path("done/day", "a b.txt")).readAllBytes() == b"abc"
+    with pytest.raises(Py4JJavaError, match="not empty"):
+        system.delete(Path("done"), False)
+    with pytest.raises(Py4JJavaError, match="to itself"):
+        spark._jvm.FileUtil.copy(system, Path("done/day/c.log"), system, Path("done/day"), True, configuration)
+    with pytest.raises(Py4JJavaError, match="FileNotFoundException"):
+        system.listStatus(Path("absent"))
+    with pytest.raises(IllegalArgumentException, match="Wrong FS"):
+        system.delete(Path(f"s3a://bucket{tmp_path}/done"), True)
+    assert system.delete(Path("done"), True) and not system.delete(Path("done"), True)
+
+
+def test_the_configuration_reaches_every_session_and_the_bucket(spark):
+    configuration = spark.sparkContext._jsc.hadoopConfiguration()
+    for key, value in {"endpoint": "http://127.0.0.1:1", "access.key": "all", "bucket.own.access.key": "own", "secret.key": "s"}.items():
+        configuration.set(f"fs.s3a.{key}", value)
+    for session in (spark, spark.newSession()):
+        assert session.conf.get("spark.hadoop.fs.s3a.endpoint") == "http://127.0.0.1:1"
+    spark.conf.set("fs.s3a.secret.key", "later")
+    assert s3_options(configuration._settings, "own") == {
+        "endpoint_override": "127.0.0.1:1", "scheme": "http", "region": "us-east-1", "access_key": "own", "secret_key": "later"}
+
+
+def test_loggers_follow_the_level_and_other_classes_are_refused(spark, capsys):
+    logger = spark._jvm.org.apache.log4j.LogManager.getLogger("shop.orders")
+    spark.sparkContext.setLogLevel("warn")
+    logger.info("quiet")
+    logger.warn("loud")
+    assert capsys.readouterr().err.split(" ", 2)[2] == "WARN shop.orders: loud\n"
+    assert "|  0|" in spark.range(1)._jdf.showString(5, 20, False)
+    with pytest.raises(NotImplementedError, match="psycopg"):
+        spark._jvm.java.sql.DriverManager.getConnection("jdbc:postgresql:shop")
+    with pytest.raises(NotImplementedError, match="hdfs"):
+        spark._jvm.org.apache.hadoop.fs.Path("hdfs:///in").getFileSystem(spark._jsc.hadoopConfiguration())
