@@ -34,6 +34,8 @@ class Client(SparkConnectClient):
             self.set_retry_policies([])
         self._gateway, self._context_settings = gateway, context_settings
         self._process_id = os.getpid()
+        # What the program has set, without the defaults of the gateway.
+        self.chosen: dict[str, str | None] = {}
 
     def set_all(self, settings: dict[str, str]) -> None:
         """Sets them as a builder does: the gateway refuses a setting at the first statement that it would change."""
@@ -47,6 +49,7 @@ class Client(SparkConnectClient):
         """The gateway has one set of `fs.s3a.*` for all sessions. The context follows it, so files are listed where they are read."""
         result = super().config(operation)
         for key, value in [*((pair.key, pair.value) for pair in operation.set.pairs), *((key, None) for key in operation.unset.keys)]:
+            self.chosen[key] = value
             name = key.removeprefix("spark.hadoop.")
             if name.startswith("fs.s3a."):
                 self._context_settings.pop(name, None)

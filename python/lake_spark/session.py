@@ -1,10 +1,12 @@
 """`SparkSession`, its builder and `SQLContext`: a Connect session with the life cycle and attributes of a classic one."""
 from __future__ import annotations
 
+import inspect
 import os
 from collections.abc import Iterator
 from typing import Any
 
+import pandas
 import pyspark
 from pyspark._globals import _NoValue
 from pyspark.sql.connect.session import SparkSession as ConnectSession
@@ -20,6 +22,7 @@ from lake_spark.rdd import RDD
 from lake_spark.reader import DataFrameReader
 from lake_spark.settings import launch_settings
 
+ARROW_SETTINGS = ("spark.sql.execution.arrow.pyspark.enabled", "spark.sql.execution.arrow.enabled")
 # A later builder cannot change these, as in Spark.
 STATIC_SETTINGS = ("spark.master", "spark.sql.warehouse.dir", "spark.sql.extensions", "spark.sql.catalogImplementation")
 
@@ -139,12 +142,30 @@ class SparkSession(ConnectSession):
             data = list(data)
         if isinstance(schema, str):
             schema = self._client._analyze(method="ddl_parse", ddl_string=schema).parsed
+        if isinstance(data, pandas.DataFrame) and not self._sends_pandas_by_arrow():
+            schema = schema or [str(name) for name in data.columns]
+            data = self._pandas_rows(data, schema)
         if verifySchema and isinstance(data, list) and isinstance(schema, StructType):
             # Arrow would store 2.7 in a column of integers as 2.
             verify = _make_type_verifier(schema)
             for row in data:
                 verify(row)
         return super().createDataFrame(data, schema)
+
+    def _sends_pandas_by_arrow(self) -> bool:
+        """Connect always does, which turns NaN into NULL. Classic Spark does so on request, and by default since 4.2."""
+        default = [int(number) for number in self.version.split(".")[:2]] >= [4, 2]
+        chosen = [value for key in ARROW_SETTINGS if (value := self._client.chosen.get(key))]
+        return chosen[0].lower() == "true" if chosen else default
+
+    def _pandas_rows(self, frame: Any, schema: Any) -> list[Any]:
+        convert: Any = ClassicSession._convert_from_pandas
+        options = {}
+        if "prefer_timestamp_ntz" in inspect.signature(convert).parameters:
+            options["prefer_timestamp_ntz"] = self.conf.get("spark.sql.timestampType") == "TIMESTAMP_NTZ"
+        return convert(self, frame, schema, self.conf.get("spark.sql.session.timeZone"), **options)
+
+    _get_numpy_record_dtype = ClassicSession._get_numpy_record_dtype
 
     def addArtifacts(self, *path: str, pyfile: bool = False, archive: bool = False, file: bool = False) -> None:
         if archive or pyfile == file:

@@ -94,5 +94,6 @@ def add_to_module_path(path: str) -> None:
         raise FileNotFoundError(f"the Python file {path} does not exist: correct --py-files or addPyFile()")
     entry = os.path.dirname(path) if path.endswith(".py") else path
     if entry not in sys.path[1:]:
-        sys.path.insert(1, entry)
+        # The neighbours of a single file must not hide other modules.
+        sys.path.insert(1 if entry == path else len(sys.path), entry)
     importlib.invalidate_caches()
