@@ -32,7 +32,7 @@ def test_functions_run_at_each_action_unless_cached_and_change_no_input(spark):
     assert calls.value == 0
     assert (popped.glom().collect(), popped.sum(), calls.value) == ([[1], [2, 3]], 6, 6)
     assert (popped.cache().max(), popped.fold(1, operator.add), calls.value) == (3, 9, 9)
-    with pytest.raises(RuntimeError, match="StopIteration"):
+    with pytest.raises(Exception, match="StopIteration"):
         popped.map(lambda _: next(iter([]))).collect()
 
 

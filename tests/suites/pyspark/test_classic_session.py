@@ -3,6 +3,7 @@ import concurrent.futures
 import os
 import pickle
 
+import pandas
 import pytest
 from py4j.protocol import Py4JJavaError
 from pyspark import SparkConf, SparkContext, SparkFiles
@@ -77,6 +78,13 @@ def test_errors_come_at_the_call_and_in_the_classic_class(spark):
     with pytest.raises(Py4JJavaError) as caught:
         spark.read.json("broken.json", "n int", mode="FAILFAST").collect()
     assert caught.value.java_exception.getMessage() == str(caught.value)
+
+
+def test_nan_of_pandas_becomes_null_only_with_arrow(spark):
+    readings = pandas.DataFrame({"value": [float("nan")], "at": pandas.to_datetime(["2026-03-01 12:00"])})
+    for arrow, expected in ((False, "nan"), (True, "None")):
+        spark.conf.set("spark.sql.execution.arrow.pyspark.enabled", arrow)
+        assert [str(value) for value in spark.createDataFrame(readings).first()] == [expected, "2026-03-01 12:00:00"]
 
 
 def test_a_relative_path_belongs_to_the_folder_of_its_call(spark, tmp_path):
