@@ -1,12 +1,10 @@
 //! Creating a table: version 0, with protocol and metadata. A job leaves it empty, and a statement puts its rows there. Edge.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use arrow::datatypes::{DataType, Schema, SchemaRef};
-use delta_kernel::actions::Metadata;
-use delta_kernel::engine::arrow_conversion::TryIntoKernel;
-use delta_kernel::schema::StructType;
 use deltalake_core::kernel::CommitInfo;
 use lake_engine_base::{EngineError, Result, sql_type};
 use lake_engine_stores::Stores;
@@ -17,9 +15,10 @@ use url::Url;
 
 use super::columns::physical_path;
 use super::commit::{CONFLICT, CommitRequest, metrics, transactions};
+use super::definition::{MAPPING_MODE, TableDefinition};
 use super::log::{Draft, Put, put};
 use super::protocol::Protocol;
-use super::table::{DeltaTable, NewTable, Snapshot, annotate};
+use super::table::{DeltaTable, NewTable, Snapshot};
 use super::types::table_schema;
 
 /// The code of a table that cannot be created; with class `conflict`, because others have created another one there.
@@ -29,7 +28,7 @@ const BACKOFF: Duration = Duration::from_millis(100);
 /// Characters that Spark allows in names of columns only with column mapping, which fewer programs can read.
 const SPARK_REFUSES: [char; 10] = [' ', ',', ';', '{', '}', '(', ')', '\n', '\t', '='];
 /// Properties whose features need work at creation that we do not do.
-const REFUSED: [&str; 3] = ["delta.columnMapping.mode", "delta.enableInCommitTimestamps", "delta.enableRowTracking"];
+const REFUSED: [&str; 2] = ["delta.enableInCommitTimestamps", "delta.enableRowTracking"];
 
 pub(super) async fn create(stores: &Arc<Stores>, location: &Url, table: &NewTable) -> Result<Snapshot> {
     let schema = planned_schema(table)?;
@@ -38,7 +37,7 @@ pub(super) async fn create(stores: &Arc<Stores>, location: &Url, table: &NewTabl
     }
     let id = uuid::Uuid::new_v4().to_string();
     warn_of_names(&schema, &table.name);
-    let created = Box::pin(put_first(stores, location, &draft(&id, &schema, table)?)).await?;
+    let created = Box::pin(put_first(stores, location, &draft(&id, table, None)?)).await?;
     // Others may have been first, or have committed since.
     let is_our_entry = created.version() == 0 && created.id() == id.as_str();
     agreeing(if is_our_entry { created.blank() } else { created }, &schema, table)
@@ -48,11 +47,12 @@ pub(super) async fn create_with_rows(
     stores: &Arc<Stores>,
     location: &Url,
     table: &NewTable,
+    declared: Option<&TableDefinition>,
     request: &CommitRequest,
 ) -> Result<Snapshot> {
     let schema = planned_schema(table)?;
     let id = uuid::Uuid::new_v4().to_string();
-    let mut draft = draft(&id, &schema, table)?;
+    let mut draft = draft(&id, table, declared)?;
     let parameters = request.change.parameters.iter().map(|(name, value)| ((*name).to_owned(), json!(value)));
     draft.info.operation_parameters.get_or_insert_default().extend(parameters);
     draft.info.operation = Some(request.change.operation.to_owned());
@@ -62,7 +62,9 @@ pub(super) async fn create_with_rows(
     draft.adds.clone_from(&request.adds);
     // An old table may have no version 0 any more.
     if DeltaTable::open(stores, location).await?.is_none() {
-        warn_of_names(&schema, &table.name);
+        if !table.properties.contains_key(MAPPING_MODE) {
+            warn_of_names(&schema, &table.name);
+        }
         lake_proto::point::reached("commit-before-put");
         let created = Box::pin(put_first(stores, location, &draft)).await?;
         if created.id() == id.as_str() {
@@ -160,22 +162,16 @@ pub(super) fn check_layout(schema: &SchemaRef, table: &NewTable) -> Result<()> {
     }
 }
 
-fn draft(id: &str, schema: &SchemaRef, table: &NewTable) -> Result<Draft> {
-    let protocol = Protocol::for_new(schema, &table.properties);
-    let kernel: StructType = schema.as_ref().try_into_kernel()?;
+fn draft(id: &str, table: &NewTable, declared: Option<&TableDefinition>) -> Result<Draft> {
+    let definition = TableDefinition::from_new(table, declared)?;
+    let protocol = definition.protocol(&Protocol::for_new(&Arc::new(Schema::empty()), &BTreeMap::new()))?;
     let wrong = |error: serde_json::Error| EngineError::internal(error.to_string());
-    let mut fields = serde_json::to_value(&kernel).map_err(wrong)?;
-    annotate(&mut fields, &table.schema);
-    let metadata = json!({
+    let metadata = definition.to_metadata(json!({
         "id": id,
-        "name": table.name,
+        "name": (!table.name.is_empty()).then_some(&table.name),
         "format": { "provider": "parquet", "options": {} },
-        "schemaString": fields.to_string(),
-        "partitionColumns": table.partition_by,
-        "configuration": table.properties,
         "createdTime": chrono::Utc::now().timestamp_millis(),
-    });
-    let metadata: Metadata = serde_json::from_value(metadata).map_err(wrong)?;
+    }))?;
     let parameters = json!({
         "isManaged": "false",
         "partitionBy": serde_json::to_string(&table.partition_by).map_err(wrong)?,

@@ -19,7 +19,7 @@
 //! `ledger` has what commits say of themselves, for people and for those who keep tables in order; `log_files` what the files
 //! of a log are good for, and `expire` removes those that are good for nothing. `clustered` says which columns files may be
 //! clustered by. `pins` has the versions that are kept under a name. `mentions` reads an entry line by line, and
-//! `readable` finds by entries how far back a table can be read. [`adopt`] converts and clones, and [`manifest`] lists the
+//! `readable` finds by entries how far back a table can be read. `definition` is a table as CREATE and ALTER describe it. [`adopt`] converts and clones, and [`manifest`] lists the
 //! data files for readers that know no log.
 
 pub mod adopt;
@@ -36,6 +36,7 @@ pub mod conflict;
 pub mod constraints;
 mod create;
 mod damage;
+pub mod definition;
 mod dv;
 mod expire;
 mod feed;
@@ -95,7 +96,7 @@ pub use replace::{Replacement, split_replace};
 pub use scan::{ChangesProvider, DeltaFilesScanExec, DeltaTableProvider, FILE, ROW_NUMBER, with_changes};
 pub use state::Memory;
 pub use table::{COLUMN_METADATA, DeltaTable, NewTable, OVERTAKEN, Snapshot};
-pub use types::{table_schema, without_null};
+pub use types::table_schema;
 pub use versions::{Wanted, as_it_was, opens_since, version_of};
 pub use write::{
     CHANGE_TYPE, CHANGES, Check, CheckKind, DeltaWriteExec, ExpectationCount, QuarantineSpec, Samples, WriteSpec,

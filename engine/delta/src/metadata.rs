@@ -18,7 +18,7 @@ use super::table::{COLUMN_METADATA, annotate};
 use super::widening::{self, CHANGES, is_widening};
 
 /// The property of tables with column mapping that has the highest number of a column so far.
-const LAST_ID: &str = "delta.columnMapping.maxColumnId";
+pub(super) const LAST_ID: &str = "delta.columnMapping.maxColumnId";
 
 /// What a commit makes of a table besides its rows.
 #[derive(Debug, Clone, PartialEq)]
@@ -88,23 +88,23 @@ pub(super) fn may_widen(properties: &HashMap<String, String>, shape: &Shape) -> 
         || shape.properties.iter().any(|(key, value)| is_on(key, value))
 }
 
-fn damaged(error: serde_json::Error) -> EngineError {
+pub(super) fn damaged(error: serde_json::Error) -> EngineError {
     EngineError::internal(format!("the metadata of a table cannot be changed: {error}"))
 }
 
-fn set(object: &mut Value, key: &str, value: Value) -> Result<()> {
+pub(super) fn set(object: &mut Value, key: &str, value: Value) -> Result<()> {
     let object = object.as_object_mut().ok_or_else(|| EngineError::internal("the metadata of a table is no object"))?;
     object.insert(key.to_owned(), value);
     Ok(())
 }
 
 /// The fields of a struct in the log.
-fn fields_of(kind: &Value) -> Vec<Value> {
+pub(super) fn fields_of(kind: &Value) -> Vec<Value> {
     kind.get("fields").and_then(Value::as_array).cloned().unwrap_or_default()
 }
 
 /// The highest number of a column in a schema of the log.
-fn greatest_id(schema: &Value) -> i64 {
+pub(super) fn greatest_id(schema: &Value) -> i64 {
     let of_entry = |(key, value): (&String, &Value)| match value.as_i64() {
         Some(id) if key == COLUMN_ID => id,
         _ => greatest_id(value),

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::change::ProtocolChange;
 use super::constraints::CONSTRAINT;
+use super::definition::{DEFAULT, GENERATED};
 use super::widening;
 
 /// The protocol action: versions and named features.
@@ -68,10 +69,6 @@ const WRITE_WHEN_UNUSED: &str = "identityColumns";
 const IDENTITY: &str = "delta.identity.start";
 /// Whether such a column also takes values that are given.
 const EXPLICIT: &str = "delta.identity.allowExplicitInsert";
-/// Marks a column with a default.
-const DEFAULT: &str = "CURRENT_DEFAULT";
-/// Marks a column that is computed from others.
-const GENERATED: &str = "delta.generationExpression";
 /// The feature of tables with wall-clock times.
 const TIMESTAMP_NTZ: &str = "timestampNtz";
 /// The feature of tables whose columns may get wider types.

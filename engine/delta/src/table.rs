@@ -26,6 +26,7 @@ pub use self::annotations::COLUMN_METADATA;
 pub(crate) use self::annotations::annotate;
 use super::columns::{Columns, Mapping};
 use super::commit::CommitRequest;
+use super::definition::TableDefinition;
 use super::files::LiveFile;
 use super::metadata::Reshaping;
 use super::position::Position;
@@ -52,7 +53,7 @@ pub struct DeltaTable;
 /// What a new table is made of.
 #[derive(Debug, Clone)]
 pub struct NewTable {
-    /// Its name, for its metadata.
+    /// Its name, for its metadata; empty for a table that is known by its path.
     pub name: String,
     /// Its columns; turned into table types by [`super::table_schema`].
     pub schema: SchemaRef,
@@ -147,7 +148,8 @@ impl DeltaTable {
         super::create::create(stores, &normal(location), table).await
     }
 
-    /// Creates the table with the files of `request` in its version 0, and opens it.
+    /// Creates the table with the files of `request` in its version 0, and opens it. `declared` has its comment, and what else
+    /// a statement says of its columns.
     ///
     /// # Errors
     /// `invalid-job` as [`Self::create`]; `conflict` (code `delta-conflict`) when any other table is there, or gets there first.
@@ -155,9 +157,10 @@ impl DeltaTable {
         stores: &Arc<Stores>,
         location: &Url,
         table: &NewTable,
+        declared: Option<&TableDefinition>,
         request: &CommitRequest,
     ) -> Result<Snapshot> {
-        Box::pin(super::create::create_with_rows(stores, &normal(location), table, request)).await
+        Box::pin(super::create::create_with_rows(stores, &normal(location), table, declared, request)).await
     }
 }
 

@@ -8,23 +8,8 @@ use lake_engine_base::batches::plain_value;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 
-/// Marks a column in which a new table takes no NULL.
-const REQUIRED: &str = "lake.required";
-
-/// The columns of a query, for a new table that takes no NULL in those with these names.
-pub fn without_null(columns: &Schema, names: &[String]) -> Schema {
-    let marked = |field: &FieldRef| {
-        if !names.iter().any(|name| name.eq_ignore_ascii_case(field.name())) {
-            return field.clone();
-        }
-        let mark = HashMap::from([(REQUIRED.to_owned(), String::new())]);
-        Arc::new(field.as_ref().clone().with_metadata(mark))
-    };
-    Schema::new(columns.fields().iter().map(marked).collect::<Fields>())
-}
-
 /// The columns a new table gets for rows of `schema`: text as `Utf8`, instants in microseconds, unsigned numbers in
-/// the next wider signed type. Metadata is dropped, and every column may be NULL but those of `without_null`, as in Spark:
+/// the next wider signed type. Metadata is dropped, and every column may be NULL, as in Spark:
 /// that a query happens to give no NULL today is no promise of the table.
 ///
 /// # Errors
@@ -48,8 +33,7 @@ pub fn table_schema(schema: &Schema) -> Result<SchemaRef> {
 }
 
 fn table_field(field: &Field, path: &str) -> Result<FieldRef> {
-    let may_be_null = !field.metadata().contains_key(REQUIRED);
-    Ok(Arc::new(Field::new(field.name(), table_type(field.data_type(), path)?, may_be_null)))
+    Ok(Arc::new(Field::new(field.name(), table_type(field.data_type(), path)?, true)))
 }
 
 fn is_stored_as_it_is(kind: &DataType) -> bool {

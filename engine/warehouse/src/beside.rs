@@ -109,11 +109,7 @@ impl Session {
             Asked::Rework(change) => &change.table,
             Asked::Delta(command) => &command.table,
             // Later statements of the transaction change the version that the first one has seen.
-            Asked::MoreRows { name, .. } | Asked::MoreColumns { name, .. } | Asked::Properties { name, .. }
-                if is_in_transaction =>
-            {
-                name
-            }
+            Asked::MoreRows { name, .. } | Asked::Alter { name, .. } if is_in_transaction => name,
             _ => return Ok(None),
         };
         let sight = self.sight().await?;

@@ -2,13 +2,11 @@
 
 use std::sync::Arc;
 
-use arrow::datatypes::{FieldRef, Schema};
 use datafusion::common::ScalarValue;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::{CONFLICT, Shape, table_schema};
-use lake_engine_session::planning;
-use lake_engine_tables::catalog::{Edit, Grant, Otherwise, Outside, Scope, User, View, name_taken, schema_exists};
+use lake_engine_delta::CONFLICT;
+use lake_engine_tables::catalog::{Edit, Grant, Otherwise, Outside, Scope, User, View, name_taken};
 use lake_job::TableName;
 use lake_proto::ErrorClass;
 
@@ -23,35 +21,7 @@ use super::writes::{self, SaveMode, TableWrite, Writing};
 use super::{Answer, Entry, EntryKind, dependents, mistakes};
 
 impl Session {
-    /// Makes a table of the rows of a query.
-    pub(super) async fn make_table(
-        &self,
-        name: &TableName,
-        planned: Planned,
-        partition_by: &[String],
-        required: &[String],
-        otherwise: Otherwise,
-        command: &str,
-    ) -> Result<Answer> {
-        let sight = self.sight().await?;
-        let is_new = sight.open(&self.warehouse.tables, name).await?.is_none();
-        let writing = self.writing(name, &planned.context, &sight);
-        let operation = match (otherwise, command) {
-            (Otherwise::Replace, "SELECT") => "CREATE OR REPLACE TABLE AS SELECT",
-            (Otherwise::Replace, _) => "CREATE OR REPLACE TABLE",
-            (_, "SELECT") => "CREATE TABLE AS SELECT",
-            _ => "CREATE TABLE",
-        };
-        let rows = Box::pin(writing.create(planned.plan, partition_by, required, otherwise, operation)).await?;
-        let owner = self.owner(&sight);
-        // Without rows another client has made it meanwhile.
-        if is_new && rows.is_some() && owner != User::Administrator && Outside::location(name).is_none() {
-            Box::pin(self.edit(Edit::Own { name: name.clone(), owner })).await?;
-        }
-        Ok(made(command, rows))
-    }
-
-    /// The same for a table that only this client sees, until it goes away.
+    /// Makes a table that only this client sees, until it goes away.
     pub(super) async fn make_temporary_table(
         &self,
         name: &TableName,
@@ -139,7 +109,7 @@ impl Session {
         }
         let (from, to) = (from.clone(), to.clone());
         let edit = if sight.open(tables, &from).await?.is_some() {
-            let path = tables.path(&sight.objects, &from).ok_or_else(|| is_elsewhere(&from))?;
+            let path = tables.stored_place(&sight.objects, &from).ok_or_else(|| is_elsewhere(&from))?;
             Edit::RenameTable { from, to, path }
         } else if sight.objects.views.contains_key(&from) {
             Edit::RenameView { from, to }
@@ -151,24 +121,13 @@ impl Session {
         self.change(&edit, "ALTER TABLE").await
     }
 
-    /// Gives a table the columns of a query behind its own. Rows that are there have NULL in them.
-    pub(super) async fn add_columns(&self, name: &TableName, planned: Planned) -> Result<Answer> {
-        self.check_not_own(name)?;
-        let sight = self.sight().await?;
-        let table = writes::open(&self.warehouse, &sight, name).await?;
-        let new = table_schema(planning::columns(&planned.context, &planned.plan)?.as_ref())?;
-        let there = table.schema().fields();
-        let is_there = |new: &&FieldRef| there.iter().any(|field| field.name().eq_ignore_ascii_case(new.name()));
-        if let Some(field) = new.fields().iter().find(is_there) {
-            let message =
-                format!("table {name} has a column '{}' already: give the new one another name", field.name());
-            return Err(EngineError::invalid("write-columns", message));
+    /// REFRESH TABLE
+    pub(super) async fn refresh(&self, name: &TableName) -> Result<Answer> {
+        self.warehouse.forget_names().await;
+        if !self.has_temporary(&name.table) {
+            self.check_there(&self.sight().await?, name).await?;
         }
-        let columns: Vec<FieldRef> = there.iter().chain(new.fields()).cloned().collect();
-        let (partition_by, properties) = (table.partition_columns().to_vec(), Vec::new());
-        let shape = Shape { schema: Arc::new(Schema::new(columns)), partition_by, properties };
-        Box::pin(self.writing(name, &planned.context, &sight).reshape(&table, &shape, "ADD COLUMNS")).await?;
-        Ok(done("ALTER TABLE"))
+        Ok(done("REFRESH"))
     }
 
     pub(super) fn writing<'a>(
@@ -260,7 +219,11 @@ impl Session {
             return Ok(done(command));
         }
         let sight = self.sight().await?;
-        self.check(&sight, edit).await?;
+        let left = Box::pin(self.comment_in_log(edit)).await?;
+        if left.is_none() {
+            self.check(&sight, edit).await?;
+        }
+        let edit = left.as_ref().unwrap_or(edit);
         // In a transaction a mistake is found now, and not at its end.
         sight.objects.after(edit.clone())?;
         Box::pin(self.edit(edit.clone())).await?;
@@ -278,9 +241,6 @@ impl Session {
     /// Refuses a change that does not go with the tables that are there.
     async fn check(&self, sight: &Sight, edit: &Edit) -> Result<()> {
         match edit {
-            Edit::CreateSchema { name, otherwise: Otherwise::Fail } if self.has_schema(sight, name).await? => {
-                Err(schema_exists(name))
-            }
             Edit::CommentOnTable { name, .. } if sight.open(&self.warehouse.tables, name).await?.is_none() => {
                 Err(self.no_table(name).await)
             }
@@ -308,7 +268,11 @@ impl Session {
                 Ok(())
             }
             Edit::Own { name, .. } => self.check_there(sight, name).await,
-            Edit::CommentOnSchema { name, .. } if !self.has_schema(sight, name).await? => Err(no_schema(name)),
+            Edit::CommentOnSchema { name, .. } | Edit::SetSchemaOptions { name, .. }
+                if !self.has_schema(sight, name).await? =>
+            {
+                Err(no_schema(name))
+            }
             _ => Ok(()),
         }
     }
@@ -350,7 +314,7 @@ pub(super) fn is_elsewhere(name: &TableName) -> EngineError {
 }
 
 /// A table was made of so many rows; `None` when there was one.
-fn made(command: &str, rows: Option<u64>) -> Answer {
+pub(super) fn made(command: &str, rows: Option<u64>) -> Answer {
     match rows.filter(|_| command == "SELECT") {
         Some(rows) => Answer::Done { command: command.to_owned(), rows: Some(rows), changes: None },
         None => done("CREATE TABLE"),

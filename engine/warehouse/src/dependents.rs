@@ -16,9 +16,10 @@ const SHOWN: usize = 10;
 /// The warning for a change of `objects` after which views fail; `None` for any other.
 pub(super) fn warning(objects: &Objects, edit: &Edit) -> Option<String> {
     let name = match edit {
-        Edit::RenameTable { from: name, .. } | Edit::RenameView { from: name, .. } | Edit::DropTable { name, .. } => {
-            name
-        }
+        Edit::RenameTable { from: name, .. }
+        | Edit::RenameView { from: name, .. }
+        | Edit::DropTable { name, .. }
+        | Edit::UnregisterTable { name, .. } => name,
         Edit::DropView { name, .. } if objects.views.contains_key(name) => name,
         _ => return None,
     };

@@ -27,7 +27,11 @@ impl Session {
             return shown::definition(of_table("TEMPORARY TABLE", name, &rows.schema(), &[]));
         }
         let text = match (names.sight.open(&self.warehouse.tables, name).await?, names.sight.objects.views.get(name)) {
-            (Some(table), _) => of_table("TABLE", name, table.schema(), table.partition_columns()),
+            (Some(table), _) => {
+                let text = of_table("TABLE", name, table.schema(), table.partition_columns());
+                let url = table.location().as_str().replace('\'', "%27");
+                if names.sight.objects.is_external(name) { format!("{text} LOCATION '{url}'") } else { text }
+            }
             (None, Some(view)) => of_view(name, view),
             (None, None) => return Err(self.no_table(name).await),
         };
@@ -83,6 +87,6 @@ fn parts(name: &TableName) -> impl Iterator<Item = &str> {
     [name.schema.as_str(), name.table.as_str()].into_iter().filter(|part| !part.is_empty())
 }
 
-fn quoted(name: &str) -> String {
+pub(super) fn quoted(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }

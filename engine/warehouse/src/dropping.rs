@@ -6,6 +6,7 @@ use chrono::Utc;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_tables::catalog::{self, Edit, Otherwise, Right, Scope};
 use lake_job::TableName;
+use url::Url;
 
 use super::commands::{done, is_elsewhere, no_schema};
 use super::session::Session;
@@ -17,21 +18,23 @@ use super::{Answer, EntryKind};
 const LONGEST_REMOVAL: Duration = Duration::from_secs(30);
 
 impl Session {
-    /// Takes the name from a table. Its files stay, so that queries and jobs that read it can end.
+    /// Takes the name from a table. The files of an external one stay for ever. Those in a shared warehouse stay for a week, so
+    /// that queries and jobs that read them can end. Others go at once, as in Spark, so that a new table can have the folder.
     pub(super) async fn drop_table(&self, name: &TableName, otherwise: Otherwise) -> Result<Answer> {
         let own = self.tables.lock().remove(name);
         if own.is_some() {
             return Ok(done("DROP TABLE"));
         }
         let (sight, tables) = (self.sight().await?, &self.warehouse.tables);
-        if sight.open(tables, name).await?.is_none() {
+        if sight.objects.location(name).is_none() && sight.open(tables, name).await?.is_none() {
             if sight.objects.views.contains_key(name) {
                 return Err(refused(&format!("{name} is a view: write DROP VIEW")));
             }
             return if otherwise == Otherwise::Leave { Ok(done("DROP TABLE")) } else { Err(self.no_table(name).await) };
         }
-        let edit = self.dropped(&sight, name).await?;
+        let (edit, folder) = self.dropped(&sight, name).await?;
         let answer = self.change(&edit, "DROP TABLE").await?;
+        Box::pin(self.remove_folders(folder.as_slice())).await?;
         let is_in_transaction = self.transaction().is_some();
         if !is_in_transaction {
             Box::pin(self.remove_dropped()).await;
@@ -65,16 +68,19 @@ impl Session {
             let message = format!("schema {name} has the table {table}: DROP SCHEMA {name} CASCADE drops it, too");
             return Err(EngineError::invalid("schema-filled", message));
         }
-        let mut edits = Vec::with_capacity(tables.len() + 1);
+        let (mut edits, mut folders) = (Vec::with_capacity(tables.len() + 1), Vec::new());
         for table in &tables {
             // Only the list of the store says which tables there are, so their rights are not among those of the statement.
             sight.objects.grants.check(&self.user, Right::Own, &Scope::Table(table.clone()))?;
-            edits.push(self.dropped(&sight, table).await?);
+            let (edit, folder) = self.dropped(&sight, table).await?;
+            edits.push(edit);
+            folders.extend(folder);
         }
         edits.push(Edit::DropSchema { name: name.to_owned(), cascade });
         // In a transaction a mistake is found now, and not at its end.
         sight.objects.after_all(&edits)?;
         Box::pin(self.edit_all(edits)).await?;
+        Box::pin(self.remove_folders(&folders)).await?;
         self.warehouse.forget_names().await;
         let is_in_transaction = self.transaction().is_some();
         if !is_in_transaction && !tables.is_empty() {
@@ -85,9 +91,13 @@ impl Session {
 
     /// The tables of the warehouse in a schema.
     async fn tables_in(&self, sight: &Sight, schema: &str) -> Result<Vec<TableName>> {
-        let (entries, mut tables) = (self.entries().await?, Vec::new());
+        // A name with a LOCATION goes also when its folder is gone, or cannot be read.
+        let is_located = |name: &TableName| sight.objects.location(name).is_some();
+        let located = sight.objects.places.keys().filter(|name| name.schema == schema && is_located(name));
+        let mut tables: Vec<TableName> = located.cloned().collect();
+        let entries = self.entries().await?;
         for entry in entries.iter() {
-            if entry.kind != EntryKind::Table || entry.name.schema != schema {
+            if entry.kind != EntryKind::Table || entry.name.schema != schema || is_located(&entry.name) {
                 continue;
             }
             // A temporary table has no place, and may hide one that has.
@@ -98,15 +108,36 @@ impl Session {
         Ok(tables)
     }
 
-    /// The change that takes the name from a table.
-    async fn dropped(&self, sight: &Sight, name: &TableName) -> Result<Edit> {
-        let tables = &self.warehouse.tables;
-        let path = tables.path(&sight.objects, name).ok_or_else(|| is_elsewhere(name))?;
-        let is_in_transaction = self.transaction().is_some();
-        if let Some(location) = tables.at(&path).filter(|_| !is_in_transaction) {
+    /// The change that takes the name from a table, and its folder if that is to be removed at once.
+    async fn dropped(&self, sight: &Sight, name: &TableName) -> Result<(Edit, Option<Url>)> {
+        let (objects, tables) = (&sight.objects, &self.warehouse.tables);
+        let path = tables.stored_place(objects, name).ok_or_else(|| is_elsewhere(name))?;
+        let unregister = Edit::UnregisterTable { name: name.clone(), path: path.clone() };
+        let is_own = |location: &Url| !objects.is_external(name) && !objects.has_alias(name, location.as_str());
+        let Some(location) = tables.location_by(objects, name).filter(is_own) else { return Ok((unregister, None)) };
+        let (is_in_transaction, is_located) = (self.transaction().is_some(), objects.location(name).is_some());
+        if is_in_transaction && is_located {
+            return Err(refused("a table in a schema with a LOCATION loses its files at once: COMMIT first"));
+        }
+        if !is_in_transaction {
             // A folder that is written after its table was dropped counts as one in use, and stays for ever.
             self.warehouse.beside.wait(&location).await;
+            if is_located || self.warehouse.is_private() {
+                // What was written into the folder by its path, or by another program, was not made under a name.
+                let table = sight.open(tables, name).await?;
+                let is_managed = table.is_some_and(|table| is_located || table.name().is_some());
+                return Ok((unregister, is_managed.then_some(location)));
+            }
         }
-        Ok(Edit::DropTable { name: name.clone(), path, at_ms: Utc::now().timestamp_millis() })
+        Ok((Edit::DropTable { name: name.clone(), path, at_ms: Utc::now().timestamp_millis() }, None))
+    }
+
+    async fn remove_folders(&self, folders: &[Url]) -> Result<()> {
+        for folder in folders {
+            let removed = catalog::remove_table(&self.warehouse.stores, folder).await;
+            removed
+                .map_err(|error| error.within(format!("the table was dropped, but files are left in '{folder}'")))?;
+        }
+        Ok(())
     }
 }

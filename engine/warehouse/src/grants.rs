@@ -124,7 +124,7 @@ fn grantee(grantee: &ast::Grantee) -> Result<Grantee> {
     }
 }
 
-fn only(name: &ObjectName) -> Result<String> {
+pub(super) fn only(name: &ObjectName) -> Result<String> {
     match name.0.as_slice() {
         [part] => part.as_ident().map(person).ok_or_else(|| refused(GRANTED)),
         _ => Err(refused(&format!("'{name}' is no user or role: write a name with dots or '@' in quotes"))),
@@ -132,7 +132,7 @@ fn only(name: &ObjectName) -> Result<String> {
 }
 
 /// A user or role as the file of users has it. The case counts in quotes alone.
-pub(super) fn person(name: &Ident) -> String {
+fn person(name: &Ident) -> String {
     if name.quote_style.is_some() { name.value.clone() } else { name.value.to_lowercase() }
 }
 
@@ -142,8 +142,9 @@ impl Asked {
         match self {
             Self::NewTable { name, is_temporary: false, .. }
             | Self::MoreRows { name, .. }
-            | Self::MoreColumns { name, .. }
-            | Self::Properties { name, .. }
+            | Self::Alter { name, .. }
+            | Self::Register { name, .. }
+            | Self::Change { edit: Edit::CommentOnTable { name, .. } | Edit::CommentOnColumn { name, .. }, .. }
             | Self::Truncate(name) => Some(name),
             Self::Write { name, .. } => Some(name),
             Self::Rework(change) => Some(&change.table),
@@ -165,6 +166,7 @@ impl Asked {
             | Self::Columns(_)
             | Self::Definition(_)
             | Self::Detail(_)
+            | Self::Refresh(_)
             | Self::Schema(_)
             | Self::TimeZone(_)
             | Self::NewView { is_temporary: true, .. }
@@ -176,9 +178,11 @@ impl Asked {
                 let replaced = (*otherwise == Otherwise::Replace).then(|| (Right::Own, table(name)));
                 std::iter::once((Right::Create, schema(name))).chain(replaced).collect()
             }
-            Self::DropTable { name, .. } | Self::MoreColumns { name, .. } | Self::Properties { name, .. } => {
+            Self::DropTable { name, .. } | Self::Alter { name, .. } => {
                 vec![(Right::Own, table(name))]
             }
+            Self::Register { name, .. } => vec![(Right::Create, schema(name))],
+            Self::NewSchema(_) => vec![(Right::Create, Scope::Warehouse)],
             Self::Rename { from, to, .. } => vec![(Right::Own, table(from)), (Right::Create, schema(to))],
             Self::MoreRows { name, is_overwrite, .. } => {
                 let removed = is_overwrite.then(|| (Right::Delete, table(name)));
@@ -198,7 +202,7 @@ impl Asked {
                 grant.scopes.iter().cloned().chain(schemas).map(|scope| (Right::Own, scope)).collect()
             }
             Self::Change { edit, .. } => vec![match edit {
-                Edit::CreateSchema { .. } => (Right::Create, Scope::Warehouse),
+                Edit::SetSchemaOptions { name, .. } => (Right::Create, Scope::Schema(name.clone())),
                 Edit::CommentOnSchema { name, .. } if name == PUBLIC => (Right::Create, Scope::Schema(String::new())),
                 Edit::CommentOnSchema { name, .. } => (Right::Create, Scope::Schema(name.clone())),
                 Edit::DropView { name, .. }
@@ -249,6 +253,7 @@ impl Session {
             // What is not there is for the statement to report.
             if let Scope::Table(name) = &scope
                 && !objects.views.contains_key(name)
+                && objects.location(name).is_none()
                 && sight.open(&self.warehouse.tables, name).await?.is_none()
             {
                 continue;

@@ -3,8 +3,8 @@
 //! A process opens one [`Warehouse`]; each client has a [`Session`] in it, which prepares statements and runs them. `statement`
 //! says what one asks for, `names` what its names mean while it runs, `older` those of older versions, `view` plans what stands
 //! behind a view, `shown` makes the answers of SHOW and DESCRIBE, `writes` puts rows into tables, `changes` makes queries of
-//! UPDATE and its like, which `changing` applies, `definitions` has those of tables, `delta_lake` those that no parser has,
-//! `properties` sets what they are written with, `trees` makes parts of queries, `commands` is what a session does with all of
+//! UPDATE and its like, which `changing` applies, `ddl` reads definitions of tables, `delta_lake` those that no parser has,
+//! `properties` checks what they are written with, `trees` makes parts of queries, `commands` is what a session does with all of
 //! them, `transaction` what it keeps from BEGIN to COMMIT, which are in `block`, `grants` says who may run what, `mistakes`
 //! explains what went wrong, at its place. `cluster` has large queries run on workers, `journal` knows what runs and has run,
 //! `queue` lets so many run at once. `rows` is how a query gets its rows, for
@@ -18,8 +18,10 @@
 //! `describing` answers SHOW CREATE TABLE and DESCRIBE DETAIL, and `dependents` finds views that lose a table.
 //! `program` is what only the warehouse of one PySpark program has, and `placement` has its queries and writes run on workers.
 //! `cache` keeps the rows of queries for a session, and `legacy_times` follows Spark's legacy policy for patterns of times.
+//! `creating` makes tables, `locations` finds their places, and `altering` changes their metadata.
 //! Never here: protocols of clients, how an answer is printed.
 
+mod altering;
 mod beside;
 mod block;
 mod byte_texts;
@@ -29,7 +31,8 @@ mod changing;
 mod cluster;
 mod column_metadata;
 mod commands;
-mod definitions;
+mod creating;
+mod ddl;
 mod delta_lake;
 mod dependents;
 mod describing;
@@ -41,6 +44,7 @@ mod inserts;
 mod journal;
 mod legacy_times;
 mod local_times;
+mod locations;
 mod mistakes;
 mod names;
 mod older;

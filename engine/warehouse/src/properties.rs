@@ -1,71 +1,91 @@
-//! ALTER TABLE … SET TBLPROPERTIES: the properties that a job can give a new table, for one that is there. Edge.
+//! The table properties that a statement may set: those of jobs, and those that only Spark's programs have. Pure.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
-use datafusion::logical_expr::Expr;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::constraints::{self, CONSTRAINT};
-use lake_engine_delta::{CONFLICT, Shape, Snapshot};
+use lake_engine_delta::constraints::CONSTRAINT;
+use lake_engine_delta::definition::{MAPPING_MODE, is_protocol_property};
 use lake_engine_tables::maintain::AUTO_COMPACT;
-use lake_job::{TableName, check_property};
-use lake_proto::ErrorClass;
-use lake_proto::quantity::counted;
+use lake_job::{check_property, property_spelling};
 
-use super::commands::done;
-use super::session::Session;
-use super::transaction::Sight;
-use super::{Answer, writes};
+const BOOLEAN: &[&str] = &["true", "false"];
+const OFF: &[&str] = &["false"];
 
-impl Session {
-    /// Sets properties of a table. When others have changed it meanwhile, it is done again on what they have left.
-    pub(super) async fn set_properties(&self, name: &TableName, properties: &[(String, String)]) -> Result<Answer> {
-        self.check_not_own(name)?;
-        for (key, value) in properties {
-            check(key, value).map_err(|message| EngineError::invalid("delta-property", message))?;
-        }
-        let mut attempt = 0;
-        loop {
-            attempt += 1;
-            let sight = self.sight().await?;
-            let table = writes::open(&self.warehouse, &sight, name).await?;
-            for (key, text) in properties {
-                if let Some(constraint) = key.strip_prefix(CONSTRAINT) {
-                    let checked = Box::pin(self.check_rows(&sight, &table, text)).await;
-                    checked.map_err(|error| error.within(format!("constraint '{constraint}' of table {name}")))?;
-                }
-            }
-            let (schema, partition_by) = (table.schema().clone(), table.partition_columns().to_vec());
-            let shape = Shape { schema, partition_by, properties: properties.to_vec() };
-            let writing = self.writing(name, &self.context, &sight);
-            match Box::pin(writing.reshape(&table, &shape, "SET TBLPROPERTIES")).await {
-                Err(error) if error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
-                Err(error) => return Err(error),
-                Ok(()) => return Ok(done("ALTER TABLE")),
-            }
-        }
-    }
+/// What statements take besides the properties of jobs, with the values. All but the first two change no result: they say how
+/// files are laid out, or ask for less than every commit does.
+const CHOICES: [(&str, &[&str]); 12] = [
+    (MAPPING_MODE, &["none", "name", "id"]),
+    (AUTO_COMPACT, &["true", "false", "auto", "legacy"]),
+    ("delta.autoOptimize", BOOLEAN),
+    ("delta.autoOptimize.optimizeWrite", BOOLEAN),
+    ("delta.compatibility.symlinkFormatManifest.enabled", OFF),
+    ("delta.enableIcebergCompatV1", OFF),
+    ("delta.enableIcebergCompatV2", OFF),
+    ("delta.enableIcebergCompatV3", OFF),
+    ("delta.isolationLevel", &["Serializable", "WriteSerializable"]),
+    ("delta.randomizeFilePrefixes", BOOLEAN),
+    ("delta.randomPrefixLength", &["1", "2", "3", "4", "5", "6", "7", "8"]),
+    ("delta.tuneFileSizesForRewrites", BOOLEAN),
+];
 
-    /// Refuses a constraint that rows of the table violate.
-    async fn check_rows(&self, sight: &Sight, table: &Snapshot, text: &str) -> Result<()> {
-        let rows = self.context.read_table(Arc::new(sight.rows(table)))?;
-        let holds = constraints::condition(&self.context.state(), rows.schema(), text)?;
-        let violating = rows.filter(Expr::IsNotTrue(Box::new(holds)))?.count().await?;
-        if violating == 0 {
-            return Ok(());
-        }
-        let message = format!("{} violate it: change them first", counted(violating, "row"));
-        Err(EngineError::new(ErrorClass::DataQuality, "constraint", message))
-    }
+/// The properties as a table stores them. Delta's own keys and values count in any case.
+///
+/// # Errors
+/// `invalid-job` (code `delta-property`) for one that would not be honoured, and for a value that readers would ignore.
+pub(super) fn normalize(properties: &BTreeMap<String, String>) -> Result<BTreeMap<String, String>> {
+    let normal = |(key, value): (&String, &String)| {
+        let key = property_spelling(key);
+        Ok((
+            key.to_owned(),
+            normal_value(key, value).map_err(|message| EngineError::invalid("delta-property", message))?,
+        ))
+    };
+    properties.iter().map(normal).collect()
 }
 
-pub(super) fn check(key: &str, value: &str) -> Result<(), String> {
+/// Whether the files or the log of a table depend on a property, so that it stays when the others are replaced or unset.
+pub(super) fn is_structural(key: &str) -> bool {
+    let prefixes = [
+        "lake.",
+        "delta.columnMapping.",
+        "delta.rowTracking",
+        "delta.inCommitTimestamp",
+        "delta.enableInCommitTimestamps",
+    ];
+    prefixes.iter().any(|prefix| key.starts_with(prefix))
+}
+
+fn normal_value(key: &str, value: &str) -> Result<String, String> {
     let lower = key.to_ascii_lowercase();
     if lower.starts_with("lake.") {
         return Err(format!("'{key}' is kept by Lake itself: leave it out"));
     }
-    if key == AUTO_COMPACT {
-        let is_valid = matches!(value, "true" | "false");
-        return if is_valid { Ok(()) } else { Err(format!("'{key}' takes true or false, found '{value}'")) };
+    if !lower.starts_with("delta.") || is_protocol_property(key) {
+        return Ok(value.to_owned());
     }
-    if lower.starts_with("delta.") { check_property(key, value) } else { Ok(()) }
+    if let Some((_, choices)) = CHOICES.iter().find(|(known, _)| *known == key) {
+        let choice = choices.iter().find(|choice| choice.eq_ignore_ascii_case(value));
+        let expected = || format!("'{key}' takes {}, found '{value}'", choices.join(" or "));
+        return choice.map(|choice| (*choice).to_owned()).ok_or_else(expected);
+    }
+    let small = value.trim().to_ascii_lowercase();
+    if key == "delta.targetFileSize" {
+        return bytes(&small)
+            .map(|bytes| bytes.to_string())
+            .ok_or_else(|| format!("'{key}' takes a size such as 128mb, found '{value}'"));
+    }
+    let Err(problem) = check_property(key, value) else { return Ok(value.to_owned()) };
+    let mut spellings = [format!("interval {small}"), small].into_iter();
+    let is_valid = |value: &String| {
+        !key.starts_with(CONSTRAINT) && !key.ends_with("Columns") && check_property(key, value).is_ok()
+    };
+    spellings.find(is_valid).ok_or(problem)
+}
+
+fn bytes(size: &str) -> Option<u64> {
+    let digits = size.trim_end_matches(char::is_alphabetic);
+    let unit = size.strip_prefix(digits)?.trim_end_matches('b');
+    let (_, factor) =
+        [("", 1), ("k", 1 << 10), ("m", 1 << 20), ("g", 1 << 30)].into_iter().find(|(name, _)| *name == unit)?;
+    digits.parse::<u64>().ok()?.checked_mul(factor).filter(|bytes| *bytes > 0)
 }

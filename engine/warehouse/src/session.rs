@@ -40,7 +40,7 @@ use super::transaction::Transaction;
 use super::view::{self, Planned, plan, with_columns};
 use super::warehouse::Warehouse;
 use super::writes::TableWrite;
-use super::{Answer, Prepared, definitions, mistakes, parameters, shown, unread, writes};
+use super::{Answer, Prepared, mistakes, parameters, shown, unread, writes};
 
 /// One client's: settings, current schema, temporary views. Sessions share nothing else but the warehouse.
 pub struct Session {
@@ -232,7 +232,10 @@ impl Session {
         if let Some(prepared) = self.prepare_upkeep(text)? {
             return Ok(prepared);
         }
-        self.prepare_parsed(self.parsed(text)?, text).await
+        let schema = self.schema();
+        let definition = Reading { language: self.language, schema: &schema }.parse_ddl(text)?;
+        let asked = definition.map_or_else(|| self.asked(self.parsed(text)?, text), Ok)?;
+        self.prepare_asked(asked, text).await
     }
 
     /// The same for a statement that a door has parsed and rewritten; only with `Language::DataFusion`. `written` is the text of
@@ -245,7 +248,7 @@ impl Session {
             return Err(EngineError::internal("a parsed statement is in PostgreSQL's language"));
         }
         let text = statement.to_string();
-        let prepared = self.prepare_parsed(statement, &text).await?;
+        let prepared = self.prepare_asked(self.asked(statement, &text)?, &text).await?;
         Ok(Prepared { text: written.into(), ..prepared })
     }
 
@@ -265,11 +268,7 @@ impl Session {
     }
 
     pub(super) fn parsed(&self, text: &str) -> Result<Statement> {
-        lake_job::parse_statement(self.language, text).or_else(|error| {
-            let other = definitions::one_by_one(self.language, text);
-            let parsed = other.and_then(|other| lake_job::parse_statement(self.language, &other).ok());
-            parsed.ok_or_else(|| mistakes::located(error.into()))
-        })
+        lake_job::parse_statement(self.language, text).map_err(|error| mistakes::located(error.into()))
     }
 
     fn asked(&self, statement: Statement, text: &str) -> Result<Asked> {
@@ -277,8 +276,7 @@ impl Session {
         Reading { language: self.language, schema: &schema }.asked(statement, text)
     }
 
-    async fn prepare_parsed(&self, statement: Statement, text: &str) -> Result<Prepared> {
-        let asked = self.asked(statement, text)?;
+    async fn prepare_asked(&self, asked: Asked, text: &str) -> Result<Prepared> {
         let planned = match (&asked, asked.query()) {
             (Asked::Rework(change), _) => Some(Box::pin(self.found(change)).await?.planned),
             (_, Some(query)) => Some(Box::pin(self.planned(&asked, query)).await?),
@@ -397,14 +395,21 @@ impl Session {
                 };
                 self.make_view(name, view, *otherwise, *is_temporary).await
             }
-            Asked::NewTable { name, query, partition_by, required, otherwise, is_temporary, command } => {
+            Asked::NewTable { name, query, clauses, otherwise, is_temporary, command } => {
                 writes::check_names(self.language, query, name, &planned.plan)?;
+                if !clauses.ignored.is_empty() {
+                    *self.warning.lock() =
+                        Some(format!("{} has no effect on a Delta table: leave it out", clauses.ignored.join(", ")));
+                }
                 match is_temporary {
                     true => self.make_temporary_table(name, planned, *otherwise, command).await,
-                    false => self.make_table(name, planned, partition_by, required, *otherwise, command).await,
+                    false => Box::pin(self.make_table(name, planned, clauses, *otherwise, command)).await,
                 }
             }
-            Asked::MoreColumns { name, .. } => self.add_columns(name, planned).await,
+            Asked::Alter { name, alteration, otherwise, .. } => {
+                let added = planning::columns(&planned.context, &planned.plan)?;
+                Box::pin(self.alter(name, alteration, &added, *otherwise)).await
+            }
             Asked::MoreRows { name, columns, partition, is_overwrite, .. } => {
                 self.insert(name, planned, columns, partition.as_ref(), *is_overwrite).await
             }
@@ -437,7 +442,14 @@ impl Session {
             Asked::Truncate(name) => return Box::pin(self.truncate(name)).await,
             Asked::DropTable { name, otherwise } => return Box::pin(self.drop_table(name, *otherwise)).await,
             Asked::Rename { from, to, otherwise } => return Box::pin(self.rename(from, to, *otherwise)).await,
-            Asked::Properties { name, properties } => return Box::pin(self.set_properties(name, properties)).await,
+            Asked::Alter { name, alteration, otherwise, .. } => {
+                return Box::pin(self.alter(name, alteration, &Schema::empty(), *otherwise)).await;
+            }
+            Asked::Register { name, clauses, otherwise } => {
+                return Box::pin(self.register_table(name, clauses, *otherwise)).await;
+            }
+            Asked::NewSchema(schema) => return Box::pin(self.create_schema(schema)).await,
+            Asked::Refresh(name) => return Box::pin(self.refresh(name)).await,
             Asked::Grant { grant, within } => return Box::pin(self.grant(grant, within)).await,
             Asked::Change { edit, command } => return self.change(edit, command).await,
             Asked::NoSchema { name, otherwise, is_cascade } => {

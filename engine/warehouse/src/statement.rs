@@ -2,19 +2,19 @@
 //! Pure.
 
 use datafusion::sql::sqlparser::ast::{
-    CommentObject, CreateTable, CreateTableOptions, CreateView, Expr, HiveDistributionStyle, Ident, ObjectName,
-    ObjectType, Query, SchemaName, Set, ShowCreateObject, ShowStatementIn, ShowStatementOptions, Statement, Truncate,
-    Use, Value, ValueWithSpan,
+    CommentObject, CreateView, Expr, Ident, ObjectName, ObjectType, Query, Set, ShowCreateObject, ShowStatementIn,
+    ShowStatementOptions, Statement, Truncate, Use, Value, ValueWithSpan,
 };
 use lake_engine_base::{EngineError, Result};
 use lake_engine_tables::catalog::{Edit, Grant, Otherwise};
 use lake_job::{Language, TableName, older};
 
+use super::Upkeep;
 use super::changes::RowChange;
+use super::ddl::{Alteration, NewSchema, TableClauses};
 use super::delta_lake::DeltaCommand;
 use super::inserts::Partition;
 use super::writes::TableWrite;
-use super::{Upkeep, definitions};
 
 /// The schema of names without one, until a client chooses another: tables right below the root of the warehouse.
 pub(super) const PUBLIC: &str = "public";
@@ -64,9 +64,7 @@ pub(super) enum Asked {
     NewTable {
         name: TableName,
         query: Box<Query>,
-        partition_by: Vec<String>,
-        /// Columns that take no NULL.
-        required: Vec<String>,
+        clauses: Box<TableClauses>,
         otherwise: Otherwise,
         is_temporary: bool,
         /// What the answer calls it.
@@ -81,15 +79,22 @@ pub(super) enum Asked {
         to: TableName,
         otherwise: Otherwise,
     },
-    /// The query gives them, without rows.
-    MoreColumns {
+    /// CREATE TABLE without columns, for a table that exists.
+    Register {
         name: TableName,
-        query: Box<Query>,
+        clauses: Box<TableClauses>,
+        otherwise: Otherwise,
     },
-    Properties {
+    /// The query gives new columns, without rows.
+    Alter {
         name: TableName,
-        properties: Vec<(String, String)>,
+        alteration: Alteration,
+        query: Option<Box<Query>>,
+        otherwise: Otherwise,
     },
+    /// Only its name is checked, because each statement reads a table as it is.
+    Refresh(TableName),
+    NewSchema(NewSchema),
     /// Into these columns; into all when there are none.
     MoreRows {
         name: TableName,
@@ -148,7 +153,7 @@ impl Asked {
             | Self::Explanation { query, .. }
             | Self::NewView { query, .. }
             | Self::NewTable { query, .. }
-            | Self::MoreColumns { query, .. }
+            | Self::Alter { query: Some(query), .. }
             | Self::MoreRows { query, .. } => Some(query),
             _ => None,
         }
@@ -193,22 +198,19 @@ impl Reading<'_> {
                 _ => return Err(refused("SHOW COLUMNS takes FROM and a table")),
             },
             Statement::CreateView(view) => self.view(view, text)?,
-            Statement::CreateTable(table) => self.new_table(table)?,
-            Statement::Insert(insert) => self.more_rows(insert)?,
-            Statement::CreateDatabase { .. } if self.language != Language::Spark => {
-                return Err(refused("the warehouse is the only database: write CREATE SCHEMA"));
+            Statement::CreateTable(mut table) => {
+                // A door has rewritten the query, which need not parse again.
+                let select = table.query.take();
+                let head = format!("{table}{}", if select.is_some() { " AS SELECT 1" } else { "" });
+                let mut asked = self.parse_ddl(&head)?.ok_or_else(unsupported)?;
+                if let (Asked::NewTable { query, .. }, Some(select)) = (&mut asked, select) {
+                    *query = select;
+                }
+                asked
             }
-            Statement::CreateSchema { schema_name: SchemaName::Simple(name), if_not_exists, .. }
-            | Statement::CreateDatabase {
-                db_name: name,
-                if_not_exists,
-                location: None,
-                managed_location: None,
-                clone: None,
-                ..
-            } => {
-                let (name, otherwise) = (self.one(&name)?, unless(if_not_exists));
-                Asked::Change { edit: Edit::CreateSchema { name, otherwise }, command: "CREATE SCHEMA" }
+            Statement::Insert(insert) => self.more_rows(insert)?,
+            Statement::CreateDatabase { .. } | Statement::CreateSchema { .. } | Statement::AlterTable(_) => {
+                self.parse_ddl(text)?.ok_or_else(unsupported)?
             }
             Statement::Drop { object_type, if_exists, names, cascade, .. } => {
                 let [name] = names.as_slice() else { return Err(refused("DROP takes one name at a time")) };
@@ -250,7 +252,6 @@ impl Reading<'_> {
             Statement::Update(update) => Asked::Rework(Box::new(RowChange::update(self, update)?)),
             Statement::Merge(merge) => Asked::Rework(Box::new(RowChange::merge(self, merge)?)),
             Statement::Truncate(truncate) => self.truncate(&truncate)?,
-            Statement::AlterTable(alter) => self.altered(&alter)?,
             Statement::Grant(grant) => self.grant(&grant)?,
             Statement::Revoke(revoke) => self.revoke(&revoke)?,
             Statement::CreateRole(_) => {
@@ -325,50 +326,6 @@ impl Reading<'_> {
         })
     }
 
-    fn new_table(self, table: CreateTable) -> Result<Asked> {
-        let CreateTable {
-            or_replace,
-            temporary,
-            if_not_exists,
-            name,
-            columns,
-            constraints,
-            hive_distribution,
-            table_options,
-            location,
-            query,
-            comment,
-            ..
-        } = table;
-        let is_plain = constraints.is_empty() && location.is_none() && comment.is_none();
-        if !is_plain || table_options != CreateTableOptions::None || (query.is_some() && !columns.is_empty()) {
-            let what = "CREATE TABLE takes a name, PARTITIONED BY, and either columns with their types or AS SELECT, whose columns \
-                        it gets";
-            return Err(refused(what));
-        }
-        let required = columns.iter().filter(|column| definitions::is_required(column));
-        let required: Vec<String> = required.map(|column| self.named(&column.name)).collect();
-        if or_replace && !required.is_empty() {
-            // Columns that stay are as they were.
-            return Err(refused("NOT NULL is for new tables: DROP TABLE first, and leave out OR REPLACE"));
-        }
-        let (query, command) = match query {
-            Some(query) => (query, "SELECT"),
-            None if columns.is_empty() => return Err(refused("a table has columns: write CREATE TABLE t (a INT)")),
-            None => (definitions::columns(columns.iter())?, "CREATE TABLE"),
-        };
-        let partition_by = match hive_distribution {
-            HiveDistributionStyle::PARTITIONED { columns } => {
-                columns.iter().map(|column| self.named(&column.name)).collect()
-            }
-            HiveDistributionStyle::SKEWED { .. } => return Err(unsupported()),
-            HiveDistributionStyle::NONE => Vec::new(),
-        };
-        let otherwise = if or_replace { Otherwise::Replace } else { unless(if_not_exists) };
-        let (name, is_temporary) = (self.table(&name)?, temporary);
-        Ok(Asked::NewTable { name, query, partition_by, required, otherwise, is_temporary, command })
-    }
-
     fn truncate(self, truncate: &Truncate) -> Result<Asked> {
         match truncate.table_names.as_slice() {
             [target] if truncate.partitions.is_none() && !truncate.if_exists => {
@@ -436,8 +393,8 @@ mod tests {
                     "ALTER TABLE gold.t RENAME TO u",
                     "Rename { from: TableName { schema: \"gold\", table: \"t\" }, to: TableName { schema: \"gold\"",
                 ),
-                ("ALTER TABLE gold.t ADD COLUMN a INT", "MoreColumns"),
-                ("ALTER TABLE gold.t SET TBLPROPERTIES ('a.b' = 'c')", "Properties"),
+                ("ALTER TABLE gold.t ADD COLUMN a INT", "Alter"),
+                ("ALTER TABLE gold.t SET TBLPROPERTIES ('a.b' = 'c')", "Alter"),
                 ("INSERT INTO gold.t (a) VALUES (1)", "MoreRows"),
                 ("DELETE FROM gold.t WHERE a = 1", "Rework"),
                 ("UPDATE gold.t SET a = 1", "Rework"),
@@ -457,7 +414,7 @@ mod tests {
                 ),
                 ("DROP VIEW IF EXISTS gold.v", "Change { edit: DropView"),
                 ("DROP SCHEMA gold CASCADE", "NoSchema"),
-                ("CREATE SCHEMA IF NOT EXISTS gold", "Change { edit: CreateSchema"),
+                ("CREATE SCHEMA IF NOT EXISTS gold", "NewSchema"),
                 ("COMMENT ON TABLE gold.t IS 'rows'", "Change { edit: CommentOnTable"),
             ] {
                 let found = format!("{:?}", asked(language, text).unwrap_or_else(|error| panic!("{text}: {error}")));
@@ -474,10 +431,10 @@ mod tests {
             ("TRUNCATE TABLE t, u", "one table"),
             ("INSERT INTO t PARTITION (a = 1) VALUES (2)", "Spark's SQL"),
             ("CREATE TABLE t (a INT PRIMARY KEY)", "a name, a type and NOT NULL"),
-            ("CREATE OR REPLACE TABLE t (a INT NOT NULL)", "DROP TABLE first"),
+            ("CREATE TABLE t (a INT) INHERITS (u)", "found INHERITS"),
             ("ALTER TABLE t ADD COLUMN a INT NOT NULL", "rows that are there"),
             ("CREATE TABLE t (a INT) AS SELECT 1 AS a", "either columns"),
-            ("ALTER TABLE t DROP COLUMN a", "RENAME TO"),
+            ("ALTER TABLE t ENABLE TRIGGER a", "RENAME TO"),
             ("DROP INDEX t", "INSERT INTO"),
             ("SHOW MATERIALIZED VIEWS", "SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS"),
             ("SHOW CREATE FUNCTION f", "SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS"),

@@ -563,7 +563,7 @@ async fn tables_get_columns_and_properties() {
         assert_eq!(client.error("ALTER TABLE gold.t ADD COLUMN ID INT").await.code(), "write-columns");
         client.run("ALTER TABLE gold.t SET TBLPROPERTIES ('delta.appendOnly' = 'true', 'team' = 'sales')").await;
         assert_eq!(run(&other, "DELETE FROM gold.t WHERE id = 1").await.unwrap_err().code(), "delta-append-only");
-        let error = client.error("ALTER TABLE gold.t SET TBLPROPERTIES ('delta.columnMapping.mode' = 'name')").await;
+        let error = client.error("ALTER TABLE gold.t SET TBLPROPERTIES ('delta.columnMapping.mode' = 'id')").await;
         assert_eq!(error.code(), "delta-property");
     }
 }

@@ -231,6 +231,14 @@ impl Warehouse {
         Ok(self.listed().await?.schemas)
     }
 
+    /// What folders cannot say, such as locations and the comments of schemas, as it is now.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn catalog(&self) -> Result<Arc<Objects>> {
+        self.stored.objects().await
+    }
+
     /// Who may do what; from the same cache.
     ///
     /// # Errors
@@ -371,8 +379,8 @@ impl Warehouse {
         let (columns, comment) = match table {
             Ok(table) => {
                 let sensitive = table.properties().get(SENSITIVE).map_or("", String::as_str);
-                let columns = marked(objects.described(&name, table.schema()), sensitive);
-                (columns, objects.comments.get(&name).cloned())
+                let columns = marked(objects.described(&name, &table.commented_schema()), sensitive);
+                (columns, objects.comments.get(&name).cloned().or_else(|| table.description().map(str::to_owned)))
             }
             Err(error) => (Arc::new(Schema::empty()), Some(format!("cannot be read: {error}"))),
         };

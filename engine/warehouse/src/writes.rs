@@ -19,24 +19,24 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{DataFrame, SessionContext};
 use datafusion::sql::sqlparser::ast::Query;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::constraints::CONSTRAINT;
+use lake_engine_delta::definition::TableDefinition;
 use lake_engine_delta::{
-    CONFLICT, Change, CommitRequest, DeltaTable, LiveFile, NewTable, Reads, Removes, Shape, Snapshot, WriteSpec,
-    Written, commit, table_schema, without_null,
+    CONFLICT, Change, CommitRequest, DeltaTable, LiveFile, NewTable, Removes, Snapshot, WriteSpec, Written, commit,
+    table_schema,
 };
 use lake_engine_session::planning::{self, physical_plan};
 use lake_engine_session::runner::local::LocalRunner;
-use lake_engine_tables::catalog::{Edit, Otherwise, name_taken};
+use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
 use lake_engine_tables::write::target::{self, Destination, Target};
 use lake_engine_tables::write::{self, Placed, Rows, Staged, Uncommitted, Writer};
 use lake_job::{Evolution, Language, Origin, Table, TableInput, TableName, WriteMode, unnamed_columns};
 use url::Url;
 
+pub(crate) use self::conform::spelled;
 pub use self::request::{Creation, Matching, SaveMode, TableWrite};
 pub(crate) use self::save::inserted;
 pub(crate) use self::settings::is_applied;
 pub use self::settings::parse_transaction;
-use super::column_metadata::annotated;
 use super::mistakes;
 use super::session::Session;
 use super::transaction::Sight;
@@ -113,40 +113,37 @@ pub(super) struct Writing<'a> {
 }
 
 impl Writing<'_> {
-    /// Makes the table of the rows that `plan` gives; their number, or `None` when there was one that is left as it is. A new
-    /// one takes no NULL in the columns `required`.
+    /// Makes the table of the rows that `plan` gives, in the place of the one that was `found`; their number, or `None` when another
+    /// client has made it meanwhile, and it is left as it is.
     ///
     /// # Errors
-    /// `conflict` (code `table-exists`) when there is one already; as a step of a job that overwrites its table.
+    /// `conflict` (code `table-exists`) when there is one by now; as a step of a job that overwrites its table.
     pub(super) async fn create(
         &self,
         plan: LogicalPlan,
-        partition_by: &[String],
-        required: &[String],
+        definition: &TableDefinition,
+        found: Option<Snapshot>,
         otherwise: Otherwise,
         operation: &'static str,
     ) -> Result<Option<u64>> {
-        check_name(self.name)?;
-        let found = self.sight.open(&self.session.warehouse.tables, self.name).await?;
-        if found.is_none() && self.sight.objects.views.contains_key(self.name) {
-            return Err(name_taken("view", self.name));
-        }
-        match otherwise {
-            Otherwise::Leave if found.is_some() => return Ok(None),
-            Otherwise::Fail if found.is_some() => return Err(name_taken("table", self.name)),
-            _ => {}
-        }
-        let evolve = if found.is_some() { Evolution::Overwrite } else { Evolution::None };
         let (location, path) = match &found {
             Some(table) => (table.location().clone(), None),
             None => self.new_location()?,
         };
-        let mut step = self.step(&location, WriteMode::Overwrite, evolve);
-        step.partition_by = partition_by.to_vec();
-        let columns = annotated(&without_null(planning::columns(self.context, &plan)?.as_ref(), required), &plan, &[]);
+        let step = Table {
+            partition_by: definition.partition_by.clone(),
+            properties: definition.properties.clone(),
+            ..self.step(&location, WriteMode::Overwrite, Evolution::None)
+        };
+        let found = match found {
+            // Metadata in a commit conflicts with all other writers, and stops readers of new rows.
+            Some(table) if table.definition()? != *definition => Some(table.redefined(definition.clone())?),
+            found => found,
+        };
+        let columns = planning::columns(self.context, &plan)?;
         let (target, mut rows) = Box::pin(self.write_files(step, &location, found, &plan, &columns)).await?;
         history::describe_definition(&mut rows, operation, &target);
-        match (Box::pin(self.publish(target, &location, &rows)).await, otherwise) {
+        match (Box::pin(self.publish(target, &location, Some(definition), &rows)).await, otherwise) {
             (Err(error), Otherwise::Leave) if error.code() == CONFLICT => return Ok(None),
             (Err(error), Otherwise::Fail) if error.code() == CONFLICT => return Err(name_taken("table", self.name)),
             (published, _) => published?,
@@ -209,21 +206,6 @@ impl Writing<'_> {
         }
         let change = Change { operation, parameters: Vec::new(), ..Change::overwrite() };
         Box::pin(self.finish(table, &Uncommitted::new(Written::default(), change))).await
-    }
-
-    /// Gives the table another shape: further columns, or other properties.
-    ///
-    /// # Errors
-    /// As [`Snapshot::reshaped`]; `conflict` when others have written the table since.
-    pub(super) async fn reshape(&self, table: &Snapshot, shape: &Shape, operation: &'static str) -> Result<()> {
-        // Rows that others add meanwhile were not compared with a new constraint.
-        let is_checked = shape.properties.iter().any(|(key, _)| key.starts_with(CONSTRAINT));
-        let reads = if is_checked { Reads::Everything } else { Reads::Nothing };
-        let change = Change { operation, reads, parameters: Vec::new(), ..Change::append() };
-        let nothing = Uncommitted::new(Written::default(), change);
-        Box::pin(self.finish(table.reshaped(shape)?, &nothing)).await?;
-        self.session.warehouse.forget_names().await;
-        Ok(())
     }
 
     /// Commits what was written, or keeps it for the end of the transaction.
@@ -313,12 +295,21 @@ impl Writing<'_> {
     }
 
     /// Commits the rows. A new table has them in its version 0.
-    async fn publish(&self, target: Target, location: &Url, rows: &Uncommitted) -> Result<()> {
+    async fn publish(
+        &self,
+        target: Target,
+        location: &Url,
+        declared: Option<&TableDefinition>,
+        rows: &Uncommitted,
+    ) -> Result<()> {
         match target {
             Target::Exists(table) => Box::pin(self.finish(table, rows)).await?,
-            Target::New(table) => {
+            Target::New(mut table) => {
+                if Outside::location(self.name).is_some() || self.sight.objects.is_external(self.name) {
+                    table.name.clear();
+                }
                 let (stores, request) = (&self.session.warehouse.stores, commit_request(self.session, rows, 0));
-                let made = DeltaTable::create_with_rows(stores, location, &table, &request).await?;
+                let made = DeltaTable::create_with_rows(stores, location, &table, declared, &request).await?;
                 if let Some(transaction) = self.session.transaction().as_mut() {
                     transaction.make(&made);
                 }

@@ -37,23 +37,24 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
             Ok(Rows::none())
         }
         CatType::ListDatabases(asked) => {
-            let names = schemas(client).await?.into_iter().filter(|name| fits(name, asked.pattern.as_deref()));
-            databases(&names.collect::<Vec<_>>())
+            let mut names = schemas(client).await?;
+            names.retain(|name| fits(name, asked.pattern.as_deref()));
+            databases(client, &names).await
         }
         CatType::GetDatabase(asked) => {
             let schema = known(client, &asked.db_name).await?;
-            databases(&[if root_schema(&schema).is_empty() { DEFAULT.to_owned() } else { schema }])
+            databases(client, &[if root_schema(&schema).is_empty() { DEFAULT.to_owned() } else { schema }]).await
         }
         CatType::DatabaseExists(asked) => one_flag(was_found(known(client, &asked.db_name).await)?),
         CatType::ListTables(asked) => {
-            tables(&visible(client, &Within { schema: asked.db_name, pattern: asked.pattern }).await?)
+            tables(client, &visible(client, &Within { schema: asked.db_name, pattern: asked.pattern }).await?).await
         }
         CatType::GetTable(asked) => {
             let parts = named(&asked.table_name, asked.db_name.as_deref());
             columns(client, &parts).await?;
             let found = entry(client, &parts).await?;
             let name = parts.last().cloned().unwrap_or_default();
-            tables(&[found.as_ref().map_or_else(|| Listed::temporary(name), Listed::of)])
+            tables(client, &[found.as_ref().map_or_else(|| Listed::temporary(name), Listed::of)]).await
         }
         CatType::TableExists(asked) => {
             let parts = named(&asked.table_name, asked.db_name.as_deref());
@@ -71,7 +72,7 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         CatType::ListViews(asked) => {
             let mut found = visible(client, &Within { schema: asked.db_name, pattern: asked.pattern }).await?;
             found.retain(|table| table.entry.as_ref().is_none_or(|entry| entry.kind == EntryKind::View));
-            tables(&found)
+            tables(client, &found).await
         }
         CatType::ListFunctions(asked) => {
             let names = client.functions().into_iter().filter(|name| fits(name, asked.pattern.as_deref()));
@@ -87,9 +88,8 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         }
         CatType::FunctionExists(asked) => one_flag(client.functions().contains(&function(&asked.function_name))),
         CatType::CreateTable(made) => {
-            for text in created(&made)? {
-                run(client, &text).await?;
-            }
+            let text = created(&made)?;
+            run(client, &text).await?;
             // The client has a data frame of it.
             run(client, &format!("SELECT * FROM {}", dotted(&made.table_name))).await
         }
@@ -159,7 +159,9 @@ pub(super) fn statement(asked: &CatType) -> Option<String> {
     Some(match asked {
         CatType::CreateDatabase(made) => {
             let unless = if made.if_not_exists { "IF NOT EXISTS " } else { "" };
-            format!("CREATE SCHEMA {unless}{}", name(&made.db_name))
+            let properties =
+                (!made.properties.is_empty()).then(|| format!(" WITH DBPROPERTIES {}", pairs(made.properties.iter())));
+            format!("CREATE SCHEMA {unless}{}{}", name(&made.db_name), properties.unwrap_or_default())
         }
         CatType::DropDatabase(dropped) => {
             let cascade = if dropped.cascade { " CASCADE" } else { "" };
@@ -209,11 +211,8 @@ fn function(called: &str) -> String {
     parts(called).and_then(|mut parts| parts.pop()).unwrap_or_default().to_lowercase()
 }
 
-/// The statements that make a table.
-fn created(made: &CreateTable) -> Result<Vec<String>, Fault> {
-    if made.path.is_some() {
-        return Err(unsupported("spark.catalog.createTable() with a path", "leave it out, or read the files"));
-    }
+/// The statement that makes a table.
+fn created(made: &CreateTable) -> Result<String, Fault> {
     let kind = made.schema.clone().unwrap_or_default();
     let (kind, depth) = Depth::default().open::<DataType>(&kind)?;
     let scope = Scope { columns: &[], depth };
@@ -223,9 +222,18 @@ fn created(made: &CreateTable) -> Result<Vec<String>, Fault> {
             columns.push(format!("{} {}", name(&field.name), type_of(&field.data_type.unwrap_or_default(), scope)?));
         }
     }
-    let table = dotted(&made.table_name);
-    let comment = made.description.iter().map(|text| format!("COMMENT ON TABLE {table} IS {}", literal(text)));
-    Ok(std::iter::once(format!("CREATE TABLE {table} ({})", columns.join(", "))).chain(comment).collect())
+    let mut parts = vec![format!("CREATE TABLE {} ({})", dotted(&made.table_name), columns.join(", "))];
+    parts
+        .extend(made.source.iter().filter(|source| !source.is_empty()).map(|source| format!("USING {}", name(source))));
+    parts.extend(made.path.iter().map(|path| format!("LOCATION {}", literal(path))));
+    parts.extend(made.description.iter().map(|text| format!("COMMENT {}", literal(text))));
+    parts.push(format!("OPTIONS {}", pairs(made.options.iter())));
+    Ok(parts.join(" "))
+}
+
+fn pairs<'a>(pairs: impl Iterator<Item = (&'a String, &'a String)>) -> String {
+    let pairs: Vec<String> = pairs.map(|(key, value)| format!("{} = {}", literal(key), literal(value))).collect();
+    format!("({})", pairs.join(", "))
 }
 
 /// The values of the columns that a table is partitioned by, as the names of folders have them.
@@ -276,16 +284,26 @@ fn one_flag(value: bool) -> Result<Rows, Fault> {
     rows([("value", flags([value].into_iter()))])
 }
 
-fn databases(names: &[String]) -> Result<Rows, Fault> {
+async fn databases(client: &Client, names: &[String]) -> Result<Rows, Fault> {
+    let catalog = shown::catalog(client).await?;
+    let comment = |name: &String| {
+        catalog
+            .schemas
+            .get(name)
+            .cloned()
+            .flatten()
+            .or_else(|| (name == DEFAULT).then(|| "default database".to_owned()))
+    };
     rows([
         ("name", texts(names.iter().cloned().map(Some))),
         ("catalog", texts(names.iter().map(|_| Some(CATALOG.to_owned())))),
-        ("description", texts(names.iter().map(|name| (name == DEFAULT).then(|| "default database".to_owned())))),
-        ("locationUri", texts(names.iter().map(|_| Some(String::new())))),
+        ("description", texts(names.iter().map(comment))),
+        ("locationUri", texts(names.iter().map(|name| Some(shown::schema_location(client, &catalog, name))))),
     ])
 }
 
-fn tables(found: &[Listed]) -> Result<Rows, Fault> {
+async fn tables(client: &Client, found: &[Listed]) -> Result<Rows, Fault> {
+    let catalog = shown::catalog(client).await?;
     let mut namespaces = ListBuilder::new(StringBuilder::new());
     for table in found {
         if table.entry.is_some() {
@@ -294,11 +312,7 @@ fn tables(found: &[Listed]) -> Result<Rows, Fault> {
         namespaces.append(true);
     }
     let namespaces: ArrayRef = Arc::new(namespaces.finish());
-    let kind = |table: &Listed| match table.entry.as_ref().map(|entry| entry.kind) {
-        None => "TEMPORARY",
-        Some(EntryKind::Table) => "MANAGED",
-        Some(EntryKind::View) => "VIEW",
-    };
+    let kind = |table: &Listed| table.entry.as_ref().map_or("TEMPORARY", |entry| shown::table_type(entry, &catalog));
     let comment = |table: &Listed| table.entry.as_ref().and_then(|entry| entry.comment.clone());
     rows([
         ("name", texts(found.iter().map(|table| Some(table.name.clone())))),

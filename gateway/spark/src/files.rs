@@ -90,6 +90,14 @@ impl Files {
         Self { unrestricted: Some(stores), ..Self::default() }
     }
 
+    /// Whether a folder has a Delta table; `None` for one that may not be read.
+    pub(super) async fn has_delta_log(&self, path: &str) -> Option<bool> {
+        let url = lake_engine_warehouse::table_url(path, Path::new("")).ok()?;
+        let folder = self.stores_for(url.as_str(), Right::Read).ok()?.rooted(&url).ok()?;
+        let mut entries = folder.list(Some(&"_delta_log".into()));
+        futures::TryStreamExt::try_next(&mut entries).await.ok().map(|first| first.is_some())
+    }
+
     /// Whether they are those of [`Self::private`].
     pub fn is_private(&self) -> bool {
         self.unrestricted.is_some()

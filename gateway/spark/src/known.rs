@@ -20,6 +20,7 @@ use super::problem::unsupported;
 use super::rows::Rows;
 use super::shown::{entry, flags, opened, rows, texts};
 use super::statement::parts;
+use super::tables::foreign;
 
 /// The answer to a question.
 ///
@@ -42,7 +43,11 @@ pub(super) async fn answer(client: &Client, asked: &Asked) -> Result<Rows, Fault
         }
         Asked::IsTable(name) => match table(client, name, "details").await {
             Ok(_) => rows([("value", flags([true].into_iter()))]),
-            // A place where no table can be has none.
+            // A shared gateway opens no table there, but it must not deny that there is one.
+            Err(fault) if fault.code == "spark-unsupported" && foreign(name).iter().any(|name| name.path.is_some()) => {
+                let path = foreign(name).into_iter().find_map(|name| name.path).unwrap_or_default();
+                rows([("value", flags([client.files.has_delta_log(&path).await.ok_or(fault)?].into_iter()))])
+            }
             Err(fault) if matches!(fault.class, ErrorClass::NotFound | ErrorClass::InvalidJob) => {
                 rows([("value", flags([false].into_iter()))])
             }
@@ -76,7 +81,7 @@ fn detail(name: &str, table: &Snapshot, files: usize, bytes: u64, modified_ms: O
     let ((reader, writer), features) = (table.protocol_versions(), table.features());
     let partitions: Vec<&str> = table.partition_columns().iter().map(String::as_str).collect();
     // The columns of liquid clustering are not read, so they are unknown where a table has some.
-    let clustering = (!features.contains(&"clustering")).then(Vec::new);
+    let clustering = (!features.contains(&"clustering")).then(|| table.cluster_columns());
     let text = |text: &str| texts([Some(text.to_owned())].into_iter());
     let number = |number: u64| -> ArrayRef { Arc::new(Int64Array::from(vec![i64::try_from(number).ok()])) };
     rows([

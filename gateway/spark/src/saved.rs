@@ -138,6 +138,12 @@ pub(super) fn written_to(writer: Writer<'_>, write: &WriteOperationV2, depth: De
         wanted.partition_by.clear();
     } else {
         wanted.properties.extend(write.table_properties.clone());
+        wanted.location = wanted.properties.remove("location").or(wanted.location);
+        if wanted.location.is_some()
+            && write.provider.as_ref().is_some_and(|format| !format.eq_ignore_ascii_case("delta"))
+        {
+            return Err(unsupported("a table of plain files at a location", "write using(\"delta\")"));
+        }
     }
     wanted.merge_schema = write.with_schema_evolution.then_some(true).or(wanted.merge_schema);
     save(writer, write.input.as_ref(), dotted(&write.table_name), Target::Table(Box::new(wanted)), depth)

@@ -9,6 +9,7 @@ use arrow::datatypes::{Field, SchemaRef};
 use lake_engine_base::EngineError;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::Snapshot;
+use lake_engine_tables::catalog::{Objects, Outside};
 use lake_engine_warehouse::{Entry, EntryKind};
 use lake_gateway_base::apart;
 use lake_gateway_base::schemas::{self, PUBLIC};
@@ -25,6 +26,8 @@ use super::words::{joined, literal, name};
 
 /// The only catalogue.
 pub(super) const CATALOG: &str = "spark_catalog";
+/// The writer version of Delta tables that name their features.
+const NAMES_FEATURES: i32 = 7;
 /// Tables belong to no one.
 const OWNER: &str = "unknown";
 
@@ -48,12 +51,15 @@ pub(super) async fn answer(client: &Client, shown: &Shown) -> Result<Rows, Fault
             of_tables(&found, "viewName")
         }
         Shown::TablesAtLength(within) => {
-            let found = listed(client, within).await?;
+            let (found, catalog) = (listed(client, within).await?, catalog(client).await?);
             rows([
                 ("namespace", texts(found.iter().map(|table| Some(table.namespace.clone())))),
                 ("tableName", texts(found.iter().map(|table| Some(table.name.clone())))),
                 ("isTemporary", flags(found.iter().map(|_| false))),
-                ("information", texts(found.iter().map(|table| table.entry.as_ref().map(information)))),
+                (
+                    "information",
+                    texts(found.iter().map(|table| table.entry.as_ref().map(|entry| information(entry, &catalog)))),
+                ),
             ])
         }
         Shown::Columns(parts) => {
@@ -66,12 +72,48 @@ pub(super) async fn answer(client: &Client, shown: &Shown) -> Result<Rows, Fault
             if !schemas(client).await?.contains(schema) {
                 return Err(no_schema(schema));
             }
-            let facts = [("Catalog Name", CATALOG), ("Namespace Name", schema.as_str()), ("Owner", OWNER)];
+            let catalog = catalog(client).await?;
+            let comment = catalog.schemas.get(schema).cloned().flatten().unwrap_or_default();
+            let location = schema_location(client, &catalog, schema);
+            let properties = catalog.schema_options.get(schema).into_iter().flat_map(|options| &options.properties);
+            let properties: Vec<String> = properties.map(|(key, value)| format!("({key},{value})")).collect();
+            let listed = format!("({})", properties.join(", "));
+            let mut facts = vec![
+                ("Catalog Name", CATALOG),
+                ("Namespace Name", schema.as_str()),
+                ("Comment", comment.as_str()),
+                ("Location", location.as_str()),
+                ("Owner", OWNER),
+            ];
+            facts.extend((!properties.is_empty()).then_some(("Properties", listed.as_str())));
             rows([
                 ("info_name", texts(facts.iter().map(|(name, _)| Some((*name).to_owned())))),
                 ("info_value", texts(facts.iter().map(|(_, value)| Some((*value).to_owned())))),
             ])
         }
+    }
+}
+
+/// What the folders of the warehouse cannot say.
+pub(super) async fn catalog(client: &Client) -> Result<Arc<Objects>, Fault> {
+    let warehouse = client.warehouse.clone();
+    Ok(apart::apart(move || async move { warehouse.catalog().await }).await?)
+}
+
+/// The URL of the folder in which the tables of a schema are made.
+pub(super) fn schema_location(client: &Client, catalog: &Objects, schema: &str) -> String {
+    let own = catalog.schema_options.get(schema).and_then(|options| options.location.clone());
+    own.unwrap_or_else(|| {
+        format!("{}/{}", client.warehouse.root(), root_schema(schema)).trim_end_matches('/').to_owned()
+    })
+}
+
+/// What Spark calls the kind of a table or view.
+pub(super) fn table_type(entry: &Entry, catalog: &Objects) -> &'static str {
+    match entry.kind {
+        EntryKind::View => "VIEW",
+        EntryKind::Table if catalog.is_external(&entry.name) || Outside::location(&entry.name).is_some() => "EXTERNAL",
+        EntryKind::Table => "MANAGED",
     }
 }
 
@@ -179,25 +221,21 @@ pub(super) fn comment(field: &Field) -> Option<String> {
 }
 
 /// What `SHOW TABLE EXTENDED` says of a table.
-fn information(entry: &Entry) -> String {
-    let facts = facts(entry).into_iter().map(|(name, value)| format!("{name}: {value}\n")).collect::<String>();
+fn information(entry: &Entry, catalog: &Objects) -> String {
+    let facts = facts(entry, catalog).into_iter().map(|(name, value)| format!("{name}: {value}\n")).collect::<String>();
     format!("{facts}Schema: {}", tree(&entry.columns))
 }
 
-fn facts(entry: &Entry) -> Vec<(&'static str, String)> {
+fn facts(entry: &Entry, catalog: &Objects) -> Vec<(&'static str, String)> {
     let mut facts = vec![
         ("Catalog", CATALOG.to_owned()),
         ("Database", spark_schema(&entry.name)),
         ("Table", entry.name.table.clone()),
         ("Owner", OWNER.to_owned()),
+        ("Type", table_type(entry, catalog).to_owned()),
     ];
-    match entry.kind {
-        EntryKind::Table => facts.extend([
-            ("Type", "MANAGED".to_owned()),
-            ("Provider", "delta".to_owned()),
-            ("Location", entry.location.clone()),
-        ]),
-        EntryKind::View => facts.push(("Type", "VIEW".to_owned())),
+    if entry.kind == EntryKind::Table {
+        facts.extend([("Provider", "delta".to_owned()), ("Location", entry.location.clone())]);
     }
     // A line of its own would be taken for another fact.
     facts.extend(entry.comment.as_ref().map(|comment| ("Comment", comment.replace('\n', " "))));
@@ -222,7 +260,8 @@ async fn described(client: &Client, parts: &[String], is_extended: bool) -> Resu
     if let Some(entry) = entry.filter(|_| is_extended) {
         found.push(row("", "", none()));
         found.push(row("# Detailed Table Information", "", none()));
-        found.extend(facts(&entry).into_iter().map(|(name, value)| row(name, &value, none())));
+        let catalog = catalog(client).await?;
+        found.extend(facts(&entry, &catalog).into_iter().map(|(name, value)| row(name, &value, none())));
     }
     rows([
         ("col_name", texts(found.iter().map(|(name, ..)| Some(name.clone())))),
@@ -240,12 +279,18 @@ async fn definition(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
     };
     let of_column = |field: &Arc<Field>| {
         let comment = comment(field).map(|text| format!(" COMMENT {}", literal(&text))).unwrap_or_default();
-        format!("\n  {} {}{comment}", name(field.name()), sql_type(&plain(field.data_type())).to_uppercase())
+        let required = if field.is_nullable() { "" } else { " NOT NULL" };
+        format!("\n  {} {}{required}{comment}", name(field.name()), sql_type(&plain(field.data_type())).to_uppercase())
     };
     let columns: Vec<String> = columns.fields().iter().map(of_column).collect();
     let mut text = format!("CREATE TABLE {} ({})\nUSING delta", joined(parts, "."), columns.join(","));
     if !table.partition_columns().is_empty() {
         text.push_str(&format!("\nPARTITIONED BY ({})", joined(table.partition_columns(), ", ")));
+    }
+    if let Some(entry) = &entry
+        && catalog(client).await?.is_external(&entry.name)
+    {
+        text.push_str(&format!("\nLOCATION {}", literal(&entry.location)));
     }
     if let Some(comment) = entry.and_then(|entry| entry.comment) {
         text.push_str(&format!("\nCOMMENT {}", literal(&comment)));
@@ -261,7 +306,15 @@ async fn properties(client: &Client, parts: &[String], key: Option<&str>) -> Res
     // For the error that names what is there.
     columns(client, parts).await?;
     let table = opened(client, entry(client, parts).await?.as_ref()).await?;
-    let mut found = table.map(|table| table.properties().clone()).unwrap_or_default();
+    let mut found = table.as_ref().map(|table| table.properties().clone()).unwrap_or_default();
+    // Delta Lake shows the protocol among them. A shared gateway lists what is stored, and gives the protocol by its keys.
+    if let Some(table) = table.filter(|_| key.is_some() || client.warehouse.is_private()) {
+        let (reader, writer) = table.protocol_versions();
+        found.insert("delta.minReaderVersion".to_owned(), reader.to_string());
+        found.insert("delta.minWriterVersion".to_owned(), writer.to_string());
+        let features = table.features().into_iter().filter(|_| writer >= NAMES_FEATURES);
+        found.extend(features.map(|name| (format!("delta.feature.{name}"), "supported".to_owned())));
+    }
     if let Some(key) = key {
         let missing = || format!("Table {} does not have property: {key}", parts.join("."));
         let value = found.remove(key).unwrap_or_else(missing);
@@ -305,12 +358,12 @@ mod tests {
             comment: Some("two\nlines".to_owned()),
             location: "file:///w/gold/t".to_owned(),
         };
-        let text = information(&entry);
+        let text = information(&entry, &Objects::default());
         for line in ["Database: gold", "Owner: unknown", "Type: MANAGED", "Provider: delta", "Comment: two lines"] {
             assert!(text.lines().any(|found| found == line), "{line}: {text}");
         }
         assert!(text.ends_with("Schema: root\n |-- id: long (nullable = true)\n"), "{text}");
         entry.kind = EntryKind::View;
-        assert!(information(&entry).contains("\nType: VIEW\n"));
+        assert!(information(&entry, &Objects::default()).contains("\nType: VIEW\n"));
     }
 }

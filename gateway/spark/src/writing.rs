@@ -1,7 +1,7 @@
 //! Writes the rows of data frames into tables and folders. Edge.
 
 use lake_engine_connectors::export::Found;
-use lake_engine_warehouse::{Answer, Matching, TableWrite};
+use lake_engine_warehouse::{Answer, Creation, Matching, TableWrite};
 use lake_proto::{ErrorClass, Fault};
 
 use super::answers::{lend, run};
@@ -41,6 +41,10 @@ async fn write_table(client: &Client, table: &str, query: &str, mut write: Table
         client.settings().own().get(DEFAULT_FORMAT).is_some_and(|format| format.eq_ignore_ascii_case("delta"));
     if is_delta && write.matching == Matching::LikeParquet {
         write.matching = Matching::ByName;
+    }
+    if write.location.is_some() && write.creation == Creation::InCatalog && write.matching == Matching::LikeParquet {
+        let instead = "write format(\"delta\"), or save the files by their path without a table";
+        return Err(unsupported("saveAsTable() of plain files with the option path", instead));
     }
     let condition = write.replace_where.clone();
     client.write(table, query, write).await.map_err(|fault| match condition {

@@ -91,6 +91,7 @@ async fn execute(options: &SqlOptions) -> Result<u8, Failed> {
         Place::Warehouse(root) => (Box::pin(Warehouse::open(open(root, BTreeMap::new()))).await, Language::Spark),
     };
     let warehouse = opened.map_err(Fault::from)?;
+    warehouse.allow_all_locations();
     if let Some(master) = &options.master {
         let masters = Masters::new(master, MASTER_SEARCH)?.by(source::way(None, master)?);
         warehouse.use_cluster(ClusterOptions {

@@ -2,10 +2,13 @@
 //!
 //! On its way into the log it is one JSON object in the Arrow field, because Arrow's own metadata has only strings as values.
 
-use arrow::datatypes::Schema;
+use std::sync::Arc;
+
+use arrow::datatypes::{Schema, SchemaRef};
 use serde_json::{Map, Value};
 
 use super::Snapshot;
+use crate::definition::{COMMENT, DEFAULT};
 
 /// The key under which an Arrow field has the metadata of a Spark column, as a JSON object.
 pub const COLUMN_METADATA: &str = "lake.spark.metadata";
@@ -19,6 +22,22 @@ impl Snapshot {
             entries.filter_map(|(key, value)| Some((key.clone(), serde_json::to_value(value).ok()?))).collect();
         entries.sort_by(|one, other| one.0.cmp(&other.0));
         (!entries.is_empty()).then(|| Value::Object(entries.into_iter().collect()).to_string())
+    }
+
+    /// Its columns with the comments of its log.
+    pub fn commented_schema(&self) -> SchemaRef {
+        let mut fields = self.schema().fields().to_vec();
+        for (field, stored) in fields.iter_mut().zip(self.inner.schema.fields()) {
+            if let Some(comment) = stored.metadata().get(COMMENT) {
+                Arc::make_mut(field).metadata_mut().insert(COMMENT.to_owned(), comment.clone());
+            }
+        }
+        Arc::new(Schema::new(fields))
+    }
+
+    /// The default of a column, in Spark's SQL.
+    pub fn default_expression(&self, column: &str) -> Option<&str> {
+        self.inner.schema.field_with_name(column).ok()?.metadata().get(DEFAULT).map(String::as_str)
     }
 
     /// The expression of a generated column, in Spark's SQL.

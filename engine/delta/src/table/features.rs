@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Snapshot;
+use crate::definition::CLUSTER_BY;
 use crate::protocol::is_true;
 
 /// The feature of tables whose files may have deletion vectors.
@@ -40,6 +41,16 @@ impl Snapshot {
     /// When it was made, in milliseconds since the epoch, if its log says so.
     pub fn created_at_ms(&self) -> Option<i64> {
         self.inner.kernel.metadata().created_time()
+    }
+
+    /// The name that it was made under; `None` for one that was made by its path.
+    pub fn name(&self) -> Option<&str> {
+        self.inner.kernel.metadata().name()
+    }
+
+    /// The columns that `CLUSTER BY` has named.
+    pub fn cluster_columns(&self) -> Vec<&str> {
+        self.properties().get(CLUSTER_BY).map(|list| list.split(',').collect()).unwrap_or_default()
     }
 
     /// The comment in its log.

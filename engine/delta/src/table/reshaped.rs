@@ -5,16 +5,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, FieldRef, Schema};
-use delta_kernel::engine::arrow_conversion::TryFromKernel;
-use delta_kernel::schema::StructType;
+use arrow::datatypes::{DataType, FieldRef};
 use lake_engine_base::{EngineError, Result};
 
 use super::{Inner, NewTable, Snapshot};
-use crate::columns::Columns;
+use crate::columns::{Columns, Mapping};
 use crate::create::check_layout;
+use crate::definition::{MAPPING_MODE, TableDefinition};
 use crate::metadata::{self, Reshaping, Shape, reshaped};
-use crate::protocol::Protocol;
+use crate::stats::KnownStatistics;
 use crate::widening::is_read_as;
 
 impl Snapshot {
@@ -26,7 +25,7 @@ impl Snapshot {
     /// with its columns, code `delta-protocol` when its files are clustered and a column of them would go.
     pub fn reshaped(&self, shape: &Shape) -> Result<Self> {
         let known = &self.inner;
-        let may_widen = metadata::may_widen(known.kernel.metadata().configuration(), shape);
+        let may_widen = metadata::may_widen(self.next_metadata().configuration(), shape);
         let is_kept = |field: &FieldRef| {
             let stays =
                 |kept: &DataType| kept == field.data_type() || (may_widen && is_read_as(field.data_type(), kept));
@@ -40,30 +39,63 @@ impl Snapshot {
             );
             return Err(EngineError::invalid("delta-protocol", message));
         }
-        let like = NewTable {
-            name: self.location().to_string(),
-            schema: shape.schema.clone(),
-            partition_by: shape.partition_by.clone(),
-            properties: shape.properties.iter().cloned().collect(),
-        };
-        check_layout(&shape.schema, &like)?;
-        let metadata = reshaped(known.kernel.metadata(), &known.columns, shape)?;
-        let written = serde_json::from_str::<StructType>(metadata.schema_string());
-        let written =
-            written.map_err(|error| EngineError::internal(format!("the new columns do not parse: {error}")))?;
-        let logical = Schema::try_from_kernel(&written)?;
-        let properties: BTreeMap<String, String> =
-            metadata.configuration().iter().map(|(key, value)| (key.clone(), value.clone())).collect();
-        let protocol = known.protocol.grown_for(&shape.schema, &properties);
-        let reshaping =
-            Reshaping { protocol: protocol.as_ref().map(Protocol::action).transpose()?, metadata: metadata.clone() };
+        self.redefined(TableDefinition::from_metadata(&reshaped(self.next_metadata(), &known.columns, shape)?)?)
+    }
+
+    /// What statements can change of it.
+    ///
+    /// # Errors
+    /// `internal` when its metadata is not what the protocol says.
+    pub fn definition(&self) -> Result<TableDefinition> {
+        TableDefinition::from_metadata(self.next_metadata())
+    }
+
+    /// The table with another definition, which the next commit on top of this snapshot gives it. The caller knows that the files
+    /// which stay go with it.
+    ///
+    /// # Errors
+    /// As [`Self::reshaped`]; code `delta-property` also for another mode of column mapping than the one that it has.
+    pub fn redefined(&self, mut definition: TableDefinition) -> Result<Self> {
+        let (known, mapping) = (&self.inner, definition.mapping()?);
+        if known.columns.mapping != Mapping::None && mapping != known.columns.mapping {
+            let message =
+                format!("a table keeps its '{MAPPING_MODE}': write the rows into a new table for another mode");
+            return Err(EngineError::invalid("delta-property", message));
+        }
+        definition.assign_ids(known.columns.mapping)?;
+        let (schema, mut changed) = (Arc::new(definition.schema()?), definition.properties.clone());
+        changed.retain(|key, value| known.properties.get(key) != Some(&*value));
+        let partition_by = definition.partition_by.clone();
+        check_layout(
+            &schema,
+            &NewTable { name: self.location().to_string(), schema: schema.clone(), partition_by, properties: changed },
+        )?;
+        let columns = Columns::new(&schema, &definition.partition_by, mapping)?;
+        let stays = |name: &str| columns.list.iter().any(|column| column.physical == name);
+        if self.is_clustered()
+            && (!definition.partition_by.is_empty() || !known.columns.list.iter().all(|old| stays(&old.physical)))
+        {
+            let message = format!(
+                "table '{}' is clustered, and keeps its columns: run ALTER TABLE … CLUSTER BY NONE in Spark",
+                self.location()
+            );
+            return Err(EngineError::invalid("delta-protocol", message));
+        }
+        let metadata =
+            definition.to_metadata(serde_json::to_value(self.next_metadata()).map_err(metadata::damaged)?)?;
+        let properties: BTreeMap<String, String> = metadata.configuration().clone().into_iter().collect();
+        let protocol = definition.protocol(&known.protocol)?;
+        // An earlier statement of the transaction may have raised it.
+        let pending = self.reshaping().and_then(|earlier| earlier.protocol.clone());
+        let action = if protocol == known.protocol { pending } else { Some(protocol.action()?) };
         let inner = Inner {
-            columns: Columns::new(&logical, &shape.partition_by, known.columns.mapping)?,
-            schema: Arc::new(logical),
-            protocol: protocol.unwrap_or_else(|| known.protocol.clone()),
+            columns,
+            schema,
+            protocol,
             properties,
-            partition_by: shape.partition_by.clone(),
-            reshaping: Some(reshaping),
+            partition_by: definition.partition_by,
+            reshaping: Some(Reshaping { protocol: action, metadata }),
+            statistics: KnownStatistics::default(),
             ..Inner::clone(known)
         };
         Ok(Self { inner: Arc::new(inner) })

@@ -38,6 +38,7 @@ use url::Url;
 
 use super::columns::{Columns, Mapping, physical_path};
 use super::create::planned_schema;
+use super::definition::{MAPPING_MODE, TableDefinition};
 use super::table::{NewTable, Snapshot};
 pub use align::as_in_table;
 pub use exec::DeltaWriteExec;
@@ -153,7 +154,12 @@ impl WriteSpec {
     /// As [`super::DeltaTable::create`].
     pub fn create(location: &Url, table: &NewTable, file_bytes: u64) -> Result<Self> {
         let schema = planned_schema(table)?;
-        let columns = Columns::new(&schema, &table.partition_by, Mapping::None)?;
+        let columns = if table.properties.contains_key(MAPPING_MODE) {
+            let definition = TableDefinition::from_new(table, None)?;
+            Columns::new(&definition.schema()?, &table.partition_by, definition.mapping()?)?
+        } else {
+            Columns::new(&schema, &table.partition_by, Mapping::None)?
+        };
         Self::build(location, &columns, &table.partition_by, &table.properties, file_bytes)
     }
 

@@ -3,8 +3,10 @@
 use futures::TryStreamExt;
 use lake_engine_base::Result;
 use lake_engine_delta::remove_objects;
+use lake_engine_stores::Stores;
 use object_store::ObjectStore;
 use object_store::path::Path;
+use url::Url;
 
 use super::objects::Edit;
 use super::stored::Stored;
@@ -36,12 +38,36 @@ pub async fn remove_files(stored: &Stored, now_ms: i64) -> Result<()> {
             stored.change(&Edit::ForgetDropped { path: path.clone() }).await?;
             continue;
         }
-        // The log goes first: a program that writes the folder by now makes a new table, and adds nothing to half an old one. What
-        // is left is found again.
-        let (log, data): (Vec<Path>, Vec<Path>) = files.into_iter().partition(|file| file.to_string().starts_with(LOG));
-        for some in [log, data] {
-            remove_objects(root.as_ref(), some).await?;
+        remove_all(root.as_ref(), files).await?;
+    }
+    Ok(())
+}
+
+/// Removes the files of a dropped table at once, unless another table is inside its folder.
+///
+/// # Errors
+/// The store's class.
+pub async fn remove_table(stores: &Stores, location: &Url) -> Result<()> {
+    let root = stores.rooted(location)?;
+    let Some(files) = unused(root.as_ref(), i64::MAX).await? else { return Ok(()) };
+    let Some(folder) = location.to_file_path().ok().filter(|_| location.scheme() == "file") else {
+        return remove_all(root.as_ref(), files).await;
+    };
+    // The store would follow links, and leave empty folders.
+    for folder in [folder.join(LOG), folder] {
+        match tokio::fs::remove_dir_all(folder).await {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(error.into()),
+            _ => {}
         }
+    }
+    Ok(())
+}
+
+/// The log goes first: a program that writes the folder by now makes a new table, and adds nothing to half an old one.
+async fn remove_all(root: &dyn ObjectStore, files: Vec<Path>) -> Result<()> {
+    let (log, data): (Vec<Path>, Vec<Path>) = files.into_iter().partition(|file| file.to_string().starts_with(LOG));
+    for some in [log, data] {
+        remove_objects(root, some).await?;
     }
     Ok(())
 }
@@ -66,7 +92,7 @@ mod tests {
 
     use chrono::Utc;
     use lake_engine_session::session::runtime;
-    use lake_engine_stores::{Profiles, Stores};
+    use lake_engine_stores::Profiles;
     use lake_job::TableName;
 
     use super::*;

@@ -22,10 +22,9 @@ use lake_engine_stores::{Stores, parse_url};
 use lake_job::{Pipeline, Read, Table, TableName, location_under};
 use lake_proto::ErrorClass;
 
-pub use self::dropped::remove_files;
+pub use self::dropped::{remove_files, remove_table};
 pub use self::grants::{Grant, Grantee, Grants, Right, Scope, User, denied};
-use self::objects::Place;
-pub use self::objects::{Edit, Objects, Otherwise, View, name_taken, schema_exists};
+pub use self::objects::{Edit, Objects, Otherwise, Place, SchemaOptions, View, folder_path, name_taken, schema_exists};
 pub use self::outside::{Outside, table_url};
 pub use self::stored::Stored;
 pub use self::tables::{Found, Tables, named};
@@ -41,7 +40,8 @@ pub async fn has_view(pipeline: &Pipeline, name: &TableName, stores: &Arc<Stores
     Ok(stored(pipeline, stores)?.objects().await?.views.contains_key(name))
 }
 
-/// The job with the tables of its warehouse where they are by now: some were renamed or dropped. Nothing is written.
+/// The job with the tables of its warehouse where they are by now: some were renamed or dropped, or have a `LOCATION`.
+/// Nothing is written.
 ///
 /// # Errors
 /// As [`Stored::objects`].
@@ -83,17 +83,17 @@ async fn moved(mut pipeline: Pipeline, stores: &Arc<Stores>) -> Result<(Pipeline
         if written.as_ref().map_or(is_elsewhere, |location| **location != location_under(&root, name)) {
             continue;
         }
-        let path = match (place, &written) {
-            (Place::At(path), _) => path.clone(),
+        let location = match (place, &written) {
+            (Place::At(path), _) => format!("{root}/{path}"),
+            (Place::Located { url, .. }, _) => url.clone(),
             (Place::Gone, Some(_)) => {
                 let path = tables::fresh_path(name);
                 new.push(Edit::PlaceTable { name: name.clone(), path: path.clone() });
-                path
+                format!("{root}/{path}")
             }
             // The folder of the name may have the files of another table.
-            (Place::Gone, None) => format!(".lake/dropped/{}", objects::folder_path(name)),
+            (Place::Gone, None) => format!("{root}/.lake/dropped/{}", objects::folder_path(name)),
         };
-        let location = format!("{root}/{path}");
         if let Some(written) = written {
             written.clone_from(&location);
         }

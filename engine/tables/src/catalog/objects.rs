@@ -11,12 +11,15 @@ use lake_job::{Language, TableName};
 use lake_proto::ErrorClass;
 
 use super::grants::{Grant, Grants, Right, Scope, User};
+use super::outside::is_within;
 
 /// All of it.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Objects {
     /// Schemas that stay without tables, each with its comment.
     pub schemas: BTreeMap<String, Option<String>>,
+    /// Of those schemas that have a location or properties.
+    pub schema_options: BTreeMap<String, SchemaOptions>,
     pub views: BTreeMap<TableName, View>,
     /// Of tables.
     pub comments: BTreeMap<TableName, String>,
@@ -29,17 +32,28 @@ pub struct Objects {
     pub grants: Arc<Grants>,
 }
 
+/// What `CREATE SCHEMA` says besides a name and a comment.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SchemaOptions {
+    /// The URL of the folder in which statements make its tables.
+    pub location: Option<String>,
+    pub properties: BTreeMap<String, String>,
+}
+
 /// What a name means that does not mean its folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Place {
     /// The table at this path below the root of the warehouse.
     At(String),
+    /// The table at this URL, by its own `LOCATION` or by that of its schema. Only in the second case it is managed, so that its
+    /// files go with its name.
+    Located { url: String, is_managed: bool },
     /// No table, whatever is in the folder.
     Gone,
 }
 
 /// The path below the root of the folder that a name means by itself.
-pub(crate) fn folder_path(name: &TableName) -> String {
+pub fn folder_path(name: &TableName) -> String {
     if name.schema.is_empty() { name.table.clone() } else { format!("{}/{}", name.schema, name.table) }
 }
 
@@ -99,7 +113,25 @@ pub enum Edit {
         name: TableName,
         path: String,
     },
-    /// The table at `path`, which `from` means, gets another name.
+    /// Gives a schema its location, if there is one, and further properties.
+    SetSchemaOptions {
+        name: String,
+        options: SchemaOptions,
+    },
+    /// The name means the table at `url` from now on.
+    RegisterTable {
+        name: TableName,
+        url: String,
+        is_managed: bool,
+        /// The same place below the root of the warehouse, if it is there. An earlier DROP TABLE then removes no files.
+        path: Option<String>,
+    },
+    /// The table at `path`, which may be a URL, loses its name. No clean-up removes its files.
+    UnregisterTable {
+        name: TableName,
+        path: String,
+    },
+    /// The table at `path`, or at this URL, which `from` means, gets another name.
     RenameTable {
         from: TableName,
         to: TableName,
@@ -200,18 +232,33 @@ impl Objects {
                     Arc::make_mut(&mut next.grants).forget(&Scope::Table(view.clone()));
                 }
                 next.schemas.remove(&name);
+                next.schema_options.remove(&name);
                 Arc::make_mut(&mut next.grants).forget(&Scope::Schema(name));
             }
             Edit::PlaceTable { name, path } => {
                 next.check_free(&name)?;
                 next.places.insert(name, Place::At(path));
             }
+            Edit::SetSchemaOptions { name, options } => {
+                next.schemas.entry(name.clone()).or_default();
+                let known = next.schema_options.entry(name).or_default();
+                known.location = options.location.or(known.location.take());
+                known.properties.extend(options.properties);
+            }
+            Edit::RegisterTable { name, url, is_managed, path } => {
+                next.check_free(&name)?;
+                next.dropped.retain(|dropped, _| Some(dropped) != path.as_ref());
+                next.keep_schema(&name);
+                next.places.insert(name, Place::Located { url, is_managed });
+            }
+            Edit::UnregisterTable { name, path } => next.take_name(name, &path)?,
             Edit::RenameTable { from, to, path } => {
                 next.check_place(&from, &path)?;
                 next.check_free(&to)?;
                 next.keep_schema(&from);
-                next.places.insert(from.clone(), Place::Gone);
-                if path == folder_path(&to) {
+                if let Some(located @ Place::Located { .. }) = next.places.insert(from.clone(), Place::Gone) {
+                    next.places.insert(to.clone(), located);
+                } else if path == folder_path(&to) {
                     next.places.remove(&to);
                 } else {
                     next.places.insert(to.clone(), Place::At(path));
@@ -231,12 +278,7 @@ impl Objects {
                 next.columns.extend(columns.map(|columns| (to, columns)));
             }
             Edit::DropTable { name, path, at_ms } => {
-                next.check_place(&name, &path)?;
-                next.keep_schema(&name);
-                next.comments.remove(&name);
-                next.columns.remove(&name);
-                Arc::make_mut(&mut next.grants).forget(&Scope::Table(name.clone()));
-                next.places.insert(name, Place::Gone);
+                next.take_name(name, &path)?;
                 next.dropped.insert(path, at_ms);
             }
             Edit::ForgetDropped { path } => {
@@ -290,7 +332,7 @@ impl Objects {
     }
 
     /// Whether a name means what is at this path, or inside.
-    pub(super) fn leads_to(&self, path: &str) -> bool {
+    pub fn leads_to(&self, path: &str) -> bool {
         let is_inside = |at: &str| at.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
         let is_placed = self.places.values().any(|place| matches!(place, Place::At(at) if is_inside(at)));
         let is_nameless = path.split('/').any(|part| part.starts_with('.'));
@@ -305,6 +347,34 @@ impl Objects {
         edits.iter().try_fold(self.clone(), |objects, edit| objects.after(edit.clone()))
     }
 
+    /// The URL of a table that a `LOCATION` has placed.
+    pub fn location(&self, name: &TableName) -> Option<&str> {
+        match self.places.get(name)? {
+            Place::Located { url, .. } => Some(url),
+            Place::At(_) | Place::Gone => None,
+        }
+    }
+
+    /// Whether the table has a `LOCATION` of its own, so that its files stay when it is dropped.
+    pub fn is_external(&self, name: &TableName) -> bool {
+        matches!(self.places.get(name), Some(Place::Located { is_managed: false, .. }))
+    }
+
+    /// Whether the `LOCATION` of another table than `name` is this folder, or inside it.
+    pub fn has_alias(&self, name: &TableName, folder: &str) -> bool {
+        self.places.keys().any(|other| other != name && self.location(other).is_some_and(|url| is_within(url, folder)))
+    }
+
+    fn take_name(&mut self, name: TableName, path: &str) -> Result<()> {
+        self.check_place(&name, path)?;
+        self.keep_schema(&name);
+        self.comments.remove(&name);
+        self.columns.remove(&name);
+        Arc::make_mut(&mut self.grants).forget(&Scope::Table(name.clone()));
+        self.places.insert(name, Place::Gone);
+        Ok(())
+    }
+
     /// A schema stays when its last table goes, until it is dropped itself.
     fn keep_schema(&mut self, table: &TableName) {
         if !table.schema.is_empty() {
@@ -316,7 +386,7 @@ impl Objects {
     fn check_free(&self, name: &TableName) -> Result<()> {
         match (self.places.get(name), self.views.contains_key(name)) {
             (_, true) => Err(name_taken("view", name)),
-            (Some(Place::At(_)), _) => Err(name_taken("table", name)),
+            (Some(Place::At(_) | Place::Located { .. }), _) => Err(name_taken("table", name)),
             (Some(Place::Gone) | None, _) => Ok(()),
         }
     }
@@ -324,7 +394,7 @@ impl Objects {
     /// Refuses a name that has come to mean another table, or none.
     fn check_place(&self, name: &TableName, path: &str) -> Result<()> {
         let is_there = match self.places.get(name) {
-            Some(Place::At(other)) => other == path,
+            Some(Place::At(other) | Place::Located { url: other, .. }) => other == path,
             Some(Place::Gone) => false,
             None => folder_path(name) == path,
         };
@@ -444,6 +514,20 @@ mod tests {
         assert_eq!(dropped.after(drop).unwrap_err().code(), "table");
         let back = objects.after(rename("t", "new", "gold/new")).unwrap();
         assert_eq!(back.places.get(&name("new")), None);
+    }
+
+    #[test]
+    fn no_clean_up_follows_a_table_that_had_a_location() {
+        let url = || "file:///lake/gold/t".to_owned();
+        let edits = [
+            Edit::DropTable { name: name("t"), path: "gold/t".to_owned(), at_ms: 7 },
+            Edit::RegisterTable { name: name("t"), url: url(), is_managed: false, path: Some("gold/t".to_owned()) },
+            Edit::RenameTable { from: name("t"), to: name("u"), path: url() },
+        ];
+        let renamed = Objects::default().after_all(&edits).unwrap();
+        assert!(renamed.is_external(&name("u")) && renamed.has_alias(&name("t"), &url()));
+        let dropped = renamed.after(Edit::UnregisterTable { name: name("u"), path: url() }).unwrap();
+        assert!(dropped.dropped.is_empty() && dropped.location(&name("u")).is_none());
     }
 
     #[test]

@@ -22,7 +22,7 @@ use lake_proto::ErrorClass;
 use parking_lot::Mutex;
 use serde::Serialize;
 
-use super::objects::{Edit, Objects, Place, View};
+use super::objects::{Edit, Objects, Place, SchemaOptions, View};
 use super::tables::Tables;
 
 /// Changes of others that one of ours is done again after.
@@ -38,6 +38,11 @@ const TABLE: &str = "table";
 const COLUMN: &str = "column";
 /// A table that is not in the folder of its name; without a definition, the name means none.
 const PLACE: &str = "place";
+/// Tables at a URL. Versions that do not know these kinds refuse the catalogue, and so never take the name for another table.
+const EXTERNAL: &str = "external table";
+const MANAGED: &str = "managed table";
+/// The location of a schema is the definition, and its properties stand in the place of columns.
+const SCHEMA_OPTIONS: &str = "schema options";
 /// A dropped table whose files are there still.
 const DROPPED: &str = "dropped";
 /// Rights are comments on columns of a table that cannot be, because versions that do not know them keep such comments and refuse
@@ -218,11 +223,15 @@ fn rows(objects: &Objects) -> Result<RecordBatch> {
         rows.push([text(COLUMN), text(GRANTS.0), text(GRANTS.1), Some(whose), None, None, Some(rights)]);
     }
     for (name, place) in &objects.places {
-        let path = match place {
-            Place::At(path) => text(path),
-            Place::Gone => None,
+        let (kind, path) = match place {
+            Place::At(path) => (PLACE, text(path)),
+            Place::Located { url, is_managed } => (if *is_managed { MANAGED } else { EXTERNAL }, text(url)),
+            Place::Gone => (PLACE, None),
         };
-        rows.push([text(PLACE), text(&name.schema), text(&name.table), path, None, None, None]);
+        rows.push([text(kind), text(&name.schema), text(&name.table), path, None, None, None]);
+    }
+    for (name, SchemaOptions { location, properties }) in &objects.schema_options {
+        rows.push([text(SCHEMA_OPTIONS), text(name), None, location.clone(), None, Some(json(properties)?), None]);
     }
     for (path, at_ms) in &objects.dropped {
         rows.push([text(DROPPED), None, None, text(path), None, None, Some(at_ms.to_string())]);
@@ -282,6 +291,15 @@ fn add(objects: &mut Objects, batch: &RecordBatch) -> Result<()> {
             }
             PLACE => {
                 objects.places.insert(name, definition.map_or(Place::Gone, Place::At));
+            }
+            EXTERNAL | MANAGED => {
+                let url = definition.ok_or_else(|| damaged(&format!("table {name} has no location")))?;
+                objects.places.insert(name, Place::Located { url, is_managed: kind == MANAGED });
+            }
+            SCHEMA_OPTIONS => {
+                let wrong = |error: serde_json::Error| damaged(&format!("the properties of a schema: {error}"));
+                let properties = serde_json::from_str(&columns.unwrap_or_default()).map_err(wrong)?;
+                objects.schema_options.insert(name.schema, SchemaOptions { location: definition, properties });
             }
             DROPPED => {
                 let at_ms = comment.as_deref().and_then(|text| text.parse().ok());

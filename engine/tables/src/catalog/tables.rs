@@ -6,6 +6,7 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use futures::TryStreamExt as _;
 use futures::future::join_all;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::newest::{Mark, is_newest, mark};
@@ -99,6 +100,8 @@ impl Tables {
             places.extend(table.quarantine.iter().map(|found| (found.name.clone(), &found.location)));
         }
         let mut tables = Self::below(stores, parse_url(&pipeline.warehouse_root)?);
+        // The stores of a job have its own guard.
+        tables.allow_all_locations();
         for (name, location) in places {
             let location = parse_url(location)?;
             // What is in the folder of its name may have been renamed.
@@ -146,10 +149,48 @@ impl Tables {
         if let Some(location) = Outside::location(name) {
             return self.check_outside(&location, Use::Read).is_ok().then_some(location);
         }
-        match self.of_job.get(name) {
-            Some(location) => Some(location.clone()),
-            None => self.at(&self.path(objects, name)?),
+        match (self.of_job.get(name), objects.location(name)) {
+            (Some(location), _) => Some(location.clone()),
+            (None, Some(url)) => parse_url(url).ok().filter(|url| self.check_location(url).is_ok()),
+            (None, None) => self.at(&self.path(objects, name)?),
         }
+    }
+
+    /// Refuses a `LOCATION` that this process may not use. Outside the warehouse it must be writable, so that no way to write a
+    /// table by its name needs a check of its own.
+    ///
+    /// # Errors
+    /// `denied` (code `local-denied`).
+    pub fn check_location(&self, url: &Url) -> Result<()> {
+        let Some(path) = self.path_below_root(url) else { return self.check_outside(url, Use::Write) };
+        let is_plain =
+            |part: &str| part.starts_with(|first: char| first.is_ascii_alphanumeric()) && !part.contains('%');
+        if self.allows_all_locations() || path.split('/').all(is_plain) {
+            return Ok(());
+        }
+        let message =
+            format!("'{url}' is no folder for a table of the warehouse: expected one such as {}/gold/sales", self.root);
+        Err(EngineError::new(ErrorClass::Denied, "local-denied", message))
+    }
+
+    /// The path of a URL inside the warehouse.
+    pub fn path_below_root<'a>(&self, url: &'a Url) -> Option<&'a str> {
+        url.as_str().strip_prefix(self.root.as_str().trim_end_matches('/'))?.strip_prefix('/')
+    }
+
+    /// Whether a folder has files besides hidden ones, such as `.gitkeep`.
+    ///
+    /// # Errors
+    /// That of the store.
+    pub async fn has_files(&self, folder: &Url) -> Result<bool> {
+        let store = self.stores.rooted(folder)?;
+        let mut files = store.list(None);
+        while let Some(file) = files.try_next().await? {
+            if file.location.filename().is_some_and(|name| !name.starts_with(['.', '_'])) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// The path below the root of a table that is in the warehouse, there or not; else as [`Self::location`].
@@ -159,9 +200,18 @@ impl Tables {
         match objects.places.get(name) {
             _ if !is_table || self.is_elsewhere(name) => None,
             Some(Place::At(path)) => Some(path.clone()),
-            Some(Place::Gone) => None,
+            Some(Place::Gone | Place::Located { .. }) => None,
             None => Some(folder_path(name)),
         }
+    }
+
+    /// By what edits of the catalogue know the place of a table: the URL of its `LOCATION`, else as [`Self::path`].
+    pub fn stored_place(&self, objects: &Objects, name: &TableName) -> Option<String> {
+        objects
+            .location(name)
+            .filter(|_| !self.is_elsewhere(name))
+            .map(str::to_owned)
+            .or_else(|| self.path(objects, name))
     }
 
     /// A path for a new table that its name does not lead to: while it is to be hidden, and when the name means none any more,
@@ -169,11 +219,11 @@ impl Tables {
     /// table is.
     pub fn path_apart(&self, objects: &Objects, name: &TableName, is_hidden: bool) -> Option<String> {
         let is_apart = is_hidden || objects.places.get(name) == Some(&Place::Gone);
-        (is_apart && !self.is_elsewhere(name)).then(|| fresh_path(name))
+        (is_apart && !self.is_elsewhere(name) && objects.location(name).is_none()).then(|| fresh_path(name))
     }
 
     /// Whether a job or the name itself says where the table is.
-    fn is_elsewhere(&self, name: &TableName) -> bool {
+    pub fn is_elsewhere(&self, name: &TableName) -> bool {
         self.of_job.contains_key(name) || Outside::location(name).is_some()
     }
 
@@ -195,7 +245,8 @@ impl Tables {
     /// # Errors
     /// `denied` (code `local-denied`); those of the store.
     pub async fn check_files(&self, name: &TableName, table: &Snapshot) -> Result<()> {
-        if self.allows_all_locations() || Outside::location(name).is_none() {
+        let is_inside = Outside::location(name).is_none() && self.path_below_root(table.location()).is_some();
+        if is_inside || self.allows_all_locations() {
             return Ok(());
         }
         let files = Box::pin(table.live_files()).await?;
@@ -253,6 +304,10 @@ impl Tables {
         if let Some(location) = Outside::location(name) {
             self.check_outside(&location, Use::Read)?;
         }
+        if let Some(url) = objects.location(name) {
+            self.check_location(&parse_url(url)?)
+                .map_err(|error| error.within(format!("the LOCATION of table {name}")))?;
+        }
         let Some(location) = self.location_by(objects, name) else { return Ok(None) };
         let found = self.open_at(&location).await?;
         if let Some(table) = &found {
@@ -294,8 +349,11 @@ impl Tables {
     /// # Errors
     /// That of the store when folders cannot be listed.
     pub async fn list(&self) -> Result<(Vec<Found>, Vec<String>)> {
-        let (places, schemas) = self.places().await?;
-        let names: Vec<TableName> = places.into_keys().collect();
+        let (places, schemas) = self.unlocated_places().await?;
+        // A location that cannot be reached is an error of its table alone.
+        let mut names: Vec<TableName> = places.into_keys().chain(self.located_names()).collect();
+        names.sort_unstable();
+        names.dedup();
         let mut found = Vec::with_capacity(names.len());
         for some in names.chunks(AT_ONCE) {
             let mut opening = Vec::with_capacity(some.len());
@@ -315,6 +373,20 @@ impl Tables {
     /// # Errors
     /// As [`Self::list`].
     pub(crate) async fn places(&self) -> Result<(BTreeMap<TableName, Url>, Vec<String>)> {
+        let (mut places, schemas) = self.unlocated_places().await?;
+        for (name, place) in self.look(self.located_names()).await? {
+            places.extend(place.map(|location| (name, location)));
+        }
+        Ok((places, schemas))
+    }
+
+    fn located_names(&self) -> Vec<TableName> {
+        let objects = self.objects();
+        objects.places.keys().filter(|name| objects.location(name).is_some()).cloned().collect()
+    }
+
+    /// As [`Self::places`], without a search for tables that have a `LOCATION`.
+    async fn unlocated_places(&self) -> Result<(BTreeMap<TableName, Url>, Vec<String>)> {
         let (mut places, mut schemas) = (BTreeMap::new(), Vec::new());
         let objects = self.objects();
         let is_gone = |name: &TableName| objects.places.get(name) == Some(&Place::Gone);
@@ -342,7 +414,7 @@ impl Tables {
                 schemas.push(folder.table);
             }
         }
-        let elsewhere = self.of_job.keys().chain(objects.places.keys());
+        let elsewhere = self.of_job.keys().chain(objects.places.keys().filter(|name| objects.location(name).is_none()));
         let elsewhere = elsewhere.filter(|name| !places.contains_key(*name) && !is_gone(name)).cloned().collect();
         for (name, place) in self.look(elsewhere).await? {
             let Some(location) = place else { continue };

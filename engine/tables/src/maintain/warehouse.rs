@@ -38,7 +38,9 @@ impl Warehouse {
     /// `invalid-job` when it is no URL.
     pub fn at(root: &str) -> Result<Self, Fault> {
         let stores = Arc::new(Stores::new(Profiles::default()).with_retry_limit(RetryLimit::Short));
-        Ok(Self { tables: Arc::new(Tables::below(stores, parse_url(root)?)) })
+        let tables = Tables::below(stores, parse_url(root)?);
+        tables.allow_all_locations();
+        Ok(Self { tables: Arc::new(tables) })
     }
 
     /// The tables of a job and of its warehouse, with the storage profiles of the job.

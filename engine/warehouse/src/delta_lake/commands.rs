@@ -10,7 +10,7 @@ use lake_engine_delta::constraints::CONSTRAINT;
 use lake_engine_delta::manifest::write_manifests;
 use lake_engine_delta::protocol::ProtocolChange;
 use lake_engine_delta::{Shape, Snapshot, Wanted, as_it_was};
-use lake_engine_tables::catalog::{Edit, Otherwise, Outside, User, name_taken};
+use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
 use lake_engine_tables::maintain::{commit_operation, next_transaction};
 use lake_job::TableName;
 
@@ -35,7 +35,11 @@ impl Session {
         self.check_not_own(name)?;
         let (word, rows) = match &command.action {
             Action::Clone(spec) => {
-                let cloned = Box::pin(self.clone_table(&sight, name, spec)).await?;
+                let placement = Box::pin(self.placement(name, None, spec.otherwise)).await?;
+                let cloned = Box::pin(self.clone_table(&placement.sight, name, spec)).await?;
+                if cloned.is_some() {
+                    Box::pin(self.name_table(name, placement)).await?;
+                }
                 ("CREATE TABLE", cloned.as_ref().map(metrics::cloned).transpose()?)
             }
             Action::Convert(partitions) => {
@@ -59,8 +63,8 @@ impl Session {
         writes::check_name(name)?;
         let tables = &self.warehouse.tables;
         let clone = TableClone { source: Box::pin(self.clone_source(sight, spec)).await?, depth: spec.depth };
-        let is_outside = Outside::location(name).is_some();
-        let is_crossing = is_outside != Outside::location(&spec.source).is_some();
+        let is_outside = |name: &TableName| Outside::location(name).is_some() || sight.objects.location(name).is_some();
+        let is_crossing = is_outside(name) != is_outside(&spec.source);
         if is_crossing && spec.depth == CloneDepth::Shallow && !self.warehouse.is_private() {
             return Err(refused(
                 "tables inside and outside of a shared warehouse have no files in common: make a DEEP CLONE",
@@ -83,10 +87,6 @@ impl Session {
         if let Some(path) = path {
             Box::pin(self.edit(Edit::PlaceTable { name: name.clone(), path })).await?;
         }
-        let owner = self.owner(sight);
-        if owner != User::Administrator && !is_outside {
-            Box::pin(self.edit(Edit::Own { name: name.clone(), owner })).await?;
-        }
         Ok(Some(cloned))
     }
 
@@ -103,8 +103,8 @@ impl Session {
         if spec.properties.is_empty() {
             return Ok(source);
         }
-        for (key, value) in &spec.properties {
-            properties::check(key, value).map_err(|message| EngineError::invalid("delta-property", message))?;
+        let properties = properties::normalize(&spec.properties.iter().cloned().collect())?;
+        for key in properties.keys() {
             if key.starts_with(CONSTRAINT) || key.starts_with("delta.columnMapping.") {
                 return Err(refused(&format!(
                     "a clone takes no property '{key}': set it afterwards, with ALTER TABLE"
@@ -112,7 +112,7 @@ impl Session {
             }
         }
         let (schema, partition_by) = (source.schema().clone(), source.partition_columns().to_vec());
-        source.reshaped(&Shape { schema, partition_by, properties: spec.properties.clone() })
+        source.reshaped(&Shape { schema, partition_by, properties: properties.into_iter().collect() })
     }
 
     /// Gives the name of the table. One that is there stays as it is.

@@ -59,7 +59,11 @@ impl Session {
             self.spark_setting(MAX_FILE_SIZE).and_then(|bytes| bytes.parse::<u64>().ok()).filter(|bytes| *bytes > 0);
         let options = OptimizeOptions {
             condition,
-            cluster_by: z_order.to_vec(),
+            cluster_by: if z_order.is_empty() {
+                table.cluster_columns().into_iter().map(str::to_owned).collect()
+            } else {
+                z_order.to_vec()
+            },
             follows_delta,
             target_bytes,
             ..OptimizeOptions::default()

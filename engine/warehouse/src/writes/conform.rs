@@ -149,7 +149,8 @@ impl Writing<'_> {
             let is_given = names.is_empty()
                 || names.iter().any(|name| name.eq_ignore_ascii_case(column))
                 || fixed.iter().any(|(name, _)| name == column);
-            let Some(formula) = table.generation_expression(column).filter(|_| !is_given) else { continue };
+            let formula = table.generation_expression(column).or_else(|| table.default_expression(column));
+            let Some(formula) = formula.filter(|_| !is_given) else { continue };
             plan = with_columns(plan, &names)?;
             let mut all = values(&plan);
             all.push(spark_sql::expression(&state, formula, plan.schema())?.alias(column));
@@ -219,7 +220,7 @@ pub(super) fn replace_schema(table: Snapshot, input: &Input, write: &TableWrite)
 }
 
 /// The names as `fields` spell them.
-pub(super) fn spelled(names: &[String], fields: &Fields) -> Vec<String> {
+pub(crate) fn spelled(names: &[String], fields: &Fields) -> Vec<String> {
     names.iter().map(|name| find(fields, name).map_or(name, |field| field.name()).clone()).collect()
 }
 

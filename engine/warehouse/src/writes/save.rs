@@ -8,7 +8,7 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::sqlparser::ast::Query;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{CONFLICT, Change, LiveFile, Removes, Snapshot};
-use lake_engine_tables::catalog::{Edit, Outside, Right, Scope, User, name_taken};
+use lake_engine_tables::catalog::{Edit, Otherwise, Outside, Right, Scope, name_taken};
 use lake_engine_tables::write::Uncommitted;
 use lake_engine_tables::write::target::Target;
 use lake_job::{Evolution, Language, Table, TableName, WriteMode};
@@ -45,14 +45,18 @@ impl Session {
         if write.creation == Creation::Never {
             self.check_not_own(name)?;
         }
-        for (key, value) in &write.properties {
-            properties::check(key, value).map_err(|message| EngineError::invalid("delta-property", message))?;
-        }
+        let write = &TableWrite { properties: properties::normalize(&write.properties)?, ..write.clone() };
+        let otherwise = match write.mode {
+            SaveMode::ErrorIfExists => Otherwise::Fail,
+            SaveMode::Ignore => Otherwise::Leave,
+            SaveMode::Append | SaveMode::Overwrite | SaveMode::Replace => Otherwise::Replace,
+        };
         let mut attempt = 0;
         loop {
             attempt += 1;
             // The table is opened first, so that a query which reads it sees no older version than the commit is checked against.
-            let sight = self.sight().await?;
+            let placement = Box::pin(self.placement(name, write.location.as_deref(), otherwise)).await?;
+            let sight = placement.sight.clone();
             let found = match write.creation {
                 Creation::Never => Some(open(&self.warehouse, &sight, name).await?),
                 Creation::AtPath | Creation::InCatalog => sight.open(&self.warehouse.tables, name).await?,
@@ -62,6 +66,11 @@ impl Session {
                 check_names(self.language, query, name, &planned.plan)?;
             }
             let writing = self.writing(name, &planned.context, &sight);
+            // Rights were checked for a name without a table, so one that another client has made since is not written.
+            if found.is_some() && placement.is_new && placement.edits.is_empty() && attempt < ATTEMPTS {
+                Box::pin(self.permit(asked)).await?;
+                continue;
+            }
             let written = match found {
                 Some(table) => Box::pin(writing.save_into(table, planned.plan, write, None)).await,
                 None => Box::pin(writing.save_new(planned.plan, write)).await,
@@ -71,7 +80,8 @@ impl Session {
                 Err(error) if error.code() == "sql-runtime" && error.to_string().contains(LOSSY_CAST) => {
                     return Err(EngineError::invalid("write-cast", error.to_string()));
                 }
-                written => return written.map(inserted),
+                Err(error) => return Err(error),
+                Ok(rows) => return Box::pin(self.name_table(name, placement)).await.map(|()| inserted(rows)),
             }
         }
     }
@@ -105,7 +115,7 @@ impl Writing<'_> {
             Box::pin(self.write_files(step, &location, None, &plan, &Schema::new(columns))).await?;
         history::describe_save(&mut rows, write, &target);
         rows.states.extend(transaction);
-        Box::pin(self.publish(target, &location, &rows)).await?;
+        Box::pin(self.publish(target, &location, None, &rows)).await?;
         if let Some(path) = path {
             let placed = Box::pin(self.session.edit(Edit::PlaceTable { name: self.name.clone(), path })).await;
             placed.map_err(|error| match error.code() {
@@ -113,11 +123,6 @@ impl Writing<'_> {
                 _ => error,
             })?;
         }
-        let owner = self.session.owner(self.sight);
-        if owner != User::Administrator && Outside::location(self.name).is_none() {
-            Box::pin(self.session.edit(Edit::Own { name: self.name.clone(), owner })).await?;
-        }
-        self.session.warehouse.forget_names().await;
         Ok(rows.written.output_rows)
     }
 
@@ -164,7 +169,7 @@ impl Writing<'_> {
         }
         // Delta Lake records no write that changes nothing.
         if self.session.language != Language::Spark || table.is_reshaped() || has_actions(&rows) {
-            Box::pin(self.publish(target, table.location(), &rows)).await?;
+            Box::pin(self.publish(target, table.location(), None, &rows)).await?;
         }
         Ok(rows.written.output_rows)
     }

@@ -57,12 +57,12 @@ impl Session {
     }
 
     /// The properties that the session gives to each new table.
-    pub(super) fn default_properties(&self) -> Result<BTreeMap<String, String>> {
+    pub(crate) fn default_properties(&self) -> Result<BTreeMap<String, String>> {
         let mut defaults = BTreeMap::new();
         for (name, value) in self.spark_settings_below(PROPERTY_DEFAULTS) {
             let key = format!("delta.{name}");
-            match properties::check(&key, &value) {
-                Ok(()) => drop(defaults.insert(key, value)),
+            match properties::normalize(&[(key, value)].into()) {
+                Ok(property) => defaults.extend(property),
                 Err(problem) => {
                     let error = EngineError::invalid("delta-property", format!("{PROPERTY_DEFAULTS}{name}: {problem}"));
                     self.tolerate(error, "the table is created without it")?;

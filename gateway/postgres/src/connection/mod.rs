@@ -95,7 +95,7 @@ impl Connection {
             let columns = self.cursor(&fetch.cursor)?.columns;
             return Ok(Statement::new(Action::Fetch { fetch, columns }));
         }
-        if is_of_delta_lake(text, &tokens) {
+        if is_of_delta_lake(text, &tokens) || is_spark_definition(text, &tokens, types) {
             let prepared = self.interrupts.unless(apart::prepare(&self.session, text)).await?;
             let prepared = prepared.map_err(|error| located(text, error.into()))?;
             return Ok(Statement::new(Action::Query(Query::new(prepared, None, &[], false))));
@@ -232,6 +232,16 @@ fn located(text: &str, mut problem: Problem) -> Problem {
     }
     problem.message = message.to_owned();
     problem.at(place)
+}
+
+/// Whether it defines a table or a schema with clauses that only the engine reads, such as `USING delta`.
+fn is_spark_definition(text: &str, tokens: &[TokenWithSpan], types: &[Option<Type>]) -> bool {
+    let start = Words::of(text, tokens).take_any(&["create", "replace", "alter", "refresh"]);
+    let words = tokens.iter().filter(|_| start).map(|token| token.token.to_string().to_ascii_lowercase());
+    let mut head = words.take_while(|word| word != "as");
+    let clauses =
+        ["using", "location", "comment", "tblproperties", "dbproperties", "columns", "cluster", "namespace", "refresh"];
+    head.any(|word| clauses.contains(&word.as_str())) && query::sql(text, tokens.to_vec(), types).is_err()
 }
 
 #[cfg(test)]

@@ -78,7 +78,7 @@ pub const OPTIONS: &[OptionRow] = &[
     row(PARQUET, WRITE, "parquet.compression", Honoured),
     row(PARQUET, WRITE, "parquet.block.size parquet.page.* parquet.enable.dictionary parquet.bloom.*", NoEffect),
     // Writing Delta tables.
-    row(DELTA, WRITE, "mergeSchema overwriteSchema partitionOverwriteMode replaceWhere", Honoured),
+    row(DELTA, WRITE, "path mergeSchema overwriteSchema partitionOverwriteMode replaceWhere", Honoured),
     row(DELTA, WRITE, "txnAppId txnVersion userMetadata dataChange delta.*", Honoured),
     row(DELTA, WRITE, "optimizeWrite autoCompact compression maxRecordsPerFile writePartitionColumns", NoEffect),
     row(DELTA, WRITE, "checkpointLocation queryName parquet.block.size parquet.page.* parquet.vorder.*", NoEffect),

@@ -183,6 +183,14 @@ async fn permitted(client: &Client, pipeline: &Pipeline) -> Result<Vec<TableName
         let message = format!("to {to} '{table}' takes the right {} to {scope}", right.name());
         Err(Fault::new(ErrorClass::Denied, "no-right", message))
     };
+    let mut used = read_besides(pipeline);
+    used.extend(pipeline.tables.iter().map(|table| table.name.clone()));
+    let catalog = crate::shown::catalog(client).await?;
+    // Others may write the log of such a table, and a job would open any file that it names.
+    if let Some(table) = used.iter().find(|table| catalog.location(table).is_some() && !client.warehouse.is_private()) {
+        let what = format!("the table '{table}', which has a LOCATION, in a pipeline or stream");
+        return Err(crate::problem::unsupported(&what, "use a table of the warehouse"));
+    }
     // Queries were planned with the rights of the client. But a view of its session, or a table of the pipeline that this run leaves
     // out, stood there for a table of the same name.
     for table in read_besides(pipeline) {

@@ -1,0 +1,279 @@
+//! ALTER TABLE and comments, as commits of metadata. Edge.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use arrow::datatypes::Schema;
+use datafusion::logical_expr::Expr;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::columns::Mapping;
+use lake_engine_delta::constraints::{self, CONSTRAINT};
+use lake_engine_delta::definition::{CLUSTER_BY, COMMENT, MAPPING_MODE, TableDefinition};
+use lake_engine_delta::{CONFLICT, Change, Reads, Snapshot, Written, clustered};
+use lake_engine_tables::catalog::{Edit, Otherwise, Outside};
+use lake_engine_tables::write::Uncommitted;
+use lake_job::{TableName, property_spelling};
+use lake_proto::ErrorClass;
+use lake_proto::quantity::counted;
+use serde_json::json;
+
+use super::commands::done;
+use super::ddl::Alteration;
+use super::describing::quoted;
+use super::session::Session;
+use super::transaction::Sight;
+use super::{Answer, properties, writes};
+
+impl Session {
+    /// Changes the metadata of a table. `added` has the types of new columns. When others have changed the table meanwhile, it is
+    /// done again on what they have left.
+    pub(super) async fn alter(
+        &self,
+        name: &TableName,
+        alteration: &Alteration,
+        added: &Schema,
+        otherwise: Otherwise,
+    ) -> Result<Answer> {
+        self.check_not_own(name)?;
+        for attempt in 1.. {
+            let sight = self.sight().await?;
+            let table = match writes::open(&self.warehouse, &sight, name).await {
+                Err(error) if error.code() == "table" && otherwise == Otherwise::Leave => break,
+                table => table?,
+            };
+            match Box::pin(self.commit_alteration(&sight, name, &table, alteration, added)).await {
+                Err(error) if error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
+                Err(error) => return Err(error),
+                Ok(()) => break,
+            }
+        }
+        self.warehouse.forget_names().await;
+        Ok(done("ALTER TABLE"))
+    }
+
+    /// Puts the comment of an edit into the log of its table where readers look for it there, and gives the edit that is left for
+    /// the catalogue. Other comments need no commit, which would conflict with running jobs.
+    pub(super) async fn comment_in_log(&self, edit: &Edit) -> Result<Option<Edit>> {
+        let (name, column, comment) = match edit {
+            Edit::CommentOnTable { name, comment } => (name, None, comment.clone()),
+            Edit::CommentOnColumn { name, column, comment } => (name, Some(column), comment.clone()),
+            _ => return Ok(None),
+        };
+        let sight = self.sight().await?;
+        let Some(table) = sight.open(&self.warehouse.tables, name).await? else { return Ok(None) };
+        let is_in_log = match column {
+            Some(column) => table
+                .commented_schema()
+                .field_with_name(column)
+                .is_ok_and(|field| field.metadata().contains_key(COMMENT)),
+            None => table.description().is_some(),
+        };
+        let is_read_by_path = Outside::location(name).is_some() || sight.objects.location(name).is_some();
+        if !is_in_log && !is_read_by_path && !self.warehouse.is_private() {
+            return Ok(None);
+        }
+        let (alteration, left) = match column {
+            Some(column) => (
+                Alteration::CommentOnColumn { column: vec![column.clone()], comment },
+                Edit::CommentOnColumn { name: name.clone(), column: column.clone(), comment: None },
+            ),
+            None => (Alteration::Comment(comment), Edit::CommentOnTable { name: name.clone(), comment: None }),
+        };
+        Box::pin(self.alter(name, &alteration, &Schema::empty(), Otherwise::Fail)).await?;
+        Ok(Some(left))
+    }
+
+    async fn commit_alteration(
+        &self,
+        sight: &Sight,
+        name: &TableName,
+        table: &Snapshot,
+        alteration: &Alteration,
+        added: &Schema,
+    ) -> Result<()> {
+        let mut definition = table.definition()?;
+        if let Alteration::AddConstraint { name, .. } = alteration
+            && definition.properties.contains_key(&format!("{CONSTRAINT}{name}"))
+        {
+            let message = format!("constraint '{name}' already exists: Spark wants DROP CONSTRAINT first");
+            if self.warehouse.is_private() {
+                return Err(EngineError::invalid("delta-property", message));
+            }
+            *self.warning.lock() = Some(message);
+        }
+        apply(alteration, &mut definition, added)?;
+        check_mapping(table.columns().mapping, definition.mapping()?)?;
+        let mut reads = Reads::Nothing;
+        for (key, condition) in &definition.properties {
+            if let Some(constraint) = key.strip_prefix(CONSTRAINT)
+                && table.properties().get(key) != Some(condition)
+            {
+                let checked = Box::pin(self.check_rows(sight, table, condition)).await;
+                checked.map_err(|error| error.within(format!("constraint '{constraint}' of table {name}")))?;
+                // Rows that others add meanwhile were not compared with it.
+                reads = Reads::Everything;
+            }
+        }
+        let (operation, parameters) = operation(alteration);
+        let nothing = Uncommitted::new(Written::default(), Change { operation, reads, parameters, ..Change::append() });
+        Box::pin(self.writing(name, &self.context, sight).finish(table.redefined(definition)?, &nothing)).await?;
+        let edits = sight.objects.columns.get(name).map(|comments| moved_comments(name, alteration, comments));
+        match edits.filter(|edits| !edits.is_empty()) {
+            Some(edits) => Box::pin(self.edit_all(edits)).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Refuses a constraint that rows of the table violate.
+    async fn check_rows(&self, sight: &Sight, table: &Snapshot, text: &str) -> Result<()> {
+        let rows = self.context.read_table(Arc::new(sight.rows(table)))?;
+        let holds = constraints::condition(&self.context.state(), rows.schema(), text)?;
+        let violating = rows.filter(Expr::IsNotTrue(Box::new(holds)))?.count().await?;
+        if violating == 0 {
+            return Ok(());
+        }
+        let message = format!("{} violate it: change them first", counted(violating, "row"));
+        Err(EngineError::new(ErrorClass::DataQuality, "constraint", message))
+    }
+}
+
+/// Sets properties as a statement writes them. Spark takes the key `comment` for the comment of the table.
+pub(super) fn set_properties(definition: &mut TableDefinition, written: &BTreeMap<String, String>) -> Result<()> {
+    let mut properties = properties::normalize(written)?;
+    definition.description = properties.remove(COMMENT).or(definition.description.take());
+    definition.properties.extend(properties);
+    Ok(())
+}
+
+/// Notes the columns by which OPTIMIZE clusters the files of a table.
+pub(super) fn set_clustering(definition: &mut TableDefinition, columns: &[String]) -> Result<()> {
+    clustered::positions(columns, &definition.schema()?, &definition.partition_by)?;
+    definition.properties.remove(CLUSTER_BY);
+    definition.properties.extend((!columns.is_empty()).then(|| (CLUSTER_BY.to_owned(), columns.join(","))));
+    Ok(())
+}
+
+fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Schema) -> Result<()> {
+    let invalid = |message: String| Err(EngineError::invalid("delta-property", message));
+    match alteration {
+        Alteration::AddColumns(columns) => {
+            for (column, field) in columns.iter().zip(added.fields()) {
+                let field = field.as_ref().clone().with_name(&column.name);
+                definition.add_column(&column.parent, field, column.position.as_ref())?;
+                column.describe(definition)?;
+            }
+        }
+        Alteration::DropColumns { columns, if_exists } => {
+            for column in columns {
+                if !*if_exists || definition.has_column(column) {
+                    definition.drop_column(column)?;
+                }
+            }
+        }
+        Alteration::RenameColumn { column, to } => definition.rename_column(column, to)?,
+        Alteration::MoveColumn { column, position } => definition.move_column(column, position)?,
+        Alteration::CommentOnColumn { column, comment } => {
+            definition.set_column_metadata(column, COMMENT, comment.as_deref())?
+        }
+        Alteration::SetNotNull(column) => {
+            // A constraint, unlike a type without NULL, goes with the files that are there for every reader.
+            let path: Vec<String> = column.iter().map(|part| quoted(part)).collect();
+            set_properties(definition, &[(not_null_key(column), format!("{} IS NOT NULL", path.join(".")))].into())?;
+        }
+        Alteration::DropNotNull(column) => {
+            definition.set_nullable(column, true)?;
+            definition.properties.remove(&not_null_key(column));
+        }
+        Alteration::Comment(comment) => definition.description.clone_from(comment),
+        Alteration::SetProperties(properties) => set_properties(definition, properties)?,
+        Alteration::UnsetProperties(keys) => {
+            for key in keys.iter().map(|key| property_spelling(key)) {
+                if definition.properties.remove(key).is_some() && properties::is_structural(key) {
+                    return invalid(format!(
+                        "the table depends on '{key}': write its rows into a new table to be rid of it"
+                    ));
+                }
+                definition.description.take_if(|_| key == COMMENT);
+            }
+        }
+        Alteration::AddConstraint { name, condition } => {
+            set_properties(definition, &[(format!("{CONSTRAINT}{name}"), condition.clone())].into())?;
+        }
+        Alteration::DropConstraint { name, if_exists } => {
+            if definition.properties.remove(&format!("{CONSTRAINT}{name}")).is_none() && !*if_exists {
+                return invalid(format!("there is no constraint '{name}': SHOW TBLPROPERTIES lists them"));
+            }
+        }
+        Alteration::ClusterBy(columns) => set_clustering(definition, columns)?,
+    }
+    Ok(())
+}
+
+fn not_null_key(column: &[String]) -> String {
+    format!("{CONSTRAINT}{}_not_null", column.join("_").to_lowercase())
+}
+
+/// Files that are there have no field ids, or not the names of their columns.
+fn check_mapping(before: Mapping, after: Mapping) -> Result<()> {
+    if before == after || (before, after) == (Mapping::None, Mapping::Name) {
+        return Ok(());
+    }
+    let message =
+        format!("'{MAPPING_MODE}' changes only from none to name: write the rows into a new table for another mode");
+    Err(EngineError::invalid("delta-property", message))
+}
+
+/// The operation and its parameters, as the history of a table has them.
+fn operation(alteration: &Alteration) -> (&'static str, Vec<(&'static str, String)>) {
+    match alteration {
+        Alteration::AddColumns(columns) => {
+            let columns: Vec<_> = columns.iter().map(|column| json!({ "column": { "name": column.name } })).collect();
+            ("ADD COLUMNS", vec![("columns", json!(columns).to_string())])
+        }
+        Alteration::DropColumns { columns, .. } => {
+            let columns: Vec<String> = columns.iter().map(|column| column.join(".")).collect();
+            ("DROP COLUMNS", vec![("columns", json!(columns).to_string())])
+        }
+        Alteration::RenameColumn { column, to } => {
+            let parent = column.iter().take(column.len().saturating_sub(1));
+            let new: Vec<&str> = parent.chain([to]).map(String::as_str).collect();
+            ("RENAME COLUMN", vec![("oldColumnPath", column.join(".")), ("newColumnPath", new.join("."))])
+        }
+        Alteration::MoveColumn { column, .. }
+        | Alteration::CommentOnColumn { column, .. }
+        | Alteration::SetNotNull(column)
+        | Alteration::DropNotNull(column) => {
+            ("CHANGE COLUMN", vec![("column", json!({ "name": column.last() }).to_string())])
+        }
+        Alteration::Comment(comment) => {
+            ("SET TBLPROPERTIES", vec![("properties", json!({ "comment": comment }).to_string())])
+        }
+        Alteration::SetProperties(properties) => {
+            ("SET TBLPROPERTIES", vec![("properties", json!(properties).to_string())])
+        }
+        Alteration::UnsetProperties(keys) => ("UNSET TBLPROPERTIES", vec![("properties", json!(keys).to_string())]),
+        Alteration::AddConstraint { name, condition } => {
+            ("ADD CONSTRAINT", vec![("name", name.clone()), ("expr", condition.clone())])
+        }
+        Alteration::DropConstraint { name, .. } => ("DROP CONSTRAINT", vec![("name", name.clone())]),
+        Alteration::ClusterBy(columns) => ("CLUSTER BY", vec![("newClusteringColumns", columns.join(","))]),
+    }
+}
+
+/// The edits by which the `comments` that the catalogue has of a table's columns follow these.
+fn moved_comments(name: &TableName, alteration: &Alteration, comments: &BTreeMap<String, String>) -> Vec<Edit> {
+    let (gone, to) = match alteration {
+        Alteration::DropColumns { columns, .. } => (columns.as_slice(), None),
+        Alteration::RenameColumn { column, to } => (std::slice::from_ref(column), Some(to)),
+        _ => return Vec::new(),
+    };
+    let edit = |column: &String, comment| Edit::CommentOnColumn { name: name.clone(), column: column.clone(), comment };
+    let mut edits = Vec::new();
+    for (column, comment) in comments {
+        if gone.iter().any(|path| path.join(".").eq_ignore_ascii_case(column)) {
+            edits.push(edit(column, None));
+            edits.extend(to.map(|to| edit(to, Some(comment.clone()))));
+        }
+    }
+    edits
+}

@@ -1,0 +1,240 @@
+//! CREATE TABLE: a new table, a new definition for one, or a name for one that is at its `LOCATION`. Edge.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{FieldRef, Schema};
+use datafusion::common::DFSchema;
+use lake_engine_base::sql_type::{self, sql_type};
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::definition::{COMMENT, DEFAULT, GENERATED, TableDefinition, is_protocol_property};
+use lake_engine_delta::{Snapshot, table_schema};
+use lake_engine_session::planning;
+use lake_engine_sql::spark_sql;
+use lake_engine_tables::catalog::{Edit, Otherwise, name_taken};
+use lake_job::TableName;
+
+use super::altering::{set_clustering, set_properties};
+use super::column_metadata::annotated;
+use super::commands::{done, made};
+use super::ddl::TableClauses;
+use super::locations::{Placement, not_empty};
+use super::session::Session;
+use super::statement::refused;
+use super::view::Planned;
+use super::writes::schema_merge::find;
+use super::{Answer, properties, writes};
+
+impl Session {
+    /// Makes a table of the rows of a query. Its first commit has all that the statement says.
+    pub(super) async fn make_table(
+        &self,
+        name: &TableName,
+        planned: Planned,
+        clauses: &TableClauses,
+        otherwise: Otherwise,
+        command: &str,
+    ) -> Result<Answer> {
+        let Some((mut placement, found)) = Box::pin(self.claim_name(name, clauses, otherwise)).await? else {
+            return Ok(done("CREATE TABLE"));
+        };
+        let columns = annotated(planning::columns(&planned.context, &planned.plan)?.as_ref(), &planned.plan, &[]);
+        let (tables, has_query) = (&self.warehouse.tables, clauses.columns.is_empty());
+        match &found {
+            Some(table) if otherwise != Otherwise::Replace && has_query => {
+                return Err(not_empty(name, table.location()));
+            }
+            Some(table) if otherwise != Otherwise::Replace => {
+                check_columns(table, table_schema(&columns)?.as_ref(), clauses)?;
+                return Box::pin(self.adopt(name, table, clauses, placement)).await;
+            }
+            // Without a query the files were probably meant to be its rows. With one they may be those of a failed attempt.
+            None if !has_query && clauses.location.is_some() => {
+                if let Some(url) = tables.location_by(&placement.sight.objects, name)
+                    && tables.has_files(&url).await?
+                {
+                    return Err(not_empty(name, &url));
+                }
+            }
+            _ => {}
+        }
+        let definition = self.define(&columns, clauses, found.as_ref())?;
+        let operation = match (otherwise, has_query) {
+            (_, true) if clauses.must_exist => "REPLACE TABLE AS SELECT",
+            (_, false) if clauses.must_exist => "REPLACE TABLE",
+            (Otherwise::Replace, true) => "CREATE OR REPLACE TABLE AS SELECT",
+            (Otherwise::Replace, false) => "CREATE OR REPLACE TABLE",
+            (_, true) => "CREATE TABLE AS SELECT",
+            (_, false) => "CREATE TABLE",
+        };
+        let writing = self.writing(name, &planned.context, &placement.sight);
+        let rows = Box::pin(writing.create(planned.plan, &definition, found, otherwise, operation)).await?;
+        // Without rows another client has made it meanwhile.
+        if rows.is_some() {
+            // Older comments in the catalogue would hide those of the log.
+            placement.edits.extend(comment_edits(name, clauses, |_| None));
+            Box::pin(self.name_table(name, placement)).await?;
+        }
+        Ok(made(command, rows))
+    }
+
+    /// Gives a name to the table at a location, which has its own columns.
+    pub(super) async fn register_table(
+        &self,
+        name: &TableName,
+        clauses: &TableClauses,
+        otherwise: Otherwise,
+    ) -> Result<Answer> {
+        match (Box::pin(self.claim_name(name, clauses, otherwise)).await?, &clauses.location) {
+            (None, _) => Ok(done("CREATE TABLE")),
+            (Some((placement, Some(table))), _) => Box::pin(self.adopt(name, &table, clauses, placement)).await,
+            (_, Some(location)) => {
+                let message = format!(
+                    "there is no Delta table at '{location}': write it first, or give CREATE TABLE its columns"
+                );
+                Err(EngineError::invalid("table-location", message))
+            }
+            (_, None) => Err(refused("a table has columns: write CREATE TABLE t (a INT)")),
+        }
+    }
+
+    /// The place for a name, and the table that is there; `None` when the name keeps a table as it is.
+    async fn claim_name(
+        &self,
+        name: &TableName,
+        clauses: &TableClauses,
+        otherwise: Otherwise,
+    ) -> Result<Option<(Placement, Option<Snapshot>)>> {
+        writes::check_name(name)?;
+        let placement = Box::pin(self.placement(name, clauses.location.as_deref(), otherwise)).await?;
+        let found = placement.sight.open(&self.warehouse.tables, name).await?;
+        // Another client may have made it a moment ago.
+        let is_taken = found.is_some() && placement.edits.is_empty();
+        match otherwise {
+            Otherwise::Leave if is_taken => Ok(None),
+            _ if is_taken && (otherwise == Otherwise::Fail || placement.is_new) => Err(name_taken("table", name)),
+            _ if found.is_none() && placement.sight.objects.views.contains_key(name) => Err(name_taken("view", name)),
+            _ if clauses.must_exist && placement.is_new => Err(self.no_table(name).await),
+            _ => Ok(Some((placement, found))),
+        }
+    }
+
+    /// Names a table that exists. Its log stays as it is, so it must have what the statement says.
+    async fn adopt(
+        &self,
+        name: &TableName,
+        table: &Snapshot,
+        clauses: &TableClauses,
+        mut placement: Placement,
+    ) -> Result<Answer> {
+        let partition_by = writes::spelled(&clauses.partition_by, table.schema().fields());
+        if !partition_by.is_empty() && partition_by != table.partition_columns() {
+            return Err(mismatch(table, "partition columns", &table.partition_columns().join(", ")));
+        }
+        for (key, value) in properties::normalize(&clauses.properties)? {
+            let stored = table.properties().get(&key);
+            if !is_protocol_property(&key)
+                && stored != Some(&value)
+                && (stored.is_none() || stored != clauses.properties.get(&key))
+            {
+                return Err(mismatch(
+                    table,
+                    "properties",
+                    &format!("{key} is {}", stored.map_or("not set", String::as_str)),
+                ));
+            }
+        }
+        placement.edits.extend(comment_edits(name, clauses, |comment| Some(comment.to_owned())));
+        Box::pin(self.name_table(name, placement)).await?;
+        Ok(done("CREATE TABLE"))
+    }
+
+    /// The table that a statement describes, in the place of one that is `replaced`.
+    fn define(&self, columns: &Schema, clauses: &TableClauses, replaced: Option<&Snapshot>) -> Result<TableDefinition> {
+        let mut fields = columns.fields().to_vec();
+        // NULL has no type of its own.
+        for field in fields.iter_mut().filter(|field| field.data_type().is_null()) {
+            if let Some(stored) = replaced.and_then(|table| find(table.schema().fields(), field.name())) {
+                *field = stored.clone();
+            }
+        }
+        let columns = table_schema(&Schema::new(fields.clone()))?;
+        let mut definition = TableDefinition::new(&Schema::new(fields))?;
+        if let Some(table) = replaced {
+            definition.properties.clone_from(table.properties());
+            // Spark forgets the properties. An append-only table keeps that one, and so refuses to lose its rows.
+            if self.warehouse.is_private() {
+                definition.properties.retain(|key, _| properties::is_structural(key) || key == "delta.appendOnly");
+                definition.properties = self.default_properties()?.into_iter().chain(definition.properties).collect();
+            } else {
+                definition.description = table.description().map(str::to_owned);
+                definition.keep_columns(table.definition()?);
+            }
+        }
+        for column in &clauses.columns {
+            column.describe(&mut definition)?;
+        }
+        self.check_expressions(&columns, clauses)?;
+        definition.partition_by = writes::spelled(&clauses.partition_by, definition.schema()?.fields());
+        definition.description = clauses.comment.clone().or(definition.description);
+        set_properties(&mut definition, &clauses.properties)?;
+        set_clustering(&mut definition, &clauses.cluster_by)?;
+        Ok(definition)
+    }
+
+    /// Refuses defaults that read a column, and formulas that read a generated one.
+    fn check_expressions(&self, columns: &Schema, clauses: &TableClauses) -> Result<()> {
+        let given = columns.fields().iter().zip(&clauses.columns).filter(|(_, column)| column.get(GENERATED).is_none());
+        let given: Vec<FieldRef> = given.map(|(field, _)| Arc::clone(field)).collect();
+        let scopes = [(GENERATED, DFSchema::try_from(Schema::new(given))?), (DEFAULT, DFSchema::empty())];
+        for column in &clauses.columns {
+            for (key, scope) in &scopes {
+                let Some(text) = column.get(key) else { continue };
+                if spark_sql::expression(&self.context.state(), text, scope)?.is_volatile() {
+                    return Err(refused(&format!(
+                        "column {} would get other values each time: compute it in the query",
+                        column.name
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Refuses declared columns that the table does not have just so. Their order does not count.
+fn check_columns(table: &Snapshot, declared: &Schema, clauses: &TableClauses) -> Result<()> {
+    let stored = table.schema().fields();
+    let are_same = declared.fields().iter().zip(&clauses.columns).all(|(field, column)| {
+        find(stored, field.name()).is_some_and(|stored| {
+            sql_type(stored.data_type()) == sql_type(field.data_type())
+                && !(column.is_required && stored.is_nullable())
+                && column.get(GENERATED).is_none_or(|text| table.generation_expression(stored.name()) == Some(text))
+                && column.get(DEFAULT).is_none_or(|text| table.default_expression(stored.name()) == Some(text))
+        })
+    });
+    if are_same && stored.len() == declared.fields().len() {
+        return Ok(());
+    }
+    Err(mismatch(table, "columns", &sql_type::columns(stored.iter().map(AsRef::as_ref))))
+}
+
+fn mismatch(table: &Snapshot, what: &str, stored: &str) -> EngineError {
+    let location = table.location();
+    let message =
+        format!("the specified {what} do not match those of the table at '{location}' ({stored}): leave them out");
+    EngineError::invalid("table-location", message)
+}
+
+/// An edit of the catalogue for each comment of the statement, with what `stored` makes of it.
+fn comment_edits(name: &TableName, clauses: &TableClauses, stored: fn(&str) -> Option<String>) -> Vec<Edit> {
+    let of_table =
+        clauses.comment.iter().map(|text| Edit::CommentOnTable { name: name.clone(), comment: stored(text) });
+    let of_columns = clauses.columns.iter().filter_map(|column| {
+        Some(Edit::CommentOnColumn {
+            name: name.clone(),
+            column: column.name.clone(),
+            comment: stored(column.get(COMMENT)?),
+        })
+    });
+    of_table.chain(of_columns).collect()
+}

@@ -1,0 +1,145 @@
+//! ALTER TABLE. Pure.
+
+use std::collections::BTreeMap;
+
+use lake_engine_base::Result;
+use lake_engine_delta::definition::{COMMENT, ColumnPosition};
+use lake_engine_tables::catalog::{Edit, User};
+use lake_job::TableName;
+
+use super::create::{ColumnClauses, without_rows};
+use super::cursor::Cursor;
+use crate::grants::only;
+use crate::statement::{Asked, refused, unless};
+
+const USAGE: &str = "ALTER TABLE takes RENAME TO, OWNER TO, CLUSTER BY, SET or UNSET TBLPROPERTIES, ADD or DROP CONSTRAINT, and \
+                     ADD, ALTER, RENAME or DROP COLUMN";
+const COLUMN_USAGE: &str = "ALTER COLUMN takes COMMENT, SET or DROP NOT NULL, FIRST and AFTER, and CREATE OR REPLACE TABLE … AS \
+                            SELECT gives a column another type";
+
+/// A change of a table's metadata. A column is a path, which may lead into structs.
+#[derive(Debug, Clone)]
+pub(crate) enum Alteration {
+    AddColumns(Vec<ColumnClauses>),
+    DropColumns { columns: Vec<Vec<String>>, if_exists: bool },
+    RenameColumn { column: Vec<String>, to: String },
+    MoveColumn { column: Vec<String>, position: ColumnPosition },
+    CommentOnColumn { column: Vec<String>, comment: Option<String> },
+    SetNotNull(Vec<String>),
+    DropNotNull(Vec<String>),
+    Comment(Option<String>),
+    SetProperties(BTreeMap<String, String>),
+    UnsetProperties(Vec<String>),
+    AddConstraint { name: String, condition: String },
+    DropConstraint { name: String, if_exists: bool },
+    ClusterBy(Vec<String>),
+}
+
+impl Cursor<'_> {
+    /// What follows ALTER TABLE.
+    pub(super) fn alter_table(&mut self) -> Result<Asked> {
+        let otherwise = unless(self.take("IF EXISTS"));
+        self.take("ONLY");
+        let name = self.reading.table(&self.object_name()?)?;
+        if self.take_any(&["RENAME TO", "RENAME AS"]) {
+            let written = self.object_name()?;
+            let mut to = self.reading.table(&written)?;
+            if written.0.len() == 1 {
+                to = TableName { schema: name.schema.clone(), ..to };
+            }
+            return Ok(Asked::Rename { from: name, to, otherwise });
+        }
+        if self.take("OWNER TO") {
+            if ["CURRENT_USER", "CURRENT_ROLE", "SESSION_USER"].iter().any(|word| self.is_next(word)) {
+                return Err(self.unsupported("OWNER TO takes the name of a user"));
+            }
+            let edit = Edit::Own { name, owner: User::Named(only(&self.object_name()?)?) };
+            return Ok(Asked::Change { edit, command: "ALTER TABLE" });
+        }
+        let alteration = self.alteration()?;
+        let query = match &alteration {
+            Alteration::AddColumns(columns) => Some(without_rows(columns)?),
+            Alteration::CommentOnColumn { column, comment } if column.len() == 1 => {
+                let edit = Edit::CommentOnColumn { name, column: column.concat(), comment: comment.clone() };
+                return Ok(Asked::Change { edit, command: "ALTER TABLE" });
+            }
+            _ => None,
+        };
+        Ok(Asked::Alter { name, alteration, query, otherwise })
+    }
+
+    fn alteration(&mut self) -> Result<Alteration> {
+        let others = ["ADD PARTITION", "ADD IF NOT", "ADD PRIMARY KEY", "ADD FOREIGN KEY", "ADD UNIQUE", "ADD CHECK"];
+        if others.iter().any(|words| self.is_next(words)) {
+            return Err(refused(USAGE));
+        }
+        Ok(if self.take("SET TBLPROPERTIES") {
+            Alteration::SetProperties(self.properties()?)
+        } else if self.take("UNSET TBLPROPERTIES") {
+            self.take("IF EXISTS");
+            Alteration::UnsetProperties(self.list(Self::property_word)?)
+        } else if self.take("SET LOCATION") {
+            return Err(refused(
+                "SET LOCATION is not supported: write DROP TABLE, and then CREATE TABLE … LOCATION '…'",
+            ));
+        } else if self.take("CLUSTER BY") {
+            Alteration::ClusterBy(self.cluster_columns()?)
+        } else if self.take("ADD CONSTRAINT") {
+            let (name, condition) = self.constraint()?;
+            Alteration::AddConstraint { name, condition }
+        } else if self.take("DROP CONSTRAINT") {
+            Alteration::DropConstraint { if_exists: self.take("IF EXISTS"), name: self.identifier()?.to_lowercase() }
+        } else if self.take_any(&["ADD COLUMNS", "ADD COLUMN", "ADD"]) {
+            Alteration::AddColumns(self.list(Self::added_column)?)
+        } else if self.take_any(&["DROP COLUMNS", "DROP COLUMN"]) {
+            Alteration::DropColumns { if_exists: self.take("IF EXISTS"), columns: self.list(Self::column_path)? }
+        } else if self.take("RENAME COLUMN") {
+            let column = self.column_path()?;
+            self.expect("TO")?;
+            Alteration::RenameColumn { column, to: self.identifier()? }
+        } else if self.take_any(&["ALTER", "CHANGE"]) {
+            self.take("COLUMN");
+            self.altered_column()?
+        } else {
+            return Err(self.unsupported(USAGE));
+        })
+    }
+
+    fn added_column(&mut self) -> Result<ColumnClauses> {
+        // PostgreSQL repeats these words for each column.
+        self.take_any(&["ADD COLUMN", "ADD"]);
+        if self.is_next("IF NOT EXISTS") {
+            return Err(refused("ADD COLUMN takes no IF NOT EXISTS: look at the columns of the table first"));
+        }
+        let mut parent = self.column_path()?;
+        let mut column = self.column(parent.pop().unwrap_or_default())?;
+        if column.is_required || column.metadata.iter().any(|(key, _)| *key != COMMENT) {
+            return Err(refused(
+                "rows that are there have NULL in a new column: leave out NOT NULL, DEFAULT and GENERATED",
+            ));
+        }
+        column.parent = parent;
+        column.position = self.position()?;
+        Ok(column)
+    }
+
+    fn altered_column(&mut self) -> Result<Alteration> {
+        let column = self.column_path()?;
+        Ok(if self.take("COMMENT") {
+            Alteration::CommentOnColumn { column, comment: Some(self.string()?) }
+        } else if self.take("SET NOT NULL") {
+            Alteration::SetNotNull(column)
+        } else if self.take("DROP NOT NULL") {
+            Alteration::DropNotNull(column)
+        } else {
+            Alteration::MoveColumn { column, position: self.position()?.ok_or_else(|| self.unsupported(COLUMN_USAGE))? }
+        })
+    }
+
+    fn position(&mut self) -> Result<Option<ColumnPosition>> {
+        if self.take("AFTER") {
+            return Ok(Some(ColumnPosition::After(self.identifier()?)));
+        }
+        Ok(self.take("FIRST").then_some(ColumnPosition::First))
+    }
+}

@@ -1,0 +1,311 @@
+//! CREATE TABLE and REPLACE TABLE. Columns become a query without rows, because the planner of the language knows the types. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use datafusion::sql::sqlparser::ast::{CastKind, DataType, Expr, Query, SetExpr};
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::constraints::CONSTRAINT;
+use lake_engine_delta::definition::{COMMENT, ColumnPosition, DEFAULT, GENERATED, TableDefinition};
+use lake_engine_tables::catalog::Otherwise;
+
+use super::cursor::Cursor;
+use crate::statement::{Asked, refused, unless};
+use crate::trees::{expression, named, template};
+
+const USAGE: &str = "CREATE TABLE takes columns, USING delta, PARTITIONED BY, CLUSTER BY, LOCATION, COMMENT, TBLPROPERTIES, \
+                     OPTIONS and AS SELECT";
+const CLAUSES: [&str; 10] = [
+    "USING",
+    "STORED AS",
+    "OPTIONS",
+    "PARTITIONED BY",
+    "CLUSTER BY",
+    "LOCATION",
+    "COMMENT",
+    "TBLPROPERTIES",
+    "ROW FORMAT",
+    "ON COMMIT",
+];
+/// How Hive and other databases lay out files. No query of the table gives other rows without them.
+const LAYOUT_CLAUSES: [&str; 10] = [
+    "CLUSTERED BY",
+    "PARTITION BY",
+    "ORDER BY",
+    "DISTSTYLE",
+    "DISTKEY",
+    "SORTKEY",
+    "BACKUP",
+    "STRICT",
+    "WITHOUT ROWID",
+    "WITH SERDEPROPERTIES",
+];
+const QUERY_STARTS: [&str; 3] = ["AS", "SELECT", "VALUES"];
+/// Formats of tables that are made as Delta tables, which give the same rows by their names.
+const FILE_FORMATS: [&str; 11] =
+    ["parquet", "csv", "json", "orc", "text", "avro", "hive", "textfile", "sequencefile", "rcfile", "jsonfile"];
+/// Options that change no row of a new table.
+const NEUTRAL_OPTIONS: [&str; 7] =
+    ["compression", "delimiter", "header", "inferschema", "mergeschema", "overwriteschema", "sep"];
+
+/// What CREATE TABLE says besides the name and the types of columns.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct TableClauses {
+    /// Empty for `AS SELECT`, and for a table that gives its own.
+    pub(crate) columns: Vec<ColumnClauses>,
+    pub(crate) partition_by: Vec<String>,
+    pub(crate) cluster_by: Vec<String>,
+    /// As it was written.
+    pub(crate) location: Option<String>,
+    pub(crate) comment: Option<String>,
+    pub(crate) properties: BTreeMap<String, String>,
+    /// REPLACE TABLE makes no new one.
+    pub(crate) must_exist: bool,
+    /// Clauses that have no effect, for a warning.
+    pub(crate) ignored: Vec<&'static str>,
+    /// One of [`FILE_FORMATS`].
+    file_format: Option<String>,
+}
+
+/// What is said of a new column.
+#[derive(Debug, Clone)]
+pub(crate) struct ColumnClauses {
+    /// The structs around it.
+    pub(crate) parent: Vec<String>,
+    pub(crate) name: String,
+    data_type: DataType,
+    pub(crate) is_required: bool,
+    /// Its comment, default and formula, by the keys of Delta's log.
+    pub(crate) metadata: Vec<(&'static str, String)>,
+    pub(crate) position: Option<ColumnPosition>,
+}
+
+impl Cursor<'_> {
+    /// The rest of a statement that begins with CREATE or REPLACE; `None` when it makes no table.
+    pub(super) fn create_table(&mut self, verb: &str) -> Result<Option<Asked>> {
+        let mut clauses = TableClauses { must_exist: verb == "REPLACE", ..TableClauses::default() };
+        let replaces = clauses.must_exist || self.take("OR REPLACE");
+        self.take_any(&["LOCAL", "GLOBAL", "TRANSIENT"]);
+        let (is_temporary, is_external) = (self.take_any(&["TEMPORARY", "TEMP"]), self.take("EXTERNAL"));
+        if !self.take("TABLE") {
+            return Ok(None);
+        }
+        let otherwise = unless(self.take("IF NOT EXISTS"));
+        let otherwise = if replaces { Otherwise::Replace } else { otherwise };
+        let name = self.reading.table(&self.object_name()?)?;
+        if self.is_next("(") && !self.is_next("( SELECT") {
+            self.list(|cursor| cursor.table_element(&mut clauses))?;
+        }
+        self.table_clauses(&mut clauses)?;
+        let select = if self.take("AS") || !self.is_at_end() { Some(self.query()?) } else { None };
+        self.expect_end()?;
+        clauses.check()?;
+        if is_external && clauses.location.is_none() {
+            clauses.ignored.push("EXTERNAL without LOCATION");
+        }
+        if is_temporary && (clauses.location.is_some() || !clauses.properties.is_empty()) {
+            return Err(refused("a temporary table has no LOCATION, properties or constraints: leave out TEMPORARY"));
+        }
+        let (query, command) = match (select, clauses.columns.is_empty()) {
+            (Some(query), true) => (query, "SELECT"),
+            (Some(_), false) => return Err(refused("CREATE TABLE takes either columns with their types or AS SELECT")),
+            (None, false) => (without_rows(&clauses.columns)?, "CREATE TABLE"),
+            (None, true) if !is_temporary && !replaces => {
+                return Ok(Some(Asked::Register { name, clauses: Box::new(clauses), otherwise }));
+            }
+            (None, true) => {
+                return Err(refused(
+                    "a table has columns: write CREATE TABLE t (a INT), or CREATE TABLE t LOCATION '…' for one that exists",
+                ));
+            }
+        };
+        Ok(Some(Asked::NewTable { name, query, clauses: Box::new(clauses), otherwise, is_temporary, command }))
+    }
+
+    /// A column or a constraint.
+    fn table_element(&mut self, clauses: &mut TableClauses) -> Result<()> {
+        if self.take("CONSTRAINT") {
+            let (name, condition) = self.constraint()?;
+            clauses.properties.insert(format!("{CONSTRAINT}{name}"), condition);
+        } else if ["PRIMARY KEY", "FOREIGN KEY", "UNIQUE (", "CHECK (", "LIKE"].iter().any(|words| self.is_next(words))
+        {
+            return Err(self.unsupported("a Delta table takes columns and CONSTRAINT name CHECK (…), and has no keys"));
+        } else {
+            let name = self.identifier()?;
+            clauses.columns.push(self.column(name)?);
+        }
+        Ok(())
+    }
+
+    /// `name CHECK (condition)`
+    pub(super) fn constraint(&mut self) -> Result<(String, String)> {
+        let name = self.identifier()?.to_lowercase();
+        if !self.take("CHECK") {
+            return Err(self.unsupported("a constraint of a Delta table is CHECK (…)"));
+        }
+        Ok((name, self.enclosed_expression()?))
+    }
+
+    /// What follows the name of a column, up to its position.
+    pub(super) fn column(&mut self, name: String) -> Result<ColumnClauses> {
+        let (data_type, mut is_required, mut metadata) = (self.data_type()?, false, Vec::new());
+        while !self.is_at_end() && ![",", ")", "FIRST", "AFTER"].iter().any(|end| self.is_next(end)) {
+            if self.take("NOT NULL") {
+                is_required = true;
+            } else if self.take("COMMENT") {
+                metadata.push((COMMENT, self.string()?));
+            } else if self.take("DEFAULT") {
+                metadata.push((DEFAULT, self.expression()?));
+            } else if self.take_any(&["GENERATED ALWAYS AS IDENTITY", "GENERATED BY DEFAULT AS IDENTITY"]) {
+                let remedy = "make it a BIGINT, and fill it with row_number() plus the highest value so far";
+                return Err(refused(&format!("the identity column {name} is not supported: {remedy}")));
+            } else if self.take("GENERATED ALWAYS AS") {
+                metadata.push((GENERATED, self.enclosed_expression()?));
+            } else if !self.take("NULL") {
+                let usage = format!(
+                    "column {name} takes a name, a type and NOT NULL, COMMENT, DEFAULT or GENERATED ALWAYS AS (…)"
+                );
+                return Err(self.unsupported(&usage));
+            }
+        }
+        Ok(ColumnClauses { parent: Vec::new(), name, data_type, is_required, metadata, position: None })
+    }
+
+    /// The clauses before the query, in any order.
+    fn table_clauses(&mut self, clauses: &mut TableClauses) -> Result<()> {
+        let mut seen = BTreeSet::new();
+        while !self.is_at_end() && !self.is_next("( SELECT") && !QUERY_STARTS.iter().any(|word| self.is_next(word)) {
+            let Some(clause) = CLAUSES.into_iter().chain(LAYOUT_CLAUSES).find(|clause| self.take(clause)) else {
+                return Err(self.unsupported(USAGE));
+            };
+            if !seen.insert(clause) {
+                return Err(EngineError::invalid("sql-syntax", format!("{clause} is there twice: write it once")));
+            }
+            match clause {
+                "USING" | "STORED AS" => clauses.set_format(&self.identifier()?.to_lowercase())?,
+                "OPTIONS" => clauses.add_options(self.properties()?)?,
+                "PARTITIONED BY" => {
+                    clauses.partition_by = self.list(|cursor| cursor.partition_column(&mut clauses.columns))?
+                }
+                "CLUSTER BY" => clauses.cluster_by = self.cluster_columns()?,
+                "LOCATION" => clauses.set_location(self.string()?)?,
+                "COMMENT" => clauses.comment = Some(self.string()?),
+                "TBLPROPERTIES" => clauses.properties.extend(self.properties()?),
+                "ON COMMIT" if self.take("PRESERVE ROWS") => {}
+                "ON COMMIT" if self.take("DROP") => clauses.ignored.push("ON COMMIT DROP"),
+                "ON COMMIT" => return Err(self.unsupported("a temporary table keeps its rows: leave out ON COMMIT")),
+                _ => {
+                    if clause == "ROW FORMAT" {
+                        clauses.set_format("textfile")?;
+                    }
+                    self.skip_until(&[CLAUSES.as_slice(), &LAYOUT_CLAUSES, &QUERY_STARTS].concat());
+                    clauses.ignored.push(clause);
+                }
+            }
+        }
+        // Hive's types of partition columns say nothing new about a query.
+        if !self.is_at_end() && clauses.columns.iter().all(|column| clauses.partition_by.contains(&column.name)) {
+            clauses.columns.clear();
+        }
+        Ok(())
+    }
+
+    /// With a type, as Hive writes it, the column is a further one.
+    fn partition_column(&mut self, columns: &mut Vec<ColumnClauses>) -> Result<String> {
+        let name = self.identifier()?;
+        if self.is_next("(") {
+            let remedy = "add a column with that value, and name it";
+            return Err(refused(&format!("a Delta table is partitioned by columns, and not by {name}(…): {remedy}")));
+        }
+        if !self.is_next(",") && !self.is_next(")") {
+            let column = self.column(name.clone())?;
+            if !columns.iter().any(|known| known.name.eq_ignore_ascii_case(&name)) {
+                columns.push(column);
+            }
+        }
+        Ok(name)
+    }
+
+    pub(super) fn cluster_columns(&mut self) -> Result<Vec<String>> {
+        if self.take_any(&["NONE", "AUTO"]) { Ok(Vec::new()) } else { self.list(Self::identifier) }
+    }
+}
+
+impl ColumnClauses {
+    /// An entry of its metadata.
+    pub(crate) fn get(&self, key: &str) -> Option<&str> {
+        self.metadata.iter().find(|(known, _)| *known == key).map(|(_, value)| value.as_str())
+    }
+
+    /// Gives its column in a definition what the clauses say.
+    pub(crate) fn describe(&self, definition: &mut TableDefinition) -> Result<()> {
+        let path = [self.parent.as_slice(), std::slice::from_ref(&self.name)].concat();
+        for (key, value) in &self.metadata {
+            definition.set_column_metadata(&path, key, Some(value))?;
+        }
+        definition.set_nullable(&path, !self.is_required)
+    }
+}
+
+impl TableClauses {
+    fn set_format(&mut self, format: &str) -> Result<()> {
+        if FILE_FORMATS.contains(&format) {
+            self.file_format = Some(format.to_owned());
+        } else if format != "delta" {
+            return Err(refused(&format!("tables in the format '{format}' are not supported: write USING delta")));
+        }
+        Ok(())
+    }
+
+    fn set_location(&mut self, location: String) -> Result<()> {
+        match self.location.replace(location) {
+            Some(_) => Err(EngineError::invalid(
+                "sql-syntax",
+                "LOCATION and the option 'path' say the same: write one of them",
+            )),
+            None => Ok(()),
+        }
+    }
+
+    fn add_options(&mut self, options: BTreeMap<String, String>) -> Result<()> {
+        for (key, value) in options {
+            let lower = key.to_ascii_lowercase();
+            if lower == "path" {
+                self.set_location(value)?;
+            } else if lower.starts_with("delta.") {
+                self.properties.insert(key, value);
+            } else if !NEUTRAL_OPTIONS.contains(&lower.as_str()) {
+                let remedy = "OPTIONS takes 'path' and 'delta.…', and TBLPROPERTIES keys of your own";
+                return Err(refused(&format!("the option '{key}' of a table is not supported: {remedy}")));
+            }
+        }
+        Ok(())
+    }
+
+    fn check(&self) -> Result<()> {
+        if let (Some(format), Some(_)) = (&self.file_format, &self.location) {
+            return Err(refused(&format!(
+                "a table over {format} files at a LOCATION is not supported: write USING delta, or read the files with \
+                 spark.read and name them with createOrReplaceTempView"
+            )));
+        }
+        if !self.partition_by.is_empty() && !self.cluster_by.is_empty() {
+            return Err(refused("a table is either partitioned or clustered: leave out PARTITIONED BY or CLUSTER BY"));
+        }
+        Ok(())
+    }
+}
+
+/// The columns as a query without rows.
+pub(super) fn without_rows(columns: &[ColumnClauses]) -> Result<Box<Query>> {
+    let (mut query, mut select) = template("SELECT 1 WHERE FALSE")?;
+    select.projection.clear();
+    for ColumnClauses { parent, name, data_type, .. } in columns {
+        let (kind, expr, data_type) = (CastKind::Cast, Box::new(expression("NULL")?), data_type.clone());
+        let path: Vec<&str> = parent.iter().chain([name]).map(String::as_str).collect();
+        select
+            .projection
+            .push(named(Expr::Cast { kind, expr, data_type, array: false, format: None }, &path.join(".")));
+    }
+    query.body = Box::new(SetExpr::Select(select));
+    Ok(query)
+}

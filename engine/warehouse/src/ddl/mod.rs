@@ -1,0 +1,129 @@
+//! The grammar of CREATE and ALTER for tables and schemas, in both languages. Pure.
+//!
+//! The general parser lacks many of Spark's clauses, and reads many others that nothing here would follow. So each clause is read by
+//! name, and what has no branch is refused. `cursor` reads tokens, `create` and `alter` have the statements about tables.
+//!
+//! Never here: what the statements do.
+
+mod alter;
+mod create;
+mod cursor;
+
+use std::collections::BTreeMap;
+
+use lake_engine_base::Result;
+use lake_engine_tables::catalog::{Edit, Otherwise, SchemaOptions};
+use lake_job::Language;
+
+pub(super) use self::alter::Alteration;
+pub(super) use self::create::TableClauses;
+use self::cursor::Cursor;
+use super::statement::{Asked, Reading, refused, unless};
+
+const SCHEMA_WORDS: [&str; 3] = ["SCHEMA", "DATABASE", "NAMESPACE"];
+
+/// What CREATE SCHEMA says.
+#[derive(Debug, Clone)]
+pub(super) struct NewSchema {
+    pub(super) name: String,
+    pub(super) otherwise: Otherwise,
+    pub(super) comment: Option<String>,
+    /// As it was written.
+    pub(super) location: Option<String>,
+    pub(super) properties: BTreeMap<String, String>,
+}
+
+impl Reading<'_> {
+    /// What a statement of this grammar asks for; `None` for any other.
+    ///
+    /// # Errors
+    /// `invalid-job`: code `sql-syntax` with the place, code `sql-unsupported` for a clause that would not be followed.
+    pub(super) fn parse_ddl(self, text: &str) -> Result<Option<Asked>> {
+        let verb = first_word(text).to_ascii_uppercase();
+        if !["CREATE", "REPLACE", "ALTER", "DROP", "REFRESH", "ANALYZE"].contains(&verb.as_str()) {
+            return Ok(None);
+        }
+        let mut cursor = Cursor::new(self, text)?;
+        cursor.take(&verb);
+        let asked = match verb.as_str() {
+            "CREATE" if self.language != Language::Spark && cursor.is_next("DATABASE") => {
+                return Err(refused("the warehouse is the only database: write CREATE SCHEMA"));
+            }
+            "CREATE" if cursor.take_any(&SCHEMA_WORDS) => cursor.create_schema()?,
+            "CREATE" | "REPLACE" => return cursor.create_table(&verb),
+            "ALTER" if cursor.take("TABLE") => cursor.alter_table()?,
+            "ALTER" if cursor.take_any(&SCHEMA_WORDS) => cursor.alter_schema()?,
+            "DROP" if cursor.take("NAMESPACE") => {
+                let otherwise = unless(cursor.take("IF EXISTS"));
+                let name = self.one(&cursor.object_name()?)?;
+                Asked::NoSchema { name, otherwise, is_cascade: !cursor.take("RESTRICT") && cursor.take("CASCADE") }
+            }
+            "REFRESH" if cursor.take("TABLE") => Asked::Refresh(self.table(&cursor.object_name()?)?),
+            // Each commit has the statistics of its files.
+            "ANALYZE" if cursor.take("TABLE") => {
+                let name = self.table(&cursor.object_name()?)?;
+                cursor.expect("COMPUTE STATISTICS")?;
+                if !cursor.take_any(&["NOSCAN", "FOR ALL COLUMNS"]) && cursor.take("FOR COLUMNS") {
+                    cursor.list(Cursor::column_path)?;
+                }
+                Asked::Refresh(name)
+            }
+            _ => return Ok(None),
+        };
+        cursor.expect_end()?;
+        Ok(Some(asked))
+    }
+}
+
+impl Cursor<'_> {
+    fn create_schema(&mut self) -> Result<Asked> {
+        let otherwise = unless(self.take("IF NOT EXISTS"));
+        let name = self.reading.one(&self.object_name()?)?;
+        let (mut comment, mut location, mut properties) = (None, None, BTreeMap::new());
+        while !self.is_at_end() {
+            if comment.is_none() && self.take("COMMENT") {
+                comment = Some(self.string()?);
+            } else if location.is_none() && self.take_any(&["LOCATION", "MANAGED LOCATION"]) {
+                location = Some(self.string()?);
+            } else if self.take_any(&["WITH DBPROPERTIES", "WITH PROPERTIES", "WITH", "OPTIONS"]) {
+                properties.extend(self.schema_properties()?);
+            } else {
+                return Err(self.unsupported("CREATE SCHEMA takes a name, COMMENT, LOCATION and WITH DBPROPERTIES"));
+            }
+        }
+        let comment = comment.or(properties.remove("comment"));
+        Ok(Asked::NewSchema(NewSchema { name, otherwise, comment, location, properties }))
+    }
+
+    fn alter_schema(&mut self) -> Result<Asked> {
+        let name = self.reading.one(&self.object_name()?)?;
+        if !self.take_any(&["SET DBPROPERTIES", "SET PROPERTIES"]) {
+            return Err(self.unsupported("ALTER SCHEMA takes SET DBPROPERTIES"));
+        }
+        let options = SchemaOptions { location: None, properties: self.schema_properties()? };
+        Ok(Asked::Change { edit: Edit::SetSchemaOptions { name, options }, command: "ALTER SCHEMA" })
+    }
+
+    fn schema_properties(&mut self) -> Result<BTreeMap<String, String>> {
+        let properties = self.properties()?;
+        if properties.keys().any(|key| key.eq_ignore_ascii_case("location")) {
+            return Err(refused("'location' is no property of a schema: write CREATE SCHEMA … LOCATION '…'"));
+        }
+        Ok(properties)
+    }
+}
+
+/// The first word behind comments. It spares long queries a second pass over their tokens.
+fn first_word(mut text: &str) -> &str {
+    loop {
+        text = text.trim_start();
+        let end = if text.starts_with("--") {
+            "\n"
+        } else if text.starts_with("/*") {
+            "*/"
+        } else {
+            return text.split(|letter: char| !letter.is_ascii_alphabetic()).next().unwrap_or_default();
+        };
+        text = text.split_once(end).map_or("", |(_, rest)| rest);
+    }
+}

@@ -1,0 +1,122 @@
+"""Each clause of CREATE TABLE and ALTER TABLE is honoured or refused. delta-rs reads what comes of them."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import deltalake
+import pyarrow
+import pytest
+from pyspark.errors import AnalysisException, PySparkException
+from pyspark.sql import SparkSession
+
+
+def read_by_others(path: Path) -> Any:
+    query = deltalake.QueryBuilder().register("t", deltalake.DeltaTable(path)).execute("SELECT * FROM t ORDER BY 1")
+    return pyarrow.table(query.read_all()).to_pylist()
+
+
+def read(spark: SparkSession, table: str) -> Any:
+    return [row.asDict(True) for row in spark.sql(f"SELECT * FROM {table} ORDER BY 1").collect()]
+
+
+def test_version_0_has_the_whole_definition(spark: SparkSession, tmp_path: Path) -> None:
+    spark.sql(
+        f"""-- clauses in any order
+        CREATE TABLE whole (Id INT NOT NULL COMMENT 'it\\'s é', twice INT GENERATED ALWAYS AS (Id * 2),
+            CONSTRAINT positive CHECK (Id > 0))
+        TBLPROPERTIES (delta.autooptimize.optimizeWrite = TRUE, my.Team 'a', 'delta.logRetentionDuration' = '40 days')
+        COMMENT "all" PARTITIONED BY (day STRING) USING DELTA LOCATION '{tmp_path}';"""
+    )
+    table = deltalake.DeltaTable(tmp_path)
+    metadata = table.metadata()
+    assert (table.version(), metadata.description, metadata.partition_columns) == (0, "all", ["day"])
+    assert metadata.configuration == {
+        "delta.autoOptimize.optimizeWrite": "true",
+        "delta.constraints.positive": "Id > 0",
+        "delta.logRetentionDuration": "interval 40 days",
+        "my.Team": "a",
+    }
+    first = json.loads(table.schema().to_json())["fields"][0]
+    assert first == {"name": "Id", "type": "integer", "nullable": False, "metadata": {"comment": "it's é"}}
+    assert spark.catalog.listColumns("whole")[0].description == "it's é"
+    spark.sql("INSERT INTO whole (Id, day) VALUES (2, 'x')")
+    assert read_by_others(tmp_path) == [{"Id": 2, "twice": 4, "day": "x"}]
+    with pytest.raises(PySparkException, match="positive"):
+        spark.sql("INSERT INTO whole VALUES (0, 0, 'x')")
+    spark.sql("REPLACE TABLE whole (Id INT, state STRING DEFAULT 'new' NOT NULL) TBLPROPERTIES (b = 1)")
+    spark.sql("INSERT INTO whole (Id) VALUES (NULL)")
+    assert read(spark, "whole") == [{"Id": None, "state": "new"}]
+    assert deltalake.DeltaTable(tmp_path).metadata().configuration == {"b": "1"}
+
+
+@pytest.mark.parametrize("mode", ["none", "name", "id"])
+def test_columns_are_dropped_and_renamed_by_mapping(spark: SparkSession, tmp_path: Path, mode: str) -> None:
+    table = f"delta.`{tmp_path}`"
+    spark.sql(
+        f"CREATE TABLE {table} PARTITIONED BY (p) TBLPROPERTIES (delta.columnMapping.mode = '{mode}') "
+        "AS SELECT 1 AS a, 'old' AS b, named_struct('x', 1, 'y', 2) AS s, 'k' AS p"
+    )
+    assert read(spark, table)[0]["b"] == "old"
+    if mode == "none":
+        with pytest.raises(AnalysisException, match="columnMapping"):
+            spark.sql(f"ALTER TABLE {table} DROP COLUMN b")
+        versions = "'delta.minReaderVersion' = '2', 'delta.minWriterVersion' = '5'"
+        spark.sql(f"ALTER TABLE {table} SET TBLPROPERTIES ('delta.columnMapping.mode' = 'name', {versions})")
+    for change in [
+        "DROP COLUMNS IF EXISTS (B, s.x, nothing)",
+        "RENAME COLUMN a TO `the key`",
+        "RENAME COLUMN p TO q",
+        "RENAME COLUMN s.y TO z",
+        "ADD COLUMNS (b STRING COMMENT 'again' AFTER `the key`)",
+    ]:
+        spark.sql(f"ALTER TABLE {table} {change}")
+    spark.sql(f"INSERT INTO {table} VALUES (2, 'new', named_struct('z', 3), 'l')")
+    expected = [{"the key": 1, "b": None, "s": {"z": 2}, "q": "k"}, {"the key": 2, "b": "new", "s": {"z": 3}, "q": "l"}]
+    assert read(spark, table) == read_by_others(tmp_path) == expected
+    assert read(spark, f"{table} WHERE b IS NULL AND q = 'k' AND `the key` = 1") == expected[:1]
+    assert read(spark, f"{table} VERSION AS OF 0")[0]["b"] == "old"
+    protocol = deltalake.DeltaTable(tmp_path).protocol()
+    assert (protocol.min_reader_version, protocol.min_writer_version) == (2, 5)
+
+
+def test_what_would_not_be_followed_is_refused(spark: SparkSession) -> None:
+    spark.sql("CREATE TABLE firm (a INT, b INT) PARTITIONED BY (p INT) OPTIONS (delta.columnMapping.mode 'name')")
+    spark.sql("ALTER TABLE firm ADD CONSTRAINT small CHECK (a < 9)")
+    for statement, words in [
+        ("CREATE TABLE no (a BIGINT GENERATED ALWAYS AS IDENTITY)", "row_number"),
+        ("CREATE TABLE no (a INT, b INT GENERATED ALWAYS AS (c))", "no column"),
+        ("CREATE TABLE no (a INT, PRIMARY KEY (a))", "no keys"),
+        ("CREATE TABLE no (a INT) USING iceberg", "USING delta"),
+        ("CREATE TABLE no (a INT) INHERITS (firm)", "INHERITS"),
+        ("CREATE TABLE no (a INT) OPTIONS (versionAsOf 1)", "versionAsOf"),
+        ("CREATE TABLE no (a INT) CLUSTER BY (b)", "no 'b'"),
+        ("CREATE TABLE no (a INT, d DATE) PARTITIONED BY (days(d))", "add a column"),
+        ("CREATE TABLE no (a INT) TBLPROPERTIES (delta.enableRowTracking = true)", "not honoured"),
+        ("REPLACE TABLE no (a INT)", "no table"),
+        ("REFRESH TABLE no", "no table"),
+        ("ALTER TABLE firm DROP COLUMN p", "partitions"),
+        ("ALTER TABLE firm RENAME COLUMN a TO c", "constraint small"),
+        ("ALTER TABLE firm RENAME COLUMN b TO A", "already exists"),
+        ("ALTER TABLE firm ADD CONSTRAINT small CHECK (a < 8)", "already exists"),
+        ("ALTER TABLE firm ALTER COLUMN a TYPE STRING", "another type"),
+        ("ALTER TABLE firm SET TBLPROPERTIES (delta.columnMapping.mode = 'none')", "new table"),
+        ("ALTER TABLE firm UNSET TBLPROPERTIES (delta.columnMapping.mode)", "new table"),
+    ]:
+        with pytest.raises(AnalysisException, match=words):
+            spark.sql(statement)
+    spark.sql("ALTER TABLE firm DROP CONSTRAINT small")
+    spark.sql("ALTER TABLE firm DROP COLUMN a")
+    assert spark.table("firm").columns == ["b", "p"]
+
+
+def test_a_shared_gateway_keeps_properties_and_follows_comments(shared_spark: SparkSession) -> None:
+    sql = shared_spark.sql
+    sql("CREATE TABLE noted (a INT) STORED AS parquet TBLPROPERTIES (team = 'x', gone = 'y')")
+    sql("COMMENT ON TABLE noted IS 'first'")
+    sql("CREATE OR REPLACE TABLE noted COMMENT 'second' AS SELECT 1 AS a")
+    assert shared_spark.catalog.getTable("noted").description == "second"
+    sql("COMMENT ON TABLE noted IS NULL")
+    assert shared_spark.catalog.getTable("noted").description is None
+    sql("ALTER TABLE noted UNSET TBLPROPERTIES (gone)")
+    assert [tuple(row) for row in sql("SHOW TBLPROPERTIES noted").collect()] == [("team", "x")]
