@@ -48,15 +48,18 @@ fn order_aggregate(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
     if !aggregate.aggr_expr.iter().any(|expression| unordered_aggregate(expression).is_some()) {
         return Ok(None);
     }
-    let Some((input, keys)) = with_sort_keys(&aggregate.input)? else { return Ok(None) };
+    let (input, keys) =
+        with_sort_keys(&aggregate.input)?.unwrap_or_else(|| (aggregate.input.as_ref().clone(), Vec::new()));
     let (mut calls, mut output) = (aggregate.aggr_expr.clone(), columns(&aggregate.schema));
     let first_call = output.len() - calls.len();
     let results = output.iter_mut().zip(aggregate.schema.fields()).skip(first_call);
     let mut has_lists = false;
     for (expression, (result, field)) in calls.iter_mut().zip(results) {
         let Some(mut call) = unordered_aggregate(expression) else { continue };
-        call.params.order_by.clone_from(&keys);
-        if call.func.name() == COLLECT_LIST {
+        if call.params.order_by.is_empty() {
+            call.params.order_by.clone_from(&keys);
+        }
+        if call.func.name() == COLLECT_LIST && !call.params.order_by.is_empty() {
             // Only DataFusion's function keeps an order. It gives NULL where Spark gives an empty array.
             let empty: ScalarValue = call.func.default_value(field.data_type())?;
             *result = when(result.clone().is_null(), lit(empty)).otherwise(result.clone())?.alias(field.name());
@@ -66,15 +69,18 @@ fn order_aggregate(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
         }
         *expression = Expr::AggregateFunction(call).alias(field.name());
     }
+    if keys.is_empty() && !has_lists {
+        return Ok(None);
+    }
     let plan = LogicalPlan::Aggregate(Aggregate::try_new(Arc::new(input), aggregate.group_expr.clone(), calls)?);
     Ok(Some(if has_lists { project(output, plan)? } else { plan }))
 }
 
-/// The call, if its result depends on an order that it does not name.
+/// The call, if its result depends on an order that it does not name, or would ignore.
 fn unordered_aggregate(expression: &Expr) -> Option<AggregateFunction> {
     let Expr::AggregateFunction(call) = expression.clone().unalias() else { return None };
-    let depends = matches!(call.func.name(), "first_value" | "last_value" | COLLECT_LIST);
-    (depends && call.params.order_by.is_empty() && !call.params.distinct).then_some(call)
+    let lacks_order = matches!(call.func.name(), "first_value" | "last_value") && call.params.order_by.is_empty();
+    ((lacks_order || call.func.name() == COLLECT_LIST) && !call.params.distinct).then_some(call)
 }
 
 /// All functions of a node share their keys, so all of them get the order, or none.
