@@ -124,13 +124,6 @@ impl Session {
         self.caches.lock().retain(|_, entry| entry.query.is_some());
     }
 
-    /// Drops the cached rows of a view, or those that came from a table. Their next scan makes them again.
-    pub async fn refresh_cache(&self, name: &TableName) {
-        for entry in Box::pin(self.caches_over(name)).await {
-            entry.clear();
-        }
-    }
-
     /// Whether planning a query may run another one.
     pub(super) fn has_pending_cache(&self) -> bool {
         let is_pending = |entry: &Arc<CacheEntry>| entry.slot.lock().get().is_none();
@@ -141,6 +134,7 @@ impl Session {
     pub(super) async fn changed_location(&self, asked: &Asked) -> Option<String> {
         let name = match asked {
             Asked::DropTable { name, .. }
+            | Asked::Refresh(name)
             | Asked::Rename { from: name, .. }
             | Asked::Upkeep(Upkeep { table: name, work: Work::Restore { .. }, .. }) => name,
             _ => asked.written_table()?,
@@ -156,14 +150,12 @@ impl Session {
         {
             self.uncache(name);
         }
+        if let Asked::Refresh(name) = asked
+            && let Some(entry) = self.caches.lock().get(name)
+        {
+            entry.clear();
+        }
         self.caches_reading(location).iter().for_each(|entry| entry.clear());
-    }
-
-    async fn caches_over(&self, name: &TableName) -> Vec<Arc<CacheEntry>> {
-        let location = Box::pin(self.location_for_caches(name)).await;
-        let mut entries = self.caches_reading(location.as_deref());
-        entries.extend(self.caches.lock().get(name).cloned());
-        entries
     }
 
     fn caches_reading(&self, location: Option<&str>) -> Vec<Arc<CacheEntry>> {
