@@ -67,6 +67,8 @@ pub(super) struct Own {
     pub(super) functions: BTreeMap<String, Arc<ScalarUDF>>,
     /// In which views count; `None` is UTC.
     pub(super) time_zone: Option<String>,
+    /// That of the session, in which its temporary views count.
+    pub(super) session_zone: Option<String>,
 }
 
 impl Own {
@@ -81,6 +83,7 @@ impl Own {
             has_legacy_times: false,
             functions: BTreeMap::new(),
             time_zone: None,
+            session_zone: None,
         }
     }
 }

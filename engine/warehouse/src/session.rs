@@ -494,10 +494,10 @@ impl Session {
         let functions = self.functions.lock().clone();
         let state = self.context.state_ref();
         let catalogs = state.read().catalog_list().clone();
-        let time_zone = state.read().config_options().execution.time_zone.clone();
+        let session_zone = state.read().config_options().execution.time_zone.clone();
         // In Spark a stored view does not follow the zone of its reader.
-        let time_zone = time_zone.filter(|_| self.language == Language::DataFusion);
-        Own { catalogs, views, tables, caches, has_legacy_times, functions, time_zone }
+        let time_zone = session_zone.clone().filter(|_| self.language == Language::DataFusion);
+        Own { catalogs, views, tables, caches, has_legacy_times, functions, time_zone, session_zone }
     }
 
     pub(super) fn schema(&self) -> String {

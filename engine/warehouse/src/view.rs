@@ -135,7 +135,8 @@ pub(super) async fn planned(
     let Asked::NewView { query, columns, .. } = reading.asked(statement, &view.definition).map_err(within)? else {
         return Err(within(EngineError::internal("its definition is no CREATE VIEW")));
     };
-    let context = names.warehouse.context(view.language, names.time_zone(), mode(view))?;
+    let context =
+        names.warehouse.context(view.language, own.session_zone.as_deref().or(names.time_zone()), mode(view))?;
     for function in own.functions.values() {
         context.register_udf(function.as_ref().clone());
     }
