@@ -1,6 +1,8 @@
 //! Refusals as Spark's clients read them: `google.rpc.ErrorInfo` with the names of Spark's exceptions, by which Python chooses
 //! its own. Pure.
 
+mod conditions;
+
 use bytes::Bytes;
 use lake_engine_warehouse::{Outside, place};
 use lake_proto::{ErrorClass, Fault};
@@ -8,21 +10,13 @@ use prost::Message;
 use serde_json::json;
 use tonic::{Code, Status};
 
+use self::conditions::{DELTA_PACKAGE, SPARK, Thrown, thrown};
 use super::statement::DEFAULT;
 
 const INFO: &str = "type.googleapis.com/google.rpc.ErrorInfo";
 const DOMAIN: &str = "org.apache.spark";
 /// Message and details travel in headers, which clients bound to some thousand bytes.
 const MOST_LETTERS: usize = 1_000;
-
-const ANALYSIS: &str = "org.apache.spark.sql.AnalysisException";
-const ARITHMETIC: &str = "java.lang.ArithmeticException";
-const PARSE: &str = "org.apache.spark.sql.catalyst.parser.ParseException";
-const MISSING: &str = "org.apache.spark.SparkNoSuchElementException";
-const PYTHON: &str = "org.apache.spark.api.python.PythonException";
-const RUNTIME: &str = "org.apache.spark.SparkRuntimeException";
-const SPARK: &str = "org.apache.spark.SparkException";
-const UNSUPPORTED: &str = "java.lang.UnsupportedOperationException";
 
 /// `google.rpc.Status`.
 #[derive(Clone, PartialEq, Message)]
@@ -49,9 +43,6 @@ struct ErrorInfo {
 /// How the message of a row begins that would be written in the place of others, and is none of their kind.
 pub(super) const MISMATCH: &str = "a new row does not fulfil the condition of those that it replaces";
 
-/// What Spark would throw: the name of the exception, its error class and SQLSTATE.
-type Thrown = (&'static str, &'static str, &'static str);
-
 /// The refusal of something that only Spark has; `what` names it, `instead` what works here.
 pub(super) fn unsupported(what: &str, instead: &str) -> Fault {
     Fault::new(ErrorClass::InvalidJob, "spark-unsupported", format!("{what} is not supported here: {instead}"))
@@ -72,53 +63,15 @@ pub(super) fn refusal(fault: &Fault) -> Status {
     status(thrown(fault), &format!("{} ({code})", Outside::with_urls(&message)))
 }
 
-fn thrown(fault: &Fault) -> Thrown {
-    match (fault.class, fault.code.as_str()) {
-        (ErrorClass::InvalidJob, "sql-syntax") => (PARSE, "PARSE_SYNTAX_ERROR", "42601"),
-        (ErrorClass::InvalidJob, "spark-unsupported") => (UNSUPPORTED, "UNSUPPORTED_FEATURE", "0A000"),
-        // For SQL, Spark throws another one, and dbt waits for that.
-        (ErrorClass::InvalidJob, "sql-unsupported" | "not-supported") => (ANALYSIS, "UNSUPPORTED_FEATURE", "0A000"),
-        (ErrorClass::InvalidJob, "sql-runtime") if fault.message.contains("division by zero") => {
-            (ARITHMETIC, "DIVIDE_BY_ZERO", "22012")
-        }
-        (ErrorClass::InvalidJob, "sql-runtime") if fault.message.contains(MISMATCH) => {
-            (ANALYSIS, "DELTA_REPLACE_WHERE_MISMATCH", "44000")
-        }
-        (ErrorClass::InvalidJob, "python-exception" | "python-version") => (PYTHON, "PYTHON_EXCEPTION", "38000"),
-        (ErrorClass::InvalidJob, "sql-runtime") => (RUNTIME, "INVALID_VALUE", "22000"),
-        (ErrorClass::InvalidJob, _) if fault.message.contains("' is ambiguous") => {
-            (ANALYSIS, "AMBIGUOUS_REFERENCE", "42704")
-        }
-        (ErrorClass::InvalidJob, _) if fault.message.contains("no column '") => {
-            (ANALYSIS, "UNRESOLVED_COLUMN.WITH_SUGGESTION", "42703")
-        }
-        (ErrorClass::InvalidJob, _) => (ANALYSIS, "INVALID_STATEMENT", "42000"),
-        (ErrorClass::NotFound, "source-files") => (ANALYSIS, "PATH_NOT_FOUND", "42K03"),
-        (ErrorClass::NotFound, "schema") => (ANALYSIS, "SCHEMA_NOT_FOUND", "42704"),
-        (ErrorClass::NotFound, "spark-setting") => (MISSING, "SQL_CONF_NOT_FOUND", "42K0I"),
-        (ErrorClass::NotFound, _) => (ANALYSIS, "TABLE_OR_VIEW_NOT_FOUND", "42P01"),
-        (ErrorClass::Conflict, "schema-exists") => (ANALYSIS, "SCHEMA_ALREADY_EXISTS", "42P06"),
-        (ErrorClass::Conflict, "table-exists" | "view-exists") => (ANALYSIS, "TABLE_OR_VIEW_ALREADY_EXISTS", "42P07"),
-        (ErrorClass::Conflict, _) => (SPARK, "CONCURRENT_CHANGE", "40001"),
-        (ErrorClass::Cancelled, _) => (SPARK, "OPERATION_CANCELED", "HY008"),
-        (ErrorClass::DataQuality, _) => (RUNTIME, "CONSTRAINT_VIOLATION", "23514"),
-        (ErrorClass::Denied, _) => (SPARK, "INSUFFICIENT_PERMISSIONS", "42501"),
-        (ErrorClass::Resource, _) => (SPARK, "RESOURCE_EXHAUSTED", "53000"),
-        (ErrorClass::Unavailable, "spark-lost") => (SPARK, "SESSION_STATE_LOST", "08003"),
-        (ErrorClass::Unavailable, "spark-in-doubt") => (SPARK, "OUTCOME_UNKNOWN", "08007"),
-        (ErrorClass::Unavailable, _) => (SPARK, "STORE_UNAVAILABLE", "08006"),
-        (ErrorClass::Internal, _) => (SPARK, "INTERNAL_ERROR", "XX000"),
-    }
-}
-
 fn status((exception, class, state): Thrown, message: &str) -> Status {
     let mut message = format!("[{class}] {message}");
     if let Some((end, _)) = message.char_indices().nth(MOST_LETTERS) {
         message.truncate(end);
         message.push('…');
     }
+    let classes = if exception.starts_with(DELTA_PACKAGE) { json!([exception, SPARK]) } else { json!([exception]) };
     let metadata = [
-        ("classes", json!([exception]).to_string()),
+        ("classes", classes.to_string()),
         ("errorClass", class.to_owned()),
         ("messageParameters", json!({}).to_string()),
         ("sqlState", state.to_owned()),
@@ -141,6 +94,7 @@ pub(super) fn no_schema(name: &str) -> Fault {
 
 #[cfg(test)]
 mod tests {
+    use super::conditions::{ANALYSIS, PARSE, UNSUPPORTED};
     use super::*;
 
     #[test]

@@ -1,0 +1,128 @@
+//! The exception, error condition and SQLSTATE that Spark or Delta Lake has for each of our errors. Pure.
+//!
+//! Programs catch by the exception, and some look for the condition in the message. One code of ours may stand for several
+//! conditions, which only its message distinguishes.
+
+use lake_proto::{ErrorClass, Fault};
+
+use super::MISMATCH;
+
+pub(super) const ANALYSIS: &str = "org.apache.spark.sql.AnalysisException";
+const ARGUMENT: &str = "java.lang.IllegalArgumentException";
+const ARITHMETIC: &str = "java.lang.ArithmeticException";
+const DATE_TIME: &str = "java.time.DateTimeException";
+const INDEX: &str = "java.lang.ArrayIndexOutOfBoundsException";
+const MISSING: &str = "org.apache.spark.SparkNoSuchElementException";
+const NUMBER_FORMAT: &str = "java.lang.NumberFormatException";
+pub(super) const PARSE: &str = "org.apache.spark.sql.catalyst.parser.ParseException";
+const PYTHON: &str = "org.apache.spark.api.python.PythonException";
+const RUNTIME: &str = "org.apache.spark.SparkRuntimeException";
+pub(super) const SPARK: &str = "org.apache.spark.SparkException";
+pub(super) const UNSUPPORTED: &str = "java.lang.UnsupportedOperationException";
+
+/// Only clients that have imported `delta` know the exceptions of this package.
+pub(super) const DELTA_PACKAGE: &str = "io.delta.exceptions.";
+const APPEND: &str = "io.delta.exceptions.ConcurrentAppendException";
+const DELETE: &str = "io.delta.exceptions.ConcurrentDeleteReadException";
+const METADATA: &str = "io.delta.exceptions.MetadataChangedException";
+const PROTOCOL: &str = "io.delta.exceptions.ProtocolChangedException";
+const TRANSACTION: &str = "io.delta.exceptions.ConcurrentTransactionException";
+const WRITE: &str = "io.delta.exceptions.ConcurrentWriteException";
+
+/// What Spark would throw: the name of the exception, its error condition and SQLSTATE.
+pub(super) type Thrown = (&'static str, &'static str, &'static str);
+
+/// Our code, a part of the message, and what Spark throws. The first row that fits counts, and an empty string fits all.
+const CONDITIONS: &[(&str, &str, Thrown)] = &[
+    ("sql-syntax", "", (PARSE, "PARSE_SYNTAX_ERROR", "42601")),
+    ("spark-unsupported", "", (UNSUPPORTED, "UNSUPPORTED_FEATURE", "0A000")),
+    ("python-exception", "", (PYTHON, "PYTHON_EXCEPTION", "38000")),
+    ("python-version", "", (PYTHON, "PYTHON_EXCEPTION", "38000")),
+    ("sql-runtime", MISMATCH, (ANALYSIS, "DELTA_REPLACE_WHERE_MISMATCH", "44000")),
+    ("sql-runtime", "division by zero", (ARITHMETIC, "DIVIDE_BY_ZERO", "22012")),
+    ("sql-runtime", "cannot cast string", (NUMBER_FORMAT, "CAST_INVALID_INPUT", "22018")),
+    ("sql-runtime", "' as a date", (DATE_TIME, "CAST_INVALID_INPUT", "22018")),
+    ("sql-runtime", "' as a timestamp", (DATE_TIME, "CAST_INVALID_INPUT", "22018")),
+    ("sql-runtime", "' as boolean", (RUNTIME, "CAST_INVALID_INPUT", "22018")),
+    ("sql-runtime", "' is not written as", (DATE_TIME, "CANNOT_PARSE_TIMESTAMP", "22007")),
+    ("sql-runtime", "there is no day", (DATE_TIME, "DATETIME_FIELD_OUT_OF_BOUNDS", "22023")),
+    ("sql-runtime", "can't cast value", (ARITHMETIC, "CAST_OVERFLOW", "22003")),
+    ("sql-runtime", "to store in a decimal", (ARITHMETIC, "NUMERIC_VALUE_OUT_OF_RANGE.WITH_SUGGESTION", "22003")),
+    ("sql-runtime", "overflow", (ARITHMETIC, "ARITHMETIC_OVERFLOW", "22003")),
+    ("sql-runtime", "items has no item", (INDEX, "INVALID_ARRAY_INDEX", "22003")),
+    ("sql-runtime", "counted from 1, not 0", (RUNTIME, "INVALID_INDEX_OF_ZERO", "22003")),
+    ("sql-runtime", "duplicate key found", (RUNTIME, "DUPLICATED_MAP_KEY", "23505")),
+    ("sql-runtime", "map key cannot be null", (RUNTIME, "NULL_MAP_KEY", "2200E")),
+    ("sql-runtime", "is no number of the format", (ARGUMENT, "INVALID_FORMAT.MISMATCH_INPUT", "42601")),
+    ("sql-runtime", "more than one row", (SPARK, "SCALAR_SUBQUERY_TOO_MANY_ROWS", "21000")),
+    ("sql-runtime", "' is not true!", (RUNTIME, "USER_RAISED_EXCEPTION", "P0001")),
+    ("sql-runtime", "", (RUNTIME, "INVALID_VALUE", "22000")),
+    ("", "there is no function", (ANALYSIS, "UNRESOLVED_ROUTINE", "42883")),
+    ("sql-unsupported", "unsupported SQL type", (PARSE, "UNSUPPORTED_DATATYPE", "0A000")),
+    ("sql-unsupported", "unsupported CAST", (ANALYSIS, "DATATYPE_MISMATCH.CAST_WITHOUT_SUGGESTION", "42K09")),
+    ("sql-unsupported", "of the join has no column", (ANALYSIS, "UNRESOLVED_USING_COLUMN_FOR_JOIN", "42703")),
+    // For SQL, Spark throws another one than for data frames, and dbt waits for that.
+    ("sql-unsupported", "", (ANALYSIS, "UNSUPPORTED_FEATURE", "0A000")),
+    ("not-supported", "", (ANALYSIS, "UNSUPPORTED_FEATURE", "0A000")),
+    ("sql-plan", "' is ambiguous", (ANALYSIS, "AMBIGUOUS_REFERENCE", "42704")),
+    ("sql-plan", "may be one of several tables", (ANALYSIS, "AMBIGUOUS_REFERENCE", "42704")),
+    ("", "no column '", (ANALYSIS, "UNRESOLVED_COLUMN.WITH_SUGGESTION", "42703")),
+    ("sql-plan", "number of arguments", (ANALYSIS, "WRONG_NUM_ARGS.WITHOUT_SUGGESTION", "42605")),
+    ("sql-plan", "cannot call '", (ANALYSIS, "DATATYPE_MISMATCH.UNEXPECTED_INPUT_TYPE", "42K09")),
+    ("sql-plan", "CAST one side", (ANALYSIS, "DATATYPE_MISMATCH.BINARY_OP_DIFF_TYPES", "42K09")),
+    ("sql-plan", "must be in GROUP BY", (ANALYSIS, "MISSING_AGGREGATION", "42803")),
+    ("sql-plan", "different number of columns", (ANALYSIS, "NUM_COLUMNS_MISMATCH", "42826")),
+    ("sql-plan", "incompatible inputs for Union", (ANALYSIS, "INCOMPATIBLE_COLUMN_TYPE", "42825")),
+    ("sql-plan", "not found in struct", (ANALYSIS, "FIELD_NOT_FOUND", "42704")),
+    ("setting", "", (ARGUMENT, "INVALID_CONF_VALUE", "22022")),
+    ("time-zone", "", (ARGUMENT, "INVALID_CONF_VALUE.TIME_ZONE", "22022")),
+    ("spark-setting", "", (MISSING, "SQL_CONF_NOT_FOUND", "42K0I")),
+    ("source-files", "", (ANALYSIS, "PATH_NOT_FOUND", "42K03")),
+    ("files-exist", "", (ANALYSIS, "PATH_ALREADY_EXISTS", "42K04")),
+    ("file-not-found", "", (SPARK, "FAILED_READ_FILE.FILE_NOT_EXIST", "KD001")),
+    ("files-gone", "", (SPARK, "FAILED_READ_FILE.FILE_NOT_EXIST", "KD001")),
+    ("bad-file", "", (SPARK, "FAILED_READ_FILE.NO_HINT", "KD001")),
+    ("bad-record", "", (SPARK, "MALFORMED_RECORD_IN_PARSING", "22023")),
+    ("schema", "", (ANALYSIS, "SCHEMA_NOT_FOUND", "42704")),
+    ("schema-exists", "", (ANALYSIS, "SCHEMA_ALREADY_EXISTS", "42P06")),
+    ("schema-filled", "", (ANALYSIS, "SCHEMA_NOT_EMPTY", "2BP01")),
+    ("view-exists", "temporary view", (ANALYSIS, "TEMP_TABLE_OR_VIEW_ALREADY_EXISTS", "42P07")),
+    ("view-exists", "", (ANALYSIS, "TABLE_OR_VIEW_ALREADY_EXISTS", "42P07")),
+    ("table-exists", "", (ANALYSIS, "TABLE_OR_VIEW_ALREADY_EXISTS", "42P07")),
+    ("table-version", "", (ANALYSIS, "DELTA_VERSION_NOT_FOUND", "22003")),
+    ("write-columns", "schema mismatch", (ANALYSIS, "DELTA_METADATA_MISMATCH", "42KDG")),
+    ("write-types", "failed to merge", (ANALYSIS, "DELTA_FAILED_TO_MERGE_FIELDS", "22005")),
+    ("write-option", "", (ARGUMENT, "DELTA_ILLEGAL_OPTION", "42616")),
+    ("retention", "", (ARGUMENT, "DELTA_VACUUM_RETENTION_PERIOD_TOO_SHORT", "22003")),
+    ("change-feed", "", (ANALYSIS, "DELTA_MISSING_CHANGE_DATA", "KD002")),
+    ("matched-twice", "", (UNSUPPORTED, "DELTA_MULTIPLE_SOURCE_ROW_MATCHING_TARGET_ROW_IN_MERGE", "21506")),
+    ("constraint", "NOT NULL", (RUNTIME, "DELTA_NOT_NULL_CONSTRAINT_VIOLATED", "23502")),
+    ("constraint", "", (RUNTIME, "DELTA_VIOLATE_CONSTRAINT_WITH_VALUES", "23001")),
+    ("delta-conflict", "protocol was changed", (PROTOCOL, "DELTA_PROTOCOL_CHANGED", "2D521")),
+    ("delta-conflict", "properties were changed", (METADATA, "DELTA_METADATA_CHANGED", "2D521")),
+    ("delta-conflict", "another run", (TRANSACTION, "DELTA_CONCURRENT_TRANSACTION", "2D521")),
+    ("delta-conflict", "removed or rewritten", (DELETE, "DELTA_CONCURRENT_DELETE_READ", "2D521")),
+    ("delta-conflict", "rows were added", (APPEND, "DELTA_CONCURRENT_APPEND", "2D521")),
+    ("delta-conflict", "", (WRITE, "DELTA_CONCURRENT_WRITE", "2D521")),
+    ("spark-lost", "", (SPARK, "SESSION_STATE_LOST", "08003")),
+    ("spark-in-doubt", "", (SPARK, "OUTCOME_UNKNOWN", "08007")),
+];
+
+pub(super) fn thrown(fault: &Fault) -> Thrown {
+    for (code, part, thrown) in CONDITIONS {
+        if (code.is_empty() || fault.code == *code) && fault.message.contains(*part) {
+            return *thrown;
+        }
+    }
+    match fault.class {
+        ErrorClass::InvalidJob => (ANALYSIS, "INVALID_STATEMENT", "42000"),
+        ErrorClass::NotFound => (ANALYSIS, "TABLE_OR_VIEW_NOT_FOUND", "42P01"),
+        ErrorClass::Conflict => (SPARK, "CONCURRENT_CHANGE", "40001"),
+        ErrorClass::Cancelled => (SPARK, "OPERATION_CANCELED", "HY008"),
+        ErrorClass::DataQuality => (RUNTIME, "CONSTRAINT_VIOLATION", "23514"),
+        ErrorClass::Denied => (SPARK, "INSUFFICIENT_PERMISSIONS", "42501"),
+        ErrorClass::Resource => (SPARK, "RESOURCE_EXHAUSTED", "53000"),
+        ErrorClass::Unavailable => (SPARK, "STORE_UNAVAILABLE", "08006"),
+        ErrorClass::Internal => (SPARK, "INTERNAL_ERROR", "XX000"),
+    }
+}
