@@ -184,7 +184,7 @@ impl Files {
     }
 
     /// The stores with which programs may do this at a URL. Those of the host decide about each file when they open it.
-    fn stores_for(&self, url: &str, right: Right) -> Result<&Arc<Stores>, Fault> {
+    pub(super) fn stores_for(&self, url: &str, right: Right) -> Result<&Arc<Stores>, Fault> {
         if let Some(stores) = &self.unrestricted {
             return Ok(stores);
         }

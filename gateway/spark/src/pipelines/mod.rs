@@ -5,6 +5,7 @@
 //! (queries of `df.writeStream`, each a pipeline with one table).
 //! Never here: how tables are filled, which is the engine's (`lake_engine_driver`).
 
+mod checkpoints;
 mod elements;
 mod graph;
 mod job;

@@ -30,6 +30,7 @@ use lake_spark_proto::{
 };
 use tokio::time::{Instant, sleep};
 
+use super::checkpoints::refuse_spark_checkpoint;
 use super::graph::{Flow, Graph, Kind, Output, wrong};
 use super::run::{PAUSE, Said, ended, fill, job_of, submit};
 use crate::client::Client;
@@ -80,6 +81,7 @@ async fn begin(
     operation: &Operation,
     asked: WriteStreamOperationStart,
 ) -> Result<WriteStreamOperationStartResult, Fault> {
+    refuse_spark_checkpoint(client, &asked).await?;
     let trigger = trigger(asked.trigger.as_ref());
     let name = Some(asked.query_name.clone()).filter(|name| !name.is_empty());
     let masters = client.files.jobs.as_ref().and_then(|place| place.masters.clone());
