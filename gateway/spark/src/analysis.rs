@@ -16,7 +16,7 @@ use lake_spark_proto::analyze_plan_response::{
 use super::answers::{columns, explanation, is_streaming, written};
 use super::client::Client;
 use super::columns::{of_row, of_value, tree, unreadable};
-use super::plan::{is_local, number_of};
+use super::plan::is_local;
 use super::problem::unsupported;
 use super::rows::Rows;
 use super::statement::columns_of;
@@ -27,10 +27,6 @@ const VERSION: &str = "4.0.0";
 const SAME: &str = "SAME TEXT AS ABOVE";
 /// A `StorageLevel` of Spark that keeps nothing, and has one replica.
 const NOT_STORED: &[u8] = &[0x28, 1];
-/// No `StorageLevel` is longer.
-const MOST_LEVEL_BYTES: usize = 32;
-/// Data frames of a session whose levels are remembered.
-const MOST_PERSISTED: usize = 10_000;
 
 /// What one request gives.
 ///
@@ -63,15 +59,15 @@ pub(super) async fn answer(client: &Client, asked: Option<Analyze>) -> Result<An
             Analysis::IsStreaming(IsStreaming { is_streaming })
         }
         Some(Analyze::Persist(asked)) => {
-            note_level(client, asked.relation.as_ref(), asked.storage_level.as_deref())?;
+            Box::pin(client.persist(asked.relation.as_ref(), asked.storage_level.as_deref())).await?;
             Analysis::Persist(Persist {})
         }
         Some(Analyze::Unpersist(asked)) => {
-            note_level(client, asked.relation.as_ref(), None)?;
+            client.unpersist(asked.relation.as_ref())?;
             Analysis::Unpersist(Unpersist {})
         }
         Some(Analyze::GetStorageLevel(asked)) => {
-            let level = number_of(asked.relation.as_ref())?.and_then(|number| client.persisted().get(&number).cloned());
+            let level = client.storage_level(asked.relation.as_ref())?;
             let storage_level = level.or(Some(Bytes::from_static(NOT_STORED)));
             Analysis::GetStorageLevel(GetStorageLevel { storage_level })
         }
@@ -93,22 +89,6 @@ pub(super) async fn answer(client: &Client, asked: Option<Analyze>) -> Result<An
         }
         _ => return Err(unsupported("this question about a data frame", "look at it with spark.sql(…)")),
     })
-}
-
-/// Notes the level that a program wants for a data frame, or that it wants none. Programs ask for it, as in `df.is_cached`. No
-/// rows are kept: each query reads its tables anew, which is right, if not faster.
-fn note_level(client: &Client, relation: Option<&Bytes>, level: Option<&[u8]>) -> Result<(), Fault> {
-    let Some(number) = number_of(relation)? else { return Ok(()) };
-    let mut persisted = client.persisted();
-    persisted.remove(&number);
-    if let Some(level) = level.filter(|level| level.len() <= MOST_LEVEL_BYTES) {
-        if persisted.len() >= MOST_PERSISTED {
-            persisted.pop_first();
-        }
-        // A part of the request would keep all of it in memory.
-        persisted.insert(number, Bytes::copy_from_slice(level));
-    }
-    Ok(())
 }
 
 /// The kinds of the plans of a query, and the plans.

@@ -20,14 +20,12 @@ use lake_engine_base::EngineError;
 use lake_engine_warehouse::{Answer, SaveMode, TableWrite, show_intervals};
 use lake_proto::v1::RowChanges;
 use lake_proto::{ErrorClass, Fault};
-use lake_spark_proto::config_request::Set;
-use lake_spark_proto::config_request::operation::OpType;
 use lake_spark_proto::execute_plan_response::ResponseType;
-use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePlanResponse, KeyValue};
+use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePlanResponse};
 
 use self::sending::{send, send_relation};
-pub(super) use self::views::make_again;
-use self::views::{note_temporary, view_of_plan};
+use self::views::view_of_plan;
+pub(super) use self::views::{is_plain, make_again, note_temporary};
 use super::client::{Client, Lent};
 use super::columns::{described, plain_columns, unreadable, with_metadata};
 use super::files::Reading;
@@ -87,10 +85,10 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
             observed::send(operation, Box::pin(observations.found(client)).await?).await;
             Ok(())
         }
-        Work::Sql { text, relation } => {
+        Work::Sql { text, relation, is_rewritten } => {
             let found = Box::pin(sql_command(client, &text, relation.clone())).await?;
             // Without an answer Python keeps the relation that it has sent. Other clients need it back.
-            if found != relation || !client.is_python() {
+            if found != relation || is_rewritten || !client.is_python() {
                 send_relation(operation, found).await;
             }
             Ok(())
@@ -110,6 +108,9 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
             // Afterwards the rows may be others: the table that is written may be one that they come from.
             let found = Box::pin(Observations::of(&save.query).found(client)).await?;
             Box::pin(writing::write(client, save)).await?;
+            if let Some(path) = plan::written_path(plan.as_ref())? {
+                Box::pin(client.refresh_path(&path)).await?;
+            }
             observed::send(operation, found).await;
             Ok(())
         }
@@ -155,7 +156,7 @@ fn is_change(work: &Work) -> bool {
             match read(text) {
                 Statement::Overwrite { .. } => true,
                 Statement::Other { text, .. } => !begins_query(&text) && temporary_view(&text).is_none(),
-                Statement::Shown(_) | Statement::Set(_) | Statement::Schema(_) => false,
+                Statement::Shown(_) | Statement::Set(_) | Statement::Cache(_) | Statement::Schema(_) => false,
             }
         }
         _ => false,
@@ -176,13 +177,14 @@ async fn name_function(client: &Client, function: &Function) -> Result<(), Fault
 }
 
 /// Reads a plan with what the client has sent before, and with the columns that the engine knows.
-async fn understood<T>(
+pub(super) async fn understood<T>(
     client: &Client,
     read: fn(Writer<'_>, Option<&Bytes>) -> Result<T, Fault>,
     plan: Option<&Bytes>,
 ) -> Result<T, Fault> {
     let (kept, zone) = (client.kept(), client.time_zone());
-    let mut known = Known::new();
+    let mut known = Known { cached: client.cached_frames(), variables: client.variables(), ..Known::new() };
+    known.session_seed = client.warehouse.is_private().then(|| client.id.clone());
     loop {
         let outcome = read(Writer::new(&kept, &zone, &mut known), plan);
         if let Some(Query { text, lent, .. }) = known.wanted_values() {
@@ -191,7 +193,9 @@ async fn understood<T>(
             known.learn_values(text, first_column(&rows)?);
             continue;
         }
-        let Some(Query { text, lent, .. }) = known.wanted() else { return outcome };
+        let Some(Query { text, lent, .. }) = known.wanted() else {
+            return client.check_triggers(&known.triggers).and(outcome);
+        };
         let _lent = lend(client, lent).await?;
         let columns = client.columns(&text).await?;
         known.learn(text, columns);
@@ -292,6 +296,10 @@ pub(super) async fn lend(client: &Client, lendable: Vec<(String, Lendable)>) -> 
             }
             Lendable::Function(function) => {
                 lent.push(Box::pin(python::called(client, &name, &function)).await?);
+                continue;
+            }
+            Lendable::Cached(frame) => {
+                lent.push(client.lend_cached(frame));
                 continue;
             }
             Lendable::Mapped(mapped) => Box::pin(mapped.table(client)).await?,
@@ -430,18 +438,14 @@ async fn sql_command(client: &Client, text: &str, relation: Bytes) -> Result<Byt
 async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
     match read(text) {
         Statement::Shown(asked) => shown::answer(client, &asked).await,
-        Statement::Set(None) => {
-            let settings = client.settings();
-            let all = settings.all();
-            let keys = all.keys().map(|key| Some((*key).to_owned()));
-            rows([("key", texts(keys)), ("value", texts(all.values().map(|value| Some((*value).to_owned()))))])
+        Statement::Set(command) => client.run_setting_command(command),
+        Statement::Cache(command) => Box::pin(client.run_cache_command(command)).await.map(|()| Rows::none()),
+        Statement::Schema(schema) => {
+            if let Err(fault) = catalog::known(client, &name(&schema)).await {
+                client.tolerate(fault)?;
+            }
+            client.set_schema(&schema).map(|()| Rows::none())
         }
-        Statement::Set(Some((key, value))) => {
-            let pairs = vec![KeyValue { key: key.clone(), value: Some(value.clone()) }];
-            client.configure(OpType::Set(Set { pairs, ..Set::default() }))?;
-            rows([("key", texts([Some(key)].into_iter())), ("value", texts([Some(value)].into_iter()))])
-        }
-        Statement::Schema(schema) => client.set_schema(&schema).map(|()| Rows::none()),
         Statement::Overwrite { table, columns, query } => {
             let target = Target::Table(Box::new(TableWrite::insert(SaveMode::Overwrite, columns)));
             Box::pin(writing::write(client, Save::new(Query::new(query), table, target))).await?;
@@ -454,6 +458,7 @@ async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
             }
             let rows = Box::pin(writing::run_with(client, &written, &then)).await?;
             note_temporary(client, &written);
+            client.adopt_engine_zone()?;
             Ok(rows)
         }
     }

@@ -1,9 +1,9 @@
 //! What `spark.catalog` asks for. Edge: asks the warehouse.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, ListBuilder, StringBuilder};
+use bytes::Bytes;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::Snapshot;
 use lake_engine_warehouse::EntryKind;
@@ -13,6 +13,7 @@ use lake_spark_proto::data_type::Kind;
 use lake_spark_proto::{CreateTable, DataType};
 
 use super::answers::run;
+use super::cache_commands::CacheCommand;
 use super::client::Client;
 use super::columns::plain;
 use super::depth::Depth;
@@ -21,7 +22,7 @@ use super::names::Scope;
 use super::problem::{no_schema, unsupported};
 use super::rows::Rows;
 use super::shown::{self, CATALOG, Listed, columns, comment, entry, flags, opened, rows, schemas, texts, visible};
-use super::statement::{DEFAULT, GLOBAL, Shown, Within, fits, parts, root_schema, table};
+use super::statement::{DEFAULT, GLOBAL, Shown, Within, fits, parts, root_schema};
 use super::words::{literal, name};
 
 /// What one question gives.
@@ -118,34 +119,24 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
             }
             one_flag(is_there)
         }
-        // Each query reads its tables as they are, and nothing is kept from one to the next. Programs may still ask what they have
-        // wanted to be kept.
         CatType::CacheTable(asked) => {
-            cached(client, &asked.table_name, |all, table| {
-                all.insert(table);
-            })
-            .await
+            let table = named(&asked.table_name, None);
+            change_cache(client, CacheCommand::Cache { table, is_lazy: true, query: None }).await
         }
         CatType::UncacheTable(asked) => {
-            cached(client, &asked.table_name, |all, table| {
-                all.remove(&table);
-            })
-            .await
+            change_cache(client, CacheCommand::Uncache { table: named(&asked.table_name, None), if_exists: false })
+                .await
         }
-        CatType::IsCached(asked) => {
-            let mut is_there = false;
-            cached(client, &asked.table_name, |all, table| is_there = all.contains(&table)).await?;
-            one_flag(is_there)
+        CatType::IsCached(asked) => one_flag(client.is_cached(&named(&asked.table_name, None)).await?),
+        CatType::ClearCache(_) => change_cache(client, CacheCommand::Clear).await,
+        CatType::RefreshTable(asked) => {
+            let outcome = run(client, &format!("REFRESH TABLE {}", dotted(&refreshed(&asked)?))).await;
+            outcome.or_else(|fault| client.tolerate(fault).map(|()| Rows::none()))
         }
-        CatType::ClearCache(_) => {
-            client.cached().clear();
-            client.persisted().clear();
-            Ok(Rows::none())
+        CatType::RefreshByPath(asked) => {
+            Box::pin(client.refresh_path(&refreshed(&asked)?)).await.map(|()| Rows::none())
         }
-        CatType::RefreshTable(_)
-        | CatType::RefreshByPath(_)
-        | CatType::RecoverPartitions(_)
-        | CatType::AnalyzeTable(_) => Ok(Rows::none()),
+        CatType::RecoverPartitions(_) | CatType::AnalyzeTable(_) => Ok(Rows::none()),
         other => match statement(&other) {
             Some(text) => run(client, &text).await,
             None => Err(not_here()),
@@ -183,7 +174,7 @@ pub(super) fn not_here() -> Fault {
 }
 
 /// A schema by its name, which may stand behind that of the catalogue.
-async fn known(client: &Client, called: &str) -> Result<String, Fault> {
+pub(super) async fn known(client: &Client, called: &str) -> Result<String, Fault> {
     let schema = parts(called).and_then(|mut parts| parts.pop()).unwrap_or_default().to_lowercase();
     let is_known = root_schema(&schema).is_empty() || schemas(client).await?.contains(&schema);
     if is_known && !schema.is_empty() { Ok(schema) } else { Err(no_schema(called)) }
@@ -198,12 +189,13 @@ fn was_found(found: Result<String, Fault>) -> Result<bool, Fault> {
     }
 }
 
-/// Looks at the tables that are to be kept, or changes them.
-async fn cached(client: &Client, called: &str, act: impl FnOnce(&mut BTreeSet<String>, String)) -> Result<Rows, Fault> {
-    let parts = named(called, None);
-    columns(client, &parts).await?;
-    act(&mut client.cached(), table(&parts, &client.schema()).to_string());
-    Ok(Rows::none())
+async fn change_cache(client: &Client, command: CacheCommand) -> Result<Rows, Fault> {
+    Box::pin(client.run_cache_command(command)).await.map(|()| Rows::none())
+}
+
+/// The table or path to refresh. Both messages have only this string, as their first field.
+fn refreshed(message: &Bytes) -> Result<String, Fault> {
+    Ok(Depth::default().open::<String>(message)?.0)
 }
 
 /// The last part of a function's name: they are in no schema.

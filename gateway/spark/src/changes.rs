@@ -24,27 +24,30 @@ use super::words::{unquoted, words};
 impl Writer<'_> {
     /// Programs change one column after the other in loops. Steps become one query as long as none needs what another has made.
     pub(super) fn with_columns(&mut self, changed: &WithColumns, depth: Depth) -> Result<Part, Fault> {
-        let (steps, input) = steps(changed.aliases.clone(), changed.input.clone(), depth, |kind| match kind {
+        let (steps, input) = steps(self, changed.aliases.clone(), changed.input.clone(), depth, |kind| match kind {
             RelType::WithColumns(step) => Some((step.aliases, step.input)),
             _ => None,
         })?;
         let mut part = self.known_part(input.as_ref(), depth)?;
         let mut new: Vec<(Column, String)> = Vec::new();
-        // These steps may become one query, in which the rows of an `explode` would share one value.
-        let mut keeps_seeds = self.keeps_seeds();
-        for (aliases, _) in &steps {
-            keeps_seeds &= !seeds::have_rows(aliases, part.scope(depth))?;
-        }
         for (mut aliases, plan) in steps.into_iter().rev() {
+            let keeps_seeds = self.keeps_seeds() && !seeds::have_rows(&aliases, part.scope(depth))?;
             if keeps_seeds {
                 seeds::keep_in_columns(&mut aliases, part.scope(depth))?;
             }
             let mut values = values_of(&aliases, &part, depth)?;
-            if values.iter().any(|(_, value)| has_one_of(value, &new)) {
+            // In one query the rows of an `explode` would share one random value.
+            let follows_rows =
+                |value: &str| seeds::is_random(value) && new.iter().any(|(_, old)| !seeds::is_row_wise(old));
+            if values.iter().any(|(_, value)| has_one_of(value, &new) || follows_rows(value)) {
                 part = with_values(part, &std::mem::take(&mut new));
                 values = values_of(&aliases, &part, depth)?;
             }
-            for (column, value) in values {
+            for (column, mut value) in values {
+                self.note_spelling(&column.name, part.columns().iter().chain(new.iter().map(|(column, _)| column)));
+                if keeps_seeds {
+                    value = self.repeatable(&value, plan, &column.name, &part)?;
+                }
                 match new.iter_mut().find(|(other, _)| same(&other.name, &column.name)) {
                     Some(old) => *old = (column, value),
                     None => new.push((column, value)),
@@ -57,13 +60,14 @@ impl Writer<'_> {
     }
 
     pub(super) fn with_names(&mut self, renamed: &WithColumnsRenamed, depth: Depth) -> Result<Part, Fault> {
-        let (steps, input) = steps(pairs(renamed), renamed.input.clone(), depth, |kind| match kind {
+        let (steps, input) = steps(self, pairs(renamed), renamed.input.clone(), depth, |kind| match kind {
             RelType::WithColumnsRenamed(step) => Some((pairs(&step), step.input)),
             _ => None,
         })?;
         let input = self.known_part(input.as_ref(), depth)?;
         let mut columns = input.columns().to_vec();
         for (pairs, plan) in steps.into_iter().rev() {
+            pairs.iter().for_each(|(old, _)| self.note_spelling(old, &columns));
             for column in &mut columns {
                 if let Some((_, new)) = pairs.iter().find(|(old, _)| same(old, &column.name)) {
                     column.name.clone_from(new);
@@ -73,12 +77,13 @@ impl Writer<'_> {
         }
         let mut items = Items::default();
         columns.iter().for_each(|column| items.keep(column));
-        Ok(selected(input, items))
+        Ok(input.select(items))
     }
 
     pub(super) fn without(&mut self, dropped: &Dropped, depth: Depth) -> Result<Part, Fault> {
         let input = self.known_part(dropped.input.as_ref(), depth)?;
         let scope = input.scope(depth);
+        dropped.column_names.iter().for_each(|name| self.note_spelling(name, input.columns()));
         let mut gone = Vec::new();
         for column in &dropped.columns {
             if let (Expression { expr_type: Some(ExprType::UnresolvedAttribute(column)), .. }, _) =
@@ -95,7 +100,7 @@ impl Writer<'_> {
                 items.keep(column);
             }
         }
-        Ok(selected(input, items))
+        Ok(input.select(items))
     }
 
     /// Rows with enough values. NaN is none.
@@ -165,15 +170,16 @@ impl Writer<'_> {
                 None => items.keep(column),
             }
         }
-        Ok(selected(input, items))
+        Ok(input.select(items))
     }
 }
 
 /// Steps that follow each other, the last one first, each with the number that the client has for it; and what is below them.
 type Steps<T> = (Vec<(T, Option<i64>)>, Option<Bytes>);
 
-/// The steps of one kind from `last` on.
+/// The steps of one kind from `last` on, down to a cached one.
 fn steps<T>(
+    writer: &Writer<'_>,
     last: T,
     mut input: Option<Bytes>,
     depth: Depth,
@@ -183,6 +189,9 @@ fn steps<T>(
     while let Some(bytes) = &input {
         let (relation, _) = depth.open::<Relation>(bytes)?;
         let plan = relation.common.and_then(|common| common.plan_id);
+        if plan.is_some_and(|plan| writer.is_cached((plan, bytes.len()))) {
+            break;
+        }
         let Some((next, below)) = relation.rel_type.and_then(step) else { break };
         steps.push((next, plan));
         input = below;
@@ -238,12 +247,7 @@ fn with_values(input: Part, new: &[(Column, String)]) -> Part {
     for (column, value) in new.iter().filter(|(column, _)| !is_there(&column.name)) {
         items.add(value, column.clone());
     }
-    selected(input, items)
-}
-
-fn selected(input: Part, items: Items) -> Part {
-    let text = format!("SELECT {} FROM {}", items.text(), input.below());
-    input.giving(items, text)
+    input.select(items)
 }
 
 /// Whether a value is of the kind that a column has: others stay as they are.

@@ -1,7 +1,10 @@
 //! A session of a client: its settings, what it has sent, what it runs. Edge.
 //!
-//! `queries` runs its statements, `lent` has its rows and functions in SQL, `views` its temporary views, `restarts` its record.
+//! `queries` runs its statements, `lent` has its rows and functions in SQL, `views` its temporary views, `restarts` its record,
+//! `cache` its cached data frames, `configuration` what follows from its settings.
 
+mod cache;
+mod configuration;
 mod lent;
 mod queries;
 mod restarts;
@@ -28,6 +31,8 @@ use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use self::cache::PersistedFrame;
+pub(super) use self::cache::{CachedFrame, FrameKey};
 pub(super) use self::lent::Lent;
 use self::queries::Checked;
 use self::warnings::Warnings;
@@ -73,10 +78,7 @@ pub(super) struct Client {
     /// Operations that the session may have run before it was restored.
     in_doubt: Mutex<BTreeSet<String>>,
     named_functions: Mutex<BTreeMap<String, Lent>>,
-    /// Tables that programs want to be kept in memory.
-    cached: Mutex<BTreeSet<String>>,
-    /// The same of data frames, by the numbers that the client has for them, each with Spark's `StorageLevel`.
-    persisted: Mutex<BTreeMap<i64, Bytes>>,
+    persisted: Mutex<BTreeMap<FrameKey, PersistedFrame>>,
     /// What the program has said of its pipeline.
     pipeline: Mutex<Option<Graph>>,
     /// Queries of the program that go on, by the ids of their runs.
@@ -119,7 +121,6 @@ impl Client {
             lost: Mutex::default(),
             in_doubt: Mutex::default(),
             named_functions: Mutex::default(),
-            cached: Mutex::default(),
             persisted: Mutex::default(),
             pipeline: Mutex::default(),
             streams: Mutex::default(),
@@ -136,9 +137,19 @@ impl Client {
         self.session.user().clone()
     }
 
-    /// Notes how the client names itself, as in `_SPARK_CONNECT_PYTHON spark/4.3.0 os/linux python/3.11.7`.
+    /// Notes how the client names itself, as in `_SPARK_CONNECT_PYTHON spark/4.3.0 os/linux python/3.11.7`, and gives one
+    /// of Spark 3 its defaults.
     pub(super) fn set_kind(&self, client_type: &str) {
         self.is_python.store(client_type.starts_with("_SPARK_CONNECT_PYTHON"), Ordering::Relaxed);
+        let mut settings = self.settings();
+        if !settings.is_spark_3 && client_type.split_whitespace().any(|word| word.starts_with("spark/3.")) {
+            let mut changed = settings.clone();
+            changed.is_spark_3 = true;
+            match self.change_engine(&settings, &changed) {
+                Ok(()) => *settings = changed,
+                Err(error) => self.warn(format!("ANSI mode stays on for a client of Spark 3: {error}")),
+            }
+        }
     }
 
     pub(super) fn is_python(&self) -> bool {
@@ -152,19 +163,19 @@ impl Client {
     /// Reads or changes settings, and with them what the engine goes by.
     ///
     /// # Errors
-    /// As [`Settings::answer`]; `invalid-job` for a time zone (code `time-zone`) or a policy for keys of maps (code
-    /// `sql-plan`) that there is not. Then nothing is changed.
+    /// As [`Settings::answer`]; `invalid-job` (code `setting`) for a value that the engine does not take. Then nothing is changed.
     pub(super) fn configure(&self, operation: OpType) -> Result<Vec<KeyValue>, Fault> {
         if let Some(program) = &self.files.program {
             program.configure(&operation)?;
         }
         let mut settings = self.settings();
         let mut changed = settings.clone();
+        self.warn_of_settings(&operation);
         let answer = changed.answer(operation)?;
         if let Err(error) = self.change_engine(&settings, &changed) {
             // The policy may have been taken before the zone was refused.
             self.session.set_map_key_policy(settings.get(MAP_KEYS).unwrap_or_default())?;
-            return Err(error.into());
+            return Err(Fault { code: "setting".to_owned(), ..Fault::from(error) });
         }
         self.session.set_spark_settings(changed.own().clone());
         *settings = changed;
@@ -265,14 +276,6 @@ impl Client {
 
     pub(super) fn tables(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
         self.tables.lock()
-    }
-
-    pub(super) fn cached(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.cached.lock()
-    }
-
-    pub(super) fn persisted(&self) -> MutexGuard<'_, BTreeMap<i64, Bytes>> {
-        self.persisted.lock()
     }
 
     /// The names of all functions.

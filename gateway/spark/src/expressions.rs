@@ -24,6 +24,10 @@ use super::words::{joined, literal, name, unquoted};
 const INSTEAD: &str = "write it in SQL, with spark.sql(…) or expr('…')";
 /// In names of columns, which have the text of their expression, it must not stay.
 pub(super) const SUBQUERY: &str = "lake_subquery_";
+/// `monotonically_increasing_id()`
+pub(super) const ROW_ID: &str = "CAST(row_number() OVER () - 1 AS BIGINT)";
+/// The same among the keys of a window.
+pub(super) const ROW_ID_COLUMN: &str = "_lake_row_id";
 /// Functions that SQL writes between their arguments.
 const OPERATORS: [&str; 19] =
     ["+", "-", "*", "/", "%", "=", "<=>", "!=", "<", ">", "<=", ">=", "and", "or", "like", "rlike", "&", "|", "^"];
@@ -176,7 +180,8 @@ fn over(window: &Window, scope: Scope<'_>) -> Result<String, Fault> {
         let upper = boundary(frame.upper.as_ref(), "FOLLOWING", scope)?;
         parts.push(format!("{unit} BETWEEN {lower} AND {upper}"));
     }
-    Ok(format!("{} OVER ({})", of(window.window_function.as_ref(), scope)?, parts.join(" ")))
+    let clauses = parts.join(" ").replace(ROW_ID, ROW_ID_COLUMN);
+    Ok(format!("{} OVER ({clauses})", of(window.window_function.as_ref(), scope)?))
 }
 
 /// Where a window begins or ends. Without a number it is unbounded on its `side`.
@@ -281,12 +286,10 @@ fn call(function: &UnresolvedFunction, scope: Scope<'_>) -> Result<String, Fault
             let options: String = options.iter().map(|option| format!(", {option}")).collect();
             format!("{lower}({value}, {kind}{options})")
         }
-        // Python sends a seed also where a program has none. `seeds` keeps those that count.
+        // `seeds` keeps the seed where a window function may stand.
         ("rand" | "randn" | "uuid", [_]) => format!("{lower}()"),
         // The argument says whether Spark should keep the rows for a second pass.
-        ("distributed_sequence_id", [] | [_]) | ("monotonically_increasing_id", []) => {
-            "CAST(row_number() OVER () - 1 AS BIGINT)".to_owned()
-        }
+        ("distributed_sequence_id", [] | [_]) | ("monotonically_increasing_id", []) => ROW_ID.to_owned(),
         // How rows are spread is the engine's to decide: here they are all in one place.
         ("spark_partition_id", []) => "0".to_owned(),
         ("unwrap_udt", [value]) => value.clone(),
@@ -418,7 +421,7 @@ mod tests {
 
     /// `F.rand()`
     #[test]
-    fn the_seed_that_python_makes_is_left_out() {
+    fn a_seed_is_left_out_where_nothing_keeps_it() {
         let expression = |kind| closed(&Expression { expr_type: Some(kind), ..Expression::default() });
         let seed = closed(&Literal { literal_type: Some(LiteralType::Long(7)), data_type: None });
         let arguments = vec![expression(ExprType::Literal(seed))];

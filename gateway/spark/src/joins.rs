@@ -102,6 +102,7 @@ impl Writer<'_> {
         let may_lack = operation.allow_missing_columns.unwrap_or_default();
         let (mut lefts, mut rights) = (Items::default(), Items::default());
         for column in left.columns() {
+            self.note_spelling(&column.name, right.columns());
             lefts.keep(column);
             match right.columns().iter().find(|other| same(&other.name, &column.name)) {
                 Some(other) => rights.keep(other),

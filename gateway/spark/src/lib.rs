@@ -18,6 +18,7 @@
 
 mod analysis;
 mod answers;
+mod cache_commands;
 mod catalog;
 mod changes;
 mod client;
@@ -57,7 +58,7 @@ mod saved;
 mod seeds;
 mod service;
 mod sessions;
-mod settings;
+pub mod settings;
 mod shown;
 mod statement;
 mod statistics;

@@ -1,18 +1,22 @@
 //! Data frames while they become queries: the text of each part, what is known of its columns, and what it reads besides the
 //! tables of the warehouse. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
 use lake_engine_base::EngineError;
 use ring::digest::{SHA256, digest};
 
+use super::client::{CachedFrame, FrameKey};
 use super::databases::Database;
 use super::depth::Depth;
+use super::expressions::{ROW_ID, ROW_ID_COLUMN};
 use super::files::Reading;
 use super::names::{Column, Items, Scope};
 use super::python::{Function, Mapped};
 use super::rows::Rows;
+use super::settings::{Triggers, Variables};
 use super::words::name;
 
 /// A data frame as a query.
@@ -54,6 +58,8 @@ pub(super) enum Lendable {
     Function(Box<Function>),
     /// What a function makes of the rows of a query.
     Mapped(Box<Mapped>),
+    /// It is a table already, and must stay one.
+    Cached(Arc<CachedFrame>),
 }
 
 impl Lendable {
@@ -95,6 +101,15 @@ pub(super) struct Known {
     pub(super) values: BTreeMap<String, Vec<Option<String>>>,
     /// Such a query whose rows are needed.
     pub(super) wanted_values: Option<Query>,
+    /// The cached data frames of the session.
+    pub(super) cached: BTreeMap<FrameKey, Arc<CachedFrame>>,
+    pub(super) variables: Variables,
+    /// What seeds are made from for random values that come without one. With `None` these differ at each read.
+    pub(super) session_seed: Option<String>,
+    /// What the plan uses that settings may change, besides the words of its SQL.
+    pub(super) triggers: Triggers,
+    /// Those of its readers.
+    pub(super) paths: BTreeSet<String>,
 }
 
 impl Known {
@@ -105,6 +120,11 @@ impl Known {
             wanted: None,
             values: BTreeMap::new(),
             wanted_values: None,
+            cached: BTreeMap::new(),
+            variables: Variables::default(),
+            session_seed: None,
+            triggers: Triggers::new(),
+            paths: BTreeSet::new(),
         }
     }
 
@@ -128,7 +148,7 @@ impl Known {
 }
 
 /// A part of a data frame as a query.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Part {
     pub(super) text: String,
     /// None when only the engine knows them.
@@ -157,6 +177,16 @@ impl Part {
     pub(super) fn below(&self) -> String {
         let alias = self.alias.as_deref().map_or_else(|| "t".to_owned(), name);
         format!("{} AS {alias}", self.nested())
+    }
+
+    /// The query that selects these items. Windows cannot be nested, so rows get their ids first where a window has them as a key.
+    pub(super) fn select(mut self, items: Items) -> Self {
+        let selected = items.text();
+        if selected.contains(ROW_ID_COLUMN) {
+            self.text = format!("SELECT *, {ROW_ID} AS {ROW_ID_COLUMN} FROM {}", self.below());
+        }
+        let text = format!("SELECT {selected} FROM {}", self.below());
+        self.giving(items, text)
     }
 
     pub(super) fn nested(&self) -> String {

@@ -6,8 +6,10 @@ use lake_spark_proto::catalog::CatType;
 use lake_spark_proto::command::CommandType;
 use lake_spark_proto::plan::OpType;
 use lake_spark_proto::relation::RelType;
+use lake_spark_proto::write_operation::SaveType;
 use lake_spark_proto::{
     Command, CreateDataFrameViewCommand, LocalRelation, PipelineCommand, Plan, Relation, Sql, SqlCommand,
+    WriteOperation,
 };
 
 use super::catalog::not_here;
@@ -36,6 +38,8 @@ pub(super) enum Work {
     Sql {
         text: String,
         relation: Bytes,
+        /// Whether the relation has values in place of `${…}`, which the client must keep from now on.
+        is_rewritten: bool,
     },
     /// The same with data frames in the text, which is a query.
     Query {
@@ -171,6 +175,25 @@ pub(super) fn query_of(writer: Writer<'_>, plan: Option<&Bytes>) -> Result<Query
     }
 }
 
+/// The path that a plan writes to.
+///
+/// # Errors
+/// `invalid-job` for what cannot be read.
+pub(super) fn written_path(plan: Option<&Bytes>) -> Result<Option<String>, Fault> {
+    let Some(OpType::Command(bytes)) = kind(plan)? else { return Ok(None) };
+    Ok(match Depth::default().open::<Command>(&bytes)?.0.command_type {
+        Some(CommandType::WriteOperation(write)) => path_in(&write),
+        _ => None,
+    })
+}
+
+fn path_in(write: &WriteOperation) -> Option<String> {
+    match &write.save_type {
+        Some(SaveType::Path(path)) => Some(path.clone()),
+        _ => write.options.get("path").cloned(),
+    }
+}
+
 /// Rows as the relation that a client has for the answer of a command.
 pub(super) fn relation_of(data: Bytes) -> Bytes {
     let rows = LocalRelation { data: Some(data), schema: None };
@@ -234,8 +257,11 @@ fn source(writer: Writer<'_>, bytes: &Bytes, depth: Depth) -> Result<Source, Fau
     writer.written(bytes, depth).map(Source::Query)
 }
 
-fn command(writer: Writer<'_>, bytes: &Bytes) -> Result<Work, Fault> {
+fn command(mut writer: Writer<'_>, bytes: &Bytes) -> Result<Work, Fault> {
     let (command, depth) = Depth::default().open::<Command>(bytes)?;
+    if let Some(CommandType::WriteOperation(write)) = &command.command_type {
+        writer.note_source("write", write.source.as_deref(), path_in(write).as_slice());
+    }
     match command.command_type {
         Some(CommandType::SqlCommand(command)) => sql(writer, command, depth),
         Some(CommandType::CreateDataframeView(view)) => {
@@ -315,7 +341,12 @@ fn sql(writer: Writer<'_>, command: SqlCommand, depth: Depth) -> Result<Work, Fa
     let relation = relation_in(command);
     let (opened, below) = depth.open::<Relation>(&relation)?;
     match opened.rel_type {
-        Some(RelType::Sql(query)) => Ok(Work::Sql { text: with_values(&query, below)?, relation }),
+        Some(RelType::Sql(sent)) => {
+            let query = writer.substitute(&sent)?;
+            let (text, is_rewritten) = (with_values(&query, below)?, query.query != sent.query);
+            let rewritten = Relation { rel_type: Some(RelType::Sql(query)), common: opened.common };
+            Ok(Work::Sql { text, relation: if is_rewritten { closed(&rewritten) } else { relation }, is_rewritten })
+        }
         _ => Ok(Work::Query { query: writer.written(&relation, depth)?, relation }),
     }
 }

@@ -16,7 +16,7 @@ impl<'a> Reader<'a> {
 
     /// The word that the statement begins with, out of those that matter here.
     pub(super) fn first(&mut self) -> Option<&'static str> {
-        let known = ["show", "describe", "desc", "set", "use", "insert", "create", "alter"];
+        let known = ["show", "describe", "desc", "use", "insert", "create", "alter"];
         known.into_iter().find(|known| self.take(known))
     }
 

@@ -11,7 +11,7 @@ use prost::Message;
 /// Of all temporary views of a session, with the rows in them. Each change of the session writes them again.
 const MOST_VIEW_BYTES: usize = 4 << 20;
 /// A setting may have a secret when one of these is in its key, or is a parameter in its value.
-const SECRETS: [&str; 11] = [
+const SECRETS: [&str; 15] = [
     "secret",
     "password",
     "passwd",
@@ -23,6 +23,10 @@ const SECRETS: [&str; 11] = [
     "accountkey",
     "apikey",
     "privatekey",
+    "encryptionkey",
+    "azuresas",
+    "authorization",
+    "authuserinfo",
 ];
 /// They do not count, so that `api.key`, `api_key` and `apiKey` are the same.
 const SEPARATORS: [char; 3] = ['.', '_', '-'];
@@ -83,12 +87,15 @@ pub(super) fn has_room(views: &[View], view: &View) -> bool {
 /// The settings that may be written down.
 pub(super) fn without_secrets(settings: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let mut plain = settings.clone();
-    plain.retain(|key, value| {
-        let (key, value) = (key.to_lowercase().replace(SEPARATORS, ""), value.to_lowercase().replace(SEPARATORS, ""));
-        let has_login = value.contains("://") && value.contains('@');
-        !has_login && !SECRETS.iter().any(|word| key.contains(*word) || value.contains(&format!("{word}=")))
-    });
+    plain.retain(|key, value| !is_secret(key, value));
     plain
+}
+
+/// Whether a setting looks as if it had a secret.
+pub(crate) fn is_secret(key: &str, value: &str) -> bool {
+    let (key, value) = (key.to_lowercase().replace(SEPARATORS, ""), value.to_lowercase().replace(SEPARATORS, ""));
+    let has_login = value.contains("://") && value.contains('@');
+    has_login || SECRETS.iter().any(|word| key.contains(*word) || value.contains(&format!("{word}=")))
 }
 
 /// What a temporary view is called among the things that are left out.

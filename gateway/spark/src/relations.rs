@@ -10,6 +10,7 @@ mod lateral;
 mod lent;
 mod mapped;
 mod refused;
+mod session_state;
 
 use std::collections::BTreeMap;
 
@@ -22,6 +23,7 @@ use lake_spark_proto::read::{NamedTable, ReadType};
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{Aggregate, CallFunction, Expression, Relation, Sort, ToDf, WithRelations};
 
+pub(super) use self::session_state::{FrameDefinition, define_frame};
 use super::delta::{Extension, extension, is_history, read_source};
 use super::depth::{Depth, closed};
 use super::expressions::{dotted, keys, sorted, sql, subquery};
@@ -55,6 +57,8 @@ pub(super) struct Writer<'a> {
     is_streaming: bool,
     /// Whether the part that is being written may name columns of a query around it.
     is_inner: bool,
+    /// The client's number for the data frame that is being written.
+    plan: Option<i64>,
 }
 
 /// What `spark.readStream` gives.
@@ -80,6 +84,7 @@ impl<'a> Writer<'a> {
             streams: Streams::Nothing,
             is_streaming: false,
             is_inner: false,
+            plan: None,
         }
     }
 
@@ -137,9 +142,21 @@ impl<'a> Writer<'a> {
 
     pub(super) fn part(&mut self, relation: Option<&Bytes>, depth: Depth) -> Result<Part, Fault> {
         let Some(relation) = relation else { return Err(unsupported("an empty data frame", INSTEAD)) };
+        let length = relation.len();
         let (relation, depth) = depth.open::<Relation>(relation)?;
-        let Some(kind) = relation.rel_type else { return Err(unsupported("an empty data frame", INSTEAD)) };
-        Ok(self.of_kind(&kind, depth)?.called(relation.common.and_then(|common| common.plan_id)))
+        match relation.common.as_ref().and_then(|common| self.cached_part((common.plan_id?, length))) {
+            Some(part) => Ok(part),
+            None => self.uncached_part(&relation, depth),
+        }
+    }
+
+    fn uncached_part(&mut self, relation: &Relation, depth: Depth) -> Result<Part, Fault> {
+        let Some(kind) = &relation.rel_type else { return Err(unsupported("an empty data frame", INSTEAD)) };
+        let plan = relation.common.as_ref().and_then(|common| common.plan_id);
+        let outer = std::mem::replace(&mut self.plan, plan);
+        let part = self.of_kind(kind, depth);
+        self.plan = outer;
+        Ok(part?.called(plan))
     }
 
     /// The same with columns that are known.
@@ -210,8 +227,9 @@ impl<'a> Writer<'a> {
 
     fn of_kind(&mut self, kind: &RelType, depth: Depth) -> Result<Part, Fault> {
         Ok(match kind {
-            RelType::Sql(query) => Part::new(with_values(query, depth)?),
+            RelType::Sql(query) => Part::new(with_values(&self.substitute(query)?, depth)?),
             RelType::Read(read) => {
+                self.note_read(read);
                 self.is_streaming |= read.is_streaming;
                 let streams = if read.is_streaming { self.streams } else { Streams::All };
                 match (&read.read_type, streams) {
@@ -379,13 +397,14 @@ impl<'a> Writer<'a> {
         let input = self.part(sort.input.as_ref(), depth)?;
         let keys = sort.order.iter().map(|key| sorted(key, input.scope(depth))).collect::<Result<Vec<_>, _>>()?;
         let keys = keys.join(", ");
-        let is_selected = match &sort.input {
-            Some(input) => matches!(depth.open::<Relation>(input)?.0.rel_type, Some(RelType::Project(_))),
-            None => false,
-        };
-        // `select("name").orderBy("age")` has a key that only the query below has.
+        let (below, deeper) = depth.open::<Relation>(&sort.input.clone().unwrap_or_default())?;
+        let is_selected = matches!(below.rel_type, Some(RelType::Project(_)));
+        // `select("name").orderBy("age")` has a key that only the query below has, and a cache has not.
         let text = if is_selected && input.columns.is_some() && has_hidden_key(&sort.order, input.scope(depth))? {
-            format!("{} ORDER BY {keys}", input.text)
+            let plan = below.common.as_ref().and_then(|common| common.plan_id);
+            let is_cached = plan.zip(sort.input.as_ref().map(Bytes::len)).is_some_and(|key| self.is_cached(key));
+            let rows = if is_cached { self.uncached_part(&below, deeper)?.text } else { input.text.clone() };
+            format!("{rows} ORDER BY {keys}")
         } else if self.has_seed(sort.order.iter().filter_map(|key| key.child.as_ref()), input.scope(depth))? {
             return self.shuffled(input, sort, depth);
         } else {

@@ -12,10 +12,11 @@ use super::names::{Column, Items, Scope, same};
 use super::part::Part;
 use super::problem::unsupported;
 use super::relations::{INSTEAD, Writer, chosen, no_column};
-use super::words::literal;
+use super::words::{literal, words};
 
 /// Parts that a row can be in when a data frame is split.
 const SHARES: u32 = 1_000_000;
+const CLOCKS: [&str; 4] = ["current_timestamp", "localtimestamp", "now", "unix_timestamp"];
 /// Of one row on average.
 const MOST_COPIES: f64 = 50.0;
 /// What is rarer does not count.
@@ -148,7 +149,12 @@ impl Writer<'_> {
         let (columns, seed) = (columns.join(", "), sample.seed.unwrap_or_default());
         // Rows that are the same have numbers.
         let number = format!("row_number() OVER (PARTITION BY {columns} ORDER BY {columns})");
-        let share = format!("abs(xxhash64({columns}, {number}, CAST({seed} AS BIGINT)) % {SHARES})");
+        // Each part would hash another time. The order of the rows does not depend on it.
+        let share = if words(&input.text).iter().any(|word| CLOCKS.iter().any(|clock| word.is(clock))) {
+            format!("floor({} * {SHARES})", self.chance(input.clone(), Some(seed))?.1)
+        } else {
+            format!("abs(xxhash64({columns}, {number}, CAST({seed} AS BIGINT)) % {SHARES})")
+        };
         let (from, to) = (share_of(sample.lower_bound), share_of(sample.upper_bound));
         let text = format!(
             "SELECT {columns} FROM (SELECT *, {share} AS `_lake_share` FROM {}) AS t \

@@ -1,10 +1,14 @@
-//! The seeds of `rand`, `randn` and `uuid` that a program has chosen. Pure.
+//! The seeds of `rand`, `randn` and `uuid`, by which a data frame has the same values at each read. Pure.
 //!
-//! Python sends a seed also where a program has none: a random one of 63 bits. With a seed the engine makes all values in one
-//! task, so those are left out. One that fits into 32 bits is the program's own. A call with a seed is a window function in the
-//! engine, so it stays only where one may stand.
+//! Clients of Spark 4 send a seed also where a program has none. A call with a seed is a window function in the engine, so it stays
+//! only where one may stand.
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 use bytes::Bytes;
+use datafusion::functions_aggregate::all_default_aggregate_functions;
+use lake_engine_sql::spark::planned_functions;
 use lake_job::MAKE_ROWS;
 use lake_proto::Fault;
 use lake_spark_proto::Expression;
@@ -17,11 +21,17 @@ use super::names::Scope;
 use super::titles::title;
 use super::words::{Word, words};
 
-/// Functions of one row that programs put around random values. Any other may be an aggregate.
-const OF_ONE_ROW: [&str; 22] = [
-    "+", "-", "*", "/", "%", "<", ">", "<=", ">=", "==", "and", "or", "not", "abs", "ceil", "concat", "exp", "floor",
-    "negative", "power", "round", "when",
-];
+const RANDOM: [&str; 4] = ["rand", "randn", "random", "uuid"];
+
+/// No window function can stand within a call of these.
+static AGGREGATES: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
+    let mut names = BTreeSet::new();
+    for function in planned_functions().aggregate.into_iter().chain(all_default_aggregate_functions()) {
+        names.insert(function.name().to_owned());
+        names.extend(function.aliases().iter().cloned());
+    }
+    names
+});
 
 /// Keeps the seeds in what a data frame selects.
 ///
@@ -75,24 +85,54 @@ pub(super) fn have_rows(columns: &[Alias], scope: Scope<'_>) -> Result<bool, Fau
     Ok(false)
 }
 
-/// Whether a condition or a key has a call with a seed.
-///
-/// # Errors
-/// As [`sql`].
-pub(super) fn has_one(expression: &Bytes, scope: Scope<'_>) -> Result<bool, Fault> {
-    Ok(!ends_of_calls(&with_seeds(expression, scope)?).is_empty())
+/// Whether a text of SQL may have a random value.
+pub(super) fn is_random(text: &str) -> bool {
+    calls(text).any(|called| RANDOM.contains(&called.as_str()))
 }
 
-/// The SQL of such an expression, with `window` behind each of these calls.
-///
-/// # Errors
-/// As [`sql`].
-pub(super) fn sql_over(expression: &Bytes, window: &str, scope: Scope<'_>) -> Result<String, Fault> {
-    let mut text = with_seeds(expression, scope)?;
+/// Whether a text of SQL gives one value for each row: it has no aggregate and makes no rows.
+pub(super) fn is_row_wise(text: &str) -> bool {
+    !calls(text).any(|called| AGGREGATES.contains(&called) || MAKE_ROWS.contains(&called.as_str()))
+}
+
+/// Whether a text of SQL has a call with a seed.
+pub(super) fn has_one(text: &str) -> bool {
+    !ends_of_calls(text).is_empty()
+}
+
+/// The text with `window` behind each of these calls.
+pub(super) fn over(mut text: String, window: &str) -> String {
     for end in ends_of_calls(&text).into_iter().rev() {
         text.insert_str(end, &format!(" {window}"));
     }
-    Ok(text)
+    text
+}
+
+/// The text with seeds from `first` on in the calls that have none, unless it is no place for a window function.
+pub(super) fn fill(text: &str, first: i64) -> String {
+    let (words, mut filled) = (words(text), text.to_owned());
+    if words.iter().any(|word| word.is("SELECT") || word.is("OVER")) || text.contains("->") || !is_row_wise(text) {
+        return filled;
+    }
+    let mut seed = first;
+    for call in words.windows(3).rev() {
+        if let [called, open, close] = call
+            && RANDOM.iter().any(|known| called.is(known))
+            && open.is("(")
+            && close.is(")")
+        {
+            filled.insert_str(close.start, &seed.to_string());
+            seed = seed.wrapping_add(1);
+        }
+    }
+    filled
+}
+
+/// The functions that a text calls, in lower case.
+fn calls(text: &str) -> impl Iterator<Item = String> {
+    let words = words(text);
+    let pairs = words.clone().into_iter().zip(words.into_iter().skip(1));
+    pairs.filter(|(_, next)| next.is("(")).map(|(called, _)| called.text.to_lowercase())
 }
 
 /// A text of SQL as an expression.
@@ -100,7 +140,11 @@ pub(super) fn of_text(expression: String) -> Bytes {
     of_kind(ExprType::ExpressionString(ExpressionString { expression }))
 }
 
-fn with_seeds(expression: &Bytes, scope: Scope<'_>) -> Result<String, Fault> {
+/// The SQL of an expression with the seeds that it has.
+///
+/// # Errors
+/// As [`sql`].
+pub(super) fn with_seeds(expression: &Bytes, scope: Scope<'_>) -> Result<String, Fault> {
     sql(kept(expression, scope)?.as_ref().unwrap_or(expression), scope)
 }
 
@@ -113,7 +157,7 @@ fn ends_of_calls(text: &str) -> Vec<usize> {
     let mut ends = Vec::new();
     for (at, call) in words.windows(4).enumerate() {
         if let [called, open, seed, close] = call
-            && ["rand", "randn", "random", "uuid"].iter().any(|known| called.is(known))
+            && RANDOM.iter().any(|known| called.is(known))
             && open.is("(")
             && seed.text.parse::<u64>().is_ok()
             && close.is(")")
@@ -131,9 +175,14 @@ fn kept(expression: &Bytes, scope: Scope<'_>) -> Result<Option<Bytes>, Fault> {
     let parts: Vec<&mut Bytes> = match &mut opened.expr_type {
         Some(ExprType::Alias(alias)) => alias.expr.iter_mut().collect(),
         Some(ExprType::Cast(cast)) => cast.expr.iter_mut().collect(),
+        Some(ExprType::UnresolvedExtractValue(value)) => value.child.iter_mut().chain(&mut value.extraction).collect(),
         Some(ExprType::UnresolvedFunction(function)) => {
-            if !OF_ONE_ROW.contains(&function.function_name.as_str()) {
+            let called = function.function_name.to_lowercase();
+            if RANDOM.contains(&called.as_str()) {
                 return with_seed(function, below);
+            }
+            if AGGREGATES.contains(&called) {
+                return Ok(None);
             }
             function.arguments.iter_mut().collect()
         }
@@ -156,7 +205,11 @@ fn with_seed(function: &UnresolvedFunction, scope: Scope<'_>) -> Result<Option<B
         return Ok(None);
     };
     let Some(ExprType::Literal(seed)) = scope.open::<Expression>(seed)?.0.expr_type else { return Ok(None) };
-    let Some(LiteralType::Integer(seed)) = scope.open::<Literal>(&seed)?.0.literal_type else { return Ok(None) };
+    let seed = match scope.open::<Literal>(&seed)?.0.literal_type {
+        Some(LiteralType::Integer(seed)) => i64::from(seed),
+        Some(LiteralType::Long(seed)) => seed,
+        _ => return Ok(None),
+    };
     Ok(Some(of_text(format!("{called}({seed})"))))
 }
 

@@ -131,6 +131,7 @@ impl SparkConnectService for Service {
         let (metadata, _, request) = request.into_parts();
         let observed = request.client_observed_server_side_session_id.as_deref();
         let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        client.set_kind(request.client_type.as_deref().unwrap_or_default());
         if let Some(loss) = client.take_loss() {
             return Err(refusal(&loss));
         }
@@ -147,6 +148,7 @@ impl SparkConnectService for Service {
         let (metadata, _, request) = request.into_parts();
         let observed = request.client_observed_server_side_session_id.as_deref();
         let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        client.set_kind(request.client_type.as_deref().unwrap_or_default());
         let operation = request.operation.and_then(|operation| operation.op_type);
         // Clients show the warnings of these answers only.
         let is_change = matches!(operation, Some(OpType::Set(_) | OpType::Unset(_)));

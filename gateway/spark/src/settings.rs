@@ -1,10 +1,23 @@
-//! Settings of a client: those that Spark's clients ask for always have a value. Pure.
+//! The settings of a client. Pure.
+//!
+//! `table` has all keys with their defaults and verdicts, `verdict` looks them up, and `commands` reads `SET`, `RESET` and `${…}`.
+
+mod commands;
+mod table;
+mod verdict;
 
 use std::collections::BTreeMap;
 
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::operation::OpType;
+use lake_spark_proto::config_request::{Set, Unset};
+
+pub(crate) use self::commands::{SettingCommand, Variables};
+pub use self::table::SETTINGS;
+pub use self::verdict::{EVERY_STATEMENT, OLD_DATES, PATH_WITHOUT_SCHEME, SPELLING, Setting, SettingRow, Verdict};
+pub(crate) use self::verdict::{Triggers, triggers};
+pub(crate) use crate::record::is_secret;
 
 /// The setting for whether invalid values are errors.
 pub(super) const ANSI: &str = "spark.sql.ansi.enabled";
@@ -18,61 +31,48 @@ pub(super) const OVERWRITE: &str = "spark.sql.sources.partitionOverwriteMode";
 /// The setting for what becomes of a map that gets a key twice.
 pub(super) const MAP_KEYS: &str = "spark.sql.mapKeyDedupPolicy";
 
-/// As Spark has them, but for two: plans are not compressed, and rows up to 16 MiB come with the query.
-const DEFAULTS: [(&str, &str); 32] = [
-    ("spark.connect.session.planCompression.defaultAlgorithm", "NONE"),
-    ("spark.connect.session.planCompression.threshold", "-1"),
-    ("spark.python.sql.dataFrameDebugging.enabled", "true"),
-    (ANSI, "true"),
-    ("spark.sql.caseSensitive", "false"),
-    ("spark.sql.connect.serverStacktrace.enabled", "false"),
-    ("spark.sql.execution.arrow.pyspark.enabled", "true"),
-    ("spark.sql.execution.arrow.pyspark.selfDestruct.enabled", "false"),
-    ("spark.sql.execution.arrow.useLargeVarTypes", "false"),
-    ("spark.sql.execution.pandas.convertToArrowArraySafely", "false"),
-    ("spark.sql.execution.pandas.inferPandasDictAsMap", "false"),
-    ("spark.sql.execution.pandas.structHandlingMode", "legacy"),
-    ("spark.sql.execution.pyspark.binaryAsBytes", "true"),
-    ("spark.sql.execution.pythonUDF.arrow.enabled", "false"),
-    ("spark.sql.execution.pythonUDTF.arrow.enabled", "false"),
-    (MAP_KEYS, "EXCEPTION"),
-    ("spark.sql.pyspark.inferNestedDictAsStruct.enabled", "false"),
-    ("spark.sql.pyspark.jvmStacktrace.enabled", "false"),
-    ("spark.sql.pyspark.legacy.inferArrayTypeFromFirstElement.enabled", "false"),
-    ("spark.sql.pyspark.legacy.inferMapTypeFromFirstPair.enabled", "false"),
-    ("spark.sql.repl.eagerEval.enabled", "false"),
-    ("spark.sql.repl.eagerEval.maxNumRows", "20"),
-    ("spark.sql.repl.eagerEval.truncate", "20"),
-    ("spark.sql.session.localRelationBatchOfChunksSizeBytes", "67108864"),
-    ("spark.sql.session.localRelationCacheThreshold", "16777216"),
-    ("spark.sql.session.localRelationChunkSizeBytes", "16777216"),
-    ("spark.sql.session.localRelationChunkSizeRows", "100000"),
-    ("spark.sql.session.localRelationSizeLimit", "1073741824"),
-    (TIME_ZONE, "UTC"),
-    ("spark.sql.sources.default", "delta"),
-    (OVERWRITE, "STATIC"),
-    ("spark.sql.timestampType", "TIMESTAMP_LTZ"),
-];
-
 /// What a client has set.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Settings(BTreeMap<String, String>);
+pub(super) struct Settings {
+    own: BTreeMap<String, String>,
+    /// Those of the session's builder, to which `RESET` goes back.
+    initial: BTreeMap<String, String>,
+    /// Whether the client is of Spark 3, where ANSI mode is off by default.
+    pub(super) is_spark_3: bool,
+}
 
 impl Settings {
     pub(super) fn get(&self, key: &str) -> Option<&str> {
-        let default = || DEFAULTS.iter().find(|(known, _)| *known == key).map(|(_, value)| *value);
-        self.0.get(key).map(String::as_str).or_else(default)
+        match self.own.get(key) {
+            Some(value) => Some(value.as_str()),
+            None if key == ANSI && self.is_spark_3 => Some("false"),
+            None => Setting::find(key).default_value(),
+        }
     }
 
     /// Those that the client has set.
     pub(super) fn own(&self) -> &BTreeMap<String, String> {
-        &self.0
+        &self.own
     }
 
-    /// All of them, in order of their keys.
-    pub(super) fn all(&self) -> BTreeMap<&str, &str> {
-        let own = self.0.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        DEFAULTS.into_iter().chain(own).collect()
+    /// All that have a value.
+    pub(super) fn all(&self) -> BTreeMap<String, String> {
+        let keys = verdict::keys_with_default().chain(self.own.keys().cloned());
+        keys.filter_map(|key| Some((key.clone(), self.get(&key)?.to_owned()))).collect()
+    }
+
+    /// One for each setting that is not honoured and would change a statement with these triggers.
+    pub(super) fn refusals(&self, has_trigger: &impl Fn(&str) -> bool) -> Vec<Fault> {
+        self.own.iter().filter_map(|(key, value)| verdict::refusal(key, value, has_trigger)).collect()
+    }
+
+    /// The requests that `RESET` of one key, or of all, stands for. Those that describe the program's process stay.
+    pub(super) fn reset(&self, only: Option<&str>) -> [OpType; 2] {
+        let is_meant = |key: &str| only.map_or(!key.starts_with("spark.lake."), |only| only == key);
+        let added = self.own.keys().filter(|key| is_meant(key) && !self.initial.contains_key(*key));
+        let changed = self.initial.iter().filter(|(key, value)| is_meant(key) && self.own.get(*key) != Some(*value));
+        let pairs = changed.map(|(key, value)| KeyValue { key: key.clone(), value: Some(value.clone()) }).collect();
+        [OpType::Unset(Unset { keys: added.cloned().collect() }), OpType::Set(Set { pairs, ..Set::default() })]
     }
 
     /// What a request is answered, after it was done.
@@ -82,11 +82,15 @@ impl Settings {
     pub(super) fn answer(&mut self, operation: OpType) -> Result<Vec<KeyValue>, Fault> {
         match operation {
             OpType::Set(set) => {
-                self.0.extend(set.pairs.into_iter().map(|pair| (pair.key, pair.value.unwrap_or_default())));
+                let pairs = set.pairs.into_iter().map(|pair| (pair.key, pair.value.unwrap_or_default()));
+                if set.silent.unwrap_or_default() {
+                    self.initial.extend(pairs.clone());
+                }
+                self.own.extend(pairs);
                 Ok(Vec::new())
             }
             OpType::Unset(unset) => {
-                self.0.retain(|key, _| !unset.keys.contains(key));
+                self.own.retain(|key, _| !unset.keys.contains(key));
                 Ok(Vec::new())
             }
             OpType::Get(get) => {
@@ -103,8 +107,10 @@ impl Settings {
             }
             OpType::GetAll(all) => {
                 let prefix = all.prefix.unwrap_or_default();
-                let found = self.all().into_iter().filter_map(|(key, value)| Some((key.strip_prefix(&prefix)?, value)));
-                Ok(found.map(|(key, value)| KeyValue { key: key.to_owned(), value: Some(value.to_owned()) }).collect())
+                let found = self.all().into_iter().filter_map(|(key, value)| {
+                    Some(KeyValue { key: key.strip_prefix(&prefix)?.to_owned(), value: Some(value) })
+                });
+                Ok(found.collect())
             }
             OpType::IsModifiable(asked) => {
                 Ok(asked.keys.into_iter().map(|key| KeyValue { key, value: Some("true".to_owned()) }).collect())
@@ -112,15 +118,18 @@ impl Settings {
         }
     }
 
+    /// As in Spark, the caller's default comes before that of the table, but not before a value that Lake goes by.
     fn pair(&self, key: String, default: Option<String>) -> KeyValue {
-        KeyValue { value: self.get(&key).map(str::to_owned).or(default), key }
+        let value = self.get(&key).map(str::to_owned);
+        let is_in_force = self.own.contains_key(&key) || Setting::find(&key).verdict == Verdict::Honoured;
+        KeyValue { value: if is_in_force { value.or(default) } else { default.or(value) }, key }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use lake_spark_proto::ConfigRequest;
-    use lake_spark_proto::config_request::{Get, GetWithDefault, Set};
+    use lake_spark_proto::config_request::{Get, GetWithDefault};
     use prost::Message as _;
 
     use super::*;

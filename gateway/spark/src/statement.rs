@@ -3,9 +3,11 @@
 use lake_gateway_base::schemas::PUBLIC;
 use lake_job::TableName;
 
+use super::cache_commands::CacheCommand;
 use super::comments;
 use super::part::Asked;
 use super::reader::Reader;
+use super::settings::SettingCommand;
 use super::tables::by_path;
 use super::words::{Word, joined, listed_in, name, unquoted, words};
 
@@ -18,8 +20,8 @@ pub(super) const GLOBAL: &str = "global_temp";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Statement {
     Shown(Shown),
-    /// A setting gets a value; with neither they are all shown.
-    Set(Option<(String, String)>),
+    Set(SettingCommand),
+    Cache(CacheCommand),
     Schema(String),
     /// Rows take the place of those of a table.
     Overwrite {
@@ -72,10 +74,15 @@ pub(super) fn read(text: &str) -> Statement {
     while statement.tokens.last().is_some_and(|word| word.is(";")) {
         statement.tokens.pop();
     }
+    if let Some(command) = SettingCommand::parse(text, &statement.tokens) {
+        return Statement::Set(command);
+    }
+    if let Some(command) = CacheCommand::parse(text, &statement.tokens) {
+        return Statement::Cache(command);
+    }
     let shown = match statement.first() {
         Some("show") => show(&mut statement),
         Some("describe" | "desc") => describe(&mut statement),
-        Some("set") => return set(text, &mut statement),
         Some("use") => {
             let _ = statement.take("schema") || statement.take("database") || statement.take("namespace");
             match statement.name().as_deref() {
@@ -322,20 +329,6 @@ fn with_missing(text: &str, words: &[Word<'_>]) -> String {
     written
 }
 
-/// `SET key = value`; what else begins with SET is for the engine.
-fn set(text: &str, statement: &mut Reader<'_>) -> Statement {
-    if statement.is_at_end() {
-        return Statement::Set(None);
-    }
-    let Some(key) = statement.name().filter(|parts| parts.len() > 1) else { return other(text) };
-    let begin = statement.tokens.get(statement.at).filter(|word| word.is("=")).map(Word::end);
-    let end = statement.tokens.last().map(Word::end);
-    match begin.zip(end).and_then(|(begin, end)| text.get(begin..end)) {
-        Some(value) => Statement::Set(Some((key.join("."), unquoted(value.trim())))),
-        None => other(text),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -370,8 +363,8 @@ mod tests {
         ] {
             assert_eq!(read(text), Statement::Shown(expected), "{text}");
         }
-        let setting = ("spark.sql.sources.partitionOverwriteMode".to_owned(), "DYNAMIC".to_owned());
-        assert_eq!(read("set spark.sql.sources.partitionOverwriteMode = DYNAMIC\n"), Statement::Set(Some(setting)));
+        let setting = SettingCommand::Set("spark.sql.sources.partitionOverwriteMode".to_owned(), "DYNAMIC".to_owned());
+        assert_eq!(read("set spark.sql.sources.partitionOverwriteMode = DYNAMIC\n"), Statement::Set(setting));
         assert_eq!(read("use Gold"), Statement::Schema("gold".to_owned()));
         for (text, columns, query) in [
             ("insert overwrite table gold.t\n partition (d) select a, d from new;", &[][..], "select a, d from new"),

@@ -51,7 +51,7 @@ async fn understand(client: &Client, command: CommandType) -> Work {
 async fn sql(client: &Client, text: &str) -> (Bytes, Result<Bytes, Fault>) {
     let input = rows(text);
     let command = SqlCommand { input: Some(input.clone()), ..SqlCommand::default() };
-    let Work::Sql { text, relation } = understand(client, CommandType::SqlCommand(command)).await else {
+    let Work::Sql { text, relation, .. } = understand(client, CommandType::SqlCommand(command)).await else {
         panic!("no query")
     };
     (input, sql_command(client, &text, relation).await)

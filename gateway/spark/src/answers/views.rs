@@ -20,15 +20,15 @@ pub(crate) async fn make_again(client: &Client, view: &View) -> Result<(), Fault
         return Box::pin(statement(client, &view.statement)).await.map(drop);
     }
     match Box::pin(understood(client, plan::work, Some(&view.plan))).await? {
-        Work::View { name: called, is_global, replaces, query } if is_plain(&query) => {
-            Box::pin(view_of_plan(client, (&called, is_global), replaces, query, view.plan.clone())).await
+        Work::View { name: called, is_global, query, .. } if is_plain(&query) => {
+            Box::pin(view_of_plan(client, (&called, is_global), true, query, view.plan.clone())).await
         }
         _ => Err(Fault::internal(format!("the record of the view {} has another plan", view.name))),
     }
 }
 
 /// Notes the temporary view or table that a statement has made or dropped.
-pub(super) fn note_temporary(client: &Client, text: &str) {
+pub(crate) fn note_temporary(client: &Client, text: &str) {
     if let Some((view, stays)) = temporary(text, "view") {
         if !stays || !client.has_view(&view) {
             client.add_view(&view, Vec::new());
@@ -76,6 +76,9 @@ pub(super) async fn create_view(
 }
 
 /// Whether the plan of a query may be written down: it has no code and no password.
-fn is_plain(query: &Query) -> bool {
-    query.lent.iter().all(|(_, lent)| matches!(lent, Lendable::Rows(_) | Lendable::Files(_) | Lendable::Known(_)))
+pub(crate) fn is_plain(query: &Query) -> bool {
+    query.lent.iter().all(|(_, lent)| {
+        matches!(lent, Lendable::Cached(frame) if frame.is_plain)
+            || matches!(lent, Lendable::Rows(_) | Lendable::Files(_) | Lendable::Known(_))
+    })
 }

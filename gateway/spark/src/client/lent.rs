@@ -12,7 +12,7 @@ use lake_gateway_base::schemas::PUBLIC;
 use lake_job::TableName;
 use tokio_util::sync::DropGuard;
 
-use super::Client;
+use super::{CachedFrame, Client};
 
 /// Rows of a client as a table of its session, or its function as one of SQL, while this lives.
 pub(crate) struct Lent {
@@ -23,6 +23,7 @@ pub(crate) struct Lent {
 enum What {
     Table(TableReference),
     Function { name: String, _calls: DropGuard },
+    Cached { _frame: Arc<CachedFrame> },
 }
 
 impl Client {
@@ -54,6 +55,11 @@ impl Client {
         Ok(Lent { session: self.session.clone(), what: What::Table(name) })
     }
 
+    /// Keeps the query of a cached data frame, even after `unpersist()`, until what is returned is dropped.
+    pub(crate) fn lend_cached(&self, frame: Arc<CachedFrame>) -> Lent {
+        Lent { session: self.session.clone(), what: What::Cached { _frame: frame } }
+    }
+
     /// Makes a function one that SQL of this session calls, until what is returned is dropped. `calls` ends those that run then.
     pub(crate) fn lend_function(&self, function: ScalarUDF, calls: DropGuard) -> Lent {
         let name = function.name().to_owned();
@@ -71,6 +77,7 @@ impl Drop for Lent {
                 }
             }
             What::Function { name, .. } => self.session.remove_function(name),
+            What::Cached { .. } => {}
         }
     }
 }

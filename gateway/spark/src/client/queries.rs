@@ -70,6 +70,7 @@ impl Client {
     /// # Errors
     /// What is wrong with the statement. What a query meets on its way is in its rows.
     pub(crate) async fn run(&self, text: &str) -> Result<Answer, Fault> {
+        self.check_statement(text)?;
         let text = self.named(text).await?;
         let answer = Box::pin(self.start(&text)).await?;
         if let Some(warning) = self.session.take_warning() {
@@ -86,6 +87,7 @@ impl Client {
     /// # Errors
     /// What is wrong with the rows or the table; those of the store.
     pub(crate) async fn write(&self, table: &str, query: &str, write: TableWrite) -> Result<(), Fault> {
+        self.check_statement(&format!("INSERT INTO {table} {query}"))?;
         let (table, query) = (self.named(table).await?.into_owned(), self.named(query).await?.into_owned());
         let session = self.session.clone();
         let work = move || async move { session.prepare_write(&table, &query, write).map(Held::new) };

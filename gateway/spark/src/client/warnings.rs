@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use lake_proto::Fault;
+
 use super::Client;
 
 /// Different warnings of one session. Later ones are dropped, so that no loop fills the log.
@@ -23,6 +25,15 @@ impl Client {
             tracing::warn!(session = self.id, "{message}");
             warnings.unsent.push(message);
         }
+    }
+
+    /// Fails in a private gateway, as Spark does. A shared one goes on with a warning.
+    pub(crate) fn tolerate(&self, fault: Fault) -> Result<(), Fault> {
+        if self.warehouse.is_private() {
+            return Err(fault);
+        }
+        self.warn(format!("the session goes on, although {}", fault.message));
+        Ok(())
     }
 
     /// The warnings that the client has not got yet.

@@ -3,21 +3,28 @@
 //! A seed gives a sequence of numbers, and the files of a table arrive in any order. So rows take the numbers in the order of
 //! their values.
 
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+
 use arrow::datatypes::DataType;
 use bytes::Bytes;
 use lake_proto::Fault;
 use lake_spark_proto::{Filter, Sort};
 
 use super::Writer;
+use super::session_state::CACHED;
 use crate::depth::Depth;
 use crate::expressions::{sorted, sql};
 use crate::names::{Items, Scope};
-use crate::part::Part;
+use crate::part::{Lendable, Part};
 use crate::seeds;
-use crate::words::words;
+use crate::words::{Word, words};
 
 const WITHOUT_SEED: &str = "rand()";
 const AS_THEY_COME: &str = "OVER ()";
+/// By this frame the engine takes the order of sorted rows first, and the keys of the window only for ties.
+const TIES_ONLY: &str = "ROWS BETWEEN CURRENT ROW AND CURRENT ROW";
+/// After these, rows arrive in any order.
+const SHUFFLES: [&str; 7] = ["JOIN", "GROUP", "DISTINCT", "PARTITION", "UNION", "INTERSECT", "EXCEPT"];
 
 impl Writer<'_> {
     /// `df.filter(…)`
@@ -28,8 +35,8 @@ impl Writer<'_> {
             let clause = format!("WHERE {}", sql(condition, input.scope(depth))?);
             return Ok(with_clause(input, &clause));
         }
-        let (input, window) = self.in_their_order(input)?;
-        let clause = format!("QUALIFY {}", seeds::sql_over(condition, &window, input.scope(depth))?);
+        let (input, window) = self.by_values(input)?;
+        let clause = format!("QUALIFY {}", seeds::over(self.seeded_sql(condition, input.scope(depth))?, &window));
         Ok(with_clause(input, &clause))
     }
 
@@ -39,9 +46,10 @@ impl Writer<'_> {
         let (scope, mut hidden, mut keys) = (input.scope(depth), String::new(), Vec::new());
         for (at, mut key) in sort.order.iter().cloned().enumerate() {
             if let Some(value) = &mut key.child
-                && seeds::has_one(value, scope)?
+                && self.has_seed([&*value], scope)?
             {
-                hidden.push_str(&format!(", {} AS _lake_key{at}", seeds::sql_over(value, &window, scope)?));
+                hidden
+                    .push_str(&format!(", {} AS _lake_key{at}", seeds::over(self.seeded_sql(value, scope)?, &window)));
                 *value = seeds::of_text(format!("_lake_key{at}"));
             }
             keys.push(sorted(&key, scope)?);
@@ -60,7 +68,7 @@ impl Writer<'_> {
         scope: Scope<'_>,
     ) -> Result<bool, Fault> {
         for expression in expressions {
-            if self.keeps_seeds() && seeds::has_one(expression, scope)? {
+            if self.keeps_seeds() && seeds::has_one(&self.seeded_sql(expression, scope)?) {
                 return Ok(true);
             }
         }
@@ -74,18 +82,64 @@ impl Writer<'_> {
         Ok(with_clause(input, &format!("{word} {chance} < {share}")))
     }
 
-    /// The rows, and SQL that gives each a number between 0 and 1. A seed of more than 32 bits is not the program's own.
+    /// The rows, and SQL that gives each a number between 0 and 1.
     pub(crate) fn chance(&mut self, input: Part, seed: Option<i64>) -> Result<(Part, String), Fault> {
-        let Some(seed) = seed.filter(|seed| self.keeps_seeds() && i32::try_from(*seed).is_ok()) else {
+        let Some(seed) = seed.or_else(|| self.default_seed(None, "")).filter(|_| self.keeps_seeds()) else {
             return Ok((input, WITHOUT_SEED.to_owned()));
         };
-        let (input, window) = self.in_their_order(input)?;
+        let (input, window) = self.by_values(input)?;
         Ok((input, format!("rand({seed}) {window}")))
     }
 
-    /// As [`Self::by_values`], but rows that the program has sorted stay so.
-    fn in_their_order(&mut self, input: Part) -> Result<(Part, String), Fault> {
-        if is_sorted(&input.text) { Ok((input, AS_THEY_COME.to_owned())) } else { self.by_values(input) }
+    /// The SQL of a column over `input`, so that each row gets the same random values at each read. `plan` is the data frame that
+    /// makes the column, if that is not the current one.
+    pub(crate) fn repeatable(
+        &mut self,
+        text: &str,
+        plan: Option<i64>,
+        column: &str,
+        input: &Part,
+    ) -> Result<String, Fault> {
+        if !seeds::is_random(text) {
+            return Ok(text.to_owned());
+        }
+        let seed = self.default_seed(plan, if column.is_empty() { text } else { column });
+        let text = seed.map_or_else(|| text.to_owned(), |seed| seeds::fill(text, seed));
+        if !seeds::has_one(&text) || self.has_fixed_order(&input.text) {
+            return Ok(text);
+        }
+        Ok(seeds::over(text, &self.by_values(input.clone())?.1))
+    }
+
+    /// The SQL of a condition or a key, with seeds.
+    fn seeded_sql(&self, expression: &Bytes, scope: Scope<'_>) -> Result<String, Fault> {
+        let text = seeds::with_seeds(expression, scope)?;
+        Ok(match self.default_seed(None, "") {
+            Some(seed) => seeds::fill(&text, seed),
+            None => text,
+        })
+    }
+
+    /// The seed that classic Spark would have drawn when the data frame was made. `salt` distinguishes its columns.
+    fn default_seed(&self, plan: Option<i64>, salt: &str) -> Option<i64> {
+        let mut hasher = DefaultHasher::new();
+        (self.known.session_seed.as_ref()?, plan.or(self.plan)?, salt).hash(&mut hasher);
+        Some((hasher.finish() >> 1).cast_signed())
+    }
+
+    /// Whether a query reads one partition, of a range, a cache or the client's rows, and never shuffles it.
+    fn has_fixed_order(&self, query: &str) -> bool {
+        let is_sent =
+            |table: &str| self.lent.iter().any(|(name, lent)| name == table && matches!(lent, Lendable::Rows(_)));
+        let is_one_partition = |source: &[Word<'_>]| match source {
+            [first, ..] if first.is("(") || first.is("VALUES") => true,
+            [first, open, ..] if first.is("range") && open.is("(") => true,
+            [_, _, table, ..] => table.text.starts_with(CACHED) || is_sent(table.text),
+            _ => false,
+        };
+        let words = words(query);
+        let is_shuffled = words.iter().any(|word| SHUFFLES.iter().any(|shuffle| word.is(shuffle)));
+        !is_shuffled && words.split(|word| word.is("FROM")).skip(1).all(is_one_partition)
     }
 
     /// The rows with known columns, and the window that orders them by all of these.
@@ -104,7 +158,7 @@ impl Writer<'_> {
         if keys.is_empty() {
             return Ok((input, AS_THEY_COME.to_owned()));
         }
-        Ok((input, format!("OVER (ORDER BY {} ROWS BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW)", keys.join(", "))))
+        Ok((input, format!("OVER (ORDER BY {} {TIES_ONLY})", keys.join(", "))))
     }
 }
 
@@ -114,7 +168,7 @@ fn with_clause(input: Part, clause: &str) -> Part {
 }
 
 /// Whether a query, or one that it reads, has an ORDER BY of its own. That of a window or a function does not count.
-fn is_sorted(query: &str) -> bool {
+pub(super) fn is_sorted(query: &str) -> bool {
     // For each open parenthesis, whether a query is in it.
     let mut open = vec![true];
     for pair in words(query).windows(2) {

@@ -34,9 +34,13 @@ impl Writer<'_> {
         if self.keeps_seeds() {
             seeds::keep_in_all(&mut expressions, input.scope(depth))?;
         }
-        let items = items(&expressions, &input, depth)?;
-        let text = format!("SELECT {} FROM {}", items.text(), input.below());
-        Ok(input.giving(items, text))
+        let mut items = items(&expressions, &input, depth)?;
+        if self.keeps_seeds() && seeds::is_row_wise(&items.text()) {
+            for text in &mut items.texts {
+                *text = self.repeatable(text, None, "", &input)?;
+            }
+        }
+        Ok(input.select(items))
     }
 
     /// Whether what these expressions give, or how that is called, depends on the names of all columns.

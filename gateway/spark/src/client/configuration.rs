@@ -1,0 +1,128 @@
+//! Runs `SET` and `RESET`, and holds statements against the settings of their session. Edge.
+
+use std::cell::LazyCell;
+
+use arrow::datatypes::{DataType, Schema};
+use lake_proto::Fault;
+use lake_spark_proto::KeyValue;
+use lake_spark_proto::config_request::Set;
+use lake_spark_proto::config_request::operation::OpType;
+
+use super::Client;
+use crate::answers::run;
+use crate::rows::Rows;
+use crate::settings::{
+    OLD_DATES, Setting, SettingCommand, TIME_ZONE, Triggers, Variables, Verdict, is_secret, triggers,
+};
+use crate::shown::{rows, texts};
+use crate::words::name;
+
+/// Spark's words for a value that it does not show, and for none.
+const REDACTED: &str = "*********(redacted)";
+const UNDEFINED: &str = "<undefined>";
+
+impl Client {
+    /// # Errors
+    /// As [`Self::configure`].
+    pub(crate) fn run_setting_command(&self, command: SettingCommand) -> Result<Rows, Fault> {
+        let pairs: Vec<(String, String)> = match command {
+            SettingCommand::ShowAll => self.settings().all().into_iter().collect(),
+            SettingCommand::Show(key) => {
+                let value = self.settings().get(&key).unwrap_or(UNDEFINED).to_owned();
+                vec![(key, value)]
+            }
+            SettingCommand::Set(key, value) => {
+                self.set(&key, &value)?;
+                vec![(key, value)]
+            }
+            SettingCommand::Reset(key) => {
+                let operations = self.settings().reset(key.as_deref());
+                for operation in operations {
+                    self.configure(operation)?;
+                }
+                return Ok(Rows::none());
+            }
+        };
+        let shown = |(key, value): &(String, String)| {
+            Some(if is_secret(key, value) { REDACTED.to_owned() } else { value.clone() })
+        };
+        let keys = texts(pairs.iter().map(|(key, _)| Some(key.clone())));
+        rows([("key", keys), ("value", texts(pairs.iter().map(shown)))])
+    }
+
+    /// Gives the setting the zone that `SET TIME ZONE` has given the engine.
+    ///
+    /// # Errors
+    /// As [`Self::configure`].
+    pub(crate) fn adopt_engine_zone(&self) -> Result<(), Fault> {
+        let zone = self.engine_zone();
+        if zone == self.time_zone() { Ok(()) } else { self.set(TIME_ZONE, &zone) }
+    }
+
+    pub(crate) fn variables(&self) -> Variables {
+        let environment = || {
+            let pairs = std::env::vars_os();
+            pairs.filter_map(|(key, value)| key.into_string().ok().zip(value.into_string().ok())).collect()
+        };
+        Variables { settings: self.settings().clone(), environment: self.warehouse.is_private().then(environment) }
+    }
+
+    /// Refuses what a setting would change that is not honoured. A shared gateway has always run it, and warns.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `spark-unsupported`).
+    pub(crate) fn check_triggers(&self, triggers: &Triggers) -> Result<(), Fault> {
+        self.check_settings(&|trigger: &str| triggers.contains(trigger))
+    }
+
+    /// The same for a statement in SQL.
+    pub(crate) fn check_statement(&self, text: &str) -> Result<(), Fault> {
+        let found = LazyCell::new(|| triggers(text));
+        self.check_settings(&|trigger: &str| found.contains(trigger))
+    }
+
+    /// The same for the dates in a table of Parquet files. Their statistics mostly answer this.
+    pub(crate) async fn check_calendar(&self, table: &str, columns: &Schema) -> Result<(), Fault> {
+        if self.settings().refusals(&|trigger: &str| trigger == OLD_DATES).is_empty() {
+            return Ok(());
+        }
+        let mut conditions = vec!["false".to_owned()];
+        for field in columns.fields() {
+            if matches!(field.data_type(), DataType::Date32 | DataType::Timestamp(..)) {
+                conditions.push(format!("{} < DATE '1582-10-15'", name(field.name())));
+            }
+        }
+        let query = format!("SELECT 1 FROM public.{table} WHERE {} LIMIT 1", conditions.join(" OR "));
+        let found = Box::pin(run(self, &query)).await?;
+        let has_old_dates = found.batches.iter().any(|batch| batch.num_rows() > 0);
+        self.check_settings(&|trigger: &str| has_old_dates && trigger == OLD_DATES)
+    }
+
+    /// Warns of what a request sets in vain. Only the answer to this request can show that to the client of a shared gateway.
+    pub(super) fn warn_of_settings(&self, operation: &OpType) {
+        let OpType::Set(set) = operation else { return };
+        for KeyValue { key, value } in &set.pairs {
+            let setting = Setting::find(key);
+            let is_default = setting.is_default(value.as_deref().unwrap_or_default());
+            match setting.verdict {
+                Verdict::Warned(reason) => self.warn(format!("the setting {key} has no effect: {reason}")),
+                Verdict::DefaultOnly { remedy, .. } if !is_default && !self.warehouse.is_private() => {
+                    self.warn(format!(
+                        "some statements ignore {key}, and may give other results than in Spark: {remedy}"
+                    ));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn check_settings(&self, has_trigger: &impl Fn(&str) -> bool) -> Result<(), Fault> {
+        let refusals = self.settings().refusals(has_trigger);
+        refusals.into_iter().try_for_each(|refusal| self.tolerate(refusal))
+    }
+
+    fn set(&self, key: &str, value: &str) -> Result<(), Fault> {
+        let pairs = vec![KeyValue { key: key.to_owned(), value: Some(value.to_owned()) }];
+        self.configure(OpType::Set(Set { pairs, ..Set::default() })).map(drop)
+    }
+}

@@ -1,0 +1,327 @@
+//! Every setting of Spark and Delta Lake, with its default and its verdict. Pure.
+
+use super::verdict::Verdict::{Catalog, DefaultOnly, FailsInstead, Honoured, NoEffect, Warned};
+use super::verdict::{EVERY_STATEMENT, OLD_DATES, PATH_WITHOUT_SCHEME, SPELLING, SettingRow};
+
+const UNSET: &str = "unset it";
+const FILE_READS: &str = "read:csv read:json read:parquet read:text";
+const WRITES: &str = "table insert update delete merge vacuum restore write:delta";
+
+/// A key has the row that names it, or else the one with its longest prefix.
+pub const SETTINGS: &[SettingRow] = &[
+    // What the gateway and the engine go by.
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "ansi.enabled=true session.timeZone=UTC mapKeyDedupPolicy=EXCEPTION \
+               sources.partitionOverwriteMode=STATIC variable.substitute=true warehouse.dir sources.default=delta",
+        verdict: Honoured,
+    },
+    SettingRow {
+        prefix: "spark.databricks.delta.",
+        keys: "schema.autoMerge.enabled=false retentionDurationCheck.enabled=true commitInfo.userMetadata \
+               write.txnAppId write.txnVersion replaceWhere.constraintCheck.enabled=true properties.defaults.* \
+               optimize.maxFileSize vacuum.logging.enabled",
+        verdict: Honoured,
+    },
+    SettingRow {
+        prefix: "spark.",
+        keys: "app.name=Lake master lake.* hadoop.fs.s3a.* submit.pyFiles files executorEnv.*",
+        verdict: Honoured,
+    },
+    SettingRow { prefix: "fs.s3a.", keys: "*", verdict: Honoured },
+    // Defaults for the options of readers and writers.
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "parquet.mergeSchema=false parquet.compression.codec=snappy columnNameOfCorruptRecord=_corrupt_record",
+        verdict: Honoured,
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "jsonGenerator.ignoreNullFields=true",
+        verdict: DefaultOnly {
+            triggers: "to_json",
+            remedy: "pass the option ignoreNullFields to to_json, and unset it",
+        },
+    },
+    // What clients go by. Unlike in Spark, plans are not compressed, and rows up to 16 MiB come with the query.
+    SettingRow {
+        prefix: "spark.",
+        keys: "connect.session.planCompression.defaultAlgorithm=NONE connect.session.planCompression.threshold=-1 \
+               python.sql.dataFrameDebugging.enabled=true",
+        verdict: Honoured,
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "connect.serverStacktrace.enabled=false execution.arrow.pyspark.enabled=true \
+               execution.arrow.pyspark.selfDestruct.enabled=false execution.arrow.useLargeVarTypes=false \
+               execution.pandas.convertToArrowArraySafely=false execution.pandas.inferPandasDictAsMap=false \
+               execution.pandas.structHandlingMode=legacy execution.pyspark.binaryAsBytes=true \
+               execution.pythonUDF.arrow.enabled=false execution.pythonUDTF.arrow.enabled=false \
+               pyspark.inferNestedDictAsStruct.enabled=false pyspark.jvmStacktrace.enabled=false \
+               pyspark.legacy.inferArrayTypeFromFirstElement.enabled=false \
+               pyspark.legacy.inferMapTypeFromFirstPair.enabled=false pyspark.plotting.max_rows=1000 \
+               repl.eagerEval.enabled=false repl.eagerEval.maxNumRows=20 repl.eagerEval.truncate=20 \
+               session.localRelationBatchOfChunksSizeBytes=67108864 session.localRelationCacheThreshold=16777216 \
+               session.localRelationChunkSizeBytes=16777216 session.localRelationChunkSizeRows=100000 \
+               session.localRelationSizeLimit=1073741824",
+        verdict: Honoured,
+    },
+    // The JVM, the cluster, and keys of the program's own.
+    SettingRow { prefix: "", keys: "*", verdict: NoEffect },
+    // Tuning, logging, and the layout of files.
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "shuffle.partitions=200 adaptive.enabled=true adaptive.coalescePartitions.enabled=true \
+               adaptive.skewJoin.enabled=true adaptive.advisoryPartitionSizeInBytes=67108864b \
+               autoBroadcastJoinThreshold=10485760b broadcastTimeout=300 catalogImplementation=in-memory \
+               cbo.enabled=false codegen.wholeStage=true crossJoin.enabled=true debug.maxToStringFields=25 \
+               execution.arrow.maxRecordsPerBatch=10000 execution.arrow.pyspark.fallback.enabled=true \
+               files.maxPartitionBytes=134217728b files.maxRecordsPerFile=0 files.openCostInBytes=4194304b \
+               join.preferSortMergeJoin=true optimizer.dynamicPartitionPruning.enabled=true \
+               parquet.filterPushdown=true adaptive.* addPartitionInBatch.* alwaysInlineCommonExpr analyzer.* \
+               artifact.* avro.* broadcast* bucketing.* cache.* cartesianProductExec.* cbo.* classic.* cli.* \
+               codegen.* columnVector.* connect.* constraintPropagation.* csv.filterPushdown.* \
+               csv.parser.inputBufferSize cte* dataFrameQueryContext.* dataSource.* dataframeCache.* \
+               datetime.java8API.* debug* defaultCacheStorageLevel defaultSizeInBytes \
+               defaultUrlStreamHandlerFactory.* dropDuplicates.* error.* event.* exchange.* execution.* \
+               experimental.* expressionTreeChangeLog.* extendedExplainProviders extensions* files.maxPartitionNum \
+               files.minPartitionNum filesourceTableRelationCacheSize hive.* inMemory* join.* json.filterPushdown.* \
+               json.useUnsafeRow lazySetOperatorOutput.* leafNodeDefaultParallelism lightweightPlanChangeValidation \
+               limit.* mapZipWithUsesJavaCollections maven.* max* metadataCacheTTLSeconds nameResolutionLog.* \
+               objectHashAggregate.* optimize* orc.* orderingAwareLimitOffset parquet.aggregatePushdown \
+               parquet.columnarReaderBatchSize parquet.enable* parquet.fieldId.write.* parquet.filterPushdown.* \
+               parquet.output.* parquet.pushdown.* parquet.recordLevelFilter.* parquet.respectSummaryFiles \
+               parquet.writeLegacyFormat parser.eager* parser.manageParserCaches parser.parserDfa* pipelines.* \
+               planChange* planner.* protobuf.* pyspark.* python.* queryExecutionListeners redaction.* \
+               requireAllClusterKeys* resultQueryStage.* session.localRelation* sessionWindow.* shuffle* sort* \
+               sources.* stackTracesInDataFrameContext statistics.* streaming.* subexpressionElimination.* subquery.* \
+               thriftServer.* thriftserver.* truncateTable.* ui.* unionOutputPartitioning useCommonExprIdForAlias \
+               variant.* window*",
+        verdict: NoEffect,
+    },
+    SettingRow {
+        prefix: "spark.databricks.delta.",
+        keys: "alwaysCollectStats.* autoCompact.* autoOptimize.* checkLatestSchemaOnRead checkpoint* \
+               commitInfo.enabled commitLock.* commitStats.* commitValidation.* delete.deletionVectors.* \
+               deletionVectors.* history.* import.* logStore.* max* merge.deletionVectors.* merge.enableLowShuffle \
+               merge.materializeSource* merge.optimize* merge.repartitionBeforeWrite.* optimize* preview.* sampling.* \
+               snapshot* stalenessLimit stats.* update.deletionVectors.* vacuum.parallelDelete.* writeChecksumFile.*",
+        verdict: NoEffect,
+    },
+    // Lake writes today's calendar and no mark of the old one, so readers get the dates that were written.
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "parquet.datetimeRebaseModeInWrite=CORRECTED parquet.int96RebaseModeInWrite=CORRECTED \
+               legacy.parquet.datetimeRebaseModeInWrite legacy.parquet.int96RebaseModeInWrite legacy.avro.*",
+        verdict: NoEffect,
+    },
+    // All tables are Delta tables.
+    SettingRow {
+        prefix: "spark.sql.legacy.",
+        keys: "createHiveTableByDefault* charVarcharAsString setCommandRejectsSparkCoreConfs useV1Command",
+        verdict: NoEffect,
+    },
+    // They decide whether Spark accepts a statement or a file, not what comes of it.
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "files.ignoreCorruptFiles=false files.ignoreMissingFiles=false storeAssignmentPolicy=ANSI \
+               allowNamedFunctionArguments ansi.enforceReservedKeywords binByRelationOperator.* collation.* \
+               defaultColumn.* dropTableOnView.* geospatial.* insertInto* kafka.* legacy.allow* legacy.db2.* \
+               legacy.hive.* legacy.mssqlserver.* legacy.mysql.* legacy.oracle.* operatorPipeSyntaxEnabled \
+               pivotMaxValues reflect.* runSQLOnFiles script* selfJoinAutoResolveAmbiguity timeType.* \
+               transposeMaxValues tvf.* udt.* view.* xml.*",
+        verdict: FailsInstead,
+    },
+    SettingRow {
+        prefix: "spark.databricks.delta.",
+        keys: "allowArbitraryProperties.* formatCheck.* partitionColumnValidity.* replaceWhere.* schema.typeCheck.*",
+        verdict: FailsInstead,
+    },
+    SettingRow {
+        prefix: "",
+        keys: "hive.metastore.uris spark.hive.metastore.uris spark.hadoop.hive.metastore.uris \
+               spark.hadoop.javax.jdo.option.ConnectionURL",
+        verdict: Warned("names of tables are kept in the warehouse; register others with CREATE TABLE … LOCATION"),
+    },
+    // Every key of Spark 4.3 has another row.
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "*",
+        verdict: Warned("Spark 4 has no such setting either; check its spelling"),
+    },
+    SettingRow { prefix: "spark.sql.", keys: "catalog.*", verdict: Catalog },
+    SettingRow { prefix: "spark.sql.", keys: "catalog.spark_catalog catalog.spark_catalog.*", verdict: NoEffect },
+    // `LEGACY` is honoured by the functions that take a pattern.
+    SettingRow {
+        prefix: "spark.sql.legacy.",
+        keys: "timeParserPolicy=CORRECTED|EXCEPTION",
+        verdict: DefaultOnly {
+            triggers: "option:dateformat option:timestampformat",
+            remedy: "read the column as a string, and convert it with to_date or to_timestamp",
+        },
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "parquet.datetimeRebaseModeInRead=CORRECTED|EXCEPTION parquet.int96RebaseModeInRead=CORRECTED|EXCEPTION \
+               legacy.parquet.datetimeRebaseModeInRead=CORRECTED|EXCEPTION \
+               legacy.parquet.int96RebaseModeInRead=CORRECTED|EXCEPTION",
+        verdict: DefaultOnly {
+            triggers: OLD_DATES,
+            remedy: "unset it, because Lake converts dates before 1582 where the file says that Spark 2.4 or later wrote them so",
+        },
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "caseSensitive=false",
+        verdict: DefaultOnly { triggers: SPELLING, remedy: "give the columns names that differ in more than case" },
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "parquet.outputTimestampType=INT96|TIMESTAMP_MICROS",
+        verdict: DefaultOnly {
+            triggers: "write:parquet",
+            remedy: "unset it, and cut timestamps with date_trunc('millisecond', …)",
+        },
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "parquet.binaryAsString=false parquet.fieldId.read.enabled=false \
+               parquet.fieldId.read.ignoreMissing=false parquet.inferTimestampNTZ.enabled=true \
+               parquet.int96AsTimestamp=true parquet.int96TimestampConversion=false legacy.parquet.nanosAsLong=false",
+        verdict: DefaultOnly { triggers: "read:parquet", remedy: "unset it, and cast the columns" },
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "csv.parser.columnPruning.enabled=true legacy.csv.enableDateTimeParsingFallback \
+               legacy.nullValueWrittenAsQuotedEmptyStringCsv=false",
+        verdict: DefaultOnly { triggers: "read:csv write:csv from_csv to_csv", remedy: UNSET },
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "json.enableExactStringParsing=true json.enablePartialResults=true \
+               legacy.json.allowEmptyString.enabled=false legacy.json.enableDateTimeParsingFallback",
+        verdict: DefaultOnly { triggers: "read:json from_json", remedy: UNSET },
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "sources.partitionColumnTypeInference.enabled=true files.ignoreInvalidPartitionPaths=false",
+        verdict: DefaultOnly { triggers: FILE_READS, remedy: "unset it, and give the reader a schema" },
+    },
+    SettingRow {
+        prefix: "spark.hadoop.",
+        keys: "mapreduce.input.fileinputformat.input.dir.recursive=false",
+        verdict: DefaultOnly { triggers: FILE_READS, remedy: "use the option recursiveFileLookup" },
+    },
+    SettingRow {
+        prefix: "spark.hadoop.",
+        keys: "fs.defaultFS=file:///|file://|file:/",
+        verdict: DefaultOnly { triggers: PATH_WITHOUT_SCHEME, remedy: "write paths with file:// or s3a://" },
+    },
+    SettingRow {
+        prefix: "spark.sql.legacy.",
+        keys: "sizeOfNull=true",
+        verdict: DefaultOnly {
+            triggers: "size cardinality",
+            remedy: "unset it, and use array_size, which gives NULL for NULL",
+        },
+    },
+    SettingRow {
+        prefix: "spark.sql.legacy.",
+        keys: "statisticalAggregate=false",
+        verdict: DefaultOnly {
+            triggers: "std stddev stddev_samp variance var_samp covar_samp corr skewness kurtosis",
+            remedy: UNSET,
+        },
+    },
+    SettingRow {
+        prefix: "spark.sql.legacy.",
+        keys: "ctePrecedencePolicy=CORRECTED|EXCEPTION",
+        verdict: DefaultOnly { triggers: "with", remedy: UNSET },
+    },
+    SettingRow {
+        prefix: "spark.sql.legacy.",
+        keys: "setopsPrecedence.enabled=false",
+        verdict: DefaultOnly { triggers: "intersect", remedy: UNSET },
+    },
+    SettingRow {
+        prefix: "spark.sql.legacy.",
+        keys: "negativeIndexInArrayInsert=false",
+        verdict: DefaultOnly { triggers: "array_insert", remedy: UNSET },
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "chunkBase64String.enabled=true",
+        verdict: DefaultOnly { triggers: "base64", remedy: UNSET },
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "groupByAliases=true groupByOrdinal=true retainGroupColumns=true",
+        verdict: DefaultOnly { triggers: "group", remedy: UNSET },
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "orderByOrdinal=true",
+        verdict: DefaultOnly { triggers: "order sort", remedy: UNSET },
+    },
+    SettingRow {
+        prefix: "spark.databricks.delta.",
+        keys: "*",
+        verdict: DefaultOnly { triggers: WRITES, remedy: UNSET },
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "legacy.* ansi.* catalog.spark_catalog.defaultDatabase=default \
+               execution.pythonUDF.pandas.preferIntExtensionDtype=false ansi.doubleQuotedIdentifiers=false \
+               ansi.relationPrecedence=false assumeAnsiFalseIfNotPersisted.enabled=true binaryOutputStyle \
+               charAsVarchar=false decimalOperations.allowPrecisionLoss=true defaultCatalog=spark_catalog defaultPath \
+               enforceTypeCoercionBeforeUnionDeduplication.enabled=true fileSource.insert.enforceNotNull=false \
+               files.archive.reader.enabled=false files.ignoredPathSegmentRegex=^[._] \
+               files.supportSecondOffsetFormat=true function.concatBinaryAsString=false \
+               function.eltOutputAsString=false function.protobufExtensions.enabled=false \
+               functionResolution.sessionOrder=second generatedColumn.allowNullableIngest.enabled=true \
+               globalTempDatabase=global_temp icu.caseMappings.enabled=true insertNestedTypeCoercion.enabled=false \
+               jsonGenerator.writeNullIfWithDefaultValue=true lateralColumnAlias.enableImplicitResolution=true \
+               listagg.allowDistinctCastWithOrder.enabled=true mergeNestedTypeCoercion.enabled=false \
+               parquet.ignoreVariantAnnotation=false parquet.reader.respectUnknownTypeAnnotation.enabled=false \
+               parquet.variant.annotateLogicalType.enabled=true parser.escapedStringLiterals=false \
+               parser.quotedRegexColumnNames=false parser.singleCharacterPipeOperator.enabled=true path.enabled=false \
+               preserveCharVarcharTypeInfo=false prioritizeOrdinalResolutionInSort.enabled=true \
+               readSideCharPadding=true restrictedMode.enabled=false \
+               runCollationTypeCastsBeforeAliasAssignment.enabled=true stableDerivedColumnAlias.enabled=false \
+               timeTravel.atSyntax.enabled=true timeTravelTimestampKey=timestampAsOf timeTravelVersionKey=versionAsOf \
+               timestampNanosTypes.enabled=false timestampType=TIMESTAMP_LTZ",
+        verdict: DefaultOnly { triggers: EVERY_STATEMENT, remedy: UNSET },
+    },
+    SettingRow {
+        prefix: "spark.sql.legacy.",
+        keys: "addSingleFileInAddFile=false bangEqualsNot=false blockCreateTempTableUsingProvider=false \
+               bucketedTableScan.outputOrdering=false castComplexTypesToString.enabled=false codingErrorAction=false \
+               collationAwareHashFunctions=false consecutiveStringLiterals.enabled=false \
+               createEmptyCollectionUsingStringType=false cteDuplicateAttributeNames=false \
+               dataFrameWriterV2IgnorePathOption=false dataset.nameNonStructGroupingKeyAsValue=false \
+               decimal.retainFractionDigitsOnTruncate=false disableMapKeyNormalization=false doLooseUpcast=false \
+               duplicateBetweenInput=false earlyEvalCurrentTime=false emptyCurrentDBInCli=false \
+               execution.pandas.groupedMap.assignColumnsByName=true \
+               execution.pythonUDF.pandas.conversion.enabled=false \
+               execution.pythonUDTF.pandas.conversion.enabled=false exponentLiteralAsDecimal.enabled=false \
+               extraOptionsBehavior.enabled=false followThreeValuedLogicInArrayExists=true \
+               fromDayTimeString.enabled=false groupingIdWithAppendedUserGroupBy=false \
+               histogramNumericPropagateInputType=true identifierClause=false inSubqueryNullability=false \
+               inlineCTEInCommands=false integerGroupingId=false interval.enabled=false javaCharsets=false \
+               jdbc.timeMapping.enabled=false keepCommandOutputSchema=false keepPartitionSpecAsStringLiteral=false \
+               literal.pickMinimumPrecision=true lpadRpadAlwaysReturnString=false noCharPaddingInPredicate=false \
+               notReserveProperties=false nullInEmptyListBehavior observeMetricsAggregateAllAttempts=false \
+               parameterSubstitution.constantsOnly=false parquet.returnNullStructIfAllFieldsMissing=false \
+               parseNullPartitionSpecAsStringLiteral=false parseQueryWithoutEof=false \
+               parser.havingWithoutGroupByAsWhere=false pathOptionBehavior.enabled=false \
+               percentileDiscCalculation=false persistentCatalogFirst=false postgres.datetimeMapping.enabled=false \
+               raiseErrorWithoutErrorClass=false readFileSourceTableCacheIgnoreOptions=false \
+               replaceDatabricksSparkAvro.enabled=true respectNullabilityInTextDatasetConversion=false \
+               scalarSubqueryAllowGroupByNonEqualityCorrelatedPredicate=false scalarSubqueryCountBugBehavior=false \
+               sessionInitWithConfigDefaults=false skipTypeValidationOnAlterPartition=false \
+               storeAnalyzedPlanForView=false truncateForEmptyRegexSplit=false \
+               typeCoercion.datetimeToString.enabled=false useCurrentConfigsForView=false useLegacyXMLParser=false \
+               v1IdentifierNoCatalog=false viewSchemaBindingMode=true viewSchemaCompensation=true",
+        verdict: DefaultOnly { triggers: EVERY_STATEMENT, remedy: UNSET },
+    },
+];
