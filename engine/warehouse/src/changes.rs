@@ -2,6 +2,7 @@
 //! Pure.
 
 mod assignments;
+mod computed;
 mod history;
 
 use std::collections::BTreeSet;

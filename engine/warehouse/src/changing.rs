@@ -55,6 +55,7 @@ impl Found {
         // Where the statement reads its own table, it reads the same version.
         names.hold(&change.table, Arc::new(names.sight.rows(&table)));
         let (mut change, before) = (change.clone(), table.schema().clone());
+        let computes = session.language == Language::Spark && table.computed_columns().next().is_some();
         if (change.evolves_schema || session.merges_schemas())
             && let Some(query) = change.source_query("*")?
         {
@@ -64,9 +65,13 @@ impl Found {
             let merged = MergedSchema::new(&table, &change.evolving_columns(source.fields()), widening)?;
             table = merged.apply(table)?;
             change = change.expand_stars(source.fields(), table.schema().fields())?;
+        } else if computes && let Some(query) = change.source_query("*")? {
+            let source = Box::pin(plan(context.clone(), &names, &query)).await?.plan;
+            change = change.without_generated_stars(planning::columns(&context, &source)?.fields(), &table)?;
         }
         let is_evolved = *table.schema() != before;
         let change = change.assign_whole_columns(table.schema().fields())?;
+        let change = if computes { change.assign_computed(&table)? } else { change };
         let numbered = DeltaTableProvider::numbered(&table, files.iter().enumerate())?;
         names.hold(&TableName { schema: String::new(), table: NUMBERED.to_owned() }, Arc::new(numbered));
         let computed: Vec<&str> = table.computed_columns().collect();
