@@ -48,6 +48,13 @@ pub fn elsewhere(table: &Url, file: &LiveFile) -> Result<Vec<Url>> {
     paths.filter(|path| is_absolute(path)).map(|path| locate(table, path).map(|(url, _)| url)).collect()
 }
 
+/// A path in the log of the table at `root`, as any other log can have it.
+pub(super) fn absolute(root: &Url, path: &str) -> Result<String> {
+    let (mut url, path) = locate(root, path)?;
+    url.set_path(&encoded(&format!("/{path}")));
+    Ok(url.into())
+}
+
 /// Whether it begins with `/` or with a scheme. A partition's folder may have a colon further on.
 fn is_absolute(path: &str) -> bool {
     let is_scheme = |text: &str| {

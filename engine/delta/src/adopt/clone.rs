@@ -20,7 +20,7 @@ use crate::dv::relative_path;
 use crate::files::LiveFile;
 use crate::ledger::add_again;
 use crate::log::Draft;
-use crate::paths::{encoded, locate};
+use crate::paths::{absolute, locate};
 use crate::protocol::{Protocol, is_true};
 use crate::table::Snapshot;
 
@@ -232,13 +232,6 @@ impl TableClone {
         vector.path_or_inline_dv = z85::encode(id.as_bytes());
         Ok(())
     }
-}
-
-/// A path in the log of the table at `root`, as any other log can have it.
-fn absolute(root: &Url, path: &str) -> Result<String> {
-    let (mut url, path) = locate(root, path)?;
-    url.set_path(&encoded(&format!("/{path}")));
-    Ok(url.into())
 }
 
 async fn copy(source: Snapshot, from: String, target: Url, to: String) -> Result<()> {

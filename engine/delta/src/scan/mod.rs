@@ -11,6 +11,7 @@ mod changes;
 mod conditions;
 mod exec;
 mod fields;
+pub mod file_columns;
 mod known;
 mod layout;
 mod pieces;

@@ -19,7 +19,7 @@ use url::Url;
 use super::exec::{DeltaFilesScanExec, ScannedFiles};
 use super::layout::Layout;
 use super::pieces::{Footers, plan};
-use super::share;
+use super::{file_columns, share};
 use crate::columns::Columns;
 use crate::files::LiveFile;
 use crate::stats;
@@ -45,13 +45,17 @@ pub struct DeltaTableProvider {
 enum Files {
     /// All that are live.
     OfTable(Snapshot),
+    /// The same, with the values of [`file_columns`].
+    WithFileColumns(Snapshot),
     These(Arc<[LiveFile]>),
 }
 
 impl fmt::Debug for DeltaTableProvider {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.files {
-            Files::OfTable(snapshot) => write!(f, "DeltaTableProvider({snapshot:?})"),
+            Files::OfTable(snapshot) | Files::WithFileColumns(snapshot) => {
+                write!(f, "DeltaTableProvider({snapshot:?})")
+            }
             Files::These(files) => write!(f, "DeltaTableProvider({}, {} files)", self.location, files.len()),
         }
     }
@@ -90,6 +94,15 @@ impl DeltaTableProvider {
         Ok(Self { columns, is_numbered: true, ..Self::over(snapshot.clone(), files) })
     }
 
+    /// Every row of the snapshot, with the further columns of [`file_columns`].
+    ///
+    /// # Errors
+    /// `invalid-job` when the table has such a column.
+    pub fn with_file_columns(snapshot: &Snapshot) -> lake_engine_base::Result<Self> {
+        let columns = snapshot.columns_with(&file_columns::fields(), &[])?;
+        Ok(Self { columns, files: Files::WithFileColumns(snapshot.clone()), ..Self::new(snapshot.clone()) })
+    }
+
     /// The rows of files below `location` that no log names.
     pub fn apart(stores: Arc<Stores>, location: Url, columns: Columns, files: Vec<LiveFile>) -> Self {
         Self { stores, location, columns, files: Files::These(files.into()), is_numbered: false }
@@ -99,13 +112,17 @@ impl DeltaTableProvider {
     pub const fn table(&self) -> Option<&Snapshot> {
         match &self.files {
             Files::OfTable(snapshot) => Some(snapshot),
-            Files::These(_) => None,
+            Files::WithFileColumns(_) | Files::These(_) => None,
         }
     }
 
     async fn files(&self) -> lake_engine_base::Result<Arc<[LiveFile]>> {
         match &self.files {
             Files::OfTable(snapshot) => snapshot.live_files().await,
+            Files::WithFileColumns(snapshot) => {
+                let files = snapshot.live_files().await?;
+                files.iter().map(|file| file_columns::with_values(&self.location, file)).collect()
+            }
             Files::These(files) => Ok(files.clone()),
         }
     }
