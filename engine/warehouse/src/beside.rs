@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use lake_engine_base::Result;
+use lake_engine_delta::protocol::is_true;
 use lake_engine_delta::{Snapshot, checkpoint_if_due, wants_checkpoint};
-use lake_engine_tables::maintain::{merge_unasked, wants_merge};
+use lake_engine_tables::maintain::{AUTO_COMPACT, merge_unasked, wants_merge};
 use lake_job::TableName;
 use tokio::sync::{Mutex, OwnedRwLockReadGuard, RwLock};
 use url::Url;
@@ -77,7 +78,10 @@ impl Warehouse {
                 drop(turn);
             });
         }
-        if wants_merge(base, version)
+        // A program counts on the numbers of its versions, and Delta Lake merges no files unless it is asked to.
+        let may_merge = !self.is_private() || is_true(base.properties(), AUTO_COMPACT);
+        if may_merge
+            && wants_merge(base, version)
             && let Ok(turn) = merge.try_lock_owned()
         {
             let (table, runtime) = (base.clone(), self.share());
