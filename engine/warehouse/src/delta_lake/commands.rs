@@ -35,7 +35,7 @@ impl Session {
         self.check_not_own(name)?;
         let (word, rows) = match &command.action {
             Action::Clone(spec) => {
-                let placement = Box::pin(self.placement(name, None, spec.otherwise)).await?;
+                let placement = Box::pin(self.placement(name, spec.location.as_deref(), spec.otherwise)).await?;
                 let cloned = Box::pin(self.clone_table(&placement.sight, name, spec)).await?;
                 if cloned.is_some() {
                     Box::pin(self.name_table(name, placement)).await?;

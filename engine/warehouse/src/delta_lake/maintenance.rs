@@ -54,7 +54,8 @@ impl Session {
                 format!("{name} is a partition column. Z-Ordering can only be performed on data columns: leave it out");
             return Err(EngineError::invalid("cluster-by", message));
         }
-        let follows_delta = self.warehouse.is_private();
+        // A table with CLUSTER BY is clustered incrementally, in Delta Lake too.
+        let follows_delta = self.warehouse.is_private() && table.cluster_columns().is_empty();
         let target_bytes =
             self.spark_setting(MAX_FILE_SIZE).and_then(|bytes| bytes.parse::<u64>().ok()).filter(|bytes| *bytes > 0);
         let options = OptimizeOptions {

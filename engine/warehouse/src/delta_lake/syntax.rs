@@ -9,8 +9,7 @@ use lake_job::{AsOf, Language, TableName};
 use super::{Words, as_of, ident};
 use crate::statement::{Reading, refused};
 
-const CLONE: &str = "CREATE TABLE … CLONE takes a table, VERSION AS OF or TIMESTAMP AS OF, and TBLPROPERTIES: for a LOCATION, \
-                     name the clone delta.`path`, and then register it with CREATE TABLE … LOCATION";
+const CLONE: &str = "CREATE TABLE … CLONE takes a table, VERSION AS OF or TIMESTAMP AS OF, TBLPROPERTIES, and LOCATION";
 const CONVERT: &str = "CONVERT TO DELTA takes parquet.`path`, NO STATISTICS, and PARTITIONED BY (day DATE)";
 const GENERATE: &str = "GENERATE takes the mode symlink_format_manifest, FOR TABLE, and a table";
 const PROTOCOL: &str = "DROP FEATURE takes the name of a feature, and no TRUNCATE HISTORY";
@@ -39,6 +38,7 @@ pub(super) struct CloneSpec {
     pub(super) otherwise: Otherwise,
     /// REPLACE TABLE, without CREATE.
     pub(super) needs_target: bool,
+    pub(super) location: Option<String>,
     pub(super) properties: Vec<(String, String)>,
 }
 
@@ -149,7 +149,11 @@ impl Reading<'_> {
             true => properties(words).ok_or_else(|| refused(CLONE))?,
             false => Vec::new(),
         };
-        let spec = CloneSpec { source, as_of, depth, otherwise, needs_target, properties };
+        let location = match words.take("LOCATION") {
+            true => Some(unquoted(words.take_next().ok_or_else(|| refused(CLONE))?)),
+            false => None,
+        };
+        let spec = CloneSpec { source, as_of, depth, otherwise, needs_target, location, properties };
         Ok(Some(DeltaCommand { table, action: Action::Clone(spec) }))
     }
 }
