@@ -113,7 +113,10 @@ impl Session {
             Otherwise::Leave if is_taken => Ok(None),
             _ if is_taken && (otherwise == Otherwise::Fail || placement.is_new) => Err(name_taken("table", name)),
             _ if found.is_none() && placement.sight.objects.views.contains_key(name) => Err(name_taken("view", name)),
-            _ if clauses.must_exist && placement.is_new => Err(self.no_table(name).await),
+            _ if clauses.must_exist && placement.is_new => Err(EngineError::not_found(
+                "table",
+                format!("table {name} cannot be found: write CREATE OR REPLACE TABLE"),
+            )),
             _ => Ok(Some((placement, found))),
         }
     }

@@ -355,7 +355,7 @@ async fn rows_are_inserted_by_the_place_of_their_columns() {
             ("INSERT INTO gold.sales VALUES (1)", "gives 1 value for 3 columns"),
             ("INSERT INTO gold.sales (nope) VALUES (1)", "'nope' is not there"),
             ("INSERT INTO gold.nope VALUES (1)", "there is no table 'gold.nope'"),
-            ("CREATE TABLE gold.sales AS SELECT 1 AS a", "there is a table gold.sales already"),
+            ("CREATE TABLE gold.sales AS SELECT 1 AS a", "table gold.sales already exists"),
             ("CREATE TABLE gold.n AS SELECT count(*) FROM gold.sales", "AS …"),
         ] {
             let error = client.error(text).await.to_string();

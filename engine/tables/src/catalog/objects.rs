@@ -409,7 +409,11 @@ impl Objects {
 
 /// The error of a name that a table or a view has.
 pub fn name_taken(what: &str, name: &TableName) -> EngineError {
-    EngineError::new(ErrorClass::Conflict, "table-exists", format!("there is a {what} {name} already"))
+    EngineError::new(
+        ErrorClass::Conflict,
+        "table-exists",
+        format!("{what} {name} already exists: drop it, or use another name"),
+    )
 }
 
 fn no_view(name: &TableName) -> EngineError {

@@ -108,6 +108,12 @@ pub const SETTINGS: &[SettingRow] = &[
                snapshot* stalenessLimit stats.* update.deletionVectors.* vacuum.parallelDelete.* writeChecksumFile.*",
         verdict: NoEffect,
     },
+    // Delta Lake reads the two versions only below `properties.defaults`, and the features that Lake drops need no history.
+    SettingRow {
+        prefix: "spark.databricks.delta.",
+        keys: "minReaderVersion minWriterVersion tableFeatures.fastDropFeature.*",
+        verdict: NoEffect,
+    },
     // Lake writes today's calendar and no mark of the old one, so readers get the dates that were written.
     SettingRow {
         prefix: "spark.sql.",
