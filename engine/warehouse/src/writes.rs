@@ -25,7 +25,6 @@ use lake_engine_delta::{
     table_schema,
 };
 use lake_engine_session::planning::{self, physical_plan};
-use lake_engine_session::runner::local::LocalRunner;
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
 use lake_engine_tables::write::target::{self, Destination, Target};
 use lake_engine_tables::write::{self, Placed, Rows, Staged, Uncommitted, Writer};
@@ -38,6 +37,7 @@ pub(crate) use self::save::inserted;
 pub(crate) use self::settings::is_applied;
 pub use self::settings::parse_transaction;
 use super::mistakes;
+use super::placement::Placement;
 use super::session::Session;
 use super::transaction::Sight;
 use super::warehouse::Warehouse;
@@ -46,8 +46,6 @@ use super::warehouse::Warehouse;
 pub(super) const ATTEMPTS: usize = 50;
 /// The transaction by which a statement knows its own commit.
 const TRANSACTION: &str = "lake/sql";
-/// Where the rows of temporary tables are, below the root.
-const TEMPORARY: &str = ".lake/temporary";
 
 /// Refuses columns whose names would come from how an expression is written: a table keeps them.
 ///
@@ -184,7 +182,7 @@ impl Writing<'_> {
         let (moment, location, columns) = (Utc::now(), table.location().clone(), table.schema().clone());
         let step = self.step(&location, WriteMode::Append, Evolution::None);
         let destination = target::plan(&step, &location, Some(table.clone()), &columns, self.context, moment)?;
-        let runner = LocalRunner::new(self.session.warehouse.cores, self.session.warehouse.share());
+        let runner = Box::pin(self.session.warehouse.place_write(self.context, decisions)).await?;
         let writer = self.writer(destination.spec, moment, &runner);
         let placed = Placed { table, files, decisions, checks: destination.checks, operation };
         let mut rows = Box::pin(placed.write(&writer)).await?;
@@ -221,15 +219,16 @@ impl Writing<'_> {
         }
     }
 
-    /// Keeps the rows that `plan` gives below the root of the warehouse until they are dropped; with their number.
+    /// Keeps the rows that `plan` gives in temporary files until they are dropped; with their number.
     ///
     /// # Errors
     /// Those of the query; `invalid-job` for columns that a table cannot have.
     pub(super) async fn stage(&self, plan: &LogicalPlan) -> Result<(Staged, u64)> {
         let moment = Utc::now();
-        let physical = Box::pin(physical_plan(self.context, plan)).await?;
+        let runner = Box::pin(self.session.warehouse.place_write(self.context, plan)).await?;
+        let physical = Box::pin(physical_plan(&runner.context, plan)).await?;
         let schema = table_schema(planning::columns(self.context, plan)?.as_ref())?;
-        let location = self.session.warehouse.tables.at(TEMPORARY);
+        let location = self.session.warehouse.temporary_location();
         let location = location.ok_or_else(|| EngineError::internal("the warehouse has no folder"))?;
         let like = NewTable {
             name: self.name.to_string(),
@@ -237,7 +236,6 @@ impl Writing<'_> {
             partition_by: Vec::new(),
             properties: BTreeMap::new(),
         };
-        let runner = LocalRunner::new(self.session.warehouse.cores, self.session.warehouse.share());
         let writer = self.writer(WriteSpec::create(&location, &like, Table::DEFAULT_FILE_SIZE)?, moment, &runner);
         let rows = Rows { query: plan, plan: physical, checks: Vec::new() };
         let (staged, written) = Box::pin(Staged::write(&writer, schema, rows)).await?;
@@ -252,11 +250,11 @@ impl Writing<'_> {
         Table { evolve, ..Table::plain(self.name.clone(), location.to_string(), input, mode, origin) }
     }
 
-    fn writer<'b>(&'b self, spec: WriteSpec, moment: DateTime<Utc>, runner: &'b LocalRunner) -> Writer<'b> {
+    fn writer<'b>(&'b self, spec: WriteSpec, moment: DateTime<Utc>, runner: &'b Placement) -> Writer<'b> {
         Writer {
             table: self.name.to_string(),
             spec,
-            session: self.context,
+            session: &runner.context,
             moment,
             run_number: moment.timestamp_millis(),
             runner,
@@ -281,13 +279,13 @@ impl Writing<'_> {
             }
         }
         let moment = Utc::now();
-        let physical = Box::pin(physical_plan(self.context, plan)).await?;
+        let runner = Box::pin(self.session.warehouse.place_write(self.context, plan)).await?;
+        let physical = Box::pin(physical_plan(&runner.context, plan)).await?;
         let destination = target::plan(&step, location, found, columns, self.context, moment)?;
         let Destination { target, spec, mut checks, .. } = destination;
         if !self.session.checks_replacing_rows() {
             checks.retain(|check| !check.name.starts_with("replace_where ("));
         }
-        let runner = LocalRunner::new(self.session.warehouse.cores, self.session.warehouse.share());
         let writer = self.writer(spec, moment, &runner);
         let rows = Rows { query: plan, plan: physical, checks };
         let rows = Box::pin(write::mode(&step).write(rows, &target, &writer)).await?;
@@ -310,6 +308,7 @@ impl Writing<'_> {
                 }
                 let (stores, request) = (&self.session.warehouse.stores, commit_request(self.session, rows, 0));
                 let made = DeltaTable::create_with_rows(stores, location, &table, declared, &request).await?;
+                self.session.warehouse.record_output(location.as_str());
                 if let Some(transaction) = self.session.transaction().as_mut() {
                     transaction.make(&made);
                 }
