@@ -28,6 +28,7 @@ use super::session::Session;
 use super::statement::refused;
 use super::view::{Planned, plan};
 use super::writes;
+use super::writes::nested::{FieldOrder, cast_nested, missing_field};
 use super::writes::schema_merge::{MergedSchema, Widening};
 
 /// Counts the partners of a row of the table.
@@ -64,6 +65,7 @@ impl Found {
             let widening = Widening { small_integers: false, by_protocol: true };
             let merged = MergedSchema::new(&table, &change.evolving_columns(source.fields()), widening)?;
             table = merged.apply(table)?;
+            change.qualify_new_columns(&merged.added);
             change = change.expand_stars(source.fields(), table.schema().fields())?;
         } else if computes && let Some(query) = change.source_query("*")? {
             let source = Box::pin(plan(context.clone(), &names, &query)).await?.plan;
@@ -118,7 +120,16 @@ impl Found {
             Uncommitted { changes: Some(RowChanges { deleted, ..RowChanges::default() }), ..emptied }
         } else {
             let decisions = decisions(bound(query)?, table.schema().fields(), change, session.language)?;
-            let decisions = rounded(decisions, &context.state())?;
+            let mut decisions = rounded(decisions, &context.state())?;
+            if session.language == Language::Spark {
+                decisions = cast_nested(&context, decisions, table.schema().fields(), FieldOrder::Name)?;
+                let missing = missing_field(table.schema().fields(), decisions.schema().fields());
+                if let Some(field) = missing.filter(|_| !change.evolves_schema && !session.merges_schemas()) {
+                    let message =
+                        format!("the new values lack the field '{field}': give it one, or assign single fields");
+                    session.tolerate(EngineError::invalid("write-columns", message), "the field becomes NULL")?;
+                }
+            }
             let source_rows = match change.source_query("count(*)")?.filter(|_| session.language == Language::Spark) {
                 Some(query) => Some(bound(Box::pin(plan(context.clone(), &names, &query)).await?.plan)?),
                 None => None,

@@ -164,10 +164,8 @@ impl Session {
         let mut definition = TableDefinition::new(&Schema::new(fields))?;
         if let Some(table) = replaced {
             definition.properties.clone_from(table.properties());
-            // Spark forgets the properties. An append-only table keeps that one, and so refuses to lose its rows.
             if self.warehouse.is_private() {
-                definition.properties.retain(|key, _| properties::is_structural(key) || key == "delta.appendOnly");
-                definition.properties = self.default_properties()?.into_iter().chain(definition.properties).collect();
+                self.reset_properties(&mut definition)?;
             } else {
                 definition.description = table.description().map(str::to_owned);
                 definition.keep_columns(table.definition()?);
@@ -182,6 +180,15 @@ impl Session {
         set_properties(&mut definition, &clauses.properties)?;
         set_clustering(&mut definition, &clauses.cluster_by)?;
         Ok(definition)
+    }
+
+    /// Spark forgets the properties of a table that it replaces. An append-only one keeps that, and so refuses to lose its rows.
+    pub(super) fn reset_properties(&self, definition: &mut TableDefinition) -> Result<()> {
+        let mut kept = std::mem::replace(&mut definition.properties, self.default_properties()?);
+        kept.retain(|key, _| properties::is_structural(key) || key == "delta.appendOnly");
+        definition.properties.extend(kept);
+        definition.description = None;
+        Ok(())
     }
 
     /// Refuses defaults that read a column, and formulas that read a generated one.

@@ -1,10 +1,11 @@
 //! How statements write tables, over the modes that jobs have. Edge.
 //!
-//! `request` says what a data frame or an INSERT wants, and `save` does it. `conform` and `schema_merge` fit rows and table to each
+//! `request` says what a data frame or an INSERT wants, and `save` does it. `conform`, `nested` and `schema_merge` fit rows and table to each
 //! other, `settings` has what the session adds, and `history` what the commit says of itself.
 
 mod conform;
 pub(crate) mod history;
+pub(crate) mod nested;
 mod request;
 mod save;
 pub(crate) mod schema_merge;

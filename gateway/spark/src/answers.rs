@@ -154,7 +154,7 @@ fn is_change(work: &Work) -> bool {
         Work::Sql { text, .. }
         | Work::Frame(Frame { source: Source::Statement(text) | Source::Query(Query { text, .. }), .. }) => {
             match read(text) {
-                Statement::Overwrite { .. } => true,
+                Statement::Overwrite { .. } | Statement::Insert(_) => true,
                 Statement::Other { text, .. } => !begins_query(&text) && temporary_view(&text).is_none(),
                 Statement::Shown(_) | Statement::Set(_) | Statement::Cache(_) | Statement::Schema(_) => false,
             }
@@ -446,6 +446,7 @@ async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
             }
             client.set_schema(&schema).map(|()| Rows::none())
         }
+        Statement::Insert(insert) => Box::pin(insert.run(client)).await.map(|()| Rows::none()),
         Statement::Overwrite { table, columns, query } => {
             let target = Target::Table(Box::new(TableWrite::insert(SaveMode::Overwrite, columns)));
             Box::pin(writing::write(client, Save::new(Query::new(query), table, target))).await?;

@@ -29,6 +29,7 @@ mod delta;
 mod depth;
 mod expressions;
 mod files;
+mod inserts;
 mod items;
 mod joins;
 mod known;

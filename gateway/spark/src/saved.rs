@@ -20,7 +20,7 @@ use super::problem::unsupported;
 use super::relations::Writer;
 use super::statement::parts;
 use super::tables::by_path;
-use super::words::{joined, literal};
+use super::words::joined;
 use super::write_options;
 
 const INSTEAD: &str = "make a view of it, and write INSERT or CREATE TABLE … AS SELECT * FROM the_view";
@@ -57,9 +57,13 @@ pub(super) enum Target {
 /// # Errors
 /// `invalid-job` (code `spark-unsupported`) for what SQL cannot say; those of the data frame.
 pub(super) fn saved(writer: Writer<'_>, write: &WriteOperation, depth: Depth) -> Result<Save, Fault> {
-    let is_arranged = !write.sort_column_names.is_empty() || !write.clustering_columns.is_empty();
+    let is_delta = write.source.as_ref().is_some_and(|format| format.eq_ignore_ascii_case("delta"));
+    let is_arranged = !write.sort_column_names.is_empty() || (!write.clustering_columns.is_empty() && !is_delta);
     if is_arranged || write.bucket_by.is_some() {
-        return Err(unsupported("bucketBy(), sortBy() and clusterBy()", "use partitionBy()"));
+        return Err(unsupported(
+            "bucketBy(), sortBy(), and clusterBy() without the format delta,",
+            "use partitionBy()",
+        ));
     }
     let format = write.source.as_deref();
     let (table, creation) = match &write.save_type {
@@ -94,7 +98,15 @@ pub(super) fn saved(writer: Writer<'_>, write: &WriteOperation, depth: Depth) ->
     let options = write_options::parse(write.options.iter())?;
     let merge_schema = write.with_schema_evolution.then_some(true).or(options.merge_schema);
     let partition_by = write.partitioning_columns.clone();
-    let wanted = TableWrite { mode, creation, matching, merge_schema, partition_by, ..options };
+    let wanted = TableWrite {
+        mode,
+        creation,
+        matching,
+        merge_schema,
+        partition_by,
+        cluster_by: write.clustering_columns.clone(),
+        ..options
+    };
     save(writer, write.input.as_ref(), table, Target::Table(Box::new(wanted)), depth)
 }
 
@@ -105,9 +117,6 @@ pub(super) fn saved(writer: Writer<'_>, write: &WriteOperation, depth: Depth) ->
 pub(super) fn written_to(writer: Writer<'_>, write: &WriteOperationV2, depth: Depth) -> Result<Save, Fault> {
     of_tables(write.provider.as_deref())?;
     let mut wanted = write_options::parse(write.options.iter())?;
-    if !write.clustering_columns.is_empty() {
-        return Err(unsupported("clusterBy()", "use partitionedBy()"));
-    }
     let scope = Scope { columns: &[], depth };
     for column in &write.partitioning_columns {
         let column = sql(column, scope)?;
@@ -137,6 +146,7 @@ pub(super) fn written_to(writer: Writer<'_>, write: &WriteOperationV2, depth: De
         // A table that is there keeps its own partitioning and properties.
         wanted.partition_by.clear();
     } else {
+        wanted.cluster_by.clone_from(&write.clustering_columns);
         wanted.properties.extend(write.table_properties.clone());
         wanted.location = wanted.properties.remove("location").or(wanted.location);
         if wanted.location.is_some()
@@ -171,22 +181,6 @@ fn in_files(writer: Writer<'_>, write: &WriteOperation, path: &str, depth: Depth
         save.query.text = format!("SELECT * FROM ({}\n) AS t ORDER BY {keys}", save.query.text);
     }
     Ok(save)
-}
-
-/// What a CREATE says of the columns that divide a table, which are in SQL.
-pub(super) fn partitioned_by(columns: &[String]) -> String {
-    if columns.is_empty() { String::new() } else { format!(" PARTITIONED BY ({})", columns.join(", ")) }
-}
-
-/// The statement that gives a table its properties, if there are any.
-pub(super) fn with_properties<'a>(
-    table: &str,
-    properties: impl Iterator<Item = (&'a String, &'a String)>,
-) -> Option<String> {
-    let mut pairs: Vec<String> =
-        properties.map(|(key, value)| format!("{} = {}", literal(key), literal(value))).collect();
-    pairs.sort_unstable();
-    (!pairs.is_empty()).then(|| format!("ALTER TABLE {table} SET TBLPROPERTIES ({})", pairs.join(", ")))
 }
 
 fn of_tables(format: Option<&str>) -> Result<(), Fault> {

@@ -5,6 +5,7 @@ use lake_job::TableName;
 
 use super::cache_commands::CacheCommand;
 use super::comments;
+use super::inserts::Insert;
 use super::part::Asked;
 use super::reader::Reader;
 use super::settings::SettingCommand;
@@ -29,6 +30,7 @@ pub(super) enum Statement {
         columns: Vec<String>,
         query: String,
     },
+    Insert(Box<Insert>),
     /// For the engine, in its words.
     Other {
         text: String,
@@ -91,6 +93,9 @@ pub(super) fn read(text: &str) -> Statement {
             }
         }
         Some("insert") => {
+            if let Some(insert) = Insert::parse(text) {
+                return Statement::Insert(Box::new(insert));
+            }
             return overwritten(text, &mut statement).unwrap_or_else(|| other(&with_missing(text, &statement.tokens)));
         }
         Some("create" | "alter") => {

@@ -7,7 +7,7 @@ use datafusion::sql::sqlparser::ast::{
 use lake_engine_base::{EngineError, Result};
 
 use super::{ColumnPath, Deed, RowChange, With, wrong_columns};
-use crate::trees::{chosen, expression};
+use crate::trees::{chosen, expression, qualify};
 use crate::writes::schema_merge::find;
 
 impl RowChange {
@@ -25,6 +25,23 @@ impl RowChange {
             })
         };
         source.iter().filter(is_assigned).filter(|field| !field.data_type().is_null()).cloned().collect()
+    }
+
+    /// Puts the source before the names of these columns, which only it had when the statement was written.
+    pub(crate) fn qualify_new_columns(&mut self, added: &[String]) {
+        let With::Source { alias, on, .. } = &mut self.with else { return };
+        let names: Vec<&str> = added.iter().map(String::as_str).collect();
+        qualify(on, alias, &names);
+        for clause in &mut self.clauses {
+            if let Some(condition) = &mut clause.condition {
+                qualify(condition, alias, &names);
+            }
+            if let Deed::Update(assigned) = &mut clause.deed {
+                for (_, value) in assigned {
+                    qualify(value, alias, &names);
+                }
+            }
+        }
     }
 
     /// The statement with the columns of the source in place of each star. What only the table has keeps its value.

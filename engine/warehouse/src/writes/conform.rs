@@ -7,14 +7,17 @@ use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Operator, binary_expr, cast, lit, when};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::definition::{CLUSTER_BY, DEFAULT, GENERATED, TableDefinition};
 use lake_engine_delta::{COLUMN_METADATA, Shape, Snapshot};
 use lake_engine_session::planning;
 use lake_engine_sql::spark_sql;
 use lake_job::Language;
 
 use super::Writing;
+use super::nested::{FieldOrder, cast_nested, with_stored_names};
 use super::request::{Matching, SaveMode, TableWrite};
 use super::schema_merge::{MergedSchema, Mismatch, Widening, find, new_column};
+use crate::altering::{set_clustering, set_properties};
 use crate::changing::placed;
 use crate::column_metadata::annotated;
 use crate::rounding::rounded;
@@ -71,6 +74,13 @@ impl Writing<'_> {
             );
             found.push(EngineError::invalid("partition-mismatch", message));
         }
+        let clustering = spelled(&write.cluster_by, table.schema().fields()).join(",");
+        let is_clustered_so =
+            table.properties().get(CLUSTER_BY).is_some_and(|stored| stored.eq_ignore_ascii_case(&clustering));
+        if !clustering.is_empty() && !is_clustered_so {
+            let message = format!("the table is not clustered by [{clustering}]: leave out clusterBy{or_replace}");
+            found.push(EngineError::invalid("partition-mismatch", message));
+        }
         let is_missing =
             |name: &&String| find(&input.columns, name).is_none() && table.generation_expression(name).is_none();
         if let Some(name) = stored.iter().find(is_missing) {
@@ -113,6 +123,7 @@ impl Writing<'_> {
         names: &[String],
         fixed: &[(String, Expr)],
     ) -> Result<(Snapshot, Input)> {
+        let order = if names.is_empty() { FieldOrder::Position } else { FieldOrder::Name };
         let mut names = names.to_vec();
         if self.evolves(write) {
             if names.is_empty() {
@@ -124,11 +135,32 @@ impl Writing<'_> {
             let pairs = input.columns.iter().zip(&names);
             let given: Vec<FieldRef> =
                 pairs.map(|(field, name)| Arc::new(field.as_ref().clone().with_name(name))).collect();
+            let given = with_stored_names(&given, table.schema().fields(), order);
             let merged = MergedSchema::new(&table, &given, Widening { small_integers: false, by_protocol: true })?;
             table = merged.apply(table)?;
         }
-        let input = self.in_columns_of(&table, input.plan, names, fixed)?;
+        let mut input = self.in_columns_of(&table, input.plan, names, fixed)?;
+        if self.session.language == Language::Spark {
+            input.plan = cast_nested(self.context, input.plan, &input.columns, order)?;
+        }
         Ok((table, input))
+    }
+
+    /// The table as `write` defines it anew.
+    pub(super) fn redefine(&self, table: Snapshot, input: &Input, write: &TableWrite) -> Result<Snapshot> {
+        let table = replace_schema(table, input, write)?;
+        let before = table.definition()?;
+        let mut definition = before.clone();
+        for column in table.computed_columns() {
+            for key in [GENERATED, DEFAULT] {
+                definition.set_column_metadata(&[column.to_owned()], key, None)?;
+            }
+        }
+        if write.mode == SaveMode::Replace && self.session.warehouse.is_private() {
+            self.session.reset_properties(&mut definition)?;
+        }
+        declare(&mut definition, write)?;
+        if definition == before { Ok(table) } else { table.redefined(definition) }
     }
 
     fn merge_by_name(&self, table: &Snapshot, input: &Input, write: &TableWrite) -> Result<MergedSchema> {
@@ -191,12 +223,12 @@ impl Writing<'_> {
 pub(super) const LOSSY_CAST: &str = "a value would change on its way from column";
 
 /// The table with the columns of the rows in place of its own.
-pub(super) fn replace_schema(table: Snapshot, input: &Input, write: &TableWrite) -> Result<Snapshot> {
+fn replace_schema(table: Snapshot, input: &Input, write: &TableWrite) -> Result<Snapshot> {
     let stored = table.schema().fields();
     let mut is_same = stored.len() == input.columns.len();
     let mut columns = Vec::with_capacity(input.columns.len());
     for (index, given) in input.columns.iter().enumerate() {
-        if find(&input.columns, given.name()).is_some_and(|first| first.name() != given.name()) {
+        if input.columns.iter().take(index).any(|other| other.name().eq_ignore_ascii_case(given.name())) {
             let message = format!("the rows have column '{}' twice: rename one of them", given.name());
             return Err(EngineError::invalid("write-columns", message));
         }
@@ -211,12 +243,16 @@ pub(super) fn replace_schema(table: Snapshot, input: &Input, write: &TableWrite)
     }
     let schema = Arc::new(Schema::new(columns));
     let partition_by = spelled(&write.partition_by, schema.fields());
-    let mut properties: Vec<(String, String)> = write.properties.clone().into_iter().collect();
-    properties.retain(|(key, value)| table.properties().get(key) != Some(value));
-    if is_same && partition_by == table.partition_columns() && properties.is_empty() {
+    if is_same && partition_by == table.partition_columns() {
         return Ok(table);
     }
-    table.reshaped(&Shape { schema, partition_by, properties })
+    table.reshaped(&Shape { schema, partition_by, properties: Vec::new() })
+}
+
+/// Gives a new or replaced table the properties, comment and clustering of `write`.
+pub(super) fn declare(definition: &mut TableDefinition, write: &TableWrite) -> Result<()> {
+    set_properties(definition, &write.properties)?;
+    set_clustering(definition, &write.cluster_by)
 }
 
 /// The names as `fields` spell them.

@@ -16,6 +16,8 @@ pub struct TableWrite {
     pub matching: Matching,
     /// The partition columns of a new table. One that exists must have the same, if there are any here.
     pub partition_by: Vec<String>,
+    /// The same for the columns by which OPTIMIZE clusters it.
+    pub cluster_by: Vec<String>,
     /// The option `path` beside the name of a table, which is its `LOCATION`.
     pub location: Option<String>,
     /// The properties of a new or replaced table.

@@ -7,6 +7,7 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::sqlparser::ast::Query;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::definition::{TableDefinition, is_protocol_property};
 use lake_engine_delta::{CONFLICT, Change, LiveFile, Removes, Snapshot};
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, Right, Scope, name_taken};
 use lake_engine_tables::write::Uncommitted;
@@ -14,7 +15,7 @@ use lake_engine_tables::write::target::Target;
 use lake_job::{Evolution, Language, Table, TableName, WriteMode};
 use lake_proto::ErrorClass;
 
-use super::conform::{Input, LOSSY_CAST, replace_schema, spelled};
+use super::conform::{Input, LOSSY_CAST, declare, spelled};
 use super::request::{Creation, Matching, SaveMode, TableWrite};
 use super::schema_merge::find;
 use super::{ATTEMPTS, Writing, check_name, check_names, history, is_applied, open};
@@ -106,16 +107,19 @@ impl Writing<'_> {
         let transaction = self.transaction_of(write)?;
         let Input { plan, columns } = self.input(plan, write, None)?;
         let (location, path) = self.new_location()?;
+        let mut definition = TableDefinition::new(&Schema::new(columns.clone()))?;
+        definition.partition_by = spelled(&write.partition_by, &columns);
+        declare(&mut definition, write)?;
         let step = Table {
-            partition_by: spelled(&write.partition_by, &columns),
-            properties: write.properties.clone(),
+            partition_by: definition.partition_by.clone(),
+            properties: definition.properties.clone(),
             ..self.step(&location, WriteMode::Overwrite, Evolution::None)
         };
         let (target, mut rows) =
             Box::pin(self.write_files(step, &location, None, &plan, &Schema::new(columns))).await?;
         history::describe_save(&mut rows, write, &target);
         rows.states.extend(transaction);
-        Box::pin(self.publish(target, &location, None, &rows)).await?;
+        Box::pin(self.publish(target, &location, Some(&definition), &rows)).await?;
         if let Some(path) = path {
             let placed = Box::pin(self.session.edit(Edit::PlaceTable { name: self.name.clone(), path })).await;
             placed.map_err(|error| match error.code() {
@@ -155,9 +159,9 @@ impl Writing<'_> {
         if write.is_rearranging && (table.is_reshaped() || overwritten == Overwritten::Nothing) {
             return Err(changes_data());
         }
-        if let Some((key, _)) =
-            write.properties.iter().find(|(key, value)| table.properties().get(*key) != Some(*value))
-        {
+        if let Some((key, _)) = write.properties.iter().find(|(key, value)| {
+            key.starts_with("delta.") && !is_protocol_property(key) && table.properties().get(*key) != Some(*value)
+        }) {
             *self.session.warning.lock() =
                 Some(format!("only a new table gets {key} from an option: use ALTER TABLE … SET TBLPROPERTIES"));
         }
@@ -249,7 +253,7 @@ impl Writing<'_> {
         }
         let is_like_parquet = write.matching == Matching::LikeParquet && !self.evolves(write);
         if write.mode == SaveMode::Replace || write.overwrite_schema || is_like_parquet {
-            return Ok((replace_schema(table, &input, write)?, input));
+            return Ok((self.redefine(table, &input, write)?, input));
         }
         let objection = self.objections(&table, &input, write)?.into_iter().next();
         let Some(objection) = objection.filter(|_| write.creation != Creation::Never) else {
@@ -261,7 +265,7 @@ impl Writing<'_> {
         if write.partition_by.is_empty() && has_partitions && input.columns.len() > stored.len() {
             write.partition_by = stored.to_vec();
         }
-        Ok((replace_schema(table, &input, &write)?, input))
+        Ok((self.redefine(table, &input, &write)?, input))
     }
 
     async fn write_over(

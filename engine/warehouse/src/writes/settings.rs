@@ -73,7 +73,7 @@ impl Session {
     }
 
     /// Fails in a private gateway. A shared one keeps accepting what its first release did, and warns with the `outcome`.
-    pub(super) fn tolerate(&self, error: EngineError, outcome: &str) -> Result<()> {
+    pub(crate) fn tolerate(&self, error: EngineError, outcome: &str) -> Result<()> {
         if self.warehouse.is_private() {
             return Err(error);
         }
