@@ -304,11 +304,11 @@ async fn older_versions_of_tables_are_read_by_number_and_time() {
         client.run("INSERT INTO gold.sales VALUES (3, 'Cy', 1)").await;
         let now = format!("TIMESTAMP AS OF '{}'", Utc::now().format("%Y-%m-%d %H:%M:%S%.6f"));
         let newest = format!("gold.sales {now}");
-        client.run("CREATE VIEW gold.begun AS SELECT id FROM gold.sales VERSION AS OF 1").await;
+        client.run("CREATE VIEW gold.begun AS SELECT id FROM gold.sales VERSION AS OF 0").await;
         for (from, rows) in [
-            ("gold.sales VERSION AS OF 1", "2"),
-            ("gold.sales FOR VERSION AS OF 0", "0"),
-            ("gold.sales@v1 AS a JOIN gold.sales AS b ON a.id = b.id", "2"),
+            ("gold.sales VERSION AS OF 1", "3"),
+            ("gold.sales FOR VERSION AS OF 0", "2"),
+            ("gold.sales@v0 AS a JOIN gold.sales AS b ON a.id = b.id", "2"),
             (newest.as_str(), "3"),
             ("gold.begun", "2"),
         ] {
@@ -324,7 +324,7 @@ async fn older_versions_of_tables_are_read_by_number_and_time() {
             assert_eq!(error.code(), code, "{language:?} {text}: {error}");
         }
         client.run("USE gold").await;
-        assert_eq!(client.run("SELECT max(id) AS n FROM sales VERSION AS OF 1").await, ["2"]);
+        assert_eq!(client.run("SELECT max(id) AS n FROM sales VERSION AS OF 0").await, ["2"]);
         // There it is still to come.
         client.run("SET TIME ZONE 'America/New_York'").await;
         let error = client.error(&format!("SELECT * FROM sales {now}")).await;
@@ -704,7 +704,7 @@ async fn a_table_is_dropped_after_all_that_its_transaction_has_written() {
     client.run("DROP TABLE gold.sales").await;
     assert_eq!(client.run("SELECT 1 AS n").await, ["1"]);
     client.session.commit().await.unwrap();
-    let entry = client.directory.path().join("lake/gold/sales/_delta_log/00000000000000000002.json");
+    let entry = client.directory.path().join("lake/gold/sales/_delta_log/00000000000000000001.json");
     let written = chrono::DateTime::<Utc>::from(std::fs::metadata(entry).unwrap().modified().unwrap());
     let objects = client.warehouse.stored.objects().await.unwrap();
     assert!(objects.dropped["gold/sales"] >= written.timestamp_millis(), "its files would never be removed");
@@ -797,7 +797,7 @@ async fn with_the_first_grant_all_else_is_closed() {
         assert_eq!(run(&ann, read).await.unwrap(), ["2"]);
         for (session, text) in [
             (&bob, read),
-            (&bob, "SELECT count(*) FROM gold.sales VERSION AS OF 1"),
+            (&bob, "SELECT count(*) FROM gold.sales VERSION AS OF 0"),
             (&bob, "CREATE TEMPORARY VIEW mine AS SELECT id FROM gold.sales"),
             (&ann, "INSERT INTO gold.sales SELECT * FROM gold.sales"),
             (&ann, "UPDATE gold.sales SET amount = 0"),

@@ -55,18 +55,20 @@ def test_schema_evolution_adds_the_assigned_columns_in_the_same_commit(spark, cr
     assert (version(), rows()) == (1, [(1, "a", None), (2, "b", 20), (3, None, 30)])
     assert changes("Size") == [("insert", 30), ("update_postimage", 20), ("update_preimage", None)]
     spark.sql(f"""MERGE WITH SCHEMA EVOLUTION INTO {table} t USING (SELECT 1 AS id, 7 AS used, 8 AS unused) s ON t.id = s.id
-                  WHEN MATCHED THEN UPDATE SET t.used = s.used""")
+                  WHEN MATCHED THEN UPDATE SET t.used = used""")
     assert (columns(), rows()[0]) == (["id", "name", "Size", "used"], (1, "a", None, 7))
 
 
 def test_fields_of_structs_evolve_and_are_assigned(spark, create):
     table = create("SELECT 1 AS id, 'top' AS city, named_struct('city', 'Ulm', 'zip', 89) AS home")
+    with pytest.raises(AnalysisException, match=r"lack the field 'home\.zip'"):
+        spark.sql(f"UPDATE {table} SET home = named_struct('city', 'Rom')")
     spark.conf.set("spark.databricks.delta.schema.autoMerge.enabled", "true")
     source = "SELECT id, IF(id < 3, named_struct('floor', 2, 'city', 'Rom'), NULL) AS home FROM range(1, 4)"
     spark.sql(f"MERGE INTO {table} t USING ({source}) s {UPSERT}")
     assert [row[2] for row in rows()] == [{"city": "Rom", "zip": 89, "floor": 2}, {"city": "Rom", "zip": None, "floor": 2}, None]
-    DeltaTable.forPath(spark, "t").update("id = 1", {"home.city": "'Pau'"})
-    assert rows()[0] == (1, "top", {"city": "Pau", "zip": 89, "floor": 2})
+    DeltaTable.forPath(spark, "t").update("id = 1", {"home.city": "'Pau'", "home.zip": "64.0"})
+    assert rows()[0] == (1, "top", {"city": "Pau", "zip": 64, "floor": 2})
     with pytest.raises(AnalysisException, match="no field 'id'"):
         spark.sql(f"UPDATE {table} SET home.id = 1")
 

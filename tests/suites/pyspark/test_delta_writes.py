@@ -43,10 +43,10 @@ def test_racing_creators_commit_once_each_or_fail(spark):
     def race(path, mode, **options):
         with ThreadPoolExecutor(3) as pool:
             started = [pool.submit(write, spark, f"SELECT {n} AS id", mode, path, **options) for n in range(3)]
-        return [type(error) for one in started if (error := one.exception())]
+        return [isinstance(error, AnalysisException) for one in started if (error := one.exception())]
 
     assert (race("all", "append"), version("all"), rows("all")) == ([], 2, [(0,), (1,), (2,)])
-    assert (race("one", "error"), version("one"), len(rows("one"))) == ([AnalysisException] * 2, 0, 1)
+    assert (race("one", "error"), version("one"), len(rows("one"))) == ([True, True], 0, 1)
     assert (race("one", "append", txnAppId="load", txnVersion=1), version("one")) == ([], 1)
 
 
@@ -129,6 +129,26 @@ def test_write_to_and_insert_into(spark):
         write(spark, "SELECT 'a' AS day, 1 AS more", path=path, mergeSchema=False)
     spark.range(1).writeTo("sold").using("delta").replace()
     assert (version(path), rows(path), commit(path)["operation"]) == (6, [(0,)], "REPLACE TABLE AS SELECT")
+
+
+def test_insert_by_name_by_condition_and_with_nested_values(spark, tmp_path):
+    table = f"delta.`{tmp_path}/t`"
+    write(spark, "SELECT 1 AS id, array(named_struct('x', 1D, 'y', 2D)) AS points, map('a', 1D) AS sizes")
+    spark.sql(f"INSERT INTO {table} BY NAME SELECT array(named_struct('y', 4, 'x', 3)) AS points, 2L AS id;")
+    spark.sql(f"INSERT INTO {table} REPLACE WHERE id IN (1, 3) VALUES (3, array(struct(0.5, 6)), map('b', 2.5))")
+    assert rows() == [(2, [{"x": 3, "y": 4}], None), (3, [{"x": 0.5, "y": 6}], [("b", 2.5)])]
+
+
+def test_a_replaced_table_forgets_formulas_and_properties(spark):
+    path = "spark-warehouse/made"
+    spark.sql("CREATE TABLE made (a INT NOT NULL, b INT GENERATED ALWAYS AS (a + 1)) USING DELTA TBLPROPERTIES (team = 'x')")
+    write(spark, "SELECT 1 AS a", path=path)
+    assert rows(path) == [(1, 2)]
+    spark.sql("SELECT int(NULL) AS a, 7 AS b").writeTo("made").using("delta").tableProperty("comment", "new").clusterBy("b").replace()
+    detail = spark.sql("DESCRIBE DETAIL made").first()
+    assert (rows(path), detail.description, detail.clusteringColumns, "team" in detail.properties) == ([(None, 7)], "new", ["b"], False)
+    with pytest.raises(AnalysisException, match="twice"):
+        spark.range(1).select("id", "id").writeTo("made").replace()
 
 
 def test_a_transaction_is_written_once(spark, tmp_path):

@@ -644,7 +644,7 @@ fn data_frames_replace_partitions_and_rows_and_are_written_at_paths() -> Result<
         spark.overwrite("select 1 as p, 7 as a", "delta", table, &[("replaceWhere", "p = 1")]).await?;
         assert_eq!(spark.shown(&format!("select sum(a) as s from delta.`{warehouse}/gold/parts`")).await?, one(12));
         let history = spark.shown("describe history gold.parts limit 1").await?;
-        assert!(history.contains("|MERGE"), "{history}");
+        assert!(history.contains("|WRITE"), "{history}");
 
         spark.overwrite("select 1 as n", "json", SaveType::Path(folder.clone()), &[]).await?;
         let elsewhere = SaveType::Path("/elsewhere/out".to_owned());
