@@ -143,3 +143,33 @@ def test_a_shared_gateway_keeps_its_answers_and_its_limits(shared_spark: Any, tm
                  f"SELECT * FROM table_changes_by_path('{tmp_path}', 0)"):
         with pytest.raises(Exception, match="folders of the warehouse"):
             shared_spark.sql(text)
+
+
+def test_updates_and_merges_compute_generated_columns(spark: Any) -> None:
+    table = (DeltaTable.create(spark).tableName("t").addColumn("id", "int").addColumn("at", "timestamp").addColumn("box", "struct<n: int>")
+             .addColumn("year", "int", generatedAlwaysAs="year(at) + coalesce(box.n, 0)").partitionedBy("year").execute())
+
+    def merge(key: int, day: str) -> Any:
+        source = spark.sql(f"SELECT {key} AS id, timestamp '{day}' AS at, named_struct('n', 1) AS box")
+        return table.alias("t").merge(source.alias("s"), "t.id = s.id")
+
+    merge(1, "2001-05-01").whenNotMatchedInsertAll().execute()
+    merge(2, "2010-05-01").whenNotMatchedInsert(values={"id": "s.id", "at": "s.at"}).execute()
+    assert rows(table.toDF().select("id", "year")) == [(1, 2002), (2, 2010)]
+    table.update("id = 1", {"at": "'2020-01-01'", "box.n": "5"})
+    merge(2, "2030-05-01").whenMatchedUpdateAll().whenNotMatchedInsertAll().execute()
+    assert rows(table.toDF().select("id", "year")) == [(1, 2025), (2, 2031)]
+    with pytest.raises(Exception, match="generated column year"):
+        table.update(set={"year": "0"})
+
+
+def test_rows_know_their_data_files(spark: Any, tmp_path: pathlib.Path) -> None:
+    stock(spark, tmp_path / "t", "a", "b")
+    spark.sql("CREATE TABLE u SHALLOW CLONE delta.`./t` LOCATION 'elsewhere'")
+    assert DeltaTable.isDeltaTable(spark, "elsewhere")
+    [file] = tmp_path.glob("t/shop=b/*.parquet")
+    frame = spark.table("u").where(f"_metadata.file_name = '{file.name}'").where("shop = 'b'")
+    assert rows(frame.select("item", "_metadata.file_path", "_metadata.file_size")) == [(1, f"file:{file}", file.stat().st_size)]
+    assert abs(frame.select("_metadata").first()[0].file_modification_time.timestamp() - file.stat().st_mtime) < 60
+    assert rows(spark.sql("SELECT input_file_name() FROM u WHERE item = 1")) == [(f"file://{file}",)]
+    assert spark.table("u").groupBy("_metadata.file_path").count().count() == 2
