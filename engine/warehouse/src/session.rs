@@ -39,7 +39,6 @@ use super::statement::{Asked, PUBLIC, Reading, refused};
 use super::transaction::Transaction;
 use super::view::{self, Planned, plan, with_columns};
 use super::warehouse::Warehouse;
-use super::writes::TableWrite;
 use super::{Answer, Prepared, mistakes, parameters, shown, unread, writes};
 
 /// One client's: settings, current schema, temporary views. Sessions share nothing else but the warehouse.
@@ -252,26 +251,11 @@ impl Session {
         Ok(Prepared { text: written.into(), ..prepared })
     }
 
-    /// The statement that writes the rows of `query` into `table`. Both are SQL.
-    ///
-    /// # Errors
-    /// `invalid-job` when they do not parse. All else is found when it runs.
-    pub fn prepare_write(&self, table: &str, query: &str, write: TableWrite) -> Result<Prepared> {
-        let (text, target) = (format!("-- written into {table}\n{query}"), format!("INSERT INTO {table} SELECT 1"));
-        let parts = (self.asked(self.parsed(&target)?, &target)?, self.asked(self.parsed(query)?, query)?);
-        let (Asked::MoreRows { name, .. }, Asked::Rows(query)) = parts else {
-            return Err(refused("only the rows of a query can be written into a table"));
-        };
-        let (asked, columns) =
-            (Arc::new(Asked::Write { name, query, write: Box::new(write) }), Arc::new(Schema::empty()));
-        Ok(Prepared { asked, text: text.into(), columns, parameters: Vec::new(), fingerprint: None, part: None })
-    }
-
     pub(super) fn parsed(&self, text: &str) -> Result<Statement> {
         lake_job::parse_statement(self.language, text).map_err(|error| mistakes::located(error.into()))
     }
 
-    fn asked(&self, statement: Statement, text: &str) -> Result<Asked> {
+    pub(super) fn asked(&self, statement: Statement, text: &str) -> Result<Asked> {
         let schema = self.schema();
         Reading { language: self.language, schema: &schema }.asked(statement, text)
     }

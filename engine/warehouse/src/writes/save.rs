@@ -1,6 +1,7 @@
 //! Carries out a [`TableWrite`]: the rows of a data frame or of an INSERT, in one commit. Edge.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use arrow::datatypes::Schema;
 use datafusion::common::ScalarValue;
@@ -22,7 +23,7 @@ use super::{ATTEMPTS, Writing, check_name, check_names, history, is_applied, ope
 use crate::inserts::Partition;
 use crate::session::Session;
 use crate::statement::{Asked, refused};
-use crate::{Answer, properties};
+use crate::{Answer, Prepared, properties};
 
 /// The rows that make room for the new ones.
 #[derive(Debug, PartialEq, Eq)]
@@ -35,6 +36,21 @@ enum Overwritten {
 }
 
 impl Session {
+    /// The statement that writes the rows of `query` into `table`. Both are SQL.
+    ///
+    /// # Errors
+    /// `invalid-job` when they do not parse. All else is found when it runs.
+    pub fn prepare_write(&self, table: &str, query: &str, write: TableWrite) -> Result<Prepared> {
+        let (text, target) = (format!("-- written into {table}\n{query}"), format!("INSERT INTO {table} SELECT 1"));
+        let parts = (self.asked(self.parsed(&target)?, &target)?, self.asked(self.parsed(query)?, query)?);
+        let (Asked::MoreRows { name, .. }, Asked::Rows(query)) = parts else {
+            return Err(refused("only the rows of a query can be written into a table"));
+        };
+        let (asked, columns) =
+            (Arc::new(Asked::Write { name, query, write: Box::new(write) }), Arc::new(Schema::empty()));
+        Ok(Prepared { asked, text: text.into(), columns, parameters: Vec::new(), fingerprint: None, part: None })
+    }
+
     /// Writes the rows of `query`. When others have written or created the table meanwhile, it is done again on what they have left.
     pub(crate) async fn save_rows(
         &self,
