@@ -1,12 +1,16 @@
 """How data frames and INSERT write Delta tables. The package deltalake reads what they have written."""
 import json
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
+import processes
 import pytest
+from conftest import PROGRAMS
 from delta_reader import changes, columns, commit, rows, version
 from deltalake import DeltaTable
 from pyspark.errors import AnalysisException, PySparkException
 from pyspark.sql import functions as F
+from pyspark.sql.connect.session import SparkSession
 from pyspark.sql.types import IntegerType, StructField, StructType
 
 DELTA = "spark.databricks.delta."
@@ -205,3 +209,28 @@ def test_a_shared_gateway_accepts_other_columns_but_changes_no_value(shared_spar
     with pytest.warns(UserWarning) as warned:
         shared_spark.conf.set("my.key", "1")
     assert any("overwriteSchema" in str(warning.message) for warning in warned)
+
+
+def test_the_right_to_insert_allows_no_new_table_or_column(tmp_path, shared_warehouse):
+    users = [subprocess.check_output([PROGRAMS / "lake", "gateway", "user", *user], input=b"right\n") for user in (["root", "--admin"], ["ann"])]
+    (tmp_path / "users").write_bytes(b"".join(users))
+    path = shared_warehouse / "t"
+    with processes.Gateway(tmp_path / "gateway", shared_warehouse, "--users", tmp_path / "users", programs=PROGRAMS) as gateway:
+        address = "sc://localhost:" + gateway.ports["connect"].rsplit(":", 1)[1]
+        root, ann = (SparkSession.builder.remote(f"{address}/;token={name}:right").create() for name in ("root", "ann"))
+        write(root, "SELECT 1 AS id", path=path)
+        root.sql("GRANT SELECT, INSERT ON t TO ann")
+        write(ann, "SELECT 2 AS id", path=path)
+        ann.conf.set(DELTA + "schema.autoMerge.enabled", "true")
+        for denied in [
+            lambda: write(ann, "SELECT 3 AS id", "overwrite", path),
+            lambda: write(ann, "SELECT 3 AS id", path=shared_warehouse / "new"),
+            lambda: write(ann, "SELECT 3 AS id, 4 AS extra", path=path),
+            lambda: ann.sql("MERGE INTO t USING (SELECT 3 AS id, 4 AS extra) s ON t.id = s.id WHEN NOT MATCHED THEN INSERT *"),
+            lambda: ann.sql("WITH s AS (SELECT 1) DELETE FROM t"),
+        ]:
+            with pytest.raises(PySparkException, match="no-right"):
+                denied()
+        root.stop()
+        ann.stop()
+    assert rows(path) == [(1,), (2,)]
