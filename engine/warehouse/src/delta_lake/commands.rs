@@ -37,9 +37,7 @@ impl Session {
             Action::Clone(spec) => {
                 let placement = Box::pin(self.placement(name, spec.location.as_deref(), spec.otherwise)).await?;
                 let cloned = Box::pin(self.clone_table(&placement.sight, name, spec)).await?;
-                if cloned.is_some() {
-                    Box::pin(self.name_table(name, placement)).await?;
-                }
+                Box::pin(self.name_table(name, placement)).await?;
                 ("CREATE TABLE", cloned.as_ref().map(metrics::cloned).transpose()?)
             }
             Action::Convert(partitions) => {
