@@ -8,7 +8,9 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Fields};
 use datafusion::common::{Column, ScalarValue};
 use datafusion::functions_window::expr_fn::row_number;
-use datafusion::logical_expr::{Expr, ExprFunctionExt, LogicalPlan, LogicalPlanBuilder, cast, ident, lit};
+use datafusion::logical_expr::{
+    Expr, ExprFunctionExt, ExprSchemable as _, LogicalPlan, LogicalPlanBuilder, cast, ident, lit,
+};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::keyed::decision::{OUTCOME, ROWS};
@@ -193,6 +195,11 @@ fn typed(plan: LogicalPlan, fields: &Fields, language: Language) -> Result<Logic
     }
     let has_clauses = columns.first().is_some_and(|outcome| !outcome.column_refs().is_empty());
     for (column, field) in columns.iter_mut().skip(1).zip(fields) {
+        // Nested values get their types later, by the names of their fields, which NULL does not have.
+        if field.data_type().is_nested() && column.get_type(projection.input.schema()).is_ok_and(|kind| kind.is_null())
+        {
+            *column = lit(ScalarValue::try_from(field.data_type())?);
+        }
         if let Expr::ScalarFunction(mut case) = column.clone().unalias()
             && has_clauses
             && case.func.name() == "spark_case"
