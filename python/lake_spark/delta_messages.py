@@ -57,9 +57,9 @@ def send_command(spark: Any, kind: Command, fields: Fields) -> None:
     spark.client.execute_command(command)
 
 
-def expression(spark: Any, value: Any, name: str = "'condition'") -> Any:
+def expression(spark: Any, value: Any) -> Any:
     if not isinstance(value, (str, Column)):
-        raise TypeError(f"{name} must be a Spark SQL Column or a string of SQL, and is {type(value).__name__}")
+        raise TypeError(f"'condition' must be a Spark SQL Column or a string of SQL, and is {type(value).__name__}")
     column: Any = functions.expr(value) if isinstance(value, str) else value
     return column.to_plan(spark.client)
 
@@ -71,8 +71,12 @@ def optional_condition(spark: Any, value: Any) -> Any:
 def assignments(spark: Any, values: Any, name: str) -> list[Fields]:
     if values is None:
         raise ValueError(f"{name} cannot be None")
-    return [{1: expression(spark, functions.col(checked(column, str, f"Keys of dict in {name}"))),
-             2: expression(spark, value, f"Values of dict in {name}")} for column, value in checked(values, dict, name).items()]
+    for column, value in checked(values, dict, name).items():
+        if not isinstance(column, str):
+            raise TypeError(f"Keys of dict in {name} must contain only names of columns, and one is {type(column).__name__}")
+        if not isinstance(value, (str, Column)):
+            raise TypeError(f"Values of dict in {name} must contain only Columns or SQL, and one is {type(value).__name__}: use lit()")
+    return [{1: expression(spark, functions.col(column)), 2: expression(spark, value)} for column, value in values.items()]
 
 
 def column_names(columns: tuple[Any, ...]) -> list[str]:

@@ -11,6 +11,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
+from pyspark.errors import UnsupportedOperationException
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.plan import Limit, LogicalPlan, SubqueryAlias
 from pyspark.sql.connect.types import pyspark_types_to_proto_types
@@ -61,7 +62,11 @@ class DeltaTable(Substitute, ClassicTable):  # type: ignore[misc]
     @classmethod
     @entry_point
     def forPath(cls, sparkSession: Any, path: str, hadoopConf: dict[str, str] | None = None) -> DeltaTable:
-        return cls(sparkSession, {1: {1: absolute_path(path), 2: wire.map_entries(hadoopConf or {})}})
+        for key, value in (hadoopConf or {}).items():
+            is_used = path.startswith(("s3://", "s3a://")) and key.startswith("fs.s3a.")
+            if is_used and sparkSession.conf.get(f"spark.hadoop.{key}", None) != value:
+                raise UnsupportedOperationException(f"{key} for one DeltaTable is not supported: set spark.hadoop.{key} for the session")
+        return cls(sparkSession, {1: {1: absolute_path(path)}})
 
     @classmethod
     @entry_point
@@ -138,10 +143,12 @@ class DeltaTable(Substitute, ClassicTable):  # type: ignore[misc]
         return DeltaOptimizeBuilder(self._spark, self._table)
 
     def restoreToVersion(self, version: int) -> Any:
-        return execute(self._spark, DeltaPlan(Relation.RESTORE, {1: self._table, 2: checked(version, int, "version", ValueError)}))
+        self._verify_type_int(version, "version")
+        return execute(self._spark, DeltaPlan(Relation.RESTORE, {1: self._table, 2: version}))
 
     def restoreToTimestamp(self, timestamp: str) -> Any:
-        return execute(self._spark, DeltaPlan(Relation.RESTORE, {1: self._table, 3: checked(timestamp, str, "timestamp", ValueError)}))
+        self._verify_type_str(timestamp, "timestamp")
+        return execute(self._spark, DeltaPlan(Relation.RESTORE, {1: self._table, 3: timestamp}))
 
     def vacuum(self, retentionHours: float | None = None) -> Any:
         self._send(Command.VACUUM, {2: None if retentionHours is None else float(retentionHours)})
