@@ -155,7 +155,8 @@ impl Placement {
     ) -> Result<Option<Vec<RecordBatch>>> {
         let Some(workers) = self.workers.as_ref().filter(|_| !fallback.is_paused()) else { return Ok(None) };
         let target = write_location(&query.plan);
-        if target.is_some_and(|target| fallback.unshared.lock().contains(&self.stores.origin(target))) {
+        let is_unshared = target.is_some_and(|target| fallback.unshared.lock().contains(&self.stores.origin(target)));
+        if is_unshared || !can_travel(&query.plan, &self.context)? {
             return Ok(None);
         }
         let outcome = workers.run(query.clone(), progress.clone()).await;

@@ -253,7 +253,7 @@ impl Writing<'_> {
 
     fn writer<'b>(&'b self, spec: WriteSpec, moment: DateTime<Utc>, runner: &'b Placement) -> Writer<'b> {
         Writer {
-            table: self.name.to_string(),
+            table: Outside::location(self.name).map_or_else(|| self.name.to_string(), String::from),
             spec,
             session: &runner.context,
             moment,
