@@ -1,6 +1,7 @@
 """A program with a master and with S3: its application, what workers run, and what they cannot."""
 import json
 import subprocess
+import urllib.request
 
 import processes
 import pytest
@@ -138,6 +139,9 @@ def test_namesakes_run_at_once_and_end_by_exit_code_or_kill(connect, cluster, su
     assert done.returncode == 3, done.stderr
     status = cluster.ended(done.stdout.strip())
     assert status["state"] == "FAILED" and "exit code 3" in json.dumps(status)
+    with urllib.request.urlopen(f"http://{cluster.http}/applications/{done.stdout.strip()}") as answer:
+        page = answer.read().decode()
+    assert "exit code 3" in page and 'id="queries"' in page and 'id="steps"' not in page
     cluster.cancel(spark.sparkContext.applicationId)
     assert cluster.ended(spark.sparkContext.applicationId)["state"] == "KILLED"
     with pytest.raises(Exception, match="killed on request"):

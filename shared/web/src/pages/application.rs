@@ -68,7 +68,8 @@ pub struct Application<'a> {
 /// The page.
 pub fn application(application: &Application<'_>) -> Page {
     let record = application.record;
-    if record.summary.is_session() {
+    // A PySpark program has this suffix, which the name of no job.toml can have.
+    if record.summary.is_session() || record.summary.job_name.contains(" (PySpark") {
         return session(application);
     }
     let body = [
@@ -98,13 +99,16 @@ fn page(record: &ApplicationRecord, body: impl IntoIterator<Item = Html>) -> Pag
     page
 }
 
-/// The page of a process that runs queries of people: there are no steps to show.
+/// The page of a process that runs queries of people or of a program: there are no steps to show.
 fn session(application: &Application<'_>) -> Page {
     let record = application.record;
     let summary = &record.summary;
     let name = element("h1", &[], &[text(shown_name(summary)), text(" "), state(summary)]);
     let head = element("div", &[("class", "title")], &[name, application.kill_form()]);
     let mut body: Vec<Html> = vec![head];
+    if !summary.is_session() {
+        body.push(failed::notice(summary));
+    }
     body.extend(remarks(record));
     body.extend([course::queries(application), application.facts()]);
     page(record, body)
