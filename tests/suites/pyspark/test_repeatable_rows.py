@@ -1,0 +1,82 @@
+"""Cached data frames, random values and sorted rows are the same at each read."""
+from pyspark.sql import Window
+from pyspark.sql import functions as F
+
+
+def rows(frame):
+    return sorted(map(tuple, frame.collect()))
+
+
+def test_cached_rows_stay_until_their_table_is_written(shared_spark):
+    spark = shared_spark
+    spark.range(3).write.saveAsTable("t")
+    keyed = spark.table("t").withColumn("key", F.expr("uuid()"))
+    keyed.createTempView("before")
+    keyed.cache().createTempView("after")
+    first = rows(keyed)
+    keyed.write.saveAsTable("other")
+    same = [keyed.withColumn("n", F.lit(1)).drop("n"), *map(spark.table, ("before", "after", "other"))]
+    assert [rows(frame) for frame in same] == [first] * 4
+    assert keyed.join(keyed.select("key"), "key").count() == 3
+    spark.sql("INSERT INTO t VALUES (3)")
+    second = rows(spark.table("after"))
+    assert len(second) == 4 and rows(keyed) == second
+    keyed.unpersist()
+    assert rows(keyed) != second and rows(spark.table("after")) != rows(spark.table("after"))
+
+
+def test_cached_files_may_go_and_are_read_again_after_a_write(spark, tmp_path):
+    spark.range(2).write.parquet("in")
+    frame = spark.read.parquet("in").cache()
+    doubled = frame.select((F.col("id") * 2).alias("n")).cache()
+    assert doubled.count() == 2
+    spark.range(2, 3).write.mode("append").parquet("in")
+    assert doubled.count() == 3
+    (tmp_path / "in").rename(tmp_path / "done")
+    assert rows(frame.withColumn("id", frame.id * 2)) == rows(doubled) == [(0,), (2,), (4,)]
+    assert doubled.orderBy(F.desc("id")).first().n == 4
+
+
+def test_cache_table_keeps_more_rows_than_stay_in_memory(spark):
+    def digest():
+        return spark.sql("SELECT count(*), min(key), max(at) FROM v").first()
+
+    spark.sql("CACHE TABLE v AS SELECT id, uuid() AS key, now() AS at FROM range(40000)")
+    first = digest()
+    assert spark.catalog.isCached("v") and first == digest() and first[0] == 40000
+    spark.catalog.refreshTable("v")
+    assert first != digest() == digest()
+    spark.sql("UNCACHE TABLE v")
+    assert not spark.catalog.isCached("v") and digest() != digest()
+    spark.table("v").cache()
+    assert digest() == digest()
+    spark.sql("CREATE OR REPLACE TEMP VIEW v AS SELECT 1 AS key, 2 AS at")
+    assert tuple(digest()) == (1, 1, 2)
+
+
+def test_random_values_belong_to_their_rows(spark):
+    shuffled = spark.range(100).union(spark.range(100, 200)).distinct().withColumn("at", F.current_timestamp())
+    for value in (F.rand(), F.randn(7), F.upper(F.expr("uuid()"))):
+        for frame in (shuffled.withColumn("r", value).drop("at"), shuffled.select("id", value.alias("r"))):
+            found = rows(frame)
+            assert len({r for _, r in found}) == 200 and rows(frame.filter("id >= 150")) == found[150:]
+    for frame in (shuffled.sample(0.5), shuffled.filter(F.rand() < 0.5), shuffled.orderBy(F.rand()).limit(50)):
+        assert rows(frame.select("id")) == rows(frame.select("id")) != []
+    one, other = (rows(part.select("id")) for part in shuffled.randomSplit([0.5, 0.5]))
+    assert sorted(one + other) == [(n,) for n in range(200)]
+    exploded = spark.range(1).withColumn("n", F.explode(F.array(F.lit(1), F.lit(2)))).withColumn("r", F.rand())
+    assert len({row.r for row in exploded.collect()}) == 2
+    assert [row.id for row in shuffled.orderBy(F.desc("id")).withColumn("r", F.rand()).take(2)] == [199, 198]
+
+
+def test_a_sort_holds_for_the_steps_that_depend_on_order(spark):
+    frame = spark.range(6).select((F.col("id") % 2).alias("k"), F.col("id").alias("v"), (-F.col("id")).alias("key"))
+    for ordered in (frame.orderBy(F.desc("v")), frame.orderBy(F.col("key") + 1).drop("key"), frame.orderBy("key").cache()):
+        assert rows(ordered.dropDuplicates(["k"]).select("v")) == [(4,), (5,)]
+        odd = F.when(F.col("k") == 1, F.col("v"))
+        assert rows(ordered.groupBy("k").agg(F.first("v"), F.last("v"), F.collect_list(odd))) == [(0, 4, 0, []), (1, 5, 1, [5, 3, 1])]
+        numbered = ordered.withColumn("n", F.row_number().over(Window.orderBy(F.monotonically_increasing_id())))
+        assert rows(numbered.select("n", "v")) == [(n + 1, 5 - n) for n in range(6)]
+    assert spark.sql("SELECT array_agg(string(id) ORDER BY id DESC) FROM range(3)").first()[0] == ["2", "1", "0"]
+    for made in (frame, spark.createDataFrame([(1,)], "a int")):
+        assert made.select(F.input_file_name()).first()[0] == ""

@@ -1,0 +1,119 @@
+"""Settings are honoured, change no result, or stop the first statement that they would change."""
+import datetime
+
+import pyarrow
+import pyarrow.parquet
+import pytest
+from pyspark import errors
+from pyspark.sql import functions as F
+
+
+def value(spark, expression):
+    return spark.sql(f"SELECT {expression}").first()[0]
+
+
+def test_a_setting_stops_only_the_statements_that_it_would_change(spark, tmp_path):
+    for name, year in (("old", 1200), ("new", 2020)):
+        pyarrow.parquet.write_table(pyarrow.table({"day": [datetime.date(year, 1, 5)]}), tmp_path / f"{name}.parquet")
+    for key in ("spark.executor.memory", "spark.sql.adaptive.coalescePartitions.minPartitionSize", "my.own"):
+        spark.conf.set(key, "1g")
+    for key, setting, statement in [
+        ("spark.sql.legacy.sizeOfNull", "false", lambda: value(spark, "size(array(1))")),
+        ("spark.sql.caseSensitive", "true", lambda: spark.range(1).withColumn("ID", F.lit(1)).collect()),
+        ("spark.sql.catalog.ice", "a.Catalog", lambda: spark.range(1).write.saveAsTable("ice.default.t")),
+        ("spark.databricks.delta.unheardOf", "1", lambda: spark.range(1).write.format("delta").save("t")),
+        ("spark.sql.parquet.datetimeRebaseModeInRead", "LEGACY", lambda: spark.read.parquet("old.parquet").collect()),
+    ]:
+        spark.conf.set(key, setting)
+        assert spark.read.parquet("new.parquet").withColumnRenamed("day", "Day").count() == 1
+        with pytest.raises(errors.UnsupportedOperationException, match=key):
+            statement()
+        spark.conf.unset(key)
+    spark.conf.set("spark.sql.legacy.unheardOf", "true")
+    with pytest.raises(errors.UnsupportedOperationException, match="unheardOf"):
+        value(spark, "1")
+    spark.sql("RESET")
+    assert value(spark, "1") == 1
+    assert (spark.conf.get("spark.app.name"), spark.conf.get("my.own", None)) == ("test", None)
+    assert (spark.conf.get("spark.sql.shuffle.partitions"), spark.conf.get("spark.sql.shuffle.partitions", "8")) == ("200", "8")
+
+
+def test_a_shared_gateway_warns_and_keeps_secrets(shared_spark, shared_warehouse):
+    with pytest.warns(UserWarning, match="sizeOfNull"):
+        shared_spark.conf.set("spark.sql.legacy.sizeOfNull", "false")
+    assert value(shared_spark, "size(array(1))") == 1
+    assert value(shared_spark, "'${env:PATH} ${unset}'") == "${env:PATH} ${unset}"
+    shared_spark.conf.set("my.password", "hunter2")
+    assert shared_spark.conf.get("my.password") == "hunter2"
+    assert "redacted" in dict(shared_spark.sql("SET").collect())["my.password"]
+    with pytest.raises(errors.UnsupportedOperationException, match="secret"):
+        value(shared_spark, "'${my.password}'")
+    stored = b"".join(file.read_bytes() for file in shared_warehouse.rglob("*") if file.is_file())
+    assert b"sizeOfNull" in stored and b"hunter2" not in stored
+
+
+def test_variables_have_the_value_that_they_had_at_the_call(spark):
+    spark.sql("SET day = '2026-01-05'")
+    spark.sql("SET hivevar:n=3")
+    frame = spark.sql("SELECT ${day} AS a, ${n} + ${hivevar:n} AS b, '${unset}' AS c, :p AS d", {"p": "${n}"})
+    spark.sql("RESET day")
+    assert tuple(frame.first()) == ("2026-01-05", 6, "", "${n}")
+    assert tuple(spark.sql("SET day").first()) == ("day", "<undefined>")
+    spark.conf.set("loop", "${loop}")
+    with pytest.raises(errors.UnsupportedOperationException, match="expands"):
+        value(spark, "'${loop}'")
+
+
+def test_the_legacy_parser_and_the_time_zone_hold_in_views_too(spark):
+    assert value(spark, "try_to_date('1/5/2020', 'MM/dd/yyyy')") is None
+    spark.conf.set("spark.sql.legacy.timeParserPolicy", "LEGACY")
+    spark.conf.set("spark.sql.ansi.enabled", "false")
+    cases = [("1/5/2020 8:26", "MM/dd/yyyy", "2020-01-05 00:00:00"), ("5 January 99", "dd MMM yy", "1999-01-05 00:00:00"),
+             ("202001058", "yyyyMMddHH", "2020-01-05 08:00:00"), ("1.5", "s.S", "1970-01-01 00:00:01.005"), ("2/30", "M/d", None)]
+    spark.createDataFrame(cases, "a string, b string, c string").selectExpr("string(to_timestamp(a, b)) AS t").createTempView("v")
+    assert [row.t for row in spark.table("v").collect()] == [case[2] for case in cases]
+    assert value(spark, "to_date('1/5/2020', 'MM/dd/yyyy')") == datetime.date(2020, 1, 5)
+    assert value(spark, "unix_timestamp('1970-1-1 0:0:7')") == 7
+    spark.sql("SET TIME ZONE 'Asia/Tokyo'")
+    assert spark.conf.get("spark.sql.session.timeZone") == "Asia/Tokyo"
+    spark.range(1).select(F.hour(F.timestamp_seconds("id")).alias("h")).createTempView("hours")
+    assert spark.table("hours").first().h == 9
+
+
+def test_errors_have_the_class_and_condition_of_spark(spark):
+    for statement, error, condition in [
+        ("SELECT CAST('x' AS INT)", errors.NumberFormatException, "CAST_INVALID_INPUT"),
+        ("SELECT CAST('x' AS DATE)", errors.DateTimeException, "CAST_INVALID_INPUT"),
+        ("SELECT to_date('x', 'yyyy')", errors.DateTimeException, "CANNOT_PARSE_TIMESTAMP"),
+        ("SELECT CAST(3000000000 AS INT)", errors.ArithmeticException, "CAST_OVERFLOW"),
+        ("SELECT 2147483647 + 1", errors.ArithmeticException, "ARITHMETIC_OVERFLOW"),
+        ("SELECT array(1)[3]", errors.ArrayIndexOutOfBoundsException, "INVALID_ARRAY_INDEX"),
+        ("SELECT map(1, 1, 1, 2)", errors.SparkRuntimeException, "DUPLICATED_MAP_KEY"),
+        ("SELECT unheard_of(1)", errors.AnalysisException, "UNRESOLVED_ROUTINE"),
+        ("SELECT 1 UNION SELECT 1, 2", errors.AnalysisException, "NUM_COLUMNS_MISMATCH"),
+        ("SELECT id FROM range(1) a, range(1) b", errors.AnalysisException, "AMBIGUOUS_REFERENCE"),
+        ("SELECT CAST(1 AS unheard_of)", errors.ParseException, "UNSUPPORTED_DATATYPE"),
+        ("USE unheard_of", errors.AnalysisException, "SCHEMA_NOT_FOUND"),
+        ("SET spark.sql.ansi.enabled = maybe", errors.IllegalArgumentException, "INVALID_CONF_VALUE"),
+    ]:
+        with pytest.raises(error, match=condition):
+            spark.sql(statement).collect()
+
+
+def test_a_client_of_spark_3_has_ansi_mode_off(shared_spark, monkeypatch):
+    monkeypatch.setattr("pyspark.sql.connect.client.core.__version__", "3.5.1")
+    assert value(shared_spark, "1 / 0") is None and shared_spark.conf.get("spark.sql.ansi.enabled") == "false"
+    shared_spark.conf.set("spark.sql.ansi.enabled", "true")
+    with pytest.raises(errors.ArithmeticException):
+        value(shared_spark, "1 / 0")
+
+
+def test_a_checkpoint_of_spark_is_refused(shared_spark, tmp_path):
+    shared_spark.range(3).write.saveAsTable("source")
+    (tmp_path / "old/offsets").mkdir(parents=True)
+    (tmp_path / "old/offsets/0").write_text("v1\n")
+    writer = shared_spark.readStream.table("source").writeStream.trigger(availableNow=True)
+    with pytest.raises(errors.UnsupportedOperationException, match="Spark has written"):
+        writer.option("checkpointLocation", str(tmp_path / "old")).toTable("copy")
+    writer.option("checkpointLocation", str(tmp_path / "new")).toTable("copy")
+    assert shared_spark.table("copy").count() == 3
