@@ -113,10 +113,12 @@ impl Session {
             Otherwise::Leave if is_taken => Ok(None),
             _ if is_taken && (otherwise == Otherwise::Fail || placement.is_new) => Err(name_taken("table", name)),
             _ if found.is_none() && placement.sight.objects.views.contains_key(name) => Err(name_taken("view", name)),
-            _ if clauses.must_exist && placement.is_new => Err(EngineError::not_found(
-                "table",
-                format!("table {name} cannot be found: write CREATE OR REPLACE TABLE"),
-            )),
+            _ if clauses.must_exist && placement.is_new => {
+                let message =
+                    format!("{name} cannot be found, so there is no table to replace: write CREATE OR REPLACE TABLE");
+                self.tolerate(EngineError::not_found("table", message), "creates the table")?;
+                Ok(Some((placement, found)))
+            }
             _ => Ok(Some((placement, found))),
         }
     }

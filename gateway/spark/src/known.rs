@@ -39,6 +39,8 @@ pub(super) async fn answer(client: &Client, asked: &Asked) -> Result<Rows, Fault
             let bytes = files.iter().map(|file| file.size).sum();
             let asked = table.clone();
             let last = apart(move || async move { commits(&asked, 1).await }).await?;
+            let is_unnamed = client.warehouse.is_private() && foreign(name).iter().any(|name| name.path.is_some());
+            let name = (!is_unnamed).then(|| name.replace('`', ""));
             detail(name, &table, files.len(), bytes, last.first().map(|commit| commit.committed_at_ms))
         }
         Asked::IsTable(name) => match table(client, name, "details").await {
@@ -66,7 +68,13 @@ async fn table(client: &Client, name: &str, wanted: &str) -> Result<Snapshot, Fa
 }
 
 /// With Spark's columns in their order. `modified_ms` is the time of the last commit.
-fn detail(name: &str, table: &Snapshot, files: usize, bytes: u64, modified_ms: Option<i64>) -> Result<Rows, Fault> {
+fn detail(
+    name: Option<String>,
+    table: &Snapshot,
+    files: usize,
+    bytes: u64,
+    modified_ms: Option<i64>,
+) -> Result<Rows, Fault> {
     let mut properties = MapBuilder::new(None, StringBuilder::new(), StringBuilder::new());
     for (key, value) in table.properties() {
         properties.keys().append_value(key);
@@ -87,7 +95,7 @@ fn detail(name: &str, table: &Snapshot, files: usize, bytes: u64, modified_ms: O
     rows([
         ("format", text("delta")),
         ("id", text(table.id())),
-        ("name", text(&name.replace('`', ""))),
+        ("name", texts([name].into_iter())),
         ("description", texts([table.description().map(str::to_owned)].into_iter())),
         ("location", text(table.location().as_str())),
         ("createdAt", time(table.created_at_ms())),

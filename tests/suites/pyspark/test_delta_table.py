@@ -139,6 +139,7 @@ def test_a_shared_gateway_keeps_its_answers_and_its_limits(shared_spark: Any, tm
     assert (dict(history.dtypes)["job"], history.first().operationMetrics["numFiles"], history.count()) == ("string", "1", 3)
     assert shared_spark.sql("CREATE TABLE u SHALLOW CLONE t VERSION AS OF 0").first().source_num_of_files == 1
     assert rows(shared_spark.table("u")) == [(1,)]
+    assert DeltaTable.replace(shared_spark).tableName("missing").addColumn("item", "int").execute().toDF().columns == ["item"]
     for text in (f"CREATE TABLE delta.`{tmp_path}/u` DEEP CLONE t", f"CONVERT TO DELTA parquet.`{tmp_path}`",
                  f"SELECT * FROM table_changes_by_path('{tmp_path}', 0)"):
         with pytest.raises(Exception, match="folders of the warehouse"):

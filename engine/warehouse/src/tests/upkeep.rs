@@ -174,3 +174,27 @@ fn a_condition_means_in_spark_what_it_means_in_the_language_of_its_statement() {
     let text = r"OPTIMIZE t WHERE `Shop` = 'C:\\new'";
     assert_eq!(condition(Language::Spark, text), r"`Shop` = 'C:\\new'");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clones_and_feeds_take_the_right_to_read_and_other_commands_that_of_the_owner() {
+    let client = client(Language::Spark).await.with_sales().await;
+    client.run("GRANT CREATE ON SCHEMA gold TO ann").await;
+    let ann = client.warehouse.session_of(User::Named("ann".to_owned()), Language::Spark).unwrap();
+    ann.answer_as_delta();
+    let clone = "CREATE TABLE gold.mine SHALLOW CLONE gold.sales";
+    for text in [clone, "SELECT * FROM table_changes('gold.sales', 0)"] {
+        assert_eq!(run(&ann, text).await.unwrap_err().code(), "no-right", "{text}");
+    }
+    client.run("GRANT SELECT ON gold.sales TO ann").await;
+    run(&ann, clone).await.unwrap();
+    run(&ann, "VACUUM gold.mine").await.unwrap();
+    for text in [
+        "CREATE OR REPLACE TABLE gold.sales DEEP CLONE gold.mine",
+        "CONVERT TO DELTA gold.files",
+        "GENERATE symlink_format_manifest FOR TABLE gold.sales",
+        "ALTER TABLE gold.sales DROP FEATURE checkConstraints",
+        "VACUUM gold.sales",
+    ] {
+        assert_eq!(run(&ann, text).await.unwrap_err().code(), "no-right", "{text}");
+    }
+}
