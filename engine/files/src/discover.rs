@@ -103,7 +103,7 @@ pub(super) async fn own_columns(listing: &Listing, spec: &ScanSpec) -> Result<Sc
     })
 }
 
-fn has_other_case(table: &Schema, file: &Schema) -> bool {
+pub(super) fn has_other_case(table: &Schema, file: &Schema) -> bool {
     let mut names = table.fields().iter().map(|field| field.name());
     names.any(|name| schema::column_of(file, name).is_some_and(|at| file.field(at).name() != name))
 }

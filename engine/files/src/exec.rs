@@ -24,7 +24,7 @@ use lake_engine_base::wire_node::{only_input, over_one_input, properties};
 use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, Result, flow, worklist};
 use lake_engine_stores::Stores;
-use lake_job::{CsvOptions, ExcelOptions, FileFormat, ParseMode};
+use lake_job::{CsvOptions, ExcelOptions, FileFormat, FilesSource, ParseMode};
 use serde::{Deserialize, Serialize};
 use url::Url;
 
@@ -34,6 +34,7 @@ use super::gaps::Gaps;
 use super::input::OpenFile;
 use super::listing::{Listing, display_name};
 use super::pieces::{Part, Piece};
+use super::spark::{self, SparkScan};
 use super::text::{TextPlan, column_names};
 use super::{avro, encoding, json, parquet, xlsx};
 
@@ -90,9 +91,39 @@ pub(super) struct ScanSpec {
     /// What the footers of Parquet files say about columns. It is for planning, and does not travel.
     #[serde(skip)]
     pub estimates: Vec<(Field, ColumnStatistics)>,
+    /// With it, the files are read by Spark's rules, and not by the options above.
+    #[serde(default)]
+    pub spark: Option<SparkScan>,
 }
 
 impl ScanSpec {
+    /// What a source says, before its files of so many `bytes` are looked into.
+    pub(super) fn new(source_name: &str, base: Url, source: &FilesSource, bytes: u64) -> Self {
+        Self {
+            source: source_name.to_owned(),
+            base,
+            format: source.format,
+            mode: source.mode,
+            csv: source.csv.clone(),
+            excel: source.excel.clone(),
+            found: csv::Found::default(),
+            encoding: source.encoding.clone(),
+            notes: Vec::new(),
+            is_declared: source.schema.is_some(),
+            is_sampled: false,
+            has_other_case: false,
+            folders: Vec::new(),
+            partly_in_folders: Vec::new(),
+            time_zone: None,
+            projection: Vec::new(),
+            fetch: None,
+            rows: None,
+            estimates: Vec::new(),
+            bytes: usize::try_from(bytes).unwrap_or(usize::MAX),
+            spark: None,
+        }
+    }
+
     /// Whether the files name their columns.
     pub(super) fn has_names(&self) -> bool {
         match self.format {
@@ -201,17 +232,8 @@ impl ExecutionPlan for FilesScanExec {
             zone: spec.time_zone.as_deref().map_or(Ok(Zone::UTC), Zone::named)?,
         };
         let reader = Arc::new(reader);
-        let lists = self.input.execute(partition, context)?.map_err(EngineError::from);
-        let pieces = lists
-            .map(|list| worklist::pieces::<Piece>(&list?))
-            .map_ok(|pieces| stream::iter(pieces).map(Ok::<Piece, EngineError>))
-            .try_flatten();
-        let batches = pieces
-            .and_then(move |piece| {
-                let reader = reader.clone();
-                async move { reader.open(piece).await }
-            })
-            .try_flatten();
+        let lists = self.input.execute(partition, context)?;
+        let batches = if spec.spark.is_some() { spark::read_pieces(reader, lists) } else { reader.read_pieces(lists) };
         let batches = batches.map_err(DataFusionError::from);
         let batches = Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches));
         // What it counts would be counted twice. Reading stops behind the last row that is wanted.
@@ -238,19 +260,34 @@ impl ExecutionPlan for FilesScanExec {
 }
 
 /// Opens pieces within one task.
-struct Reader {
-    scan: Arc<Scan>,
+pub(super) struct Reader {
+    pub(super) scan: Arc<Scan>,
     assembly: Arc<Assembly>,
-    stores: Arc<Stores>,
+    pub(super) stores: Arc<Stores>,
     batch_rows: usize,
-    scanned: Count,
-    context: Arc<TaskContext>,
-    footer: Arc<parquet::LastFooter>,
+    pub(super) scanned: Count,
+    pub(super) context: Arc<TaskContext>,
+    pub(super) footer: Arc<parquet::LastFooter>,
     tally: Arc<Tally>,
     zone: Zone,
 }
 
 impl Reader {
+    fn read_pieces(self: Arc<Self>, lists: SendableRecordBatchStream) -> BoxStream<'static, Result<RecordBatch>> {
+        let pieces = lists
+            .map_err(EngineError::from)
+            .map(|list| worklist::pieces::<Piece>(&list?))
+            .map_ok(|pieces| stream::iter(pieces).map(Ok::<Piece, EngineError>))
+            .try_flatten();
+        pieces
+            .and_then(move |piece| {
+                let reader = self.clone();
+                async move { reader.open(piece).await }
+            })
+            .try_flatten()
+            .boxed()
+    }
+
     /// The rows of a piece, with what its folders say.
     async fn open(&self, piece: Piece) -> Result<BoxStream<'static, Result<RecordBatch>>> {
         let Scan { spec, table, .. } = self.scan.as_ref();
@@ -347,7 +384,7 @@ impl Reader {
     }
 }
 
-fn range(part: &Part, file: &OpenFile) -> (u64, u64) {
+pub(super) fn range(part: &Part, file: &OpenFile) -> (u64, u64) {
     match part {
         Part::Lines { start, end } => (*start, *end),
         Part::Whole | Part::RowGroups { .. } => (0, file.file.size),

@@ -1,9 +1,10 @@
-//! `input_file_name()`: the file that a row was read from. Pure.
+//! `input_file_name()` and `_metadata`: the file that a row was read from. Pure.
 //!
 //! The scan gets one more column, and each step between it and the call passes that column on. It is in no result.
 
 use std::sync::Arc;
 
+use arrow::datatypes::{DataType, Field};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Column, plan_err};
@@ -12,20 +13,46 @@ use datafusion::datasource::{MemTable, TableType, provider_as_source, source_as_
 use datafusion::error::Result;
 use datafusion::functions_table::generate_series::GenerateSeriesTable;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection, TableScan, Union, lit};
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, LogicalPlan, LogicalPlanBuilder, Projection, TableScan, Union, Volatility, create_udf, lit,
+};
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::dialect::{self, FILE_NAME};
 
 use super::provider::FilesProvider;
+use super::spark::{FileTable, metadata_type};
 
-const COLUMN: &str = "__input_file_name";
+/// The function that gives Spark's hidden column `_metadata`.
+pub const FILE_METADATA: &str = "input_file_metadata";
+
+/// What a query asks about the file of a row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum FileCall {
+    Name,
+    Metadata,
+}
+
+impl FileCall {
+    fn function(self) -> &'static str {
+        match self {
+            Self::Name => FILE_NAME,
+            Self::Metadata => FILE_METADATA,
+        }
+    }
+
+    fn column(self) -> String {
+        format!("__{}", self.function())
+    }
+}
 
 /// The session, whose queries can call the function if their SQL is Spark's.
 pub fn with_file_names(session: SessionContext) -> SessionContext {
     let is_spark = dialect::is_spoken(&session.state_ref().read());
     if is_spark {
         session.add_analyzer_rule(Arc::new(FileNames));
+        let unanswered = Arc::new(|_: &[ColumnarValue]| refused::<ColumnarValue>());
+        session.register_udf(create_udf(FILE_METADATA, Vec::new(), metadata_type(), Volatility::Volatile, unanswered));
     }
     session
 }
@@ -40,15 +67,16 @@ impl AnalyzerRule for FileNames {
     }
 
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
-        Ok(plan.transform_up_with_subqueries(answered)?.data)
+        let plan = plan.transform_up_with_subqueries(|step| answered(step, FileCall::Name))?.data;
+        Ok(plan.transform_up_with_subqueries(|step| answered(step, FileCall::Metadata))?.data)
     }
 }
 
 /// A step that reads the column in place of its calls. It gives the columns that it gave.
-fn answered(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+fn answered(plan: LogicalPlan, call: FileCall) -> Result<Transformed<LogicalPlan>> {
     let mut has_call = false;
     plan.apply_expressions(|expression| {
-        has_call |= expression.exists(|node| Ok(is_call(node)))?;
+        has_call |= expression.exists(|node| Ok(is_call(node, call)))?;
         Ok(TreeNodeRecursion::Continue)
     })?;
     if !has_call {
@@ -58,12 +86,12 @@ fn answered(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
         return refused();
     }
     let (columns, names) = (all_columns(&plan), NamePreserver::new(&plan));
-    let plan = over_names(plan)?;
-    let Some(column) = plan.inputs().into_iter().find_map(name_in) else { return refused() };
+    let plan = over_names(plan, call)?;
+    let Some(column) = plan.inputs().into_iter().find_map(|input| name_in(input, call)) else { return refused() };
     let plan = plan.map_expressions(|expression| {
         let name = names.save(&expression);
         let replaced = expression.transform_up(|node| {
-            Ok(if is_call(&node) { Transformed::yes(column.clone()) } else { Transformed::no(node) })
+            Ok(if is_call(&node, call) { Transformed::yes(column.clone()) } else { Transformed::no(node) })
         })?;
         Ok(replaced.update_data(|expression| name.restore(expression)))
     })?;
@@ -72,21 +100,22 @@ fn answered(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
 }
 
 /// The same rows with the column.
-fn with_name(plan: LogicalPlan) -> Result<LogicalPlan> {
+fn with_name(plan: LogicalPlan, call: FileCall) -> Result<LogicalPlan> {
     // A call further down has brought it this far.
-    if name_in(&plan).is_some() {
+    if name_in(&plan, call).is_some() {
         return Ok(plan);
     }
     match plan {
-        LogicalPlan::TableScan(scan) => scanned(scan),
-        LogicalPlan::Values(_) | LogicalPlan::EmptyRelation(_) => without_file(plan),
+        LogicalPlan::TableScan(scan) => scanned(scan, call),
+        LogicalPlan::Values(_) | LogicalPlan::EmptyRelation(_) => without_file(plan, call),
         LogicalPlan::Projection(Projection { mut expr, input, .. }) => {
-            let input = with_name(Arc::unwrap_or_clone(input))?;
-            expr.extend(name_in(&input));
+            let input = with_name(Arc::unwrap_or_clone(input), call)?;
+            expr.extend(name_in(&input, call));
             selected(expr, input)
         }
         LogicalPlan::Union(union) => {
-            let inputs = union.inputs.into_iter().map(|input| with_name(Arc::unwrap_or_clone(input)).map(Arc::new));
+            let inputs =
+                union.inputs.into_iter().map(|input| with_name(Arc::unwrap_or_clone(input), call).map(Arc::new));
             Ok(LogicalPlan::Union(Union::try_new_with_loose_types(inputs.collect::<Result<Vec<_>>>()?)?))
         }
         LogicalPlan::Filter(_)
@@ -94,26 +123,31 @@ fn with_name(plan: LogicalPlan) -> Result<LogicalPlan> {
         | LogicalPlan::Sort(_)
         | LogicalPlan::SubqueryAlias(_)
         | LogicalPlan::Unnest(_)
-        | LogicalPlan::Window(_) => over_names(plan)?.recompute_schema(),
+        | LogicalPlan::Window(_) => over_names(plan, call)?.recompute_schema(),
         _ => refused(),
     }
 }
 
 /// A step whose input has the column. Its own schema is still the old one.
-fn over_names(plan: LogicalPlan) -> Result<LogicalPlan> {
-    Ok(plan.map_children(|input| with_name(input).map(Transformed::yes))?.data)
+fn over_names(plan: LogicalPlan, call: FileCall) -> Result<LogicalPlan> {
+    Ok(plan.map_children(|input| with_name(input, call).map(Transformed::yes))?.data)
 }
 
-fn scanned(scan: TableScan) -> Result<LogicalPlan> {
+fn scanned(scan: TableScan, call: FileCall) -> Result<LogicalPlan> {
     let Ok(rows) = source_as_provider(&scan.source) else { return refused() };
     // An empty table stands for a source in a dry run, and for one without new files. A temporary one has cached rows.
     let is_in_memory = rows.is::<EmptyTable>() || rows.is::<MemTable>() || rows.is::<GenerateSeriesTable>();
     if is_in_memory || rows.table_type() == TableType::Temporary {
-        return without_file(LogicalPlan::TableScan(scan));
+        return without_file(LogicalPlan::TableScan(scan), call);
     }
     let is_whole = scan.projection.is_none() && scan.filters.is_empty() && scan.fetch.is_none();
-    match rows.downcast_ref::<FilesProvider>().and_then(|files| files.with_file_name(COLUMN)) {
-        Some(files) if is_whole => {
+    if let Some(files) = rows.downcast_ref::<FileTable>().filter(|_| is_whole) {
+        let kind = if call == FileCall::Name { DataType::Utf8 } else { metadata_type() };
+        let files = files.with_file_column(Field::new(call.column(), kind, true));
+        return LogicalPlanBuilder::scan(scan.table_name, provider_as_source(Arc::new(files)), None)?.build();
+    }
+    match rows.downcast_ref::<FilesProvider>().and_then(|files| files.with_file_name(&call.column())) {
+        Some(files) if is_whole && call == FileCall::Name => {
             LogicalPlanBuilder::scan(scan.table_name, provider_as_source(Arc::new(files)), None)?.build()
         }
         _ => refused(),
@@ -121,19 +155,23 @@ fn scanned(scan: TableScan) -> Result<LogicalPlan> {
 }
 
 /// Rows that come from no file have an empty name, as in Spark.
-fn without_file(plan: LogicalPlan) -> Result<LogicalPlan> {
+fn without_file(plan: LogicalPlan, call: FileCall) -> Result<LogicalPlan> {
+    if call == FileCall::Metadata {
+        return refused();
+    }
     let mut columns = all_columns(&plan);
-    columns.push(lit("").alias(COLUMN));
+    columns.push(lit("").alias(call.column()));
     selected(columns, plan)
 }
 
-fn is_call(expression: &Expr) -> bool {
-    matches!(expression, Expr::ScalarFunction(call) if call.name() == FILE_NAME)
+fn is_call(expression: &Expr, call: FileCall) -> bool {
+    matches!(expression, Expr::ScalarFunction(function) if function.name() == call.function())
 }
 
-fn name_in(plan: &LogicalPlan) -> Option<Expr> {
-    let found = plan.schema().iter().find(|(_, field)| field.name() == COLUMN);
-    found.map(|(table, _)| Expr::Column(Column::new(table.cloned(), COLUMN)))
+fn name_in(plan: &LogicalPlan, call: FileCall) -> Option<Expr> {
+    let column = call.column();
+    let found = plan.schema().iter().find(|(_, field)| *field.name() == column);
+    found.map(|(table, _)| Expr::Column(Column::new(table.cloned(), &column)))
 }
 
 fn all_columns(plan: &LogicalPlan) -> Vec<Expr> {
@@ -146,7 +184,7 @@ fn selected(columns: Vec<Expr>, input: LogicalPlan) -> Result<LogicalPlan> {
 
 fn refused<T>() -> Result<T> {
     plan_err!(
-        "input_file_name() knows only rows that come straight from a source of files: make it a column where the \
+        "input_file_name() and _metadata know only rows that come straight from a source of files: make a column where the \
          files are read, before a join, a group, a view or a table"
     )
 }

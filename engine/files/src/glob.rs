@@ -45,13 +45,13 @@ fn matches_path(pattern: &[String], path: &[&str]) -> bool {
     })
 }
 
-fn is_hidden(segment: &str) -> bool {
+pub(super) fn is_hidden(segment: &str) -> bool {
     segment.starts_with('.') || (segment.starts_with('_') && !segment.contains('='))
 }
 
 /// Files that are being copied, downloaded or edited: by Hadoop, browsers, WinSCP and rsync, Excel. And those that nobody
 /// put there: what editors keep of the version before, and what Windows notes about a folder.
-fn is_unfinished(segment: &str) -> bool {
+pub(super) fn is_unfinished(segment: &str) -> bool {
     let name = segment.to_ascii_lowercase();
     let endings = ["._copying_", ".crdownload", ".part", ".partial", ".filepart", ".tmp", "~"];
     name.starts_with("~$")
@@ -87,7 +87,7 @@ fn matches_name(pattern: &[char], name: &[char]) -> bool {
 }
 
 /// `a{b,c}d` to `abd` and `acd`; braces nest; one without its partner is a character.
-fn expand_braces(pattern: &str) -> Vec<String> {
+pub(super) fn expand_braces(pattern: &str) -> Vec<String> {
     let Some(open) = pattern.find('{') else {
         return vec![pattern.to_owned()];
     };

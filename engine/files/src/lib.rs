@@ -7,6 +7,7 @@
 //! types), `text` (what a faulty row becomes), `totals` (rows that add up the others), `days` (dates that spreadsheets
 //! saved as numbers), one per format, `exec` and `wire` (the node and its bytes),
 //! `temporary` (files of our own that are read like them), `file_names` (the file that a row is from).
+//! `spark` reads files by the rules of `spark.read`.
 //! Never here: databases, Delta tables, writing.
 
 pub mod avro;
@@ -32,6 +33,7 @@ mod parquet;
 mod pieces;
 pub mod provider;
 pub mod schema;
+pub mod spark;
 mod temporary;
 pub mod text;
 mod totals;
@@ -46,7 +48,7 @@ mod tests;
 
 pub use csv::renamed_columns;
 pub use exec::FilesScanExec;
-pub use file_names::with_file_names;
+pub use file_names::{FILE_METADATA, with_file_names};
 pub use infer::sampled;
 pub use listing::{Listing, SourceFile, base_of, display_name, fingerprint, list, urls};
 pub use provider::{FilesProvider, columns_without_files, provider, provider_of};

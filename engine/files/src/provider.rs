@@ -20,10 +20,10 @@ use lake_job::{FileFormat, FilesSource, ParseMode, RESCUED};
 
 use super::exec::{FilesScanExec, Scan, ScanSpec};
 use super::folders::{self, FolderColumn};
-use super::listing::{self, Listing};
+use super::listing::{self, Listing, SourceFile};
 use super::pieces::{self, Piece};
 use super::temporary::Temporary;
-use super::{csv, discover, schema, union};
+use super::{discover, schema, union};
 
 /// The files under a path as one table.
 #[derive(Debug, Clone)]
@@ -76,29 +76,8 @@ pub async fn provider_of(
         // Writers leave empty files and directory markers behind; alone, an empty file is a damaged one.
         listing.files.retain(|file| file.size > 0);
     }
-    let mut spec = ScanSpec {
-        source: source_name.to_owned(),
-        base: listing.base.clone(),
-        format: source.format,
-        mode: source.mode,
-        csv: source.csv.clone(),
-        excel: source.excel.clone(),
-        found: csv::Found::default(),
-        encoding: source.encoding.clone(),
-        notes: Vec::new(),
-        is_declared: declared.is_some(),
-        is_sampled: false,
-        has_other_case: false,
-        folders: Vec::new(),
-        partly_in_folders: Vec::new(),
-        time_zone: None,
-        projection: Vec::new(),
-        fetch: None,
-        rows: None,
-        estimates: Vec::new(),
-        bytes: usize::try_from(listing.files.iter().take(read).map(|file| file.size).sum::<u64>())
-            .unwrap_or(usize::MAX),
-    };
+    let bytes = listing.files.iter().take(read).map(|file| file.size).sum();
+    let mut spec = ScanSpec::new(source_name, listing.base.clone(), source, bytes);
     let base = Stores::path(&listing.base)?;
     let mut named_by_folders = folders::columns_of(base.as_ref(), listing.files.iter().map(|file| file.key.as_str()));
     if let Some(table) = declared.take() {
@@ -123,7 +102,7 @@ pub async fn provider_of(
     listing.files.truncate(read);
     row_groups.truncate(read);
     if source.format != FileFormat::Parquet {
-        spec.rows = Some(estimated_rows(&listing, &table));
+        spec.rows = Some(estimated_rows(listing.files.iter(), &table));
     }
     Ok(FilesProvider { spec, table, absent, listing, row_groups, stores: None, _temporary: None })
 }
@@ -264,8 +243,8 @@ fn checked(table: Schema, source_name: &str) -> Result<SchemaRef> {
 }
 
 /// A guess for the planner: a text field has some ten bytes, compression saves three quarters.
-fn estimated_rows(listing: &Listing, table: &Schema) -> usize {
-    let bytes: u64 = listing.files.iter().map(|file| file.text_bytes(4)).sum();
+pub(super) fn estimated_rows<'a>(files: impl Iterator<Item = &'a SourceFile>, table: &Schema) -> usize {
+    let bytes: u64 = files.map(|file| file.text_bytes(4)).sum();
     usize::try_from(bytes / (10 * table.fields().len().max(1)) as u64).unwrap_or(usize::MAX)
 }
 

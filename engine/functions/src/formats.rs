@@ -12,6 +12,7 @@ use super::call::{Call, range};
 use super::pattern::Pattern;
 use super::times::timestamp;
 use super::written;
+use crate::file_values::TimeOptions;
 use crate::string_casts;
 
 /// The options of a call: a map that is the same for all rows.
@@ -90,11 +91,16 @@ pub(super) struct TimeWriter {
 
 impl TimeWriter {
     pub(super) fn new(call: &Call<'_>, options: &Options) -> Result<Self> {
+        let (date, timestamp) = (options.get("dateFormat"), options.get("timestampFormat"));
+        Self::from_options(TimeOptions { zone: call.zone()?, date, timestamp, timestamp_ntz: None })
+    }
+
+    pub(super) fn from_options(options: TimeOptions<'_>) -> Result<Self> {
         Ok(Self {
-            zone: call.zone()?,
-            date: Pattern::new(options.get("dateFormat").unwrap_or("yyyy-MM-dd"))?,
-            time: Pattern::new(options.get("timestampFormat").unwrap_or("yyyy-MM-dd'T'HH:mm:ss.SSSXXX"))?,
-            wall_clock: Pattern::new("yyyy-MM-dd'T'HH:mm:ss.SSS")?,
+            zone: options.zone,
+            date: Pattern::new(options.date.unwrap_or("yyyy-MM-dd"))?,
+            time: Pattern::new(options.timestamp.unwrap_or("yyyy-MM-dd'T'HH:mm:ss.SSSXXX"))?,
+            wall_clock: Pattern::new(options.timestamp_ntz.unwrap_or("yyyy-MM-dd'T'HH:mm:ss.SSS"))?,
         })
     }
 

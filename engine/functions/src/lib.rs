@@ -30,6 +30,7 @@ mod csv;
 mod dates;
 mod day_times;
 mod ddl;
+pub mod file_values;
 mod formats;
 mod function;
 mod hashes;

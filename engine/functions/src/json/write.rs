@@ -31,6 +31,17 @@ pub(crate) fn all_of(values: &ArrayRef, call: &Call<'_>) -> Result<StringArray> 
     Ok(texts.as_string::<i32>().clone())
 }
 
+/// Structs, none of which is NULL, as the lines of a file.
+pub(crate) fn write_lines(rows: &ArrayRef, times: TimeWriter, keeps_nulls: bool, line_end: &str) -> Result<String> {
+    let formats = Formats { times, keeps_nulls };
+    let (write, mut text) = (writer(rows, &formats)?, String::new());
+    for row in 0..rows.len() {
+        write(row, &mut text)?;
+        text.push_str(line_end);
+    }
+    Ok(text)
+}
+
 pub(super) fn to_json(call: &Call<'_>) -> Result<ArrayRef> {
     let values = call.array(0)?;
     if *values.data_type() == variant_type() {

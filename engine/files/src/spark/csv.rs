@@ -1,0 +1,158 @@
+//! CSV as Spark reads it: fields by position, whatever the header says. Edge.
+
+pub(super) mod infer;
+mod records;
+mod syntax;
+
+use std::borrow::Cow;
+
+use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringViewArray};
+use arrow::compute::kernels::cmp::eq;
+use arrow::compute::nullif;
+use arrow::datatypes::DataType;
+use lake_engine_base::{EngineError, Result};
+use lake_kernels::csv::{Fields, plain_columns};
+use lake_proto::ErrorClass;
+
+use self::records::Records;
+use self::syntax::{FieldBuffer, Syntax};
+use super::Options;
+use super::rows::RowPlan;
+use super::scalars::ScalarParser;
+use super::text::Cursor;
+use crate::lines::{Decoded, RecordDecoder, Window};
+use crate::text::Place;
+
+/// The decoder of one piece.
+pub(super) struct CsvDecoder {
+    syntax: Syntax,
+    plan: RowPlan,
+    scalars: ScalarParser,
+    null_value: String,
+    empty_value: String,
+    awaits_header: bool,
+    checks_header: bool,
+    cursor: Cursor,
+    records: Records,
+}
+
+impl CsvDecoder {
+    pub(super) fn new(plan: RowPlan, options: &Options) -> Result<Self> {
+        Ok(Self {
+            syntax: Syntax::new(options)?,
+            records: Records::new(plan.fields.len()),
+            plan,
+            scalars: ScalarParser::new(options)?,
+            null_value: options.get("nullValue").unwrap_or_default().to_owned(),
+            empty_value: options.get("emptyValue").unwrap_or_default().to_owned(),
+            awaits_header: options.flag("header", false)?,
+            checks_header: !options.flag("enforceSchema", true)?,
+            cursor: Cursor::default(),
+        })
+    }
+
+    /// Passes one line at the start of the file, which is the header unless it is blank or a comment.
+    fn pass_header(&mut self, window: &Window<'_>, file: &str) -> Result<()> {
+        let mut header = FieldBuffer::default();
+        let line = self.cursor.rest(window).and_then(|rest| self.syntax.record(rest, window.is_last, &mut header));
+        let Some((_, next)) = line else { return Ok(()) };
+        self.cursor.advance(window, next);
+        self.awaits_header = header.ranges.is_empty();
+        if self.awaits_header || !self.checks_header {
+            return Ok(());
+        }
+        let found: Vec<&str> = (0..header.ranges.len()).map(|at| header.get(at).unwrap_or_default()).collect();
+        let expected: Vec<&str> = self.plan.fields.iter().map(|field| field.name().as_str()).collect();
+        let (found, expected) = (found.join(", "), expected.join(", "));
+        if found.to_lowercase() == expected.to_lowercase() {
+            return Ok(());
+        }
+        let message =
+            format!("the header of '{file}' has {found}, and the schema {expected}: correct one, or set enforceSchema");
+        Err(EngineError::new(ErrorClass::DataQuality, "bad-file", message))
+    }
+
+    /// Finds the next records, and returns the text that the plain ones are in.
+    fn find_records<'a>(&mut self, window: &Window<'a>) -> &'a str {
+        let (start, shape) = (self.cursor, self.records.shape(&self.syntax));
+        self.records.fill(window, &mut self.cursor, &self.syntax, shape);
+        if let Ok(text) = std::str::from_utf8(window.bytes.get(..self.cursor.at).unwrap_or_default()) {
+            return text;
+        }
+        // The general parser replaces bytes that are not UTF-8.
+        self.cursor = start;
+        self.records = Records::new(self.records.width);
+        self.records.fill(window, &mut self.cursor, &self.syntax, None);
+        ""
+    }
+
+    fn batch(&self, bytes: &[u8], text: &str, file: &str) -> Result<RecordBatch> {
+        let Records { spans, parsed, width, .. } = &self.records;
+        let mut malformed = Vec::new();
+        // Spark counts the fields of a record only when it parses all of them.
+        if !self.plan.is_parsed.contains(&false) {
+            let ragged =
+                parsed.iter().enumerate().filter(|(_, own)| own.as_ref().is_some_and(|own| own.len() != *width));
+            malformed.extend(ragged.map(|(row, _)| row));
+        }
+        let mut columns = self.plain_columns(text)?;
+        for (at, (field, column)) in self.plan.fields.iter().zip(&mut columns).enumerate() {
+            if column.is_none() && self.plan.is_parsed.get(at) == Some(&true) {
+                let cells = (0..spans.len()).map(|row| self.value(text, row, at));
+                *column = Some(self.scalars.column(field.data_type(), cells, &mut malformed)?);
+            }
+        }
+        self.plan.assemble(spans.len(), &columns, malformed, file, |row| {
+            let raw = spans.get(row).and_then(|(start, end)| bytes.get(*start as usize..*end as usize));
+            String::from_utf8_lossy(raw.unwrap_or_default())
+        })
+    }
+
+    #[inline]
+    fn value<'a>(&'a self, text: &'a str, row: usize, field: usize) -> Option<Cow<'a, str>> {
+        let value = self.records.field(text, row, field)?;
+        let value = if value.is_empty() { Cow::Borrowed(self.empty_value.as_str()) } else { value };
+        (value != self.null_value.as_str()).then_some(value)
+    }
+
+    /// For each field its array, where the kernel can build it.
+    fn plain_columns(&self, text: &str) -> Result<Vec<Option<ArrayRef>>> {
+        let Records { bounds, parsed, width, .. } = &self.records;
+        let Some(quote) = self.syntax.quote.filter(|_| parsed.is_empty() && self.empty_value.is_empty()) else {
+            return Ok(vec![None; *width]);
+        };
+        // To the kernel a value in quotes is never NULL.
+        let has_quotes = memchr::memchr(quote, text.as_bytes()).is_some();
+        let may_misread = has_quotes && self.null_value.bytes().any(|byte| byte.is_ascii_digit());
+        let mut wanted = Vec::with_capacity(*width);
+        for (at, (field, is_parsed)) in self.plan.fields.iter().zip(&self.plan.is_parsed).enumerate() {
+            let has_pattern = *field.data_type() == DataType::Date32 && self.scalars.times.has_date_pattern();
+            wanted.push((*is_parsed && !has_pattern && !may_misread).then_some((at, field.data_type())));
+        }
+        let null_value = Some(self.null_value.as_str()).filter(|value| !value.is_empty());
+        let mut columns = plain_columns(Fields { text, bounds, width: *width, quote, null_value }, &wanted);
+        for column in
+            columns.iter_mut().flatten().filter(|column| has_quotes && *column.data_type() == DataType::Utf8View)
+        {
+            let is_null = eq(column.as_string_view(), &StringViewArray::new_scalar(&self.null_value))?;
+            if is_null.true_count() > 0 {
+                *column = nullif(column.as_ref(), &is_null)?;
+            }
+        }
+        Ok(columns)
+    }
+}
+
+impl RecordDecoder for CsvDecoder {
+    fn decode(&mut self, window: Window<'_>, place: &Place<'_>) -> Result<Decoded> {
+        self.cursor.rewind(&window);
+        let batch = if self.awaits_header && place.piece_start == 0 {
+            self.pass_header(&window, place.file)?;
+            None
+        } else {
+            let text = self.find_records(&window);
+            Some(self.batch(window.bytes, text, place.file)?)
+        };
+        Ok(Decoded { consumed: self.cursor.at, batch, reached_end: self.cursor.is_past_piece(&window) })
+    }
+}

@@ -1,0 +1,141 @@
+//! The names and types of CSV columns that no schema declares. Edge.
+
+use std::cmp::Reverse;
+
+use arrow::array::AsArray;
+use arrow::datatypes::{DataType, Field, Schema};
+use futures::TryStreamExt;
+use lake_engine_base::Result;
+
+use super::CsvDecoder;
+use super::syntax::{FieldBuffer, Syntax};
+use crate::input::{self, OpenFile};
+use crate::pieces::Part;
+use crate::spark::listing::ListedFile;
+use crate::spark::open::each_piece;
+use crate::spark::rows::RowPlan;
+use crate::spark::scalars::{self, ScalarParser};
+use crate::spark::{Options, text, types};
+use crate::text::mark_length;
+use crate::values;
+
+/// The columns of the first record of the largest file, which Spark reads first. `inferSchema` reads all records for their types.
+pub(in crate::spark) async fn schema(files: &[ListedFile], options: &Options) -> Result<Schema> {
+    let mut by_size: Vec<&OpenFile> = files.iter().map(|file| &file.open).collect();
+    by_size.sort_by_key(|file| Reverse(file.file.size));
+    let mut names = Vec::new();
+    for file in by_size {
+        names = column_names(&first_record(file, options).await?, options)?;
+        if !names.is_empty() {
+            break;
+        }
+    }
+    let mut kinds = vec![DataType::Null; names.len()];
+    if options.flag("inferSchema", false)? {
+        let found =
+            each_piece(files, options, |file, part, options| piece_types(file, part, options, names.clone())).await?;
+        for piece in found {
+            kinds = kinds.iter().zip(&piece).map(|(one, other)| widen(one, other, options)).collect();
+        }
+    }
+    let kinds = kinds.into_iter().map(|kind| if kind.is_null() { DataType::Utf8View } else { kind });
+    Ok(Schema::new(names.into_iter().zip(kinds).map(|(name, kind)| Field::new(name, kind, true)).collect::<Vec<_>>()))
+}
+
+async fn first_record(file: &OpenFile, options: &Options) -> Result<FieldBuffer> {
+    let syntax = Syntax::new(options)?;
+    let (mut input, _) = input::open_text(file, 0, options.encoding()?).await?;
+    loop {
+        if input.offset == 0 {
+            input.consume(mark_length(&input.window));
+        }
+        let mut fields = FieldBuffer::default();
+        match syntax.record(&input.window, input.is_last, &mut fields) {
+            Some((_, next)) if next > 0 && fields.ranges.is_empty() => input.consume(next),
+            Some(_) => return Ok(fields),
+            None => input.grow(file).await?,
+        }
+    }
+}
+
+/// A column without a name is `_c` and its position. A repeated name gets its position, too.
+fn column_names(first: &FieldBuffer, options: &Options) -> Result<Vec<String>> {
+    let (has_header, null_value) = (options.flag("header", false)?, options.get("nullValue"));
+    let given = |at: usize| first.get(at).filter(|name| has_header && !name.is_empty() && Some(*name) != null_value);
+    let lower: Vec<String> = (0..first.ranges.len()).filter_map(given).map(str::to_lowercase).collect();
+    let is_repeated = |name: String| lower.iter().filter(|other| **other == name).count() > 1;
+    let name = |at: usize| match given(at) {
+        None => format!("_c{at}"),
+        Some(name) if is_repeated(name.to_lowercase()) => format!("{name}{at}"),
+        Some(name) => name.to_owned(),
+    };
+    Ok((0..first.ranges.len()).map(name).collect())
+}
+
+async fn piece_types(file: OpenFile, part: Part, options: Options, names: Vec<String>) -> Result<Vec<DataType>> {
+    let strings = Schema::new(names.iter().map(|name| Field::new(name, DataType::Utf8View, true)).collect::<Vec<_>>());
+    let all: Vec<usize> = (0..names.len()).collect();
+    // The mode has no part in inference.
+    let decoder = CsvDecoder::new(RowPlan::new(&strings, &all, &Options::default())?, &options)?;
+    let (parser, prefers_date) = (ScalarParser::new(&options)?, options.flag("preferDate", true)?);
+    let mut kinds = vec![DataType::Null; names.len()];
+    let mut batches = text::decode(file, &part, &options, decoder).await?;
+    while let Some(batch) = batches.try_next().await? {
+        let columns: Vec<_> = batch.columns().iter().map(|column| column.as_string_view()).collect();
+        let is_header = |row: usize| columns.iter().zip(&names).all(|(column, name)| column.value(row) == name);
+        for (column, kind) in columns.iter().zip(&mut kinds) {
+            for (row, value) in column.iter().enumerate() {
+                if matches!(kind, DataType::Utf8View) {
+                    break;
+                }
+                let Some(value) = value.filter(|value| !value.is_empty() && !fits(kind, value, &parser)) else {
+                    continue;
+                };
+                let found = infer(value, &parser, prefers_date);
+                // Files that were concatenated repeat their header.
+                if found != *kind && !is_header(row) {
+                    *kind = widen(kind, &found, &options);
+                }
+            }
+        }
+    }
+    Ok(kinds)
+}
+
+/// A shortcut for the frequent types.
+fn fits(kind: &DataType, value: &str, parser: &ScalarParser) -> bool {
+    match kind {
+        DataType::Int32 => value.parse::<i32>().is_ok(),
+        DataType::Int64 => value.parse::<i64>().is_ok(),
+        DataType::Float64 => parser.floating::<f64>(value).is_some(),
+        DataType::Date32 => is_date(value, parser),
+        DataType::Timestamp(..) => parser.times.timestamp(value).is_some(),
+        _ => false,
+    }
+}
+
+fn infer(value: &str, parser: &ScalarParser, prefers_date: bool) -> DataType {
+    match types::whole_number(value) {
+        Some(kind) => kind,
+        None if parser.floating::<f64>(value).is_some() => DataType::Float64,
+        None if prefers_date && is_date(value, parser) => DataType::Date32,
+        None if parser.times.timestamp(value).is_some() => types::timestamp(),
+        None if scalars::boolean(value).is_some() => DataType::Boolean,
+        None => DataType::Utf8View,
+    }
+}
+
+fn is_date(value: &str, parser: &ScalarParser) -> bool {
+    if parser.times.has_date_pattern() { parser.times.date(value).is_some() } else { values::looks_like_date(value) }
+}
+
+/// With a pattern, dates would not parse as timestamps.
+fn widen(one: &DataType, other: &DataType, options: &Options) -> DataType {
+    let has_pattern = || {
+        options.get("timestampFormat").is_some() || options.get("dateFormat").is_some_and(|date| date != "yyyy-MM-dd")
+    };
+    match types::widen(one, other) {
+        DataType::Timestamp(..) if [one, other].contains(&&DataType::Date32) && has_pattern() => DataType::Utf8View,
+        kind => kind,
+    }
+}

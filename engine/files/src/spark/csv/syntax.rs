@@ -1,0 +1,155 @@
+//! One record of CSV to its fields, with the outcomes that stray quotes have in Spark. Pure.
+
+use std::ops::Range;
+
+use lake_engine_base::Result;
+
+use crate::spark::Options;
+use crate::spark::text::LineEnd;
+
+/// The characters with a meaning.
+#[derive(Debug)]
+pub(super) struct Syntax {
+    pub(super) delimiter: Vec<u8>,
+    pub(super) quote: Option<u8>,
+    pub(super) escape: Option<u8>,
+    /// Two quotes within quotes stand for one.
+    pub(super) doubles_quotes: bool,
+    pub(super) comment: Option<u8>,
+    pub(super) line_end: LineEnd,
+    pub(super) trims_start: bool,
+    pub(super) trims_end: bool,
+    is_multiline: bool,
+}
+
+/// The fields of records, without their quotes and escapes.
+#[derive(Debug, Default)]
+pub(super) struct FieldBuffer {
+    text: String,
+    /// `None` for an empty field without quotes.
+    pub(super) ranges: Vec<Option<Range<usize>>>,
+    /// The field that is being parsed.
+    value: Vec<u8>,
+}
+
+impl FieldBuffer {
+    pub(super) fn get(&self, at: usize) -> Option<&str> {
+        self.text.get(self.ranges.get(at)?.clone()?)
+    }
+}
+
+impl Syntax {
+    pub(super) fn new(options: &Options) -> Result<Self> {
+        let (quote, escape) = (options.character("quote", Some(b'"'))?, options.character("escape", Some(b'\\'))?);
+        Ok(Self {
+            delimiter: options.delimiter()?.into_bytes(),
+            quote,
+            escape: escape.filter(|_| escape != quote),
+            doubles_quotes: escape == quote || (options.is_lenient() && options.get("escape").is_none()),
+            comment: options.character("comment", None)?,
+            line_end: LineEnd::new(options)?,
+            trims_start: options.flag("ignoreLeadingWhiteSpace", false)?,
+            trims_end: options.flag("ignoreTrailingWhiteSpace", false)?,
+            is_multiline: options.flag("multiLine", false)?,
+        })
+    }
+
+    /// Appends the fields of the first record; a blank line or a comment has none. Returns its length without and with its line
+    /// end, or `None` when more bytes must be seen.
+    pub(super) fn record(&self, bytes: &[u8], is_last: bool, fields: &mut FieldBuffer) -> Option<(usize, usize)> {
+        let (end, next) = self.line_end.first_line(bytes, is_last)?;
+        let line = bytes.get(..end)?;
+        let is_blank = line.iter().all(|byte| *byte <= b' ' && !self.is_multiline);
+        if is_blank || line.first() == self.comment.as_ref() {
+            return Some((end, next));
+        }
+        if !self.is_multiline {
+            self.fields(line, fields);
+            return Some((end, next));
+        }
+        let rest = self.fields(bytes, fields);
+        let end = bytes.len() - rest.len();
+        let next = end + self.line_end.length_at(rest);
+        (is_last || next < bytes.len()).then_some((end, next))
+    }
+
+    /// Returns what follows the last field.
+    fn fields<'a>(&self, mut rest: &'a [u8], fields: &mut FieldBuffer) -> &'a [u8] {
+        let FieldBuffer { text, ranges, value } = fields;
+        loop {
+            value.clear();
+            if self.trims_start {
+                rest = self.skip_blanks(rest);
+            }
+            let opening = rest.split_first().filter(|(first, _)| Some(**first) == self.quote);
+            rest = match opening {
+                Some((quote, inner)) => self.quoted(inner, *quote, value),
+                None => self.unquoted(rest, value),
+            };
+            let start = text.len();
+            text.push_str(&String::from_utf8_lossy(value));
+            ranges.push((opening.is_some() || !value.is_empty()).then_some(start..text.len()));
+            match rest.strip_prefix(self.delimiter.as_slice()) {
+                Some(next) => rest = next,
+                None => return rest,
+            }
+        }
+    }
+
+    fn unquoted<'a>(&self, mut rest: &'a [u8], value: &mut Vec<u8>) -> &'a [u8] {
+        while let [byte, next @ ..] = rest
+            && !self.ends_field(rest)
+        {
+            value.push(*byte);
+            rest = next;
+        }
+        while self.trims_end && value.last().is_some_and(|byte| *byte <= b' ') {
+            value.pop();
+        }
+        rest
+    }
+
+    /// `rest` begins behind the opening quote.
+    fn quoted<'a>(&self, mut rest: &'a [u8], quote: u8, value: &mut Vec<u8>) -> &'a [u8] {
+        loop {
+            let (byte, next) = match rest {
+                [] => return rest,
+                [first, second, next @ ..] if Some(*first) == self.escape && (*second == quote || second == first) => {
+                    (*second, next)
+                }
+                [first, second, next @ ..] if *first == quote && *second == quote && self.doubles_quotes => {
+                    (quote, next)
+                }
+                [first, next @ ..] if *first == quote && next.first() != Some(&quote) => {
+                    let behind = self.skip_blanks(next);
+                    if self.ends_field(behind) {
+                        return behind;
+                    }
+                    // After a stray quote the field counts as one without quotes, and keeps those that it has.
+                    value.insert(0, quote);
+                    return self.unquoted(rest, value);
+                }
+                [b'\r', b'\n', next @ ..] => (b'\n', next),
+                [first, next @ ..] => (*first, next),
+            };
+            value.push(byte);
+            rest = next;
+        }
+    }
+
+    fn skip_blanks<'a>(&self, mut rest: &'a [u8]) -> &'a [u8] {
+        while let [0..=b' ', next @ ..] = rest
+            && !self.ends_field(rest)
+        {
+            rest = next;
+        }
+        rest
+    }
+
+    #[inline]
+    fn ends_field(&self, rest: &[u8]) -> bool {
+        rest.is_empty()
+            || (rest.first() == self.delimiter.first() && rest.starts_with(&self.delimiter))
+            || (self.is_multiline && self.line_end.length_at(rest) > 0)
+    }
+}

@@ -1,0 +1,225 @@
+//! Lists the files of a read and settles their columns. Edge.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
+use datafusion::common::runtime::SpawnedTask;
+use futures::future::BoxFuture;
+use futures::{StreamExt, TryStreamExt, stream};
+use lake_engine_base::{EngineError, Result};
+use lake_engine_stores::{Stores, parse_url};
+use lake_job::{FileFormat, FilesSource, ParseMode};
+
+use super::listing::{self, ListedFile};
+use super::rows::RowPlan;
+use super::scan::{ColumnSource, SparkScan};
+use super::{FileTable, Format, Options, csv, json, partitions, text, types};
+use crate::exec::ScanSpec;
+use crate::input::OpenFile;
+use crate::parquet::{self, Footer};
+use crate::pieces::{self, Part};
+use crate::schema::{check_names, column_of};
+use crate::{bounds, discover, union};
+
+/// Files or pieces that are looked into at once.
+const MAX_CONCURRENT_READS: usize = 16;
+
+/// A path of a read.
+#[derive(Debug, Clone)]
+pub struct Location {
+    /// Absolute, and perhaps with wildcards.
+    pub url: String,
+    /// What may open it. Paths with the same scheme have the same stores.
+    pub stores: Arc<Stores>,
+}
+
+/// What a program has asked `spark.read` for.
+#[derive(Debug, Clone)]
+pub struct ReadRequest {
+    /// The format of all files.
+    pub format: Format,
+    /// The paths, whose files make one table.
+    pub locations: Vec<Location>,
+    /// The option `basePath` as a URL.
+    pub base_path: Option<String>,
+    /// The options that the format honours.
+    pub options: Options,
+    /// The declared columns.
+    pub schema: Option<SchemaRef>,
+}
+
+/// The files as a table, and warnings for the program.
+///
+/// # Errors
+/// `not-found` (code `source-files`) for a missing path; `invalid-job` for options and columns, and with the code `file-schema`
+/// when there is neither a file nor a schema; `data-quality` for files that are not of the format; the store's class.
+pub async fn open(mut request: ReadRequest) -> Result<(FileTable, Vec<String>)> {
+    let mut warnings = Vec::new();
+    let mut files = listing::list(&request.locations, &request.options).await?;
+    let partitions = Schema::new(partitions::discover(&mut files, &request, &mut warnings)?);
+    let has_files = files.iter().any(|file| file.open.file.size > 0 || request.format != Format::Parquet);
+    files.retain(|file| file.open.file.size > 0);
+    let footers = if request.format == Format::Parquet { footers(&files).await? } else { Vec::new() };
+    let declared = request
+        .schema
+        .as_ref()
+        .map(|schema| Schema::new(schema.fields().iter().map(types::declared).collect::<Fields>()));
+    let data = match (&declared, request.format) {
+        (Some(declared), _) => {
+            let own = declared.fields().iter().filter(|field| column_of(&partitions, field.name()).is_none());
+            Schema::new(own.cloned().collect::<Fields>())
+        }
+        (None, Format::Text) => Schema::new(vec![Field::new("value", DataType::Utf8View, true)]),
+        (None, format) if !has_files => {
+            let remedy = "declare a schema, or set recursiveFileLookup for files in subfolders";
+            let message = format!("Unable to infer schema for {} without a file: {remedy}", format.name());
+            return Err(EngineError::invalid("file-schema", message));
+        }
+        (None, Format::Csv) => Box::pin(csv::infer::schema(&files, &request.options)).await?,
+        (None, Format::Json) => Box::pin(json_schema(&files, &mut request.options, &mut warnings)).await?,
+        (None, Format::Parquet) => parquet_schema(&files, &footers, &request.options, &mut warnings)?,
+    };
+    check(&data, &request)?;
+    let (schema, sources) = with_partitions(&data, &partitions, declared.as_ref());
+    let ReadRequest { format, locations, options, .. } = request;
+    let table = FileTable {
+        spec: scan_spec(format, &files, &footers, &data)?,
+        scan: SparkScan { format, options, data_columns: data.fields().len(), sources },
+        schema,
+        files: files.into(),
+        row_groups: footers.into_iter().map(|footer| footer.row_groups).collect(),
+        locations,
+        is_confined: false,
+    };
+    Ok((table, warnings))
+}
+
+impl FileTable {
+    /// Whether all of its files are still as they were listed.
+    ///
+    /// # Errors
+    /// As [`open`].
+    pub async fn is_unchanged(&self) -> Result<bool> {
+        let now = listing::list(&self.locations, &self.scan.options).await?;
+        let version = |file: &ListedFile| (file.open.name.clone(), file.open.file.size, file.open.file.etag.clone());
+        let now: BTreeSet<_> = now.iter().map(version).collect();
+        Ok(self.files.iter().all(|file| now.contains(&version(file))))
+    }
+}
+
+/// What `look` finds in each piece of text files, on all cores.
+pub(super) async fn each_piece<T, F>(
+    files: &[ListedFile],
+    options: &Options,
+    look: impl Fn(OpenFile, Part, Options) -> F,
+) -> Result<Vec<T>>
+where
+    T: Send + 'static,
+    F: Future<Output = Result<T>> + Send + 'static,
+{
+    let cores = std::thread::available_parallelism().map_or(1, usize::from).min(MAX_CONCURRENT_READS);
+    let (can_split, mut looks) = (text::can_split(options)?, Vec::new());
+    for file in files {
+        for piece in pieces::of_text(std::slice::from_ref(&file.open.file), cores, can_split) {
+            looks.push(in_own_task(look(file.open.clone(), piece.part, options.clone())));
+        }
+    }
+    stream::iter(looks).buffered(2 * cores).try_collect().await
+}
+
+/// The task starts when the future is first polled.
+fn in_own_task<T: Send + 'static>(
+    work: impl Future<Output = Result<T>> + Send + 'static,
+) -> BoxFuture<'static, Result<T>> {
+    Box::pin(
+        async move { SpawnedTask::spawn(work).join().await.map_err(|error| EngineError::internal(error.to_string()))? },
+    )
+}
+
+async fn footers(files: &[ListedFile]) -> Result<Vec<Footer>> {
+    let looks: Vec<_> = files.iter().map(|file| in_own_task(parquet::footer(file.open.clone(), files.len()))).collect();
+    stream::iter(looks).buffered(MAX_CONCURRENT_READS).try_collect().await
+}
+
+async fn json_schema(files: &[ListedFile], options: &mut Options, warnings: &mut Vec<String>) -> Result<Schema> {
+    let schema = json::infer::schema(files, options).await?;
+    let is_corrupt = schema.fields().len() == 1 && schema.column_with_name(options.corrupt_column()).is_some();
+    if !is_corrupt || !options.is_lenient() || options.get("multiLine").is_some() {
+        return Ok(schema);
+    }
+    warnings.push("Spark reads JSON values of several lines only with multiLine: set that option".to_owned());
+    options.set_default("multiLine", "true");
+    json::infer::schema(files, options).await
+}
+
+/// The columns of the first file by name, or with `mergeSchema` those of all.
+fn parquet_schema(
+    files: &[ListedFile],
+    footers: &[Footer],
+    options: &Options,
+    warnings: &mut Vec<String>,
+) -> Result<Schema> {
+    let mut schemas: Vec<(&str, &Schema)> =
+        files.iter().zip(footers).map(|(file, footer)| (file.open.name.as_str(), &footer.schema)).collect();
+    schemas.sort_by_key(|(name, _)| *name);
+    let first = union::union(schemas.iter().copied().take(1))?;
+    if !options.flag("mergeSchema", options.is_lenient())? {
+        return Ok(first);
+    }
+    let merged = union::union(schemas.into_iter())?;
+    if merged != first && options.get("mergeSchema").is_none() {
+        warnings.push("Spark unites the columns of Parquet files only with mergeSchema: set that option".to_owned());
+    }
+    Ok(merged)
+}
+
+/// Finds at the read what would fail each task.
+fn check(data: &Schema, request: &ReadRequest) -> Result<()> {
+    let options = &request.options;
+    check_names(data.fields().iter().map(|field| field.name().as_str()), "the schema")?;
+    request.format.check_columns(data)?;
+    options.encoding()?;
+    match request.format {
+        Format::Csv => csv::CsvDecoder::new(RowPlan::new(data, &[], options)?, options).map(|_| ()),
+        Format::Json => json::JsonDecoder::new(RowPlan::new(data, &[], options)?, options).map(|_| ()),
+        Format::Parquet | Format::Text => Ok(()),
+    }
+}
+
+/// Partition columns follow those of the files. One that the files have, too, stays in its place and gets the folder's value.
+fn with_partitions(data: &Schema, partitions: &Schema, declared: Option<&Schema>) -> (SchemaRef, Vec<ColumnSource>) {
+    let mut columns: Vec<_> = data.fields().iter().map(|field| (field.clone(), ColumnSource::Data)).collect();
+    for (at, inferred) in partitions.fields().iter().enumerate() {
+        let field = declared.and_then(|declared| declared.fields().get(column_of(declared, inferred.name())?));
+        let column = (field.unwrap_or(inferred).clone(), ColumnSource::Partition(at));
+        match column_of(data, inferred.name()).and_then(|place| columns.get_mut(place)) {
+            Some(own) => *own = column,
+            None => columns.push(column),
+        }
+    }
+    let (fields, sources): (Vec<_>, Vec<_>) = columns.into_iter().unzip();
+    (Arc::new(Schema::new(fields)), sources)
+}
+
+/// What the plan node shows and estimates.
+fn scan_spec(format: Format, files: &[ListedFile], footers: &[Footer], data: &Schema) -> Result<ScanSpec> {
+    let shown = match format {
+        Format::Csv | Format::Text => FileFormat::Csv,
+        Format::Json => FileFormat::Json,
+        Format::Parquet => FileFormat::Parquet,
+    };
+    let base = files.first().map_or_else(|| parse_url("file:///"), |file| Ok(file.base.clone()))?;
+    // In this mode the node keeps no count of malformed records, which only jobs limit.
+    let source = FilesSource::new(shown, base.to_string(), ParseMode::FailFast);
+    let mut spec = ScanSpec::new("spark.read", base, &source, files.iter().map(|file| file.open.file.size).sum());
+    if format != Format::Parquet {
+        spec.rows = Some(crate::provider::estimated_rows(files.iter().map(|file| &file.open.file), data));
+        return Ok(spec);
+    }
+    let known: Vec<_> = footers.iter().map(|footer| (&footer.schema, footer.columns.as_slice())).collect();
+    spec.estimates = bounds::of_table(data, &known);
+    spec.rows = usize::try_from(footers.iter().map(|footer| footer.rows).sum::<u64>()).ok();
+    spec.has_other_case = footers.iter().any(|footer| discover::has_other_case(data, &footer.schema));
+    Ok(spec)
+}

@@ -1,0 +1,190 @@
+//! The format and the options that a program gives a reader or writer. Pure.
+
+use std::collections::BTreeMap;
+
+use arrow::datatypes::{DataType, Schema};
+use chrono::NaiveDate;
+use encoding_rs::Encoding;
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::zone::Zone;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_functions::file_values::TimeOptions;
+use lake_engine_functions::legacy_pattern_prefix;
+use serde::{Deserialize, Serialize};
+
+use crate::encoding;
+
+/// A format of plain files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Format {
+    /// Separated values.
+    Csv,
+    /// A JSON value on each line, or in each file.
+    Json,
+    /// Apache Parquet.
+    Parquet,
+    /// Lines as one column of strings.
+    Text,
+}
+
+impl Format {
+    /// The format with this name, in any case of letters.
+    pub fn parse(name: &str) -> Option<Self> {
+        [Self::Csv, Self::Json, Self::Parquet, Self::Text]
+            .into_iter()
+            .find(|format| name.eq_ignore_ascii_case(format.name()))
+    }
+
+    /// Spark's name.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Csv => "csv",
+            Self::Json => "json",
+            Self::Parquet => "parquet",
+            Self::Text => "text",
+        }
+    }
+
+    /// Refuses columns that such files cannot hold.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `file-type`).
+    pub fn check_columns(self, columns: &Schema) -> Result<()> {
+        let fits = |at: usize, kind: &DataType| match self {
+            Self::Csv => !kind.is_nested(),
+            Self::Text => at == 0 && matches!(kind, DataType::Utf8 | DataType::Utf8View),
+            Self::Json | Self::Parquet => true,
+        };
+        let misfit = columns.fields().iter().enumerate().find(|(at, field)| !fits(*at, field.data_type()));
+        let Some((_, field)) = misfit else { return Ok(()) };
+        let remedy = if self == Self::Text { "use a single string column" } else { "use JSON or Parquet" };
+        let (name, kind) = (field.name(), sql_type(field.data_type()));
+        let message = format!("{} files cannot hold column '{name}' of type {kind}: {remedy}", self.name());
+        Err(EngineError::invalid("file-type", message))
+    }
+}
+
+/// What becomes of a read that Spark refuses and a shared gateway accepts.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Strictness {
+    /// It is refused.
+    #[default]
+    Spark,
+    /// It is accepted.
+    Lenient,
+}
+
+/// Options by their names, in any case of letters. They travel in plans, so none may hold a secret.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Options {
+    values: BTreeMap<String, String>,
+    /// How strictly options and files are judged.
+    pub strictness: Strictness,
+}
+
+impl Options {
+    /// Gives an option this value, unless it has one.
+    pub fn set_default(&mut self, name: &str, value: &str) {
+        self.values.entry(name.to_lowercase()).or_insert_with(|| value.to_owned());
+    }
+
+    /// Has the patterns of dates read as with `timeParserPolicy = LEGACY`.
+    pub fn use_legacy_patterns(&mut self, today: NaiveDate) {
+        for name in ["dateformat", "timestampformat"] {
+            if let Some(pattern) = self.values.get_mut(name) {
+                pattern.insert_str(0, &legacy_pattern_prefix(today));
+            }
+        }
+    }
+
+    /// The value of an option.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.values.get(&name.to_lowercase()).map(String::as_str)
+    }
+
+    /// The error for an option whose value is not what is `expected`.
+    pub fn invalid(&self, name: &str, expected: &str) -> EngineError {
+        let value = self.get(name).unwrap_or_default();
+        EngineError::invalid("file-option", format!("the option {name} is {value:?}: expected {expected}"))
+    }
+
+    /// A boolean option.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `file-option`) for another value. So it is with the functions below.
+    pub fn flag(&self, name: &str, default: bool) -> Result<bool> {
+        match self.get(name) {
+            None => Ok(default),
+            Some(value) if value.eq_ignore_ascii_case("true") => Ok(true),
+            Some(value) if value.eq_ignore_ascii_case("false") || self.is_lenient() => Ok(false),
+            Some(_) => Err(self.invalid(name, "true or false")),
+        }
+    }
+
+    /// An option of one character. An empty value, like NUL, switches the character off.
+    pub fn character(&self, name: &str, default: Option<u8>) -> Result<Option<u8>> {
+        match self.get(name).map(str::as_bytes) {
+            None => Ok(default),
+            Some([] | [0]) => Ok(None),
+            Some([byte]) => Ok(Some(*byte)),
+            Some([byte, ..]) if byte.is_ascii() && self.is_lenient() => Ok(Some(*byte)),
+            Some(_) => Err(self.invalid(name, "one ASCII character")),
+        }
+    }
+
+    /// What stands between fields of CSV, with escapes such as `\t` resolved.
+    pub fn delimiter(&self) -> Result<String> {
+        let name = if self.get("sep").is_some() { "sep" } else { "delimiter" };
+        let wrong = || self.invalid(name, "one or more characters, with \\\\ for a backslash");
+        let (mut rest, mut delimiter) = (self.get(name).unwrap_or(",").chars(), String::new());
+        while let Some(character) = rest.next() {
+            delimiter.push(match (character == '\\').then(|| rest.next()).flatten() {
+                None => character,
+                Some('t') => '\t',
+                Some('r') => '\r',
+                Some('b') => '\u{8}',
+                Some('f') => '\u{c}',
+                Some(escaped @ ('"' | '\'' | '\\')) => escaped,
+                Some(_) => return Err(wrong()),
+            });
+        }
+        if delimiter.is_empty() { Err(wrong()) } else { Ok(delimiter) }
+    }
+
+    /// `lineSep`
+    pub fn line_separator(&self) -> Result<Option<&str>> {
+        match self.get("lineSep") {
+            Some("") => Err(self.invalid("lineSep", "at least one character")),
+            separator => Ok(separator),
+        }
+    }
+
+    /// The declared encoding.
+    pub fn encoding(&self) -> Result<Option<&'static Encoding>> {
+        self.get("encoding").or(self.get("charset")).map(encoding::named).transpose()
+    }
+
+    /// `timeZone`, or UTC.
+    pub fn zone(&self) -> Result<Zone> {
+        let zone = self.get("timeZone").map_or(Some(Zone::UTC), Zone::find);
+        zone.ok_or_else(|| self.invalid("timeZone", "a zone such as Europe/Berlin"))
+    }
+
+    /// The options about dates and timestamps.
+    pub fn times(&self) -> Result<TimeOptions<'_>> {
+        Ok(TimeOptions {
+            zone: self.zone()?,
+            date: self.get("dateFormat"),
+            timestamp: self.get("timestampFormat"),
+            timestamp_ntz: self.get("timestampNTZFormat"),
+        })
+    }
+
+    pub(super) fn corrupt_column(&self) -> &str {
+        self.get("columnNameOfCorruptRecord").unwrap_or("_corrupt_record")
+    }
+
+    pub(super) fn is_lenient(&self) -> bool {
+        self.strictness == Strictness::Lenient
+    }
+}

@@ -1,0 +1,210 @@
+//! Reads the pieces of a [`FileTable`](super::FileTable) within a task. Edge.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, Int64Array, StringArray, StructArray, TimestampMicrosecondArray, UInt32Array};
+use arrow::compute::take;
+use arrow::datatypes::{DataType, Field, Fields, Schema};
+use datafusion::execution::SendableRecordBatchStream;
+use futures::{StreamExt, TryStreamExt, stream};
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::{EngineError, Result, worklist};
+use lake_proto::ErrorClass;
+use object_store::ObjectStoreExt;
+use serde::{Deserialize, Serialize};
+use url::Url;
+
+use super::csv::CsvDecoder;
+use super::json::JsonDecoder;
+use super::listing::split_name;
+use super::rows::{self, RowPlan};
+use super::scalars::ScalarParser;
+use super::text::{self, Batches};
+use super::{Format, Options, types};
+use crate::exec::Reader;
+use crate::input::OpenFile;
+use crate::listing::display_name;
+use crate::parquet;
+use crate::pieces::{Part, Piece};
+use crate::schema::UTC;
+
+/// What tasks must know to read files as Spark does.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SparkScan {
+    pub(super) format: Format,
+    pub(super) options: Options,
+    /// The table begins with so many columns of the files.
+    pub(super) data_columns: usize,
+    /// One for each column of the table.
+    pub(super) sources: Vec<ColumnSource>,
+}
+
+/// Where the values of a column come from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum ColumnSource {
+    Data,
+    /// The partition value at this position.
+    Partition(usize),
+    Url,
+    Metadata,
+}
+
+/// A row of the work list.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct FilePiece {
+    pub(super) piece: Piece,
+    pub(super) base: Url,
+    pub(super) partition: Vec<Option<String>>,
+}
+
+/// The rows of all pieces that `lists` has.
+pub(crate) fn read_pieces(reader: Arc<Reader>, lists: SendableRecordBatchStream) -> Batches {
+    let pieces = lists
+        .map_err(EngineError::from)
+        .map(|list| worklist::pieces::<FilePiece>(&list?))
+        .map_ok(|pieces| stream::iter(pieces).map(Ok::<FilePiece, EngineError>))
+        .try_flatten();
+    pieces.and_then(move |piece| read_piece(reader.clone(), piece)).try_flatten().boxed()
+}
+
+/// The type of `_metadata`.
+pub(crate) fn metadata_type() -> DataType {
+    DataType::Struct(metadata_fields())
+}
+
+async fn read_piece(reader: Arc<Reader>, piece: FilePiece) -> Result<Batches> {
+    let (spec, table) = (&reader.scan.spec, &reader.scan.table);
+    let scan = spec.spark.as_ref().ok_or_else(|| EngineError::internal("a scan has no options of Spark"))?;
+    let (store, file) = (reader.stores.store(&piece.base)?, piece.piece.file.clone());
+    if scan.options.flag("ignoreMissingFiles", false)?
+        && matches!(store.head(&file.path()).await, Err(object_store::Error::NotFound { .. }))
+    {
+        return Ok(stream::empty().boxed());
+    }
+    reader.scanned.add(usize::try_from(piece.piece.bytes()).unwrap_or(usize::MAX));
+    let (mut projection, mut constants) = (Vec::new(), Vec::new());
+    for at in &spec.projection {
+        let constant = scan.constant(*at, table.field(*at), &piece)?;
+        projection.extend(constant.is_none().then_some(*at));
+        constants.push(constant);
+    }
+    let file = OpenFile { store, name: display_name(&piece.base, &file.key), file };
+    let batches = Box::pin(scan.read_data(&reader, file, &piece.piece.part, &projection)).await?;
+    let output = Arc::new(table.project(&spec.projection)?);
+    let complete = batches.map(move |batch| {
+        let batch = batch?;
+        let (mut read, mut arrays) = (batch.columns().iter(), Vec::with_capacity(constants.len()));
+        for constant in &constants {
+            arrays.push(match constant {
+                Some(value) => take(value.as_ref(), &UInt32Array::from_value(0, batch.num_rows()), None)?,
+                None => read.next().cloned().ok_or_else(|| EngineError::internal("a file column is missing"))?,
+            });
+        }
+        rows::batch(&output, arrays, batch.num_rows())
+    });
+    Ok(complete.boxed())
+}
+
+impl SparkScan {
+    async fn read_data(&self, reader: &Reader, file: OpenFile, part: &Part, projection: &[usize]) -> Result<Batches> {
+        let fields: Fields = reader.scan.table.fields().iter().take(self.data_columns).cloned().collect();
+        let (data, options) = (Arc::new(Schema::new(fields)), &self.options);
+        match (self.format, part) {
+            (Format::Text, _) => text::read_lines(file, part, options).await,
+            (Format::Csv, _) => {
+                let decoder = CsvDecoder::new(RowPlan::new(&data, projection, options)?, options)?;
+                text::decode(file, part, options, decoder).await
+            }
+            (Format::Json, _) => {
+                let decoder = JsonDecoder::new(RowPlan::new(&data, projection, options)?, options)?;
+                let name = file.name.clone();
+                let lines = text::read_lines(file, part, options).await?;
+                Ok(lines.map(move |batch| decoder.decode(text::lines_in(&batch?)?, &name)).boxed())
+            }
+            (Format::Parquet, Part::RowGroups { groups, of, .. }) => {
+                let read = parquet::Read {
+                    file: &file,
+                    groups: (groups, *of),
+                    table: &data,
+                    projection,
+                    footer: &reader.footer,
+                    predicate: reader.scan.predicate.as_ref(),
+                    has_other_case: reader.scan.spec.has_other_case,
+                };
+                parquet::read(&read, &reader.context).await
+            }
+            (Format::Parquet, _) => Err(EngineError::internal(format!("{part:?} is no piece of a Parquet file"))),
+        }
+    }
+
+    /// The one value that a column has in a piece; `None` for a column of the file.
+    fn constant(&self, column: usize, field: &Field, piece: &FilePiece) -> Result<Option<ArrayRef>> {
+        Ok(Some(match self.sources.get(column) {
+            None | Some(ColumnSource::Data) => return Ok(None),
+            Some(ColumnSource::Partition(at)) => {
+                self.partition_column(field, &[piece.partition.get(*at).and_then(Option::as_deref)])?
+            }
+            Some(ColumnSource::Url) => string(&file_url(&piece.base, &piece.piece.file.key)),
+            Some(ColumnSource::Metadata) => metadata(piece)?,
+        }))
+    }
+
+    /// Values from the names of folders, to which the patterns of the options do not apply.
+    pub(super) fn partition_column(&self, field: &Field, values: &[Option<&str>]) -> Result<ArrayRef> {
+        let (mut options, mut failed) = (Options::default(), Vec::new());
+        options.set_default("timeZone", self.options.get("timeZone").unwrap_or(UTC));
+        let cells = values.iter().map(|value| value.map(Cow::Borrowed));
+        let column = ScalarParser::new(&options)?.column(field.data_type(), cells, &mut failed)?;
+        let Some(value) = failed.first().and_then(|row| *values.get(*row)?) else { return Ok(column) };
+        let (name, kind) = (field.name(), sql_type(field.data_type()));
+        let message = format!("the folder {name}={value} has no {kind}: rename it, or declare another type");
+        Err(EngineError::new(ErrorClass::DataQuality, "bad-file", message))
+    }
+}
+
+/// As Spark shows it: with blanks and the like encoded, but not letters beyond ASCII.
+pub(super) fn file_url(base: &Url, key: &str) -> String {
+    let mut path = String::with_capacity(key.len());
+    for character in key.chars() {
+        if " \"#%<>?[\\]^`{|}".contains(character) {
+            path.push_str(&format!("%{:02X}", u32::from(character)));
+        } else {
+            path.push(character);
+        }
+    }
+    display_name(base, &path)
+}
+
+fn metadata_fields() -> Fields {
+    let fields = [
+        ("file_path", DataType::Utf8),
+        ("file_name", DataType::Utf8),
+        ("file_size", DataType::Int64),
+        ("file_block_start", DataType::Int64),
+        ("file_block_length", DataType::Int64),
+        ("file_modification_time", types::timestamp()),
+    ];
+    fields.into_iter().map(|(name, kind)| Field::new(name, kind, true)).collect()
+}
+
+/// The block is the whole file, so that no value depends on how a scan was cut.
+fn metadata(piece: &FilePiece) -> Result<ArrayRef> {
+    let file = &piece.piece.file;
+    let url = file_url(&piece.base, &file.key).replacen("file:///", "file:/", 1);
+    let number = |value: u64| -> ArrayRef { Arc::new(Int64Array::from(vec![i64::try_from(value).ok()])) };
+    let modified = TimestampMicrosecondArray::from(vec![file.modified_ms.saturating_mul(1_000)]).with_timezone(UTC);
+    let columns: Vec<ArrayRef> = vec![
+        string(&url),
+        string(split_name(&url).1),
+        number(file.size),
+        number(0),
+        number(file.size),
+        Arc::new(modified),
+    ];
+    Ok(Arc::new(StructArray::try_new(metadata_fields(), columns, None)?))
+}
+
+fn string(value: &str) -> ArrayRef {
+    Arc::new(StringArray::from(vec![value]))
+}
