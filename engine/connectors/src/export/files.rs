@@ -36,7 +36,7 @@ const PART_BYTES: usize = 16 << 20;
 /// Files whose uploads wait at once for the last one.
 const MOST_FILES: usize = 500;
 /// What Hive, and with it Spark, calls the folder of rows without a value.
-const NO_VALUE: &str = "__HIVE_DEFAULT_PARTITION__";
+pub(super) const NO_VALUE: &str = "__HIVE_DEFAULT_PARTITION__";
 
 /// Looks whether the format has the columns.
 ///
@@ -46,7 +46,7 @@ pub(super) fn check(stores: &Stores, to: &FilesTarget, columns: &Schema) -> Resu
     let url = parse_url(&to.url)?;
     stores.store(&url)?;
     Stores::path(&url)?;
-    format::check(to.format, &Layout::new(to, columns)?.columns)
+    format::check(to.format, &Layout::new(&to.partition_by, columns)?.columns)
 }
 
 /// The columns by whose values rows must be ordered, so that those of one folder come together.
@@ -54,7 +54,7 @@ pub(super) fn check(stores: &Stores, to: &FilesTarget, columns: &Schema) -> Resu
 /// # Errors
 /// `invalid-job` (code `export-column`) when one is not there.
 pub(super) fn order(to: &FilesTarget, columns: &Schema) -> Result<Vec<String>> {
-    Ok(Layout::new(to, columns)?.folders.into_iter().map(|(_, name)| name).collect())
+    Ok(Layout::new(&to.partition_by, columns)?.folders.into_iter().map(|(_, name)| name).collect())
 }
 
 /// Writes the files anew. The rows are in the [`order`] of their folders.
@@ -70,7 +70,7 @@ pub(super) async fn send(
 ) -> Result<Sent> {
     let url = parse_url(&to.url)?;
     let (store, place) = (stores.store(&url)?, Stores::path(&url)?);
-    let layout = Layout::new(to, &rows.schema())?;
+    let layout = Layout::new(&to.partition_by, &rows.schema())?;
     format::check(to.format, &layout.columns)?;
     let mut files = Files {
         stores: stores.clone(),
@@ -137,15 +137,15 @@ async fn written(store: &dyn ObjectStore, to: &FilesTarget, run: &Run, place: &P
 }
 
 /// Which columns name folders, and which are in the files.
-struct Layout {
+pub(super) struct Layout {
     /// Positions and names.
-    folders: Vec<(usize, String)>,
-    others: Vec<usize>,
+    pub(super) folders: Vec<(usize, String)>,
+    pub(super) others: Vec<usize>,
     columns: SchemaRef,
 }
 
 impl Layout {
-    fn new(to: &FilesTarget, columns: &Schema) -> Result<Self> {
+    pub(super) fn new(partition_by: &[String], columns: &Schema) -> Result<Self> {
         let names = || columns.fields().iter().map(|field| field.name());
         let find = |wanted: &String| {
             let exact = names().position(|name| name == wanted);
@@ -157,7 +157,7 @@ impl Layout {
                 EngineError::invalid("export-column", message)
             })
         };
-        let folders = to.partition_by.iter().map(find).collect::<Result<Vec<_>>>()?;
+        let folders = partition_by.iter().map(find).collect::<Result<Vec<_>>>()?;
         let is_folder = |index: &usize| folders.iter().any(|(folder, _)| folder == index);
         let others: Vec<usize> = (0..columns.fields().len()).filter(|index| !is_folder(index)).collect();
         if others.is_empty() {
@@ -274,7 +274,7 @@ impl Files {
 
 /// Takes all whole parts out of the buffer, and leaves something for the last one. Stores such as R2 refuse a file whose
 /// other parts differ in size.
-fn whole_parts(upload: &mut dyn MultipartUpload, buffer: &mut Vec<u8>) -> Vec<UploadPart> {
+pub(super) fn whole_parts(upload: &mut dyn MultipartUpload, buffer: &mut Vec<u8>) -> Vec<UploadPart> {
     let mut parts = Vec::new();
     if buffer.len() > PART_BYTES {
         let mut rest = Bytes::from(mem::take(buffer));

@@ -1,18 +1,56 @@
 //! Rows as new files of a folder, beside those that are there or in their place: what programs of people write. Edge.
 
-use std::sync::Arc;
+mod csv;
+mod encoder;
+mod parts;
 
+use std::collections::BTreeSet;
+
+use arrow::array::{Array, ArrayRef, RecordBatch};
+use arrow::compute::partition;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::TryStreamExt;
+use lake_engine_base::batches::{plain_columns, shaped};
+use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::remove_objects;
+use lake_engine_files::schema::check_names;
+use lake_engine_files::spark::{Format, Options, Strictness};
+use lake_engine_functions::file_values::cast_strings;
 use lake_engine_stores::{Stores, parse_url};
-use lake_job::FilesTarget;
 use lake_proto::ErrorClass;
-use object_store::ObjectStore;
 use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt, PutPayload};
 
-use super::{Run, files};
+use self::parts::PartFiles;
+use super::files::{Layout, NO_VALUE};
+
+/// The option that switches the file `_SUCCESS` off.
+pub const SUCCESS_OPTION: &str = "mapreduce.fileoutputcommitter.marksuccessfuljobs";
+
+/// A folder that a program writes.
+#[derive(Debug, Clone)]
+pub struct FolderTarget {
+    /// Its absolute URL.
+    pub url: String,
+    /// The format of the new files.
+    pub format: Format,
+    /// The options of `df.write`.
+    pub options: Options,
+    /// The columns that name subfolders.
+    pub partition_by: Vec<String>,
+}
+
+impl FolderTarget {
+    /// Whether an overwrite replaces only the partitions that get rows.
+    fn is_dynamic(&self) -> Result<bool> {
+        match self.options.get("partitionOverwriteMode").map(str::to_lowercase).as_deref() {
+            None | Some("static") => Ok(false),
+            Some("dynamic") => Ok(!self.partition_by.is_empty()),
+            Some(_) => Err(self.options.invalid("partitionOverwriteMode", "static or dynamic")),
+        }
+    }
+}
 
 /// What becomes of the files that are in the folder already.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,42 +71,134 @@ pub enum Found {
 /// # Errors
 /// `conflict` (code `files-exist`) when there are files that are refused; `invalid-job` for columns that the format does not have;
 /// those of the rows and of the store.
-pub async fn save(
-    stores: &Arc<Stores>,
-    to: &FilesTarget,
-    found: Found,
-    rows: SendableRecordBatchStream,
-) -> Result<u64> {
+pub async fn save(stores: &Stores, to: &FolderTarget, found: Found, rows: SendableRecordBatchStream) -> Result<usize> {
     let url = parse_url(&to.url)?;
     let (store, place) = (stores.store(&url)?, Stores::path(&url)?);
-    let there: Vec<Path> = store.list(Some(&place)).map_ok(|object| object.location).try_collect().await?;
+    let (is_dynamic, marks_success) = (to.is_dynamic()?, to.options.flag(SUCCESS_OPTION, true)?);
+    let mut there: Vec<Path> = store.list(Some(&place)).map_ok(|object| object.location).try_collect().await?;
+    // The listing has shown that this path may be looked at.
+    let local = url.to_file_path().ok().filter(|_| url.scheme() == "file");
+    let is_strict = to.options.strictness == Strictness::Spark;
+    let is_file = local.as_ref().is_some_and(|path| path.is_file());
+    let exists = !there.is_empty() || is_file || (is_strict && local.as_ref().is_some_and(|path| path.exists()));
     match found {
-        Found::Refuse if !there.is_empty() => {
-            let message = format!("'{}' has files already: write mode('append') or mode('overwrite')", to.url);
+        Found::Refuse if exists => {
+            let message = format!("path '{}' already exists: write mode('append') or mode('overwrite')", to.url);
             return Err(EngineError::new(ErrorClass::Conflict, "files-exist", message));
         }
-        Found::Leave if !there.is_empty() => return Ok(0),
+        Found::Leave if exists => return Ok(0),
         _ => {}
     }
-    let name = format!("part-{}", uuid::Uuid::new_v4());
-    let mut target = to.clone();
-    if target.partition_by.is_empty() {
-        target.url = format!("{}/{name}.{}", to.url.trim_end_matches('/'), to.format.name());
+    let root = place.to_string();
+    let replaces_file = is_file && is_strict && found == Found::Replace;
+    let staging = if replaces_file { folders_above(&root).next().unwrap_or_default() } else { root.as_str() };
+    let mut files = PartFiles::new(stores, store.clone(), to, local.is_some().then(|| staging.to_owned()))?;
+    let count = Box::pin(write_parts(&mut files, to, &root, rows)).await?;
+    let marker = object_path(&format!("{root}/_SUCCESS"))?;
+    if replaces_file {
+        store.delete(&place).await?;
+    } else if found == Found::Replace && there.contains(&marker) {
+        // Until it is back, the folder may have old and new files.
+        remove_objects(store.as_ref(), vec![marker.clone()]).await?;
     }
-    // No run repeats it, so no other file has its name.
-    let run = Run { job: String::new(), export: name, number: 0, id: String::new() };
-    let sent = Box::pin(files::send(stores, &target, &run, rows, Box::pin(async { Ok(()) }))).await?;
+    files.show().await?;
     if found == Found::Replace {
-        remove_objects(store.as_ref(), there).await?;
+        there.retain(|path| {
+            !is_dynamic || folders_above(path.as_ref()).any(|folder| files.folders.contains_key(folder))
+        });
+        remove_objects(store.as_ref(), there.clone()).await?;
+        if local.is_some() {
+            remove_empty_folders(&there, &root);
+        }
     }
-    Ok(sent.rows)
+    if marks_success {
+        store.put(&marker, PutPayload::new()).await?;
+    }
+    Ok(count)
+}
+
+async fn write_parts(
+    files: &mut PartFiles<'_>,
+    to: &FolderTarget,
+    root: &str,
+    mut rows: SendableRecordBatchStream,
+) -> Result<usize> {
+    let columns = plain_columns(&rows.schema());
+    if to.options.strictness == Strictness::Spark {
+        check_names(columns.fields().iter().map(|field| field.name().as_str()), "the data frame")?;
+    }
+    let (layout, zone, mut count) = (Layout::new(&to.partition_by, &columns)?, to.options.zone()?, 0);
+    while let Some(batch) = rows.try_next().await? {
+        count += batch.num_rows();
+        for (folder, part) in divide(&shaped(&batch, &columns)?, &layout, root, zone)? {
+            files.write(&folder, part).await?;
+        }
+    }
+    if count == 0 && layout.folders.is_empty() {
+        files.write(root, RecordBatch::new_empty(columns)).await?;
+    }
+    files.close().await?;
+    Ok(count)
+}
+
+/// The rows of a batch by their folders, without the columns that name these.
+fn divide(batch: &RecordBatch, layout: &Layout, root: &str, zone: Zone) -> Result<Vec<(String, RecordBatch)>> {
+    let (rows, mut parts) = (batch.project(&layout.others)?, Vec::new());
+    if layout.folders.is_empty() {
+        parts.extend((rows.num_rows() > 0).then(|| (root.to_owned(), rows)));
+        return Ok(parts);
+    }
+    let keys: Vec<ArrayRef> = layout.folders.iter().map(|(at, _)| batch.column(*at).clone()).collect();
+    for range in partition(&keys)?.ranges() {
+        let mut folder = root.to_owned();
+        for ((_, name), key) in layout.folders.iter().zip(&keys) {
+            let values = cast_strings(&key.slice(range.start, 1), zone)?;
+            let value = values.iter().flatten().find(|value| !value.is_empty()).unwrap_or(NO_VALUE);
+            let slash = if folder.is_empty() { "" } else { "/" };
+            folder = format!("{folder}{slash}{}={}", escape(name), escape(value));
+        }
+        parts.push((folder, rows.slice(range.start, range.len())));
+    }
+    Ok(parts)
+}
+
+/// A name or value as Hive has it in the name of a folder.
+fn escape(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        if character.is_ascii_control() || "\"#%'*/:=?\\{[]^".contains(character) {
+            escaped.push_str(&format!("%{:02X}", u32::from(character)));
+        } else {
+            escaped.push(character);
+        }
+    }
+    escaped
+}
+
+fn object_path(key: &str) -> Result<Path> {
+    Path::parse(key).map_err(|error| EngineError::invalid("object-path", format!("'{key}' cannot be written: {error}")))
+}
+
+/// From the innermost.
+fn folders_above(key: &str) -> impl Iterator<Item = &str> {
+    key.rmatch_indices('/').filter_map(move |(at, _)| key.get(..at))
+}
+
+/// Programs list a folder to find its partitions, so those that have lost their files must go.
+fn remove_empty_folders(removed: &[Path], root: &str) {
+    let folders: BTreeSet<&str> = removed.iter().flat_map(|path| folders_above(path.as_ref())).collect();
+    for folder in folders.into_iter().rev().filter(|folder| folder.len() > root.len()) {
+        // It fails for a folder that has new files.
+        let _ = std::fs::remove_dir(format!("/{folder}"));
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use arrow::array::{ArrayRef, Int64Array, RecordBatch};
     use datafusion::physical_plan::memory::MemoryStream;
-    use lake_job::ExportFormat;
 
     use super::*;
 
@@ -84,9 +214,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let stores = Arc::new(Stores::default());
         let place = folder.path().join("out");
-        let to = |partition_by: &[&str]| FilesTarget {
+        let to = |partition_by: &[&str]| FolderTarget {
             url: format!("file://{}", place.display()),
-            format: ExportFormat::Json,
+            format: Format::Json,
+            options: Options::default(),
             partition_by: partition_by.iter().map(|column| (*column).to_owned()).collect(),
         };
         let count = || std::fs::read_dir(&place).unwrap().count();
@@ -94,12 +225,12 @@ mod tests {
         let error = save(&stores, &to(&[]), Found::Refuse, rows(&[3])).await.unwrap_err();
         assert_eq!((error.class(), error.code()), (ErrorClass::Conflict, "files-exist"));
         assert_eq!(save(&stores, &to(&[]), Found::Leave, rows(&[3])).await.unwrap(), 0);
-        assert_eq!(count(), 1);
-        save(&stores, &to(&[]), Found::Keep, rows(&[3])).await.unwrap();
         assert_eq!(count(), 2);
+        save(&stores, &to(&[]), Found::Keep, rows(&[3])).await.unwrap();
+        assert_eq!(count(), 3);
         save(&stores, &to(&["n"]), Found::Replace, rows(&[4, 5])).await.unwrap();
         let mut names: Vec<_> = std::fs::read_dir(&place).unwrap().map(|entry| entry.unwrap().file_name()).collect();
         names.sort_unstable();
-        assert_eq!(names, ["n=4", "n=5"]);
+        assert_eq!(names, ["_SUCCESS", "n=4", "n=5"]);
     }
 }

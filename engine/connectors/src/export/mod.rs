@@ -25,7 +25,8 @@ use lake_engine_stores::Stores;
 use lake_job::{Export, ExportTarget, OnChange, Pipeline, Start};
 
 pub use self::files::note_writer;
-pub use self::folder::{Found, save};
+pub use self::folder::{FolderTarget, Found, SUCCESS_OPTION, save};
+pub use self::postgres::save::{DatabaseTable, Replacement, save_table};
 use crate::source::stream::Positions;
 
 /// Code of new rows of which another run has sent some meanwhile. None of them is sent.

@@ -5,7 +5,7 @@
 //! readers see the target as it was. A server removes all that a lost session had. How far streams were read is in the same
 //! transaction (`positions`; docs/adr/0038-an-export-is-one-transaction.md).
 //!
-//! Rooms: `target`, `marks` and `positions` (edge: they talk to the server); `columns`, `types`, `encode`, `insert`, `changes`,
+//! Rooms: `target`, `save`, `marks` and `positions` (edge: they talk to the server); `columns`, `types`, `encode`, `insert`, `changes`,
 //! `errors` (pure).
 
 mod changes;
@@ -15,6 +15,7 @@ mod errors;
 mod insert;
 mod marks;
 mod positions;
+pub(super) mod save;
 mod target;
 #[cfg(test)]
 mod tests;

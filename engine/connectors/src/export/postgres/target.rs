@@ -33,18 +33,23 @@ impl Target {
 /// # Errors
 /// `invalid-job` for something that is no table; `not-found` for a missing schema.
 pub(super) async fn find(session: &Session, to: &PostgresTarget) -> Result<Target> {
+    find_folded(session, to, str::to_lowercase).await
+}
+
+/// As [`find`], where `fold` gives the names that are tried first, and that of a new table.
+pub(super) async fn find_folded(session: &Session, to: &PostgresTarget, fold: fn(&str) -> String) -> Result<Target> {
     let quoted = |schema: Option<String>, table: &str| match schema {
         Some(schema) => format!("{}.{}", identifier(&schema), identifier(table)),
         None => identifier(table),
     };
-    let folded = quoted(to.schema.as_ref().map(|schema| schema.to_lowercase()), &to.table.to_lowercase());
+    let folded = quoted(to.schema.as_deref().map(fold), &fold(&to.table));
     let exact = quoted(to.schema.clone(), &to.table);
     let sql = "SELECT c.oid, n.nspname::text, c.relname::text, c.relkind::text FROM pg_catalog.pg_class c \
                JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace \
                WHERE c.oid = coalesce(to_regclass($1), to_regclass($2))::oid";
     let row = session.client().query_opt(sql, &[&folded, &exact]).await;
     let Some(row) = row.map_err(|error| errors::of(session, &error))? else {
-        return Ok(Target::new(schema(session, to).await?, &to.table.to_lowercase(), None));
+        return Ok(Target::new(schema(session, to).await?, &fold(&to.table), None));
     };
     let (oid, schema, table, kind): (u32, String, String, String) =
         (get(&row, 0)?, get(&row, 1)?, get(&row, 2)?, get(&row, 3)?);

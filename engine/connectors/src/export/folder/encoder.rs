@@ -1,0 +1,168 @@
+//! Rows as the bytes of one file, by the options of `df.write`. Pure, though DataFusion's compression is a stream.
+
+use std::mem;
+
+use arrow::array::{Array, AsArray, RecordBatch};
+use arrow::datatypes::SchemaRef;
+use bytes::Bytes;
+use datafusion::datasource::file_format::file_compression_type::FileCompressionType;
+use futures::{StreamExt, TryStreamExt, stream};
+use lake_engine_base::Result;
+use lake_engine_files::spark::{Format, Options};
+use lake_engine_functions::file_values::{csv_strings, json_lines};
+use parquet::arrow::ArrowWriter;
+use parquet::basic::{Compression, GzipLevel, ZstdLevel};
+use parquet::file::properties::WriterProperties;
+
+use super::csv::CsvWriter;
+
+/// Text is compressed in members of about this size, which readers take for one stream.
+const MEMBER_BYTES: usize = 8 << 20;
+
+/// One file under way.
+pub(super) struct Encoder {
+    /// The end of its name, such as `csv.gz`.
+    pub(super) extension: String,
+    body: Body,
+    options: Options,
+    compression: FileCompressionType,
+    /// What is not yet encoded and compressed.
+    text: String,
+}
+
+enum Body {
+    Csv(CsvWriter),
+    Json,
+    Text,
+    Parquet(Box<ArrowWriter<Vec<u8>>>),
+}
+
+impl Encoder {
+    /// For rows whose columns have Spark's plain types.
+    ///
+    /// # Errors
+    /// `invalid-job` for options and columns that the format does not have.
+    pub(super) fn new(format: Format, options: &Options, columns: &SchemaRef) -> Result<Self> {
+        format.check_columns(columns)?;
+        if options.encoding()?.is_some_and(|encoding| encoding.output_encoding() != encoding) {
+            return Err(options.invalid("encoding", "UTF-8, or another one that extends ASCII"));
+        }
+        let mut text = String::new();
+        let (body, extension) = match format {
+            Format::Json => (Body::Json, "json"),
+            Format::Text => (Body::Text, "txt"),
+            Format::Csv => {
+                let writer = CsvWriter::new(options)?;
+                if options.flag("header", false)? {
+                    writer.write_record(columns.fields().iter().map(|field| Some(field.name().as_str())), &mut text);
+                }
+                let extension = options.get("extension").unwrap_or("csv");
+                if !extension.bytes().all(|byte| byte.is_ascii_alphabetic()) {
+                    return Err(options.invalid("extension", "letters"));
+                }
+                (Body::Csv(writer), extension)
+            }
+            Format::Parquet => {
+                let (codec, extension) = parquet_codec(options)?;
+                let properties = WriterProperties::builder().set_compression(codec).build();
+                (
+                    Body::Parquet(Box::new(ArrowWriter::try_new(Vec::new(), columns.clone(), Some(properties))?)),
+                    extension,
+                )
+            }
+        };
+        let (compression, suffix) =
+            if format == Format::Parquet { (FileCompressionType::UNCOMPRESSED, "") } else { text_codec(options)? };
+        Ok(Self { extension: format!("{extension}{suffix}"), body, options: options.clone(), compression, text })
+    }
+
+    /// Appends what the rows give by now to `out`.
+    pub(super) async fn write(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
+        self.add(rows, out)?;
+        if self.text.len() >= MEMBER_BYTES { self.flush_text(out).await } else { Ok(()) }
+    }
+
+    /// Appends the end of the file.
+    pub(super) async fn finish(&mut self, out: &mut Vec<u8>) -> Result<()> {
+        let Body::Parquet(writer) = &mut self.body else { return self.flush_text(out).await };
+        writer.finish()?;
+        out.append(writer.inner_mut());
+        Ok(())
+    }
+
+    fn add(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
+        let (times, line_end) = (self.options.times()?, self.options.line_separator()?.unwrap_or("\n"));
+        match &mut self.body {
+            Body::Csv(writer) => {
+                let mut columns = Vec::with_capacity(rows.num_columns());
+                for column in rows.columns() {
+                    columns.push(csv_strings(column, times)?);
+                }
+                for row in 0..rows.num_rows() {
+                    let values = columns.iter().map(|column| column.is_valid(row).then(|| column.value(row)));
+                    writer.write_record(values, &mut self.text);
+                }
+            }
+            Body::Json => {
+                let keeps_nulls = !self.options.flag("ignoreNullFields", true)?;
+                self.text.push_str(&json_lines(rows, times, keeps_nulls, line_end)?);
+            }
+            Body::Text => {
+                for line in rows.columns().iter().filter_map(|column| column.as_string_opt::<i32>()).flatten() {
+                    self.text.push_str(line.unwrap_or_default());
+                    self.text.push_str(line_end);
+                }
+            }
+            Body::Parquet(writer) => {
+                writer.write(rows)?;
+                out.append(writer.inner_mut());
+            }
+        }
+        Ok(())
+    }
+
+    async fn flush_text(&mut self, out: &mut Vec<u8>) -> Result<()> {
+        let bytes = Bytes::from(encode(mem::take(&mut self.text), &self.options)?);
+        let mut member = self.compression.convert_to_compress_stream(stream::iter([Ok(bytes)]).boxed())?;
+        while let Some(chunk) = member.try_next().await? {
+            out.extend_from_slice(&chunk);
+        }
+        Ok(())
+    }
+}
+
+/// As in Java, a character that the encoding lacks becomes `?`.
+fn encode(text: String, options: &Options) -> Result<Vec<u8>> {
+    let Some(encoding) = options.encoding()? else { return Ok(text.into_bytes()) };
+    let (bytes, _, lacks_some) = encoding.encode(&text);
+    if !lacks_some {
+        return Ok(bytes.into_owned());
+    }
+    let is_lacking = |character: char| !character.is_ascii() && encoding.encode(&character.to_string()).2;
+    let replaced = text.replace(is_lacking, "?");
+    Ok(encoding.encode(&replaced).0.into_owned())
+}
+
+fn text_codec(options: &Options) -> Result<(FileCompressionType, &'static str)> {
+    let name = options.get("compression").or(options.get("codec")).unwrap_or("none").to_lowercase();
+    match name.trim_start_matches("org.apache.hadoop.io.compress.").trim_end_matches("codec") {
+        "none" | "uncompressed" => Ok((FileCompressionType::UNCOMPRESSED, "")),
+        "gzip" => Ok((FileCompressionType::GZIP, ".gz")),
+        "bzip2" => Ok((FileCompressionType::BZIP2, ".bz2")),
+        "zstd" | "zstandard" => Ok((FileCompressionType::ZSTD, ".zst")),
+        _ => Err(options.invalid("compression", "none, gzip, bzip2 or zstd")),
+    }
+}
+
+fn parquet_codec(options: &Options) -> Result<(Compression, &'static str)> {
+    let name = if options.get("compression").is_some() { "compression" } else { "parquet.compression" };
+    match options.get(name).unwrap_or("snappy").to_lowercase().as_str() {
+        "none" | "uncompressed" => Ok((Compression::UNCOMPRESSED, "parquet")),
+        "snappy" => Ok((Compression::SNAPPY, "snappy.parquet")),
+        "gzip" => Ok((Compression::GZIP(GzipLevel::default()), "gz.parquet")),
+        "zstd" => Ok((Compression::ZSTD(ZstdLevel::default()), "zstd.parquet")),
+        "lz4" => Ok((Compression::LZ4, "lz4hadoop.parquet")),
+        "lz4_raw" => Ok((Compression::LZ4_RAW, "lz4raw.parquet")),
+        _ => Err(options.invalid(name, "none, snappy, gzip, zstd, lz4 or lz4_raw")),
+    }
+}

@@ -1,0 +1,96 @@
+//! `df.write.jdbc`: rows into a table in one transaction. No run repeats it, so it leaves no mark. Edge.
+
+use datafusion::physical_plan::SendableRecordBatchStream;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_postgres::{connected, identifier};
+use lake_engine_stores::Stores;
+use lake_job::PostgresTarget;
+use lake_proto::ErrorClass;
+
+use super::{Prepared, Transfer, columns, insert, target};
+use crate::export::{Found, Run};
+
+/// A table that a program writes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DatabaseTable {
+    /// Its connection, and its names in their exact case. Mode and keys have no meaning here.
+    pub target: PostgresTarget,
+    /// How its rows are replaced.
+    pub replacement: Replacement,
+    /// Columns of a new table with their types in PostgreSQL's SQL, where these are not the usual ones.
+    pub column_types: Vec<(String, String)>,
+}
+
+/// What the mode `overwrite` does with a table that is there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Replacement {
+    /// Drops it, and makes it with the columns of the rows.
+    Recreate,
+    /// Empties it.
+    Truncate,
+    /// Empties it, and the tables that refer to it.
+    TruncateCascade,
+}
+
+/// Writes the rows, and makes the table where it is missing. After an error the table is as it was.
+///
+/// # Errors
+/// `conflict` (code `table-exists`) for a table that is refused; `invalid-job` for columns that do not fit; the server's class.
+pub async fn save_table(
+    stores: &Stores,
+    to: &DatabaseTable,
+    found: Found,
+    rows: SendableRecordBatchStream,
+) -> Result<()> {
+    let session = connected(stores, &to.target.connection).await?;
+    let run = Run { job: String::new(), export: String::new(), number: 0, id: String::new() };
+    let transfer = Transfer { session: &session, to: &to.target, run: &run, advance: None };
+    transfer.begin().await?;
+    Box::pin(fill(&transfer, to, found, rows)).await?;
+    transfer.run("COMMIT").await?;
+    session.close().await;
+    Ok(())
+}
+
+async fn fill(
+    transfer: &Transfer<'_>,
+    to: &DatabaseTable,
+    found: Found,
+    rows: SendableRecordBatchStream,
+) -> Result<()> {
+    let mut target = target::find_folded(transfer.session, &to.target, str::to_owned).await?;
+    let name = target.name.clone();
+    let mut statements = match (found, to.replacement) {
+        _ if target.columns.is_none() => Vec::new(),
+        (Found::Keep, _) => Vec::new(),
+        (Found::Leave, _) => return Ok(()),
+        (Found::Refuse, _) => {
+            let message = format!("table {} already exists: write mode('append') or mode('overwrite')", target.shown);
+            return Err(EngineError::new(ErrorClass::Conflict, "table-exists", message));
+        }
+        (Found::Replace, Replacement::Truncate) => vec![format!("TRUNCATE ONLY {name}")],
+        (Found::Replace, Replacement::TruncateCascade) => vec![format!("TRUNCATE ONLY {name} CASCADE")],
+        (Found::Replace, Replacement::Recreate) => {
+            target.columns = None;
+            vec![format!("DROP TABLE {name}")]
+        }
+    };
+    let assigned = match &target.columns {
+        Some(there) => columns::assign(&rows.schema(), &target.shown, there)?,
+        None => columns::of_new_table(&rows.schema())?,
+    };
+    if target.columns.is_none() {
+        statements.push(format!("CREATE TABLE {name} ({})", columns::definitions(&assigned, &[])));
+        for (column, kind) in &to.column_types {
+            let own = assigned.iter().map(|given| &given.column).find(|own| own.eq_ignore_ascii_case(column));
+            statements.push(format!("ALTER TABLE {name} ALTER {} TYPE {kind}", identifier(own.unwrap_or(column))));
+        }
+    }
+    transfer.run(&format!("CREATE TEMPORARY TABLE lake_rows ({}) ON COMMIT DROP", insert::staged(&assigned))).await?;
+    let insert = insert::insert(&name, &assigned, &[]);
+    let prepared = Prepared { target, assigned, keys: Vec::new(), insert, changes: None };
+    // The table is locked only after the last row has arrived.
+    Box::pin(transfer.stage(&prepared, rows)).await?;
+    statements.push(prepared.insert);
+    transfer.run(&statements.join("; ")).await
+}
