@@ -28,7 +28,7 @@ use self::views::view_of_plan;
 pub(super) use self::views::{is_plain, make_again, note_temporary};
 use super::client::{Client, Lent};
 use super::columns::{described, plain_columns, unreadable, with_metadata};
-use super::files::Reading;
+use super::files::{Reading, default_format};
 use super::names::NO_COLUMN;
 use super::observed::{self, Observations};
 use super::operation::Operation;
@@ -184,6 +184,7 @@ pub(super) async fn understood<T>(
 ) -> Result<T, Fault> {
     let (kept, zone) = (client.kept(), client.time_zone());
     let mut known = Known { cached: client.cached_frames(), variables: client.variables(), ..Known::new() };
+    known.default_format = default_format(client);
     known.session_seed = client.warehouse.is_private().then(|| client.id.clone());
     loop {
         let outcome = read(Writer::new(&kept, &zone, &mut known), plan);
@@ -286,10 +287,7 @@ pub(super) async fn lend(client: &Client, lendable: Vec<(String, Lendable)>) -> 
             Lendable::Rows(Rows { columns, batches }) => {
                 Arc::new(MemTable::try_new(columns, vec![batches]).map_err(EngineError::from)?)
             }
-            Lendable::Files(reading) => {
-                let columns = columns_for(client, &reading).await?;
-                Arc::new(client.files.open(*reading, columns.as_deref()).await?)
-            }
+            Lendable::Files(reading) => Box::pin(reading.table(client)).await?,
             Lendable::Database(database) => {
                 let allowed = database.allowed_hosts(&client.files);
                 Arc::new(database.open(&allowed).await?)

@@ -36,7 +36,7 @@ pub(super) use self::cache::{CachedFrame, FrameKey};
 pub(super) use self::lent::Lent;
 use self::queries::Checked;
 use self::warnings::Warnings;
-use super::files::Files;
+use super::files::{Files, Listings};
 use super::operation::Operation;
 use super::pipelines::{Graph, Stream};
 use super::record::View;
@@ -62,6 +62,7 @@ pub(super) struct Client {
     pub(super) warehouse: Held<Arc<Warehouse>>,
     /// What `spark.read` may open.
     pub(super) files: Arc<Files>,
+    pub(super) listings: Listings,
     session: Held<Session>,
     /// `spark.sql(…)` has a query checked, and the next call asks for its rows.
     checked: Mutex<Option<Checked>>,
@@ -111,6 +112,7 @@ impl Client {
             stored: AsyncMutex::default(),
             warehouse: warehouse.clone(),
             files: files.clone(),
+            listings: Listings::default(),
             session: Held::new(session),
             checked: Mutex::default(),
             settings: Mutex::default(),

@@ -1,6 +1,8 @@
 //! Databases of PostgreSQL that programs read with `spark.read.jdbc`, as far as the operator of the gateway lets them. Pure, but for
 //! `open`.
 
+mod writing;
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -13,7 +15,9 @@ use lake_settings::invalid;
 use lake_spark_proto::read::DataSource;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 
+pub(crate) use self::writing::DatabaseWrite;
 use super::files::Files;
+use super::options::{Direction, check};
 use super::problem::unsupported;
 
 const SCHEME: &str = "jdbc:postgresql://";
@@ -21,29 +25,33 @@ const PORT: &str = "5432";
 /// What is encoded in a URL: all but letters, digits, `-` and `_`.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
 /// What messages call the source and its connection.
-const NAME: &str = "spark.read";
-const INSTEAD: &str = "a job reads databases with more options, into tables";
+const NAME: &str = "jdbc";
 
 /// What a program wants to read.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub(super) struct Database {
+    connection: Connection,
+    source: PostgresSource,
+}
+
+/// A database and the account of the program.
+#[derive(Clone, PartialEq, Eq)]
+struct Connection {
     /// With their ports.
     hosts: Vec<String>,
     url: String,
     password: Option<String>,
-    source: PostgresSource,
 }
 
-impl fmt::Debug for Database {
+impl fmt::Debug for Connection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Database").field("url", &self.url).field("source", &self.source).finish_non_exhaustive()
+        f.debug_struct("Connection").field("url", &self.url).finish_non_exhaustive()
     }
 }
 
 /// The options that matter, as a program has written them.
 #[derive(Default)]
 struct Options {
-    url: String,
     user: String,
     password: Option<String>,
     ssl: Option<String>,
@@ -51,6 +59,9 @@ struct Options {
     query: Option<String>,
     partition_by: Option<String>,
     partitions: Option<u32>,
+    truncates: bool,
+    cascades: bool,
+    column_types: String,
 }
 
 impl Database {
@@ -59,14 +70,64 @@ impl Database {
     /// # Errors
     /// `invalid-job` (code `spark-unsupported`) for other databases and options that are not supported.
     pub(super) fn of(asked: &DataSource) -> Result<Self, Fault> {
-        let mut options = Options::default();
-        for (option, value) in &asked.options {
-            options.set(option, value)?;
+        let (connection, options) = Options::parse(Direction::Read, asked.options.iter())?;
+        let relation = relation(options.table, options.query, &asked.predicates)?;
+        let partitions = options.partitions.filter(|_| options.partition_by.is_some()).unwrap_or(1).max(1);
+        let partition_by = options.partition_by;
+        let source = PostgresSource { connection: NAME.to_owned(), relation, partition_by, partitions, changes: None };
+        Ok(Self { connection, source })
+    }
+
+    /// The servers that the program may use: on a private gateway, those that it names.
+    pub(super) fn allowed_hosts(&self, files: &Files) -> Vec<String> {
+        if files.is_private() { self.connection.hosts.clone() } else { files.databases.clone() }
+    }
+
+    /// Connects, and gives the rows as a table.
+    ///
+    /// # Errors
+    /// `denied` (code `address-denied`) for a server that the operator has not named; as [`provider`].
+    pub(super) async fn open(self, allowed: &[String]) -> Result<PostgresProvider, Fault> {
+        let is_allowed = |host: &&String| allowed.iter().any(|name| with_port(name).eq_ignore_ascii_case(host));
+        if let Some(host) = self.connection.hosts.iter().find(|host| !is_allowed(host)) {
+            let message =
+                format!("this gateway does not read the database at {host}: start it with --allow-databases {host}");
+            return Err(Fault::new(ErrorClass::Denied, "address-denied", message));
         }
-        let url = std::mem::take(&mut options.url);
+        let (stores, source) = (self.connection.stores()?, self.source);
+        let opening = stores.clone();
+        let found = apart(move || async move { provider(opening, NAME, &source).await }).await?;
+        Ok(found.opened_by(stores))
+    }
+}
+
+impl Connection {
+    fn stores(self) -> Result<Arc<Stores>, Fault> {
+        let Self { url, password, .. } = self;
+        let profile =
+            ConnectionProfile::Postgres { url: Setting::Literal(url), password: password.map(Setting::Literal) };
+        let profiles = Profiles { connections: [(NAME.to_owned(), profile)].into(), ..Profiles::default() };
+        // Nothing of the host is used: no file, and no variable.
+        let guard = Guard::new("", "").map_err(invalid)?;
+        let stores = Stores::new(profiles).with_retry_limit(RetryLimit::Short).with_guard(Some(&guard));
+        Ok(Arc::new(stores))
+    }
+}
+
+impl Options {
+    fn parse<'a>(
+        direction: Direction,
+        given: impl Iterator<Item = (&'a String, &'a String)> + Clone,
+    ) -> Result<(Connection, Self), Fault> {
+        let url = given.clone().find(|(name, _)| name.eq_ignore_ascii_case("url")).map_or("", |(_, url)| url.as_str());
+        refuse_other_databases(url)?;
+        let mut options = Self::default();
+        for (option, value) in given {
+            options.set(direction, option, value)?;
+        }
         // Errors never repeat the URL, which may have a password.
-        let wrong = || unsupported("this url of spark.read.jdbc", "expected jdbc:postgresql://host:5432/database");
-        let (place, parameters) = url.split_once('?').unwrap_or((&url, ""));
+        let wrong = || unsupported("this url of jdbc", "expected jdbc:postgresql://host:5432/database");
+        let (place, parameters) = url.split_once('?').unwrap_or((url, ""));
         let (hosts, database) = place.strip_prefix(SCHEME).and_then(|rest| rest.split_once('/')).ok_or_else(wrong)?;
         // Whatever else a URL may have, such as an address behind a parameter, would lead past the names that are allowed.
         let is_host =
@@ -79,52 +140,17 @@ impl Database {
         }
         for parameter in parameters.split('&').filter(|parameter| !parameter.is_empty()) {
             let (key, value) = parameter.split_once('=').unwrap_or((parameter, "true"));
-            options.set(key, value)?;
+            options.set(direction, key, value)?;
         }
-        let ssl = options.ssl.map(|mode| format!("?sslmode={}", encoded(&mode))).unwrap_or_default();
+        let ssl = options.ssl.take().map(|mode| format!("?sslmode={}", encoded(&mode))).unwrap_or_default();
         let url = format!("postgres://{}@{}/{database}{ssl}", encoded(&options.user), hosts.join(","));
-        let relation = relation(options.table, options.query, &asked.predicates)?;
-        let partitions = options.partitions.filter(|_| options.partition_by.is_some()).unwrap_or(1).max(1);
-        let (connection, partition_by) = (NAME.to_owned(), options.partition_by);
-        let source = PostgresSource { connection, relation, partition_by, partitions, changes: None };
-        Ok(Self { hosts, url, password: options.password, source })
+        Ok((Connection { hosts, url, password: options.password.take() }, options))
     }
 
-    /// The servers that the program may use: on a private gateway, those that it names.
-    pub(super) fn allowed_hosts(&self, files: &Files) -> Vec<String> {
-        if files.is_private() { self.hosts.clone() } else { files.databases.clone() }
-    }
-
-    /// Connects, and gives the rows as a table.
-    ///
-    /// # Errors
-    /// `denied` (code `address-denied`) for a server that the operator has not named; as [`provider`].
-    pub(super) async fn open(self, allowed: &[String]) -> Result<PostgresProvider, Fault> {
-        let is_allowed = |host: &&String| allowed.iter().any(|name| with_port(name).eq_ignore_ascii_case(host));
-        if let Some(host) = self.hosts.iter().find(|host| !is_allowed(host)) {
-            let message =
-                format!("this gateway does not read the database at {host}: start it with --allow-databases {host}");
-            return Err(Fault::new(ErrorClass::Denied, "address-denied", message));
-        }
-        let Self { url, password, source, .. } = self;
-        let profile =
-            ConnectionProfile::Postgres { url: Setting::Literal(url), password: password.map(Setting::Literal) };
-        let profiles = Profiles { connections: [(NAME.to_owned(), profile)].into(), ..Profiles::default() };
-        // Nothing of the host is used: no file, and no variable.
-        let guard = Guard::new("", "").map_err(invalid)?;
-        let stores = Stores::new(profiles).with_retry_limit(RetryLimit::Short).with_guard(Some(&guard));
-        let stores = Arc::new(stores);
-        let opening = stores.clone();
-        let found = apart(move || async move { provider(opening, NAME, &source).await }).await?;
-        Ok(found.opened_by(stores))
-    }
-}
-
-impl Options {
-    fn set(&mut self, option: &str, value: &str) -> Result<(), Fault> {
+    fn set(&mut self, direction: Direction, option: &str, value: &str) -> Result<(), Fault> {
+        check("jdbc", direction, [(&option.to_owned(), &value.to_owned())])?;
         let text = || Some(value.to_owned());
         match option.to_lowercase().as_str() {
-            "url" => value.clone_into(&mut self.url),
             "user" => value.clone_into(&mut self.user),
             "password" => self.password = text(),
             "sslmode" => self.ssl = text(),
@@ -133,12 +159,27 @@ impl Options {
             "query" => self.query = text(),
             "partitioncolumn" => self.partition_by = text(),
             "numpartitions" => self.partitions = value.parse().ok(),
-            // Where the rows are cut, and how many come at once, is decided here.
-            "driver" | "fetchsize" | "lowerbound" | "upperbound" | "ssl" | "applicationname" => {}
-            _ => return Err(unsupported(&format!("the option {option} of spark.read.jdbc"), INSTEAD)),
+            "truncate" => self.truncates = value.eq_ignore_ascii_case("true"),
+            "cascadetruncate" => self.cascades = value.eq_ignore_ascii_case("true"),
+            "createtablecolumntypes" => value.clone_into(&mut self.column_types),
+            // The table of options says that the others change no result.
+            _ => {}
         }
         Ok(())
     }
+}
+
+fn refuse_other_databases(url: &str) -> Result<(), Fault> {
+    let product = match url.strip_prefix("jdbc:").and_then(|rest| rest.split(':').next()) {
+        Some("mysql") => "MySQL",
+        Some("mariadb") => "MariaDB",
+        Some("sqlserver" | "jtds") => "SQL Server",
+        Some("oracle") => "Oracle",
+        Some("sqlite") => "SQLite",
+        Some("clickhouse" | "ch") => "ClickHouse",
+        _ => return Ok(()),
+    };
+    Err(unsupported(&format!("jdbc with {product}"), "use PostgreSQL, or move the rows with a client in Python"))
 }
 
 /// What is read: a table, a query in parentheses with a name, or a query.
@@ -189,7 +230,7 @@ mod tests {
             ("driver", "org.postgresql.Driver"),
         ]);
         let found = found.unwrap();
-        assert_eq!(found.url, "postgres://a%40b@db.internal:5432/shop?sslmode=verify-full");
+        assert_eq!(found.connection.url, "postgres://a%40b@db.internal:5432/shop?sslmode=verify-full");
         assert_eq!(found.source.relation, Relation::Table("public.people".to_owned()));
         assert!(!format!("{found:?}").contains("secret"));
     }

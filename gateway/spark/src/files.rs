@@ -1,37 +1,34 @@
 //! Files of the gateway's host and in S3 that programs read with `spark.read` and write with `df.write`, as far as its operator
 //! lets them. Edge: opens them.
 
+mod job_source;
+mod reading;
+mod request;
+mod writing;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Schema};
-use datafusion::catalog::TableProvider as _;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::TryStreamExt as _;
 use lake_engine_base::EngineError;
-use lake_engine_connectors::export::{Found, save};
-use lake_engine_files::{FilesProvider, provider};
+use lake_engine_connectors::export::{FolderTarget, Found, save};
 use lake_engine_stores::{Guard, Profiles, RetryLimit, Stores};
 use lake_engine_warehouse::Outside;
 use lake_gateway_base::apart::apart;
 use lake_gateway_base::config::Config;
-use lake_job::{
-    Column, ColumnType, CsvOptions, ExportFormat, FileFormat, FilesSource, FilesTarget, ParseMode, RESCUED,
-    resolve_location,
-};
 use lake_proto::places::Right;
 use lake_proto::{ErrorClass, Fault};
 use lake_settings::{invalid, listed};
-use lake_spark_proto::read::DataSource;
 
+pub(crate) use self::reading::{Listings, Reading};
+pub(crate) use self::request::{default_format, path_option};
+pub(crate) use self::writing::FileWrite;
 use super::pipelines::Place;
 use super::problem::unsupported;
 use super::program::Program;
 use super::python::{Pool, pool_of};
 
-const INSTEAD: &str = "a job reads more kinds of files, with more options, into tables";
-/// What messages call the source.
-const NAME: &str = "spark.read";
 /// The folder by which a Delta table is known.
 const LOG: &str = "_delta_log";
 
@@ -54,16 +51,6 @@ pub struct Files {
     unrestricted: Option<Arc<Stores>>,
     /// The one client of a private gateway.
     pub(super) program: Option<Program>,
-}
-
-/// What a program wants to read.
-#[derive(Debug, Clone)]
-pub(super) struct Reading {
-    source: FilesSource,
-    /// Whether columns of CSV files get types; otherwise they are text.
-    has_types: bool,
-    /// The columns as the program describes them.
-    pub(super) schema: Option<String>,
 }
 
 impl Files {
@@ -147,7 +134,7 @@ impl Files {
     /// files of a Delta table; as [`save`].
     pub(super) async fn write(
         &self,
-        target: FilesTarget,
+        target: FolderTarget,
         found: Found,
         rows: SendableRecordBatchStream,
     ) -> Result<(), Fault> {
@@ -160,7 +147,7 @@ impl Files {
             save(&stores, &target, found, rows).await.map(|_| true)
         });
         match writing.await {
-            Err(error) if error.class() == ErrorClass::Denied && !is_in_s3(&place) => {
+            Err(error) if error.class() == ErrorClass::Denied && !is_in_s3(&place) && !self.is_private() => {
                 let message =
                     format!("'{place}' cannot be written: --allow-write of the gateway names folders for that");
                 Err(Fault::new(ErrorClass::Denied, "local-denied", message))
@@ -173,14 +160,6 @@ impl Files {
             }
             Ok(true) => Ok(()),
         }
-    }
-
-    /// The files as a table, with these columns if the program has named them.
-    ///
-    /// # Errors
-    /// `denied` (code `local-denied`) for files that may not be read; those of the files.
-    pub(super) async fn open(&self, reading: Reading, columns: Option<&Schema>) -> Result<FilesProvider, Fault> {
-        self.table(self.settled(reading, columns).await?).await
     }
 
     /// The stores with which programs may do this at a URL. Those of the host decide about each file when they open it.
@@ -205,42 +184,6 @@ impl Files {
             );
             Fault::new(ErrorClass::Denied, "local-denied", message)
         })
-    }
-
-    /// The files as a source with the columns that Spark gives them.
-    ///
-    /// # Errors
-    /// As [`Self::open`].
-    pub(super) async fn settled(&self, reading: Reading, columns: Option<&Schema>) -> Result<FilesSource, Fault> {
-        let stores = self.stores_for(&reading.source.path, Right::Read)?;
-        let Reading { mut source, has_types, .. } = reading;
-        if let Some(columns) = columns {
-            let declared = columns.fields().iter().map(|field| declared(field.name().clone(), field.data_type()));
-            source.schema = Some(declared.collect::<Result<_, _>>()?);
-        } else if source.format == FileFormat::Csv && !(has_types && source.csv.header) {
-            let found = opened(stores, source.clone()).await?;
-            let folders: Vec<&str> = found.folder_names().collect();
-            let (mut columns, text) = (Vec::new(), DataType::Utf8);
-            for field in found.schema().fields() {
-                if field.name() == RESCUED || folders.contains(&field.name().as_str()) {
-                    continue;
-                }
-                let name = if source.csv.header { field.name().clone() } else { format!("_c{}", columns.len()) };
-                let kind = if has_types { field.data_type() } else { &text };
-                columns.push(declared(name, kind)?);
-            }
-            source.schema = Some(columns);
-        }
-        Ok(source)
-    }
-
-    /// A source as a table.
-    ///
-    /// # Errors
-    /// As [`Self::open`].
-    pub(super) async fn table(&self, source: FilesSource) -> Result<FilesProvider, Fault> {
-        let stores = self.stores_for(&source.path, Right::Read)?;
-        opened(stores, source).await
     }
 }
 
@@ -289,155 +232,15 @@ fn real(path: &Path) -> PathBuf {
     found.map_or_else(|| path.clone(), |(there, missing)| there.join(missing))
 }
 
-async fn opened(stores: &Arc<Stores>, source: FilesSource) -> Result<FilesProvider, Fault> {
-    let listing = stores.clone();
-    let found = apart(move || async move { provider(listing, NAME, &source).await }).await?;
-    // The session that reads them has the stores of the warehouse, which open whatever the gateway may.
-    Ok(found.opened_by(stores.clone()))
-}
-
-impl Reading {
-    /// What `spark.read` asks for. Pure.
-    ///
-    /// # Errors
-    /// `invalid-job` (code `spark-unsupported`) for formats, places and options that are not supported.
-    pub(super) fn of(asked: &DataSource, path: &str) -> Result<Self, Fault> {
-        let format = asked.format.as_deref().unwrap_or_default().to_lowercase();
-        let format = match format.as_str() {
-            "csv" => FileFormat::Csv,
-            "json" => FileFormat::Json,
-            "parquet" => FileFormat::Parquet,
-            other => return Err(unsupported(&format!("spark.read in the format '{other}'"), INSTEAD)),
-        };
-        let mut source = FilesSource::new(format, located(path, "spark.read")?, ParseMode::Permissive);
-        source.csv = CsvOptions { header: false, delimiter: Some(','), ..CsvOptions::default() };
-        let schema = asked.schema.clone().filter(|schema| !schema.is_empty());
-        let mut reading = Self { source, has_types: false, schema };
-        for (option, value) in &asked.options {
-            reading.set(option, value)?;
-        }
-        Ok(reading)
-    }
-
-    /// The same, of which each file is read once.
-    pub(super) fn once(mut self) -> Self {
-        self.source.incremental = true;
-        self
-    }
-
-    /// Whether there is a column with the text of records that did not parse.
-    pub(super) fn has_rescued(&self) -> bool {
-        self.source.mode == ParseMode::Permissive && self.source.format != FileFormat::Parquet
-    }
-
-    fn set(&mut self, option: &str, value: &str) -> Result<(), Fault> {
-        let is_on = value.eq_ignore_ascii_case("true");
-        let letter = || letter(value);
-        let (text, csv) = (|| Some(value.to_owned()), &mut self.source.csv);
-        match option.to_lowercase().as_str() {
-            "header" => csv.header = is_on,
-            "sep" | "delimiter" => csv.delimiter = letter(),
-            "quote" => csv.quote = letter().unwrap_or(csv.quote),
-            "escape" => csv.escape = letter(),
-            "comment" => csv.comment = letter(),
-            "nullvalue" => csv.null_value = text(),
-            "multiline" => csv.multiline = is_on,
-            "dateformat" => csv.date_format = text(),
-            "timestampformat" => csv.timestamp_format = text(),
-            "inferschema" => self.has_types = is_on,
-            "encoding" | "charset" => self.source.encoding = text(),
-            // Files of one source have the columns of all of them, and a run reads all that are new.
-            "mergeschema" | "maxfilespertrigger" | "maxbytespertrigger" => {}
-            "mode" => {
-                self.source.mode = match value.to_lowercase().as_str() {
-                    "dropmalformed" => ParseMode::Drop,
-                    "failfast" => ParseMode::FailFast,
-                    _ => ParseMode::Permissive,
-                }
-            }
-            _ => return Err(unsupported(&format!("the option {option} of spark.read"), INSTEAD)),
-        }
-        Ok(())
-    }
-}
-
-/// What `df.write` asks for: files of a format in a folder. Pure.
-///
-/// # Errors
-/// `invalid-job` (code `spark-unsupported`) for formats, places and options that are not supported.
-pub(super) fn folder<'a>(
-    format: &str,
-    path: &str,
-    options: impl Iterator<Item = (&'a String, &'a String)>,
-) -> Result<FilesTarget, Fault> {
-    let mut written = match format.to_lowercase().as_str() {
-        "csv" => ExportFormat::Csv { header: false, delimiter: ',', quote: '"' },
-        "json" => ExportFormat::Json,
-        "parquet" => ExportFormat::Parquet,
-        other => {
-            let what = format!("df.write in the format '{other}'");
-            return Err(unsupported(&what, "write a table, or files in csv, json or parquet"));
-        }
-    };
-    for (option, value) in options {
-        let sign = letter(value).filter(char::is_ascii);
-        match (&mut written, option.to_lowercase().as_str(), sign) {
-            (ExportFormat::Csv { header, .. }, "header", _) => *header = value.eq_ignore_ascii_case("true"),
-            (ExportFormat::Csv { delimiter, .. }, "sep" | "delimiter", Some(sign)) => *delimiter = sign,
-            (ExportFormat::Csv { quote, .. }, "quote", Some(sign)) => *quote = sign,
-            (ExportFormat::Parquet, "compression", _) if value.eq_ignore_ascii_case("snappy") => {}
-            (ExportFormat::Csv { .. } | ExportFormat::Json, "compression", _) if value.eq_ignore_ascii_case("none") => {
-            }
-            _ => {
-                let what = format!("the option {option} = '{value}' of df.write in the format '{format}'");
-                return Err(unsupported(&what, "leave it out, or write a table"));
-            }
-        }
-    }
-    let url = located(path.trim_end_matches('/'), "df.write")?;
-    Ok(FilesTarget { url, format: written, partition_by: Vec::new() })
-}
-
-/// The URL of a path on this host or in S3.
-fn located(path: &str, call: &str) -> Result<String, Fault> {
-    if !path.starts_with('/') && !path.starts_with("file:///") && !is_in_s3(path) {
-        let instead = "name an absolute path on the gateway's host, or one that begins with s3:// or s3a://";
-        return Err(unsupported(&format!("{call} of '{path}'"), instead));
-    }
-    resolve_location(path, Path::new("/")).map_err(|why| Fault::new(ErrorClass::InvalidJob, "url", why))
-}
-
-fn letter(value: &str) -> Option<char> {
-    match value {
-        "\\t" => Some('\t'),
-        _ => value.chars().next(),
-    }
-}
-
-fn declared(name: String, kind: &DataType) -> Result<Column, Fault> {
-    let data_type = match kind {
-        DataType::Boolean => ColumnType::Boolean,
-        DataType::Int8 => ColumnType::TinyInt,
-        DataType::Int16 => ColumnType::SmallInt,
-        DataType::Int32 => ColumnType::Int,
-        DataType::Int64 => ColumnType::BigInt,
-        DataType::Float32 => ColumnType::Float,
-        DataType::Float64 => ColumnType::Double,
-        DataType::Decimal128(precision, scale) => ColumnType::Decimal { precision: *precision, scale: *scale },
-        DataType::Utf8 | DataType::LargeUtf8 | DataType::Utf8View => ColumnType::String,
-        DataType::Binary | DataType::LargeBinary | DataType::BinaryView => ColumnType::Binary,
-        DataType::Date32 => ColumnType::Date,
-        DataType::Timestamp(_, Some(_)) => ColumnType::Timestamp,
-        DataType::Timestamp(_, None) => ColumnType::TimestampNtz,
-        _ => return Err(unsupported(&format!("the type of '{name}' in a schema of spark.read"), INSTEAD)),
-    };
-    Ok(Column { name, data_type })
-}
-
 #[cfg(test)]
 mod tests {
     use arrow::array::{ArrayRef, Int64Array, RecordBatch};
+    use arrow::datatypes::DataType;
+    use datafusion::catalog::TableProvider as _;
     use datafusion::physical_plan::memory::MemoryStream;
+    use lake_engine_files::spark::{Format, Options};
+    use lake_job::RESCUED;
+    use lake_spark_proto::read::DataSource;
 
     use super::*;
 
@@ -447,11 +250,11 @@ mod tests {
             options: options.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
             ..DataSource::default()
         };
-        Reading::of(&asked, path)
+        Reading::new("csv", &[path.to_owned()], &asked)
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn files_are_read_as_spark_reads_them_and_only_where_they_may_be() {
+    async fn files_of_pipelines_have_sparks_columns_and_are_read_only_where_they_may_be() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.csv");
         std::fs::write(&path, "id,name\n01,x\n2,y\n").unwrap();
@@ -459,7 +262,8 @@ mod tests {
         let folder = directory.path().display().to_string();
         let files = Files::within(&folder, "", &[]).unwrap();
         for (options, expected) in [(&[("header", "true")][..], ["id", "name"]), (&[][..], ["_c0", "_c1"])] {
-            let table = files.open(reading(&path, options).unwrap(), None).await.unwrap();
+            let mut sources = files.job_sources(&reading(&path, options).unwrap(), None).await.unwrap();
+            let table = files.table(sources.remove(0)).await.unwrap();
             let schema = table.schema();
             let columns = schema.fields().iter().filter(|field| field.name() != RESCUED);
             let columns: Vec<_> = columns.map(|field| (field.name().as_str(), field.data_type())).collect();
@@ -467,7 +271,7 @@ mod tests {
             assert_eq!(columns, expected.map(|name| (name, &kind)));
         }
         for files in [Files::default(), Files::within("/elsewhere", "", &[]).unwrap()] {
-            let fault = files.open(reading(&path, &[]).unwrap(), None).await.unwrap_err();
+            let fault = files.job_sources(&reading(&path, &[]).unwrap(), None).await.unwrap_err();
             assert_eq!(fault.code, "local-denied", "{fault}");
         }
     }
@@ -496,7 +300,8 @@ mod tests {
             let columns = batch.schema();
             let rows = Box::pin(MemoryStream::try_new(vec![batch], columns, None).unwrap());
             let url = format!("file://{root}/{folder}").trim_end_matches('/').to_owned();
-            let target = FilesTarget { url, format: ExportFormat::Json, partition_by: Vec::new() };
+            let target =
+                FolderTarget { url, format: Format::Json, options: Options::default(), partition_by: Vec::new() };
             let outcome = files.write(target, found, rows).await;
             let has_refused = outcome.as_ref().is_err_and(|fault| fault.code == "spark-unsupported");
             assert!(has_refused == is_refused && outcome.is_err() == is_refused, "{folder} {found:?}: {outcome:?}");
@@ -524,14 +329,14 @@ mod tests {
         );
     }
 
-    #[test]
-    fn what_is_not_supported_is_named() {
+    #[tokio::test]
+    async fn what_is_not_supported_is_named() {
         for (reading, named) in [
             (reading("a.csv", &[]), "'a.csv'"),
-            (reading("hdfs://lake/a.csv", &[]), "hdfs://lake/a.csv"),
+            (reading("hdfs://lake/a.csv", &[]), "HDFS (hdfs:)"),
             (reading("/a.csv", &[("samplingRatio", "0.5")]), "samplingRatio"),
         ] {
-            let fault = reading.unwrap_err();
+            let fault = Files::default().job_sources(&reading.unwrap(), None).await.unwrap_err();
             assert!(fault.code == "spark-unsupported" && fault.message.contains(named), "{fault}");
         }
     }
@@ -548,7 +353,7 @@ mod tests {
             ("s3://lake/gold/sales", false, false),
             ("/exports/a.csv", false, false),
         ] {
-            let url = reading(path, &[]).unwrap().source.path;
+            let url = files.locate(path, "spark.read").unwrap();
             for (right, is_allowed) in [(Right::Read, may_read), (Right::Write, may_write)] {
                 let code = files.stores_for(&url, right).err().map(|fault| fault.code);
                 assert_eq!(code.as_deref(), (!is_allowed).then_some("local-denied"), "{path} {right:?}");

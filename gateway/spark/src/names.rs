@@ -4,6 +4,7 @@
 //! column by itself, by the alias of its data frame, or by the data frame that it was taken from, as in `people.id`.
 
 use bytes::Bytes;
+use lake_engine_files::FILE_METADATA;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::expression::{Alias, UnresolvedAttribute};
 use prost::Message;
@@ -113,7 +114,13 @@ impl<'a> Scope<'a> {
     /// # Errors
     /// `invalid-job` (code `sql-plan`) when it may be several.
     pub(super) fn sql(self, asked: &UnresolvedAttribute) -> Result<String, Fault> {
-        let Some((column, fields)) = self.find(asked)? else { return Ok(dotted(&asked.unparsed_identifier)) };
+        let Some((column, fields)) = self.find(asked)? else {
+            let path = dotted(&asked.unparsed_identifier);
+            return Ok(match path.strip_prefix("`_metadata`").filter(|_| !self.columns.is_empty()) {
+                Some(fields) => format!("{FILE_METADATA}(){fields}"),
+                None => path,
+            });
+        };
         Ok(std::iter::once(column.sql.clone())
             .chain(fields.iter().map(|field| name(field)))
             .collect::<Vec<_>>()
@@ -174,6 +181,11 @@ impl<'a> Scope<'a> {
                 }
                 _ => (one(self.columns.iter().filter(|column| same(&column.name, &first)), &first)?, word.end()),
             };
+            if found.is_none() && first == "_metadata" && !self.columns.is_empty() && !is_behind("AS") {
+                written.push_str(text.get(copied..word.start).unwrap_or_default());
+                written.push_str(&format!("{FILE_METADATA}()"));
+                copied = word.end();
+            }
             // Words of SQL may be names of columns. What is the same in the query stays as it is.
             if let Some(column) = found
                 && (end > word.end() || !column.is_as_named())

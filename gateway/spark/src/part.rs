@@ -95,6 +95,8 @@ pub(super) struct Known {
     /// What is lent to the query has it in its name, which is the same each time that the plan is written.
     pub(super) id: String,
     pub(super) columns: BTreeMap<String, SchemaRef>,
+    /// The format of a reader or writer that names none.
+    pub(super) default_format: String,
     /// A part whose columns are needed.
     pub(super) wanted: Option<Query>,
     /// The rows of queries that give one column of text.
@@ -117,6 +119,7 @@ impl Known {
         Self {
             id: uuid::Uuid::new_v4().simple().to_string(),
             columns: BTreeMap::new(),
+            default_format: "delta".to_owned(),
             wanted: None,
             values: BTreeMap::new(),
             wanted_values: None,

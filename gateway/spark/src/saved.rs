@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use lake_engine_connectors::export::Found;
 use lake_engine_warehouse::{self as warehouse, Creation, Matching, TableWrite};
-use lake_job::FilesTarget;
 use lake_proto::Fault;
 use lake_spark_proto::write_operation::save_table::TableSaveMethod;
 use lake_spark_proto::write_operation::{SaveMode, SaveTable, SaveType};
@@ -11,9 +10,10 @@ use lake_spark_proto::write_operation_v2::Mode;
 use lake_spark_proto::{WriteOperation, WriteOperationV2};
 
 use super::comments::is_format;
+use super::databases::DatabaseWrite;
 use super::depth::Depth;
 use super::expressions::{dotted, sql};
-use super::files::folder;
+use super::files::{FileWrite, path_option};
 use super::names::Scope;
 use super::part::Query;
 use super::problem::unsupported;
@@ -49,7 +49,9 @@ pub(super) enum Target {
     /// The query is the whole statement that changes it.
     Changed,
     /// It is a folder, which may have files.
-    Files(Box<FilesTarget>, Found),
+    Files(Box<FileWrite>, Found),
+    /// It is in a database.
+    Database(Box<DatabaseWrite>, Found),
 }
 
 /// `df.write.save(…)`, `df.write.saveAsTable(…)` and `df.write.insertInto(…)`
@@ -66,21 +68,23 @@ pub(super) fn saved(writer: Writer<'_>, write: &WriteOperation, depth: Depth) ->
         ));
     }
     let format = write.source.as_deref();
-    let (table, creation) = match &write.save_type {
+    let chosen = writer.format(format);
+    if chosen == "jdbc" {
+        let target = Target::Database(Box::new(DatabaseWrite::new(write)?), found(write));
+        return save(writer, write.input.as_ref(), String::new(), target, depth);
+    }
+    let save_type = write.save_type.clone().or_else(|| path_option(&write.options).map(SaveType::Path));
+    let (table, creation) = match &save_type {
         Some(SaveType::Table(SaveTable { table_name, save_method })) => {
             of_tables(format)?;
             let is_inserted = *save_method == i32::from(TableSaveMethod::InsertInto);
             (dotted(table_name), if is_inserted { Creation::Never } else { Creation::InCatalog })
         }
-        Some(SaveType::Path(path))
-            if format.is_none_or(|format| format.is_empty() || format.eq_ignore_ascii_case("delta")) =>
-        {
-            (by_path(path), Creation::AtPath)
-        }
+        Some(SaveType::Path(path)) if chosen == "delta" => (by_path(path), Creation::AtPath),
         Some(SaveType::Path(path)) => return in_files(writer, write, path, depth),
         None => {
             let what = format!("df.write.save() without a path, in the format '{}'", format.unwrap_or_default());
-            return Err(unsupported(&what, "write a table; a job exports rows into databases"));
+            return Err(unsupported(&what, "name a path, or use the format jdbc with PostgreSQL"));
         }
     };
     let mode = match SaveMode::try_from(write.mode).unwrap_or(SaveMode::Unspecified) {
@@ -164,17 +168,19 @@ fn save(writer: Writer<'_>, input: Option<&Bytes>, table: String, target: Target
     Ok(Save::new(writer.written(input, depth)?, table, target))
 }
 
-/// Files in a folder: one, or one for each value of the columns that name folders.
-fn in_files(writer: Writer<'_>, write: &WriteOperation, path: &str, depth: Depth) -> Result<Save, Fault> {
-    let target = folder(write.source.as_deref().unwrap_or_default(), path, write.options.iter())?;
-    let target = FilesTarget { partition_by: write.partitioning_columns.clone(), ..target };
-    let found = match SaveMode::try_from(write.mode) {
+fn found(write: &WriteOperation) -> Found {
+    match SaveMode::try_from(write.mode) {
         Ok(SaveMode::Append) => Found::Keep,
         Ok(SaveMode::Overwrite) => Found::Replace,
         Ok(SaveMode::Ignore) => Found::Leave,
         _ => Found::Refuse,
-    };
-    let target = Target::Files(Box::new(target), found);
+    }
+}
+
+/// Files in a folder: one, or one for each value of the columns that name folders.
+fn in_files(writer: Writer<'_>, write: &WriteOperation, path: &str, depth: Depth) -> Result<Save, Fault> {
+    let files = FileWrite::new(&writer.format(write.source.as_deref()), path, write)?;
+    let target = Target::Files(Box::new(files), found(write));
     let mut save = save(writer, write.input.as_ref(), path.to_owned(), target, depth)?;
     if !write.partitioning_columns.is_empty() {
         let keys = joined(&write.partitioning_columns, ", ");
@@ -254,7 +260,7 @@ mod tests {
         let Save { query, target, .. } = path(Some("parquet")).unwrap();
         assert_eq!(query.text, "SELECT * FROM (SELECT 1 AS a\n) AS t ORDER BY `a`");
         let Target::Files(target, Found::Keep) = target else { panic!("{target:?}") };
-        assert_eq!((target.url.as_str(), target.partition_by.as_slice()), ("file:///out/t", &["a".to_owned()][..]));
+        assert_eq!((target.path.as_str(), target.partition_by.as_slice()), ("/out/t", &["a".to_owned()][..]));
         assert!(path(Some("orc")).unwrap_err().message.contains("'orc'"));
     }
 

@@ -1,6 +1,6 @@
 //! Writes the rows of data frames into tables and folders. Edge.
 
-use lake_engine_connectors::export::Found;
+use datafusion::physical_plan::SendableRecordBatchStream;
 use lake_engine_warehouse::{Answer, Creation, Matching, TableWrite};
 use lake_proto::{ErrorClass, Fault};
 
@@ -10,7 +10,6 @@ use super::comments::unconditional;
 use super::problem::{MISMATCH, unsupported};
 use super::rows::Rows;
 use super::saved::{Save, Target};
-use super::settings::OVERWRITE;
 
 /// The format of a writer that names none.
 const DEFAULT_FORMAT: &str = "spark.sql.sources.default";
@@ -23,12 +22,11 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
     let Save { query, table, target, then } = save;
     let _lent = lend(client, query.lent).await?;
     let text = query.text.trim_end().trim_end_matches(';');
-    let is_dynamic = client.settings().get(OVERWRITE).is_some_and(|mode| mode.eq_ignore_ascii_case("dynamic"));
-    match replacing(target, is_dynamic)? {
-        Target::Files(folder, found) => match client.run(text).await? {
-            Answer::Rows(rows) => client.files.write(*folder, found, rows).await,
-            Answer::Done { .. } => Err(unsupported("the answer of a command in files", "write a query")),
-        },
+    match target {
+        Target::Files(files, found) => Box::pin(files.write(client, found, query_rows(client, text).await?)).await,
+        Target::Database(database, found) => {
+            Box::pin(database.write(&client.files, found, query_rows(client, text).await?)).await
+        }
         Target::Changed => run_with(client, text, &then).await.map(drop),
         Target::Table(write) => {
             Box::pin(write_table(client, &table, text, TableWrite { column_metadata: query.metadata, ..*write })).await
@@ -78,32 +76,9 @@ pub(super) async fn run_with(client: &Client, text: &str, then: &[String]) -> Re
     Ok(rows)
 }
 
-/// The target of rows that overwrite others, which are those of their partitions if that `is_dynamic`.
-fn replacing(target: Target, is_dynamic: bool) -> Result<Target, Fault> {
-    Ok(match target {
-        Target::Files(folder, Found::Replace) if is_dynamic && !folder.partition_by.is_empty() => {
-            let instead = format!("set {OVERWRITE} to static to replace the whole folder, or write a table");
-            return Err(unsupported("replacing some partitions of a folder of files", &instead));
-        }
-        other => other,
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use lake_job::{ExportFormat, FilesTarget};
-
-    use super::*;
-
-    #[test]
-    fn partitions_of_a_folder_do_not_go_where_a_session_keeps_them() {
-        for (is_dynamic, columns, is_refused) in
-            [(true, vec!["day"], true), (true, vec![], false), (false, vec!["day"], false)]
-        {
-            let partition_by = columns.into_iter().map(str::to_owned).collect();
-            let folder = FilesTarget { url: "file:///out".to_owned(), format: ExportFormat::Parquet, partition_by };
-            let target = replacing(Target::Files(Box::new(folder), Found::Replace), is_dynamic);
-            assert_eq!(target.is_err(), is_refused);
-        }
+async fn query_rows(client: &Client, query: &str) -> Result<SendableRecordBatchStream, Fault> {
+    match client.run(query).await? {
+        Answer::Rows(rows) => Ok(rows),
+        Answer::Done { .. } => Err(unsupported("writing the answer of a command", "write a query")),
     }
 }

@@ -12,7 +12,7 @@ use lake_engine_base::EngineError;
 use lake_engine_warehouse::{EntryKind, Outside};
 use lake_gateway_base::apart;
 use lake_gateway_base::schemas::PUBLIC;
-use lake_job::{FilesSource, Language, TableName, table_places};
+use lake_job::{FileFormat, FilesSource, Language, ParseMode, RESCUED, TableName, table_places};
 use lake_proto::Fault;
 
 use super::graph::{Flow, Graph, Kind, wrong};
@@ -167,14 +167,19 @@ impl Queries<'_> {
                 other => return Err(refused(&other)),
             };
             let columns = columns_for(self.client, &reading).await?;
-            let source = self.client.files.settled(*reading, columns.as_deref()).await?;
-            let name = self.name_of(&source, target);
-            if !self.sources.files.contains_key(&name) {
-                let table = self.client.files.table(source.clone()).await?;
-                self.lent.push(self.client.lend(&name, Arc::new(table))?);
-                self.sources.files.insert(name.clone(), source);
+            let mut selects = Vec::new();
+            for source in Box::pin(self.client.files.job_sources(&reading, columns.as_deref())).await? {
+                let has_rescued = source.mode == ParseMode::Permissive && source.format != FileFormat::Parquet;
+                let items = if has_rescued { format!("* EXCEPT ({})", name(RESCUED)) } else { "*".to_owned() };
+                let name = self.name_of(&source, target);
+                if !self.sources.files.contains_key(&name) {
+                    let table = self.client.files.table(source.clone()).await?;
+                    self.lent.push(self.client.lend(&name, Arc::new(table))?);
+                    self.sources.files.insert(name.clone(), source);
+                }
+                selects.push(format!("SELECT {items} FROM {name}"));
             }
-            text = text.replace(&format!("public.{lent}"), &name);
+            text = text.replace(&format!("SELECT * FROM public.{lent}"), &selects.join(" UNION ALL BY NAME "));
         }
         Ok(text)
     }

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use lake_engine_delta::COLUMN_METADATA;
-use lake_job::RESCUED;
 use lake_proto::Fault;
 use lake_spark_proto::read::{DataSource, NamedTable};
 use lake_spark_proto::relation::RelType;
@@ -12,7 +11,7 @@ use super::{Writer, named, streamed};
 use crate::columns::{described_with_metadata, plain_columns, unreadable};
 use crate::databases::Database;
 use crate::depth::Depth;
-use crate::files::Reading;
+use crate::files::{Reading, path_option};
 use crate::names::{Column, Items};
 use crate::part::{Lendable, Part};
 use crate::problem::unsupported;
@@ -54,24 +53,33 @@ impl Writer<'_> {
 
     /// `spark.read`: a Delta table by its path, a table of a database, or files.
     pub(super) fn opened(&mut self, source: &DataSource) -> Result<Part, Fault> {
-        let format = source.format.as_deref().unwrap_or_default().to_lowercase();
-        match (format.as_str(), source.paths.as_slice()) {
+        let format = self.format(source.format.as_deref());
+        let paths: Vec<String> = source
+            .paths
+            .iter()
+            .cloned()
+            .chain(path_option(&source.options).filter(|_| source.paths.is_empty()))
+            .collect();
+        match (format.as_str(), paths.as_slice()) {
             ("jdbc", _) => {
                 let table = self.next_table();
                 self.lent.push((table.clone(), Lendable::Database(Box::new(Database::of(source)?))));
                 Ok(Part::new(format!("SELECT * FROM public.{table}")))
             }
-            (_, []) => Err(unsupported("spark.read.load() without a path", "name one, or a table with spark.table(…)")),
-            ("" | "delta", [path]) => {
+            (_, []) => {
+                let what = format!("spark.read.load() without a path, in the format '{format}',");
+                Err(unsupported(&what, "name a path, or a table with spark.table(…)"))
+            }
+            ("delta", [path]) => {
                 named(&NamedTable { unparsed_identifier: by_path(path), options: source.options.clone() })
             }
-            ("" | "delta", _) => Err(unsupported("spark.read of several Delta tables", "unite them, with union()")),
+            ("delta", _) => Err(unsupported("spark.read of several Delta tables", "unite them, with union()")),
             (_, paths) => {
-                let mut texts = Vec::with_capacity(paths.len());
-                for path in paths {
-                    texts.push(self.lend_files(Reading::of(source, path)?).text);
-                }
-                Ok(Part::new(texts.join(" UNION ALL ")))
+                let mut reading = Reading::new(&format, paths, source)?;
+                reading.plan_id = self.plan;
+                let part = self.lend_files(reading);
+                // Only among known columns is `_metadata` seen to be none of the files' own.
+                self.with_known_columns(part)
             }
         }
     }
@@ -83,7 +91,11 @@ impl Writer<'_> {
             ("" | "delta", [path]) => {
                 streamed(&NamedTable { unparsed_identifier: by_path(path), options: source.options.clone() })
             }
-            (_, [path]) => Ok(self.lend_files(Reading::of(source, path)?.once())),
+            (_, [_]) => {
+                let mut reading = Reading::new(&format, &source.paths, source)?;
+                reading.is_incremental = true;
+                Ok(self.lend_files(reading))
+            }
             _ => {
                 let instead = "a job brings its rows into a table, which spark.readStream.table(…) reads";
                 Err(unsupported(&format!("spark.readStream in the format '{format}'"), instead))
@@ -91,11 +103,15 @@ impl Writer<'_> {
         }
     }
 
+    /// The format that a reader or writer names, or else that of the session, in lower case.
+    pub(crate) fn format(&self, named: Option<&str>) -> String {
+        named.filter(|name| !name.is_empty()).unwrap_or(&self.known.default_format).to_lowercase()
+    }
+
     fn lend_files(&mut self, reading: Reading) -> Part {
         let table = self.next_table();
-        let columns = if reading.has_rescued() { format!("* EXCEPT ({})", name(RESCUED)) } else { "*".to_owned() };
         self.lent.push((table.clone(), Lendable::Files(Box::new(reading))));
-        Part::new(format!("SELECT {columns} FROM public.{table}"))
+        Part::new(format!("SELECT * FROM public.{table}"))
     }
 
     pub(super) fn next_table(&self) -> String {

@@ -32,7 +32,9 @@ pub const SETTINGS: &[SettingRow] = &[
     // Defaults for the options of readers and writers.
     SettingRow {
         prefix: "spark.sql.",
-        keys: "parquet.mergeSchema=false parquet.compression.codec=snappy columnNameOfCorruptRecord=_corrupt_record",
+        keys: "parquet.mergeSchema=false parquet.compression.codec=snappy columnNameOfCorruptRecord=_corrupt_record \
+               csv.parser.columnPruning.enabled=true sources.partitionColumnTypeInference.enabled=true \
+               files.ignoreMissingFiles=false files.maxRecordsPerFile=0",
         verdict: Honoured,
     },
     SettingRow {
@@ -76,7 +78,7 @@ pub const SETTINGS: &[SettingRow] = &[
                autoBroadcastJoinThreshold=10485760b broadcastTimeout=300 catalogImplementation=in-memory \
                cbo.enabled=false codegen.wholeStage=true crossJoin.enabled=true debug.maxToStringFields=25 \
                execution.arrow.maxRecordsPerBatch=10000 execution.arrow.pyspark.fallback.enabled=true \
-               files.maxPartitionBytes=134217728b files.maxRecordsPerFile=0 files.openCostInBytes=4194304b \
+               files.maxPartitionBytes=134217728b files.openCostInBytes=4194304b \
                join.preferSortMergeJoin=true optimizer.dynamicPartitionPruning.enabled=true \
                parquet.filterPushdown=true adaptive.* addPartitionInBatch.* alwaysInlineCommonExpr analyzer.* \
                artifact.* avro.* broadcast* bucketing.* cache.* cartesianProductExec.* cbo.* classic.* cli.* \
@@ -130,7 +132,7 @@ pub const SETTINGS: &[SettingRow] = &[
     // They decide whether Spark accepts a statement or a file, not what comes of it.
     SettingRow {
         prefix: "spark.sql.",
-        keys: "files.ignoreCorruptFiles=false files.ignoreMissingFiles=false storeAssignmentPolicy=ANSI \
+        keys: "files.ignoreCorruptFiles=false storeAssignmentPolicy=ANSI \
                allowNamedFunctionArguments ansi.enforceReservedKeywords binByRelationOperator.* collation.* \
                defaultColumn.* dropTableOnView.* geospatial.* insertInto* kafka.* legacy.allow* legacy.db2.* \
                legacy.hive.* legacy.mssqlserver.* legacy.mysql.* legacy.oracle.* operatorPipeSyntaxEnabled \
@@ -198,7 +200,7 @@ pub const SETTINGS: &[SettingRow] = &[
     },
     SettingRow {
         prefix: "spark.sql.",
-        keys: "csv.parser.columnPruning.enabled=true legacy.csv.enableDateTimeParsingFallback \
+        keys: "legacy.csv.enableDateTimeParsingFallback \
                legacy.nullValueWrittenAsQuotedEmptyStringCsv=false",
         verdict: DefaultOnly { triggers: "read:csv write:csv from_csv to_csv", remedy: UNSET },
     },
@@ -210,7 +212,7 @@ pub const SETTINGS: &[SettingRow] = &[
     },
     SettingRow {
         prefix: "spark.sql.",
-        keys: "sources.partitionColumnTypeInference.enabled=true files.ignoreInvalidPartitionPaths=false",
+        keys: "files.ignoreInvalidPartitionPaths=false",
         verdict: DefaultOnly { triggers: FILE_READS, remedy: "unset it, and give the reader a schema" },
     },
     SettingRow {

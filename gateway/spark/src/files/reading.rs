@@ -1,0 +1,139 @@
+//! `spark.read` of plain files. A data frame keeps the files and columns that it first had, as in Spark. Edge.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, Schema};
+use datafusion::catalog::TableProvider;
+use datafusion::datasource::empty::EmptyTable;
+use lake_engine_files::spark::{self, FileTable, Format, Location, ReadRequest};
+use lake_gateway_base::apart::apart;
+use lake_proto::Fault;
+use lake_proto::places::Right;
+use lake_spark_proto::read::DataSource;
+use parking_lot::Mutex;
+
+use super::request::{engine_options, file_format};
+use crate::answers::columns_for;
+use crate::client::Client;
+use crate::names::NO_COLUMN;
+use crate::options::Direction;
+
+pub(super) const CALL: &str = "spark.read";
+/// A session forgets the data frames that it has not used for longest, beyond so many of them or of their files.
+const MAX_LISTINGS: usize = 1_000;
+const MAX_LISTED_FILES: usize = 250_000;
+
+/// What a program wants to read.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Reading {
+    pub(super) format: Format,
+    pub(super) paths: Vec<String>,
+    pub(super) options: BTreeMap<String, String>,
+    /// The columns as the program describes them.
+    pub(crate) schema: Option<String>,
+    /// Whether a job reads each file once.
+    pub(crate) is_incremental: bool,
+    /// The client's number of the data frame.
+    pub(crate) plan_id: Option<i64>,
+}
+
+/// Without the number, because equal reads are compared by this text.
+impl fmt::Debug for Reading {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}", (self.format, &self.paths, &self.options, &self.schema, self.is_incremental))
+    }
+}
+
+impl Reading {
+    /// # Errors
+    /// `invalid-job` (code `spark-unsupported`) for a format that is not supported.
+    pub(crate) fn new(format: &str, paths: &[String], asked: &DataSource) -> Result<Self, Fault> {
+        Ok(Self {
+            format: file_format(format, CALL)?,
+            paths: paths.to_vec(),
+            options: asked.options.clone().into_iter().collect(),
+            schema: asked.schema.clone().filter(|schema| !schema.is_empty()),
+            is_incremental: false,
+            plan_id: None,
+        })
+    }
+
+    /// The files as a table of SQL, which has at least one column.
+    ///
+    /// # Errors
+    /// As [`Self::files`].
+    pub(crate) async fn table(&self, client: &Client) -> Result<Arc<dyn TableProvider>, Fault> {
+        let table = self.files(client).await?;
+        if !table.schema().fields().is_empty() {
+            return Ok(table);
+        }
+        Ok(Arc::new(EmptyTable::new(Arc::new(Schema::new(vec![Field::new(NO_COLUMN, DataType::Int32, true)])))))
+    }
+
+    /// The files that the data frame has, which are listed at its first use.
+    ///
+    /// # Errors
+    /// `denied` (code `local-denied`) for files that may not be read; those of options and files.
+    pub(crate) async fn files(&self, client: &Client) -> Result<Arc<FileTable>, Fault> {
+        if let Some(table) = client.listings.get(self) {
+            let listed = table.clone();
+            if client.files.is_private() || apart(move || async move { listed.is_unchanged().await }).await? {
+                return Ok(table);
+            }
+            client.warn(
+                "files of a data frame were changed or removed, which fails in Spark: read them again".to_owned(),
+            );
+        }
+        let table = Arc::new(Box::pin(self.open(client)).await?);
+        client.listings.insert(self, &table);
+        Ok(table)
+    }
+
+    async fn open(&self, client: &Client) -> Result<FileTable, Fault> {
+        let (files, options) = (&client.files, engine_options(client, self.format, Direction::Read, &self.options)?);
+        let mut locations = Vec::with_capacity(self.paths.len());
+        for path in &self.paths {
+            let url = files.locate(path, CALL)?;
+            locations.push(Location { stores: files.stores_for(&url, Right::Read)?.clone(), url });
+        }
+        let base_path = options.get("basePath").map(|path| files.locate(path, CALL)).transpose()?;
+        let schema = columns_for(client, self).await?;
+        let request = ReadRequest { format: self.format, locations, base_path, options, schema };
+        let (table, warnings) = apart(move || spark::open(request)).await?;
+        for warning in warnings {
+            client.warn(warning);
+        }
+        // The session has the stores of the warehouse, which open more than the users of a shared gateway may.
+        Ok(if files.is_private() { table } else { table.confine() })
+    }
+}
+
+/// The files of a session's data frames. The one that was used last is the last.
+#[derive(Default)]
+pub(crate) struct Listings(Mutex<VecDeque<(Reading, Arc<FileTable>)>>);
+
+impl Listings {
+    fn get(&self, reading: &Reading) -> Option<Arc<FileTable>> {
+        let mut all = self.0.lock();
+        let at = all.iter().rposition(|(known, _)| known == reading)?;
+        let (known, table) = all.remove(at)?;
+        all.push_back((known, table.clone()));
+        Some(table)
+    }
+
+    fn insert(&self, reading: &Reading, table: &Arc<FileTable>) {
+        if reading.plan_id.is_none() {
+            return;
+        }
+        let mut all = self.0.lock();
+        all.retain(|(known, _)| known != reading);
+        while all.len() >= MAX_LISTINGS
+            || all.iter().map(|(_, table)| table.urls().len()).sum::<usize>() > MAX_LISTED_FILES
+        {
+            all.pop_front();
+        }
+        all.push_back((reading.clone(), table.clone()));
+    }
+}

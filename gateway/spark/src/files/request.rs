@@ -1,0 +1,117 @@
+//! The formats, paths and options of `spark.read` and `df.write`, as the engine takes them. Edge: looks at the session.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use lake_engine_connectors::export::SUCCESS_OPTION;
+use lake_engine_files::spark::{Format, Options, Strictness};
+use lake_job::resolve_location;
+use lake_proto::{ErrorClass, Fault};
+
+use super::{Files, is_in_s3};
+use crate::client::Client;
+use crate::options::{Direction, Verdict, check, verdict};
+use crate::problem::unsupported;
+use crate::settings::OVERWRITE;
+
+/// Options, and the settings of the session that give their defaults.
+const DEFAULTS: [(&str, &str); 11] = [
+    ("columnNameOfCorruptRecord", "spark.sql.columnNameOfCorruptRecord"),
+    ("columnPruning", "spark.sql.csv.parser.columnPruning.enabled"),
+    ("ignoreMissingFiles", "spark.sql.files.ignoreMissingFiles"),
+    ("ignoreNullFields", "spark.sql.jsonGenerator.ignoreNullFields"),
+    ("maxRecordsPerFile", "spark.sql.files.maxRecordsPerFile"),
+    ("mergeSchema", "spark.sql.parquet.mergeSchema"),
+    ("parquet.compression", "spark.sql.parquet.compression.codec"),
+    ("partitionColumnTypeInference", "spark.sql.sources.partitionColumnTypeInference.enabled"),
+    ("partitionOverwriteMode", OVERWRITE),
+    (SUCCESS_OPTION, SUCCESS_OPTION),
+    (SUCCESS_OPTION, "spark.hadoop.mapreduce.fileoutputcommitter.marksuccessfuljobs"),
+];
+
+/// The format of a reader or writer that names none, in lower case.
+pub(crate) fn default_format(client: &Client) -> String {
+    let chosen = client.settings().own().get("spark.sql.sources.default").map(|format| format.to_lowercase());
+    chosen.unwrap_or_else(|| if client.files.is_private() { "parquet" } else { "delta" }.to_owned())
+}
+
+/// The value of the option `path`.
+pub(crate) fn path_option<'a>(options: impl IntoIterator<Item = (&'a String, &'a String)>) -> Option<String> {
+    options.into_iter().find(|(name, _)| name.eq_ignore_ascii_case("path")).map(|(_, path)| path.clone())
+}
+
+/// # Errors
+/// `invalid-job` (code `spark-unsupported`) for another format.
+pub(super) fn file_format(name: &str, call: &str) -> Result<Format, Fault> {
+    let own = name.trim_start_matches("com.databricks.spark.").trim_start_matches("org.apache.spark.sql.");
+    let remedy = "use delta, parquet, csv, json, text, or jdbc with PostgreSQL; a job also reads Avro, Excel and Kafka";
+    Format::parse(own).ok_or_else(|| unsupported(&format!("{call} in the format '{name}'"), remedy))
+}
+
+/// The honoured ones of a program's options, with the defaults of its session.
+///
+/// # Errors
+/// As [`check`].
+pub(super) fn engine_options(
+    client: &Client,
+    format: Format,
+    direction: Direction,
+    given: &BTreeMap<String, String>,
+) -> Result<Options, Fault> {
+    for warning in check(format.name(), direction, given)? {
+        client.warn(warning);
+    }
+    let mut options = Options::default();
+    options.strictness = if client.files.is_private() { Strictness::Spark } else { Strictness::Lenient };
+    for (name, value) in given.iter().filter(|(name, _)| verdict(format.name(), direction, name) == Verdict::Honoured) {
+        options.set_default(name, value);
+    }
+    options.set_default("timeZone", &client.time_zone());
+    let settings = client.settings();
+    for (name, key) in DEFAULTS {
+        if let Some(value) = settings.own().get(key) {
+            options.set_default(name, value);
+        }
+    }
+    if settings
+        .own()
+        .get("spark.sql.legacy.timeParserPolicy")
+        .is_some_and(|policy| policy.eq_ignore_ascii_case("legacy"))
+    {
+        options.use_legacy_patterns(chrono::Utc::now().date_naive());
+    }
+    Ok(options)
+}
+
+impl Files {
+    /// The URL of a path on this host or in S3. Only a private gateway knows the folder of a relative one.
+    ///
+    /// # Errors
+    /// `invalid-job`: `spark-unsupported` for other file systems, `url` for what is no path.
+    pub(super) fn locate(&self, path: &str, call: &str) -> Result<String, Fault> {
+        let path = path.strip_prefix("file:").filter(|rest| !rest.starts_with("//")).unwrap_or(path);
+        let scheme = path.split_once(":/").map(|(scheme, _)| scheme).filter(|scheme| !scheme.contains('/'));
+        if let Some(scheme) = scheme.filter(|scheme| *scheme != "file" && !is_in_s3(path)) {
+            let system = match scheme {
+                "hdfs" | "webhdfs" | "viewfs" => "HDFS",
+                "abfs" | "abfss" | "wasb" | "wasbs" | "adl" => "Azure Storage",
+                "gs" => "Google Cloud Storage",
+                "dbfs" => "DBFS",
+                _ => "this file system",
+            };
+            let remedy = "copy the files to a local folder or to S3, and name that path";
+            return Err(unsupported(&format!("{call} with {system} ({scheme}:)"), remedy));
+        }
+        let invalid = |why: String| Fault::new(ErrorClass::InvalidJob, "url", why);
+        if scheme.is_some() || path.starts_with('/') {
+            return resolve_location(path, Path::new("/")).map_err(invalid);
+        }
+        if !self.is_private() {
+            let remedy = "name an absolute path on the gateway's host, or one that begins with s3:// or s3a://";
+            return Err(unsupported(&format!("{call} of '{path}'"), remedy));
+        }
+        let folder =
+            std::env::current_dir().map_err(|error| invalid(format!("'{path}' is relative to no folder: {error}")))?;
+        resolve_location(path, &folder).map_err(invalid)
+    }
+}

@@ -1,0 +1,53 @@
+//! `df.write` of plain files. Edge.
+
+use std::collections::BTreeMap;
+
+use datafusion::physical_plan::SendableRecordBatchStream;
+use lake_engine_connectors::export::{FolderTarget, Found};
+use lake_engine_files::spark::Format;
+use lake_proto::Fault;
+use lake_spark_proto::WriteOperation;
+
+use super::request::{engine_options, file_format};
+use crate::client::Client;
+use crate::options::Direction;
+
+const CALL: &str = "df.write";
+
+/// The files that a program wants to write.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct FileWrite {
+    format: Format,
+    pub(crate) path: String,
+    options: BTreeMap<String, String>,
+    pub(crate) partition_by: Vec<String>,
+}
+
+impl FileWrite {
+    /// # Errors
+    /// `invalid-job` (code `spark-unsupported`) for a format that is not supported.
+    pub(crate) fn new(format: &str, path: &str, asked: &WriteOperation) -> Result<Self, Fault> {
+        Ok(Self {
+            format: file_format(format, CALL)?,
+            path: path.to_owned(),
+            options: asked.options.clone().into_iter().collect(),
+            partition_by: asked.partitioning_columns.clone(),
+        })
+    }
+
+    /// Writes rows that are ordered by their partitions.
+    ///
+    /// # Errors
+    /// Those of the path, the options, the rows and the store.
+    pub(crate) async fn write(
+        self,
+        client: &Client,
+        found: Found,
+        rows: SendableRecordBatchStream,
+    ) -> Result<(), Fault> {
+        let url = client.files.locate(self.path.trim_end_matches('/'), CALL)?;
+        let options = engine_options(client, self.format, Direction::Write, &self.options)?;
+        let target = FolderTarget { url, format: self.format, options, partition_by: self.partition_by };
+        client.files.write(target, found, rows).await
+    }
+}
