@@ -48,6 +48,9 @@ impl FileWrite {
         let url = client.files.locate(self.path.trim_end_matches('/'), CALL)?;
         let options = engine_options(client, self.format, Direction::Write, &self.options)?;
         let target = FolderTarget { url, format: self.format, options, partition_by: self.partition_by };
-        client.files.write(target, found, rows).await
+        let url = target.url.clone();
+        client.files.write(target, found, rows).await?;
+        client.warehouse.record_output(&url);
+        Ok(())
     }
 }
