@@ -28,16 +28,25 @@ pub const FILE_METADATA: &str = "input_file_metadata";
 
 /// What a query asks about the file of a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum FileCall {
+enum Question {
     Name,
     Metadata,
 }
 
+/// Makes the scan of a whole table anew, with this column about each row's file; `None` for a table that it does not know.
+pub type TableFiles = fn(&TableScan, &Field) -> Result<Option<LogicalPlan>>;
+
+#[derive(Debug, Clone, Copy)]
+struct FileCall {
+    question: Question,
+    tables: TableFiles,
+}
+
 impl FileCall {
     fn function(self) -> &'static str {
-        match self {
-            Self::Name => FILE_NAME,
-            Self::Metadata => FILE_METADATA,
+        match self.question {
+            Question::Name => FILE_NAME,
+            Question::Metadata => FILE_METADATA,
         }
     }
 
@@ -48,9 +57,14 @@ impl FileCall {
 
 /// The session, whose queries can call the function if their SQL is Spark's.
 pub fn with_file_names(session: SessionContext) -> SessionContext {
+    with_table_files(session, |_, _| Ok(None))
+}
+
+/// The same for a session that knows the files of tables, too.
+pub fn with_table_files(session: SessionContext, tables: TableFiles) -> SessionContext {
     let is_spark = dialect::is_spoken(&session.state_ref().read());
     if is_spark {
-        session.add_analyzer_rule(Arc::new(FileNames));
+        session.add_analyzer_rule(Arc::new(FileNames(tables)));
         let unanswered = Arc::new(|_: &[ColumnarValue]| refused::<ColumnarValue>());
         session.register_udf(create_udf(FILE_METADATA, Vec::new(), metadata_type(), Volatility::Volatile, unanswered));
     }
@@ -58,7 +72,7 @@ pub fn with_file_names(session: SessionContext) -> SessionContext {
 }
 
 #[derive(Debug)]
-struct FileNames;
+struct FileNames(TableFiles);
 
 impl AnalyzerRule for FileNames {
     /// By this name a session is known to have the function.
@@ -67,8 +81,10 @@ impl AnalyzerRule for FileNames {
     }
 
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
-        let plan = plan.transform_up_with_subqueries(|step| answered(step, FileCall::Name))?.data;
-        Ok(plan.transform_up_with_subqueries(|step| answered(step, FileCall::Metadata))?.data)
+        let [name, metadata] =
+            [Question::Name, Question::Metadata].map(|question| FileCall { question, tables: self.0 });
+        let plan = plan.transform_up_with_subqueries(|step| answered(step, name))?.data;
+        Ok(plan.transform_up_with_subqueries(|step| answered(step, metadata))?.data)
     }
 }
 
@@ -141,13 +157,17 @@ fn scanned(scan: TableScan, call: FileCall) -> Result<LogicalPlan> {
         return without_file(LogicalPlan::TableScan(scan), call);
     }
     let is_whole = scan.projection.is_none() && scan.filters.is_empty() && scan.fetch.is_none();
+    let kind = if call.question == Question::Name { DataType::Utf8 } else { metadata_type() };
+    let column = Field::new(call.column(), kind, true);
+    if is_whole && let Some(plan) = (call.tables)(&scan, &column)? {
+        return Ok(plan);
+    }
     if let Some(files) = rows.downcast_ref::<FileTable>().filter(|_| is_whole) {
-        let kind = if call == FileCall::Name { DataType::Utf8 } else { metadata_type() };
-        let files = files.with_file_column(Field::new(call.column(), kind, true));
+        let files = files.with_file_column(column);
         return LogicalPlanBuilder::scan(scan.table_name, provider_as_source(Arc::new(files)), None)?.build();
     }
     match rows.downcast_ref::<FilesProvider>().and_then(|files| files.with_file_name(&call.column())) {
-        Some(files) if is_whole && call == FileCall::Name => {
+        Some(files) if is_whole && call.question == Question::Name => {
             LogicalPlanBuilder::scan(scan.table_name, provider_as_source(Arc::new(files)), None)?.build()
         }
         _ => refused(),
@@ -156,7 +176,7 @@ fn scanned(scan: TableScan, call: FileCall) -> Result<LogicalPlan> {
 
 /// Rows that come from no file have an empty name, as in Spark.
 fn without_file(plan: LogicalPlan, call: FileCall) -> Result<LogicalPlan> {
-    if call == FileCall::Metadata {
+    if call.question == Question::Metadata {
         return refused();
     }
     let mut columns = all_columns(&plan);

@@ -48,7 +48,7 @@ mod tests;
 
 pub use csv::renamed_columns;
 pub use exec::FilesScanExec;
-pub use file_names::{FILE_METADATA, with_file_names};
+pub use file_names::{FILE_METADATA, TableFiles, with_file_names, with_table_files};
 pub use infer::sampled;
 pub use listing::{Listing, SourceFile, base_of, display_name, fingerprint, list, urls};
 pub use provider::{FilesProvider, columns_without_files, provider, provider_of};

@@ -2,9 +2,10 @@
 //! and DETAIL. Pure.
 //!
 //! `syntax` reads the further ones, which `commands` runs. `maintenance` and `metrics` answer clients of Spark as Delta Lake does,
-//! and `table_changes` gives queries the change data feed.
+//! and `table_changes` gives queries the change data feed. `file_columns` names the file of each row.
 
 mod commands;
+mod file_columns;
 mod maintenance;
 mod metrics;
 mod syntax;
@@ -17,6 +18,7 @@ use lake_engine_base::Result;
 use lake_engine_sql::token_cursor::TokenCursor;
 use lake_job::{AsOf, Language, TableName};
 
+pub(crate) use self::file_columns::scan_with_file;
 pub(crate) use self::syntax::DeltaCommand;
 pub(crate) use self::table_changes::{feed_key, with_feeds};
 use super::statement::{Asked, Reading, refused};

@@ -13,7 +13,7 @@ use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::query_share::Share;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
-use lake_engine_files::with_file_names;
+use lake_engine_files::with_table_files;
 use lake_engine_optimizer::clock_changes;
 use lake_engine_session::session::{builder, local_config, runtime, spark_at};
 use lake_engine_sql::overflow;
@@ -25,6 +25,7 @@ use url::Url;
 
 use super::beside::Beside;
 use super::cluster::Cluster;
+use super::delta_lake::scan_with_file;
 use super::journal::Journal;
 use super::program::ProgramState;
 use super::queue::Queue;
@@ -330,7 +331,8 @@ impl Warehouse {
             Language::Spark => {
                 // Each step of a data frame is a query over the one below, and keeps the order of its rows.
                 let config = config.set_bool("datafusion.optimizer.enable_round_robin_repartition", false);
-                spark_at(mode.configure(config), runtime, stores, Utc::now(), time_zone).map(with_file_names)
+                spark_at(mode.configure(config), runtime, stores, Utc::now(), time_zone)
+                    .map(|session| with_table_files(session, scan_with_file))
             }
         }
     }

@@ -165,6 +165,14 @@ impl<'a> Writer<'a> {
         self.with_known_columns(part)
     }
 
+    /// The input of these expressions. Only among known columns is `_metadata` seen to be none of a table's own.
+    fn input_for(&mut self, expressions: &[Bytes], relation: Option<&Bytes>, depth: Depth) -> Result<Part, Fault> {
+        const HIDDEN: &[u8] = b"_metadata";
+        let is_named = expressions.iter().any(|bytes| bytes.windows(HIDDEN.len()).any(|part| part == HIDDEN));
+        let can_ask = !self.is_inner && self.streams != Streams::New;
+        if is_named && can_ask { self.known_part(relation, depth) } else { self.part(relation, depth) }
+    }
+
     fn with_known_columns(&mut self, mut part: Part) -> Result<Part, Fault> {
         if part.columns.is_none() {
             let schema = self.schema(&part)?;
@@ -414,7 +422,7 @@ impl<'a> Writer<'a> {
     }
 
     fn grouped(&mut self, group: &Aggregate, depth: Depth) -> Result<Part, Fault> {
-        let input = self.part(group.input.as_ref(), depth)?;
+        let input = self.input_for(&group.grouping_expressions, group.input.as_ref(), depth)?;
         let by = keys(&group.grouping_expressions, input.scope(depth))?;
         let by = match GroupType::try_from(group.group_type) {
             _ if by.is_empty() => by,

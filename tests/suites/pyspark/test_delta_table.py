@@ -173,4 +173,5 @@ def test_rows_know_their_data_files(spark: Any, tmp_path: pathlib.Path) -> None:
     assert rows(frame.select("item", "_metadata.file_path", "_metadata.file_size")) == [(1, f"file:{file}", file.stat().st_size)]
     assert abs(frame.select("_metadata").first()[0].file_modification_time.timestamp() - file.stat().st_mtime) < 60
     assert rows(spark.sql("SELECT input_file_name() FROM u WHERE item = 1")) == [(f"file://{file}",)]
+    assert rows(frame.selectExpr("input_file_name()")) == [(f"file://{file}",)]
     assert spark.table("u").groupBy("_metadata.file_path").count().count() == 2

@@ -29,7 +29,7 @@ const SHUFFLES: [&str; 7] = ["JOIN", "GROUP", "DISTINCT", "PARTITION", "UNION", 
 impl Writer<'_> {
     /// `df.filter(…)`
     pub(super) fn filtered(&mut self, filter: &Filter, depth: Depth) -> Result<Part, Fault> {
-        let input = self.part(filter.input.as_ref(), depth)?;
+        let input = self.input_for(filter.condition.as_slice(), filter.input.as_ref(), depth)?;
         let Some(condition) = &filter.condition else { return Ok(with_clause(input, "WHERE true")) };
         if !self.has_seed([condition], input.scope(depth))? {
             let clause = format!("WHERE {}", sql(condition, input.scope(depth))?);

@@ -28,7 +28,7 @@ impl Writer<'_> {
         let input = if self.needs_columns(&project.expressions, depth)? {
             self.known_part(Some(input), depth)?
         } else {
-            self.part(Some(input), depth)?
+            self.input_for(&project.expressions, Some(input), depth)?
         };
         let mut expressions = self.with_field_names(&project.expressions, &input, depth)?;
         if self.keeps_seeds() {

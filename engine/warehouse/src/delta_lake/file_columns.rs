@@ -1,0 +1,43 @@
+//! `input_file_name()` and `_metadata` for the rows of a Delta table. Pure.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field};
+use datafusion::datasource::{provider_as_source, source_as_provider};
+use datafusion::error::Result;
+use datafusion::functions::core::expr_fn::named_struct;
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan, cast, ident, lit};
+use lake_engine_delta::DeltaTableProvider;
+use lake_engine_delta::scan::file_columns::{MODIFIED, NAME, PATH, SIZE, URL};
+
+/// The scan of a whole table with one more column: `_metadata` if it is a struct, or else the URL. `None` for other scans.
+pub(crate) fn scan_with_file(scan: &TableScan, column: &Field) -> Result<Option<LogicalPlan>> {
+    let rows = source_as_provider(&scan.source)?;
+    let source = match rows.downcast_ref::<DeltaTableProvider>().and_then(DeltaTableProvider::table) {
+        Some(table) => provider_as_source(Arc::new(DeltaTableProvider::with_file_columns(table)?)),
+        // The query asks for both.
+        None if scan.projected_schema.has_column_with_unqualified_name(URL) => scan.source.clone(),
+        None => return Ok(None),
+    };
+    let value = match column.data_type() {
+        DataType::Struct(fields) => {
+            named_struct(fields.iter().flat_map(|field| [lit(field.name().as_str()), metadata(field)]).collect())
+        }
+        kind => cast(ident(URL), kind.clone()),
+    };
+    let mut columns: Vec<Expr> = scan.projected_schema.columns().into_iter().map(Expr::Column).collect();
+    columns.push(value.alias(column.name()));
+    LogicalPlanBuilder::scan(scan.table_name.clone(), source, None)?.project(columns)?.build().map(Some)
+}
+
+/// A field of `_metadata`. The block is the whole file.
+fn metadata(field: &Field) -> Expr {
+    let value = match field.name().as_str() {
+        "file_path" => ident(PATH),
+        "file_name" => ident(NAME),
+        "file_size" | "file_block_length" => ident(SIZE),
+        "file_modification_time" => ident(MODIFIED),
+        _ => lit(0_i64),
+    };
+    cast(value, field.data_type().clone())
+}
