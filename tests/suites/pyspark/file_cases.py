@@ -44,7 +44,7 @@ def write(kind: str, query: str, by: str = "", **options: Any) -> Case:
         files = []
         for path in sorted(path for path in out.rglob("[!.]*") if path.is_file()):
             content = gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes()
-            name = re.sub(r"[0-9a-f-]{36}(?=.c\d{3})", "ID", str(path.relative_to(out)))
+            name = re.sub(r"(?<=part-00000-).{36}", "ID", str(path.relative_to(out)))
             files.append(name if kind == "parquet" else f"{name}: {content.decode('latin-1')}")
         return files
 
@@ -115,6 +115,8 @@ CASES: dict[str, Case] = {
         f"1,1,1,2026-01-02,true,{'9' * 20},2026-01-02\n3000000000,1.5,true,2026-01-02 03:04:05,,1,1\n",
         inferSchema=True,
     ),
+    "csv quoted nulls": read("csv", '"1","","NA"\n"","b",NA\n3,c,d\n', "n int, s string, t string" + BAD),
+    "csv multiline blanks": read("csv", 'a,b\n  \n1,"x\\"\ny"\n', header=True, multiLine=True),
     "csv empty file": read("csv", "", header=True),
     "csv nested": read("csv", "1\n", "a array<int>"),
     "json records": read("json", RECORDS, "a int" + BAD),
@@ -188,7 +190,8 @@ CASES: dict[str, Case] = {
     "write csv": write("csv", STRINGS, header=True),
     "write csv quoted": write("csv", STRINGS, header=True, quoteAll=True, escape='"', sep=";", lineSep="\r\n"),
     "write csv nulls": write("csv", STRINGS, nullValue="NA", emptyValue="", escapeQuotes=False, encoding="ISO-8859-1"),
-    "write csv unquoted": write("csv", STRINGS, quote="", ignoreLeadingWhiteSpace=False),
+    "write csv unquoted": write("csv", STRINGS, quote=""),
+    "write csv untrimmed": write("csv", STRINGS, ignoreLeadingWhiteSpace=False, ignoreTrailingWhiteSpace=False),
     "write csv one column": write("csv", f"SELECT s FROM ({STRINGS})"),
     "write csv types": write("csv", TYPES, compression="gzip"),
     "write csv no rows": write("csv", "SELECT 1 AS a WHERE false", header=True),

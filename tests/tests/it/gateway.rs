@@ -652,8 +652,10 @@ fn data_frames_replace_partitions_and_rows_and_are_written_at_paths() -> Result<
         assert!(error.to_string().contains("--allow-write"), "{error}");
         anyhow::Ok(())
     })?;
-    let files: Vec<_> = fs::read_dir(&folder)?.collect::<Result<_, _>>()?;
-    let [file] = files.as_slice() else { anyhow::bail!("{files:?}") };
+    let mut files: Vec<_> = fs::read_dir(&folder)?.collect::<Result<_, _>>()?;
+    files.sort_by_key(fs::DirEntry::file_name);
+    let [marker, file] = files.as_slice() else { anyhow::bail!("{files:?}") };
+    assert_eq!(marker.file_name(), "_SUCCESS");
     assert_eq!(fs::read_to_string(file.path())?, "{\"n\":1}\n");
     Ok(())
 }
