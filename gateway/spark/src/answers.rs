@@ -283,6 +283,7 @@ async fn printed(mut found: Found, print: Print, zone: &str) -> Result<Rows, Fau
 pub(super) async fn lend(client: &Client, lendable: Vec<(String, Lendable)>) -> Result<Vec<Lent>, Fault> {
     let mut lent = Vec::with_capacity(lendable.len());
     for (name, lendable) in lendable {
+        let is_parquet = matches!(&lendable, Lendable::Files(reading) if reading.is_parquet());
         let table: Arc<dyn TableProvider> = match lendable {
             Lendable::Rows(Rows { columns, batches }) => {
                 Arc::new(MemTable::try_new(columns, vec![batches]).map_err(EngineError::from)?)
@@ -306,7 +307,11 @@ pub(super) async fn lend(client: &Client, lendable: Vec<(String, Lendable)>) -> 
                 Arc::new(MemTable::try_new(columns, vec![batches]).map_err(EngineError::from)?)
             }
         };
+        let columns = table.schema();
         lent.push(client.lend(&name, table)?);
+        if is_parquet {
+            Box::pin(client.check_calendar(&name, &columns)).await?;
+        }
     }
     Ok(lent)
 }

@@ -115,7 +115,7 @@ impl Client {
             listings: Listings::default(),
             session: Held::new(session),
             checked: Mutex::default(),
-            settings: Mutex::default(),
+            settings: Mutex::new(if files.is_private() { Settings::private() } else { Settings::default() }),
             kept: Mutex::default(),
             views: Mutex::default(),
             sources: Mutex::default(),

@@ -39,13 +39,21 @@ pub(super) struct Settings {
     initial: BTreeMap<String, String>,
     /// Whether the client is of Spark 3, where ANSI mode is off by default.
     pub(super) is_spark_3: bool,
+    /// Whether files without a format are Parquet, as in Spark. A shared gateway takes them for Delta tables.
+    is_private: bool,
 }
 
 impl Settings {
+    /// Those of a private gateway.
+    pub(super) fn private() -> Self {
+        Self { is_private: true, ..Self::default() }
+    }
+
     pub(super) fn get(&self, key: &str) -> Option<&str> {
         match self.own.get(key) {
             Some(value) => Some(value.as_str()),
             None if key == ANSI && self.is_spark_3 => Some("false"),
+            None if key == "spark.sql.sources.default" && self.is_private => Some("parquet"),
             None => Setting::find(key).default_value(),
         }
     }

@@ -164,6 +164,9 @@ impl Client {
     /// As [`Self::persist`].
     pub(crate) async fn refresh_path(&self, path: &str) -> Result<(), Fault> {
         let outdated = self.frames_below(path);
+        if !outdated.is_empty() {
+            self.listings.forget(|read| comparable(read).starts_with(comparable(path)));
+        }
         for frame in &outdated {
             self.unpersist(Some(&frame.relation))?;
         }

@@ -81,6 +81,12 @@ impl Client {
         self.check_settings(&|trigger: &str| found.contains(trigger))
     }
 
+    /// The same for the query of a stream or pipeline. Its words are also triggers with `job:` before them.
+    pub(crate) fn check_job_query(&self, text: &str) -> Result<(), Fault> {
+        let found = triggers(text);
+        self.check_settings(&|trigger: &str| found.contains(trigger.trim_start_matches("job:")))
+    }
+
     /// The same for the dates in a table of Parquet files. Their statistics mostly answer this.
     pub(crate) async fn check_calendar(&self, table: &str, columns: &Schema) -> Result<(), Fault> {
         if self.settings().refusals(&|trigger: &str| trigger == OLD_DATES).is_empty() {

@@ -72,6 +72,10 @@ impl Reading {
         Ok(Arc::new(EmptyTable::new(Arc::new(Schema::new(vec![Field::new(NO_COLUMN, DataType::Int32, true)])))))
     }
 
+    pub(crate) fn is_parquet(&self) -> bool {
+        self.format.name() == "parquet"
+    }
+
     /// The files that the data frame has, which are listed at its first use.
     ///
     /// # Errors
@@ -115,6 +119,11 @@ impl Reading {
 pub(crate) struct Listings(Mutex<VecDeque<(Reading, Arc<FileTable>)>>);
 
 impl Listings {
+    /// Data frames with such a path list their files again.
+    pub(crate) fn forget(&self, is_outdated: impl Fn(&str) -> bool) {
+        self.0.lock().retain(|(reading, _)| !reading.paths.iter().any(|path| is_outdated(path)));
+    }
+
     fn get(&self, reading: &Reading) -> Option<Arc<FileTable>> {
         let mut all = self.0.lock();
         let at = all.iter().rposition(|(known, _)| known == reading)?;

@@ -137,6 +137,7 @@ impl Queries<'_> {
                 return Err(unsupported("pivot() without values in a pipeline", instead));
             }
             let Some(wanted) = known.wanted() else {
+                self.client.check_triggers(&known.triggers)?;
                 let text = self.with_files(outcome?, target).await?;
                 return self.placed(&text).await;
             };
@@ -154,6 +155,7 @@ impl Queries<'_> {
 
     /// The columns of a query of the job.
     async fn columns(&self, text: &str) -> Result<SchemaRef, Fault> {
+        self.client.check_job_query(text)?;
         self.client.columns(&in_session(&without_streams(text))).await
     }
 

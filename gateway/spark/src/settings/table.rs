@@ -25,7 +25,8 @@ pub const SETTINGS: &[SettingRow] = &[
     },
     SettingRow {
         prefix: "spark.",
-        keys: "app.name=Lake master lake.* hadoop.fs.s3a.* submit.pyFiles files executorEnv.*",
+        keys: "app.name=Lake master lake.* hadoop.fs.s3a.* submit.pyFiles files executorEnv.* \
+               hadoop.mapreduce.fileoutputcommitter.marksuccessfuljobs",
         verdict: Honoured,
     },
     SettingRow { prefix: "fs.s3a.", keys: "*", verdict: Honoured },
@@ -164,8 +165,9 @@ pub const SETTINGS: &[SettingRow] = &[
         prefix: "spark.sql.legacy.",
         keys: "timeParserPolicy=CORRECTED|EXCEPTION",
         verdict: DefaultOnly {
-            triggers: "option:dateformat option:timestampformat",
-            remedy: "read the column as a string, and convert it with to_date or to_timestamp",
+            triggers: "option:dateformat option:timestampformat job:to_date job:to_timestamp job:unix_timestamp \
+                       job:try_to_date job:try_to_timestamp",
+            remedy: "unset it, or convert strings with to_date or to_timestamp outside of streams",
         },
     },
     SettingRow {
