@@ -28,6 +28,7 @@ CONNECT_CLASSES = {"dataframe": ("DataFrame", "DataFrameNaFunctions", "DataFrame
 def install() -> None:
     publish_classes()
     extend_data_frames()
+    check_column_names(DataFrame)
     if pyspark.__version__.startswith("3."):
         from lake_spark import spark3
         spark3.install()
@@ -65,6 +66,22 @@ def extend_data_frames() -> None:
     add_attribute("foreach", lambda frame: frame.rdd.foreach)
     add_attribute("foreachPartition", lambda frame: frame.rdd.foreachPartition)
     add_attribute("toJSON", lambda frame: lambda use_unicode=True: to_json(frame) if use_unicode else to_json(frame).map(str.encode))
+
+
+def check_column_names(frame_class: Any) -> None:
+    """Programs find out whether a column exists by catching the error of `df["name"]`."""
+    original = frame_class.__getitem__
+
+    def get_item(frame: Any, item: Any) -> Any:
+        if isinstance(item, str) and isinstance(frame._session, SparkSession):
+            # PySpark 3 would ask the gateway for the columns each time.
+            if "_column_names" not in vars(frame):
+                frame._column_names = {"*", *frame.columns}
+            if item not in frame._column_names:
+                _ = frame.select(functions.col(item)).schema
+        return original(frame, item)
+
+    frame_class.__getitem__ = get_item
 
 
 def add_attribute(name: str, compute: Callable[[Any], Any]) -> None:

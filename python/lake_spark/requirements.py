@@ -14,7 +14,7 @@ def install() -> None:
         remedy = install_command("3.5.*" if version < "4" else "4.*")
         raise ImportError(f"Lake needs PySpark 3.5 or 4, and found PySpark {version}: run {remedy}")
     os.environ["SPARK_CONNECT_MODE_ENABLED"] = "1"
-    # As in classic PySpark, df["x"] and hasattr(df, "x") check that the column exists.
+    # As in classic PySpark, hasattr(df, "x") checks that the column exists.
     os.environ.setdefault("PYSPARK_VALIDATE_COLUMN_NAME_LEGACY", "1")
     # gRPC would write a note on stderr whenever the program starts a process.
     os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
