@@ -106,7 +106,8 @@ pub const SETTINGS: &[SettingRow] = &[
         prefix: "spark.databricks.delta.",
         keys: "alwaysCollectStats.* autoCompact.* autoOptimize.* checkLatestSchemaOnRead checkpoint* \
                commitInfo.enabled commitLock.* commitStats.* commitValidation.* delete.deletionVectors.* \
-               deletionVectors.* history.* import.* logStore.* max* merge.deletionVectors.* merge.enableLowShuffle \
+               deletionVectors.* delta.log.cache* history.* import.* logStore.* max* \
+               merge.deletionVectors.* merge.enableLowShuffle \
                merge.materializeSource* merge.optimize* merge.repartitionBeforeWrite.* optimize* preview.* sampling.* \
                snapshot* stalenessLimit stats.* update.deletionVectors.* vacuum.parallelDelete.* writeChecksumFile.*",
         verdict: NoEffect,
