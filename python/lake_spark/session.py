@@ -14,6 +14,7 @@ from pyspark.sql.session import SparkSession as ClassicSession
 from pyspark.sql.session import classproperty
 from pyspark.sql.types import StructType, _make_type_verifier
 
+from lake_spark.catalog import Catalog
 from lake_spark.client import Client
 from lake_spark.context import SparkContext
 from lake_spark.errors import Substitute, unsupported
@@ -113,6 +114,10 @@ class SparkSession(ConnectSession):
     def version(self) -> str:
         """That of PySpark, because programs choose their calls by it."""
         return self._sc.version
+
+    @property
+    def catalog(self) -> Catalog:
+        return Catalog(self)
 
     @property
     def read(self) -> DataFrameReader:

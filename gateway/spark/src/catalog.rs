@@ -91,8 +91,9 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         CatType::CreateTable(made) => {
             let text = created(&made)?;
             run(client, &text).await?;
-            // The client has a data frame of it.
-            run(client, &format!("SELECT * FROM {}", dotted(&made.table_name))).await
+            // The client has a data frame of it. Python throws these rows away, and a table at a path may have many.
+            let limit = if client.is_python() { " LIMIT 0" } else { "" };
+            run(client, &format!("SELECT * FROM {}{limit}", dotted(&made.table_name))).await
         }
         CatType::GetTableProperties(asked) => {
             let table = named(&asked.table_name, None);

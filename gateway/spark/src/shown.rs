@@ -295,8 +295,14 @@ async fn definition(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
     if let Some(comment) = entry.and_then(|entry| entry.comment) {
         text.push_str(&format!("\nCOMMENT {}", literal(&comment)));
     }
-    if !table.properties().is_empty() {
-        let pairs = table.properties().iter().map(|(key, value)| format!("\n  {} = {}", literal(key), literal(value)));
+    if !table.cluster_columns().is_empty() {
+        text.push_str(&format!("\nCLUSTER BY ({})", joined(table.cluster_columns(), ", ")));
+    }
+    // CREATE TABLE refuses the properties that it sets by itself.
+    let mut properties = table.properties().clone();
+    properties.retain(|key, _| !key.starts_with("lake.") && key != "delta.columnMapping.maxColumnId");
+    if !properties.is_empty() {
+        let pairs = properties.iter().map(|(key, value)| format!("\n  {} = {}", literal(key), literal(value)));
         text.push_str(&format!("\nTBLPROPERTIES ({})", pairs.collect::<Vec<_>>().join(",")));
     }
     rows([("createtab_stmt", texts([Some(text)].into_iter()))])

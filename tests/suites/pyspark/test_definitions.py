@@ -80,6 +80,15 @@ def test_columns_are_dropped_and_renamed_by_mapping(spark: SparkSession, tmp_pat
     assert (protocol.min_reader_version, protocol.min_writer_version) == (2, 5)
 
 
+def test_a_default_has_the_time_of_its_insert(spark: SparkSession) -> None:
+    spark.sql("CREATE TABLE timed (n INT, made TIMESTAMP DEFAULT current_timestamp()) CLUSTER BY (n)")
+    for n in (1, 2):
+        spark.sql(f"INSERT INTO timed (n) VALUES ({n})")
+    first, second = read(spark, "timed")
+    assert first["made"] < second["made"]
+    assert spark.sql("SHOW CREATE TABLE timed").collect()[0][0].endswith("CLUSTER BY (`n`)")
+
+
 def test_what_would_not_be_followed_is_refused(spark: SparkSession) -> None:
     spark.sql("CREATE TABLE firm (a INT, b INT) PARTITIONED BY (p INT) OPTIONS (delta.columnMapping.mode 'name')")
     spark.sql("ALTER TABLE firm ADD CONSTRAINT small CHECK (a < 9)")

@@ -2,11 +2,11 @@
 
 import os
 import shutil
-import subprocess
 from pathlib import Path
 from typing import Any
 
 import pytest
+from delta.connect.tables import DeltaTable
 from pyspark.errors import AnalysisException, PySparkException
 from pyspark.sql import SparkSession
 
@@ -27,9 +27,9 @@ def warehouse(spark: SparkSession) -> Path:
     return Path(spark.catalog.getDatabase("default").locationUri.removeprefix("file://"))
 
 
-def lake(*arguments: object) -> str:
-    command = [f"{os.environ['LAKE_BIN']}/lake", *map(str, arguments)]
-    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+def lake(run: Any, *arguments: object) -> None:
+    done = run(os.environ["LAKE_EXECUTABLE"], *arguments)
+    assert done.returncode == 0, done.stderr
 
 
 @pytest.mark.parametrize("folder", ["t", "My Lake/Größe 100%/day=1"])
@@ -47,6 +47,7 @@ def test_the_folder_is_the_table(spark: SparkSession, tmp_path: Path, monkeypatc
 
 
 def test_an_external_table_outlives_its_names(spark: SparkSession, tmp_path: Path) -> None:
+    tmp_path /= "table"
     spark.sql("CREATE NAMESPACE ext")
     spark.sql(f"CREATE TABLE ext.a USING delta LOCATION '{tmp_path}' AS SELECT 1 AS n")
     spark.sql("ALTER TABLE ext.a RENAME TO ext.b")
@@ -87,6 +88,7 @@ def test_a_definition_must_fit_its_location(spark: SparkSession, tmp_path: Path)
 
 
 def test_a_database_has_its_tables_in_its_location(spark: SparkSession, tmp_path: Path) -> None:
+    tmp_path /= "far"
     spark.sql(f"CREATE DATABASE far COMMENT 'away' LOCATION '{tmp_path}' WITH DBPROPERTIES (team = 'a')")
     found = spark.catalog.getDatabase("far")
     assert (found.description, found.locationUri) == ("away", tmp_path.as_uri())
@@ -113,30 +115,45 @@ def test_only_a_table_that_was_made_by_name_loses_its_folder(spark: SparkSession
         assert spark.table("inside").count() == n
 
 
-def test_a_shared_gateway_keeps_its_limits(shared_spark: SparkSession, tmp_path: Path) -> None:
+def test_a_shared_gateway_keeps_its_limits(shared_spark: SparkSession, run: Any, tmp_path: Path) -> None:
     root = warehouse(shared_spark)
     for location in (tmp_path, root, f"{root}/.lake/catalog", f"{root}/../beside", "relative"):
         for kind in ("TABLE limited (n INT)", "DATABASE limited"):
             with pytest.raises(PySparkException, match="local-denied|sql-unsupported"):
                 shared_spark.sql(f"CREATE {kind} LOCATION '{location}'")
     assert not list(tmp_path.iterdir())
-    lake("sql", "--warehouse", root, "-e", f"CREATE TABLE limited LOCATION '{tmp_path}' AS SELECT 1 AS n")
+    lake(run, "sql", "--warehouse", root, f"CREATE TABLE limited LOCATION '{tmp_path}' AS SELECT 1 AS n")
     with pytest.raises(PySparkException, match="local-denied"):
         shared_spark.table("limited").collect()
     shared_spark.sql("DROP TABLE limited")
     assert (tmp_path / "_delta_log").is_dir()
+    shutil.copytree(tmp_path, root / "copied")
+    for path, expected in [(root / "copied", True), (tmp_path, True), (tmp_path / "none", False)]:
+        assert DeltaTable.isDeltaTable(shared_spark, str(path)) == expected
     shared_spark.sql(f"CREATE TABLE own_folder (n INT) USING delta LOCATION '{root}/own_folder'")
     save(shared_spark, root / "own_folder")
     assert rows(shared_spark.table("own_folder")) == [(1,)]
 
 
-def test_a_job_reads_and_writes_a_table_at_its_location(spark: SparkSession, tmp_path: Path) -> None:
+def test_a_location_does_not_pass_by_grants(shared_spark: SparkSession, run: Any) -> None:
+    root = warehouse(shared_spark)
+    setup = "CREATE TABLE hr.pay AS SELECT 1 AS n; CREATE SCHEMA mine; GRANT CREATE ON SCHEMA mine TO PUBLIC"
+    lake(run, "sql", "--warehouse", root, setup)
+    with pytest.raises(PySparkException, match="no-right"):
+        shared_spark.sql(f"CREATE TABLE mine.pay LOCATION '{root}/hr/pay'")
+    with pytest.raises(PySparkException, match="no-right"):
+        shared_spark.range(1).write.saveAsTable("mine.pay", "delta", "append", path=f"{root}/hr/pay")
+    shared_spark.sql(f"CREATE TABLE mine.own LOCATION '{root}/mine/own' AS SELECT 2 AS n")
+    assert rows(shared_spark.table("mine.own")) == [(2,)]
+
+
+def test_a_job_reads_and_writes_a_table_at_its_location(spark: SparkSession, run: Any, tmp_path: Path) -> None:
     for name in ("source", "target"):
         spark.sql(f"CREATE TABLE jobs.{name} LOCATION '{tmp_path}/{name}' AS SELECT 1 AS n")
     job = tmp_path / "job.toml"
     job.write_text(
-        f'version = 2\n[job]\nname = "j"\n[warehouse]\nroot = "{warehouse(spark)}"\n'
+        f'[job]\nversion = 2\nname = "j"\n[warehouse]\nroot = "{warehouse(spark)}"\n'
         '[[table]]\nname = "jobs.target"\nmode = "append"\nsql = "SELECT n + 1 AS n FROM jobs.source"\n'
     )
-    lake("submit", "--master", "local[1]", job)
+    lake(run, "submit", "--local", job)
     assert load(spark, tmp_path / "target") == [(1,), (2,)]

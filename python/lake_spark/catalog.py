@@ -1,0 +1,13 @@
+"""`spark.catalog` as classic Spark has it."""
+from __future__ import annotations
+
+from typing import Any
+
+from pyspark.sql.connect import catalog
+
+
+class Catalog(catalog.Catalog):
+    def createTable(self, tableName: str, *arguments: Any, **options: Any) -> Any:
+        # The data frame of Connect would create the table again at each action.
+        super().createTable(tableName, *arguments, **options)
+        return self._sparkSession.table(tableName)
