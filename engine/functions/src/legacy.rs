@@ -135,10 +135,10 @@ impl ScalarUDFImpl for Operation {
         self.name
     }
 
-    /// Columns have the same names in both modes.
+    /// A cast needs another name than its value: a join computes its keys beside the columns that they are made of.
     fn schema_name(&self, arguments: &[Expr]) -> Result<String> {
         match (self.operator, arguments) {
-            (None, [value, _]) => Ok(value.schema_name().to_string()),
+            (None, [value, null]) => Ok(format!("CAST({} AS {null})", value.schema_name())),
             (Some(sign), [left, right, _]) => Ok(format!("{} {sign} {}", left.schema_name(), right.schema_name())),
             _ => internal_err!("{} has other arguments than it takes", self.name),
         }

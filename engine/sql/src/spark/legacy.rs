@@ -5,6 +5,7 @@
 //! policy for stores does not depend on the mode.
 
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use arrow::datatypes::DataType;
 use datafusion::common::DFSchema;
@@ -13,13 +14,17 @@ use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{BinaryExpr, Cast, Expr, ExprSchemable, LogicalPlan, binary_expr, cast, try_cast};
-use datafusion::sql::sqlparser::ast::{DataType as SqlType, Expr as Sql};
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, DataType as SqlType, Expr as Sql, UnaryOperator, Value, ValueWithSpan,
+};
 use lake_engine_functions::legacy::{self, cast_depends_on_mode};
 use lake_engine_functions::{is_time, variant_type};
 use lake_engine_optimizer::rules::cheap_conditions::compares;
-use lake_job::walk::{Tree, each_expression};
+use lake_job::walk::{Tree, each_expression_mut};
 
 pub(super) use self::operators::LegacyOperators;
+use super::constants::type_value;
+use super::expressions::{number, operation};
 use super::syntax::refused;
 
 mod calls;
@@ -37,13 +42,14 @@ pub(super) fn rewrite_plan(plan: LogicalPlan) -> Result<LogicalPlan> {
             let name = names.save(&expression);
             Ok(Transformed::yes(name.restore(rewrite_expression(expression, &schema)?)))
         };
-        let node = node.map_expressions(|expression| match expression {
+        let node = node.map_expressions(|expression| match &expression {
             // It cannot have a name. Its members are the columns.
             Expr::GroupingSet(_) => expression.map_children(&rewrite),
+            // Its argument has to stay equal to one of them.
+            Expr::AggregateFunction(call) if call.func.name() == "grouping" => expression.map_children(&rewrite),
             _ => rewrite(expression),
         })?;
-        // More columns may be NULL now.
-        node.data.recompute_schema().map(Transformed::yes)
+        with_new_schema(node.data).map(Transformed::yes)
     })?;
     Ok(rewritten.data)
 }
@@ -53,19 +59,49 @@ pub(super) fn rewrite_expression(expression: Expr, schema: &DFSchema) -> Result<
     Ok(expression.transform_up(|node| rewrite_node(node, schema).map(Transformed::yes))?.data)
 }
 
-/// Refuses `DATE '2026-02-30'`. DataFusion plans it as a cast, which would give NULL.
-pub(super) fn check_literals(sql: &dyn Tree) -> Result<()> {
-    let checked = each_expression(sql, |node| {
-        if let Sql::TypedString(literal) = node
-            && matches!(literal.data_type, SqlType::Date | SqlType::Timestamp(..) | SqlType::TimestampNtz(_))
-            && literal.value.value.clone().into_string().is_some_and(|string| !is_time(&string))
-        {
-            let message = format!("{node} is invalid: write a value such as '2026-03-01' or '2026-03-01 08:30:00'");
-            return ControlFlow::Break(refused(literal.value.span, message));
+/// Prepares what DataFusion plans without asking a planner of ours.
+///
+/// # Errors
+/// For `DATE '2026-02-30'`. It is planned as a cast, which would give NULL.
+pub(super) fn rewrite_syntax(sql: &mut dyn Tree) -> Result<()> {
+    let visited = each_expression_mut(sql, |node| {
+        match node {
+            Sql::TypedString(literal)
+                if matches!(literal.data_type, SqlType::Date | SqlType::Timestamp(..) | SqlType::TimestampNtz(_))
+                    && literal.value.value.clone().into_string().is_some_and(|string| !is_time(&string)) =>
+            {
+                let message = format!("{} is invalid: write '2026-03-01' or '2026-03-01 08:30:00'", literal.value);
+                return ControlFlow::Break(refused(literal.value.span, message));
+            }
+            Sql::UnaryOp { op: UnaryOperator::Minus, expr } if !is_signed_literal(expr) => {
+                let value = Sql::clone(expr);
+                *node = operation(value, BinaryOperator::Custom(operators::NEGATE.to_owned()), number("0"));
+            }
+            // The type of an integer decides how many bytes it has.
+            Sql::Cast { expr, data_type: SqlType::Binary(_), .. } => type_value(expr),
+            _ => {}
         }
         ControlFlow::Continue(())
     });
-    checked.break_value().map_or(Ok(()), Err)
+    visited.break_value().map_or(Ok(()), Err)
+}
+
+/// Whether a minus before it becomes a part of the constant.
+fn is_signed_literal(value: &Sql) -> bool {
+    matches!(value, Sql::Interval(_) | Sql::Value(ValueWithSpan { value: Value::Number(..), .. }))
+}
+
+/// The node with the columns that may be NULL now.
+fn with_new_schema(node: LogicalPlan) -> Result<LogicalPlan> {
+    let LogicalPlan::Values(mut rows) = node else { return node.recompute_schema() };
+    let (mut fields, no_columns) = (Vec::new(), DFSchema::empty());
+    for (at, (table, field)) in rows.schema.iter().enumerate() {
+        let mut values = rows.values.iter().filter_map(|row| row.get(at));
+        let is_nullable = field.is_nullable() || values.any(|value| value.nullable(&no_columns).unwrap_or(true));
+        fields.push((table.cloned(), Arc::new(field.as_ref().clone().with_nullable(is_nullable))));
+    }
+    rows.schema = Arc::new(DFSchema::new_with_metadata(fields, rows.schema.metadata().clone())?);
+    Ok(LogicalPlan::Values(rows))
 }
 
 fn rewrite_node(node: Expr, schema: &DFSchema) -> Result<Expr> {
@@ -76,7 +112,7 @@ fn rewrite_node(node: Expr, schema: &DFSchema) -> Result<Expr> {
         Expr::Cast(Cast { expr, field }) if type_of(&expr, schema) == variant_type() => {
             Ok(try_cast(*expr, field.data_type().clone()))
         }
-        Expr::Negative(value) => calls::negate(*value, schema),
+        Expr::Negative(value) if type_of(&value, schema).is_signed_integer() => calls::negate(*value),
         Expr::BinaryExpr(BinaryExpr { left, op, right }) if compares(op) => {
             let (left, right) = comparisons::coerce(*left, *right, schema)?;
             Ok(binary_expr(left, op, right))

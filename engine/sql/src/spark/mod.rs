@@ -232,7 +232,7 @@ async fn planned_as_written(state: &SessionState, mut query: Box<Query>, joins: 
     calls::check(state, &*query)?;
     let mode = EvalMode::from_config(state.config());
     if mode == EvalMode::Legacy {
-        legacy::check_literals(&*query)?;
+        legacy::rewrite_syntax(&mut *query)?;
     }
     loop {
         let statement = Statement::Statement(Box::new(Sql::Query(query.clone())));
@@ -265,6 +265,10 @@ pub fn expression(state: &SessionState, text: &str, schema: &DFSchema) -> Result
     syntax::rewrite(&mut expr)?;
     seeds::check_row(&expr)?;
     calls::check(state, &expr)?;
+    let is_legacy = EvalMode::from_config(state.config()) == EvalMode::Legacy;
+    if is_legacy {
+        legacy::rewrite_syntax(&mut expr)?;
+    }
     let mut planned = loop {
         let expression = ExprWithAlias { expr: expr.clone(), alias: None };
         match state.create_logical_expr_from_sql_expr(expression, schema) {
@@ -272,8 +276,7 @@ pub fn expression(state: &SessionState, text: &str, schema: &DFSchema) -> Result
             planned => break planned.map_err(with_backticks)?,
         }
     };
-    if EvalMode::from_config(state.config()) == EvalMode::Legacy {
-        legacy::check_literals(&expr)?;
+    if is_legacy {
         planned = legacy::rewrite_expression(planned, schema)?;
     }
     // What a plan gets from its analyzer.

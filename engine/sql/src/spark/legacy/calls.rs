@@ -10,7 +10,7 @@ use datafusion::logical_expr::type_coercion::functions::{UDFCoercionExt, fields_
 use datafusion::logical_expr::{AggregateUDF, Expr, WindowFunctionDefinition, cast, lit};
 use lake_engine_functions::{DEFAULT_PATTERN, legacy, timestamp, try_average, try_sum, wall_clock};
 
-use super::{comparisons, convert, may_fail, type_of};
+use super::{comparisons, may_fail, type_of};
 use crate::spark::known::Known;
 use crate::spark::{numbers, planned_functions};
 
@@ -55,12 +55,9 @@ pub(super) fn window(mut call: Box<WindowFunction>, schema: &DFSchema) -> Result
     Ok(Expr::WindowFunction(call))
 }
 
-pub(super) fn negate(value: Expr, schema: &DFSchema) -> Result<Expr> {
-    match type_of(&value, schema) {
-        kind if kind.is_signed_integer() => FUNCTIONS.call("legacy_negative", vec![value]),
-        kind if kind.is_string() => Ok(Expr::Negative(Box::new(convert(value, &DataType::Float64, schema)?))),
-        _ => Ok(Expr::Negative(Box::new(value))),
-    }
+/// The least integer is its own negative.
+pub(super) fn negate(integer: Expr) -> Result<Expr> {
+    FUNCTIONS.call("legacy_negative", vec![integer])
 }
 
 /// The type that a function itself reads from a string, at one of `count` arguments.

@@ -11,6 +11,9 @@ use lake_engine_functions::{legacy, wall_clock};
 use super::{comparisons, type_of};
 use crate::spark::binary::{Side, computed};
 
+/// The operator that `-value` is written as, because DataFusion negates no string. Its right side means nothing.
+pub(super) const NEGATE: &str = "negate";
+
 /// Comes before the planner of ANSI mode, and leaves to it what is the same in both.
 #[derive(Debug)]
 pub(in crate::spark) struct LegacyOperators;
@@ -18,13 +21,17 @@ pub(in crate::spark) struct LegacyOperators;
 impl ExprPlanner for LegacyOperators {
     fn plan_binary_op(&self, expr: RawBinaryExpr, schema: &DFSchema) -> Result<PlannerResult<RawBinaryExpr>> {
         let RawBinaryExpr { op, left, right } = expr;
-        let operator = match op {
+        let operator = match &op {
             BinaryOperator::Plus => Operator::Plus,
             BinaryOperator::Minus => Operator::Minus,
             BinaryOperator::Multiply => Operator::Multiply,
             BinaryOperator::Divide => Operator::Divide,
             BinaryOperator::Modulo => Operator::Modulo,
             BinaryOperator::MyIntegerDivide => Operator::IntegerDivide,
+            BinaryOperator::Custom(name) if name == NEGATE => {
+                let value = if type_of(&left, schema).is_string() { cast(left, DataType::Float64) } else { left };
+                return Ok(PlannerResult::Planned(Expr::Negative(Box::new(value))));
+            }
             // DataFusion would find no type for `is_paid = 1`.
             BinaryOperator::Eq | BinaryOperator::NotEq | BinaryOperator::Spaceship => {
                 let (left, right) = comparisons::coerce(left, right, schema)?;
