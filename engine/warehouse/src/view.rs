@@ -79,7 +79,7 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
 }
 
 /// The plan with the values at one moment in place of `now()` and its like.
-pub(super) fn at(moment: DateTime<Utc>, plan: LogicalPlan, state: &SessionState) -> Result<LogicalPlan> {
+fn at(moment: DateTime<Utc>, plan: LogicalPlan, state: &SessionState) -> Result<LogicalPlan> {
     let rewrites = ApplyFunctionRewrites::new(vec![Arc::new(Moment(moment))]);
     Ok(rewrites.analyze(plan, state.config_options())?)
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, FieldRef, Fields, Schema};
-use chrono::Utc;
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Operator, binary_expr, cast, lit, when};
 use lake_engine_base::sql_type::sql_type;
@@ -22,7 +21,7 @@ use crate::altering::{set_clustering, set_properties};
 use crate::changing::placed;
 use crate::column_metadata::annotated;
 use crate::rounding::rounded;
-use crate::view::{at, with_columns};
+use crate::view::with_columns;
 
 /// The rows that are written.
 #[derive(Clone)]
@@ -178,7 +177,6 @@ impl Writing<'_> {
         fixed: &[(String, Expr)],
     ) -> Result<Input> {
         let (state, language) = (self.context.state(), self.session.language);
-        let moment = Utc::now();
         for column in table.computed_columns().filter(|_| language == Language::Spark) {
             let is_given = names.is_empty()
                 || names.iter().any(|name| name.eq_ignore_ascii_case(column))
@@ -187,9 +185,11 @@ impl Writing<'_> {
             let Some(formula) = formula.filter(|_| !is_given) else { continue };
             plan = with_columns(plan, &names)?;
             let mut all = values(&plan);
-            all.push(spark_sql::expression(&state, formula, plan.schema())?.alias(column));
-            // By itself, current_timestamp() in a default would be the start of the session.
-            plan = at(moment, LogicalPlanBuilder::from(plan).project(all)?.build()?, &state)?;
+            // In the session's own state current_timestamp() is the start of the session.
+            let zone = state.config_options().execution.time_zone.as_deref();
+            let fresh = self.session.warehouse.context(language, zone, self.session.eval_mode())?.state();
+            all.push(spark_sql::expression(&fresh, formula, plan.schema())?.alias(column));
+            plan = LogicalPlanBuilder::from(plan).project(all)?.build()?;
             names.push(column.to_owned());
         }
         let plan = rounded(placed(plan, table, &names, fixed, language)?, &state)?;
