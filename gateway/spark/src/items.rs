@@ -1,6 +1,7 @@
 //! What a data frame selects: the columns that its expressions give, as far as they can be known without the engine. Pure.
 
 use bytes::Bytes;
+use lake_engine_files::FILE_METADATA;
 use lake_engine_warehouse::ColumnPattern;
 use lake_proto::Fault;
 use lake_spark_proto::aggregate::Pivot;
@@ -72,7 +73,9 @@ pub(super) fn more_items(mut items: Items, expressions: &[Bytes], input: &Part, 
             }
             Some(ExprType::ExpressionString(text)) => {
                 let value = below.text(&text.expression)?;
-                match of_text(&text.expression) {
+                // `_metadata` has become a call, which would name the column.
+                let hidden = parts(&text.expression).filter(|_| value.starts_with(&format!("{FILE_METADATA}()")));
+                match hidden.and_then(|mut path| path.pop()).or_else(|| of_text(&text.expression)) {
                     Some(called) => items.add(&value, Column::new(&called)),
                     // It may have a name of its own, as in `selectExpr("a + 1 AS b")`.
                     None => add_named(&value, &mut items),

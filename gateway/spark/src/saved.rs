@@ -20,7 +20,7 @@ use super::problem::unsupported;
 use super::relations::Writer;
 use super::statement::parts;
 use super::tables::by_path;
-use super::words::joined;
+use super::words::{joined, words};
 use super::write_options;
 
 const INSTEAD: &str = "make a view of it, and write INSERT or CREATE TABLE … AS SELECT * FROM the_view";
@@ -177,6 +177,17 @@ fn found(write: &WriteOperation) -> Found {
     }
 }
 
+/// The rows of a query in the order of their partitions. Sorted rows keep their order within each.
+fn by_partition(query: &str, keys: &str) -> String {
+    if !words(query).iter().any(|word| word.is("ORDER")) {
+        return format!("SELECT * FROM ({query}\n) AS t ORDER BY {keys}");
+    }
+    let place = format!("row_number() OVER (PARTITION BY {keys} ORDER BY {keys}) AS _lake_place");
+    format!(
+        "SELECT * EXCEPT (_lake_place) FROM (SELECT *, {place} FROM ({query}\n) AS t) AS t ORDER BY {keys}, _lake_place"
+    )
+}
+
 /// Files in a folder: one, or one for each value of the columns that name folders.
 fn in_files(writer: Writer<'_>, write: &WriteOperation, path: &str, depth: Depth) -> Result<Save, Fault> {
     let files = FileWrite::new(&writer.format(write.source.as_deref()), path, write)?;
@@ -184,7 +195,7 @@ fn in_files(writer: Writer<'_>, write: &WriteOperation, path: &str, depth: Depth
     let mut save = save(writer, write.input.as_ref(), path.to_owned(), target, depth)?;
     if !write.partitioning_columns.is_empty() {
         let keys = joined(&write.partitioning_columns, ", ");
-        save.query.text = format!("SELECT * FROM ({}\n) AS t ORDER BY {keys}", save.query.text);
+        save.query.text = by_partition(&save.query.text, &keys);
     }
     Ok(save)
 }

@@ -86,6 +86,11 @@ def test_pieces_of_a_large_file_have_each_record_once(spark, tmp_path):
 # What follows is about Lake alone.
 
 
+def test_sorted_rows_keep_their_order_in_each_partition(spark, tmp_path):
+    spark.range(6).selectExpr("id", "id % 2 AS k").orderBy(F.desc("id")).write.partitionBy("k").csv("out")
+    assert [path.read_text() for path in sorted(tmp_path.glob("out/*/part-*"))] == ["4\n2\n0\n", "5\n3\n1\n"]
+
+
 def test_a_failed_overwrite_leaves_the_old_files(spark):
     spark.range(2).write.json("out", compression="bzip2")
     with pytest.raises(Exception, match="late"):
