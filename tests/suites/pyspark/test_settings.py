@@ -64,7 +64,7 @@ def test_variables_have_the_value_that_they_had_at_the_call(spark):
         value(spark, "'${loop}'")
 
 
-def test_the_legacy_parser_and_the_time_zone_hold_in_views_too(spark):
+def test_the_legacy_parser_and_the_time_zone_hold_in_views_too(spark, tmp_path):
     assert value(spark, "try_to_date('1/5/2020', 'MM/dd/yyyy')") is None
     spark.conf.set("spark.sql.legacy.timeParserPolicy", "LEGACY")
     spark.conf.set("spark.sql.ansi.enabled", "false")
@@ -74,6 +74,8 @@ def test_the_legacy_parser_and_the_time_zone_hold_in_views_too(spark):
     assert [row.t for row in spark.table("v").collect()] == [case[2] for case in cases]
     assert value(spark, "to_date('1/5/2020', 'MM/dd/yyyy')") == datetime.date(2020, 1, 5)
     assert value(spark, "unix_timestamp('1970-1-1 0:0:7')") == 7
+    (tmp_path / "days.csv").write_text("1/5/2020\n")
+    assert spark.read.csv("days.csv", schema="d date", dateFormat="MM/dd/yyyy").first().d == datetime.date(2020, 1, 5)
     spark.sql("SET TIME ZONE 'Asia/Tokyo'")
     assert spark.conf.get("spark.sql.session.timeZone") == "Asia/Tokyo"
     spark.range(1).select(F.hour(F.timestamp_seconds("id")).alias("h")).createTempView("hours")

@@ -83,7 +83,11 @@ impl Writer<'_> {
     pub(super) fn note_read(&mut self, read: &Read) {
         let Some(ReadType::DataSource(source)) = &read.read_type else { return };
         self.note_source("read", source.format.as_deref(), &source.paths);
-        self.known.triggers.extend(source.options.keys().map(|option| format!("option:{}", option.to_lowercase())));
+        // A stream is read by a job, which knows no settings.
+        if read.is_streaming {
+            self.known.triggers.extend(source.options.keys().map(|option| format!("option:{}", option.to_lowercase())));
+        }
+        self.known.paths.extend(source.options.get("path").cloned());
         self.known.paths.extend(source.paths.iter().cloned());
     }
 
