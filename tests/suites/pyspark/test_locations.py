@@ -155,5 +155,5 @@ def test_a_job_reads_and_writes_a_table_at_its_location(spark: SparkSession, run
         f'[job]\nversion = 2\nname = "j"\n[warehouse]\nroot = "{warehouse(spark)}"\n'
         '[[table]]\nname = "jobs.target"\nmode = "append"\nsql = "SELECT n + 1 AS n FROM jobs.source"\n'
     )
-    lake(run, "submit", "--local", job)
+    lake(run, "submit", "--deploy-mode", "local", job)
     assert load(spark, tmp_path / "target") == [(1,), (2,)]
