@@ -24,7 +24,7 @@ use lake_spark_proto::execute_plan_response::ResponseType;
 use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePlanResponse};
 
 use self::sending::{send, send_relation};
-use self::views::view_of_plan;
+use self::views::{as_drop_view, view_of_plan};
 pub(super) use self::views::{is_plain, make_again, note_temporary};
 use super::client::{Client, Lent};
 use super::columns::{described, plain_columns, unreadable, with_metadata};
@@ -456,6 +456,7 @@ async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
             Ok(Rows::none())
         }
         Statement::Other { text: written, then } => {
+            let written = as_drop_view(client, &written).unwrap_or(written);
             // What the engine refuses is refused before anything is done.
             for comment in &then {
                 client.columns(comment).await?;

@@ -157,3 +157,12 @@ def test_a_job_reads_and_writes_a_table_at_its_location(spark: SparkSession, run
     )
     lake(run, "submit", "--deploy-mode", "local", job)
     assert load(spark, tmp_path / "target") == [(1,), (2,)]
+
+
+def test_drop_table_takes_the_temporary_view_before_the_table(spark: SparkSession) -> None:
+    spark.sql("CREATE TABLE hidden AS SELECT 7 AS n")
+    spark.range(1).createTempView("hidden")
+    spark.sql("DROP TABLE IF EXISTS Hidden")
+    assert rows(spark.table("hidden")) == [(7,)]
+    spark.sql("DROP TABLE hidden")
+    assert not spark.catalog.tableExists("hidden")

@@ -27,6 +27,15 @@ pub(crate) async fn make_again(client: &Client, view: &View) -> Result<(), Fault
     }
 }
 
+/// The DROP VIEW that a DROP TABLE of a temporary view stands for. As in Spark, a table of the same name stays.
+pub(super) fn as_drop_view(client: &Client, text: &str) -> Option<String> {
+    let view = dropped(text, "table").filter(|view| client.has_view(view))?;
+    Some(match view.split_once('.') {
+        Some((GLOBAL, global)) => format!("DROP VIEW {GLOBAL}.{}", name(global)),
+        _ => format!("DROP VIEW {}", name(&view)),
+    })
+}
+
 /// Notes the temporary view or table that a statement has made or dropped.
 pub(crate) fn note_temporary(client: &Client, text: &str) {
     if let Some((view, stays)) = temporary(text, "view") {
