@@ -167,9 +167,12 @@ impl Session {
         }
         // Programs read a table by the folder of its name, also after they have dropped it and made it again.
         let path = folder_path(name);
-        let Some(folder) = tables.at(&path).filter(|_| place.is_some() && self.warehouse.is_private()) else {
+        let Some(folder) = tables.at(&path).filter(|_| self.warehouse.is_private()) else {
             return Ok(None);
         };
+        if place.is_none() {
+            return if tables.has_foreign_files(&folder).await? { Err(not_empty(name, &folder)) } else { Ok(None) };
+        }
         let is_used =
             objects.leads_to(&path) || objects.has_alias(name, folder.as_str()) || tables.has_files(&folder).await?;
         Ok((!is_used).then_some(Edit::ForgetDropped { path }))

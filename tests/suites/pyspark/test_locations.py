@@ -166,3 +166,12 @@ def test_drop_table_takes_the_temporary_view_before_the_table(spark: SparkSessio
     assert rows(spark.table("hidden")) == [(7,)]
     spark.sql("DROP TABLE hidden")
     assert not spark.catalog.tableExists("hidden")
+
+
+def test_a_table_is_not_made_among_files_that_would_go_with_it(spark: SparkSession) -> None:
+    folder = str(warehouse(spark) / "raw")
+    spark.range(1).write.parquet(folder)
+    with pytest.raises(AnalysisException, match="not empty"):
+        spark.range(2).write.saveAsTable("raw")
+    spark.sql("DROP TABLE IF EXISTS raw")
+    assert rows(spark.read.parquet(folder)) == [(0,)]
