@@ -175,3 +175,12 @@ def test_a_table_is_not_made_among_files_that_would_go_with_it(spark: SparkSessi
         spark.range(2).write.saveAsTable("raw")
     spark.sql("DROP TABLE IF EXISTS raw")
     assert rows(spark.read.parquet(folder)) == [(0,)]
+
+
+def test_an_overwrite_removes_a_link_and_not_the_files_behind_it(spark: SparkSession, tmp_path: Path) -> None:
+    spark.range(1).write.json("archive")
+    (tmp_path / "out").mkdir()
+    (tmp_path / "out/old").symlink_to(tmp_path / "archive")
+    spark.range(2).write.mode("overwrite").json("out")
+    assert not (tmp_path / "out/old").is_symlink()
+    assert rows(spark.read.json("archive")) == [(0,)]

@@ -106,6 +106,9 @@ pub async fn save(stores: &Stores, to: &FolderTarget, found: Found, rows: Sendab
         there.retain(|path| {
             !is_dynamic || folders_above(path.as_ref()).any(|folder| files.folders.contains_key(folder))
         });
+        if local.is_some() {
+            there = stop_at_links(&there, &root, files.folders.keys().map(String::as_str))?;
+        }
         remove_objects(store.as_ref(), there.clone()).await?;
         if local.is_some() {
             remove_empty_folders(&there, &root);
@@ -182,6 +185,20 @@ fn object_path(key: &str) -> Result<Path> {
 /// From the innermost.
 fn folders_above(key: &str) -> impl Iterator<Item = &str> {
     key.rmatch_indices('/').filter_map(move |(at, _)| key.get(..at))
+}
+
+/// The paths with each link to a folder in the place of the files behind it, which are not the target's. A link through which
+/// a partition was `written` counts as a folder.
+fn stop_at_links<'a>(paths: &[Path], root: &str, written: impl Iterator<Item = &'a str>) -> Result<Vec<Path>> {
+    let written: BTreeSet<&str> = written.flat_map(|folder| folders_above(folder).chain([folder])).collect();
+    let mut own = BTreeSet::new();
+    for path in paths {
+        let key: &str = path.as_ref();
+        let inner = folders_above(key).filter(|folder| folder.len() > root.len() && !written.contains(*folder));
+        let link = inner.filter(|folder| std::path::Path::new("/").join(folder).is_symlink()).last();
+        own.insert(link.unwrap_or(key));
+    }
+    own.into_iter().map(object_path).collect()
 }
 
 /// Programs list a folder to find its partitions, so those that have lost their files must go.
