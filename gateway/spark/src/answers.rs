@@ -24,8 +24,8 @@ use lake_spark_proto::execute_plan_response::ResponseType;
 use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePlanResponse};
 
 use self::sending::{send, send_relation};
-use self::views::{as_drop_view, view_of_plan};
-pub(super) use self::views::{is_plain, make_again, note_temporary};
+use self::views::view_of_plan;
+pub(super) use self::views::{as_drop_view, is_plain, make_again, note_temporary};
 use super::client::{Client, Lent};
 use super::columns::{described, plain_columns, unreadable, with_metadata};
 use super::files::{Reading, default_format};

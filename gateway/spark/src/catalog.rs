@@ -12,7 +12,7 @@ use lake_spark_proto::catalog::CatType;
 use lake_spark_proto::data_type::Kind;
 use lake_spark_proto::{CreateTable, DataType};
 
-use super::answers::run;
+use super::answers::{as_drop_view, note_temporary, run};
 use super::cache_commands::CacheCommand;
 use super::client::Client;
 use super::columns::plain;
@@ -139,7 +139,10 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         }
         CatType::RecoverPartitions(_) | CatType::AnalyzeTable(_) => Ok(Rows::none()),
         other => match statement(&other) {
-            Some(text) => run(client, &text).await,
+            Some(text) => {
+                let text = as_drop_view(client, &text).unwrap_or(text);
+                run(client, &text).await.inspect(|_| note_temporary(client, &text))
+            }
             None => Err(not_here()),
         },
     }

@@ -28,7 +28,7 @@ pub(crate) async fn make_again(client: &Client, view: &View) -> Result<(), Fault
 }
 
 /// The DROP VIEW that a DROP TABLE of a temporary view stands for. As in Spark, a table of the same name stays.
-pub(super) fn as_drop_view(client: &Client, text: &str) -> Option<String> {
+pub(crate) fn as_drop_view(client: &Client, text: &str) -> Option<String> {
     let view = dropped(text, "table").filter(|view| client.has_view(view))?;
     Some(match view.split_once('.') {
         Some((GLOBAL, global)) => format!("DROP VIEW {GLOBAL}.{}", name(global)),
