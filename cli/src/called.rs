@@ -13,6 +13,8 @@ pub(crate) enum Program {
     Submit,
     /// What writes a first job.
     Init,
+    /// What reads a PySpark project.
+    Check,
     /// What answers SQL.
     Sql,
     /// What looks after tables.
@@ -74,6 +76,7 @@ fn by_command(word: &str) -> Option<(Program, &'static str)> {
         "gateway" => Some((Program::Gateway, "lake-gateway")),
         "submit" => Some((Program::Submit, "lake-submit")),
         "init" => Some((Program::Init, "lake init")),
+        "check" => Some((Program::Check, "lake check")),
         "sql" => Some((Program::Sql, "lake sql")),
         "table" => Some((Program::Table, "lake table")),
         "controller" => Some((Program::Controller, "lake controller")),

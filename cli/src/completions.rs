@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use clap::{Command, CommandFactory, Parser};
 use clap_complete::{Shell, generate};
 use lake_client::options::Options;
-use lake_client::{ControllerOptions, InitOptions, SqlOptions, TableOptions};
+use lake_client::{CheckOptions, ControllerOptions, InitOptions, SqlOptions, TableOptions};
 use lake_worker::drain_command;
 
 const NAMES: [&str; 5] = ["lake", "lake-submit", "lake-master", "lake-worker", "lake-gateway"];
@@ -74,6 +74,7 @@ pub(crate) fn command(name: &str) -> Command {
         _ => Command::new("lake").subcommands([
             InitOptions::command().name("init"),
             command("lake-submit").name("submit"),
+            CheckOptions::command().name("check"),
             SqlOptions::command().name("sql"),
             TableOptions::command().name("table"),
             command("lake-master").name("master"),

@@ -28,6 +28,7 @@ To begin, without a cluster:
 Commands:
   init           write a first job, over your files or over an example
   submit         run a job or a PySpark program, here or on a cluster; list, follow and end jobs
+  check          list the calls of a PySpark project that Lake does not serve
   sql            ask the tables of a warehouse, or open a shell
   table          show the tables of a warehouse and keep them in order
   master         start the daemon that accepts jobs and plans their work
@@ -51,6 +52,9 @@ fn main() -> ExitCode {
             let options = arguments.iter().skip(1).map(|word| word.to_string_lossy().into_owned());
             let submit = format!("{} submit", lake_client::in_shell(&this));
             lake_client::program::init("lake init", &options.collect::<Vec<_>>(), &submit)
+        }
+        Called::As(Program::Check, arguments) => {
+            lake_client::program::check(arguments, LAKE_SPARK, lake_gateway::judge_facts)
         }
         Called::As(Program::Sql, arguments) => lake_client::program::sql(arguments),
         Called::As(Program::Table, arguments) => lake_client::program::table(arguments),

@@ -27,3 +27,4 @@ pub use command::run;
 pub use command::{ControllerOptions, InitOptions, SqlOptions, TableOptions, in_shell};
 pub use lake_proto::remedy;
 pub use python::Package;
+pub use python::check::{CheckOptions, Judge};

@@ -13,6 +13,7 @@ use lake_telemetry::{LogFormat, Settings};
 use crate::command::{ControllerOptions, InitOptions, SqlOptions, TableOptions, in_shell};
 use crate::command::{TokenOptions, report_failure, say};
 use crate::options::{Options, Output};
+use crate::python::check::{CheckOptions, Judge};
 use crate::python::{self, Package};
 use crate::spark;
 
@@ -72,6 +73,11 @@ pub fn init(name: &str, options: &[String], submit: &str) -> ExitCode {
     let options = InitOptions::parse_from(std::iter::once(name).chain(options.iter().map(String::as_str)));
     let submit = submit.to_owned();
     run(ERROR_LOG_FILTER, async move || crate::command::init(&options, &submit).await)
+}
+
+/// Lists what Lake does not serve of a PySpark project: `lake check`. The first of the arguments is its name.
+pub fn check(arguments: Vec<OsString>, package: Package, judge: Judge) -> ExitCode {
+    ExitCode::from(python::check::run(&CheckOptions::parse_from(arguments), package, judge))
 }
 
 /// Answers SQL: `lake sql`. The first of the arguments is its name.

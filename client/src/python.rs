@@ -2,8 +2,10 @@
 //! code, signals and output are the program's own. Edge: reads the environment.
 //!
 //! `arguments` reads the command line, `properties` Spark's files of settings, and `package` puts `lake_spark` on the disk.
+//! `check` reads a project without running it.
 
 mod arguments;
+pub(crate) mod check;
 mod package;
 mod properties;
 

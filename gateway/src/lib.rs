@@ -19,3 +19,5 @@ mod pages;
 mod private;
 pub mod program;
 pub mod user_command;
+
+pub use lake_gateway_spark::judge_facts;

@@ -11,14 +11,13 @@ from typing import Any
 
 from pyspark.sql import functions
 
+from lake_spark.cells import CELL_SEPARATOR, LANGUAGE_REMEDY, MAGIC_COMMANDS, MAGIC_LINE
 from lake_spark.dbutils import DBUtils, NotebookExit
 from lake_spark.errors import unsupported
 from lake_spark.py4j_names import publish
 from lake_spark.session import SparkSession, SQLContext
 from lake_spark.settings import launch_settings
 
-CELL_SEPARATOR = re.compile(r"^# COMMAND -{10}[ \t]*$", re.MULTILINE)
-MAGIC_LINE = re.compile(r"^# MAGIC ?(.*)$", re.MULTILINE)
 SQL_TOKEN = re.compile(r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|`[^`]*`|--[^\n]*|/\*.*?\*/|(?<![\w:`]):\w+|.""", re.DOTALL)
 
 
@@ -70,6 +69,8 @@ class Notebook:
         exec(compile(cell, path, "exec", dont_inherit=True), self.names)
 
     def run_magic(self, path: str, command: str, text: str) -> None:
+        if command not in MAGIC_COMMANDS:
+            raise unsupported(f"the %{command} cell of {path}", LANGUAGE_REMEDY)
         if command == "sql":
             self.run_sql(text)
         elif command == "run":
@@ -84,8 +85,6 @@ class Notebook:
             display(getattr(self.dbutils.fs, verb)(*(argument for argument in arguments if argument != "-r"), **options))
         elif command == "pip":
             print(f"{path}: a %pip cell is skipped: install its packages into {sys.executable}", file=sys.stderr)
-        elif command not in ("md", "md-sandbox", "skip", "restart_python"):
-            raise unsupported(f"the %{command} cell of {path}", "write it in Python or SQL")
 
     def run_sql(self, text: str) -> None:
         text = re.sub(r"\$\{(\w+)\}|\$(\w+)", lambda found: self.widgets.get(found[1] or found[2], found[0]), text)

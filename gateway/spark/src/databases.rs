@@ -169,7 +169,7 @@ impl Options {
     }
 }
 
-fn refuse_other_databases(url: &str) -> Result<(), Fault> {
+pub(super) fn refuse_other_databases(url: &str) -> Result<(), Fault> {
     let product = match url.strip_prefix("jdbc:").and_then(|rest| rest.split(':').next()) {
         Some("mysql") => "MySQL",
         Some("mariadb") => "MariaDB",

@@ -21,8 +21,9 @@ use lake_proto::places::Right;
 use lake_proto::{ErrorClass, Fault};
 use lake_settings::{invalid, listed};
 
+pub(crate) use self::job_source::{check_job_option, job_format};
 pub(crate) use self::reading::{Listings, Reading};
-pub(crate) use self::request::{default_format, path_option};
+pub(crate) use self::request::{default_format, file_format, path_option, supported_scheme};
 pub(crate) use self::writing::FileWrite;
 use super::pipelines::Place;
 use super::problem::unsupported;

@@ -13,6 +13,7 @@
 //! the keys that clients ask for, `parcels` rows that are sent ahead, `problem` the exceptions of Spark. `python` runs functions that
 //! programs send along, `pipelines` makes jobs of pipelines. `record` is what is written down of a session, `records` keeps that
 //! in the warehouse, and `restore` makes a session of it again. `program` is the one client of a private gateway.
+//! `check` judges a project that does not run.
 //!
 //! Never here: how a query is planned and run, which is the engine's (`lake_engine_warehouse`).
 
@@ -21,6 +22,7 @@ mod answers;
 mod cache_commands;
 mod catalog;
 mod changes;
+mod check;
 mod client;
 mod columns;
 mod comments;
@@ -70,6 +72,7 @@ mod words;
 mod write_options;
 mod writing;
 
+pub use self::check::judge_facts;
 pub use self::files::Files;
 pub use self::port::{PrivateServer, serve};
 pub use self::program::PrivateOptions;

@@ -9,7 +9,7 @@ mod history;
 mod lateral;
 mod lent;
 mod mapped;
-mod refused;
+pub(super) mod refused;
 mod session_state;
 
 use std::collections::BTreeMap;
@@ -31,6 +31,7 @@ use super::items::{items, pivoted};
 use super::names::{Column, Items, NO_COLUMN, Scope, same};
 use super::parameters::with_values;
 use super::part::{Known, Lendable, Observed, Part, Query};
+use super::pipelines::stream_limits::check_table_option;
 use super::problem::unsupported;
 use super::python::taken_out;
 use super::statement::parts;
@@ -467,8 +468,8 @@ fn named(table: &NamedTable) -> Result<Part, Fault> {
 
 /// What is new in a table.
 fn streamed(table: &NamedTable) -> Result<Part, Fault> {
-    if let Some(option) = table.options.keys().next() {
-        return Err(unsupported(&format!("the option {option} of spark.readStream"), "leave it out"));
+    for option in table.options.keys() {
+        check_table_option(option)?;
     }
     let text = format!("SELECT * FROM stream({})", dotted(&table.unparsed_identifier));
     Ok(named(table)?.with(text))

@@ -62,10 +62,7 @@ pub(super) fn saved(writer: Writer<'_>, write: &WriteOperation, depth: Depth) ->
     let is_delta = write.source.as_ref().is_some_and(|format| format.eq_ignore_ascii_case("delta"));
     let is_arranged = !write.sort_column_names.is_empty() || (!write.clustering_columns.is_empty() && !is_delta);
     if is_arranged || write.bucket_by.is_some() {
-        return Err(unsupported(
-            "bucketBy(), sortBy(), and clusterBy() without the format delta,",
-            "use partitionBy()",
-        ));
+        return Err(bucket_refusal());
     }
     let format = write.source.as_deref();
     let chosen = writer.format(format);
@@ -112,6 +109,10 @@ pub(super) fn saved(writer: Writer<'_>, write: &WriteOperation, depth: Depth) ->
         ..options
     };
     save(writer, write.input.as_ref(), table, Target::Table(Box::new(wanted)), depth)
+}
+
+pub(super) fn bucket_refusal() -> Fault {
+    unsupported("bucketBy(), sortBy(), and clusterBy() without the format delta,", "use partitionBy()")
 }
 
 /// `df.writeTo(…)`
@@ -200,7 +201,7 @@ fn in_files(writer: Writer<'_>, write: &WriteOperation, path: &str, depth: Depth
     Ok(save)
 }
 
-fn of_tables(format: Option<&str>) -> Result<(), Fault> {
+pub(super) fn of_tables(format: Option<&str>) -> Result<(), Fault> {
     match format {
         None | Some("") => Ok(()),
         Some(format) if is_format(format) => Ok(()),

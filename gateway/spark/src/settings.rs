@@ -16,7 +16,7 @@ use lake_spark_proto::config_request::{Set, Unset};
 pub(crate) use self::commands::{SettingCommand, Variables};
 pub use self::table::SETTINGS;
 pub use self::verdict::{EVERY_STATEMENT, OLD_DATES, PATH_WITHOUT_SCHEME, SPELLING, Setting, SettingRow, Verdict};
-pub(crate) use self::verdict::{Triggers, triggers};
+pub(crate) use self::verdict::{Triggers, refusal, triggers};
 pub(crate) use crate::record::is_secret;
 
 /// The setting for whether invalid values are errors.
@@ -71,7 +71,7 @@ impl Settings {
 
     /// One for each setting that is not honoured and would change a statement with these triggers.
     pub(super) fn refusals(&self, has_trigger: &impl Fn(&str) -> bool) -> Vec<Fault> {
-        self.own.iter().filter_map(|(key, value)| verdict::refusal(key, value, has_trigger)).collect()
+        self.own.iter().filter_map(|(key, value)| refusal(key, value, has_trigger)).collect()
     }
 
     /// The requests that `RESET` of one key, or of all, stands for. Those that describe the program's process stay.

@@ -34,12 +34,7 @@ impl Files {
         reading: &Reading,
         columns: Option<&Schema>,
     ) -> Result<Vec<FilesSource>, Fault> {
-        let format = match reading.format {
-            Format::Csv => FileFormat::Csv,
-            Format::Json => FileFormat::Json,
-            Format::Parquet => FileFormat::Parquet,
-            Format::Text => return Err(unsupported("the format 'text' in a stream or pipeline", INSTEAD)),
-        };
+        let format = job_format(reading.format)?;
         if format != FileFormat::Parquet && columns.is_some_and(|columns| columns.index_of("_corrupt_record").is_ok()) {
             return Err(unsupported("_corrupt_record in a stream or pipeline", INSTEAD));
         }
@@ -92,6 +87,22 @@ impl Files {
         let stores = self.stores_for(&source.path, Right::Read)?;
         opened(stores, source).await
     }
+}
+
+/// The format as a job has it.
+pub(crate) fn job_format(format: Format) -> Result<FileFormat, Fault> {
+    match format {
+        Format::Csv => Ok(FileFormat::Csv),
+        Format::Json => Ok(FileFormat::Json),
+        Format::Parquet => Ok(FileFormat::Parquet),
+        Format::Text => Err(unsupported("the format 'text' in a stream or pipeline", INSTEAD)),
+    }
+}
+
+/// Refuses an option that jobs do not have, in whichever format.
+pub(crate) fn check_job_option(option: &str, value: &str) -> Result<(), Fault> {
+    let source = FilesSource::new(FileFormat::Csv, String::new(), ParseMode::Permissive);
+    JobReading { source, has_types: false }.set(option, value)
 }
 
 impl JobReading {

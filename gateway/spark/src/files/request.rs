@@ -42,7 +42,7 @@ pub(crate) fn path_option<'a>(options: impl IntoIterator<Item = (&'a String, &'a
 
 /// # Errors
 /// `invalid-job` (code `spark-unsupported`) for another format.
-pub(super) fn file_format(name: &str, call: &str) -> Result<Format, Fault> {
+pub(crate) fn file_format(name: &str, call: &str) -> Result<Format, Fault> {
     let own = name.trim_start_matches("com.databricks.spark.").trim_start_matches("org.apache.spark.sql.");
     let remedy = "use delta, parquet, csv, json, text, or jdbc with PostgreSQL; a job also reads Avro, Excel and Kafka";
     Format::parse(own).ok_or_else(|| unsupported(&format!("{call} in the format '{name}'"), remedy))
@@ -83,6 +83,26 @@ pub(super) fn engine_options(
     Ok(options)
 }
 
+/// The scheme of a path, if it has one.
+///
+/// # Errors
+/// `invalid-job` (code `spark-unsupported`) for other file systems than the host's and S3.
+pub(crate) fn supported_scheme<'a>(path: &'a str, call: &str) -> Result<Option<&'a str>, Fault> {
+    let scheme = path.split_once(":/").map(|(scheme, _)| scheme).filter(|scheme| !scheme.contains('/'));
+    if let Some(scheme) = scheme.filter(|scheme| *scheme != "file" && !is_in_s3(path)) {
+        let system = match scheme {
+            "hdfs" | "webhdfs" | "viewfs" => "HDFS",
+            "abfs" | "abfss" | "wasb" | "wasbs" | "adl" => "Azure Storage",
+            "gs" => "Google Cloud Storage",
+            "dbfs" => "DBFS",
+            _ => "this file system",
+        };
+        let remedy = "copy the files to a local folder or to S3, and name that path";
+        return Err(unsupported(&format!("{call} with {system} ({scheme}:)"), remedy));
+    }
+    Ok(scheme)
+}
+
 impl Files {
     /// The URL of a path on this host or in S3. Only a private gateway knows the folder of a relative one.
     ///
@@ -90,18 +110,7 @@ impl Files {
     /// `invalid-job`: `spark-unsupported` for other file systems, `url` for what is no path.
     pub(super) fn locate(&self, path: &str, call: &str) -> Result<String, Fault> {
         let path = path.strip_prefix("file:").filter(|rest| !rest.starts_with("//")).unwrap_or(path);
-        let scheme = path.split_once(":/").map(|(scheme, _)| scheme).filter(|scheme| !scheme.contains('/'));
-        if let Some(scheme) = scheme.filter(|scheme| *scheme != "file" && !is_in_s3(path)) {
-            let system = match scheme {
-                "hdfs" | "webhdfs" | "viewfs" => "HDFS",
-                "abfs" | "abfss" | "wasb" | "wasbs" | "adl" => "Azure Storage",
-                "gs" => "Google Cloud Storage",
-                "dbfs" => "DBFS",
-                _ => "this file system",
-            };
-            let remedy = "copy the files to a local folder or to S3, and name that path";
-            return Err(unsupported(&format!("{call} with {system} ({scheme}:)"), remedy));
-        }
+        let scheme = supported_scheme(path, call)?;
         let invalid = |why: String| Fault::new(ErrorClass::InvalidJob, "url", why);
         if scheme.is_some() || path.starts_with('/') {
             return resolve_location(path, Path::new("/")).map_err(invalid);

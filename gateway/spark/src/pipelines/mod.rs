@@ -12,6 +12,7 @@ mod job;
 mod owner;
 mod queries;
 mod run;
+pub(super) mod stream_limits;
 mod streams;
 #[cfg(test)]
 mod tests;

@@ -33,6 +33,7 @@ use tokio::time::{Instant, sleep};
 use super::checkpoints::refuse_spark_checkpoint;
 use super::graph::{Flow, Graph, Kind, Output, wrong};
 use super::run::{PAUSE, Said, ended, fill, job_of, submit};
+use super::stream_limits;
 use crate::client::Client;
 use crate::operation::Operation;
 use crate::problem::unsupported;
@@ -118,19 +119,14 @@ async fn begin(
 /// The pipeline of a query, and the place by which its table remembers what it has read.
 async fn described(client: &Client, asked: WriteStreamOperationStart) -> Result<(Graph, String), Fault> {
     if asked.foreach_writer.is_some() || asked.foreach_batch.is_some() {
-        let instead = "stream into a table with trigger(availableNow=True).toTable(…), and call the function with \
-                       spark.table(…) of that; or let a job merge what is new, with from = \"stream(…)\" and mode = \"merge\"";
-        return Err(unsupported("foreach() or foreachBatch()", instead));
+        return Err(stream_limits::function_refusal());
     }
     let (kind, flow) = filled(&asked.output_mode, asked.input.unwrap_or_default())?;
     let is_delta = asked.format.is_empty() || asked.format.eq_ignore_ascii_case("delta");
     let name = match asked.sink_destination {
         Some(SinkDestination::TableName(name)) => name,
         Some(SinkDestination::Path(path)) if is_delta => client.named(&by_path(&path)).await?.into_owned(),
-        _ => {
-            let instead = "name one, with toTable(\"…\"), or with format(\"delta\") and its path in the warehouse";
-            return Err(unsupported("df.writeStream without a Delta table", instead));
-        }
+        _ => return Err(stream_limits::sink_refusal()),
     };
     let mut graph = Graph::new(&client.schema());
     let table = graph.named(&name)?;
@@ -140,11 +136,9 @@ async fn described(client: &Client, asked: WriteStreamOperationStart) -> Result<
     }
     let mut storage = format!("{}/{table}", client.warehouse.root());
     for (option, value) in asked.options {
-        match option.to_lowercase().as_str() {
-            "checkpointlocation" => storage = value,
-            // The table gets new columns of the query anyway.
-            "mergeschema" => {}
-            _ => return Err(unsupported(&format!("the option {option} of df.writeStream"), "leave it out")),
+        stream_limits::check_sink_option(&option)?;
+        if option.eq_ignore_ascii_case(stream_limits::CHECKPOINT) {
+            storage = value;
         }
     }
     let output = Output {
@@ -279,7 +273,7 @@ async fn about_all(client: &Client, asked: Option<ManagerCommand>) -> Result<Opt
             }
             Some(ManagerResult::ResetTerminated(true))
         }
-        _ => return Err(unsupported("a listener of streams", "pages and metrics of the cluster show how they go on")),
+        _ => return Err(stream_limits::listener_refusal()),
     })
 }
 

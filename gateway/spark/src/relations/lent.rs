@@ -14,6 +14,7 @@ use crate::depth::Depth;
 use crate::files::{Reading, path_option};
 use crate::names::{Column, Items};
 use crate::part::{Lendable, Part};
+use crate::pipelines::stream_limits::source_refusal;
 use crate::problem::unsupported;
 use crate::rows::Rows;
 use crate::tables::by_path;
@@ -96,10 +97,7 @@ impl Writer<'_> {
                 reading.is_incremental = true;
                 Ok(self.lend_files(reading))
             }
-            _ => {
-                let instead = "a job brings its rows into a table, which spark.readStream.table(…) reads";
-                Err(unsupported(&format!("spark.readStream in the format '{format}'"), instead))
-            }
+            _ => Err(source_refusal(&format)),
         }
     }
 

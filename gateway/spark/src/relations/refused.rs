@@ -7,7 +7,7 @@ use super::INSTEAD;
 use crate::problem::unsupported;
 
 /// The error for an operation that has no query.
-pub(super) fn refusal(kind: &RelType) -> Fault {
+pub(crate) fn refusal(kind: &RelType) -> Fault {
     let (what, instead) = match kind {
         RelType::CoGroupMap(_) => ("cogroup()", "join the data frames, and use applyInPandas()"),
         RelType::CommonInlineUserDefinedTableFunction(_) => ("a table function in Python", "use mapInPandas()"),

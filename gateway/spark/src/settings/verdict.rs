@@ -114,7 +114,7 @@ pub(super) fn keys_with_default() -> impl Iterator<Item = String> {
 
 /// The refusal of a statement with these triggers, if the setting would change it. It does not show the value, which may be a
 /// secret.
-pub(super) fn refusal(key: &str, value: &str, has_trigger: &impl Fn(&str) -> bool) -> Option<Fault> {
+pub(crate) fn refusal(key: &str, value: &str, has_trigger: &impl Fn(&str) -> bool) -> Option<Fault> {
     let setting = Setting::find(key);
     match setting.verdict {
         Verdict::DefaultOnly { triggers, remedy }

@@ -1,0 +1,115 @@
+//! Judges what `lake check` has found in a project, with the functions that judge a running program. Pure.
+//!
+//! `lake_spark.check_calls` describes the facts. A field is missing where the source does not say its value.
+
+use bytes::Bytes;
+use lake_proto::Fault;
+use lake_spark_proto::relation::RelType;
+use serde_json::Value;
+
+use crate::databases::refuse_other_databases;
+use crate::files::{check_job_option, file_format, job_format, supported_scheme};
+use crate::options::{self, Direction, Verdict};
+use crate::pipelines::stream_limits;
+use crate::relations::refused;
+use crate::saved::{bucket_refusal, of_tables};
+use crate::settings::{self, PATH_WITHOUT_SCHEME, Triggers};
+
+const READ: &str = "spark.read";
+const WRITE: &str = "df.write";
+const READ_STREAM: &str = "spark.readStream";
+const WRITE_STREAM: &str = "df.writeStream";
+
+/// For each fact of a project, the refusal that a private gateway would give.
+pub fn judge_facts(facts: &[Value]) -> Vec<Option<Fault>> {
+    let triggers: Triggers = facts.iter().flat_map(|fact| Fact::new(fact).triggers()).collect();
+    facts.iter().map(|fact| Fact::new(fact).check(&triggers).err()).collect()
+}
+
+struct Fact<'a> {
+    kind: &'a str,
+    name: &'a str,
+    value: Option<&'a str>,
+    call: &'a str,
+    format: &'a str,
+}
+
+impl<'a> Fact<'a> {
+    fn new(fact: &'a Value) -> Self {
+        let [kind, name, call, format] =
+            ["kind", "name", "call", "format"].map(|key| fact[key].as_str().unwrap_or_default());
+        Self { kind, name, value: fact["value"].as_str(), call, format }
+    }
+
+    fn triggers(&self) -> Triggers {
+        let trigger = match self.kind {
+            "words" => return settings::triggers(self.name),
+            "format" if [READ, READ_STREAM].contains(&self.call) => format!("read:{}", self.format),
+            "format" => format!("write:{}", self.format),
+            "table" => "write:delta".to_owned(),
+            "option" => format!("option:{}", self.name.to_lowercase()),
+            "path" if !self.name.contains(":/") => PATH_WITHOUT_SCHEME.to_owned(),
+            _ => settings::EVERY_STATEMENT.to_owned(),
+        };
+        Triggers::from([trigger])
+    }
+
+    fn check(&self, triggers: &Triggers) -> Result<(), Fault> {
+        match (self.kind, self.value) {
+            ("setting", Some(value)) => {
+                settings::refusal(self.name, value, &|trigger: &str| triggers.contains(trigger)).map_or(Ok(()), Err)
+            }
+            ("format", _) => self.check_format(),
+            ("table", _) => of_tables(Some(self.format)),
+            // The options of a format that is refused say nothing new.
+            ("option", _) if self.check_format().is_ok() => self.check_option(),
+            ("path", _) => supported_scheme(self.name, self.call).map(drop),
+            ("url", _) => refuse_other_databases(self.name),
+            ("call", _) => call_refusal(self.name).map_or(Ok(()), Err),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_format(&self) -> Result<(), Fault> {
+        match (self.call, self.format) {
+            (_, "delta") | (READ | WRITE, "jdbc") => Ok(()),
+            (WRITE_STREAM, _) => Err(stream_limits::sink_refusal()),
+            (READ_STREAM, name) => match file_format(name, READ_STREAM) {
+                Ok(format) => job_format(format).map(drop),
+                Err(_) => Err(stream_limits::source_refusal(name)),
+            },
+            (call, name) => file_format(name, call).map(drop),
+        }
+    }
+
+    fn check_option(&self) -> Result<(), Fault> {
+        let value = self.value.unwrap_or_default();
+        let direction = match self.call {
+            READ_STREAM if self.format == "delta" => return stream_limits::check_table_option(self.name),
+            READ_STREAM => return check_job_option(self.name, value),
+            WRITE_STREAM => return stream_limits::check_sink_option(self.name),
+            READ => Direction::Read,
+            _ => Direction::Write,
+        };
+        let format = file_format(self.format, self.call).map_or(self.format, |format| format.name());
+        if self.value.is_none() && matches!(options::verdict(format, direction, self.name), Verdict::Only(..)) {
+            return Ok(());
+        }
+        options::check(format, direction, [(&self.name.to_owned(), &value.to_owned())]).map(drop)
+    }
+}
+
+/// By what PySpark sends for the call.
+fn call_refusal(name: &str) -> Option<Fault> {
+    Some(match name {
+        "pyspark.ml" | "pyspark.mllib" => refused::refusal(&RelType::MlRelation(Bytes::new())),
+        "cogroup" => refused::refusal(&RelType::CoGroupMap(Bytes::new())),
+        "udtf" => refused::refusal(&RelType::CommonInlineUserDefinedTableFunction(Bytes::new())),
+        "pyspark.sql.datasource" => refused::refusal(&RelType::CommonInlineUserDefinedDataSource(Bytes::new())),
+        "applyInPandasWithState" => refused::refusal(&RelType::ApplyInPandasWithState(Bytes::new())),
+        "df.write.bucketBy" | "df.write.sortBy" => bucket_refusal(),
+        "foreachBatch" | "df.writeStream.foreach" => stream_limits::function_refusal(),
+        "streams.addListener" => stream_limits::listener_refusal(),
+        _ => return None,
+    })
+}

@@ -1,0 +1,264 @@
+"""Follows constants and Spark's objects through the syntax tree of one file. What it cannot know gives no fact.
+
+Facts with a `message` are findings. The gateway's rules judge the other kinds: `setting`, `call`, `words` (of statements), and for
+readers and writers `format`, `table`, `option`, `path` and `url`.
+"""
+from __future__ import annotations
+
+import ast
+from typing import Any, NamedTuple
+
+from lake_spark.check_members import Members, assignments, type_name
+
+# Stands in a string for a part that is computed.
+UNKNOWN = "\0"
+BUILDERS = {"read": "spark.read", "write": "df.write", "writeTo": "df.write", "readStream": "spark.readStream",
+            "writeStream": "df.writeStream"}
+FORMAT_CALLS = ("csv", "json", "parquet", "text", "orc", "xml", "jdbc")
+TABLE_CALLS = ("table", "toTable", "saveAsTable", "insertInto", "create", "replace", "createOrReplace", "append", "overwrite",
+               "overwritePartitions")
+# Parameters of readers and writers that are no options.
+PARAMETERS = ("path", "format", "schema", "mode", "partitionBy", "name", "tableName", "table", "column", "predicates", "properties",
+              "outputMode", "queryName", "overwrite", "condition")
+ATTRIBUTE_TYPES = {"rdd": "RDD", "sparkContext": "SparkContext", "_jsc": "JavaSparkContext", "_jsparkSession": "JavaSparkSession",
+                   "_jdf": "JavaDataFrame", "dbutils": "DBUtils"}
+PUBLIC_TYPES = ("SparkContext", "RDD", "DBUtils")
+
+
+class Instance(NamedTuple):
+    """An object of one of this package's classes, or the method that gives it."""
+    kind: str
+
+
+class JavaName(NamedTuple):
+    name: str
+
+
+class Builder(NamedTuple):
+    """A reader or writer. Each option has its value and its line."""
+    call: str
+    options: dict[str, tuple[Any, int]]
+    format: str = ""
+    format_line: int = 0
+
+
+class Scanner(ast.NodeVisitor):
+    """Visiting an expression gives its value, or None."""
+
+    def __init__(self, members: Members) -> None:
+        self.members = members
+        self.facts: list[dict[str, Any]] = []
+        self.cell: int | None = None
+        # Notebooks and shells define these.
+        self.names: dict[str, Any] = {"sc": Instance("SparkContext"), "dbutils": Instance("DBUtils")}
+
+    def add(self, line: int, kind: str, **fields: str | None) -> None:
+        self.facts.append({"cell": self.cell, "line": line, "kind": kind, **fields})
+
+    def refuse(self, line: int, what: str, remedy: str) -> None:
+        self.add(line, "refused", message=f"{what} is not supported by Lake: {remedy}")
+
+    def visit_Import(self, node: ast.Import | ast.ImportFrom) -> None:
+        for alias in node.names:
+            parts = (f"{node.module}.{alias.name}" if isinstance(node, ast.ImportFrom) else alias.name).split(".")
+            is_spark = parts[0] == "pyspark"
+            self.bind(alias.asname or alias.name, Instance(alias.name) if is_spark and alias.name in PUBLIC_TYPES else None)
+            # Vectors and matrices are plain Python.
+            if is_spark and "linalg" not in parts:
+                for name in (".".join(parts[:2]), ".".join(parts[:3]), parts[-1]):
+                    self.add(node.lineno, "call", name=name)
+
+    visit_ImportFrom = visit_Import
+
+    def bind(self, name: str, value: Any) -> None:
+        self.names[name] = Instance("DBUtils") if name == "dbutils" else value
+
+    def visit_FunctionDef(self, node: ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda) -> None:
+        outer = dict(self.names)
+        self.generic_visit(node)
+        self.names = {**outer, **{name: value for name, value in self.names.items() if name.startswith("self.")}}
+
+    visit_AsyncFunctionDef = visit_Lambda = visit_FunctionDef
+
+    def visit_ClassDef(self, node: ast.ClassDef) -> None:
+        outer = dict(self.names)
+        self.generic_visit(node)
+        self.names = outer
+
+    def visit_ListComp(self, node: ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp) -> None:
+        outer = dict(self.names)
+        for child in sorted(ast.iter_child_nodes(node), key=lambda child: not isinstance(child, ast.comprehension)):
+            self.visit(child)
+        self.names = outer
+
+    visit_SetComp = visit_DictComp = visit_GeneratorExp = visit_ListComp
+
+    def visit_arg(self, node: ast.arg) -> None:
+        kind = type_name(node.annotation)
+        self.bind(node.arg, Instance(kind) if kind in PUBLIC_TYPES else None)
+
+    def visit_Assign(self, node: ast.Assign | ast.AnnAssign) -> None:
+        whole = self.visit(node.value) if node.value else None
+        for name, value in assignments(node):
+            self.bind(name, whole if value is node.value else None)
+
+    visit_AnnAssign = visit_Assign
+
+    def visit_Name(self, node: ast.Name) -> Any:
+        if not isinstance(node.ctx, ast.Load):
+            self.bind(node.id, None)
+        return self.names.get(node.id)
+
+    def visit_Constant(self, node: ast.Constant) -> str | None:
+        return None if node.value is None else str(node.value)
+
+    def visit_JoinedStr(self, node: ast.JoinedStr) -> str:
+        return "".join(text(self.visit(part.value if isinstance(part, ast.FormattedValue) else part)) for part in node.values)
+
+    def visit_BinOp(self, node: ast.BinOp) -> str:
+        left, right = text(self.visit(node.left)), text(self.visit(node.right))
+        return left + (right if isinstance(node.op, ast.Add) else UNKNOWN)
+
+    def visit_List(self, node: ast.List | ast.Tuple) -> list[Any]:
+        items = [self.visit(item) for item in node.elts]
+        if len(items) == 2 and not text(items[1]).startswith("spark."):
+            self.setting(node.lineno, items[0], items[1])
+        return items
+
+    visit_Tuple = visit_List
+
+    def visit_Dict(self, node: ast.Dict) -> dict[str, Any]:
+        entries = {}
+        for key, value in zip(node.keys, node.values):
+            name = text(key and self.visit(key))
+            entries[name] = self.visit(value)
+            self.setting(value.lineno, name, entries[name])
+        return entries
+
+    def setting(self, line: int, key: Any, value: Any) -> None:
+        if known(key) and key.startswith("spark."):
+            self.add(line, "setting", name=key, value=known(value))
+
+    def visit_Attribute(self, node: ast.Attribute) -> Any:
+        return self.attribute(self.visit(node.value), node)
+
+    def attribute(self, owner: Any, node: ast.Attribute) -> Any:
+        name, variable = node.attr, node.value.id if isinstance(node.value, ast.Name) else ""
+        if isinstance(owner, JavaName):
+            return JavaName(f"{owner.name}.{name}".lstrip("."))
+        if name == "_jvm" or (name == "jvm" and type_name(node.value) == "_gateway"):
+            return JavaName("")
+        if isinstance(owner, Instance):
+            if remedy := self.members.remedy(owner.kind, name):
+                self.refuse(node.end_lineno or node.lineno, f"{owner.kind}.{name}", remedy)
+            return self.member(owner.kind, name)
+        if variable == "pyspark":
+            return Instance(name) if name in PUBLIC_TYPES else None
+        if name in ATTRIBUTE_TYPES:
+            return Instance(ATTRIBUTE_TYPES[name])
+        return Builder(BUILDERS[name], {}) if name in BUILDERS else self.names.get(f"{variable}.{name}")
+
+    def member(self, kind: str, name: str) -> Instance | None:
+        result = self.members.classes[kind].get(name, "")
+        return Instance(result) if result in self.members.classes else None
+
+    def visit_Call(self, node: ast.Call) -> Any:
+        function, line = node.func, node.func.end_lineno or node.lineno
+        if isinstance(function, ast.Attribute):
+            owner, name = self.visit(function.value), function.attr
+            callee = self.attribute(owner, function)
+        else:
+            owner, name, callee = None, type_name(function), self.visit(function)
+        arguments = [self.visit(argument) for argument in node.args]
+        keywords: dict[str, Any] = {}
+        for keyword in node.keywords:
+            value = self.visit(keyword.value)
+            keywords.update({keyword.arg: value} if keyword.arg else value if isinstance(value, dict) else {})
+        first, second, *_ = *arguments, *keywords.values(), None, None
+        if isinstance(owner, Builder):
+            return self.build(owner, name, line, arguments, keywords)
+        if isinstance(callee, JavaName):
+            return self.call_java(callee.name, line)
+        if name in ("config", "set", "setConf", "setIfMissing"):
+            self.setting(line, first, second)
+        elif name in ("sql", "expr", "selectExpr", "table", "writeTo"):
+            self.add(line, "words", name=text(first))
+            key, _, value = text(first).strip(" \n;").partition("=")
+            if key.lower().startswith("set ") and value:
+                self.setting(line, key[4:].strip(), value)
+        elif name in ("forPath", "isDeltaTable"):
+            self.path(line, f"DeltaTable.{name}", second)
+        elif isinstance(owner, Instance):
+            if name == "textFile" or (owner.kind == "Files" and name in self.members.classes["Files"]):
+                self.path(line, f"{name}()", first)
+        elif name == "addListener" and isinstance(function, ast.Attribute):
+            self.add(line, "call", name=f"{type_name(function.value)}.{name}")
+        elif name == "format" and isinstance(owner, str):
+            return owner.partition("{")[0] + UNKNOWN
+        else:
+            self.add(line, "call", name=name)
+            self.add(line, "words", name=name.removesuffix("By"))
+        return callee if isinstance(callee, Instance) or name == "writeTo" else None
+
+    def call_java(self, name: str, line: int) -> Instance | None:
+        for qualified, kind in self.members.java_classes.items():
+            # java_import() gives a class its short name.
+            for spelling in (qualified, qualified.rpartition(".")[2]):
+                if name == spelling:
+                    return Instance(kind)
+                member = name.removeprefix(f"{spelling}.")
+                if member != name and member.partition(".")[0] in self.members.classes[kind]:
+                    return self.member(kind, member)
+        self.refuse(line, f"_jvm.{name}", next(remedy for start, remedy in self.members.java_remedies.items() if name.startswith(start)))
+        return None
+
+    def build(self, builder: Builder, name: str, line: int, arguments: list[Any], keywords: dict[str, Any]) -> Builder | None:
+        first, second, *_ = *arguments, *keywords.values(), None, None
+        if name in ("format", "using"):
+            return builder._replace(format=text(first).lower(), format_line=line)
+        if name in ("option", "options"):
+            given = keywords if name == "options" else {text(first): second}
+            return builder._replace(options={**builder.options, **{key: (value, line) for key, value in given.items()}})
+        if name not in (*FORMAT_CALLS, *TABLE_CALLS, "load", "save", "start"):
+            self.add(line, "call", name=name if name == "foreachBatch" else f"{builder.call}.{name}")
+            return builder
+        if name in FORMAT_CALLS or "format" in keywords or (len(arguments) > 1 and name != "insertInto"):
+            chosen = name if name in FORMAT_CALLS else text(keywords.get("format", second))
+            builder = builder._replace(format=chosen.lower(), format_line=line)
+        given = {key: value for key, value in keywords.items() if key not in PARAMETERS}
+        if isinstance(keywords.get("properties"), dict):
+            given.update(keywords["properties"])
+        if name == "jdbc":
+            given.setdefault("url", first)
+        elif name in TABLE_CALLS:
+            self.add(line, "words", name=text(first))
+        else:
+            self.path(line, builder.call, arguments[0] if arguments else keywords.get("path"))
+        options = {**builder.options, **{key: (value, line) for key, value in given.items()}}
+        self.finish(builder._replace(options=options), is_table=name in TABLE_CALLS)
+        return None
+
+    def finish(self, builder: Builder, is_table: bool) -> None:
+        call, chosen = builder.call, known(builder.format)
+        if chosen and (not is_table or call == "df.write"):
+            self.add(builder.format_line, "table" if is_table else "format", call=call, format=chosen)
+        for key, (value, line) in builder.options.items():
+            if key.lower() == "path":
+                self.path(line, call, value)
+            elif key.lower() == "url" and chosen == "jdbc":
+                self.add(line, "url", name=text(value))
+            elif known(key) and (chosen or is_table):
+                self.add(line, "option", call=call, format="delta" if is_table else chosen, name=key, value=known(value))
+
+    def path(self, line: int, call: str, value: Any) -> None:
+        for path in value if isinstance(value, list) else [value]:
+            if start := text(path).partition(UNKNOWN)[0]:
+                self.add(line, "path", call=call, name=start)
+
+
+def text(value: Any) -> str:
+    return value if isinstance(value, str) else UNKNOWN
+
+
+def known(value: Any) -> str | None:
+    return None if UNKNOWN in text(value) else text(value)

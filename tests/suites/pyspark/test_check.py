@@ -1,0 +1,75 @@
+"""`lake check`. A line with a comment must have one finding with those words, and no other line may have any."""
+import json
+import os
+
+import pytest
+
+PROGRAM = '''\
+open("ran", "w").write("yes")
+from pyspark.ml.clustering import KMeans  # pyspark.ml
+ROOT = "hdfs://cluster"
+spark.read.csv(f"{ROOT}/{day}", header=True)  # HDFS
+reader = spark.read.option("skipRows", 2)  # set comment
+reader.option("locale", chosen).csv("s3a://bucket/in")
+df.write.orc("out")  # 'orc'
+df.write.format(chosen).option("anything", 1).save(path)
+df.write.bucketBy(4, "id").saveAsTable("t")  # partitionBy()
+spark.read.jdbc("jdbc:mysql://host/db", "t")  # MySQL
+spark.readStream.format("kafka").option("subscribe", "t").load()  # 'kafka'
+df.writeStream.foreachBatch(print).start()  # foreachBatch()
+df.writeStream.option("checkpointLocation", "c").toTable("t")
+spark.conf.set("spark.sql.legacy.sizeOfNull", False)  # array_size
+spark.conf.set("spark.sql.legacy.negativeIndexInArrayInsert", True)
+pairs = df.select(size("items")).rdd.map(tuple).cache()
+pairs.saveAsTextFile("out")  # df.write.text()
+pairs.toDF().sample(0.5)
+spark.sparkContext.statusTracker()  # uiWebUrl
+spark._jvm.java.sql.DriverManager.getConnection(url)  # psycopg
+spark._jvm.org.apache.log4j.LogManager.getLogger("a").info("b")
+spark._jvm.org.apache.log4j.Level.toLevel("info")
+dbutils.fs.mount("a", "b")  # s3a://
+sc = StandardScaler()
+sc.fit(rows)
+'''
+EXPORT = "# Databricks notebook source\nx = 1\n# COMMAND ----------\n# MAGIC %scala  # Python or SQL\n"
+
+
+@pytest.fixture
+def check(run):
+    return lambda *arguments: run(os.environ["LAKE_EXECUTABLE"], "check", *arguments)
+
+
+@pytest.mark.parametrize("source", [PROGRAM, EXPORT, "x = 1\nx = = 2  # not checked\n"], ids=["program", "export", "broken"])
+def test_findings_have_their_line_and_remedy_and_nothing_runs(check, tmp_path, source):
+    (tmp_path / "json.py").write_text(source)
+    result = check(".", "--output", "json")
+    assert result.returncode == 2, result.stderr
+    findings = json.loads(result.stdout)["findings"]
+    expected = {number: line.partition("  # ")[2] for number, line in enumerate(source.splitlines(), 1) if "  # " in line}
+    assert [finding["line"] for finding in findings] == list(expected)
+    for finding in findings:
+        assert expected[finding["line"]] in finding["message"]
+    assert not (tmp_path / "ran").exists()
+
+
+def test_notebooks_and_defaults_are_read(check, tmp_path):
+    cells = [{"cell_type": "code", "source": [code]} for code in ("!ls\nrows = df.rdd", "%%time\nrows.cartesian(rows)")]
+    (tmp_path / "a.ipynb").write_text(json.dumps({"cells": cells}))
+    (tmp_path / "spark-defaults.conf").write_text("spark.driver.memory 2g\nspark.sql.legacy.anything true\n")
+    places = [line.partition(": ")[0] for line in check(".").stdout.splitlines()[:-1]]
+    assert places == ["a.ipynb:cell 2:2", "spark-defaults.conf:2"]
+
+
+def test_only_a_project_that_was_read_passes(check, tmp_path):
+    assert (check(".").returncode, check("job.py").returncode) == (3, 3)
+    (tmp_path / "job.py").write_text("spark.read.json('in').write.format('delta').save('out')\n")
+    assert check("job.py").returncode == 0
+
+
+@pytest.mark.parametrize("call", ["spark.read.option('skipRows', 1).csv('in').collect()", "spark.range(1).rdd.cartesian(None)"])
+def test_a_run_is_refused_in_the_same_words(check, spark, tmp_path, call):
+    (tmp_path / "job.py").write_text(call)
+    [finding] = json.loads(check("job.py", "--output", "json").stdout)["findings"]
+    with pytest.raises(Exception, match="not supported") as refusal:
+        eval(call, {"spark": spark})
+    assert finding["message"] in str(refusal.value)
