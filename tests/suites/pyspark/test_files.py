@@ -150,3 +150,11 @@ def test_jdbc_writes_are_whole_or_nothing(spark):
         assert save("SELECT true AS other", "overwrite") == [(True,)]
         spark.read.jdbc(url, "people").write.jdbc(url, '"People"')
         assert rows(spark.read.jdbc(url, "pg_tables").where("schemaname = 'public'").select("tablename")) == [("People",), ("people",)]
+
+
+def test_a_long_json_array_is_read_element_by_element(spark, tmp_path):
+    path = tmp_path / "long.json"
+    elements = [{"n": n, "padding": "],{" * 12_000} for n in range(1_000)]
+    path.write_text(json.dumps([*elements, {"n": "no number"}], indent=1))
+    frame = spark.read.json(str(path), "n int, _corrupt_record string", multiLine=True)
+    assert rows(frame.agg(F.sum("n"), F.count("_corrupt_record"))) == [(499_500, 1)]

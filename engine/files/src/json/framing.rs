@@ -15,7 +15,7 @@ pub(super) const DECIDING_BYTES: usize = 64 * 1024;
 
 /// Finds the records of a file, window by window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Framing {
+pub(crate) enum Framing {
     /// One a line: the file can be cut at any line.
     Lines,
     /// One after the other, with blanks or commas between them; an array at the top stands for its elements.
@@ -27,7 +27,7 @@ pub(super) enum Framing {
 
 /// The records of a window.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Records {
+pub(crate) struct Records {
     /// Where they are.
     pub spans: Vec<Range<usize>>,
     /// Bytes that they and what stands between them take.
@@ -57,7 +57,7 @@ impl Framing {
     ///
     /// # Errors
     /// What is wrong with a file that ends within a value or an array.
-    pub(super) fn records(&mut self, window: &Window<'_>, begin: usize, most: usize) -> Result<Records, String> {
+    pub(crate) fn records(&mut self, window: &Window<'_>, begin: usize, most: usize) -> Result<Records, String> {
         match self {
             Self::Lines => Ok(lines(window, begin, most)),
             Self::Values { in_array } => values(window, begin, most, in_array),

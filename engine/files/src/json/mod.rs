@@ -1,7 +1,7 @@
 //! JSON: how its values stand in a file, decoding of pieces, inference. Edge (reads).
 
 pub mod decode;
-mod framing;
+pub(crate) mod framing;
 pub mod infer;
 mod lenient;
 mod members;

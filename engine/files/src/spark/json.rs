@@ -1,6 +1,7 @@
 //! Records of JSON to columns, as Spark converts them: a value of another type is NULL, and makes its record corrupt. Pure.
 
 pub(super) mod infer;
+pub(super) mod records;
 mod tape;
 
 use std::borrow::Cow;

@@ -17,6 +17,7 @@ use url::Url;
 
 use super::csv::CsvDecoder;
 use super::json::JsonDecoder;
+use super::json::records::read_records;
 use super::listing::split_name;
 use super::rows::{self, RowPlan};
 use super::scalars::ScalarParser;
@@ -119,7 +120,7 @@ impl SparkScan {
             (Format::Json, _) => {
                 let decoder = JsonDecoder::new(RowPlan::new(&data, projection, options)?, options)?;
                 let name = file.name.clone();
-                let lines = text::read_lines(file, part, options).await?;
+                let lines = read_records(file, part, options).await?;
                 Ok(lines.map(move |batch| decoder.decode(text::lines_in(&batch?)?, &name)).boxed())
             }
             (Format::Parquet, Part::RowGroups { groups, of, .. }) => {

@@ -35,7 +35,7 @@ async fn piece_shape(file: OpenFile, part: Part, options: Options) -> Result<Sha
         times: options.flag("inferTimestamp", false)?.then_some(TimeParser::new(options.times()?)?),
     };
     let (name, mut shape) = (file.name.clone(), Shape::default());
-    let mut batches = text::read_lines(file, &part, &options).await?;
+    let mut batches = super::records::read_records(file, &part, &options).await?;
     while let Some(batch) = batches.try_next().await? {
         inference.add_records(&mut shape, text::lines_in(&batch)?, &name, &options)?;
     }

@@ -1,0 +1,54 @@
+//! The records of a JSON file: its lines, or with `multiLine` the whole document. Edge.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, RecordBatch, StringViewArray};
+use lake_engine_base::{EngineError, Result};
+use lake_proto::ErrorClass;
+
+use crate::input::OpenFile;
+use crate::json::framing::Framing;
+use crate::lines::{Decoded, RecordDecoder, Window};
+use crate::pieces::Part;
+use crate::spark::Options;
+use crate::spark::text::{self, BATCH_ROWS, Batches};
+use crate::text::{Place, mark_length};
+
+/// A longer array is read element by element, so that memory does not grow with it.
+const MAX_ARRAY_BYTES: usize = 32 << 20;
+
+/// The records of a piece as one column of strings.
+pub(in crate::spark) async fn read_records(file: OpenFile, part: &Part, options: &Options) -> Result<Batches> {
+    if !options.flag("multiLine", false)? {
+        return text::read_lines(file, part, options).await;
+    }
+    text::decode(file, part, options, DocumentDecoder { elements: None }).await
+}
+
+struct DocumentDecoder {
+    /// Set once the document is known to be a long array.
+    elements: Option<Framing>,
+}
+
+impl RecordDecoder for DocumentDecoder {
+    fn decode(&mut self, window: Window<'_>, place: &Place<'_>) -> Result<Decoded> {
+        let start = if window.offset == 0 { mark_length(window.bytes) } else { 0 };
+        let rest = window.bytes.get(start..).unwrap_or_default();
+        if self.elements.is_none() && rest.len() > MAX_ARRAY_BYTES && rest.trim_ascii_start().starts_with(b"[") {
+            self.elements = Some(Framing::Values { in_array: false });
+        }
+        let (records, consumed) = match &mut self.elements {
+            Some(framing) => {
+                let found = framing.records(&window, start, BATCH_ROWS).map_err(|why| {
+                    EngineError::new(ErrorClass::DataQuality, "bad-file", format!("'{}': {why}", place.file))
+                })?;
+                (found.spans.into_iter().filter_map(|span| window.bytes.get(span)).collect(), found.consumed)
+            }
+            None if window.is_last => (vec![rest], window.bytes.len()),
+            None => (Vec::new(), 0),
+        };
+        let records = records.into_iter().filter(|record| !record.is_empty()).map(String::from_utf8_lossy);
+        let column: ArrayRef = Arc::new(StringViewArray::from_iter_values(records));
+        Ok(Decoded { consumed, batch: Some(RecordBatch::try_from_iter([("value", column)])?), reached_end: false })
+    }
+}
