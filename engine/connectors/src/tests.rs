@@ -10,7 +10,7 @@ use lake_engine_session::session;
 use lake_job::{ExportFormat, FileFormat, FilesTarget, ParseMode};
 
 use self::fixture::{Fixture, rows};
-use crate::export::{Found, save};
+use crate::export::{Run, Sent, files};
 
 #[tokio::test]
 async fn a_workbook_that_was_exported_is_read_back_with_its_types() {
@@ -20,8 +20,10 @@ async fn a_workbook_that_was_exported_is_read_back_with_its_types() {
                true AS is_new, 'a & <b> _x000D_' AS word \
                UNION ALL SELECT 2, NULL, CAST('1850-01-31' AS DATE), NULL, CAST(-0.5 AS DECIMAL(10, 2)), false, ''";
     let rows = fixture.context.sql(sql).await.unwrap().execute_stream().await.unwrap();
-    let to = FilesTarget { url: fixture.url("out"), format: ExportFormat::Xlsx, partition_by: Vec::new() };
-    assert_eq!(save(&fixture.stores, &to, Found::Refuse, rows).await.unwrap(), 2);
+    let to = FilesTarget { url: fixture.url("out/book.xlsx"), format: ExportFormat::Xlsx, partition_by: Vec::new() };
+    let run = Run { job: "job".to_owned(), export: "book".to_owned(), number: 1, id: "app-1".to_owned() };
+    let sent = files::send(&fixture.stores, &to, &run, rows, Box::pin(async { Ok(()) })).await.unwrap();
+    assert!(matches!(sent, Sent::Rows(2)));
     let source = fixture.source(FileFormat::Xlsx, "out/", ParseMode::FailFast);
     let read = "SELECT id, code, day, date_part('minute', moment) AS minute, amount, is_new, word FROM src ORDER BY id";
     let expected = [

@@ -61,7 +61,7 @@ pub(super) fn order(to: &FilesTarget, columns: &Schema) -> Result<Vec<String>> {
 ///
 /// # Errors
 /// See [`super::send`].
-pub(super) async fn send(
+pub(crate) async fn send(
     stores: &Arc<Stores>,
     to: &FilesTarget,
     run: &Run,

@@ -8,7 +8,7 @@
 //! Never here: which rows, and when; a driver decides that.
 
 mod clickhouse;
-mod files;
+pub(crate) mod files;
 mod folder;
 mod http;
 mod postgres;
