@@ -3,6 +3,7 @@
 //! Rows that a client sends become tables (`lent`), which the caller lends to the query. Where the columns of a part have to be
 //! known, the caller asks the engine for them, and the data frame is written again.
 
+mod aggregate;
 mod chance;
 mod fields;
 mod history;
@@ -17,17 +18,16 @@ use std::collections::BTreeMap;
 use arrow::datatypes::SchemaRef;
 use bytes::Bytes;
 use lake_proto::Fault;
-use lake_spark_proto::aggregate::{GroupType, GroupingSets};
 use lake_spark_proto::expression::{ExprType, SortOrder};
 use lake_spark_proto::read::{NamedTable, ReadType};
 use lake_spark_proto::relation::RelType;
-use lake_spark_proto::{Aggregate, CallFunction, Expression, Relation, Sort, ToDf, WithRelations};
+use lake_spark_proto::{CallFunction, Expression, Relation, Sort, ToDf, WithRelations};
 
 pub(super) use self::session_state::{FrameDefinition, define_frame};
 use super::delta::{Extension, extension, is_history, read_source};
 use super::depth::{Depth, closed};
-use super::expressions::{dotted, keys, sorted, sql, subquery};
-use super::items::{items, pivoted};
+use super::expressions::{dotted, sorted, sql, subquery};
+use super::items::items;
 use super::names::{Column, Items, NO_COLUMN, Scope, same};
 use super::parameters::with_values;
 use super::part::{Known, Lendable, Observed, Part, Query};
@@ -421,42 +421,6 @@ impl<'a> Writer<'a> {
         };
         Ok(input.with(text))
     }
-
-    fn grouped(&mut self, group: &Aggregate, depth: Depth) -> Result<Part, Fault> {
-        let input = self.input_for(&group.grouping_expressions, group.input.as_ref(), depth)?;
-        let by = keys(&group.grouping_expressions, input.scope(depth))?;
-        let by = match GroupType::try_from(group.group_type) {
-            _ if by.is_empty() => by,
-            Ok(GroupType::Groupby | GroupType::Pivot) => format!(" GROUP BY {by}"),
-            Ok(GroupType::Rollup) => format!(" GROUP BY ROLLUP({by})"),
-            Ok(GroupType::Cube) => format!(" GROUP BY CUBE({by})"),
-            Ok(GroupType::GroupingSets) => {
-                let mut sets = Vec::with_capacity(group.grouping_sets.len());
-                for GroupingSets { grouping_set } in &group.grouping_sets {
-                    sets.push(format!("({})", keys(grouping_set, input.scope(depth))?));
-                }
-                format!(" GROUP BY GROUPING SETS ({})", sets.join(", "))
-            }
-            Ok(GroupType::Unspecified) | Err(_) => return Err(unsupported("this kind of groupBy()", INSTEAD)),
-        };
-        let items = match &group.pivot {
-            Some(pivot) => {
-                let values = match &pivot.col {
-                    Some(column) if pivot.values.is_empty() => {
-                        self.values(&sql(column, input.scope(depth))?, &input)?
-                    }
-                    _ => Vec::new(),
-                };
-                pivoted(group, pivot, &values, &input, depth)?
-            }
-            None => {
-                let all = group.grouping_expressions.iter().chain(&group.aggregate_expressions);
-                items(&all.cloned().collect::<Vec<_>>(), &input, depth)?
-            }
-        };
-        let text = format!("SELECT {} FROM {}{by}", items.text(), input.below());
-        Ok(input.giving(items, text))
-    }
 }
 
 /// A table of the warehouse, at the version that its reader has asked for.
@@ -509,12 +473,14 @@ fn has_hidden_key(order: &[SortOrder], scope: Scope<'_>) -> Result<bool, Fault> 
 mod tests {
     use arrow::array::RecordBatch;
     use arrow::datatypes::{DataType, Field, Schema};
+    use lake_spark_proto::aggregate::GroupType;
     use lake_spark_proto::expression::{Alias, ExpressionString, UnresolvedAttribute, UnresolvedFunction};
     use lake_spark_proto::join::JoinType;
     use lake_spark_proto::plan::OpType;
     use lake_spark_proto::subquery_expression::SubqueryType;
     use lake_spark_proto::{
-        ExecutePlanRequest, Filter, Join, Plan, Project, RelationCommon, Sql, SubqueryAlias, SubqueryExpression,
+        Aggregate, ExecutePlanRequest, Filter, Join, Plan, Project, RelationCommon, Sql, SubqueryAlias,
+        SubqueryExpression,
     };
     use prost::Message as _;
 

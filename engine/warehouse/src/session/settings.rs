@@ -1,0 +1,72 @@
+//! What a client sets for its session. Edge.
+
+use std::collections::BTreeMap;
+
+use arrow::array::timezone::Tz;
+use datafusion::common::config::MapKeyDedupPolicy;
+use lake_engine_base::{EngineError, Result};
+use lake_job::Language;
+
+use super::Session;
+
+impl Session {
+    /// Replaces the settings of Spark that statements go by.
+    pub fn set_spark_settings(&self, settings: BTreeMap<String, String>) {
+        *self.spark_settings.lock() = settings;
+    }
+
+    /// The value that the client has given to a setting of Spark.
+    pub fn spark_setting(&self, key: &str) -> Option<String> {
+        self.spark_settings.lock().get(key).cloned()
+    }
+
+    /// The settings whose keys begin with `prefix`, by the rest of the key.
+    pub(crate) fn spark_settings_below(&self, prefix: &str) -> Vec<(String, String)> {
+        let settings = self.spark_settings.lock();
+        settings.iter().filter_map(|(key, value)| Some((key.strip_prefix(prefix)?.to_owned(), value.clone()))).collect()
+    }
+
+    /// Times without a zone are in this one from now on.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `time-zone`) when there is no such zone.
+    pub fn set_time_zone(&self, zone: &str) -> Result<()> {
+        if zone.parse::<Tz>().is_err() {
+            let message = format!("there is no time zone '{zone}': write one such as Europe/Berlin");
+            return Err(EngineError::invalid("time-zone", message));
+        }
+        let shared = self.context.state_ref();
+        match self.language {
+            Language::DataFusion => {
+                shared.write().config_mut().options_mut().execution.time_zone = Some(zone.to_owned());
+            }
+            Language::Spark => self.replace_planners(Some(zone), self.eval_mode())?,
+        }
+        Ok(())
+    }
+
+    /// What becomes of a map that gets a key twice from now on: an error with `EXCEPTION`, the last value with `LAST_WIN`.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `sql-plan`) for any other word.
+    pub fn set_map_key_policy(&self, policy: &str) -> Result<()> {
+        let Ok(known) = policy.parse::<MapKeyDedupPolicy>() else {
+            let message = format!("'{policy}' is no policy for keys of maps: write EXCEPTION or LAST_WIN");
+            return Err(EngineError::invalid("sql-plan", message));
+        };
+        self.context.state_ref().write().config_mut().options_mut().spark.map_key_dedup_policy = known;
+        Ok(())
+    }
+
+    /// Names without a schema are in this one from now on; `public` is where tables without one are.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `sql-plan`) for no name.
+    pub fn set_schema(&self, schema: &str) -> Result<()> {
+        if schema.is_empty() {
+            return Err(EngineError::invalid("sql-plan", "a schema has a name"));
+        }
+        schema.clone_into(&mut self.context.state_ref().write().config_mut().options_mut().catalog.default_schema);
+        Ok(())
+    }
+}
