@@ -31,13 +31,11 @@ pub(super) struct Save {
     pub(super) query: Query,
     pub(super) table: String,
     pub(super) target: Target,
-    /// Statements that follow, unless the table was there and is left as it is.
-    pub(super) then: Vec<String>,
 }
 
 impl Save {
     pub(super) fn new(query: Query, table: String, target: Target) -> Self {
-        Self { query, table, target, then: Vec::new() }
+        Self { query, table, target }
     }
 }
 

@@ -19,7 +19,7 @@ const DEFAULT_FORMAT: &str = "spark.sql.sources.default";
 /// # Errors
 /// What is wrong with the rows or the table; those of the store.
 pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
-    let Save { query, table, target, then } = save;
+    let Save { query, table, target } = save;
     let _lent = lend(client, query.lent).await?;
     let text = query.text.trim_end().trim_end_matches(';');
     match target {
@@ -27,7 +27,7 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
         Target::Database(database, found) => {
             Box::pin(database.write(&client.files, found, query_rows(client, text).await?)).await
         }
-        Target::Changed => run_with(client, text, &then).await.map(drop),
+        Target::Changed => run_with(client, text, &[]).await.map(drop),
         Target::Table(write) => {
             Box::pin(write_table(client, &table, text, TableWrite { column_metadata: query.metadata, ..*write })).await
         }
