@@ -10,7 +10,7 @@ use lake_engine_session::session;
 use lake_job::{ExportFormat, FileFormat, FilesTarget, ParseMode};
 
 use self::fixture::{Fixture, rows};
-use crate::export::{Run, Sent, files};
+use crate::export::{Run, files};
 
 #[tokio::test]
 async fn a_workbook_that_was_exported_is_read_back_with_its_types() {
@@ -23,7 +23,7 @@ async fn a_workbook_that_was_exported_is_read_back_with_its_types() {
     let to = FilesTarget { url: fixture.url("out/book.xlsx"), format: ExportFormat::Xlsx, partition_by: Vec::new() };
     let run = Run { job: "job".to_owned(), export: "book".to_owned(), number: 1, id: "app-1".to_owned() };
     let sent = files::send(&fixture.stores, &to, &run, rows, Box::pin(async { Ok(()) })).await.unwrap();
-    assert!(matches!(sent, Sent::Rows(2)));
+    assert_eq!(sent.rows, 2);
     let source = fixture.source(FileFormat::Xlsx, "out/", ParseMode::FailFast);
     let read = "SELECT id, code, day, date_part('minute', moment) AS minute, amount, is_new, word FROM src ORDER BY id";
     let expected = [
