@@ -37,6 +37,10 @@ use crate::iceberg::Catalog;
 use crate::pages::Pages;
 use crate::{endpoints, flight, http};
 
+/// Beyond one for each core that a query may use: clients are served meanwhile.
+pub(crate) const SERVICE_THREADS: usize = 2;
+/// Threads for files; each costs only what it touches.
+pub(crate) const FILE_THREADS: usize = 512;
 /// Sockets beyond those of clients: for requests to cancel, and for those who are refused.
 const SPARE_SOCKETS: usize = 32;
 /// After the operating system has refused a connection, for example because no file descriptor is left.

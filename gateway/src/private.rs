@@ -35,7 +35,7 @@ use uuid::Uuid;
 use self::config::Config;
 use self::directory::Directory;
 use self::lineage::ProgramRun;
-use crate::program::{FILE_THREADS, SERVICE_THREADS};
+use crate::daemon::{FILE_THREADS, SERVICE_THREADS};
 
 /// Between two looks at the parent. A child that the program has forked may keep the pipe open.
 const PARENT_POLL: Duration = Duration::from_millis(100);

@@ -11,13 +11,8 @@ use lake_proto::program::{keep_memory, listen, print, runtime};
 use lake_telemetry::Settings;
 use tokio::signal::unix::SignalKind;
 
-use crate::daemon::Gateway;
+use crate::daemon::{FILE_THREADS, Gateway, SERVICE_THREADS};
 use crate::{private, user_command};
-
-/// Beyond one for each core that a query may use: clients are served meanwhile.
-pub(crate) const SERVICE_THREADS: usize = 2;
-/// Threads for files; each costs only what it touches.
-pub(crate) const FILE_THREADS: usize = 512;
 
 /// Runs the program with these arguments, the first of which is its name. It writes to stdout and stderr, and the daemon
 /// ends on SIGTERM and SIGINT.

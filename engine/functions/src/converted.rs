@@ -22,7 +22,7 @@ use super::function::{function, gives_type_of};
 use super::rounding::unscaled;
 use super::times::wall_clock;
 use super::written;
-use crate::{legacy, string_casts};
+use crate::{legacy_casts, string_casts};
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     // The second argument is a NULL of the type that is wanted.
@@ -96,7 +96,7 @@ struct Conversion {
 impl Conversion {
     fn of(&self, values: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
         if self.mode == EvalMode::Legacy
-            && let Some(converted) = legacy::casts::convert(values, to)?
+            && let Some(converted) = legacy_casts::convert(values, to)?
         {
             return Ok(converted);
         }

@@ -6,23 +6,11 @@ use arrow::array::{ArrayRef, AsArray, RecordBatch, StringArray, StructArray};
 use datafusion::error::Result;
 use lake_engine_base::zone::{Zone, day_of};
 
+pub use crate::formats::TimeOptions;
 use crate::formats::TimeWriter;
 use crate::json::write::write_lines;
 use crate::pattern::Pattern;
 use crate::{string_casts, written};
-
-/// The options of a reader or writer about dates and timestamps. A missing pattern stands for Spark's default.
-#[derive(Debug, Clone, Copy)]
-pub struct TimeOptions<'a> {
-    /// The zone of timestamps that name none.
-    pub zone: Zone,
-    /// `dateFormat`
-    pub date: Option<&'a str>,
-    /// `timestampFormat`
-    pub timestamp: Option<&'a str>,
-    /// `timestampNTZFormat`
-    pub timestamp_ntz: Option<&'a str>,
-}
 
 /// Parses dates and timestamps by patterns, or else as casts do.
 #[derive(Debug)]

@@ -12,8 +12,20 @@ use super::call::{Call, range};
 use super::pattern::Pattern;
 use super::times::timestamp;
 use super::written;
-use crate::file_values::TimeOptions;
 use crate::string_casts;
+
+/// The options of a reader or writer about dates and timestamps. A missing pattern stands for Spark's default.
+#[derive(Debug, Clone, Copy)]
+pub struct TimeOptions<'a> {
+    /// The zone of timestamps that name none.
+    pub zone: Zone,
+    /// `dateFormat`
+    pub date: Option<&'a str>,
+    /// `timestampFormat`
+    pub timestamp: Option<&'a str>,
+    /// `timestampNTZFormat`
+    pub timestamp_ntz: Option<&'a str>,
+}
 
 /// The options of a call: a map that is the same for all rows.
 #[derive(Debug, Default)]

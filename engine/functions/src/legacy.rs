@@ -14,17 +14,15 @@ use datafusion::logical_expr::{
 };
 use datafusion_spark::function::{math, string};
 
-pub use self::casts::cast_depends_on_mode;
 pub use self::coercion::{promoted_type, with_legacy_coercion};
 use crate::arguments::{Kind, takes};
 use crate::call::{Call, OnError};
 use crate::function::{function, gives, gives_type_of};
+pub use crate::legacy_casts::cast_depends_on_mode;
 use crate::{arrays, converted, dates, numbers, written};
 
 mod arithmetic;
-pub(crate) mod casts;
 mod coercion;
-mod numerals;
 
 /// The operators, with their names in plans.
 const OPERATORS: [(Operator, &str); 5] = [

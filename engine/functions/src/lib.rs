@@ -42,6 +42,7 @@ mod json;
 mod lambdas;
 mod last;
 pub mod legacy;
+mod legacy_casts;
 mod made;
 mod maps;
 mod nested_texts;

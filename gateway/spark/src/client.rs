@@ -31,8 +31,7 @@ use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use self::cache::PersistedFrame;
-pub(super) use self::cache::{CachedFrame, FrameKey};
+pub(super) use self::cache::{CachedFrame, FrameKey, PersistedFrame};
 pub(super) use self::lent::Lent;
 use self::queries::Checked;
 use self::warnings::Warnings;
@@ -63,7 +62,7 @@ pub(super) struct Client {
     /// What `spark.read` may open.
     pub(super) files: Arc<Files>,
     pub(super) listings: Listings,
-    session: Held<Session>,
+    pub(super) session: Held<Session>,
     /// `spark.sql(…)` has a query checked, and the next call asks for its rows.
     checked: Mutex<Option<Checked>>,
     settings: Mutex<Settings>,
@@ -71,7 +70,7 @@ pub(super) struct Client {
     /// Temporary views, with the rows of the client that they read.
     views: Mutex<BTreeMap<String, Vec<Lent>>>,
     /// How those of them were made that its record has, the oldest first.
-    sources: Mutex<Vec<View>>,
+    pub(super) sources: Mutex<Vec<View>>,
     /// Temporary tables and checkpoints by their names in SQL, with what their user calls them.
     tables: Mutex<BTreeMap<String, String>>,
     /// What was not restored, until the client has learnt it.
@@ -79,7 +78,7 @@ pub(super) struct Client {
     /// Operations that the session may have run before it was restored.
     in_doubt: Mutex<BTreeSet<String>>,
     named_functions: Mutex<BTreeMap<String, Lent>>,
-    persisted: Mutex<BTreeMap<FrameKey, PersistedFrame>>,
+    pub(super) persisted: Mutex<BTreeMap<FrameKey, PersistedFrame>>,
     /// What the program has said of its pipeline.
     pipeline: Mutex<Option<Graph>>,
     /// Queries of the program that go on, by the ids of their runs.

@@ -20,6 +20,7 @@
 mod analysis;
 mod answers;
 mod cache_commands;
+mod caching;
 mod catalog;
 mod changes;
 mod check;
@@ -65,6 +66,7 @@ pub mod settings;
 mod shown;
 mod statement;
 mod statistics;
+mod stream_limits;
 mod summaries;
 mod tables;
 mod titles;

@@ -31,10 +31,10 @@ use super::items::items;
 use super::names::{Column, Items, NO_COLUMN, Scope, same};
 use super::parameters::with_values;
 use super::part::{Known, Lendable, Observed, Part, Query};
-use super::pipelines::stream_limits::check_table_option;
 use super::problem::unsupported;
 use super::python::taken_out;
 use super::statement::parts;
+use super::stream_limits::check_table_option;
 use super::summaries::DESCRIBED;
 use super::words::name;
 

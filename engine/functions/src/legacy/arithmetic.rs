@@ -10,7 +10,7 @@ use datafusion::common::ScalarValue;
 use datafusion::error::Result;
 use datafusion::logical_expr::Operator;
 
-use super::casts;
+use crate::legacy_casts;
 
 /// The results as values of the type `to`.
 pub(super) fn compute(left: &ArrayRef, operator: Operator, right: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
@@ -43,7 +43,7 @@ fn unless_overflow(left: &ArrayRef, operator: Operator, right: &ArrayRef, to: &D
         _ => rem(left, right),
     };
     match results {
-        Ok(results) => casts::narrow(&results, to).map(Some),
+        Ok(results) => legacy_casts::narrow(&results, to).map(Some),
         Err(ArrowError::ArithmeticOverflow(_)) => Ok(None),
         Err(error) => Err(error.into()),
     }

@@ -3,13 +3,15 @@
 use std::cell::LazyCell;
 
 use arrow::datatypes::{DataType, Schema};
+use futures::TryStreamExt as _;
+use lake_engine_base::EngineError;
+use lake_engine_warehouse::Answer;
 use lake_proto::Fault;
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::Set;
 use lake_spark_proto::config_request::operation::OpType;
 
 use super::Client;
-use crate::answers::run;
 use crate::rows::Rows;
 use crate::settings::{
     OLD_DATES, Setting, SettingCommand, TIME_ZONE, Triggers, Variables, Verdict, is_secret, triggers,
@@ -99,8 +101,11 @@ impl Client {
             }
         }
         let query = format!("SELECT 1 FROM public.{table} WHERE {} LIMIT 1", conditions.join(" OR "));
-        let found = Box::pin(run(self, &query)).await?;
-        let has_old_dates = found.batches.iter().any(|batch| batch.num_rows() > 0);
+        let Answer::Rows(found) = Box::pin(self.run(&query)).await? else {
+            return Err(Fault::internal("a query gave no rows"));
+        };
+        let batches: Vec<_> = found.try_collect().await.map_err(EngineError::from)?;
+        let has_old_dates = batches.iter().any(|batch| batch.num_rows() > 0);
         self.check_settings(&|trigger: &str| has_old_dates && trigger == OLD_DATES)
     }
 

@@ -12,7 +12,6 @@ mod job;
 mod owner;
 mod queries;
 mod run;
-pub(super) mod stream_limits;
 mod streams;
 #[cfg(test)]
 mod tests;

@@ -33,10 +33,10 @@ use tokio::time::{Instant, sleep};
 use super::checkpoints::refuse_spark_checkpoint;
 use super::graph::{Flow, Graph, Kind, Output, wrong};
 use super::run::{PAUSE, Said, ended, fill, job_of, submit};
-use super::stream_limits;
 use crate::client::Client;
 use crate::operation::Operation;
 use crate::problem::unsupported;
+use crate::stream_limits;
 use crate::tables::by_path;
 
 /// A query that goes on.

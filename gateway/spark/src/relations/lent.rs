@@ -14,9 +14,9 @@ use crate::depth::Depth;
 use crate::files::{Reading, path_option};
 use crate::names::{Column, Items};
 use crate::part::{Lendable, Part};
-use crate::pipelines::stream_limits::source_refusal;
 use crate::problem::unsupported;
 use crate::rows::Rows;
+use crate::stream_limits::source_refusal;
 use crate::tables::by_path;
 use crate::words::name;
 

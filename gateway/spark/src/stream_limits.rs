@@ -4,7 +4,7 @@ use lake_proto::Fault;
 
 use crate::problem::unsupported;
 
-pub(super) const CHECKPOINT: &str = "checkpointLocation";
+pub(crate) const CHECKPOINT: &str = "checkpointLocation";
 
 pub(crate) fn function_refusal() -> Fault {
     let instead = "stream into a table with trigger(availableNow=True).toTable(…), and call the function with \

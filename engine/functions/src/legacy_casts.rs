@@ -1,5 +1,7 @@
 //! The casts without ANSI mode that give other values than `try_cast`. Pure.
 
+mod numerals;
+
 use std::sync::Arc;
 
 use arrow::array::{
@@ -14,7 +16,6 @@ use datafusion::common::exec_err;
 use datafusion::error::Result;
 use lake_engine_base::zone::MICROS_PER_SECOND;
 
-use super::numerals;
 use crate::times::timestamp;
 use crate::written;
 
@@ -76,7 +77,7 @@ pub(crate) fn convert(values: &ArrayRef, to: &DataType) -> Result<Option<ArrayRe
 }
 
 /// Numbers as those of another type. Integers keep their low bits, and decimals that do not fit are NULL.
-pub(super) fn narrow(numbers: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
+pub(crate) fn narrow(numbers: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
     if to.is_signed_integer() && numbers.data_type() != to {
         return wrap_around(numbers, to);
     }

@@ -1,0 +1,212 @@
+//! `df.cache()`, `CACHE TABLE` and what undoes them. Edge.
+//!
+//! The engine keeps the rows, and drops them when a table is written. Here a persisted data frame becomes such a query of the
+//! engine, which later plans read in its place.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use lake_gateway_base::apart::apart;
+use lake_job::TableName;
+use lake_proto::Fault;
+
+use crate::answers::{is_plain, lend, make_again, note_temporary, run, understood};
+use crate::cache_commands::CacheCommand;
+use crate::client::{CachedFrame, Client, FrameKey, PersistedFrame};
+use crate::plan::number_of;
+use crate::relations::{FrameDefinition, define_frame};
+use crate::shown::columns;
+use crate::statement::table;
+use crate::words::joined;
+
+/// Persisted data frames of a session. One more takes the place of the oldest.
+const MAX_FRAMES: usize = 1_000;
+/// No `StorageLevel` is longer.
+const MAX_LEVEL_BYTES: usize = 32;
+
+impl Client {
+    /// `df.persist(…)`. What is wrong with the data frame is for its actions to report.
+    ///
+    /// # Errors
+    /// `invalid-job` for a relation that cannot be read.
+    pub(crate) async fn persist(&self, relation: Option<&Bytes>, level: Option<&[u8]>) -> Result<(), Fault> {
+        let Some((key, relation)) = frame_key(relation)?.zip(relation) else { return Ok(()) };
+        if self.persisted.lock().contains_key(&key) {
+            return Ok(());
+        }
+        let level = level.filter(|level| level.len() <= MAX_LEVEL_BYTES).map(Bytes::copy_from_slice);
+        let mut frame = PersistedFrame { relation: relation.clone(), level, cached: None, table: None };
+        if let Err(fault) = Box::pin(self.cache_frame(&mut frame)).await {
+            self.warn(format!("a data frame is not cached: {}", fault.message));
+        }
+        let is_cached = frame.cached.is_some();
+        self.add_frame(key, frame);
+        if is_cached {
+            Box::pin(self.remake_views_over(relation)).await;
+        }
+        Ok(())
+    }
+
+    /// `df.unpersist()`
+    ///
+    /// # Errors
+    /// As [`Self::persist`].
+    pub(crate) fn unpersist(&self, relation: Option<&Bytes>) -> Result<(), Fault> {
+        if let Some(frame) = frame_key(relation)?.and_then(|key| self.persisted.lock().remove(&key)) {
+            self.release(&frame);
+        }
+        Ok(())
+    }
+
+    /// `df.storageLevel`
+    ///
+    /// # Errors
+    /// As [`Self::persist`].
+    pub(crate) fn storage_level(&self, relation: Option<&Bytes>) -> Result<Option<Bytes>, Fault> {
+        Ok(frame_key(relation)?.and_then(|key| self.persisted.lock().get(&key)?.level.clone()))
+    }
+
+    pub(crate) fn cached_frames(&self) -> BTreeMap<FrameKey, Arc<CachedFrame>> {
+        self.persisted.lock().iter().filter_map(|(key, frame)| Some((*key, frame.cached.clone()?))).collect()
+    }
+
+    /// `spark.catalog.isCached(…)`
+    ///
+    /// # Errors
+    /// `not-found` for a table that is not there.
+    pub(crate) async fn is_cached(&self, parts: &[String]) -> Result<bool, Fault> {
+        let name = self.existing_table(parts).await?;
+        Ok(self.session.is_cached(&name))
+    }
+
+    /// # Errors
+    /// `not-found` for a table that is not there; those of its query.
+    pub(crate) async fn run_cache_command(&self, command: CacheCommand) -> Result<(), Fault> {
+        match command {
+            CacheCommand::Cache { table: parts, is_lazy, query } => {
+                let written = joined(&parts, ".");
+                if let Some(query) = query {
+                    let text = format!("CREATE TEMPORARY VIEW {written} AS {query}");
+                    run(self, &text).await?;
+                    note_temporary(self, &text);
+                }
+                let name = self.existing_table(&parts).await?;
+                self.session.cache_table(name);
+                if !is_lazy {
+                    run(self, &format!("SELECT 1 FROM {written} LIMIT 1")).await?;
+                }
+            }
+            CacheCommand::Uncache { table: parts, if_exists } => {
+                if !if_exists {
+                    self.existing_table(&parts).await?;
+                }
+                self.session.uncache(&table(&parts, &self.schema()));
+            }
+            CacheCommand::Clear => {
+                let frames = std::mem::take(&mut *self.persisted.lock());
+                frames.values().for_each(|frame| self.release(frame));
+                self.session.uncache_tables();
+            }
+        }
+        Ok(())
+    }
+
+    /// Has the cached data frames that read at or below a path list their files again.
+    ///
+    /// # Errors
+    /// As [`Self::persist`].
+    pub(crate) async fn refresh_path(&self, path: &str) -> Result<(), Fault> {
+        let outdated = self.frames_below(path);
+        if !outdated.is_empty() {
+            self.listings.forget(|read| comparable(read).starts_with(comparable(path)));
+        }
+        for frame in &outdated {
+            self.unpersist(Some(&frame.relation))?;
+        }
+        // A data frame has a higher number than those that it reads.
+        for frame in &outdated {
+            Box::pin(self.persist(Some(&frame.relation), frame.level.as_deref())).await?;
+        }
+        Ok(())
+    }
+
+    fn frames_below(&self, path: &str) -> Vec<PersistedFrame> {
+        let folder = comparable(path);
+        let reads = |cached: &Arc<CachedFrame>| cached.paths.iter().any(|path| comparable(path).starts_with(&folder));
+        self.persisted.lock().values().filter(|frame| frame.cached.as_ref().is_some_and(reads)).cloned().collect()
+    }
+
+    async fn cache_frame(&self, frame: &mut PersistedFrame) -> Result<(), Fault> {
+        let (name, query, part, paths) = match understood(self, define_frame, Some(&frame.relation)).await? {
+            FrameDefinition::Constant => return Ok(()),
+            FrameDefinition::Table(parts) => {
+                let name = self.existing_table(&parts).await?;
+                self.session.cache_table(name.clone());
+                frame.table = Some(name);
+                return Ok(());
+            }
+            FrameDefinition::Query { name, query, part, paths } => (name, *query, part, paths),
+        };
+        self.check_statement(&query.text)?;
+        let (name, is_plain) = (TableName { schema: String::new(), table: name }, is_plain(&query));
+        let lent = Box::pin(lend(self, query.lent)).await?;
+        let text = self.named(&query.text).await?.into_owned();
+        let (session, called) = (self.session.clone(), name.clone());
+        if apart(move || async move { session.cache_query(called, &text).await }).await? {
+            let (session, observed) = (self.session.clone(), query.observed);
+            frame.cached = Some(Arc::new(CachedFrame { name, part, observed, paths, is_plain, session, _lent: lent }));
+        }
+        Ok(())
+    }
+
+    /// Views that were made of a data frame before it was cached read the cached rows, too.
+    async fn remake_views_over(&self, relation: &Bytes) {
+        let views = self.sources.lock().clone();
+        for view in views {
+            let reads = view.plan.windows(relation.len()).any(|bytes| bytes == &relation[..]);
+            if reads && let Err(fault) = Box::pin(make_again(self, &view)).await {
+                self.warn(format!("the view {} does not read the cached rows: {}", view.name, fault.message));
+            }
+        }
+    }
+
+    fn add_frame(&self, key: FrameKey, frame: PersistedFrame) {
+        let mut frames = self.persisted.lock();
+        if frames.len() >= MAX_FRAMES
+            && let Some((_, oldest)) = frames.pop_first()
+        {
+            self.warn(format!("only the last {MAX_FRAMES} data frames stay cached: call unpersist() on the others"));
+            self.release(&oldest);
+        }
+        frames.insert(key, frame);
+    }
+
+    fn release(&self, frame: &PersistedFrame) {
+        if let Some(cached) = &frame.cached {
+            self.session.disable_cache(&cached.name);
+        }
+        if let Some(table) = &frame.table {
+            self.session.uncache(table);
+        }
+    }
+
+    async fn existing_table(&self, parts: &[String]) -> Result<TableName, Fault> {
+        Box::pin(columns(self, parts)).await?;
+        Ok(table(parts, &self.schema()))
+    }
+}
+
+fn frame_key(relation: Option<&Bytes>) -> Result<Option<FrameKey>, Fault> {
+    Ok(number_of(relation)?.zip(relation.map(Bytes::len)))
+}
+
+/// One form for the ways to write a path or URL. It is never opened.
+fn comparable(path: &str) -> PathBuf {
+    let path = path.strip_prefix("file:").unwrap_or(path);
+    match path.split_once("://") {
+        Some((_, in_bucket)) => PathBuf::from(in_bucket),
+        None => std::env::current_dir().unwrap_or_default().join(path),
+    }
+}
