@@ -47,7 +47,7 @@ impl FolderTarget {
         match self.options.get("partitionOverwriteMode").map(str::to_lowercase).as_deref() {
             None | Some("static") => Ok(false),
             Some("dynamic") => Ok(!self.partition_by.is_empty()),
-            Some(_) => Err(self.options.invalid("partitionOverwriteMode", "static or dynamic")),
+            Some(_) => Err(self.options.invalid_value("partitionOverwriteMode", "static or dynamic")),
         }
     }
 }

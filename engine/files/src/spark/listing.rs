@@ -197,5 +197,5 @@ fn name_pattern(glob: &str) -> Result<Regex> {
 fn bound_ms(options: &Options, name: &str) -> Result<Option<i64>> {
     let Some(text) = options.get(name) else { return Ok(None) };
     let micros = values::timestamp(text, &options.zone()?);
-    Ok(Some(micros.ok_or_else(|| options.invalid(name, "a timestamp such as 2026-03-01T08:30:00"))? / 1_000))
+    Ok(Some(micros.ok_or_else(|| options.invalid_value(name, "a timestamp such as 2026-03-01T08:30:00"))? / 1_000))
 }

@@ -103,7 +103,7 @@ impl Options {
     }
 
     /// The error for an option whose value is not what is `expected`.
-    pub fn invalid(&self, name: &str, expected: &str) -> EngineError {
+    pub fn invalid_value(&self, name: &str, expected: &str) -> EngineError {
         let value = self.get(name).unwrap_or_default();
         EngineError::invalid("file-option", format!("the option {name} is {value:?}: expected {expected}"))
     }
@@ -117,7 +117,7 @@ impl Options {
             None => Ok(default),
             Some(value) if value.eq_ignore_ascii_case("true") => Ok(true),
             Some(value) if value.eq_ignore_ascii_case("false") || self.is_lenient() => Ok(false),
-            Some(_) => Err(self.invalid(name, "true or false")),
+            Some(_) => Err(self.invalid_value(name, "true or false")),
         }
     }
 
@@ -128,14 +128,14 @@ impl Options {
             Some([] | [0]) => Ok(None),
             Some([byte]) => Ok(Some(*byte)),
             Some([byte, ..]) if byte.is_ascii() && self.is_lenient() => Ok(Some(*byte)),
-            Some(_) => Err(self.invalid(name, "one ASCII character")),
+            Some(_) => Err(self.invalid_value(name, "one ASCII character")),
         }
     }
 
     /// What stands between fields of CSV, with escapes such as `\t` resolved.
     pub fn delimiter(&self) -> Result<String> {
         let name = if self.get("sep").is_some() { "sep" } else { "delimiter" };
-        let wrong = || self.invalid(name, "one or more characters, with \\\\ for a backslash");
+        let wrong = || self.invalid_value(name, "one or more characters, with \\\\ for a backslash");
         let (mut rest, mut delimiter) = (self.get(name).unwrap_or(",").chars(), String::new());
         while let Some(character) = rest.next() {
             delimiter.push(match (character == '\\').then(|| rest.next()).flatten() {
@@ -154,7 +154,7 @@ impl Options {
     /// `lineSep`
     pub fn line_separator(&self) -> Result<Option<&str>> {
         match self.get("lineSep") {
-            Some("") => Err(self.invalid("lineSep", "at least one character")),
+            Some("") => Err(self.invalid_value("lineSep", "at least one character")),
             separator => Ok(separator),
         }
     }
@@ -167,7 +167,7 @@ impl Options {
     /// `timeZone`, or UTC.
     pub fn zone(&self) -> Result<Zone> {
         let zone = self.get("timeZone").map_or(Some(Zone::UTC), Zone::find);
-        zone.ok_or_else(|| self.invalid("timeZone", "a zone such as Europe/Berlin"))
+        zone.ok_or_else(|| self.invalid_value("timeZone", "a zone such as Europe/Berlin"))
     }
 
     /// The options about dates and timestamps.

@@ -34,7 +34,7 @@ pub(super) fn discover(
     }
     let base = request.base_path.as_deref().map(|url| Stores::path(&parse_url(url)?)).transpose()?;
     if base.as_ref().is_some_and(|base| files.iter().any(|file| !file.open.file.path().prefix_matches(base))) {
-        return Err(options.invalid("basePath", "a folder above all paths"));
+        return Err(options.invalid_value("basePath", "a folder above all paths"));
     }
     let base = base.map(String::from);
     let paths: Vec<PartitionPath> =

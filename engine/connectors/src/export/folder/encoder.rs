@@ -45,7 +45,7 @@ impl Encoder {
     pub(super) fn new(format: Format, options: &Options, columns: &SchemaRef) -> Result<Self> {
         format.check_columns(columns)?;
         if options.encoding()?.is_some_and(|encoding| encoding.output_encoding() != encoding) {
-            return Err(options.invalid("encoding", "UTF-8, or another one that extends ASCII"));
+            return Err(options.invalid_value("encoding", "UTF-8, or another one that extends ASCII"));
         }
         let mut text = String::new();
         let (body, extension) = match format {
@@ -58,7 +58,7 @@ impl Encoder {
                 }
                 let extension = options.get("extension").unwrap_or("csv");
                 if !extension.bytes().all(|byte| byte.is_ascii_alphabetic()) {
-                    return Err(options.invalid("extension", "letters"));
+                    return Err(options.invalid_value("extension", "letters"));
                 }
                 (Body::Csv(writer), extension)
             }
@@ -150,7 +150,7 @@ fn text_codec(options: &Options) -> Result<(FileCompressionType, &'static str)> 
         "gzip" => Ok((FileCompressionType::GZIP, ".gz")),
         "bzip2" => Ok((FileCompressionType::BZIP2, ".bz2")),
         "zstd" | "zstandard" => Ok((FileCompressionType::ZSTD, ".zst")),
-        _ => Err(options.invalid("compression", "none, gzip, bzip2 or zstd")),
+        _ => Err(options.invalid_value("compression", "none, gzip, bzip2 or zstd")),
     }
 }
 
@@ -163,6 +163,6 @@ fn parquet_codec(options: &Options) -> Result<(Compression, &'static str)> {
         "zstd" => Ok((Compression::ZSTD(ZstdLevel::default()), "zstd.parquet")),
         "lz4" => Ok((Compression::LZ4, "lz4hadoop.parquet")),
         "lz4_raw" => Ok((Compression::LZ4_RAW, "lz4raw.parquet")),
-        _ => Err(options.invalid(name, "none, snappy, gzip, zstd, lz4 or lz4_raw")),
+        _ => Err(options.invalid_value(name, "none, snappy, gzip, zstd, lz4 or lz4_raw")),
     }
 }

@@ -51,7 +51,7 @@ impl<'a> PartFiles<'a> {
         staging: Option<String>,
     ) -> Result<Self> {
         let limit = to.options.get("maxRecordsPerFile").unwrap_or("0").parse::<i64>();
-        let limit = limit.map_err(|_| to.options.invalid("maxRecordsPerFile", "a number"))?;
+        let limit = limit.map_err(|_| to.options.invalid_value("maxRecordsPerFile", "a number"))?;
         let max_rows = usize::try_from(limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
         let (uploads, staged, folders) = (Vec::new(), Vec::new(), BTreeMap::new());
         Ok(Self { stores, store, to, staging, id: Uuid::new_v4(), max_rows, open: None, uploads, staged, folders })
