@@ -62,7 +62,9 @@ impl Reading<'_> {
             // Each commit has the statistics of its files.
             "ANALYZE" if cursor.take("TABLE") => {
                 let name = self.table(&cursor.object_name()?)?;
-                cursor.expect("COMPUTE STATISTICS")?;
+                if !cursor.take("COMPUTE STATISTICS") {
+                    return Ok(None);
+                }
                 if !cursor.take_any(&["NOSCAN", "FOR ALL COLUMNS"]) && cursor.take("FOR COLUMNS") {
                     cursor.list(Cursor::column_path)?;
                 }
