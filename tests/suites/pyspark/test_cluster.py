@@ -49,7 +49,7 @@ def connect(cluster, tmp_path, monkeypatch):
 def s3(tmp_path):
     """The address of a store with the bucket `lake`."""
     (tmp_path / "s3/lake").mkdir(parents=True)
-    server = processes.Daemon([PROGRAMS / "s3_server", "--access-key", "key", "--secret-key", SECRET, tmp_path / "s3"], tmp_path / "s3.log")
+    server = processes.Daemon([PROGRAMS / "s3-server", "--access-key", "key", "--secret-key", SECRET, tmp_path / "s3"], tmp_path / "s3.log")
     yield server.listening("s3")["s3"]
     server.stop()
 
