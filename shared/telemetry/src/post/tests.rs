@@ -29,9 +29,12 @@ impl Server {
         let address = listener.local_addr().unwrap().to_string();
         let (seen, requests) = sync_channel(WAITING);
         let thread = std::thread::spawn(move || {
-            for (number, stream) in listener.incoming().map_while(Result::ok).enumerate() {
+            for (number, mut stream) in listener.incoming().map_while(Result::ok).enumerate() {
                 let (status, document) = answers.get(number).or(answers.last()).copied().unwrap_or((200, "{}"));
-                if seen.send(answer(stream, status, document)).is_err() {
+                // Before the answer, so that a client which has its answer finds the request.
+                let sent = seen.send(read_request(&mut stream));
+                answer(stream, status, document);
+                if sent.is_err() {
                     return;
                 }
             }
@@ -44,7 +47,7 @@ impl Server {
     }
 }
 
-fn answer(mut stream: TcpStream, status: u16, document: &str) -> String {
+fn read_request(stream: &mut TcpStream) -> String {
     let mut request = Vec::new();
     let mut buffer = [0; 4_096];
     loop {
@@ -64,12 +67,15 @@ fn answer(mut stream: TcpStream, status: u16, document: &str) -> String {
             Ok(read) => request.extend_from_slice(&buffer[..read]),
         }
     }
+    String::from_utf8(request).unwrap()
+}
+
+fn answer(mut stream: TcpStream, status: u16, document: &str) {
     let length = document.len();
     let moved = if (300..400).contains(&status) { "Location: /moved\r\n" } else { "" };
     let answer =
         format!("HTTP/1.1 {status} x\r\n{moved}Content-Length: {length}\r\nConnection: close\r\n\r\n{document}");
     stream.write_all(answer.as_bytes()).unwrap();
-    String::from_utf8(request).unwrap()
 }
 
 pub(crate) fn address(server: &Server) -> Address {
