@@ -201,7 +201,7 @@ impl Tables {
         let store = self.stores.rooted(folder)?;
         let mut files = store.list(None);
         while let Some(file) = files.try_next().await? {
-            let is_hidden = file.location.to_string().split('/').any(|part| part.starts_with(['.', '_']));
+            let is_hidden = file.location.as_ref().split('/').any(|part| part.starts_with(['.', '_']));
             let is_data = matches!(file.location.extension(), Some("parquet" | "bin"));
             if file.location.filename() == Some("_SUCCESS") || !(is_hidden || is_data) {
                 return Ok(true);
