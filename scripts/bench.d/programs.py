@@ -30,9 +30,12 @@ def programs(arguments: argparse.Namespace, scratch: pathlib.Path, python: pathl
         runs.setdefault(name, []).append(time.monotonic() - started)
 
     (scratch / "one_row.py").write_text(ONE_ROW)
+    # Under `python -c`, the import of the client looks for an installation of Spark.
+    (scratch / "import_sql.py").write_text("import pyspark.sql")
+    (scratch / "import_client.py").write_text("import pyspark.sql.connect.session")
     for _ in range(SHORT_RUNS):
-        measure("import", [python, "-c", "import pyspark.sql"])
-        measure("import_client", [python, "-c", "import pyspark.sql.connect.session"])
+        measure("import", [python, "import_sql.py"])
+        measure("import_client", [python, "import_client.py"])
         measure("one_row", [*submit, "local[2]", "one_row.py"])
     with Cluster(scratch / "cluster") as cluster:
         for number in range(arguments.runs):
