@@ -12,8 +12,8 @@ from versions import link
 
 # Each in the position that it usually does not have. Without `enable_window_topn` and `spill_compression`: no query of TPC-H
 # has a window, and only large scales spill.
-SWITCHES = ["join_filters=false", "early_semi_joins=false", "shared_stages=false", "cheap_conditions=false", "early_keys=false",
-            "short_decimals=false", "divided_joins=true", "chained_join_filters=true", "plain_comparisons=false",
+SWITCHES = ["join_filters=false", "shared_stages=false", "early_keys=false",
+            "short_decimals=false", "divided_joins=true", "chained_join_filters=true",
             "plain_not_in=true", "pushdown_filters=true",
             "pushdown_filters=true reorder_filters=true", "hash_join_buffering_capacity=1048576",
             "adapted_stages=false", "cached_columns=false", "fused_stages=false", "ordered_joins=false", "quick_aggregates=false"]

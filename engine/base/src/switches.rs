@@ -19,6 +19,9 @@ const OF_DATAFUSION: [(&str, &str); 5] = [
     ("spill_compression", "datafusion.execution.spill_compression"),
 ];
 
+/// Keys that jobs may set, and that switch nothing.
+pub const RETIRED: [&str; 3] = ["cheap_conditions", "early_semi_joins", "plain_comparisons"];
+
 /// Our own switches. They are part of a session's settings and travel with its queries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Switches {
@@ -34,16 +37,10 @@ pub struct Switches {
     pub quick_aggregates: bool,
     /// Rows that a join filter has left are a filter for other tables, too.
     pub chained_join_filters: bool,
-    /// Conditions that cost little are looked at first.
-    pub cheap_conditions: bool,
     /// Joins that would keep a query in one task get a part of both sides in each task.
     pub divided_joins: bool,
     /// Rows without a match are left out before they are grouped, or collected for a join.
     pub early_keys: bool,
-    /// Rows are left out by `IN (SELECT … HAVING …)` before they are joined.
-    pub early_semi_joins: bool,
-    /// Comparisons of numbers are made for whole batches.
-    pub plain_comparisons: bool,
     /// `NOT IN (SELECT …)` counts the NULLs of its subquery apart, so that it can be cut into tasks.
     pub plain_not_in: bool,
     /// Stages of a query that do the same are run once.
@@ -61,11 +58,8 @@ impl Default for Switches {
             ordered_joins: true,
             quick_aggregates: true,
             chained_join_filters: false,
-            cheap_conditions: true,
             divided_joins: false,
             early_keys: true,
-            early_semi_joins: true,
-            plain_comparisons: true,
             plain_not_in: false,
             shared_stages: true,
             short_decimals: true,
@@ -105,14 +99,12 @@ impl ExtensionOptions for Switches {
             "ordered_joins" => &mut self.ordered_joins,
             "quick_aggregates" => &mut self.quick_aggregates,
             "chained_join_filters" => &mut self.chained_join_filters,
-            "cheap_conditions" => &mut self.cheap_conditions,
             "divided_joins" => &mut self.divided_joins,
             "early_keys" => &mut self.early_keys,
-            "early_semi_joins" => &mut self.early_semi_joins,
-            "plain_comparisons" => &mut self.plain_comparisons,
             "plain_not_in" => &mut self.plain_not_in,
             "shared_stages" => &mut self.shared_stages,
             "short_decimals" => &mut self.short_decimals,
+            _ if RETIRED.contains(&key) => return Ok(()),
             _ => return config_err!("there is no setting lake.{key}"),
         };
         let Ok(value) = value.parse() else { return config_err!("lake.{key} is '{value}': expected true or false") };
@@ -133,11 +125,8 @@ impl ExtensionOptions for Switches {
             entry("ordered_joins", self.ordered_joins),
             entry("quick_aggregates", self.quick_aggregates),
             entry("chained_join_filters", self.chained_join_filters),
-            entry("cheap_conditions", self.cheap_conditions),
             entry("divided_joins", self.divided_joins),
             entry("early_keys", self.early_keys),
-            entry("early_semi_joins", self.early_semi_joins),
-            entry("plain_comparisons", self.plain_comparisons),
             entry("plain_not_in", self.plain_not_in),
             entry("shared_stages", self.shared_stages),
             entry("short_decimals", self.short_decimals),
@@ -186,11 +175,8 @@ mod tests {
             ("ordered_joins", "false"),
             ("quick_aggregates", "false"),
             ("chained_join_filters", "true"),
-            ("cheap_conditions", "false"),
             ("divided_joins", "true"),
             ("early_keys", "false"),
-            ("early_semi_joins", "false"),
-            ("plain_comparisons", "false"),
             ("plain_not_in", "true"),
             ("shared_stages", "false"),
             ("short_decimals", "false"),
@@ -206,11 +192,8 @@ mod tests {
             ordered_joins: false,
             quick_aggregates: false,
             chained_join_filters: true,
-            cheap_conditions: false,
             divided_joins: true,
             early_keys: false,
-            early_semi_joins: false,
-            plain_comparisons: false,
             plain_not_in: true,
             shared_stages: false,
             short_decimals: false,

@@ -5,5 +5,6 @@
 //! Never here: the order of rules, or tests that need all of them. `lake-engine-session` has both.
 
 pub mod clock_changes;
+pub mod comparisons;
 pub mod rules;
 pub mod workarounds;

@@ -17,10 +17,7 @@ pub use lake_engine_base::config::{cluster_config, for_cluster, is_for_cluster, 
 use lake_engine_base::dialect::{EvalMode, ExpressionPlanner};
 use lake_engine_base::moment::Moment;
 use lake_engine_models as models;
-use lake_engine_optimizer::rules::cheap_conditions::CheapConditions;
 use lake_engine_optimizer::rules::early_keys::EarlyKeys;
-use lake_engine_optimizer::rules::early_semi_joins::EarlySemiJoins;
-use lake_engine_optimizer::rules::plain_comparisons::PlainComparisons;
 use lake_engine_optimizer::rules::plain_not_in::PlainNotIn;
 use lake_engine_optimizer::rules::plain_text::PlainText;
 use lake_engine_optimizer::rules::short_decimals::ShortDecimals;
@@ -157,15 +154,12 @@ pub fn builder(
         .with_runtime_env(runtime)
         .with_default_features()
         .with_optimizer_rule(Arc::new(TextDecimals))
-        .with_optimizer_rule(Arc::new(EarlySemiJoins))
         .with_optimizer_rule(Arc::new(PlainNotIn))
-        .with_optimizer_rule(Arc::new(CheapConditions))
         .with_optimizer_rule(Arc::new(ShortDecimals))
         .with_optimizer_rule(Arc::new(FloatExtremes))
         .with_optimizer_rule(Arc::new(WindowFrames))
         .with_physical_optimizer_rules(physical_rules)
         .with_physical_optimizer_rule(Arc::new(EarlyKeys::default()))
-        .with_physical_optimizer_rule(Arc::new(PlainComparisons))
         .with_physical_optimizer_rule(Arc::new(WholeBatches));
     let functions = builder.scalar_functions().get_or_insert_default();
     functions.extend(zoned_times::functions().into_iter().chain([models::unanswered()]));

@@ -1,12 +1,9 @@
 //! Rules, operators and SQL in whole sessions, where all of them act together.
 
-mod cheap_conditions;
-mod early_semi_joins;
 mod functions;
 mod latest_rows;
 mod lossy_casts;
 mod moment;
-mod plain_comparisons;
 mod plain_not_in;
 mod plain_text;
 mod python;

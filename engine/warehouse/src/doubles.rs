@@ -10,7 +10,7 @@ use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{BinaryExpr, Cast, Expr, ExprSchemable, LogicalPlan, cast};
-use lake_engine_optimizer::rules::cheap_conditions::compares;
+use lake_engine_optimizer::comparisons::compares;
 
 /// Functions whose arguments get one type.
 const OF_ONE_TYPE: [&str; 5] = ["coalesce", "greatest", "least", "nullif", "nvl"];

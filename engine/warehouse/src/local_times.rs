@@ -14,7 +14,7 @@ use datafusion::functions::datetime::to_local_time;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{BinaryExpr, Cast, Expr, ExprSchemable, LogicalPlan, Operator, TryCast, cast};
-use lake_engine_optimizer::rules::cheap_conditions::compares;
+use lake_engine_optimizer::comparisons::compares;
 
 const UTC: &str = "UTC";
 

@@ -8,7 +8,7 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Between, BinaryExpr, Case, Cast, Expr, ExprSchemable, Operator, cast, lit, try_cast};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_optimizer::rules::cheap_conditions::compares;
+use lake_engine_optimizer::comparisons::compares;
 
 use super::refused;
 

@@ -16,7 +16,7 @@ use datafusion::physical_expr::expressions::{
     NotExpr,
 };
 use datafusion::physical_expr::utils::{collect_columns, reassign_expr_columns, split_conjunction};
-use lake_engine_optimizer::rules::cheap_conditions::is_comparison;
+use lake_engine_optimizer::comparisons::is_comparison;
 use lake_kernels::blocks::{Block, Marks, Rows};
 
 use super::reader::is_dynamic;

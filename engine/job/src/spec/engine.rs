@@ -27,8 +27,7 @@ pub struct Engine {
     /// On a cluster, rows that a join filter has left are a filter for other tables, too.
     #[schemars(extend("default" = false))]
     pub chained_join_filters: Option<bool>,
-    /// Conditions that cost little are looked at first.
-    #[schemars(extend("default" = true))]
+    /// Has no effect.
     pub cheap_conditions: Option<bool>,
     /// On a cluster, joins that would keep a query in one task get a part of both sides in each task.
     #[schemars(extend("default" = false))]
@@ -36,11 +35,9 @@ pub struct Engine {
     /// Rows without a match are left out before they are grouped, or collected for a join.
     #[schemars(extend("default" = true))]
     pub early_keys: Option<bool>,
-    /// Rows are left out by `IN (SELECT … HAVING …)` before they are joined.
-    #[schemars(extend("default" = true))]
+    /// Has no effect.
     pub early_semi_joins: Option<bool>,
-    /// Comparisons of numbers are made for whole batches.
-    #[schemars(extend("default" = true))]
+    /// Has no effect.
     pub plain_comparisons: Option<bool>,
     /// `NOT IN (SELECT …)` counts the NULLs of its subquery apart, so that all tasks can work on it.
     #[schemars(extend("default" = false))]

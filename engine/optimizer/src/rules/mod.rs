@@ -1,9 +1,6 @@
 //! Rules of planning that save time or memory. The answers are the same without them. Pure.
 
-pub mod cheap_conditions;
 pub mod early_keys;
-pub mod early_semi_joins;
-pub mod plain_comparisons;
 pub mod plain_not_in;
 pub mod plain_text;
 pub mod short_decimals;

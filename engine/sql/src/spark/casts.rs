@@ -17,7 +17,7 @@ use datafusion::logical_expr::{
 };
 use lake_engine_base::zone::MICROS_PER_SECOND;
 use lake_engine_functions::{case, common_type, is_converted, timestamp, variant_type, wall_clock, write_type};
-use lake_engine_optimizer::rules::cheap_conditions::compares;
+use lake_engine_optimizer::comparisons::compares;
 
 use super::known::Known;
 

@@ -19,7 +19,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use lake_engine_functions::legacy::{self, cast_depends_on_mode};
 use lake_engine_functions::{is_time, variant_type};
-use lake_engine_optimizer::rules::cheap_conditions::compares;
+use lake_engine_optimizer::comparisons::compares;
 use lake_job::walk::{Tree, each_expression_mut};
 
 pub(super) use self::operators::LegacyOperators;
