@@ -209,7 +209,14 @@ fn postgres(written: &spec::Export, connection: &str, node: &Node, lowering: &mu
             let origin = origin(node.place_of("keys"));
             let applies = written.on_change == Some(OnChange::Apply);
             let sequence_by = if applies { vec![change::SEQUENCE.to_owned()] } else { Vec::new() };
-            let keyed = Keyed { keys: keys.clone(), sequence_by, delete_when: None, late_within_ms: 0, origin };
+            let keyed = Keyed {
+                keys: keys.clone(),
+                null_keys: crate::NullKeys::Fail,
+                sequence_by,
+                delete_when: None,
+                late_within_ms: 0,
+                origin,
+            };
             WriteMode::Merge(Merge { keyed, missing: Missing::Keep })
         }
     };

@@ -166,6 +166,9 @@ pub struct Scd2 {
 pub struct Keyed {
     /// Columns that identify a row; never empty.
     pub keys: Vec<String>,
+    /// What a NULL in one of them means.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub null_keys: NullKeys,
     /// Compared in this order, the highest is the newest; empty = the input has one row for each key.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sequence_by: Vec<String>,
@@ -210,6 +213,17 @@ impl Missing {
             Self::Close => "close",
         }
     }
+}
+
+/// What a NULL in a key means.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum NullKeys {
+    /// The step fails.
+    #[default]
+    Fail,
+    /// NULL matches NULL, as with `<=>`.
+    Match,
 }
 
 /// What becomes of rows that arrive after newer ones of their key.

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::Scalar;
-use crate::pipeline::{Evolution, ExpectationAction, Late, Missing, ModeName, OnChange};
+use crate::pipeline::{Evolution, ExpectationAction, Late, Missing, ModeName, NullKeys, OnChange};
 
 /// A Delta table and how it is filled.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -74,6 +74,9 @@ pub struct Table {
     pub protected: Option<bool>,
     /// modes merge and scd2: columns that identify a row. Required.
     pub keys: Option<Vec<String>>,
+    /// modes merge and scd2: what a NULL in a key means.
+    #[schemars(extend("default" = "fail"))]
+    pub null_keys: Option<NullKeys>,
     /// modes merge and scd2: a column, or several that are compared in order; the row with the highest value is the
     /// newest. Without it the input has one row for each key.
     pub sequence_by: Option<Names>,

@@ -48,6 +48,7 @@ const MERGE: &str = "keys = [\"id\", \"Region\"]\nsequence_by = [\"at\", \"n\"]\
 fn a_merge_means_what_is_written_and_has_defaults_for_the_rest() {
     let pipeline = read(&with("merge", MERGE)).unwrap();
     let keyed = Keyed {
+        null_keys: crate::NullKeys::Fail,
         keys: names(&["id", "Region"]),
         sequence_by: names(&["at", "n"]),
         delete_when: Some(Condition { text: "op = 'd'".into(), origin: origin(15) }),
@@ -199,6 +200,7 @@ fn scd2_means_what_is_written_and_survives_its_json() {
     let keys = "keys = [\"id\"]\nsequence_by = \"at\"\ntrack = [\"city\"]\nlate = \"ignore\"\nmissing = \"close\"";
     let mode = draft(&with("scd2", keys), &options()).table.mode;
     let keyed = Keyed {
+        null_keys: crate::NullKeys::Fail,
         keys: names(&["id"]),
         sequence_by: names(&["at"]),
         delete_when: None,

@@ -122,7 +122,9 @@ impl Staged {
         let between = |(position, bounds): (&usize, &datafusion::common::ColumnStatistics)| {
             let known = |bound: &Precision<_>| bound.get_value().cloned();
             let (least, greatest) = (known(&bounds.min_value)?, known(&bounds.max_value)?);
-            Some(ident(self.columns.list.get(*position)?.name.clone()).between(lit(least), lit(greatest)))
+            let column = ident(self.columns.list.get(*position)?.name.clone());
+            let within = column.clone().between(lit(least), lit(greatest));
+            Some(if bounds.null_count.get_value() == Some(&0) { within } else { within.or(column.is_null()) })
         };
         positions.iter().zip(&bounds).filter_map(between).reduce(Expr::and)
     }

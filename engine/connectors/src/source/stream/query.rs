@@ -263,7 +263,14 @@ mod tests {
     fn by_id() -> WriteMode {
         let origin = Origin { file: "job.toml".to_owned(), line: 1 };
         let (keys, sequence_by) = (vec!["ID".to_owned()], Vec::new());
-        let keyed = Keyed { keys, sequence_by, delete_when: None, late_within_ms: 1, origin };
+        let keyed = Keyed {
+            keys,
+            null_keys: lake_job::NullKeys::Fail,
+            sequence_by,
+            delete_when: None,
+            late_within_ms: 1,
+            origin,
+        };
         WriteMode::Merge(Merge { keyed, missing: Missing::Keep })
     }
 

@@ -84,6 +84,7 @@ fn keyed(
         delete_when.map(|text| Condition { text: text.clone(), origin: origin(node.place_of("delete_when")) });
     Some(Keyed {
         keys: lists.keys.names(),
+        null_keys: written.null_keys.unwrap_or_default(),
         sequence_by: lists.sequence_by.names(),
         delete_when,
         late_within_ms: late_within_ms.unwrap_or(DEFAULT_LATE_WITHIN_MS),

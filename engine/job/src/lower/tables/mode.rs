@@ -9,9 +9,10 @@ use crate::pipeline::{ModeName, WriteMode};
 use crate::spec;
 
 /// Keys that not every mode has, with the modes that have them.
-const KEYS: [(&str, &[&str]); 11] = [
+const KEYS: [(&str, &[&str]); 12] = [
     ("replace_where", &["replace_where"]),
     ("keys", &["merge", "scd2"]),
+    ("null_keys", &["merge", "scd2"]),
     ("sequence_by", &["merge", "scd2"]),
     ("delete_when", &["merge", "scd2"]),
     ("late_within", &["merge", "scd2"]),

@@ -146,7 +146,8 @@ impl<R: Rule> Applying<'_, R> {
         if let Some(table) = self.table.filter(|_| !tally.files.is_empty()) {
             let further = R::IDENTITY.iter().map(|name| named(self.writer.spec.schema(), name));
             let identity = keys.iter().cloned().chain(further).collect();
-            let touched = Touched::new(table, self.writer, &decided, files, &tally.files, identity);
+            let touched =
+                Touched::new(table, self.writer, &decided, files, &tally.files, identity, self.mode.keyed.null_keys);
             reworked = Box::pin(touched.rework()).await?;
         }
         let hint = self.table.and_then(|table| hiding::hint(table, &self.writer.table, files, &tally.files));
@@ -294,7 +295,7 @@ impl<R: Rule> Applying<'_, R> {
     }
 
     fn with_keys_of_input(&self, rows: DataFrame, keys: &[String]) -> Result<DataFrame> {
-        joined(rows, self.input.read(self.writer.session)?, JoinType::LeftSemi, keys)
+        joined(rows, self.input.read(self.writer.session)?, JoinType::LeftSemi, keys, self.mode.keyed.null_keys)
     }
 
     fn plan(&self) -> Result<R::Plan> {

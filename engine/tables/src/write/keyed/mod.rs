@@ -31,7 +31,7 @@ use lake_engine_base::{EngineError, Result, places};
 use lake_engine_delta::keyed::decision::{Outcome, Plan};
 use lake_engine_delta::keyed::exec::Decisions;
 use lake_engine_delta::{Change, Check, CheckKind, Snapshot, WriteSpec, Written, as_in_table};
-use lake_job::{AUDIT, Condition, Keyed, Missing, RESCUED, Table, TableInput};
+use lake_job::{AUDIT, Condition, Keyed, Missing, NullKeys, RESCUED, Table, TableInput};
 use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
 
@@ -232,10 +232,12 @@ impl<R: Rule> ByKeys<'_, R> {
         let lacks = |name: String| {
             let field = spec.schema().field_with_name(&name);
             let is_text = field.is_ok_and(|field| *field.data_type() == DataType::Utf8);
-            let is_null = ident(name.clone()).is_null();
-            if is_text && spec.partition_by().contains(&name) { is_null.or(ident(name).eq(lit(""))) } else { is_null }
+            let is_sequence = self.keyed.sequence_by.iter().any(|column| column.eq_ignore_ascii_case(&name));
+            let is_null = (is_sequence || self.keyed.null_keys == NullKeys::Fail).then(|| ident(&name).is_null());
+            let is_empty = (is_text && spec.partition_by().contains(&name)).then(|| ident(&name).eq(lit("")).is_true());
+            is_null.into_iter().chain(is_empty)
         };
-        self.ordering(spec).into_iter().map(lacks).reduce(Expr::or).unwrap_or_else(|| lit(false))
+        self.ordering(spec).into_iter().flat_map(lacks).reduce(Expr::or).unwrap_or_else(|| lit(false))
     }
 
     /// Refuses a name in `omit` that the query does not give: a misspelled column would stay in the table.
@@ -272,10 +274,14 @@ impl<R: Rule> ByKeys<'_, R> {
         let unread = taken.malformed.iter().find_map(|source| source.example.as_deref());
         let cause =
             unread.map(|unread| format!(", perhaps because of malformed records ({unread})")).unwrap_or_default();
+        let matching = match self.keyed.null_keys {
+            NullKeys::Fail => "; null_keys = \"match\" lets NULL match NULL in 'keys'",
+            NullKeys::Match => "",
+        };
         let message = format!(
             "a column of 'keys' or 'sequence_by' is NULL{empty} in {} of the input, such as {shown}{cause}; nothing was \
              committed; leave such rows out with an expectation whose action is drop or quarantine, and those that delete \
-             with a condition in the query, because no expectation checks them",
+             with a condition in the query, because no expectation checks them{matching}",
             counted(found, "row")
         );
         Err(self.located(EngineError::new(ErrorClass::DataQuality, "merge-null", message)))

@@ -69,7 +69,8 @@ impl Placed<'_> {
         let reworked = if tally.files.is_empty() {
             Reworked::default()
         } else {
-            let touched = Touched::new(table, writer, &decided, files, &tally.files, Vec::new());
+            let touched =
+                Touched::new(table, writer, &decided, files, &tally.files, Vec::new(), lake_job::NullKeys::Fail);
             Box::pin(touched.rework()).await?
         };
         let Reworked { copied, removed, returns, feed } = reworked;

@@ -68,7 +68,7 @@ impl<R: Rule> ByKeys<'_, R> {
         writer: &Writer<'_>,
     ) -> Result<Staged> {
         let (session, keys) = (writer.session, self.named_keys(writer.spec.schema()));
-        let bad = joined(all.read(session)?, input.read(session)?, JoinType::LeftAnti, &keys)?;
+        let bad = joined(all.read(session)?, input.read(session)?, JoinType::LeftAnti, &keys, self.keyed.null_keys)?;
         let mut there = session.read_table(Arc::new(DeltaTableProvider::new(table.clone())))?;
         // Of several versions the current one has no end.
         if let Some(end) = R::ADDED.last() {
@@ -82,7 +82,7 @@ impl<R: Rule> ByKeys<'_, R> {
             })
         });
         let columns = columns.collect::<Result<Vec<Expr>>>()?;
-        let kept = joined(there, bad, JoinType::LeftSemi, &keys)?.select(columns)?;
+        let kept = joined(there, bad, JoinType::LeftSemi, &keys, self.keyed.null_keys)?.select(columns)?;
         Ok(input.and(staged(kept, checked, writer).await?))
     }
 
@@ -106,9 +106,10 @@ impl<R: Rule> ByKeys<'_, R> {
         if !by.contains(&sequence) {
             by.push(sequence);
         }
-        let bad = joined(all.read(session)?, input.read(session)?, JoinType::LeftAnti, &by)?.select(columns)?;
+        let bad = joined(all.read(session)?, input.read(session)?, JoinType::LeftAnti, &by, self.keyed.null_keys)?
+            .select(columns)?;
         by.push(op);
-        let left = joined(input.read(session)?, bad, JoinType::LeftAnti, &by)?;
+        let left = joined(input.read(session)?, bad, JoinType::LeftAnti, &by, self.keyed.null_keys)?;
         staged(left, checked, writer).await
     }
 

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use datafusion::logical_expr::{Expr, LogicalPlan, ident, lit};
+use datafusion::logical_expr::{Expr, LogicalPlan, Operator, binary_expr, ident, lit};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::{DataFrame, JoinType, SessionContext};
 use lake_engine_base::Result;
 use lake_engine_delta::keyed::decision::{OUTCOME, Outcome};
 use lake_engine_session::planning::{divided_plan, physical_plan};
+use lake_job::NullKeys;
 
 use crate::write::staged::Staged;
 
@@ -35,8 +36,14 @@ pub(super) fn became(outcomes: &[Outcome]) -> Expr {
 }
 
 /// `rows` joined with the rows of `others` that have the same keys.
-pub(super) fn joined(rows: DataFrame, others: DataFrame, how: JoinType, keys: &[String]) -> Result<DataFrame> {
-    joined_with(rows, others, how, keys, Vec::new())
+pub(super) fn joined(
+    rows: DataFrame,
+    others: DataFrame,
+    how: JoinType,
+    keys: &[String],
+    nulls: NullKeys,
+) -> Result<DataFrame> {
+    joined_with(rows, others, how, keys, nulls, Vec::new())
 }
 
 /// As [`joined`], with further columns of `others`, which `rows` do not have.
@@ -45,12 +52,20 @@ pub(super) fn joined_with(
     others: DataFrame,
     how: JoinType,
     keys: &[String],
+    nulls: NullKeys,
     further: Vec<Expr>,
 ) -> Result<DataFrame> {
     // Names that the other side does not have.
     let other = |(number, _): (usize, &String)| format!("{OTHER}{number}");
     let columns = keys.iter().enumerate().map(|(number, key)| ident(key.clone()).alias(other((number, key))));
     let others = others.select(columns.chain(further).collect::<Vec<_>>())?;
-    let on = keys.iter().enumerate().map(|(number, key)| ident(key.clone()).eq(ident(other((number, key)))));
+    let equals = match nulls {
+        NullKeys::Fail => Operator::Eq,
+        NullKeys::Match => Operator::IsNotDistinctFrom,
+    };
+    let on = keys
+        .iter()
+        .enumerate()
+        .map(|(number, key)| binary_expr(ident(key.clone()), equals, ident(other((number, key)))));
     Ok(rows.join_on(others, how, on.collect::<Vec<_>>())?)
 }

@@ -11,6 +11,7 @@ use lake_engine_base::Result;
 use lake_engine_delta::keyed::decision::{OUTCOME, Outcome};
 use lake_engine_delta::{DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, Written};
 use lake_engine_session::planning::physical_plan;
+use lake_job::NullKeys;
 
 use super::queries::{GONE, NEW, became, joined, joined_with, planned};
 use crate::write::hiding::{self, Gone, MOST_HIDDEN};
@@ -27,6 +28,7 @@ pub(super) struct Touched<'a> {
     gone: &'a BTreeMap<usize, Gone>,
     /// Columns that say which row of the table a decision is about.
     identity: Vec<String>,
+    nulls: NullKeys,
 }
 
 /// What became of the files.
@@ -52,12 +54,13 @@ impl<'a> Touched<'a> {
         files: &[LiveFile],
         gone: &'a BTreeMap<usize, Gone>,
         keys: Vec<String>,
+        nulls: NullKeys,
     ) -> Self {
         let file = |number: &usize| Some((*number, files.get(*number)?.clone()));
         let files = gone.keys().filter_map(file).collect();
         let has_places = gone.values().all(|gone| gone.numbered == gone.rows);
         let identity = if has_places { vec![FILE.to_owned(), ROW_NUMBER.to_owned()] } else { keys };
-        Self { table, writer, decided, files, gone, identity }
+        Self { table, writer, decided, files, gone, identity, nulls }
     }
 
     /// Takes the rows out that are gone.
@@ -87,7 +90,7 @@ impl<'a> Touched<'a> {
             return Ok(Written::default());
         }
         let columns = self.writer.spec.schema().fields().iter().map(|field| ident(field.name().clone()));
-        let rows = joined(self.rows(&files)?, self.gone()?, JoinType::LeftAnti, &self.identity)?;
+        let rows = joined(self.rows(&files)?, self.gone()?, JoinType::LeftAnti, &self.identity, self.nulls)?;
         let rows = rows.select(columns.collect::<Vec<_>>())?;
         let plan = planned(self.writer.session, rows.logical_plan(), bytes(&files), self.decided).await?;
         self.writer.write(Rows { query: rows.logical_plan(), plan, checks: Vec::new() }).await
@@ -104,7 +107,7 @@ impl<'a> Touched<'a> {
 
         let files = self.numbered();
         let outcome = vec![ident(OUTCOME).alias(OUTCOME)];
-        let old = joined_with(self.rows(&files)?, self.gone()?, JoinType::Inner, &self.identity, outcome)?;
+        let old = joined_with(self.rows(&files)?, self.gone()?, JoinType::Inner, &self.identity, self.nulls, outcome)?;
         let old = feed::changed(self.writer, old, either(&[Outcome::Deleted], feed::DELETE, feed::BEFORE)?)?;
         let plan = planned(self.writer.session, old.logical_plan(), bytes(&files), self.decided).await?;
         let rows = Rows { query: old.logical_plan(), plan, checks: Vec::new() };

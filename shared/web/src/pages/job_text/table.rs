@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use lake_job::{
-    ContractColumn, Evolution, Expectation, ExpectationAction, Keyed, Late, MaxViolations, Missing, OnChange, Pipeline,
-    Read, Table, TableInput, Watermark, WriteMode, location_under,
+    ContractColumn, Evolution, Expectation, ExpectationAction, Keyed, Late, MaxViolations, Missing, NullKeys, OnChange,
+    Pipeline, Read, Table, TableInput, Watermark, WriteMode, location_under,
 };
 
 use super::{block, key_of, list, one_line, pair, quoted, share, size, span, word, write_freshness};
@@ -143,6 +143,9 @@ fn write_columns(text: &mut String, table: &Table) {
 
 fn write_keyed(text: &mut String, keyed: &Keyed, missing: Missing) {
     pair(text, "keys", &list(&keyed.keys));
+    if keyed.null_keys == NullKeys::Match {
+        pair(text, "null_keys", &quoted("match"));
+    }
     if !keyed.sequence_by.is_empty() {
         pair(text, "sequence_by", &list(&keyed.sequence_by));
         pair(text, "late_within", &quoted(&span(keyed.late_within_ms)));

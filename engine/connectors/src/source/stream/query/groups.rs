@@ -19,7 +19,7 @@ use datafusion::logical_expr::{
 };
 use lake_engine_base::{EngineError, Result, places};
 use lake_engine_sql::spark;
-use lake_job::{Merge, OnChange, Table, WriteMode, change};
+use lake_job::{Merge, NullKeys, OnChange, Table, WriteMode, change};
 
 use super::parts::{above, in_place_of, lowest, scan_of, with_table};
 use super::{below, times};
@@ -65,7 +65,7 @@ pub(super) fn by_groups(
         let message = "the query groups changed rows, whose groups are made anew as a whole: leave out 'sequence_by'";
         return Err(places::at(Some(&keyed.origin), EngineError::invalid("incremental-query", message)));
     }
-    let grouping = Grouping { query, aggregate, whole, keys };
+    let grouping = Grouping { query, aggregate, whole, keys, null_keys: keyed.null_keys };
     let anew = grouping.anew()?;
     let gone = grouping.gone(target)?;
     // What was there goes before anything comes, as in the changes of a table.
@@ -83,6 +83,7 @@ struct Grouping<'a> {
     whole: &'a Whole,
     /// For each column of the query that is a key, by its position, which expression of GROUP BY it is.
     keys: BTreeMap<usize, usize>,
+    null_keys: NullKeys,
 }
 
 impl Grouping<'_> {
@@ -141,6 +142,9 @@ impl Grouping<'_> {
             let columns = named(&changed, |position, column| {
                 self.keys.contains_key(&position).then(|| Expr::Column(column.clone()))
             });
+            if self.null_keys == NullKeys::Match {
+                return Ok(Some((changed, columns)));
+            }
             // No key of the table is NULL.
             let mut there = LogicalPlanBuilder::from(changed);
             for key in self.keys.keys().filter_map(|position| fields.get(*position)) {
@@ -166,7 +170,7 @@ impl Grouping<'_> {
             let touched = LogicalPlanBuilder::from(touched).distinct()?.build()?;
             let own = others.iter().map(|(_, own)| Column::new(Some(TARGET), own)).collect::<Vec<_>>();
             let theirs = (0..others.len()).map(|at| Column::from_name(name("touched", at))).collect::<Vec<_>>();
-            rows = rows.join(touched, JoinType::Inner, (own, theirs), None)?;
+            rows = rows.join_detailed(touched, JoinType::Inner, (own, theirs), None, NullEquality::NullEqualsNull)?;
         }
         let columns = named(&changed, |position, _| {
             let (_, own) = self.keys.get(&position).and_then(|_| key(&position))?;
