@@ -39,7 +39,7 @@ use url::Url;
 
 pub(super) use self::changes::slot_name;
 pub(super) use self::older::is_only_older;
-pub(super) use self::refreshed::same_query;
+pub(super) use self::refreshed::{changed_query, same_query};
 pub(super) use self::streams::{has_news, streamed};
 use super::run::transaction;
 

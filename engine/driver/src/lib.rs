@@ -47,6 +47,7 @@ mod trained;
 mod unchanged;
 pub mod upgrade;
 mod upkeep;
+mod warnings;
 mod watermark;
 
 pub use lake_engine_connectors::source::script::Python;

@@ -9,7 +9,7 @@ use arrow::datatypes::{Schema, SchemaRef};
 use chrono::{DateTime, Utc};
 use datafusion::catalog::TableProvider;
 use datafusion::common::ScalarValue;
-use datafusion::logical_expr::lit;
+use datafusion::logical_expr::{LogicalPlan, lit};
 use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::malformed::Malformed;
 use lake_engine_base::{EngineError, Result, dialect, places};
@@ -31,7 +31,7 @@ use super::inputs::{self, Needed, Pinned, Planned, Planning, register};
 use super::made_from::MadeFrom;
 use super::report::StepEvent;
 use super::step::{Step, Work};
-use super::{freshness, readers, script, unchanged, watermark};
+use super::{freshness, readers, script, unchanged, warnings, watermark};
 
 /// Writes the step's rows as data files that no log names yet. `None` when its table has these rows already.
 ///
@@ -47,6 +47,9 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     let session = planning.session(run.runner.session_config())?;
     let inputs = Box::pin(register(planning, table, &session, target.as_ref(), Needed::Rows)).await?;
     step.report(StepEvent::Pinned(&inputs));
+    for text in &warnings::retired_switches(&run.pipeline, table) {
+        step.report(StepEvent::Noted { text, is_warning: false });
+    }
     let looking = freshness::Looking { run, runner: &*run.runner, table, target: target.as_ref(), session: &session };
     let ages = Box::pin(looking.check(&inputs)).await?;
     for text in &ages.warnings {
@@ -71,6 +74,7 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     let query = frame.logical_plan();
     let plan = physical_plan(&session, query).await.map_err(|error| places::in_query(table, error))?;
     let columns = planning::columns(&session, query)?;
+    let query_state = Box::pin(warn(step, target.as_ref(), query, &columns)).await?;
     let mut destination = target::plan(table, &step.location, target, &columns, &session, moment)?;
     for difference in &destination.differences {
         step.report(StepEvent::Noted { text: &difference.to_string(), is_warning: difference.is_suspicious() });
@@ -102,7 +106,7 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     let mut rows = write::mode(table).write(Rows { query, plan, checks }, &target, &writer).await?;
     step.report(StepEvent::Violating(&violating(step, &inputs, &target, &rows.written)));
     rows.states.extend(Box::pin(inputs.states(&run.stores, &step.location, run.identity.run_number)).await?);
-    rows.states.extend(ages.states);
+    rows.states.extend(ages.states.into_iter().chain(query_state));
     let moved = watermark::moved(&run.pipeline, table, &target, &rows);
     rows.states.extend(moved.state);
     if let Some(text) = &moved.warning {
@@ -112,6 +116,27 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
         step.report(StepEvent::Noted { text, is_warning: false });
     }
     Ok(Some(Work { target, rows, quarantine, made_from }))
+}
+
+/// Reports what is suspicious about the step's query. Returns the transaction by which its commit remembers the query.
+async fn warn(
+    step: &Step<'_>,
+    target: Option<&Snapshot>,
+    query: &LogicalPlan,
+    columns: &Schema,
+) -> Result<Option<(String, i64)>> {
+    let (pipeline, table) = (&step.run.pipeline, step.table);
+    let (state, changed) = inputs::changed_query(pipeline, table, target).await?;
+    let mut found = Vec::from_iter(changed);
+    // The rounds of a job all have the same query.
+    if !step.run.is_further || target.is_none() {
+        found.extend(warnings::quoted_columns(pipeline.language(), table, query)?);
+        found.extend(warnings::string_sequences(table, columns));
+    }
+    for text in &found {
+        step.report(StepEvent::Noted { text, is_warning: true });
+    }
+    Ok(state)
 }
 
 /// Some of the rows that violate expectations, without what the job, the tables that it reads or the step's table call sensitive.

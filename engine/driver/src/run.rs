@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use datafusion::execution::runtime_env::RuntimeEnv;
-use lake_engine_base::{EngineError, Result, switches};
+use lake_engine_base::{EngineError, Result};
 use lake_engine_connectors::source::script::Python;
 use lake_engine_postgres::wal;
 use lake_engine_session::runner::QueryRunner;
@@ -229,7 +229,6 @@ impl Run {
         let run = self;
         let unchanged = Box::pin(unchanged::steps(&run, &recorded)).await;
         if !run.is_further {
-            run.note_retired_switches();
             run.probe_stores(&unchanged).await?;
             if !plans_before_it_writes(&run.pipeline) {
                 run.check_plans(&unchanged).await?;
@@ -327,14 +326,6 @@ impl Run {
             self.stores.probe(url).await?;
         }
         Ok(())
-    }
-
-    /// The first step carries the notes, since a run has none of its own.
-    fn note_retired_switches(&self) {
-        for key in switches::RETIRED.iter().filter(|key| self.pipeline.engine.contains_key(**key)) {
-            let text = format!("job.engine.{key} has no effect: leave it out");
-            self.report(0, StepEvent::Noted { text: &text, is_warning: false });
-        }
     }
 
     /// Plans every step but the `unchanged` ones, so that a mistake in the last one is found before the first one writes.

@@ -20,6 +20,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::decision::{Plan, SortedBy, answer, width};
+use super::sequence_order::SequenceCheck;
 
 /// What a mode decides by. It travels with the plan of the query.
 pub trait Decisions: fmt::Debug + Clone + Serialize + DeserializeOwned + Send + Sync + 'static {
@@ -115,6 +116,11 @@ impl<P: Decisions> ExecutionPlan for DecideExec<P> {
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         let rows = self.input.execute(partition, context)?;
+        let mut sequences = SequenceCheck::new(self.plan.common(), &self.input.schema());
+        let rows = rows.and_then(move |batch| {
+            let checked = sequences.as_mut().map_or(Ok(()), |sequences| sequences.check(&batch));
+            std::future::ready(checked.map(|()| batch).map_err(DataFusionError::from))
+        });
         let decider = Box::new(self.plan.decider(&self.input.schema())?);
         let answers = stream::try_unfold(Some((rows, decider)), |under_way| async move {
             let Some((mut rows, mut decider)) = under_way else { return Ok(None) };

@@ -13,6 +13,7 @@ mod history;
 mod holes;
 pub(crate) mod merge;
 pub mod scd2;
+mod sequence_order;
 
 use self::exec::DecideExec;
 

@@ -1,17 +1,19 @@
-//! The query that has made the rows of a table with `refresh = "incremental"`. Edge.
+//! The query that has made the rows of a table whose step reads only what is new. Edge.
 //!
 //! Only rows whose input has changed are made anew, so all others would keep the values of an earlier query. Each commit
 //! remembers a number for its query, beside the position of the input: `RESTORE` takes both back with the rows.
 
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
-use lake_job::{OnChange, Pipeline, Read, Source, Start, Table, TableInput, tokens};
+use lake_job::{OnChange, Pipeline, Read, Source, Start, Table, TableInput, WriteMode, tokens};
 
 use super::digest;
 use crate::run::transaction;
 
 /// Hexadecimal digits of a digest that fit into the version of a transaction, which is not negative.
 const DIGITS: usize = 15;
+/// A shorter value of a parameter is too often a part of something else in the query.
+const MIN_PARAMETER_LENGTH: usize = 4;
 
 /// The transaction by which a commit remembers the query; `None` for a table that is not refreshed from changes. A table that
 /// remembers none yet is taken to be made by this one.
@@ -39,6 +41,41 @@ pub(crate) async fn same_query(
     Ok(Some((id, number)))
 }
 
+/// For the other steps that read only what is new: the transaction that remembers a query which `target` does not know yet, and a
+/// warning when another one has made its rows.
+///
+/// # Errors
+/// The store's class.
+pub(crate) async fn changed_query(
+    pipeline: &Pipeline,
+    table: &Table,
+    target: Option<&Snapshot>,
+) -> Result<(Option<(String, i64)>, Option<String>)> {
+    let TableInput::Sql { text, .. } = &table.input else { return Ok((None, None)) };
+    if table.streams.reads.is_empty() || of_query(pipeline, table).is_some() {
+        return Ok((None, None));
+    }
+    // The day of a run is no change of its query.
+    let values = pipeline.params.values().filter(|value| value.len() >= MIN_PARAMETER_LENGTH);
+    let template = values.fold(text.clone(), |text, value| text.replace(value.as_str(), "_"));
+    let number = tokens(pipeline.language(), &template).and_then(|words| query_number(pipeline, words));
+    let Some(number) = number else { return Ok((None, None)) };
+    let id = format!("{}/query", transaction(pipeline, table, 0).0);
+    let known = match target {
+        Some(target) => target.txn_version(&id).await?,
+        None => None,
+    };
+    if known == Some(number) {
+        return Ok((None, None));
+    }
+    let name = &table.name;
+    let keeps_rows = table.streams.start != Start::Anew && table.mode != WriteMode::Overwrite;
+    let warning = (known.is_some() && keeps_rows).then(|| {
+        format!("the query has changed, and rows that are in the table keep their values: --full-refresh --only {name} makes them anew")
+    });
+    Ok((Some((id, number)), warning))
+}
+
 fn of_query(pipeline: &Pipeline, table: &Table) -> Option<(String, i64)> {
     let TableInput::Sql { text, .. } = &table.input else { return None };
     let stream = table.streams.reads.first()?;
@@ -48,13 +85,16 @@ fn of_query(pipeline: &Pipeline, table: &Table) -> Option<(String, i64)> {
     if table.streams.on_change != OnChange::Apply || pipeline.sources.iter().any(is_followed) {
         return None;
     }
-    let mut words = tokens(pipeline.language(), text)?;
+    let words = tokens(pipeline.language(), text)?;
     if words.windows(2).any(|pair| matches!(pair, [name, open] if name.eq_ignore_ascii_case("stream") && open == "(")) {
         return None;
     }
-    words.extend(crate::made_from::mode_marker(pipeline).map(str::to_owned));
-    let digits = digest(words.iter().map(String::as_str));
-    let number = i64::from_str_radix(digits.get(..DIGITS)?, 16).ok()?;
+    let number = query_number(pipeline, words)?;
     let (step, _) = transaction(pipeline, table, 0);
     Some((format!("{step}/from/{}/query", stream.name), number))
+}
+
+fn query_number(pipeline: &Pipeline, mut words: Vec<String>) -> Option<i64> {
+    words.extend(crate::made_from::mode_marker(pipeline).map(str::to_owned));
+    i64::from_str_radix(digest(words.iter().map(String::as_str)).get(..DIGITS)?, 16).ok()
 }
