@@ -4,13 +4,18 @@ use std::fmt::{self, Display, Formatter};
 
 use arrow::array::timezone::Tz;
 use arrow::compute::kernels::cast_utils::string_to_datetime;
-use chrono::{DateTime, NaiveDateTime, Offset, TimeDelta, TimeZone, Utc};
+use chrono::{DateTime, Datelike, FixedOffset, NaiveDateTime, Offset, TimeDelta, TimeZone, Utc};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::exec_datafusion_err;
 use datafusion::error::Result;
 
 pub const MICROS_PER_SECOND: i64 = 1_000_000;
 pub const MICROS_PER_DAY: i64 = 86_400 * MICROS_PER_SECOND;
+
+/// The last year for which `chrono-tz` has changes of clocks.
+const LAST_LISTED_YEAR: i32 = 2099;
+/// So many years in a row have each day of the year on each day of the week.
+const WEEKDAY_CYCLE_YEARS: i32 = 12;
 
 /// Short names that Java knows and the database of time zones does not, or knows as something else.
 const SHORT_NAMES: [(&str, &str); 16] = [
@@ -90,7 +95,9 @@ impl Zone {
     /// Seconds that clocks are ahead of UTC at a moment.
     pub fn offset(&self, instant: i64) -> i32 {
         match (self.0, DateTime::from_timestamp_micros(instant)) {
-            (Some(zone), Some(time)) => zone.offset_from_utc_datetime(&time.naive_utc()).fix().local_minus_utc(),
+            (Some(zone), Some(time)) => {
+                zone.offset_from_utc_datetime(&in_listed_year(time.naive_utc())).fix().local_minus_utc()
+            }
             _ => 0,
         }
     }
@@ -107,7 +114,7 @@ impl Zone {
         let offset = |time: &NaiveDateTime| {
             zone.offset_from_local_datetime(time).earliest().map(|offset| offset.fix().local_minus_utc())
         };
-        let time = time.naive_utc();
+        let time = in_listed_year(time.naive_utc());
         // What clocks skip is read as before the gap, and so is later by its length.
         let before = || time.checked_sub_signed(TimeDelta::hours(3)).and_then(|earlier| offset(&earlier));
         let seconds = offset(&time).or_else(before).unwrap_or(0);
@@ -116,10 +123,19 @@ impl Zone {
 
     /// The moment that a text says in one of Arrow's spellings, in this zone where it names none.
     pub fn read(&self, text: &str) -> Option<i64> {
-        match self.0 {
-            Some(zone) => string_to_datetime(&zone, text).ok().map(|time| time.timestamp_micros()),
-            None => string_to_datetime(&Utc, text).ok().map(|time| time.timestamp_micros()),
+        let in_utc = string_to_datetime(&Utc, text).ok()?.timestamp_micros();
+        if self.is_utc() {
+            return Some(in_utc);
         }
+        // A text that names its zone means the same in any other.
+        let has_zone = string_to_datetime(&FixedOffset::east_opt(1)?, text).ok()?.timestamp_micros() == in_utc;
+        Some(if has_zone { in_utc } else { self.instant(in_utc) })
+    }
+}
+
+impl From<Tz> for Zone {
+    fn from(zone: Tz) -> Self {
+        Self(Some(zone))
     }
 }
 
@@ -141,4 +157,15 @@ pub fn day_of(local: i64) -> i32 {
 /// Microseconds since midnight.
 pub fn time_of(local: i64) -> i64 {
     local.rem_euclid(MICROS_PER_DAY)
+}
+
+/// A time at which the last rules of any zone give the same offset: the same day of the year and of the week.
+fn in_listed_year(time: NaiveDateTime) -> NaiveDateTime {
+    if time.year() <= LAST_LISTED_YEAR {
+        return time;
+    }
+    // No rule changes clocks on a leap day.
+    let time = if (time.month(), time.day()) == (2, 29) { time - TimeDelta::days(1) } else { time };
+    let mut candidates = (0..WEEKDAY_CYCLE_YEARS).filter_map(|back| time.with_year(LAST_LISTED_YEAR - back));
+    candidates.find(|candidate| candidate.weekday() == time.weekday()).unwrap_or(time)
 }

@@ -1,11 +1,11 @@
 //! Rows as `show()` prints them and as notebooks draw them, in the form that Spark gives them. Pure.
 
-use arrow::array::timezone::Tz;
-use arrow::array::{Array, AsArray as _, RecordBatch};
+use arrow::array::{Array, AsArray as _, RecordBatch, TimestampMicrosecondArray};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Float32Type, Float64Type};
+use arrow::datatypes::{DataType, Float32Type, Float64Type, TimeUnit, TimestampMicrosecondType};
 use arrow::error::ArrowError;
 use arrow::util::display::{ArrayFormatter, FormatOptions};
+use lake_engine_base::zone::Zone;
 
 const LEAST_WIDTH: usize = 3;
 const TIME: &str = "%Y-%m-%d %H:%M:%S%.f";
@@ -145,15 +145,13 @@ fn value(array: &dyn Array, row: usize, zone: &str) -> Result<String, ArrowError
             let pairs = all(keys, zone)?.into_iter().zip(all(values, zone)?);
             format!("{{{}}}", pairs.map(|(key, value)| format!("{key} -> {value}")).collect::<Vec<_>>().join(", "))
         }
-        DataType::Timestamp(unit, own) => {
-            let text = if own.is_some() && zone.parse::<Tz>().is_ok() {
-                formatted(&cast(&array.slice(row, 1), &DataType::Timestamp(*unit, Some(zone.into())))?, 0)?
-            } else {
-                formatted(array, row)?
-            };
-            short(text)
+        DataType::Timestamp(_, Some(own)) => {
+            let instants = cast(&array.slice(row, 1), &DataType::Timestamp(TimeUnit::Microsecond, Some(own.clone())))?;
+            let zone = Zone::find(zone).or_else(|| Zone::find(own)).unwrap_or(Zone::UTC);
+            let local = zone.local(instants.as_primitive::<TimestampMicrosecondType>().value(0));
+            short(formatted(&TimestampMicrosecondArray::from(vec![local]), 0)?)
         }
-        DataType::Time32(_) | DataType::Time64(_) => short(formatted(array, row)?),
+        DataType::Timestamp(_, None) | DataType::Time32(_) | DataType::Time64(_) => short(formatted(array, row)?),
         _ => formatted(array, row)?,
     })
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use arrow::array::timezone::Tz;
 use arrow::datatypes::{DataType, Field, IntervalMonthDayNano, IntervalUnit, TimeUnit};
-use chrono::{DateTime, Offset, TimeZone};
 use datafusion::common::ScalarValue;
+use lake_engine_base::zone::Zone;
 use lake_gateway_base::problem::Problem;
 use pgwire::api::Type;
 use pgwire::api::results::FieldFormat;
@@ -80,8 +80,7 @@ pub(crate) fn fit(value: ScalarValue, wanted: Option<&DataType>, zone: &str) -> 
 /// What clocks in `zone` show at a moment. Arrow's cast would give the clock of UTC.
 fn on_clock(micros: i64, zone: &str) -> Option<i64> {
     let zone: Tz = zone.parse().ok()?;
-    let moment = DateTime::from_timestamp_micros(micros)?.naive_utc();
-    let ahead = zone.offset_from_utc_datetime(&moment).fix().local_minus_utc();
+    let ahead = Zone::from(zone).offset(micros);
     micros.checked_add(i64::from(ahead) * 1_000_000)
 }
 

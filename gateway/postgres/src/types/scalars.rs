@@ -4,7 +4,7 @@ use std::fmt::{self, Write};
 
 use arrow::array::timezone::Tz;
 use bytes::BytesMut;
-use chrono::{DateTime, Offset, TimeZone};
+use lake_engine_base::zone::Zone;
 use lake_kernels::calendar::civil_from_days;
 
 pub(crate) const MICROS_PER_SECOND: i64 = 1_000_000;
@@ -66,7 +66,7 @@ pub(crate) fn timestamp(micros: i64, between: char, out: &mut BytesMut) -> fmt::
 
 /// The same of an instant, as clocks in `zone` show it.
 pub(crate) fn instant(micros: i64, zone: &Tz, between: char, out: &mut BytesMut) -> fmt::Result {
-    let seconds = offset(micros, zone);
+    let seconds = Zone::from(*zone).offset(micros);
     let year = moment(micros.saturating_add(i64::from(seconds) * MICROS_PER_SECOND), between, out)?;
     let (direction, all) = (if seconds < 0 { '-' } else { '+' }, seconds.unsigned_abs());
     write!(out, "{direction}{:02}", all / 3600)?;
@@ -78,12 +78,6 @@ pub(crate) fn instant(micros: i64, zone: &Tz, between: char, out: &mut BytesMut)
         write!(out, ":{:02}", all % 60)?;
     }
     era(year, out)
-}
-
-fn offset(micros: i64, zone: &Tz) -> i32 {
-    // Years that the calendar of the zones does not have are shown in UTC.
-    let utc = DateTime::from_timestamp_micros(micros).map(|moment| moment.naive_utc());
-    utc.map_or(0, |utc| zone.offset_from_utc_datetime(&utc).fix().local_minus_utc())
 }
 
 fn moment(micros: i64, between: char, out: &mut BytesMut) -> Result<i64, fmt::Error> {
