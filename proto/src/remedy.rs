@@ -21,7 +21,9 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
         "master-url" => "give --master as lake://host:port[,host:port...]",
         "job-file" => "check the path of job.toml",
         "table" => "check the name against the tables of the job and the folders of its warehouse",
-        "unknown-param" => "declare the parameter under [params] of job.toml or correct its name",
+        "unknown-param" => {
+            "declare the parameter under [params] of job.toml, or in `params` of its endpoint, or correct its name"
+        }
         "missing-param" => "give the parameter with --param name=value or a default in [params]",
         "literal-secret" => "write the secret as { env = \"NAME\" } or { file = \"/path\" }",
         "secret" => "set it in the environment of the process that uses it: the worker, or this one in local mode",
@@ -35,7 +37,9 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
         }
         "not-supported" => "write what docs/job-toml.md lists for this key, or leave the key out",
         "store-unsafe" => "use a store that honours If-None-Match; two writers would overwrite each other on this one",
-        "disk-full" => "free space under the work directory of the worker or give it another one with --work-dir",
+        "disk-full" => {
+            "free space on the disk of the warehouse, or on that of the work directory (--work-dir, --local-dir)"
+        }
         "memory" => "give the workers more memory (lake-worker --memory), or the driver (--driver-memory)",
         codes::TIMEOUT => "raise job.timeout, or give the job more cores",
         "task-timeout" => "raise job.task_timeout, or look in the named worker's log what the task waits for",

@@ -13,7 +13,7 @@ use lake_engine_session::runner::QueryRunner;
 use lake_engine_session::session::local_config;
 use lake_engine_stores::{Stores, parse_url};
 use lake_engine_tables::catalog;
-use lake_job::{Pipeline, SourceInput, Start};
+use lake_job::{Pipeline, Read, SourceInput, Start};
 use lake_proto::v1::{StepProgress, StepRecord};
 use lake_proto::{ErrorClass, codes};
 use lake_telemetry::lineage::Catalogue;
@@ -331,8 +331,14 @@ impl Run {
     /// Plans every step but the `unchanged` ones, so that a mistake in the last one is found before the first one writes.
     async fn check_plans(&self, unchanged: &BTreeMap<usize, StepRecord>) -> Result<()> {
         let mut planned = Planned::new();
+        let mut refused = Vec::new();
         for (index, table) in self.pipeline.tables.iter().enumerate() {
             if unchanged.contains_key(&index) {
+                continue;
+            }
+            if table.reads.iter().any(|read| matches!(read, Read::Table(name) if refused.contains(&name))) {
+                // Its input may not exist, and that error would hide the cause.
+                refused.push(&table.name);
                 continue;
             }
             let planning = self.planning(&planned);
@@ -344,12 +350,16 @@ impl Run {
                 // The job is right and the data of one step are not: the steps before it are to go on, and it says so itself.
                 Err(error) if error.class() == ErrorClass::DataQuality => {
                     tracing::debug!(table = %table.name, "the step will be refused: {error}");
+                    refused.push(&table.name);
                 }
                 Err(error) => {
                     self.report(index, StepEvent::Failed(&error));
                     return Err(error.within(format!("table {} ({})", table.name, table.origin)));
                 }
             }
+        }
+        if !refused.is_empty() {
+            return Ok(());
         }
         Box::pin(export::check_all(self, &planned)).await
     }

@@ -10,8 +10,8 @@ use lake_engine_session::session::{local_config, runtime, session};
 use lake_engine_stores::{RetryLimit, Stores, parse_url};
 use lake_engine_tables::{catalog, pending_commits};
 use lake_job::{Pipeline, TableName};
-use lake_proto::Fault;
 use lake_proto::quantity::{count, counted};
+use lake_proto::{Fault, visible};
 use url::Url;
 
 use super::inputs;
@@ -55,7 +55,7 @@ async fn rows(pipeline: &Pipeline, table: &str, limit: usize) -> Result<Shown> {
     let (batches, has_more) = first(batches, limit);
     let shown = batches.iter().map(RecordBatch::num_rows).sum();
     let logged: Option<u64> = if has_more { files.iter().map(stats::live_rows).sum() } else { None };
-    let rows = pretty_format_batches_with_schema(columns, &batches)?.to_string();
+    let rows = visible::lines(&pretty_format_batches_with_schema(columns, &batches)?.to_string());
     Ok(Shown { rows, extent: extent(shown, has_more, logged) })
 }
 

@@ -211,6 +211,11 @@ impl Checker<'_> {
 /// The end of the message about a key that Spark's readers have.
 fn instead_of(path: &str, key: &str) -> Option<&'static str> {
     match (path, key) {
+        ("table.expect", _)
+            if crate::schema::of_file().pointer(&format!("/properties/table/items/properties/{key}")).is_some() =>
+        {
+            Some("; it is a key of [[table]], and must stand above [[table.expect]]")
+        }
         ("source", "inferSchema") => Some("; leave it out: without `schema` the types are found in the files"),
         ("source", "option" | "options" | "sep" | "nullValue") => {
             Some("; write options of CSV files as csv = { delimiter = \";\", null_value = \"n/a\" }")

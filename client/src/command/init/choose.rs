@@ -19,7 +19,8 @@ const MOST_DAYS: u64 = 550;
 const MOST_VALUES: usize = 8;
 
 /// Last words of columns that name things.
-const IDENTIFYING: &[&str] = &["code", "id", "isbn", "key", "nr", "number", "nummer", "sku", "tag", "uuid", "vin"];
+const IDENTIFYING: &[&str] =
+    &["code", "id", "isbn", "key", "no", "nr", "number", "nummer", "sku", "tag", "uuid", "vin"];
 /// Ends of longer words that name things too: `kundennr`, `postcode`.
 const IDENTIFYING_ENDS: &[&str] = &["code", "isbn", "nr", "number", "nummer", "uuid"];
 /// Words of whole numbers that name or date something, so that nobody adds them up.

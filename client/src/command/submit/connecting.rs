@@ -2,7 +2,7 @@
 //!
 //! Its failure is reported only when the job is submitted: what is wrong with the job comes first, and at once.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use lake_proto::Fault;
 use tokio::task::JoinSet;
@@ -14,6 +14,8 @@ use crate::options::Options;
 
 /// How long a person waits for a master before a note says so.
 pub(super) const SILENCE: Duration = Duration::from_secs(5);
+/// After a wait of this length the token of the host is looked for again.
+const TOKEN_RECHECK: Duration = Duration::from_millis(200);
 
 /// A client that is on its way to a master. It gives up when it is dropped.
 pub(super) struct Connecting(JoinSet<Result<Client, Fault>>);
@@ -44,6 +46,13 @@ impl Connecting {
 }
 
 async fn connected(options: Options) -> Result<Client, Fault> {
+    let masters = client(&options)?;
+    let started = Instant::now();
+    masters.connect().await?;
+    if started.elapsed() < TOKEN_RECHECK {
+        return Ok(masters);
+    }
+    // A master that was started on this host meanwhile has left its token.
     let masters = client(&options)?;
     masters.connect().await?;
     Ok(masters)

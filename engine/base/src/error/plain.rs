@@ -4,7 +4,7 @@
 //! Only about words: the class of an error never depends on what is done here.
 
 /// What stands before a message because of where it went through.
-const PREFIXES: [&str; 28] = [
+const PREFIXES: [&str; 29] = [
     "Arithmetic overflow: ",
     "Arrow error: ",
     "Arrow: ",
@@ -33,6 +33,7 @@ const PREFIXES: [&str; 28] = [
     "Resources exhausted: ",
     "SQL error: ",
     "Schema error: ",
+    "While expanding wildcard, ",
 ];
 
 /// What follows a message that is for the engine's own authors.
