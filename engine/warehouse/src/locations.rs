@@ -108,6 +108,10 @@ impl Session {
     /// Gives a table that is at its place by now its name, and a new one its owner.
     pub(super) async fn name_table(&self, name: &TableName, placement: Placement) -> Result<()> {
         let Placement { sight, mut edits, is_new } = placement;
+        let is_in_warehouse = self.warehouse.tables.path(&sight.objects, name).is_some();
+        if is_new && is_in_warehouse && self.warehouse.is_private() {
+            self.warehouse.tables.release_claim(name).await?;
+        }
         let owner = self.owner(&sight);
         if is_new && owner != User::Administrator && Outside::location(name).is_none() {
             edits.push(Edit::Own { name: name.clone(), owner });
@@ -167,15 +171,33 @@ impl Session {
         }
         // Programs read a table by the folder of its name, also after they have dropped it and made it again.
         let path = folder_path(name);
-        let Some(folder) = tables.at(&path).filter(|_| self.warehouse.is_private()) else {
-            return Ok(None);
-        };
+        let Some(folder) = tables.at(&path) else { return Ok(None) };
         if place.is_none() {
-            return if tables.has_foreign_files(&folder).await? { Err(not_empty(name, &folder)) } else { Ok(None) };
+            return self.claim_folder(name, &folder).await;
+        }
+        if !self.warehouse.is_private() {
+            return Ok(None);
         }
         let is_used =
             objects.leads_to(&path) || objects.has_alias(name, folder.as_str()) || tables.has_files(&folder).await?;
         Ok((!is_used).then_some(Edit::ForgetDropped { path }))
+    }
+
+    /// Keeps a new table from owning files that are in its folder. On a shared gateway such a table is external.
+    async fn claim_folder(&self, name: &TableName, folder: &Url) -> Result<Option<Edit>> {
+        super::writes::check_name(name)?;
+        let (tables, is_in_transaction) = (&self.warehouse.tables, self.transaction().is_some());
+        let is_free = if self.warehouse.is_private() {
+            tables.claim_folder(name, folder).await?
+        } else {
+            // A transaction makes its tables in folders of their own.
+            is_in_transaction || !tables.has_foreign_files(folder).await?
+        };
+        if is_free {
+            return Ok(None);
+        }
+        self.tolerate(not_empty(name, folder), "DROP TABLE leaves all files there")?;
+        Ok(Some(self.registration(name, folder, false)))
     }
 
     /// `None` for the folder that the schema has anyway.

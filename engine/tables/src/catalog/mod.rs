@@ -1,10 +1,11 @@
 //! Where tables are, by their names: [`resolved`] and [`placed`] put that into a job. `tables` has those of a warehouse by its
 //! folders, which are the truth; `objects` what folders cannot say, such as views, and `stored` its way into a small table of
 //! the warehouse and back. `grants` says who may do what. `dropped` removes what tables leave behind.
-//! `outside` names tables by their paths.
+//! `outside` names tables by their paths, and `claims` keeps new tables out of folders with other files.
 //!
 //! Never here: SQL, and what a statement does.
 
+mod claims;
 mod dropped;
 mod grants;
 mod objects;

@@ -193,23 +193,6 @@ impl Tables {
         Ok(false)
     }
 
-    /// Whether a folder has files that no running or failed write of a Delta table leaves.
-    ///
-    /// # Errors
-    /// That of the store.
-    pub async fn has_foreign_files(&self, folder: &Url) -> Result<bool> {
-        let store = self.stores.rooted(folder)?;
-        let mut files = store.list(None);
-        while let Some(file) = files.try_next().await? {
-            let is_hidden = file.location.as_ref().split('/').any(|part| part.starts_with(['.', '_']));
-            let is_data = matches!(file.location.extension(), Some("parquet" | "bin"));
-            if file.location.filename() == Some("_SUCCESS") || !(is_hidden || is_data) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
     /// The path below the root of a table that is in the warehouse, there or not; else as [`Self::location`].
     pub fn path(&self, objects: &Objects, name: &TableName) -> Option<String> {
         let is_folder = |part: &str| !part.is_empty() && !part.starts_with('.') && !part.contains(['/', '\\']);
