@@ -240,12 +240,12 @@ impl Writing<'_> {
             }
         }
         if is_dynamic && write.overwrite_schema && write.creation != Creation::Never {
-            if is_asked_dynamic || !write.partition_by.is_empty() {
-                self.session.tolerate(excluded("overwriteSchema"), "an option wins over a setting")?;
-            }
             if !is_asked_dynamic {
-                return Ok(Overwritten::Everything);
+                // Without partitionBy the new table has no partitions, and Delta Lake ignores the setting.
+                let has_partitions = !write.partition_by.is_empty();
+                return if has_partitions { Err(excluded("overwriteSchema")) } else { Ok(Overwritten::Everything) };
             }
+            self.session.tolerate(excluded("overwriteSchema"), "keeps the columns and the other partitions")?;
         }
         Ok(if is_dynamic { Overwritten::Partitions } else { Overwritten::Everything })
     }
