@@ -1,7 +1,7 @@
 //! Files as `spark.read` reads them. A job finds out how its files are written; here nothing is guessed, and each option, default
 //! and malformed record has the outcome that it has in Spark. Edge.
 //!
-//! `listing` and `partitions` find the files, `open` their columns, `table` plans a scan, and `scan` reads its pieces by `csv`,
+//! `listing`, `pending` and `partitions` find the files, `open` their columns, `table` plans a scan, and `scan` reads its pieces by `csv`,
 //! `json` and `text`. `scalars` parses values, `types` widens inferred types, `rows` applies the mode. Bytes, pieces, Parquet and
 //! the plan node are those of jobs.
 
@@ -11,6 +11,7 @@ mod listing;
 mod open;
 mod options;
 mod partitions;
+mod pending;
 mod rows;
 mod scalars;
 mod scan;
@@ -20,5 +21,6 @@ mod types;
 
 pub use self::open::{Location, ReadRequest, open};
 pub use self::options::{Format, Options, Strictness};
+pub use self::pending::PENDING_MARKER;
 pub(crate) use self::scan::{SparkScan, metadata_type, read_pieces};
 pub use self::table::FileTable;

@@ -15,7 +15,7 @@ use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::remove_objects;
 use lake_engine_files::schema::check_names;
-use lake_engine_files::spark::{Format, Options, Strictness};
+use lake_engine_files::spark::{Format, Options, PENDING_MARKER, Strictness};
 use lake_engine_functions::file_values::cast_strings;
 use lake_engine_stores::{Stores, parse_url};
 use lake_proto::ErrorClass;
@@ -66,7 +66,7 @@ pub enum Found {
 }
 
 /// Writes the rows into the folder `to.url`: one file, or one for each value of the columns in `to.partition_by`, by which the rows
-/// must be ordered. Readers see either none of the new files or whole ones. Returns the number of rows.
+/// must be ordered. `spark.read` sees all of the write or nothing, and other readers whole files. Returns the number of rows.
 ///
 /// # Errors
 /// `conflict` (code `files-exist`) when there are files that are refused; `invalid-job` for columns that the format does not have;
@@ -101,11 +101,16 @@ pub async fn save(stores: &Stores, to: &FolderTarget, found: Found, rows: Sendab
         // Until it is back, the folder may have old and new files.
         remove_objects(store.as_ref(), vec![marker.clone()]).await?;
     }
+    let pending = object_path(&format!("{root}/{PENDING_MARKER}{}", files.id))?;
+    store.put(&pending, PutPayload::new()).await?;
     files.show().await?;
+    lake_proto::point::reached("files-shown");
     if found == Found::Replace {
         there.retain(|path| {
             !is_dynamic || folders_above(path.as_ref()).any(|folder| files.folders.contains_key(folder))
         });
+        store.put(&pending, PutPayload::from(relative_lines(&there, &root))).await?;
+        lake_proto::point::reached("files-replaced");
         if local.is_some() {
             there = stop_at_links(&there, &root, files.folders.keys().map(String::as_str))?;
         }
@@ -114,6 +119,7 @@ pub async fn save(stores: &Stores, to: &FolderTarget, found: Found, rows: Sendab
             remove_empty_folders(&there, &root);
         }
     }
+    remove_objects(store.as_ref(), vec![pending]).await?;
     if marks_success {
         store.put(&marker, PutPayload::new()).await?;
     }
@@ -180,6 +186,12 @@ fn escape(text: &str) -> String {
 
 fn object_path(key: &str) -> Result<Path> {
     Path::parse(key).map_err(|error| EngineError::invalid("object-path", format!("'{key}' cannot be written: {error}")))
+}
+
+/// A line for each path, without `root`.
+fn relative_lines(paths: &[Path], root: &str) -> String {
+    let below = paths.iter().filter_map(|path| path.as_ref().strip_prefix(root));
+    below.flat_map(|path| [path.trim_start_matches('/'), "\n"]).collect()
 }
 
 /// From the innermost.

@@ -8,6 +8,7 @@ use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
 use regex::Regex;
 use url::Url;
 
+use super::pending::PendingWrites;
 use super::{Location, Options};
 use crate::glob::{expand_braces, is_hidden, is_unfinished};
 use crate::input::OpenFile;
@@ -44,23 +45,33 @@ pub(super) fn split_name(key: &str) -> (&str, &str) {
 ///
 /// # Errors
 /// `not-found` (code `source-files`) for a path that matches nothing; `invalid-job` for options; the store's class.
-pub(super) async fn list(locations: &[Location], options: &Options) -> Result<Vec<ListedFile>> {
-    let mut files = Vec::new();
+pub(super) async fn list(
+    locations: &[Location],
+    options: &Options,
+    warnings: &mut Vec<String>,
+) -> Result<Vec<ListedFile>> {
+    let (mut files, mut pending) = (Vec::new(), PendingWrites::default());
     for location in locations {
-        files.extend(Box::pin(list_one(location, options)).await?);
+        files.extend(Box::pin(list_one(location, options, &mut pending, warnings)).await?);
     }
     let names = options.get("pathGlobFilter").map(name_pattern).transpose()?;
     let (after, before) = (bound_ms(options, "modifiedAfter")?, bound_ms(options, "modifiedBefore")?);
     files.retain(|listed| {
         let file = &listed.open.file;
         names.as_ref().is_none_or(|names| names.is_match(split_name(&file.key).1))
+            && !pending.hides(file)
             && after.is_none_or(|after| file.modified_ms > after)
             && before.is_none_or(|before| file.modified_ms < before)
     });
     Ok(files)
 }
 
-async fn list_one(location: &Location, options: &Options) -> Result<Vec<ListedFile>> {
+async fn list_one(
+    location: &Location,
+    options: &Options,
+    pending: &mut PendingWrites,
+    warnings: &mut Vec<String>,
+) -> Result<Vec<ListedFile>> {
     let (base, pattern) = split_pattern(&location.url)?;
     let (store, prefix) = (location.stores.store(&base)?, Stores::path(&base)?);
     let listed = |file: SourceFile, root: &str| ListedFile {
@@ -70,7 +81,11 @@ async fn list_one(location: &Location, options: &Options) -> Result<Vec<ListedFi
         partition: Vec::new(),
     };
     let alone = |file: SourceFile| listed(file.clone(), split_name(&file.key).0);
+    if !pattern.is_empty() || prefix.filename().is_some_and(|name| name.contains('=')) {
+        pending.read_above(store.as_ref(), &prefix).await?;
+    }
     if options.is_lenient() && pattern.contains("**") {
+        warnings.push("** matches any depth here, and one name in Spark: use recursiveFileLookup".to_owned());
         let found = listing::list(&location.stores, &location.url).await?;
         return Ok(found.files.into_iter().map(alone).collect());
     }
@@ -93,6 +108,7 @@ async fn list_one(location: &Location, options: &Options) -> Result<Vec<ListedFi
     for folder in &folders {
         let below: Vec<ObjectMeta> = store.list(Some(folder)).try_collect().await?;
         exists |= !below.is_empty();
+        pending.read(store.as_ref(), &below).await?;
         let below = below.into_iter().filter(|meta| meta.location != *folder);
         files.extend(below.map(|meta| listed(SourceFile::new(meta), folder.as_ref())));
     }
@@ -102,10 +118,15 @@ async fn list_one(location: &Location, options: &Options) -> Result<Vec<ListedFi
         let message = format!("Path does not exist: {}; check it, or whether its writer has run", location.url);
         return Err(EngineError::not_found("source-files", message));
     }
-    keep_visible(files, &prefix, options)
+    keep_visible(files, &prefix, options, warnings)
 }
 
-fn keep_visible(mut files: Vec<ListedFile>, prefix: &Path, options: &Options) -> Result<Vec<ListedFile>> {
+fn keep_visible(
+    mut files: Vec<ListedFile>,
+    prefix: &Path,
+    options: &Options,
+    warnings: &mut Vec<String>,
+) -> Result<Vec<ListedFile>> {
     let has_name = |file: &ListedFile, is_meant: &dyn Fn(&str) -> bool| {
         file.open.file.key.get(prefix.as_ref().len()..).unwrap_or_default().split('/').any(is_meant)
     };
@@ -115,9 +136,12 @@ fn keep_visible(mut files: Vec<ListedFile>, prefix: &Path, options: &Options) ->
         let message = format!("'{table}' is a Delta table, whose files hold deleted rows too: use format(\"delta\")");
         return Err(EngineError::invalid("source-format", message));
     }
-    let is_left_out =
-        |name: &str| is_hidden(name) || name.ends_with("._COPYING_") || (options.is_lenient() && is_unfinished(name));
-    files.retain(|file| !has_name(file, &is_left_out));
+    files.retain(|file| !has_name(file, &|name: &str| is_hidden(name) || name.ends_with("._COPYING_")));
+    let count = files.len();
+    files.retain(|file| !(options.is_lenient() && has_name(file, &|name: &str| is_unfinished(name))));
+    if files.len() < count {
+        warnings.push("files such as *.tmp and *.part are left out, which Spark reads: rename them".to_owned());
+    }
     files.sort_by(|one, other| one.open.file.key.cmp(&other.open.file.key));
     Ok(files)
 }

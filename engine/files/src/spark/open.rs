@@ -12,9 +12,9 @@ use lake_engine_stores::{Stores, parse_url};
 use lake_job::{FileFormat, FilesSource, ParseMode};
 
 use super::listing::{self, ListedFile};
-use super::rows::RowPlan;
+use super::rows::{RowPlan, mode};
 use super::scan::{ColumnSource, SparkScan};
-use super::{FileTable, Format, Options, csv, json, partitions, text, types};
+use super::{FileTable, Format, Options, Strictness, csv, json, partitions, text, types};
 use crate::exec::ScanSpec;
 use crate::input::OpenFile;
 use crate::parquet::{self, Footer};
@@ -56,7 +56,7 @@ pub struct ReadRequest {
 /// when there is neither a file nor a schema; `data-quality` for files that are not of the format; the store's class.
 pub async fn open(mut request: ReadRequest) -> Result<(FileTable, Vec<String>)> {
     let mut warnings = Vec::new();
-    let mut files = listing::list(&request.locations, &request.options).await?;
+    let mut files = listing::list(&request.locations, &request.options, &mut warnings).await?;
     let partitions = Schema::new(partitions::discover(&mut files, &request, &mut warnings)?);
     let has_files = files.iter().any(|file| file.open.file.size > 0 || request.format != Format::Parquet);
     files.retain(|file| file.open.file.size > 0);
@@ -81,6 +81,9 @@ pub async fn open(mut request: ReadRequest) -> Result<(FileTable, Vec<String>)> 
         (None, Format::Parquet) => parquet_schema(&files, &footers, &request.options, &mut warnings)?,
     };
     check(&data, &request)?;
+    if request.options.is_lenient() {
+        warnings.extend(leniencies(&data, &request));
+    }
     let (schema, sources) = with_partitions(&data, &partitions, declared.as_ref());
     let ReadRequest { format, locations, options, .. } = request;
     let table = FileTable {
@@ -101,7 +104,7 @@ impl FileTable {
     /// # Errors
     /// As [`open`].
     pub async fn is_unchanged(&self) -> Result<bool> {
-        let now = listing::list(&self.locations, &self.scan.options).await?;
+        let now = listing::list(&self.locations, &self.scan.options, &mut Vec::new()).await?;
         let version = |file: &ListedFile| (file.open.name.clone(), file.open.file.size, file.open.file.etag.clone());
         let now: BTreeSet<_> = now.iter().map(version).collect();
         Ok(self.files.iter().all(|file| now.contains(&version(file))))
@@ -185,6 +188,27 @@ fn check(data: &Schema, request: &ReadRequest) -> Result<()> {
         Format::Json => json::JsonDecoder::new(RowPlan::new(data, &[], options)?, options).map(|_| ()),
         Format::Parquet | Format::Text => Ok(()),
     }
+}
+
+/// Warnings for options that Spark refuses, or whose defaults are others there.
+fn leniencies(data: &Schema, request: &ReadRequest) -> Vec<String> {
+    let mut strict = request.clone();
+    strict.options.strictness = Strictness::Spark;
+    let options = &strict.options;
+    let flags = ["header", "inferSchema", "mergeSchema", "multiLine", "recursiveFileLookup", "wholetext"];
+    let refusal = check(data, &strict).err().or_else(|| flags.iter().find_map(|name| options.flag(name, false).err()));
+    let mut warnings: Vec<String> = refusal.iter().map(|error| format!("Spark refuses this read: {error}")).collect();
+    if request.format == Format::Csv && options.get("escape").is_none() {
+        warnings.push("unlike in Spark, \"\" within a quoted CSV field is one quote: set the option escape".to_owned());
+    }
+    let shows_faults =
+        mode(options) != ParseMode::Permissive || data.column_with_name(options.corrupt_column()).is_some();
+    if matches!(request.format, Format::Csv | Format::Json) && shows_faults && options.get("columnPruning").is_none() {
+        let remedy = "set spark.sql.csv.parser.columnPruning.enabled";
+        warnings
+            .push(format!("unlike in Spark, malformed values count in columns that a query does not use: {remedy}"));
+    }
+    warnings
 }
 
 /// Partition columns follow those of the files. One that the files have, too, stays in its place and gets the folder's value.

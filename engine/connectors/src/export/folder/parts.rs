@@ -25,7 +25,8 @@ pub(super) struct PartFiles<'a> {
     to: &'a FolderTarget,
     /// The local folder in which files wait.
     staging: Option<String>,
-    id: Uuid,
+    /// It is in the name of each file.
+    pub(super) id: Uuid,
     max_rows: usize,
     open: Option<OpenPart>,
     uploads: Vec<Box<dyn MultipartUpload>>,
