@@ -7,22 +7,22 @@ use arrow::array::{
     TimestampMicrosecondArray,
 };
 use arrow::compute::{CastOptions, cast, cast_with_options};
-use arrow::datatypes::{DataType, Date32Type, Float64Type, TimeUnit, TimestampMicrosecondType};
+use arrow::datatypes::{DataType, Date32Type, FieldRef, Float64Type, TimeUnit, TimestampMicrosecondType};
 use arrow::util::display::FormatOptions;
 use datafusion::common::exec_err;
 use datafusion::error::Result;
-use datafusion::logical_expr::ScalarUDF;
+use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::{MICROS_PER_DAY, Zone, day_of};
 
 use super::arguments::{Kind, takes};
 use super::call::{Call, OnError};
-use super::function::{function, gives_type_of};
+use super::function::{argument_type, function, gives_type_of};
 use super::rounding::unscaled;
 use super::times::wall_clock;
 use super::written;
-use crate::{legacy_casts, string_casts};
+use crate::{legacy_casts, string_casts, variant_type};
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     // The second argument is a NULL of the type that is wanted.
@@ -31,11 +31,38 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             Conversion { zone: call.zone()?, on_error, mode: EvalMode::Ansi }.of(&call.array(0)?, call.gives())
         })
     };
+    let renamed = |arguments: &ReturnFieldArgs<'_>| -> Result<DataType> {
+        Ok(with_field_names(argument_type(arguments, 0)?, argument_type(arguments, 1)?))
+    };
     vec![
+        function("fields_by_position", takes(2, &[Kind::Any, Kind::Any]), renamed, |call| {
+            convert(call, &call.array(0)?, call.gives())
+        }),
+        // It marks the argument of a cast whose fields keep their names.
+        function("fields_by_name", takes(1, &[Kind::Any]), gives_type_of(0), |call| call.array(0)),
         converted("converted", OnError::Fail),
         converted("try_converted", OnError::Null),
         function("without_exponent", takes(1, &[Kind::Text]), gives_type_of(0), without_exponents),
     ]
+}
+
+/// The type with the names that the structs of `named` have at the same positions. A struct with another number of fields keeps its own.
+pub fn with_field_names(kind: &DataType, named: &DataType) -> DataType {
+    let child = |own: &FieldRef, other: &FieldRef| {
+        own.as_ref().clone().with_data_type(with_field_names(own.data_type(), other.data_type()))
+    };
+    match (kind, named) {
+        (DataType::Struct(own), DataType::Struct(others)) if own.len() == others.len() && *kind != variant_type() => {
+            DataType::Struct(
+                own.iter().zip(others).map(|(own, other)| child(own, other).with_name(other.name())).collect(),
+            )
+        }
+        (DataType::List(own), DataType::List(other)) => DataType::List(Arc::new(child(own, other))),
+        (DataType::Map(own, is_sorted), DataType::Map(other, _)) => {
+            DataType::Map(Arc::new(child(own, other)), *is_sorted)
+        }
+        _ => kind.clone(),
+    }
 }
 
 /// `1.5E-2` as `0.015`, because Arrow reads no decimals with an exponent. Other texts stay as they are.

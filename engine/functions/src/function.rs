@@ -55,6 +55,10 @@ impl Names {
     /// The name of a column that a call makes.
     pub(super) fn column(&self, arguments: &[Expr]) -> String {
         let arguments: Vec<String> = arguments.iter().map(|argument| argument.schema_name().to_string()).collect();
+        // A cast has the name of its value, and this call is a part of one.
+        if let ("fields_by_position", Some(value)) = (self.first(), arguments.first()) {
+            return value.clone();
+        }
         format!("{}({})", self.first(), arguments.join(", "))
     }
 }

@@ -85,7 +85,7 @@ pub use self::aggregates::{checked_sum, rounded_average, try_average, try_sum};
 pub use self::arrays::ALL_FIELDS;
 pub use self::column_patterns::ColumnPattern;
 pub use self::conditions::{case, common_type};
-pub use self::converted::is_converted;
+pub use self::converted::{is_converted, with_field_names};
 pub use self::ddl::{read as read_type, write as write_type};
 pub use self::pattern::legacy::legacy_pattern_prefix;
 pub use self::patterns::pattern_check;

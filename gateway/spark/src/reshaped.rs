@@ -63,7 +63,11 @@ impl Writer<'_> {
             let found = input.columns().iter().find(|column| same(&column.name, &field.name));
             match found {
                 Some(column) => items.add(
-                    &format!("CAST({} AS {kind})", column.sql),
+                    &format!(
+                        "CAST({}({}) AS {kind})",
+                        if kind.contains('<') { "fields_by_name" } else { "" },
+                        column.sql
+                    ),
                     Column { name: field.name.clone(), ..column.clone() },
                 ),
                 None if field.nullable => items.add(&format!("CAST(NULL AS {kind})"), Column::new(&field.name)),

@@ -15,15 +15,36 @@ use datafusion::logical_expr::{
     Between, BinaryExpr, Cast, Expr, ExprSchemable, Operator, ScalarUDF, TryCast, WindowFrameBound, WindowFrameUnits,
     binary_expr, cast, lit, try_cast,
 };
+use datafusion::sql::sqlparser::ast::{Expr as Sql, Value};
 use lake_engine_base::zone::MICROS_PER_SECOND;
-use lake_engine_functions::{case, common_type, is_converted, timestamp, variant_type, wall_clock, write_type};
+use lake_engine_functions::{
+    case, common_type, is_converted, timestamp, variant_type, wall_clock, with_field_names, write_type,
+};
 use lake_engine_optimizer::comparisons::compares;
 
+use super::expressions;
 use super::known::Known;
+
+const BY_POSITION: &str = "fields_by_position";
+const BY_NAME: &str = "fields_by_name";
 
 /// CASE and functions that choose one of several values or compare them, by their names in plans.
 const CHOOSING: [&str; 7] =
     ["spark_case", "spark_coalesce", "spark_equal_null", "spark_greatest", "spark_least", "spark_nvl", "spark_nvl2"];
+
+/// Has a written cast of structs take fields by position. In a plan it looks like the casts of writes, which go by name.
+pub(super) fn rename_fields(node: &mut Sql) {
+    let Sql::Cast { expr, data_type, .. } = node else { return };
+    let is_settled = match &**expr {
+        Sql::Function(function) => [BY_POSITION, BY_NAME].contains(&expressions::name(function).as_str()),
+        other => matches!(other, Sql::Value(_)),
+    };
+    if !is_settled && data_type.to_string().contains("STRUCT<") {
+        let named = expressions::cast(Sql::Value(Value::Null.with_empty_span()), data_type.clone());
+        let value = Sql::clone(expr);
+        **expr = expressions::call(BY_POSITION, vec![value, named]);
+    }
+}
 
 /// Rewrites casts before types are coerced.
 #[derive(Debug)]
@@ -43,6 +64,7 @@ impl FunctionRewrite for Casts {
             Expr::BinaryExpr(BinaryExpr { left, op, right }) if compares(op) => {
                 let left = self.beside(*left, &right, schema)?;
                 let right = self.beside(*right, &left, schema)?;
+                let right = self.by_position(right, &left, schema)?;
                 Ok(Transformed::yes(binary_expr(left, op, right)))
             }
             Expr::Between(Between { expr, negated, low, high }) => {
@@ -54,7 +76,8 @@ impl FunctionRewrite for Casts {
             }
             Expr::InList(InList { expr, list, negated }) => {
                 let expr = list.iter().try_fold(*expr, |expr, value| self.beside(expr, value, schema))?;
-                let list = list.into_iter().map(|value| self.beside(value, &expr, schema)).collect::<Result<_>>()?;
+                let aligned = |value: Expr| self.by_position(self.beside(value, &expr, schema)?, &expr, schema);
+                let list = list.into_iter().map(aligned).collect::<Result<_>>()?;
                 Ok(Transformed::yes(Expr::InList(InList { expr: Box::new(expr), list, negated })))
             }
             Expr::ScalarFunction(ScalarFunction { func, args }) if CHOOSING.contains(&func.name()) => {
@@ -114,6 +137,16 @@ impl Casts {
             }
             Ok(kind) if kind.is_string() || matches!(kind, DataType::Date32 | DataType::Timestamp(_, None)) => {
                 self.functions.call("to_timestamp", vec![value])
+            }
+            _ => Ok(value),
+        }
+    }
+
+    /// A struct with the field names of the one that it is compared with. The engine would pair fields by name.
+    fn by_position(&self, value: Expr, other: &Expr, schema: &DFSchema) -> Result<Expr> {
+        match (value.get_type(schema), other.get_type(schema)) {
+            (Ok(kind), Ok(named)) if with_field_names(&kind, &named) != kind => {
+                self.functions.call(BY_POSITION, vec![value, lit(ScalarValue::try_from(&named)?)])
             }
             _ => Ok(value),
         }

@@ -17,8 +17,8 @@ use lake_job::Language;
 use lake_job::walk::{Tree, walk_mut};
 
 use super::{
-    aliases, as_of_joins, cast_names, counted_sets, expressions, intervals, named_windows, pivots, selects, stars,
-    time_windows, unions, views,
+    aliases, as_of_joins, cast_names, casts, counted_sets, expressions, intervals, named_windows, pivots, selects,
+    stars, time_windows, unions, views,
 };
 
 /// Rewrites a query or an expression.
@@ -166,6 +166,7 @@ impl VisitorMut for Constructs<'_> {
         }
         let rewritten = expressions::rewrite(node);
         expressions::type_case(node);
+        casts::rename_fields(node);
         intervals::show(node);
         going_on(rewritten)
     }
