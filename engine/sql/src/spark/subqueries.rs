@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
-use datafusion::common::{Column, ScalarValue};
+use datafusion::common::{Column, DFSchema, ScalarValue};
 use datafusion::error::Result;
 use datafusion::functions_aggregate::expr_fn::{count, first_value};
 use datafusion::logical_expr::expr::{Exists, InSubquery};
@@ -38,7 +38,11 @@ impl OptimizerRule for MarkedRows {
 
     fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
         let input = match &plan {
-            LogicalPlan::Filter(filter) if !split_conjunction(&filter.predicate).into_iter().all(is_planned) => {
+            LogicalPlan::Filter(filter)
+                if !split_conjunction(&filter.predicate)
+                    .into_iter()
+                    .all(|part| is_planned(part, filter.input.schema())) =>
+            {
                 &filter.input
             }
             LogicalPlan::Projection(Projection { input, expr, .. }) if expr.iter().any(has_subquery) => input,
@@ -68,13 +72,23 @@ fn has_subquery(value: &Expr) -> bool {
 }
 
 /// Whether DataFusion is right about a whole condition of WHERE.
-fn is_planned(condition: &Expr) -> bool {
+fn is_planned(condition: &Expr, schema: &DFSchema) -> bool {
     let plain = if let Expr::Not(inner) = condition { inner.as_ref() } else { condition };
     match plain {
-        // Only a join with a key looks out for NULL, and a constant makes no key.
-        Expr::InSubquery(found) if found.subquery.outer_ref_columns.is_empty() && found.expr.any_column_refs() => true,
+        Expr::InSubquery(found)
+            if found.subquery.outer_ref_columns.is_empty() && is_null_aware(&found.expr, schema) =>
+        {
+            true
+        }
         _ => is_false_as_null(condition),
     }
+}
+
+/// Only a join with a key looks out for NULL, and only when a column of the key is nullable. A constant makes no key.
+fn is_null_aware(value: &Expr, schema: &DFSchema) -> bool {
+    let is_nullable = |value: &Expr| value.nullable(schema).unwrap_or(true);
+    let has_nullable_column = value.column_refs().into_iter().any(|column| is_nullable(&Expr::Column(column.clone())));
+    value.any_column_refs() && (has_nullable_column || !is_nullable(value))
 }
 
 /// Whether the same rows are kept where each IN is false in the place of NULL.
