@@ -38,7 +38,7 @@ mod total;
 mod variant_schema;
 mod vectors;
 
-pub use self::total::{checked_sum, rounded_average, try_average, try_sum};
+pub use self::total::{checked_sum, is_wide_decimal, rounded_average, try_average, try_sum};
 
 pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
     let also = |function: Arc<AggregateUDF>, names: &[&'static str]| {

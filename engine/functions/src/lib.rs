@@ -81,7 +81,7 @@ mod xor_shift;
 mod xpath;
 mod zone_names;
 
-pub use self::aggregates::{checked_sum, rounded_average, try_average, try_sum};
+pub use self::aggregates::{checked_sum, is_wide_decimal, rounded_average, try_average, try_sum};
 pub use self::arrays::ALL_FIELDS;
 pub use self::column_patterns::ColumnPattern;
 pub use self::conditions::{case, common_type};

@@ -22,13 +22,16 @@ use datafusion::logical_expr::{
 
 use self::finish::{COUNTED, Finish, Measure};
 use self::moving::Moving;
+pub use self::wide::is_wide_decimal;
+use self::wide::{WideSum, WideSums};
 use crate::arguments::{Kind, cast_type};
 use crate::call::OnError;
 
 mod finish;
 mod moving;
+mod wide;
 
-/// `sum` of integers; queries do not call it by a name of its own.
+/// `sum` of integers and wide decimals; queries do not call it by a name of its own.
 pub fn checked_sum() -> Arc<AggregateUDF> {
     total("spark_sum", &[], Measure::Sum, OnError::Fail)
 }
@@ -95,6 +98,10 @@ impl Total {
         (!gives.is_floating()).then(|| Finish { measure, on_error, gives: gives.clone() })
     }
 
+    fn is_wide_sum(&self, inputs: &[FieldRef]) -> bool {
+        self.measure == Measure::Sum && inputs.iter().any(|field| is_wide_decimal(field.data_type()))
+    }
+
     /// A counter of one group, made by `make`.
     fn one(
         &self,
@@ -104,9 +111,15 @@ impl Total {
         let (function, finish) = (self.inner(), self.finish(arguments.return_type()));
         let inputs = self.inputs(arguments.expr_fields);
         let return_field = function.return_field(&inputs)?;
-        let inner = make(&function, AccumulatorArgs { return_field, expr_fields: &inputs, ..arguments })?;
+        let (is_wide, is_distinct) = (self.is_wide_sum(&inputs), arguments.is_distinct);
+        let inner: Box<dyn Accumulator> = if is_wide && !is_distinct {
+            Box::new(WideSum::new(return_field.data_type().clone()))
+        } else {
+            make(&function, AccumulatorArgs { return_field, expr_fields: &inputs, ..arguments })?
+        };
+        let finishes_state = is_wide || self.measure == Measure::Average;
         Ok(match finish {
-            Some(finish) => Box::new(One { inner, finish }),
+            Some(finish) => Box::new(One { inner, finish, finishes_state }),
             None => inner,
         })
     }
@@ -179,8 +192,11 @@ impl AggregateUDFImpl for Total {
         let (function, finish) = (self.inner(), self.finish(arguments.return_type()));
         let inputs = self.inputs(arguments.expr_fields);
         let return_field = function.return_field(&inputs)?;
-        let inner =
-            function.create_groups_accumulator(AccumulatorArgs { return_field, expr_fields: &inputs, ..arguments })?;
+        let inner: Box<dyn GroupsAccumulator> = if self.is_wide_sum(&inputs) {
+            Box::new(WideSums::new(return_field.data_type().clone()))
+        } else {
+            function.create_groups_accumulator(AccumulatorArgs { return_field, expr_fields: &inputs, ..arguments })?
+        };
         Ok(match finish {
             Some(finish) => Box::new(Many { inner, finish }),
             None => inner,
@@ -209,6 +225,8 @@ impl AggregateUDFImpl for Total {
 struct One {
     inner: Box<dyn Accumulator>,
     finish: Finish,
+    /// Whether the result comes from the state of `inner`, whose own result would be cut or wrap around.
+    finishes_state: bool,
 }
 
 impl Accumulator for One {
@@ -233,10 +251,7 @@ impl Accumulator for One {
     }
 
     fn evaluate(&mut self) -> Result<ScalarValue> {
-        let parts = match self.finish.measure {
-            Measure::Sum | Measure::Distinct => vec![self.inner.evaluate()?],
-            Measure::Average => self.inner.state()?,
-        };
+        let parts = if self.finishes_state { self.inner.state()? } else { vec![self.inner.evaluate()?] };
         if let Some(result) = self.finish.result(&parts) {
             return Ok(result);
         }

@@ -1,7 +1,8 @@
 //! Counts and sums of a batch that has few groups. Pure.
 //!
-//! Sums wrap around as DataFusion's do, so their order does not matter. That is why floating-point numbers are not here.
+//! Sums of 64 bits wrap around as DataFusion's do, so their order does not matter. That is why floating-point numbers are not here.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, Decimal128Array, Int64Array, UInt64Array};
@@ -37,7 +38,8 @@ impl<'a> Totals<'a> {
         Self { numbers, groups, rows: None, sums: Vec::new() }
     }
 
-    /// The state of the function, with a row for each group. `None` for sums of other types than `Int64` and `Decimal128`.
+    /// The state of the function, with a row for each group. `None` for sums of other types than `Int64` and `Decimal128`,
+    /// and for those that overflow 128 bits.
     pub fn state(&mut self, total: &Total, values: &ArrayRef) -> Option<Vec<ArrayRef>> {
         let (Total::Sum(kind) | Total::Average(kind)) = total else {
             let counts: ArrayRef = Arc::new(Int64Array::from(self.counts(values)));
@@ -75,20 +77,27 @@ impl<'a> Totals<'a> {
         let sums = match values.as_primitive_opt::<Int64Type>() {
             Some(integers) => self.summed::<i64>(integers.values(), values.as_ref()),
             None => self.summed::<i128>(values.as_primitive_opt::<Decimal128Type>()?.values(), values.as_ref()),
-        };
+        }?;
         self.sums.push((Arc::clone(values), sums.clone()));
         Some(sums)
     }
 
     /// What lies under NULLs is added, too, and then taken away.
-    fn summed<T: Copy + Into<i128>>(&self, values: &[T], column: &dyn Array) -> Vec<i128> {
+    fn summed<T: Copy + Into<i128>>(&self, values: &[T], column: &dyn Array) -> Option<Vec<i128>> {
         let wide = |value: T| -> i128 { value.into() };
-        let mut sums = in_turns(values, self.numbers, self.groups, wide, i128::wrapping_add);
+        let has_overflowed = Cell::new(false);
+        let checked = |(sum, overflows): (i128, bool)| {
+            // Narrower values cannot overflow, and their loop has no check.
+            has_overflowed.set(has_overflowed.get() | (overflows && size_of::<T>() == size_of::<i128>()));
+            sum
+        };
+        let add = |sum: i128, value: i128| checked(sum.overflowing_add(value));
+        let mut sums = in_turns(values, self.numbers, self.groups, wide, add);
         for_nulls(column, |row| {
             let sum = &mut sums[self.numbers[row]];
-            *sum = sum.wrapping_sub(wide(values[row]));
+            *sum = checked(sum.overflowing_sub(wide(values[row])));
         });
-        sums
+        (!has_overflowed.get()).then_some(sums)
     }
 }
 

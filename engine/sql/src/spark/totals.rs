@@ -1,4 +1,4 @@
-//! `sum` of integers, `avg` of decimals, and both of doubles over a frame that moves, where DataFusion's give another answer
+//! `sum` of integers and wide decimals, `avg` of decimals, and both of doubles over a frame that moves, where DataFusion's give another answer
 //! than Spark 4. Pure.
 //!
 //! An average is replaced where types are known first. A sum stays DataFusion's until queries are optimized: a rule of that
@@ -16,7 +16,7 @@ use datafusion::logical_expr::expr_rewriter::{FunctionRewrite, NamePreserver};
 use datafusion::logical_expr::{AggregateUDF, Expr, ExprSchemable, LogicalPlan, WindowFunctionDefinition, cast};
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use lake_engine_base::dialect::EvalMode;
-use lake_engine_functions::{checked_sum, rounded_average};
+use lake_engine_functions::{checked_sum, is_wide_decimal, rounded_average};
 
 /// The functions; every process that decodes plans must know them.
 pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
@@ -112,7 +112,8 @@ fn average(function: &AggregateUDF, arguments: &[Expr], schema: &DFSchema) -> Op
 }
 
 fn sum(function: &AggregateUDF, arguments: &[Expr], schema: &DFSchema) -> Option<Arc<AggregateUDF>> {
-    (function.name() == "sum" && arguments.first()?.get_type(schema).ok()?.is_signed_integer()).then(checked_sum)
+    let may_wrap = |kind: DataType| kind.is_signed_integer() || is_wide_decimal(&kind);
+    (function.name() == "sum" && may_wrap(arguments.first()?.get_type(schema).ok()?)).then(checked_sum)
 }
 
 fn moving(function: &AggregateUDF, call: &WindowFunctionParams, schema: &DFSchema) -> Option<Arc<AggregateUDF>> {

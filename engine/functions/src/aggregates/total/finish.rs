@@ -52,6 +52,10 @@ impl Finish {
             ([ScalarValue::Decimal128(Some(sum), ..)], DataType::Int64) => {
                 i64::try_from(*sum).ok().map(|sum| ScalarValue::Int64(Some(sum)))
             }
+            ([ScalarValue::Decimal128(Some(sum), ..)], DataType::Decimal128(precision, scale)) => {
+                let is_valid = Decimal128Type::is_valid_decimal_precision(*sum, *precision);
+                is_valid.then(|| ScalarValue::Decimal128(Some(*sum), *precision, *scale))
+            }
             (
                 [ScalarValue::UInt64(Some(count)), ScalarValue::Decimal128(Some(sum), _, known)],
                 DataType::Decimal128(precision, scale),
@@ -70,7 +74,10 @@ impl Finish {
     /// When one is too large for its type, and that is an error.
     pub(super) fn results(&self, parts: &[ArrayRef]) -> Result<ArrayRef> {
         let (found, is_complete) = match (parts, &self.gives) {
-            ([sums], DataType::Decimal128(precision, _)) if self.measure == Measure::Sum => {
+            ([lists], _) if self.measure == Measure::Sum && lists.data_type().is_nested() => {
+                return self.results(&[counted(lists)?.1]);
+            }
+            ([sums], DataType::Decimal128(precision, _)) if matches!(sums.data_type(), DataType::Decimal128(..)) => {
                 let found = sums.as_primitive::<Decimal128Type>().null_if_overflow_precision(*precision);
                 let is_complete = found.null_count() == sums.null_count();
                 // It has lost its digits after the point.
