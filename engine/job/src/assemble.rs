@@ -192,6 +192,7 @@ fn ansi(job: &spec::Job, root: &Node, lowering: &mut Lowering<'_>) -> bool {
         let message = "'ansi' goes with version = 2; in version 1 write TRY_CAST where a cast may fail";
         lowering.error(node.key_place("ansi"), Code::KeyCombination, "job.ansi", message);
     }
+    lowering.declared.is_spark_3 = job.ansi == Some(false);
     job.ansi.unwrap_or(true)
 }
 

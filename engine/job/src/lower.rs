@@ -60,6 +60,8 @@ pub(crate) struct Declared {
     pub(crate) clickhouses: BTreeSet<String>,
     /// Sources of which the changes are read; known when all sources are.
     pub(crate) followed: BTreeSet<String>,
+    /// Whether the job says `ansi = false`, which stands for the SQL of Spark 3.
+    pub(crate) is_spark_3: bool,
     /// False when an entry has no readable name.
     pub(crate) is_complete: bool,
 }
@@ -90,6 +92,11 @@ impl Declared {
 }
 
 impl Lowering<'_> {
+    /// A query or condition of the job, with its strings as the engine reads them.
+    pub(crate) fn with_plain_strings(&self, text: &str) -> String {
+        if self.declared.is_spark_3 { sql::drop_doubled_quotes(text) } else { text.to_owned() }
+    }
+
     pub(crate) fn error(&mut self, place: &Place, code: Code, key: &str, message: impl Into<String>) {
         self.report.push(place.error(code, key, message));
     }

@@ -6,6 +6,7 @@
 mod chains;
 mod columns;
 mod distinct;
+mod doubled_quotes;
 mod models;
 mod older;
 mod pipes;
@@ -28,6 +29,7 @@ use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 pub use self::chains::unchained;
 pub use self::columns::{MAKE_ROWS, Unnamed, unnamed_columns};
 pub use self::distinct::bind_distinct;
+pub use self::doubled_quotes::{drop_doubled_quotes, escape_doubled_quotes};
 pub(crate) use self::models::MODELS;
 pub use self::models::{ASK_MODELS, DRIFT, DRIFT_BY_FEATURE, PREDICT};
 pub(crate) use self::older::older_of;

@@ -143,6 +143,7 @@ impl Client {
     pub(super) fn set_kind(&self, client_type: &str) {
         self.is_python.store(client_type.starts_with("_SPARK_CONNECT_PYTHON"), Ordering::Relaxed);
         let mut settings = self.settings();
+        settings.is_before_4_1 |= ["spark/3.", "spark/4.0."].iter().any(|version| client_type.contains(version));
         if !settings.is_spark_3 && client_type.split_whitespace().any(|word| word.starts_with("spark/3.")) {
             let mut changed = settings.clone();
             changed.is_spark_3 = true;

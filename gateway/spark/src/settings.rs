@@ -6,6 +6,7 @@ mod commands;
 mod table;
 mod verdict;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use lake_proto::{ErrorClass, Fault};
@@ -31,6 +32,9 @@ pub(super) const OVERWRITE: &str = "spark.sql.sources.partitionOverwriteMode";
 /// The setting for what becomes of a map that gets a key twice.
 pub(super) const MAP_KEYS: &str = "spark.sql.mapKeyDedupPolicy";
 
+/// The setting for whether `'o''neil'` is two strings.
+const JOINED_STRINGS: &str = "spark.sql.legacy.consecutiveStringLiterals.enabled";
+
 /// What a client has set.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Settings {
@@ -39,6 +43,8 @@ pub(super) struct Settings {
     initial: BTreeMap<String, String>,
     /// Whether the client is of Spark 3, where ANSI mode is off by default.
     pub(super) is_spark_3: bool,
+    /// Whether the client is older than Spark 4.1, which has no doubled quotes in strings.
+    pub(super) is_before_4_1: bool,
     /// Whether files without a format are Parquet, as in Spark. A shared gateway takes them for Delta tables.
     is_private: bool,
 }
@@ -53,9 +59,17 @@ impl Settings {
         match self.own.get(key) {
             Some(value) => Some(value.as_str()),
             None if key == ANSI && self.is_spark_3 => Some("false"),
+            None if key == JOINED_STRINGS && self.is_before_4_1 => Some("true"),
             None if key == "spark.sql.sources.default" && self.is_private => Some("parquet"),
             None => Setting::find(key).default_value(),
         }
+    }
+
+    /// SQL of the client, with its strings as the engine reads them.
+    pub(super) fn with_plain_strings<'a>(&self, sql: Cow<'a, str>) -> Cow<'a, str> {
+        let is_joined = (sql.contains("''") || sql.contains("\"\""))
+            && self.get(JOINED_STRINGS).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
+        if is_joined { Cow::Owned(lake_job::drop_doubled_quotes(&sql)) } else { sql }
     }
 
     /// Those that the client has set.

@@ -322,7 +322,10 @@ fn sql_input(text: &Text, key: &'static str, lowering: &mut Lowering<'_>) -> Opt
             let references = reads.into_iter().map(reference).collect();
             let begins = text.place_at(0);
             let column = begins.position().column.max(1);
-            Some((TableInput::Sql { text: text.text.clone(), origin: origin(&begins), column }, references))
+            Some((
+                TableInput::Sql { text: lowering.with_plain_strings(&text.text), origin: origin(&begins), column },
+                references,
+            ))
         }
         Err(problem) => {
             lowering.sql_problem(text, key, problem);

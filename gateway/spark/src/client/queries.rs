@@ -48,7 +48,7 @@ impl Client {
     /// # Errors
     /// `invalid-job` for a path where no table can be; those of the store.
     pub(crate) async fn named<'a>(&self, text: &'a str) -> Result<Cow<'a, str>, Fault> {
-        let text = with_table_names(text);
+        let text = self.settings().with_plain_strings(with_table_names(text));
         let foreign = foreign(&text);
         if foreign.is_empty() {
             return Ok(text);
@@ -86,7 +86,9 @@ impl Client {
     ///
     /// # Errors
     /// What is wrong with the rows or the table; those of the store.
-    pub(crate) async fn write(&self, table: &str, query: &str, write: TableWrite) -> Result<(), Fault> {
+    pub(crate) async fn write(&self, table: &str, query: &str, mut write: TableWrite) -> Result<(), Fault> {
+        write.replace_where =
+            write.replace_where.take().map(|sql| self.settings().with_plain_strings(Cow::Owned(sql)).into_owned());
         self.check_statement(&format!("INSERT INTO {table} {query}"))?;
         let (table, query) = (self.named(table).await?.into_owned(), self.named(query).await?.into_owned());
         let session = self.session.clone();

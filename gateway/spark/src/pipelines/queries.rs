@@ -206,7 +206,11 @@ impl Queries<'_> {
     /// The query with the names of a job, and with the temporary views that it reads.
     async fn placed(&mut self, text: &str) -> Result<Placed, Fault> {
         let text = with_streams(text.trim_end().trim_end_matches(';'));
-        let text = self.client.named(&text).await?;
+        let mut text = self.client.named(&text).await?;
+        if !self.client.is_ansi() {
+            // Such a job drops doubled quotes, whatever the client's setting says.
+            text = lake_job::escape_doubled_quotes(&text).into();
+        }
         let (found, graph) = (words(&text), self.graph);
         let (mut written, mut copied, mut views) = (String::new(), 0, BTreeSet::new());
         for place in table_places(Language::Spark, &text) {

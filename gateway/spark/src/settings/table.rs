@@ -13,14 +13,15 @@ pub const SETTINGS: &[SettingRow] = &[
     SettingRow {
         prefix: "spark.sql.",
         keys: "ansi.enabled=true session.timeZone=UTC mapKeyDedupPolicy=EXCEPTION \
-               sources.partitionOverwriteMode=STATIC variable.substitute=true warehouse.dir sources.default=delta",
+               sources.partitionOverwriteMode=STATIC variable.substitute=true warehouse.dir sources.default=delta \
+               legacy.consecutiveStringLiterals.enabled=false legacy.charVarcharAsString=false",
         verdict: Honoured,
     },
     SettingRow {
         prefix: "spark.databricks.delta.",
         keys: "schema.autoMerge.enabled=false retentionDurationCheck.enabled=true commitInfo.userMetadata \
                write.txnAppId write.txnVersion replaceWhere.constraintCheck.enabled=true properties.defaults.* \
-               optimize.maxFileSize vacuum.logging.enabled",
+               optimize.maxFileSize vacuum.logging.enabled changeDataFeed.timestampOutOfRange.enabled=false",
         verdict: Honoured,
     },
     SettingRow {
@@ -128,7 +129,7 @@ pub const SETTINGS: &[SettingRow] = &[
     // All tables are Delta tables.
     SettingRow {
         prefix: "spark.sql.legacy.",
-        keys: "createHiveTableByDefault* charVarcharAsString setCommandRejectsSparkCoreConfs useV1Command",
+        keys: "createHiveTableByDefault* setCommandRejectsSparkCoreConfs useV1Command",
         verdict: NoEffect,
     },
     // They decide whether Spark accepts a statement or a file, not what comes of it.
@@ -307,7 +308,7 @@ pub const SETTINGS: &[SettingRow] = &[
         prefix: "spark.sql.legacy.",
         keys: "addSingleFileInAddFile=false bangEqualsNot=false blockCreateTempTableUsingProvider=false \
                bucketedTableScan.outputOrdering=false castComplexTypesToString.enabled=false codingErrorAction=false \
-               collationAwareHashFunctions=false consecutiveStringLiterals.enabled=false \
+               collationAwareHashFunctions=false \
                createEmptyCollectionUsingStringType=false cteDuplicateAttributeNames=false \
                dataFrameWriterV2IgnorePathOption=false dataset.nameNonStructGroupingKeyAsValue=false \
                decimal.retainFractionDigitsOnTruncate=false disableMapKeyNormalization=false doLooseUpcast=false \

@@ -26,7 +26,7 @@ pub(super) fn expectations(written: &spec::Table, node: &Node, lowering: &mut Lo
         condition(node, "check", "table.expect.check", lowering);
         let at_most = at_most(expect, node, lowering);
         let origin = Some(origin(node.place_of("check")));
-        let (name, check) = (expect.name.clone(), expect.check.clone());
+        let (name, check) = (expect.name.clone(), lowering.with_plain_strings(&expect.check));
         expectations.push(Expectation { name, check, action: expect.action, origin, at_most });
     }
     expectations

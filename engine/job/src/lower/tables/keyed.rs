@@ -80,8 +80,10 @@ fn keyed(
         return None;
     }
     let delete_when = written.delete_when.as_ref();
-    let delete_when =
-        delete_when.map(|text| Condition { text: text.clone(), origin: origin(node.place_of("delete_when")) });
+    let delete_when = delete_when.map(|text| Condition {
+        text: lowering.with_plain_strings(text),
+        origin: origin(node.place_of("delete_when")),
+    });
     Some(Keyed {
         keys: lists.keys.names(),
         null_keys: written.null_keys.unwrap_or_default(),

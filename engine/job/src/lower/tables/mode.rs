@@ -70,5 +70,5 @@ fn replace_where(written: &spec::Table, node: &Node, lowering: &mut Lowering<'_>
         return None;
     };
     let origin = Some(origin(node.place_of("replace_where")));
-    Some(WriteMode::ReplaceWhere { predicate: predicate.clone(), origin })
+    Some(WriteMode::ReplaceWhere { predicate: lowering.with_plain_strings(predicate), origin })
 }
