@@ -14,6 +14,7 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::prelude::SessionContext;
 
 /// By name; their aliases are `current_timestamp` and `today`.
 const FUNCTIONS: [&str; 3] = ["now", "current_date", "current_time"];
@@ -23,6 +24,13 @@ const OF_THE_TIME: [&str; 2] = ["now", "current_time"];
 /// Puts the value at one moment in place of each call, in queries and in conditions, before anything is planned.
 #[derive(Debug)]
 pub struct Moment(pub DateTime<Utc>);
+
+impl Moment {
+    /// Makes it the moment of the conditions and defaults that are planned in `context`, whose own is that of its start.
+    pub fn set_for_expressions(self, context: &SessionContext) {
+        context.state_ref().write().config_mut().set_extension(Arc::new(self));
+    }
+}
 
 impl FunctionRewrite for Moment {
     fn name(&self) -> &str {

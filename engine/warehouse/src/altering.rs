@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use arrow::datatypes::Schema;
 use datafusion::logical_expr::Expr;
+use datafusion::prelude::SessionContext;
+use lake_engine_base::moment::Moment;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::columns::Mapping;
 use lake_engine_delta::constraints::{self, CONSTRAINT};
@@ -127,7 +129,9 @@ impl Session {
     /// Refuses a constraint that rows of the table violate.
     async fn check_rows(&self, sight: &Sight, table: &Snapshot, text: &str) -> Result<()> {
         let rows = self.context.read_table(Arc::new(sight.rows(table)))?;
-        let holds = constraints::condition(&self.context.state(), rows.schema(), text)?;
+        let context = SessionContext::new_with_state(self.context.state());
+        Moment(chrono::Utc::now()).set_for_expressions(&context);
+        let holds = constraints::condition(&context.state(), rows.schema(), text)?;
         let violating = rows.filter(Expr::IsNotTrue(Box::new(holds)))?.count().await?;
         if violating == 0 {
             return Ok(());

@@ -57,6 +57,7 @@ pub(super) struct Planned {
 pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Query) -> Result<Planned> {
     let catalogs = Catalogs::new(names.clone(), context.copied_config().options());
     context.register_catalog_list(Arc::new(catalogs));
+    Moment(names.moment).set_for_expressions(&context);
     let state = context.state();
     let resolved = Box::pin(with_feeds(names, state.config_options(), query)).await?;
     lake_job::check_query(&resolved).map_err(|error| mistakes::located(error.into()))?;

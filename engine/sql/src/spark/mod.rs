@@ -69,6 +69,7 @@ use datafusion::common::DFSchema;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
+use datafusion::logical_expr::expr_rewriter::FunctionRewrite as _;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::optimizer::OptimizerRule;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
@@ -78,6 +79,7 @@ use datafusion::sql::sqlparser::ast::{ExprWithAlias, Query, Statement as Sql};
 use lake_engine_base::dialect::{EvalMode, Spoken};
 use lake_engine_base::error::words::IN_BACKTICKS;
 use lake_engine_base::missing_columns::missing;
+use lake_engine_base::moment::Moment;
 use lake_engine_base::{EngineError, new_rows, titles};
 pub use lake_engine_functions::string_casts::show_intervals;
 use lake_engine_functions::{self as functions, string_casts};
@@ -278,6 +280,9 @@ pub fn expression(state: &SessionState, text: &str, schema: &DFSchema) -> Result
     };
     if is_legacy {
         planned = legacy::rewrite_expression(planned, schema)?;
+    }
+    if let Some(moment) = state.config().get_extension::<Moment>() {
+        planned = planned.transform_up(|node| moment.as_ref().rewrite(node, schema, state.config_options()))?.data;
     }
     // What a plan gets from its analyzer.
     for rewrite in state.analyzer().function_rewrites() {

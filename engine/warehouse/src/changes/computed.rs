@@ -99,7 +99,9 @@ fn substituted(formula: &str, columns: &Fields, value: impl Fn(&str) -> Expr) ->
 /// A value in the type of its column, or a field of that.
 fn as_stored(value: &Expr, column: &FieldRef, fields: &[Ident]) -> Result<Expr> {
     let fields: Vec<String> = fields.iter().map(|field| format!(".`{}`", field.value)).collect();
-    let mut stored = parsed(&format!("(CAST({PLACEHOLDER} AS {})){}", sql_type(column.data_type()), fields.concat()))?;
+    let by_name = if column.data_type().is_nested() { "fields_by_name" } else { "" };
+    let mut stored =
+        parsed(&format!("(CAST({by_name}({PLACEHOLDER}) AS {})){}", sql_type(column.data_type()), fields.concat()))?;
     let _ = each_expression_mut(&mut stored, |node| {
         if matches!(node, Expr::Identifier(name) if name.value == PLACEHOLDER) {
             *node = value.clone();

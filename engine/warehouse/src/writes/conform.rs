@@ -185,10 +185,7 @@ impl Writing<'_> {
             let Some(formula) = formula.filter(|_| !is_given) else { continue };
             plan = with_columns(plan, &names)?;
             let mut all = values(&plan);
-            // In the session's own state current_timestamp() is the start of the session.
-            let zone = state.config_options().execution.time_zone.as_deref();
-            let fresh = self.session.warehouse.context(language, zone, self.session.eval_mode())?.state();
-            all.push(spark_sql::expression(&fresh, formula, plan.schema())?.alias(column));
+            all.push(spark_sql::expression(&state, formula, plan.schema())?.alias(column));
             plan = LogicalPlanBuilder::from(plan).project(all)?.build()?;
             names.push(column.to_owned());
         }
