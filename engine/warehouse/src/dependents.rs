@@ -8,7 +8,8 @@ use lake_engine_tables::catalog::{Edit, Objects, View};
 use lake_job::TableName;
 
 use super::mistakes::relations;
-use super::statement::{PUBLIC, Reading};
+use super::statement::Reading;
+use super::view::default_schema;
 
 /// Names that a warning lists.
 const SHOWN: usize = 10;
@@ -48,6 +49,6 @@ fn reads(view: &View, name: &TableName) -> bool {
     let Ok(Statement::CreateView(parsed)) = lake_job::parse_statement(view.language, &view.definition) else {
         return false;
     };
-    let reading = Reading { language: view.language, schema: PUBLIC };
+    let reading = Reading { language: view.language, schema: default_schema(view) };
     relations(&parsed.query).iter().any(|relation| reading.table(relation).is_ok_and(|read| read == *name))
 }

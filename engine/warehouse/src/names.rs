@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -17,10 +18,12 @@ use datafusion::catalog::{
 use datafusion::config::ConfigOptions;
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::ScalarUDF;
+use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Query, TableFactor, VisitorMut};
 use lake_engine_base::{Result, older_versions};
 use lake_engine_tables::catalog::{Right, User, View};
 use lake_engine_tables::write::Staged;
 use lake_job::TableName;
+use lake_job::walk::walk_mut;
 use parking_lot::Mutex;
 
 use super::cache::CacheEntry;
@@ -33,6 +36,8 @@ use super::warehouse::Warehouse;
 
 /// The catalogue in which names are that say none.
 const CATALOG: &str = "datafusion";
+/// The catalogue in which temporary views hide nothing.
+const STORED: &str = "lake_stored";
 
 type Rows = Arc<dyn TableProvider>;
 
@@ -64,11 +69,13 @@ pub(super) struct Own {
     pub(super) caches: BTreeMap<TableName, Arc<CacheEntry>>,
     /// Whether patterns of times are read as Spark 2 read them.
     pub(super) has_legacy_times: bool,
+    /// Whether a range of changes may have a time after the last commit.
+    pub(super) clamps_changes: bool,
     pub(super) functions: BTreeMap<String, Arc<ScalarUDF>>,
     /// In which views count; `None` is UTC.
     pub(super) time_zone: Option<String>,
-    /// That of the session, in which its temporary views count.
-    pub(super) session_zone: Option<String>,
+    /// For a client of Spark, the schema under which `views` has those that are in none.
+    pub(super) view_schema: Option<String>,
 }
 
 impl Own {
@@ -83,7 +90,8 @@ impl Own {
             has_legacy_times: false,
             functions: BTreeMap::new(),
             time_zone: None,
-            session_zone: None,
+            view_schema: None,
+            clamps_changes: false,
         }
     }
 }
@@ -112,10 +120,12 @@ impl Names {
         above.push(view.clone());
         let (warehouse, sight, opened) = (self.warehouse.clone(), self.sight.clone(), self.opened.clone());
         // A temporary view gives its client no further rights.
-        let is_temporary = self.own.views.contains_key(view);
+        let is_temporary = own.views.contains_key(view);
         let user = if is_temporary { self.user.clone() } else { sight.objects.grants.owner(view) };
         let (moment, missing) = (self.moment, Mutex::default());
-        let own = Own { time_zone: self.own.time_zone.clone(), ..own };
+        // In Spark these settings are the reader's, also in a stored view.
+        let Own { has_legacy_times, clamps_changes, .. } = self.own;
+        let own = Own { time_zone: self.own.time_zone.clone(), has_legacy_times, clamps_changes, ..own };
         Arc::new(Self { warehouse, moment, sight, user, own, above, opened, missing })
     }
 
@@ -126,6 +136,23 @@ impl Names {
 
     pub(super) fn has_legacy_times(&self) -> bool {
         self.own.has_legacy_times
+    }
+
+    pub(super) fn clamps_changes(&self) -> bool {
+        self.own.clamps_changes
+    }
+
+    /// Puts names with a schema into [`STORED`] where a temporary view has their last part: in Spark `default.v` is never that view.
+    pub(super) fn bypass_temporary_views(&self, query: &mut Query) {
+        if self.own.view_schema.is_some() && !self.own.views.is_empty() {
+            let _ = walk_mut(query, &mut Bypass(self));
+        }
+    }
+
+    /// The temporary view that a client of Spark means by a name without a schema.
+    fn temporary_view(&self, table: &str) -> Option<TableName> {
+        let name = TableName { schema: self.own.view_schema.clone()?, table: table.to_owned() };
+        self.own.views.contains_key(&name).then_some(name)
     }
 
     /// Whether the query of this view is being planned.
@@ -157,6 +184,11 @@ impl Names {
         if let Some(view) = self.own.views.get(name) {
             return Box::pin(view::planned(self, name, view, self.own.clone())).await.map(Some);
         }
+        Box::pin(self.find_stored(name)).await
+    }
+
+    /// The rows of a table or view of the warehouse.
+    async fn find_stored(self: &Arc<Self>, name: &TableName) -> Result<Option<Rows>> {
         if let Some(known) = self.held(name) {
             // A view above may have opened it with other rights. Those to the rows that a statement changes were looked at.
             if name.table != NUMBERED {
@@ -210,8 +242,25 @@ impl Names {
         self.opened.lock().insert(name.clone(), rows);
     }
 
+    /// As [`Self::in_schema`], for a name in [`STORED`].
+    async fn behind_view(self: &Arc<Self>, schema: &str, table: &str) -> Result<Option<Rows>> {
+        let name = TableName { schema: if schema == PUBLIC { "" } else { schema }.to_owned(), table: table.to_owned() };
+        let mut found = Box::pin(self.find_stored(&name)).await?;
+        // It may be a global temporary view. A shared gateway also finds the others by their schema.
+        if found.is_none() && (self.temporary_view(table).as_ref() != Some(&name) || !self.warehouse.is_private()) {
+            found = self.find(&name).await?;
+        }
+        if found.is_none() {
+            self.miss(schema.to_owned(), table.to_owned());
+        }
+        Ok(found)
+    }
+
     /// As [`Self::find`], by the parts of a name in a query.
     async fn in_schema(self: &Arc<Self>, schema: &str, table: &str) -> Result<Option<Rows>> {
+        if let Some(view) = self.temporary_view(table) {
+            return self.find(&view).await;
+        }
         if schema == PUBLIC {
             let bare = TableName { schema: String::new(), table: table.to_owned() };
             if let Some(found) = self.find(&bare).await? {
@@ -226,17 +275,36 @@ impl Names {
     }
 }
 
+struct Bypass<'a>(&'a Names);
+
+impl VisitorMut for Bypass<'_> {
+    type Break = ();
+
+    fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<()> {
+        if let TableFactor::Table { name, args: None, .. } = factor
+            && let [.., schema, table] = name.0.as_slice()
+            && let (Some(schema), Some(table)) = (schema.as_ident(), table.as_ident())
+            && self.0.temporary_view(&table.value.to_lowercase()).is_some()
+        {
+            *name = ObjectName::from(vec![Ident::new(STORED), schema.clone(), table.clone()]);
+        }
+        ControlFlow::Continue(())
+    }
+}
+
 /// The names as a session of DataFusion takes them: whichever catalogue it asks for, it finds the same schemas.
 #[derive(Debug, Clone)]
 pub(super) struct Catalogs {
     names: Arc<Names>,
     older: Arc<Older>,
+    /// Whether it is [`STORED`].
+    is_stored: bool,
 }
 
 impl Catalogs {
     /// For a statement that is planned with these options.
     pub(super) fn new(names: Arc<Names>, options: &ConfigOptions) -> Self {
-        Self { older: Arc::new(Older::new(names.clone(), options)), names }
+        Self { older: Arc::new(Older::new(names.clone(), options)), names, is_stored: false }
     }
 
     fn own(&self) -> Option<Arc<dyn CatalogProvider>> {
@@ -255,7 +323,7 @@ impl CatalogProviderList for Catalogs {
 
     fn catalog(&self, name: &str) -> Option<Arc<dyn CatalogProvider>> {
         let own = self.names.own.catalogs.catalog(name).filter(|_| name != CATALOG);
-        own.or_else(|| Some(Arc::new(self.clone())))
+        own.or_else(|| Some(Arc::new(Self { is_stored: name == STORED, ..self.clone() })))
     }
 }
 
@@ -269,7 +337,7 @@ impl CatalogProvider for Catalogs {
             return Some(self.older.clone());
         }
         let own = self.own().and_then(|own| own.schema(name));
-        Some(Arc::new(Schema { names: self.names.clone(), name: name.to_owned(), own }))
+        Some(Arc::new(Schema { names: self.names.clone(), name: name.to_owned(), own, is_stored: self.is_stored }))
     }
 }
 
@@ -277,6 +345,7 @@ impl CatalogProvider for Catalogs {
 struct Schema {
     names: Arc<Names>,
     name: String,
+    is_stored: bool,
     /// Of the session.
     own: Option<Arc<dyn SchemaProvider>>,
 }
@@ -292,6 +361,9 @@ impl SchemaProvider for Schema {
             && let Some(found) = own.table(name).await?
         {
             return Ok(Some(found));
+        }
+        if self.is_stored {
+            return Ok(self.names.behind_view(&self.name, name).await?);
         }
         Ok(self.names.in_schema(&self.name, name).await?)
     }

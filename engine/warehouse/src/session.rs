@@ -41,6 +41,8 @@ use super::view::{self, Planned, plan, with_columns};
 use super::warehouse::Warehouse;
 use super::{Answer, Prepared, mistakes, parameters, shown, unread, writes};
 
+const CLAMPS_CHANGES: &str = "spark.databricks.delta.changeDataFeed.timestampOutOfRange.enabled";
+
 /// One client's: settings, current schema, temporary views. Sessions share nothing else but the warehouse.
 pub struct Session {
     pub(super) warehouse: Arc<Warehouse>,
@@ -314,7 +316,11 @@ impl Session {
                 let view = View {
                     definition: definition.clone(),
                     language: self.language,
-                    columns: view::with_mode(planning::columns(&planned.context, &plan)?.as_ref(), self.eval_mode()),
+                    columns: view::with_settings(
+                        planning::columns(&planned.context, &plan)?.as_ref(),
+                        &self.context,
+                        *is_temporary,
+                    ),
                     comment: comment.clone(),
                 };
                 self.make_view(name, view, *otherwise, *is_temporary).await
@@ -420,8 +426,10 @@ impl Session {
         let catalogs = state.read().catalog_list().clone();
         let session_zone = state.read().config_options().execution.time_zone.clone();
         // In Spark a stored view does not follow the zone of its reader.
-        let time_zone = session_zone.clone().filter(|_| self.language == Language::DataFusion);
-        Own { catalogs, views, tables, caches, has_legacy_times, functions, time_zone, session_zone }
+        let time_zone = session_zone.filter(|_| self.language == Language::DataFusion);
+        let view_schema = self.answers_as_delta().then(|| in_names(&self.schema()).to_owned());
+        let clamps_changes = self.has_setting(CLAMPS_CHANGES, "true");
+        Own { catalogs, views, tables, caches, has_legacy_times, clamps_changes, functions, time_zone, view_schema }
     }
 
     pub(super) fn schema(&self) -> String {

@@ -41,6 +41,8 @@ use super::statement::{Asked, PUBLIC, Reading};
 
 /// The key among the metadata of a view's columns that has its mode. Older releases keep it when they write the catalogue.
 const ANSI: &str = "spark.sql.ansi.enabled";
+const TIME_ZONE: &str = "spark.sql.session.timeZone";
+const SCHEMA: &str = "lake.view.schema";
 
 /// A query that was planned, with the session that understands it.
 pub(super) struct Planned {
@@ -59,8 +61,9 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     context.register_catalog_list(Arc::new(catalogs));
     Moment(names.moment).set_for_expressions(&context);
     let state = context.state();
-    let resolved = Box::pin(with_feeds(names, state.config_options(), query)).await?;
+    let mut resolved = Box::pin(with_feeds(names, state.config_options(), query)).await?;
     lake_job::check_query(&resolved).map_err(|error| mistakes::located(error.into()))?;
+    names.bypass_temporary_views(&mut resolved);
     match Box::pin(spark_sql::plan(&state, resolved)).await {
         Ok(plan) => {
             let plan = Box::pin(scores::answer(plan, &context, || Ok(context.clone()))).await?;
@@ -103,13 +106,27 @@ pub(super) fn with_columns(plan: LogicalPlan, names: &[String]) -> Result<Logica
     Ok(LogicalPlanBuilder::from(plan).project(columns)?.build()?)
 }
 
-/// The columns of a new view with the mode of its session. As in Spark, the view has that mode for every reader.
-pub(super) fn with_mode(columns: &Schema, mode: EvalMode) -> SchemaRef {
-    let mut metadata = columns.metadata().clone();
-    if mode == EvalMode::Legacy {
+/// The columns of a new view with the mode, zone and schema of its session. As in Spark, the view has these for every reader.
+pub(super) fn with_settings(columns: &Schema, context: &SessionContext, is_temporary: bool) -> SchemaRef {
+    let (mut metadata, state) = (columns.metadata().clone(), context.state());
+    if EvalMode::from_config(state.config()) == EvalMode::Legacy {
         metadata.insert(ANSI.to_owned(), false.to_string());
     }
+    if spark_sql::language(&state) == Language::Spark {
+        let options = state.config_options();
+        // A stored view without a zone counts in UTC for Spark's SQL, and in the reader's zone for PostgreSQL's.
+        let zone = options.execution.time_zone.clone().filter(|zone| is_temporary || zone != "UTC");
+        metadata.extend(zone.map(|zone| (TIME_ZONE.to_owned(), zone)));
+        if options.catalog.default_schema != PUBLIC {
+            metadata.insert(SCHEMA.to_owned(), options.catalog.default_schema.clone());
+        }
+    }
     Arc::new(columns.clone().with_metadata(metadata))
+}
+
+/// The schema of the names without one in the query of a view.
+pub(super) fn default_schema(view: &View) -> &str {
+    view.columns.metadata().get(SCHEMA).map_or(PUBLIC, String::as_str)
 }
 
 fn mode(view: &View) -> EvalMode {
@@ -136,8 +153,9 @@ pub(super) async fn planned(
     let Asked::NewView { query, columns, .. } = reading.asked(statement, &view.definition).map_err(within)? else {
         return Err(within(EngineError::internal("its definition is no CREATE VIEW")));
     };
-    let context =
-        names.warehouse.context(view.language, own.session_zone.as_deref().or(names.time_zone()), mode(view))?;
+    let zone = view.columns.metadata().get(TIME_ZONE).map(String::as_str).or(names.time_zone());
+    let context = names.warehouse.context(view.language, zone, mode(view))?;
+    default_schema(view).clone_into(&mut context.state_ref().write().config_mut().options_mut().catalog.default_schema);
     for function in own.functions.values() {
         context.register_udf(function.as_ref().clone());
     }

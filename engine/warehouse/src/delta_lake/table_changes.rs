@@ -11,7 +11,8 @@ use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, Ident, ObjectName, Query, TableAlias, TableFactor, Value, VisitorMut,
 };
 use lake_engine_base::{EngineError, Result, older_versions};
-use lake_engine_delta::{ChangesProvider, Feed, Wanted, elsewhere};
+use lake_engine_delta::ledger::describe;
+use lake_engine_delta::{ChangesProvider, Feed, Snapshot, Wanted, elsewhere};
 use lake_job::walk::walk_mut;
 use lake_job::{AsOf, Language, TableName};
 
@@ -58,6 +59,18 @@ async fn open(names: &Names, options: &ConfigOptions, arguments: &[FunctionArg])
     }
     let newest = writes::open(&names.warehouse, &names.sight, &name).await?;
     names.check(&name)?;
+    let starts_late = Box::pin(is_after_last_commit(&newest, Some(start))).await?;
+    if !names.clamps_changes() && (starts_late || Box::pin(is_after_last_commit(&newest, end)).await?) {
+        let message = format!(
+            "a timestamp of the range is after the last commit of table {name}, whose newest version is {}: leave out the end, or \
+             set spark.databricks.delta.changeDataFeed.timestampOutOfRange.enabled",
+            newest.version()
+        );
+        return Err(EngineError::invalid("change-feed", message));
+    }
+    if starts_late {
+        return Ok(Arc::new(ChangesProvider::with_commit_columns(&newest, Feed::default())?));
+    }
     let (table, feed) = Box::pin(Feed::between(&newest, start, end)).await?;
     // Others write the logs outside the warehouse, which could name the files of any table.
     if !names.warehouse.is_private() && names.warehouse.tables.path(&names.sight.objects, &name).is_none() {
@@ -70,6 +83,11 @@ async fn open(names: &Names, options: &ConfigOptions, arguments: &[FunctionArg])
         }
     }
     Ok(Arc::new(ChangesProvider::with_commit_columns(&table, feed)?))
+}
+
+async fn is_after_last_commit(table: &Snapshot, bound: Option<Wanted>) -> Result<bool> {
+    let Some(Wanted::At(at_ms)) = bound else { return Ok(false) };
+    Ok(describe(table, table.version()).await?.is_some_and(|commit| at_ms > commit.committed_at_ms))
 }
 
 fn expression(argument: &FunctionArg) -> Result<&Expr> {

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use arrow::array::timezone::Tz;
 use datafusion::common::config::MapKeyDedupPolicy;
 use lake_engine_base::{EngineError, Result};
-use lake_job::Language;
+use lake_job::{Language, TableName};
 
-use super::Session;
+use super::{Session, in_names};
 
 impl Session {
     /// Replaces the settings of Spark that statements go by.
@@ -66,7 +66,22 @@ impl Session {
         if schema.is_empty() {
             return Err(EngineError::invalid("sql-plan", "a schema has a name"));
         }
+        if self.answers_as_delta() {
+            self.move_temporary_views(in_names(&self.schema()), in_names(schema));
+        }
         schema.clone_into(&mut self.context.state_ref().write().config_mut().options_mut().catalog.default_schema);
         Ok(())
+    }
+
+    /// Spark's temporary views are in no schema. Here they are in the current one, where names without a schema find them.
+    fn move_temporary_views(&self, from: &str, to: &str) {
+        let names: Vec<TableName> = self.views.lock().keys().filter(|name| name.schema == from).cloned().collect();
+        for name in names {
+            let moved = TableName { schema: to.to_owned(), table: name.table.clone() };
+            let view = self.views.lock().remove(&name);
+            self.views.lock().extend(view.map(|view| (moved.clone(), view)));
+            let cache = self.caches.lock().remove(&name);
+            self.caches.lock().extend(cache.map(|cache| (moved, cache)));
+        }
     }
 }

@@ -81,7 +81,7 @@ impl Session {
         Ok(())
     }
 
-    fn has_setting(&self, key: &str, value: &str) -> bool {
+    pub(crate) fn has_setting(&self, key: &str, value: &str) -> bool {
         self.spark_setting(key).is_some_and(|found| found.trim().eq_ignore_ascii_case(value))
     }
 }
