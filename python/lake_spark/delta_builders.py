@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import enum
+import json
 from typing import Any
 
 from pyspark.sql.connect import proto
@@ -20,6 +21,8 @@ MATCHED, NOT_MATCHED, NOT_MATCHED_BY_SOURCE, SCHEMA_EVOLUTION = range(4, 8)
 CONDITION, DELETE, UPDATE, UPDATE_ALL, INSERT, INSERT_ALL = range(1, 7)
 # Fields of `CreateDeltaTable`.
 MODE, NAME, LOCATION, COMMENT, COLUMNS, PARTITION_BY, PROPERTIES, CLUSTER_BY = range(1, 9)
+# Lake's own field of its `Column`.
+METADATA = 1000
 
 
 class CreateMode(enum.IntEnum):
@@ -94,6 +97,7 @@ class DeltaTableBuilder:
             if rules := [key for key in metadata if key.startswith(("delta.identity", "delta.invariants", "CURRENT_DEFAULT"))]:
                 raise unsupported(f"the metadata {rules[0]} in addColumns()", "declare the column with addColumn() or in SQL")
             self.addColumn(field.name, field.dataType, field.nullable, formula, comment=comment)
+            self._fields[COLUMNS][-1][METADATA] = json.dumps(metadata) if metadata else None
         return self
 
     def partitionedBy(self, *cols: Any) -> DeltaTableBuilder:
@@ -134,6 +138,8 @@ class DeltaOptimizeBuilder:
 
 
 def data_type(kind: str | DataType) -> Any:
+    if isinstance(kind, DataType) and "char(" in kind.simpleString():
+        kind = kind.simpleString()
     if isinstance(kind, str):
         return proto.DataType(unparsed=proto.DataType.Unparsed(data_type_string=kind))
     return pyspark_types_to_proto_types(checked(kind, DataType, "the type of a column"))

@@ -339,7 +339,8 @@ impl Snapshot {
     /// The conditions every row must meet besides NOT NULL, name and SQL: CHECK constraints, and what columns demand.
     pub fn constraints(&self) -> Vec<(String, String)> {
         let checks = constraints::of_properties(&self.inner.properties);
-        checks.chain(constraints::of_columns(self.inner.schema.fields())).collect()
+        let fields = self.inner.schema.fields();
+        checks.chain(constraints::of_columns(fields)).chain(constraints::of_lengths(fields)).collect()
     }
 
     /// Refuses tables we would damage by writing.

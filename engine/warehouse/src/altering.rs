@@ -104,6 +104,9 @@ impl Session {
             *self.warning.lock() = Some(message);
         }
         apply(alteration, &mut definition, added)?;
+        if let Alteration::AddColumns(columns) = alteration {
+            self.declare_lengths(columns, &mut definition)?;
+        }
         check_mapping(table.columns().mapping, definition.mapping()?)?;
         let mut reads = Reads::Nothing;
         for (key, condition) in &definition.properties {

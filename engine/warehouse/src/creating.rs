@@ -37,7 +37,8 @@ impl Session {
         let Some((mut placement, found)) = Box::pin(self.claim_name(name, clauses, otherwise)).await? else {
             return Ok(done("CREATE TABLE"));
         };
-        let columns = annotated(planning::columns(&planned.context, &planned.plan)?.as_ref(), &planned.plan, &[]);
+        let given: Vec<Option<String>> = clauses.columns.iter().map(|column| column.annotations.clone()).collect();
+        let columns = annotated(planning::columns(&planned.context, &planned.plan)?.as_ref(), &planned.plan, &given);
         let (tables, has_query) = (&self.warehouse.tables, clauses.columns.is_empty());
         match &found {
             Some(table) if otherwise != Otherwise::Replace && has_query => {
@@ -176,6 +177,7 @@ impl Session {
         for column in &clauses.columns {
             column.describe(&mut definition)?;
         }
+        self.declare_lengths(&clauses.columns, &mut definition)?;
         self.check_expressions(&columns, clauses)?;
         definition.partition_by = writes::spelled(&clauses.partition_by, definition.schema()?.fields());
         definition.description = clauses.comment.clone().or(definition.description);

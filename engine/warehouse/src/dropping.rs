@@ -19,8 +19,9 @@ const LONGEST_REMOVAL: Duration = Duration::from_secs(30);
 
 impl Session {
     /// Takes the name from a table. The files of an external one stay for ever. Those in a shared warehouse stay for a week, so
-    /// that queries and jobs that read them can end. Others go at once, as in Spark, so that a new table can have the folder.
-    pub(super) async fn drop_table(&self, name: &TableName, otherwise: Otherwise) -> Result<Answer> {
+    /// that queries and jobs that read them can end, unless it is a PURGE.
+    /// Others go at once, as in Spark, so that a new table can have the folder.
+    pub(super) async fn drop_table(&self, name: &TableName, otherwise: Otherwise, is_purge: bool) -> Result<Answer> {
         let own = self.tables.lock().remove(name);
         if own.is_some() {
             return Ok(done("DROP TABLE"));
@@ -34,8 +35,16 @@ impl Session {
         }
         let (edit, folder) = self.dropped(&sight, name).await?;
         let answer = self.change(&edit, "DROP TABLE").await?;
-        Box::pin(self.remove_folders(folder.as_slice())).await?;
         let is_in_transaction = self.transaction().is_some();
+        let purged = match &edit {
+            Edit::DropTable { path, .. } if is_purge && !is_in_transaction => tables.at(path),
+            _ => None,
+        };
+        let folder = folder.or(purged);
+        Box::pin(self.remove_folders(folder.as_slice())).await?;
+        if is_purge && is_in_transaction {
+            *self.warning.lock() = Some("PURGE has no effect in a transaction: the files go after a week".to_owned());
+        }
         if !is_in_transaction {
             Box::pin(self.remove_dropped()).await;
         }

@@ -28,6 +28,7 @@ mod byte_texts;
 mod cache;
 mod changes;
 mod changing;
+mod char_types;
 mod cluster;
 mod column_metadata;
 mod commands;

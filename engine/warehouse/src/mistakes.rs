@@ -124,9 +124,7 @@ pub(super) fn no_table(wanted: &str, entries: &[Entry]) -> String {
         );
     }
     if entries.is_empty() {
-        return format!(
-            "{problem}: expected a job to fill the warehouse, which is empty; is it the `root` in job.toml?"
-        );
+        return format!("{problem}: create it first, or check the location of the warehouse, which is empty");
     }
     match closest(wanted, entries) {
         Some(name) => format!("{problem}; did you mean '{name}'?"),

@@ -370,7 +370,9 @@ impl Session {
                 shown::trial(&words)?
             }
             Asked::Truncate(name) => return Box::pin(self.truncate(name)).await,
-            Asked::DropTable { name, otherwise } => return Box::pin(self.drop_table(name, *otherwise)).await,
+            Asked::DropTable { name, otherwise, is_purge } => {
+                return Box::pin(self.drop_table(name, *otherwise, *is_purge)).await;
+            }
             Asked::Rename { from, to, otherwise } => return Box::pin(self.rename(from, to, *otherwise)).await,
             Asked::Alter { name, alteration, otherwise, .. } => {
                 return Box::pin(self.alter(name, alteration, &Schema::empty(), *otherwise)).await;

@@ -72,6 +72,7 @@ pub(super) enum Asked {
     },
     DropTable {
         name: TableName,
+        is_purge: bool,
         otherwise: Otherwise,
     },
     Rename {
@@ -212,7 +213,7 @@ impl Reading<'_> {
             Statement::CreateDatabase { .. } | Statement::CreateSchema { .. } | Statement::AlterTable(_) => {
                 self.parse_ddl(text)?.ok_or_else(unsupported)?
             }
-            Statement::Drop { object_type, if_exists, names, cascade, .. } => {
+            Statement::Drop { object_type, if_exists, names, cascade, purge, .. } => {
                 let [name] = names.as_slice() else { return Err(refused("DROP takes one name at a time")) };
                 let otherwise = unless(if_exists);
                 match object_type {
@@ -223,7 +224,7 @@ impl Reading<'_> {
                     ObjectType::Schema | ObjectType::Database => {
                         Asked::NoSchema { name: self.one(name)?, otherwise, is_cascade: cascade }
                     }
-                    ObjectType::Table => Asked::DropTable { name: self.table(name)?, otherwise },
+                    ObjectType::Table => Asked::DropTable { name: self.table(name)?, otherwise, is_purge: purge },
                     _ => return Err(unsupported()),
                 }
             }

@@ -118,6 +118,9 @@ impl Cursor<'_> {
                 "rows that are there have NULL in a new column: leave out NOT NULL, DEFAULT and GENERATED",
             ));
         }
+        if column.annotations.is_some() {
+            return Err(refused("only CREATE TABLE takes METADATA: leave it out"));
+        }
         column.parent = parent;
         column.position = self.position()?;
         Ok(column)

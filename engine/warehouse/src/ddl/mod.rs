@@ -16,7 +16,7 @@ use lake_engine_tables::catalog::{Edit, Otherwise, SchemaOptions};
 use lake_job::Language;
 
 pub(super) use self::alter::Alteration;
-pub(super) use self::create::TableClauses;
+pub(super) use self::create::{ColumnClauses, TableClauses};
 use self::cursor::Cursor;
 use super::statement::{Asked, Reading, refused, unless};
 

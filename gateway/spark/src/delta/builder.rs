@@ -48,6 +48,9 @@ struct NewColumn {
     comment: Option<String>,
     #[prost(bytes = "bytes", optional, tag = "6")]
     identity: Option<Bytes>,
+    /// A JSON object. Only `lake_spark` sends it.
+    #[prost(string, optional, tag = "1000")]
+    metadata: Option<String>,
 }
 
 impl Create {
@@ -94,6 +97,7 @@ impl NewColumn {
         if !self.is_nullable {
             text.push_str(" NOT NULL");
         }
+        text.extend(self.metadata.as_deref().map(|json| format!(" METADATA {}", literal(json))));
         text.extend(self.generated.as_deref().map(|formula| format!(" GENERATED ALWAYS AS ({formula})")));
         text.extend(self.comment.as_deref().map(|comment| format!(" COMMENT {}", literal(comment))));
         Ok(text)
