@@ -136,7 +136,7 @@ impl Session {
         context: &'a SessionContext,
         sight: &'a Sight,
     ) -> Writing<'a> {
-        Writing { session: self, context, name, sight }
+        Writing { session: self, context, name, sight, options: None }
     }
 
     /// Refuses to write what is temporary here, and may be a table to others.

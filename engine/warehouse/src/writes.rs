@@ -109,6 +109,8 @@ pub(super) struct Writing<'a> {
     pub(super) name: &'a TableName,
     /// What the client sees.
     pub(super) sight: &'a Sight,
+    /// Those of a data frame's writer.
+    pub(super) options: Option<&'a TableWrite>,
 }
 
 impl Writing<'_> {
@@ -184,7 +186,7 @@ impl Writing<'_> {
         let step = self.step(&location, WriteMode::Append, Evolution::None);
         let destination = target::plan(&step, &location, Some(table.clone()), &columns, self.context, moment)?;
         let runner = Box::pin(self.session.warehouse.place_write(self.context, decisions)).await?;
-        let writer = self.writer(destination.spec, moment, &runner);
+        let writer = self.writer(self.session.with_file_options(destination.spec, self.options)?, moment, &runner);
         let placed = Placed { table, files, decisions, checks: destination.checks, operation };
         let mut rows = Box::pin(placed.write(&writer)).await?;
         if let Some(plan) = source_rows {
@@ -287,7 +289,7 @@ impl Writing<'_> {
         if !self.session.checks_replacing_rows() {
             checks.retain(|check| !check.name.starts_with("replace_where ("));
         }
-        let writer = self.writer(spec, moment, &runner);
+        let writer = self.writer(self.session.with_file_options(spec, self.options)?, moment, &runner);
         let rows = Rows { query: plan, plan: physical, checks };
         let rows = Box::pin(write::mode(&step).write(rows, &target, &writer)).await?;
         Ok((target, rows))

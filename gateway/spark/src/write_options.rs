@@ -19,6 +19,8 @@ pub(super) fn parse<'a>(options: impl Iterator<Item = (&'a String, &'a String)> 
             "overwriteschema" => write.overwrite_schema = flag()?,
             "datachange" => write.is_rearranging = !flag()?,
             "partitionoverwritemode" => write.is_dynamic = Some(choice(option, value, ["dynamic", "static"])?),
+            "compression" => write.compression = Some(value.clone()),
+            "maxrecordsperfile" => write.max_records_per_file = Some(value.clone()),
             "path" => write.location = Some(value.clone()),
             "replacewhere" => write.replace_where = Some(value.clone()),
             "usermetadata" => write.user_metadata = Some(value.clone()),

@@ -23,7 +23,7 @@ mod uploads;
 mod writer;
 
 use std::collections::BTreeMap;
-use std::num::NonZeroU64;
+use std::num::{NonZeroU64, NonZeroUsize};
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
@@ -76,6 +76,9 @@ pub struct Target {
     /// Partition columns by table name, in the order of the log.
     pub partition_by: Vec<String>,
     pub(crate) file_bytes: NonZeroU64,
+    /// The most rows in one file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) file_rows: Option<NonZeroUsize>,
     pub(crate) compression: Codec,
     /// Columns with statistics, -1 for all.
     pub(crate) indexed_columns: i64,
@@ -97,6 +100,21 @@ pub(crate) enum Codec {
     Gzip,
     Lz4,
     None,
+}
+
+impl Codec {
+    const NAMES: &'static str = "snappy, zstd, gzip, lz4 or none";
+
+    fn parse(name: &str) -> Option<Self> {
+        Some(match name.to_ascii_lowercase().as_str() {
+            "snappy" => Self::Snappy,
+            "zstd" => Self::Zstd,
+            "gzip" => Self::Gzip,
+            "lz4" | "lz4_raw" => Self::Lz4,
+            "none" | "uncompressed" => Self::None,
+            _ => return None,
+        })
+    }
 }
 
 /// A condition on every row.
@@ -179,14 +197,7 @@ impl WriteSpec {
         };
         let key = "delta.parquet.compression.codec";
         let codec = property(key).unwrap_or("snappy");
-        let compression = match codec.to_ascii_lowercase().as_str() {
-            "snappy" => Codec::Snappy,
-            "zstd" => Codec::Zstd,
-            "gzip" => Codec::Gzip,
-            "lz4" | "lz4_raw" => Codec::Lz4,
-            "none" | "uncompressed" => Codec::None,
-            _ => return Err(unusable(key, codec, "snappy, zstd, gzip, lz4 or none")),
-        };
+        let compression = Codec::parse(codec).ok_or_else(|| unusable(key, codec, Codec::NAMES))?;
         let key = "delta.dataSkippingNumIndexedCols";
         let indexed_columns = match property(key) {
             None => INDEXED_COLUMNS,
@@ -204,6 +215,7 @@ impl WriteSpec {
             physical: columns.physical.clone(),
             partition_by: partition_by.to_vec(),
             file_bytes: NonZeroU64::new(file_bytes).unwrap_or(NonZeroU64::MIN),
+            file_rows: None,
             compression,
             indexed_columns,
             stats_columns,
@@ -211,6 +223,24 @@ impl WriteSpec {
             optional: Vec::new(),
         };
         Ok(Self { target, checks: Vec::new(), quarantine: None })
+    }
+
+    /// Takes Spark's options `compression` and `maxRecordsPerFile`.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `write-option`) for a value that they do not take.
+    pub fn set_file_options(&mut self, compression: Option<&str>, max_records: Option<&str>) -> Result<()> {
+        let invalid = |option: &str, value: &str, expected: &str| {
+            EngineError::invalid("write-option", format!("{option} does not take '{value}': write {expected}"))
+        };
+        if let Some(text) = max_records {
+            let count: i64 = text.trim().parse().map_err(|_| invalid("maxRecordsPerFile", text, "a number"))?;
+            self.target.file_rows = usize::try_from(count).ok().and_then(NonZeroUsize::new);
+        }
+        if let Some(name) = compression {
+            self.target.compression = Codec::parse(name).ok_or_else(|| invalid("compression", name, Codec::NAMES))?;
+        }
+        Ok(())
     }
 
     /// The table's root.

@@ -47,6 +47,7 @@ pub(super) struct Sink {
 
 struct OpenFile {
     writer: Writer,
+    rows: usize,
     held: usize,
     used: u64,
     nans: NaNs,
@@ -110,6 +111,23 @@ impl Sink {
         first: usize,
         rows: &RecordBatch,
     ) -> Result<()> {
+        let Some(limit) = self.layout.target.file_rows else {
+            return self.append(partition, keys, first, rows).await;
+        };
+        let mut done = 0;
+        while done < rows.num_rows() {
+            let room = limit.get().saturating_sub(self.open.get(&partition).map_or(0, |file| file.rows));
+            let count = room.min(rows.num_rows() - done);
+            self.append(partition, keys, first, &rows.slice(done, count)).await?;
+            if count == room {
+                self.close_file(Some(partition)).await?;
+            }
+            done += count;
+        }
+        Ok(())
+    }
+
+    async fn append(&mut self, partition: usize, keys: &[ArrayRef], first: usize, rows: &RecordBatch) -> Result<()> {
         self.clock += 1;
         if !self.open.contains_key(&partition) {
             if self.open.len() >= OPEN_FILES {
@@ -126,6 +144,7 @@ impl Sink {
         }
         let file = self.open.get_mut(&partition).ok_or_else(|| EngineError::internal("an open data file was lost"))?;
         file.used = self.clock;
+        file.rows += rows.num_rows();
         file.nans.look(rows);
         file.sketches.look(rows);
         let written = file.writer.write(rows).await;
@@ -137,7 +156,10 @@ impl Sink {
         let writer = self.layout.open_file(self.store.clone(), self.layout.values(keys, first)?, rows)?;
         let target = &self.layout.target;
         let sketches = Sketches::new(rows.schema_ref(), target.indexed_columns, target.stats_columns.as_deref());
-        self.open.insert(partition, OpenFile { writer, held: 0, used: self.clock, nans: NaNs::default(), sketches });
+        self.open.insert(
+            partition,
+            OpenFile { writer, rows: 0, held: 0, used: self.clock, nans: NaNs::default(), sketches },
+        );
         Ok(())
     }
 

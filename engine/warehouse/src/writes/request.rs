@@ -36,6 +36,10 @@ pub struct TableWrite {
     pub transaction: Option<(String, i64)>,
     /// `userMetadata`, for the table's history.
     pub user_metadata: Option<String>,
+    /// `compression`; `None` leaves it to the session, and then to the table.
+    pub compression: Option<String>,
+    /// `maxRecordsPerFile`; `None` leaves it to the session.
+    pub max_records_per_file: Option<String>,
     /// `dataChange` is false: the program promises that the table keeps the same rows.
     pub is_rearranging: bool,
 }

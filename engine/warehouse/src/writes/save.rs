@@ -82,7 +82,7 @@ impl Session {
             if write.creation != Creation::Never && (found.is_none() || write.mode != SaveMode::Append) {
                 check_names(self.language, query, name, &planned.plan)?;
             }
-            let writing = self.writing(name, &planned.context, &sight);
+            let writing = Writing { options: Some(write), ..self.writing(name, &planned.context, &sight) };
             // Rights were checked for a name without a table, so one that another client has made since is not written.
             if found.is_some() && placement.is_new && placement.edits.is_empty() && attempt < ATTEMPTS {
                 Box::pin(self.permit(asked)).await?;

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::Snapshot;
+use lake_engine_delta::{Snapshot, WriteSpec};
 
+use super::request::TableWrite;
 use crate::properties;
 use crate::session::Session;
 
@@ -13,6 +14,8 @@ const OVERWRITE_MODE: &str = "spark.sql.sources.partitionOverwriteMode";
 const REPLACE_CHECK: &str = "spark.databricks.delta.replaceWhere.constraintCheck.enabled";
 const TXN_APP_ID: &str = "spark.databricks.delta.write.txnAppId";
 const TXN_VERSION: &str = "spark.databricks.delta.write.txnVersion";
+const COMPRESSION: &str = "spark.sql.parquet.compression.codec";
+const MAX_RECORDS: &str = "spark.sql.files.maxRecordsPerFile";
 const PROPERTY_DEFAULTS: &str = "spark.databricks.delta.properties.defaults.";
 pub(super) const USER_METADATA: &str = "spark.databricks.delta.commitInfo.userMetadata";
 
@@ -54,6 +57,17 @@ impl Session {
     /// The transaction that makes the session's writes idempotent.
     pub(crate) fn write_transaction(&self) -> Result<Option<(String, i64)>> {
         parse_transaction(self.spark_setting(TXN_APP_ID).as_deref(), self.spark_setting(TXN_VERSION).as_deref())
+    }
+
+    /// How files are written with the options of a writer, or else the settings.
+    pub(super) fn with_file_options(&self, mut spec: WriteSpec, write: Option<&TableWrite>) -> Result<WriteSpec> {
+        let compression = write.and_then(|write| write.compression.clone()).or_else(|| self.spark_setting(COMPRESSION));
+        let rows =
+            write.and_then(|write| write.max_records_per_file.clone()).or_else(|| self.spark_setting(MAX_RECORDS));
+        if let Err(error) = spec.set_file_options(compression.as_deref(), rows.as_deref()) {
+            self.tolerate(error, "writes without it")?;
+        }
+        Ok(spec)
     }
 
     /// The properties that the session gives to each new table.

@@ -81,8 +81,8 @@ pub const OPTIONS: &[OptionRow] = &[
     row(PARQUET, WRITE, "parquet.block.size parquet.page.* parquet.enable.dictionary parquet.bloom.*", NoEffect),
     // Writing Delta tables.
     row(DELTA, WRITE, "path mergeSchema overwriteSchema partitionOverwriteMode replaceWhere", Honoured),
-    row(DELTA, WRITE, "txnAppId txnVersion userMetadata dataChange delta.*", Honoured),
-    row(DELTA, WRITE, "optimizeWrite autoCompact compression maxRecordsPerFile writePartitionColumns", NoEffect),
+    row(DELTA, WRITE, "txnAppId txnVersion userMetadata dataChange compression maxRecordsPerFile delta.*", Honoured),
+    row(DELTA, WRITE, "optimizeWrite autoCompact writePartitionColumns", NoEffect),
     row(DELTA, WRITE, "checkpointLocation queryName parquet.block.size parquet.page.* parquet.vorder.*", NoEffect),
     row(DELTA, WRITE, "replaceOn replaceUsing targetAlias", Refused("use replaceWhere, or a merge")),
     row(DELTA, WRITE, "useNullIntolerantEqualityWithDPO", Only("false", "use replaceWhere, or a merge")),
