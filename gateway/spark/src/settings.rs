@@ -17,7 +17,7 @@ use lake_spark_proto::config_request::{Set, Unset};
 pub(crate) use self::commands::{SettingCommand, Variables};
 pub use self::table::SETTINGS;
 pub use self::verdict::{EVERY_STATEMENT, OLD_DATES, PATH_WITHOUT_SCHEME, SPELLING, Setting, SettingRow, Verdict};
-pub(crate) use self::verdict::{Triggers, refusal, triggers};
+pub(crate) use self::verdict::{PATH_WITHOUT_FORMAT, Triggers, refusal, triggers};
 pub(crate) use crate::record::is_secret;
 
 /// The setting for whether invalid values are errors.
@@ -84,8 +84,9 @@ impl Settings {
     }
 
     /// One for each setting that is not honoured and would change a statement with these triggers.
-    pub(super) fn refusals(&self, has_trigger: &impl Fn(&str) -> bool) -> Vec<Fault> {
-        self.own.iter().filter_map(|(key, value)| refusal(key, value, has_trigger)).collect()
+    pub(super) fn refusals(&self, has_trigger: &impl Fn(&str) -> bool) -> Vec<(Setting, Fault)> {
+        let refused = self.own.iter().filter_map(|(key, value)| Some((key, refusal(key, value, has_trigger)?)));
+        refused.map(|(key, fault)| (Setting::find(key), fault)).collect()
     }
 
     /// The requests that `RESET` of one key, or of all, stands for. Those that describe the program's process stay.

@@ -14,7 +14,8 @@ use lake_spark_proto::config_request::operation::OpType;
 use super::Client;
 use crate::rows::Rows;
 use crate::settings::{
-    OLD_DATES, Setting, SettingCommand, TIME_ZONE, Triggers, Variables, Verdict, is_secret, triggers,
+    OLD_DATES, PATH_WITHOUT_FORMAT, Setting, SettingCommand, TIME_ZONE, Triggers, Variables, Verdict, is_secret,
+    triggers,
 };
 use crate::shown::{rows, texts};
 use crate::words::name;
@@ -69,11 +70,16 @@ impl Client {
         Variables { settings: self.settings().clone(), environment: self.warehouse.is_private().then(environment) }
     }
 
-    /// Refuses what a setting would change that is not honoured. A shared gateway has always run it, and warns.
+    /// Refuses what a setting would change that is not honoured.
     ///
     /// # Errors
     /// `invalid-job` (code `spark-unsupported`).
     pub(crate) fn check_triggers(&self, triggers: &Triggers) -> Result<(), Fault> {
+        let has_default =
+            self.warehouse.is_private() || self.settings().own().contains_key("spark.sql.sources.default");
+        if !has_default && triggers.contains(PATH_WITHOUT_FORMAT) {
+            self.warn("a path without a format is a Delta table here, and Parquet in Spark: call format()".to_owned());
+        }
         self.check_settings(&|trigger: &str| triggers.contains(trigger))
     }
 
@@ -119,7 +125,7 @@ impl Client {
                 Verdict::Warned(reason) => self.warn(format!("the setting {key} has no effect: {reason}")),
                 Verdict::DefaultOnly { remedy, .. } if !is_default && !self.warehouse.is_private() => {
                     self.warn(format!(
-                        "some statements ignore {key}, and may give other results than in Spark: {remedy}"
+                        "{key} is not honoured, and statements that it is known to change are refused: {remedy}"
                     ));
                 }
                 _ => {}
@@ -129,7 +135,14 @@ impl Client {
 
     fn check_settings(&self, has_trigger: &impl Fn(&str) -> bool) -> Result<(), Fault> {
         let refusals = self.settings().refusals(has_trigger);
-        refusals.into_iter().try_for_each(|refusal| self.tolerate(refusal))
+        for (setting, refusal) in refusals {
+            if setting.default_value().is_some() || setting.verdict == Verdict::Catalog {
+                return Err(refusal);
+            }
+            // Without a known default, the value may change nothing.
+            self.tolerate(refusal)?;
+        }
+        Ok(())
     }
 
     fn set(&self, key: &str, value: &str) -> Result<(), Fault> {

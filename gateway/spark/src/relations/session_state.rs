@@ -15,7 +15,7 @@ use crate::depth::Depth;
 use crate::expressions::{ROW_ID, ROW_ID_COLUMN};
 use crate::names::{Column, same};
 use crate::part::{Lendable, Part, Query};
-use crate::settings::{PATH_WITHOUT_SCHEME, SPELLING};
+use crate::settings::{PATH_WITHOUT_FORMAT, PATH_WITHOUT_SCHEME, SPELLING};
 use crate::statement::parts;
 
 /// How the names of cached queries begin.
@@ -94,6 +94,9 @@ impl Writer<'_> {
     /// `direction` is `read` or `write`.
     pub(crate) fn note_source(&mut self, direction: &str, format: Option<&str>, paths: &[String]) {
         self.known.triggers.insert(format!("{direction}:{}", format.unwrap_or_default().to_lowercase()));
+        if !paths.is_empty() && format.is_none_or(str::is_empty) {
+            self.known.triggers.insert(PATH_WITHOUT_FORMAT.to_owned());
+        }
         if paths.iter().any(|path| !path.contains(":/")) {
             self.known.triggers.insert(PATH_WITHOUT_SCHEME.to_owned());
         }

@@ -19,6 +19,8 @@ pub const SPELLING: &str = "columns:case";
 pub const OLD_DATES: &str = "parquet:old-dates";
 /// The trigger of a reader or writer whose path is no URL.
 pub const PATH_WITHOUT_SCHEME: &str = "path:no-scheme";
+/// The trigger of a reader or writer of a path that names no format.
+pub(crate) const PATH_WITHOUT_FORMAT: &str = "path:no-format";
 const CATALOGS: &str = "spark.sql.catalog.";
 
 /// What a statement uses: its words in lower case, and features such as `read:csv` and `option:dateformat`.
