@@ -13,7 +13,7 @@ use lake_job::{ConnectionProfile, PostgresSource, Relation, Setting};
 use lake_proto::{ErrorClass, Fault};
 use lake_settings::invalid;
 use lake_spark_proto::read::DataSource;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, percent_decode_str, utf8_percent_encode};
 
 pub(crate) use self::writing::DatabaseWrite;
 use super::files::Files;
@@ -140,7 +140,8 @@ impl Options {
         }
         for parameter in parameters.split('&').filter(|parameter| !parameter.is_empty()) {
             let (key, value) = parameter.split_once('=').unwrap_or((parameter, "true"));
-            options.set(direction, key, value)?;
+            // As PostgreSQL's driver decodes it.
+            options.set(direction, key, &percent_decode_str(&value.replace('+', " ")).decode_utf8_lossy())?;
         }
         let ssl = options.ssl.take().map(|mode| format!("?sslmode={}", encoded(&mode))).unwrap_or_default();
         let url = format!("postgres://{}@{}/{database}{ssl}", encoded(&options.user), hosts.join(","));
