@@ -16,6 +16,7 @@ use super::files::Reading;
 use super::names::{Column, Items, Scope};
 use super::python::{Function, Mapped};
 use super::rows::Rows;
+use super::seeds::{self, Hoisted};
 use super::settings::{Triggers, Variables};
 use super::words::name;
 
@@ -182,8 +183,15 @@ impl Part {
         format!("{} AS {alias}", self.nested())
     }
 
-    /// The query that selects these items. Windows cannot be nested, so rows get their ids first where a window has them as a key.
-    pub(super) fn select(mut self, items: Items) -> Self {
+    /// The query that selects these items. Windows cannot be nested, so rows first get the ids and random values that a window has.
+    pub(super) fn select(mut self, mut items: Items) -> Self {
+        let mut hoisted = Hoisted::default();
+        for text in items.texts.iter_mut().filter(|text| seeds::is_random(text) && seeds::has_window(text)) {
+            *text = hoisted.replace(text);
+        }
+        if let Some(text) = hoisted.query(&self.below()) {
+            self.text = text;
+        }
         let selected = items.text();
         if selected.contains(ROW_ID_COLUMN) {
             self.text = format!("SELECT *, {ROW_ID} AS {ROW_ID_COLUMN} FROM {}", self.below());

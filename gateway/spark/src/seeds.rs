@@ -4,6 +4,7 @@
 //! only where one may stand.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::LazyLock;
 
 use bytes::Bytes;
@@ -108,10 +109,44 @@ pub(super) fn over(mut text: String, window: &str) -> String {
     text
 }
 
+/// Whether a text of SQL has a window besides those of its random values.
+pub(super) fn has_window(text: &str) -> bool {
+    words(&Hoisted::default().replace(text)).iter().any(|word| word.is("OVER"))
+}
+
+/// Calls with a seed that the query below computes, because a window function cannot stand in a window or in GROUP BY.
+#[derive(Default)]
+pub(super) struct Hoisted(Vec<String>);
+
+impl Hoisted {
+    /// The text with a column in the place of each such call and its window.
+    pub(super) fn replace(&mut self, text: &str) -> String {
+        let (mut written, mut copied) = (String::new(), 0);
+        for (call, end_of_window) in seeded_calls(text) {
+            let end = end_of_window.unwrap_or(call.end);
+            let value = text.get(call.start..end).unwrap_or_default().to_owned();
+            let number = self.0.iter().position(|known| *known == value).unwrap_or(self.0.len());
+            if number == self.0.len() {
+                self.0.push(value);
+            }
+            written.push_str(&format!("{}_lake_random{number}", text.get(copied..call.start).unwrap_or_default()));
+            copied = end;
+        }
+        written + text.get(copied..).unwrap_or_default()
+    }
+
+    /// The query that adds these columns to a table; `None` when there are none.
+    pub(super) fn query(&self, table: &str) -> Option<String> {
+        let columns: Vec<String> =
+            self.0.iter().enumerate().map(|(at, call)| format!("{call} AS _lake_random{at}")).collect();
+        (!columns.is_empty()).then(|| format!("SELECT *, {} FROM {table}", columns.join(", ")))
+    }
+}
+
 /// The text with seeds from `first` on in the calls that have none, unless it is no place for a window function.
 pub(super) fn fill(text: &str, first: i64) -> String {
     let (words, mut filled) = (words(text), text.to_owned());
-    if words.iter().any(|word| word.is("SELECT") || word.is("OVER")) || text.contains("->") || !is_row_wise(text) {
+    if words.iter().any(|word| word.is("SELECT")) || text.contains("->") || !is_row_wise(text) {
         return filled;
     }
     let mut seed = first;
@@ -148,40 +183,61 @@ pub(super) fn with_seeds(expression: &Bytes, scope: Scope<'_>) -> Result<String,
     sql(kept(expression, scope)?.as_ref().unwrap_or(expression), scope)
 }
 
-/// The bytes behind calls such as `rand(7)` that have no window. A text with a query has none, because that has other rows.
+/// The bytes behind calls such as `rand(7)` that have no window.
 fn ends_of_calls(text: &str) -> Vec<usize> {
+    seeded_calls(text).into_iter().filter(|(_, window)| window.is_none()).map(|(call, _)| call.end).collect()
+}
+
+/// The places of calls with a seed, and the ends of their windows. A text with a query has none, because that has other rows.
+fn seeded_calls(text: &str) -> Vec<(Range<usize>, Option<usize>)> {
     let words: Vec<Word<'_>> = words(text).into_iter().filter(|word| !word.is("-")).collect();
     if words.iter().any(|word| word.is("SELECT")) {
         return Vec::new();
     }
-    let mut ends = Vec::new();
+    let mut places = Vec::new();
     for (at, call) in words.windows(4).enumerate() {
         if let [called, open, seed, close] = call
             && RANDOM.iter().any(|known| called.is(known))
             && open.is("(")
             && seed.text.parse::<u64>().is_ok()
             && close.is(")")
-            && !words.get(at + 4).is_some_and(|next| next.is("OVER"))
         {
-            ends.push(close.end());
+            let mut open = 0_i32;
+            let closes = |word: &&Word<'_>| {
+                open += i32::from(word.is("(")) - i32::from(word.is(")"));
+                open == 0
+            };
+            let over = words.get(at + 4).filter(|next| next.is("OVER"));
+            let last = over.and_then(|_| words.iter().skip(at + 5).find(closes));
+            places.push((called.start..close.end(), last.map(Word::end)));
         }
     }
-    ends
+    places
 }
 
 /// The expression with texts of SQL for its calls with a seed; nothing if it has none.
 fn kept(expression: &Bytes, scope: Scope<'_>) -> Result<Option<Bytes>, Fault> {
+    kept_within(expression, scope, false)
+}
+
+/// Within a window an aggregate keeps its rows, and so its seeds.
+fn kept_within(expression: &Bytes, scope: Scope<'_>, is_in_window: bool) -> Result<Option<Bytes>, Fault> {
     let (mut opened, below) = scope.open::<Expression>(expression)?;
+    let is_in_window = is_in_window || matches!(opened.expr_type, Some(ExprType::Window(_)));
     let parts: Vec<&mut Bytes> = match &mut opened.expr_type {
         Some(ExprType::Alias(alias)) => alias.expr.iter_mut().collect(),
         Some(ExprType::Cast(cast)) => cast.expr.iter_mut().collect(),
         Some(ExprType::UnresolvedExtractValue(value)) => value.child.iter_mut().chain(&mut value.extraction).collect(),
+        Some(ExprType::Window(window)) => {
+            let keys = window.order_spec.iter_mut().filter_map(|key| key.child.as_mut());
+            window.window_function.iter_mut().chain(&mut window.partition_spec).chain(keys).collect()
+        }
         Some(ExprType::UnresolvedFunction(function)) => {
             let called = function.function_name.to_lowercase();
             if RANDOM.contains(&called.as_str()) {
                 return with_seed(function, below);
             }
-            if AGGREGATES.contains(&called) {
+            if !is_in_window && AGGREGATES.contains(&called) {
                 return Ok(None);
             }
             function.arguments.iter_mut().collect()
@@ -190,7 +246,7 @@ fn kept(expression: &Bytes, scope: Scope<'_>) -> Result<Option<Bytes>, Fault> {
     };
     let mut is_changed = false;
     for part in parts {
-        if let Some(changed) = kept(part, below)? {
+        if let Some(changed) = kept_within(part, below, is_in_window)? {
             *part = changed;
             is_changed = true;
         }

@@ -35,7 +35,7 @@ impl Writer<'_> {
             seeds::keep_in_all(&mut expressions, input.scope(depth))?;
         }
         let mut items = items(&expressions, &input, depth)?;
-        if self.keeps_seeds() && seeds::is_row_wise(&items.text()) {
+        if self.keeps_seeds() && items.texts.iter().all(|text| seeds::is_row_wise(text) || seeds::has_window(text)) {
             for text in &mut items.texts {
                 *text = self.repeatable(text, None, "", &input)?;
             }
