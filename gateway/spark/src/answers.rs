@@ -24,8 +24,8 @@ use lake_spark_proto::execute_plan_response::ResponseType;
 use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePlanResponse};
 
 use self::sending::{send, send_relation};
-use self::views::view_of_plan;
 pub(super) use self::views::{as_drop_view, is_plain, make_again, note_temporary};
+use self::views::{sql_over_files, view_of_plan};
 use super::client::{Client, Lent};
 use super::columns::{described, plain_columns, unreadable, with_metadata};
 use super::files::{Reading, default_format};
@@ -85,8 +85,8 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
             observed::send(operation, Box::pin(observations.found(client)).await?).await;
             Ok(())
         }
-        Work::Sql { text, relation, is_rewritten } => {
-            let found = Box::pin(sql_command(client, &text, relation.clone())).await?;
+        Work::Sql { text, relation, is_rewritten, lent } => {
+            let found = Box::pin(sql_over_files(client, &text, lent, relation.clone())).await?;
             // Without an answer Python keeps the relation that it has sent. Other clients need it back.
             if found != relation || is_rewritten || !client.is_python() {
                 send_relation(operation, found).await;

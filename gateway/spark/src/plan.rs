@@ -18,7 +18,7 @@ use super::depth::{Depth, closed};
 use super::merges::merged_into;
 use super::names::Scope;
 use super::parameters::with_values;
-use super::part::Query;
+use super::part::{Lendable, Query};
 use super::problem::unsupported;
 use super::python::{Function, Kind};
 use super::relations::Writer;
@@ -40,6 +40,8 @@ pub(super) enum Work {
         relation: Bytes,
         /// Whether the relation has values in place of `${…}`, which the client must keep from now on.
         is_rewritten: bool,
+        /// The files that the text reads.
+        lent: Vec<(String, Lendable)>,
     },
     /// The same with data frames in the text, which is a query.
     Query {
@@ -337,7 +339,7 @@ fn relation_in(command: SqlCommand) -> Bytes {
     })
 }
 
-fn sql(writer: Writer<'_>, command: SqlCommand, depth: Depth) -> Result<Work, Fault> {
+fn sql(mut writer: Writer<'_>, command: SqlCommand, depth: Depth) -> Result<Work, Fault> {
     let relation = relation_in(command);
     let (opened, below) = depth.open::<Relation>(&relation)?;
     match opened.rel_type {
@@ -345,7 +347,14 @@ fn sql(writer: Writer<'_>, command: SqlCommand, depth: Depth) -> Result<Work, Fa
             let query = writer.substitute(&sent)?;
             let (text, is_rewritten) = (with_values(&query, below)?, query.query != sent.query);
             let rewritten = Relation { rel_type: Some(RelType::Sql(query)), common: opened.common };
-            Ok(Work::Sql { text, relation: if is_rewritten { closed(&rewritten) } else { relation }, is_rewritten })
+            let text = writer.with_files(&text)?;
+            let lent = writer.query(String::new()).lent;
+            Ok(Work::Sql {
+                text,
+                lent,
+                relation: if is_rewritten { closed(&rewritten) } else { relation },
+                is_rewritten,
+            })
         }
         _ => Ok(Work::Query { query: writer.written(&relation, depth)?, relation }),
     }

@@ -12,6 +12,7 @@ mod lent;
 mod mapped;
 pub(super) mod refused;
 mod session_state;
+mod sql_files;
 
 use std::collections::BTreeMap;
 
@@ -236,7 +237,7 @@ impl<'a> Writer<'a> {
 
     fn of_kind(&mut self, kind: &RelType, depth: Depth) -> Result<Part, Fault> {
         Ok(match kind {
-            RelType::Sql(query) => Part::new(with_values(&self.substitute(query)?, depth)?),
+            RelType::Sql(query) => Part::new(self.with_files(&with_values(&self.substitute(query)?, depth)?)?),
             RelType::Read(read) => {
                 self.note_read(read);
                 self.is_streaming |= read.is_streaming;

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use lake_proto::Fault;
 
-use super::{lend, run, statement, understood};
+use super::{lend, run, sql_command, statement, understood};
 use crate::client::Client;
 use crate::part::{Lendable, Query};
 use crate::plan::{self, Work};
@@ -50,6 +50,23 @@ pub(crate) fn note_temporary(client: &Client, text: &str) {
     } else if let Some(table) = dropped(text, "table") {
         client.tables().remove(&table.to_lowercase());
     }
+}
+
+/// Runs `spark.sql(…)` with the files that it names. A temporary view that it makes keeps them.
+pub(super) async fn sql_over_files(
+    client: &Client,
+    text: &str,
+    files: Vec<(String, Lendable)>,
+    relation: Bytes,
+) -> Result<Bytes, Fault> {
+    let lent = Box::pin(lend(client, files)).await?;
+    let view = if lent.is_empty() { None } else { temporary(text, "view") };
+    let view = view.filter(|(view, stays)| !stays || !client.has_view(view));
+    let answer = Box::pin(sql_command(client, text, relation)).await?;
+    if let Some((view, _)) = view {
+        client.add_view(&view, lent);
+    }
+    Ok(answer)
 }
 
 /// `df.createTempView(…)` and its like, whose plan the record of the session gets.
