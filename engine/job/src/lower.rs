@@ -87,7 +87,16 @@ impl Declared {
         };
         let (brokers, clickhouses) = (of_kind("kafka"), of_kind("clickhouse"));
         let connections = connections.iter().map(|entry| entry.key.clone()).collect();
-        Self { tables, sources, connections, brokers, clickhouses, followed: BTreeSet::new(), is_complete }
+        Self {
+            tables,
+            sources,
+            connections,
+            brokers,
+            clickhouses,
+            followed: BTreeSet::new(),
+            is_spark_3: false,
+            is_complete,
+        }
     }
 }
 
