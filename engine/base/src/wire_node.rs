@@ -5,10 +5,13 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
+use datafusion::common::tree_node::{Transformed, TreeNode as _};
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
 use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr};
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
+use datafusion::physical_plan::memory::LazyMemoryExec;
+use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning, PlanProperties};
 use datafusion_proto::physical_plan::{
     AsExecutionPlan, PhysicalExtensionCodec, PhysicalPlanDecodeContext, PhysicalProtoConverterExtension,
@@ -121,8 +124,23 @@ pub fn only_input(node: &str, inputs: &[Arc<dyn ExecutionPlan>]) -> Result<Arc<d
 /// `internal` when a node has no encoding.
 pub fn encode_plan(plan: &Arc<dyn ExecutionPlan>, codec: &dyn PhysicalExtensionCodec) -> crate::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    PhysicalPlanNode::try_from_physical_plan(plan.clone(), codec)?.try_encode(&mut bytes)?;
+    let plan = plan.clone().transform_up(separate_series_projection)?.data;
+    PhysicalPlanNode::try_from_physical_plan(plan, codec)?.try_encode(&mut bytes)?;
     Ok(bytes)
+}
+
+/// DataFusion encodes `range()` without its projection, so one whose column is not read would fail after decoding.
+fn separate_series_projection(node: Arc<dyn ExecutionPlan>) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
+    let series = node.downcast_ref::<LazyMemoryExec>().filter(|series| series.schema().fields().is_empty());
+    let generators = series.map(|series| series.generators().clone()).unwrap_or_default();
+    let [generator] = generators.as_slice() else { return Ok(Transformed::no(node)) };
+    // Only a batch shows the type of the column. A series without rows needs none.
+    let copy = generator.read().reset_state();
+    let first = copy.write().generate_next_batch()?;
+    let Some(first) = first else { return Ok(Transformed::no(node)) };
+    let whole = Arc::new(LazyMemoryExec::try_new(first.schema(), generators)?);
+    let projection: Arc<dyn ExecutionPlan> = Arc::new(ProjectionExec::try_new(Vec::<ProjectionExpr>::new(), whole)?);
+    Ok(Transformed::yes(projection))
 }
 
 /// The plan in bytes.

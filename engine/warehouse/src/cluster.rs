@@ -5,10 +5,8 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::TreeNode as _;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::Result;
@@ -114,10 +112,6 @@ fn table_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
 /// Whether masters and workers understand the plan. They do not know what a session has of its own, such as the catalogue of
 /// PostgreSQL.
 pub(super) fn can_travel(plan: &Arc<dyn ExecutionPlan>, session: &SessionContext) -> Result<bool> {
-    // DataFusion encodes `range()` without its projection, so one whose column is not read would fail on a worker.
-    if plan.exists(|node| Ok(node.is::<LazyMemoryExec>() && node.schema().fields().is_empty()))? {
-        return Ok(false);
-    }
     let codec = codec::codec();
     let Ok(bytes) = codec::encode_plan(plan, codec.as_ref()) else { return Ok(false) };
     let (id, runtime) = (fresh_query_id()?, Arc::new(RuntimeEnv::default()));
