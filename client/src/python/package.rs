@@ -5,10 +5,13 @@
 use std::fs::{self, DirBuilder};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
-use std::path::{Path, PathBuf, absolute};
+use std::path::{Path, PathBuf};
 use std::{env, io};
 
 use lake_proto::{ErrorClass, Fault};
+
+/// In a folder with this bit, only the owner of an entry can rename it.
+const STICKY: u32 = 0o1000;
 
 /// The files of `lake_spark`: their paths below an entry of `PYTHONPATH`, and their texts.
 pub type Package = &'static [(&'static str, &'static str)];
@@ -40,9 +43,12 @@ fn unpack_into(cache: &Path, user: u32, package: Package) -> io::Result<PathBuf>
     if !metadata.is_dir() || metadata.uid() != user || metadata.mode() & 0o077 != 0 {
         return Err(io::Error::other("other users have access to it"));
     }
+    // Without links, which their owners could turn elsewhere later.
+    let cache = cache.canonicalize()?;
+    check_ancestors(&cache, user)?;
     let mut hasher = DefaultHasher::new();
     package.hash(&mut hasher);
-    let folder = absolute(cache)?.join(format!("{:016x}", hasher.finish()));
+    let folder = cache.join(format!("{:016x}", hasher.finish()));
     // Each file is compared, because cleaners of temporary files remove single ones.
     for (name, text) in package {
         let file = folder.join(name);
@@ -51,6 +57,24 @@ fn unpack_into(cache: &Path, user: u32, package: Package) -> io::Result<PathBuf>
         }
     }
     Ok(folder)
+}
+
+/// A user who can change a folder above the cache can put another cache in its place.
+fn check_ancestors(cache: &Path, user: u32) -> io::Result<()> {
+    // In a user namespace, root has another number.
+    let (root, group) = (fs::metadata("/")?.uid(), rustix::process::getegid().as_raw());
+    for folder in cache.ancestors().skip(1) {
+        let metadata = fs::metadata(folder)?;
+        let is_of_root = [0, root].contains(&metadata.uid());
+        let foreign_write = if metadata.gid() == group { 0o002 } else { 0o022 };
+        let is_open = metadata.mode() & foreign_write != 0 && metadata.mode() & STICKY == 0;
+        // Kubernetes mounts the volumes of a pod so, and a pod may have no other place.
+        let is_volume = is_of_root && fs::metadata(folder.join(".."))?.dev() != metadata.dev();
+        if (!is_of_root && metadata.uid() != user) || (is_open && !is_volume) {
+            return Err(io::Error::other(format!("other users can change {}", folder.display())));
+        }
+    }
+    Ok(())
 }
 
 /// Other programs may be starting at the same moment, and read the file.
