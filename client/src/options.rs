@@ -37,6 +37,10 @@ pub struct Options {
     #[arg(skip)]
     pub text: Option<String>,
 
+    /// What is submitted in its place, for a PySpark program in cluster mode.
+    #[arg(skip)]
+    pub program: Option<lake_proto::v1::Program>,
+
     /// Print the state of a submission (driver, application or submission id).
     #[arg(long, value_name = "ID")]
     pub status: Option<String>,

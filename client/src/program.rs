@@ -24,8 +24,13 @@ const CONNECTION_THREADS: usize = 1;
 pub fn main(words: &[OsString], package: Package) -> ExitCode {
     let mut arguments: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
     if let Some(at) = python::find_program(&arguments) {
-        let Err(fault) = python::exec(words, at, package);
-        return refused(fault);
+        return match python::launch(words, at, package) {
+            Ok(options) => {
+                let log_filter = options.log_filter().to_owned();
+                run_on(Some(CONNECTION_THREADS), &log_filter, || crate::run(options))
+            }
+            Err(fault) => refused(fault),
+        };
     }
     #[cfg(feature = "local")]
     if let [program, verb, options @ ..] = arguments.as_slice()

@@ -2,10 +2,11 @@
 //! code, signals and output are the program's own. Edge: reads the environment.
 //!
 //! `arguments` reads the command line, `properties` Spark's files of settings, and `package` puts `lake_spark` on the disk.
-//! `check` reads a project without running it.
+//! `check` reads a project without running it. `cluster` packs a program that is to run on a worker.
 
 mod arguments;
 pub(crate) mod check;
+mod cluster;
 mod package;
 mod properties;
 
@@ -17,12 +18,15 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use lake_proto::pyspark::{FILE_LISTS, SETTINGS_VARIABLE};
 use lake_proto::{ErrorClass, Fault};
+use rustix::process::{Signal, set_parent_process_death_signal};
 
 pub(crate) use self::arguments::find_program;
 use self::arguments::{DEPLOY_MODE, MASTER, Submission, local_path, usage};
 pub use self::package::Package;
 use crate::command::say;
+use crate::options::{DeployMode, Options};
 
 type Settings = BTreeMap<String, String>;
 
@@ -42,23 +46,47 @@ const BUILT_IN: [&str; 12] = [
     "postgresql",
 ];
 
-/// Replaces this process by Python with the program that is the argument number `at`.
+/// Replaces this process by Python with the program that is the argument number `at`. In cluster mode it returns what is to be
+/// submitted.
 ///
 /// # Errors
 /// `invalid-job` (code `usage`) for options that do not go with a program; `not-found` (code `program-start`) when a file or Python
-/// is missing; as [`package::unpack`].
-pub(crate) fn exec(arguments: &[OsString], at: usize, package: Package) -> Result<Infallible, Fault> {
+/// is missing; as [`package::unpack`] and [`cluster::options`].
+pub(crate) fn launch(arguments: &[OsString], at: usize, package: Package) -> Result<Options, Fault> {
     let words: Vec<String> = arguments.iter().take(at + 1).map(|word| word.to_string_lossy().into_owned()).collect();
-    let submission = Submission::parse(&words)?;
+    let (submission, arguments) = (Submission::parse(&words)?, arguments.get(at + 1..).unwrap_or_default());
+    if let Some(json) = variable(SETTINGS_VARIABLE) {
+        let settings = serde_json::from_str(&json).map_err(|_| usage(format!("{SETTINGS_VARIABLE} is not JSON")))?;
+        // The masters may start the program again when its driver is gone, so it must not outlive that.
+        set_parent_process_death_signal(Some(Signal::KILL)).map_err(|error| Fault::internal(error.to_string()))?;
+        match exec(&submission, settings, arguments, package)? {}
+    }
     let mut settings = settings(&submission)?;
-    check_mode(&mut settings)?;
+    let mode = resolve_mode(&mut settings)?;
     check_file(&submission.program)?;
-    for key in ["spark.submit.pyFiles", "spark.files"] {
+    note_libraries(&settings);
+    if mode == DeployMode::Cluster {
+        return cluster::options(words.first().map_or("", String::as_str), &submission, settings, arguments);
+    }
+    if let Some(name) = submission.cluster_options.first() {
+        return Err(usage(format!(
+            "{name} is no option for a Python program on this host: leave it out, or use --deploy-mode cluster with a master"
+        )));
+    }
+    match exec(&submission, settings, arguments, package)? {}
+}
+
+fn exec(
+    submission: &Submission,
+    mut settings: Settings,
+    arguments: &[OsString],
+    package: Package,
+) -> Result<Infallible, Fault> {
+    for key in FILE_LISTS {
         if let Some(list) = settings.get_mut(key) {
             *list = absolute_files(list)?;
         }
     }
-    note_libraries(&settings);
     let python = interpreter(&settings);
     let mut path = package::unpack(package)?.into_os_string();
     if let Some(others) = env::var_os("PYTHONPATH").filter(|others| !others.is_empty()) {
@@ -68,7 +96,8 @@ pub(crate) fn exec(arguments: &[OsString], at: usize, package: Package) -> Resul
     let executable = env::current_exe().map_err(|error| missing(format!("cannot find the program lake: {error}")))?;
     let error = Command::new(&python)
         .args(["-m", "lake_spark", &submission.program])
-        .args(arguments.iter().skip(at + 1))
+        .args(arguments)
+        .env_remove(SETTINGS_VARIABLE)
         .envs(&submission.environment)
         .env("PYTHONPATH", path)
         // As Spark does it, so that a scheduler's log has each line at once.
@@ -99,24 +128,24 @@ fn settings(submission: &Submission) -> Result<Settings, Fault> {
     Ok(settings)
 }
 
-/// Leaves the settings in client mode, the only one that programs have.
-fn check_mode(settings: &mut Settings) -> Result<(), Fault> {
+/// Where the program runs. Leaves that in the settings as Spark names it.
+fn resolve_mode(settings: &mut Settings) -> Result<DeployMode, Fault> {
     if settings.get("spark.archives").is_some_and(|list| !list.is_empty()) {
         return Err(usage("--archives is not supported: unpack the archive, and name its files by their paths"));
     }
     let is_local = settings.get(MASTER).is_none_or(|master| master.starts_with("local"));
     match settings.insert(DEPLOY_MODE.to_owned(), "client".to_owned()).as_deref() {
-        None | Some("client") => Ok(()),
-        Some("cluster" | "local") if is_local => Ok(()),
+        None | Some("client") => Ok(DeployMode::Client),
+        Some("cluster" | "local") if is_local => Ok(DeployMode::Local),
         Some("local") => {
             settings.insert(MASTER.to_owned(), "local[*]".to_owned());
-            Ok(())
+            Ok(DeployMode::Local)
         }
-        Some("cluster") => Err(usage(
-            "a Python program does not run in cluster mode: use --deploy-mode client, in which its large queries and writes \
-             run on the workers",
-        )),
-        Some(other) => Err(usage(format!("the deploy mode '{other}' is not known: expected client or local"))),
+        Some("cluster") => {
+            settings.insert(DEPLOY_MODE.to_owned(), "cluster".to_owned());
+            Ok(DeployMode::Cluster)
+        }
+        Some(other) => Err(usage(format!("the deploy mode '{other}' is not known: expected client, cluster or local"))),
     }
 }
 

@@ -57,7 +57,7 @@ const KEPT: [&str; 17] = [
     "--parent-run",
 ];
 
-const WAIT: &str = "spark.standalone.submit.waitAppCompletion";
+pub(crate) const WAIT: &str = "spark.standalone.submit.waitAppCompletion";
 /// What Airflow says of its own run: namespace, job and run.
 const PARENT: [&str; 3] =
     ["spark.openlineage.parentJobNamespace", "spark.openlineage.parentJobName", "spark.openlineage.parentRunId"];

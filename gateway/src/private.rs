@@ -76,6 +76,7 @@ async fn serve(config: Config, directory: &Directory, parent: u32) -> Result<(),
     let mut parent = Parent::watch(parent)?;
     // Ctrl-C ends a cell of a notebook, and the session goes on.
     let _ignored = (listen(SignalKind::interrupt())?, listen(SignalKind::hangup())?);
+    let folder = directory.path().display().to_string();
     let (cores, memory_bytes, directory) = (config.cores, config.memory_bytes, directory.path().to_owned());
     let (root, storage, spill_directory) = (config.warehouse.clone(), BTreeMap::new(), directory.clone());
     let warehouse = Warehouse::open_private(WarehouseOptions { root, storage, cores, memory_bytes, spill_directory });
@@ -89,14 +90,20 @@ async fn serve(config: Config, directory: &Directory, parent: u32) -> Result<(),
     };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(unbound)?;
     let port = listener.local_addr().map_err(unbound)?.port();
-    let application_id = tokio::select! {
+    let (application_id, ui_url) = tokio::select! {
         biased;
         id = Box::pin(register(&warehouse, &config)) => id?,
         _ = parent.ended() => return Ok(()),
     };
     let run = ProgramRun::start(&config);
-    let answer =
-        json!({ "port": port, "token": token, "application_id": application_id, "ui_url": null, "cores": cores });
+    let answer = json!({
+        "port": port,
+        "token": token,
+        "application_id": application_id,
+        "ui_url": (!ui_url.is_empty()).then_some(&ui_url),
+        "cores": cores,
+        "folder": folder,
+    });
     let failure = match print(&format!("{answer}\n")) {
         Ok(()) => tokio::select! {
             served = Box::pin(server.serve(listener)) => served.err(),
@@ -116,13 +123,19 @@ async fn serve(config: Config, directory: &Directory, parent: u32) -> Result<(),
     Ok(())
 }
 
-/// The id of the program's application, which its masters give if it has some.
-async fn register(warehouse: &Held<Arc<Warehouse>>, config: &Config) -> Result<String, Fault> {
-    let Some(url) = &config.master else { return Ok(format!("local-{}", now_ms())) };
-    let masters = Masters::new(url, MASTER_SEARCH)?.by(source::way(None, url)?);
+/// The id of the program's application and the URL of its page, which is empty without masters.
+async fn register(warehouse: &Held<Arc<Warehouse>>, config: &Config) -> Result<(String, String), Fault> {
+    let Some(url) = &config.master else { return Ok((format!("local-{}", now_ms()), String::new())) };
+    let masters = match &config.driver {
+        None => Masters::new(url, MASTER_SEARCH)?.by(source::way(None, url)?),
+        Some(driver) if driver.credentials.is_empty() => Masters::new(&driver.master_url, MASTER_SEARCH)?,
+        Some(driver) => {
+            Masters::new(&driver.master_url, MASTER_SEARCH)?.by(bundle::unpack(&driver.credentials)?.to_masters)
+        }
+    };
     let (name, above_bytes) = (config.name.clone(), config.cluster_above_bytes);
     let cluster = ClusterOptions { masters, certified: bundle::to_workers, name, above_bytes };
-    warehouse.register_program(cluster, config.program).await.map_err(|error| {
+    warehouse.register_program(cluster, config.program.clone()).await.map_err(|error| {
         let fault = Fault::from(error);
         Fault { message: format!("{}; the master local[*] runs the program without a cluster", fault.message), ..fault }
     })

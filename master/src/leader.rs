@@ -134,6 +134,7 @@ async fn follow_up(master: &Master, leadership: &Leadership, term: &mut Term) {
         }
     }
     term.running = running;
+    master.raft.read(|state| leadership.programs.remove_unused(state));
     let ended: Vec<AppId> = master.raft.read(|state| {
         let is_new = |app: &AppId| Some(app) != term.last_ended.as_ref();
         state.latest_ended().map(|application| application.id.clone()).take_while(is_new).collect()

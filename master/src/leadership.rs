@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::liveness::Fleet;
 use crate::pipelines::Pipelines;
+use crate::program_store::ProgramStore;
 use crate::progress::Progress;
 
 /// Shared by reference; every part guards itself.
@@ -22,6 +23,7 @@ pub(crate) struct Leadership {
     pub(crate) fleet: Fleet,
     pub(crate) progress: Progress,
     pub(crate) pipelines: Pipelines,
+    pub(crate) programs: ProgramStore,
     /// Applications that had a driver before it began.
     inherited: OnceLock<BTreeSet<AppId>>,
     /// Ends every stream and loop of this leadership; also when the master stops.
@@ -36,6 +38,7 @@ impl Leadership {
             fleet: Fleet::new(Timeouts::default()),
             progress: Progress::new(),
             pipelines: Pipelines::default(),
+            programs: ProgramStore::default(),
             inherited: OnceLock::new(),
             stop,
         }

@@ -24,6 +24,7 @@ mod master;
 pub mod operate;
 mod pipelines;
 pub mod program;
+mod program_store;
 mod progress;
 mod records;
 mod rest;

@@ -41,7 +41,6 @@ struct Entry {
     generation: u64,
     /// Its version and settings, to be shown.
     environment: (String, Vec<v1::EffectiveSetting>),
-    has_python: bool,
 }
 
 #[derive(Default)]
@@ -79,6 +78,7 @@ impl Fleet {
         let mut seen = ObservedWorker {
             is_attached: true,
             is_draining: register.is_draining,
+            has_python: register.has_python,
             attached_at_ms: now_ms,
             heard_at_ms: now_ms,
             ..ObservedWorker::default()
@@ -100,7 +100,6 @@ impl Fleet {
             has_reported,
             generation: 0,
             environment,
-            has_python: register.has_python,
         };
         seeing.workers.insert(worker.clone(), entry);
         drop(seeing);
@@ -127,7 +126,15 @@ impl Fleet {
     pub(crate) fn has_python(&self) -> bool {
         let seeing = self.seeing.lock();
         let mut attached = seeing.workers.values().filter(|entry| entry.seen.is_attached).peekable();
-        attached.peek().is_some() && attached.all(|entry| entry.has_python)
+        attached.peek().is_some() && attached.all(|entry| entry.seen.has_python)
+    }
+
+    /// Whether there are workers, and each is known to have no Python. A new leader has not seen all of them yet.
+    pub(crate) fn lacks_python(&self, state: &State) -> bool {
+        let seeing = self.seeing.lock();
+        let mut alive = state.workers().filter(|worker| worker.is_alive()).peekable();
+        alive.peek().is_some()
+            && alive.all(|worker| seeing.workers.get(&worker.id).is_some_and(|entry| !entry.seen.has_python))
     }
 
     /// A probe found nobody at the worker's address.

@@ -3,6 +3,7 @@
 mod drivers;
 mod members;
 mod pages;
+mod programs;
 mod schedules;
 mod security;
 mod submissions;

@@ -18,6 +18,7 @@ pub mod masters;
 pub mod places;
 pub mod point;
 pub mod program;
+pub mod pyspark;
 pub mod quantity;
 pub mod remedy;
 pub mod schedule;

@@ -66,11 +66,15 @@ class SparkContext(Substitute):
         with self._lock:
             if active := SparkContext._active_spark_context:
                 raise ValueError(f"Cannot run multiple SparkContexts at once; {active} exists: use SparkContext.getOrCreate()")
-            for path in [*settings.split_list(self._settings.get("spark.submit.pyFiles")), *(pyFiles or [])]:
-                self.addPyFile(path)
-            for path in settings.split_list(self._settings.get("spark.files")):
-                self.addFile(path)
             self._start()
+            try:
+                for path in [*settings.split_list(self._settings.get("spark.submit.pyFiles")), *(pyFiles or [])]:
+                    self.addPyFile(path)
+                for path in settings.split_list(self._settings.get("spark.files")):
+                    self.addFile(path)
+            except BaseException:
+                self._stop(1)
+                raise
 
     def _start(self) -> None:
         try:
@@ -78,6 +82,7 @@ class SparkContext(Substitute):
         except RuntimeError as error:
             raise PySparkRuntimeError(str(error)) from None
         self.applicationId = self._settings["spark.app.id"] = self._private_gateway.application_id
+        SparkFiles._root = os.path.join(self._private_gateway.folder, "files")
         self.uiWebUrl = self._private_gateway.ui_url
         self.defaultParallelism = int(self._settings.get("spark.default.parallelism", self._private_gateway.cores))
         self.defaultMinPartitions = min(self.defaultParallelism, 2)

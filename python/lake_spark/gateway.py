@@ -38,6 +38,8 @@ class Gateway:
         self.application_id: str = answer["application_id"]
         self.ui_url: str | None = answer["ui_url"]
         self.cores: int = answer["cores"]
+        # Removed by the gateway, also when the program is killed.
+        self.folder: str = answer["folder"]
         # What a client last sent about the program's folders.
         self.sent_folders: object = None
 

@@ -1,15 +1,15 @@
 """`SparkFiles`. It is pickled by value into UDFs, with its paths, so this module imports nothing of the package."""
 from __future__ import annotations
 
+import contextlib
 import os
-import shutil
-import tempfile
 
 
 class SparkFiles:
     """Finds the files of `--files` and `addFile()`. Local ones stay where they are, and a folder is made only on demand."""
 
     _paths: dict[str, str] = {}
+    # Inside the gateway's folder.
     _root: str | None = None
 
     @classmethod
@@ -19,20 +19,21 @@ class SparkFiles:
 
     @classmethod
     def getRootDirectory(cls) -> str:
-        cls._root = cls._root or tempfile.mkdtemp(prefix="lake-spark-files-")
+        if cls._root is None:
+            raise RuntimeError("SparkFiles needs a running SparkContext: call getOrCreate() first")
+        with contextlib.suppress(FileExistsError):
+            os.mkdir(cls._root)
         for name, path in cls._paths.items():
-            if not os.path.lexists(link := os.path.join(cls._root, name)):
-                os.symlink(path, link)
+            with contextlib.suppress(FileExistsError):
+                os.symlink(path, os.path.join(cls._root, name))
         return cls._root
 
     @classmethod
     def _add(cls, name: str, path: str) -> None:
         cls._paths[name] = path
-        if cls._root:
+        if cls._root and os.path.isdir(cls._root):
             cls.getRootDirectory()
 
     @classmethod
     def _clear(cls) -> None:
-        if cls._root:
-            shutil.rmtree(cls._root, ignore_errors=True)
         cls._paths, cls._root = {}, None

@@ -157,9 +157,11 @@ pub async fn run(command: Command) -> Result<(), Fault> {
     };
     let mut driver = Box::pin(run_attached(arguments, lease_ended));
     tokio::select! {
-        outcome = &mut driver => return outcome,
+        // A PySpark program gets the same signal, and its exit code must not count as the outcome.
+        biased;
         _ = terminate.recv() => {}
         _ = interrupt.recv() => {}
+        outcome = &mut driver => return outcome,
         () = lasting() => {}
         () = orphaned(command.parent) => {
             return Err(Fault::new(ErrorClass::Unavailable, "worker-lost", "the worker of this driver is gone"));

@@ -6,6 +6,7 @@
 mod connecting;
 mod here;
 mod last_word;
+mod program;
 mod upgrade;
 mod verify;
 
@@ -185,6 +186,9 @@ impl Run<'_> {
         let options = self.options;
         check_usage(options)?;
         self.connecting = is_for_masters(options).then(|| Connecting::begin(options));
+        if let Some(program) = &options.program {
+            return Ok(self.program(program).await?);
+        }
         let pipeline = load::pipeline(options)?;
         for table in &options.show {
             check_table(&pipeline, table)?;
@@ -245,6 +249,11 @@ impl Run<'_> {
 
     async fn cluster(&mut self, pipeline: &Pipeline) -> Result<(), Fault> {
         let (client, answer) = self.submit(pipeline).await?;
+        self.wait(client, answer).await
+    }
+
+    /// Follows a driver on a worker to its end, unless that is not wanted.
+    async fn wait(&mut self, client: Client, answer: SubmitResponse) -> Result<(), Fault> {
         if self.options.no_wait {
             return match self.options.output {
                 Output::Text => print(&answer.driver_id),
@@ -273,12 +282,17 @@ impl Run<'_> {
     async fn submit(&mut self, pipeline: &Pipeline) -> Result<(Client, SubmitResponse), Fault> {
         let options = self.options;
         let id = options.submission_id.unwrap_or_else(Uuid::now_v7).to_string();
-        self.outcome.submission_id = Some(id.clone());
-        let connecting = self.connecting.take().unwrap_or_else(|| Connecting::begin(options));
         let mut submission = request(options, pipeline, id)?;
         if let Some(json) = load::written(options, pipeline).and_then(|job| serde_json::to_vec(&job).ok()) {
             submission.pipeline = attached(&submission.pipeline, &json).into();
         }
+        self.send(submission).await
+    }
+
+    async fn send(&mut self, submission: SubmitRequest) -> Result<(Client, SubmitResponse), Fault> {
+        let options = self.options;
+        self.outcome.submission_id = Some(submission.submission_id.clone());
+        let connecting = self.connecting.take().unwrap_or_else(|| Connecting::begin(options));
         let tell = move || {
             if options.output == Output::Text {
                 say(format_args!("{}", waiting_note(&options.master)));
@@ -344,7 +358,7 @@ pub(super) fn request(options: &Options, pipeline: &Pipeline, submission_id: Str
         kind: String::new(),
     };
     let options = Some(submit_options);
-    Ok(SubmitRequest { submission_id, pipeline: json.into(), options, traceparent: trace::current() })
+    Ok(SubmitRequest { submission_id, pipeline: json.into(), options, program: None, traceparent: trace::current() })
 }
 
 /// The rows are data, how many they are is not.

@@ -10,6 +10,7 @@ use crate::spark;
 
 pub(super) const MASTER: &str = "spark.master";
 pub(super) const DEPLOY_MODE: &str = "spark.submit.deployMode";
+pub(super) const SUPERVISE: &str = "spark.driver.supervise";
 
 /// Options that stand for a setting.
 const SETTINGS: [(&str, &str); 21] = [
@@ -53,6 +54,8 @@ pub(super) struct Submission {
     pub(super) properties_file: Option<String>,
     /// `spark-defaults.conf` counts beside that file.
     pub(super) loads_defaults: bool,
+    /// Options of `lake-submit` that only cluster mode has.
+    pub(super) cluster_options: Vec<String>,
 }
 
 /// The place of the submitted file among the arguments, if it is a Python program. The first argument is the command's name.
@@ -112,8 +115,13 @@ impl Submission {
             "--verbose" | "-v" => {
                 self.environment.entry("LAKE_LOG").or_insert_with(|| LOG_FILTER.to_owned());
             }
-            // Spark gives them no meaning for Python in client mode either.
-            "--" | "--class" | "--supervise" | "--no-supervise" => {}
+            "--supervise" | "--no-supervise" => {
+                self.settings.insert(SUPERVISE.to_owned(), (name == "--supervise").to_string());
+            }
+            "--no-wait" => self.cluster_options.push(name.to_owned()),
+            "--output" | "--connect-timeout" => self.cluster_options.extend([name, value].map(str::to_owned)),
+            // Spark gives them no meaning for Python either.
+            "--" | "--class" => {}
             _ => {
                 return Err(usage(format!(
                     "{name} is no option for a Python program: leave it out, or put it behind the file if it is the \

@@ -1,5 +1,6 @@
 //! A driver under a master: takes its pipeline from there, reports there, runs its queries on the workers. Edge.
 
+use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,17 +16,19 @@ use lake_engine_stores::{Guard, Stores};
 use lake_job::Pipeline;
 use lake_proto::channel::Way;
 use lake_proto::places::Places;
+use lake_proto::pyspark::{self, DriverFile};
 use lake_proto::v1::drivers_client::DriversClient;
 use lake_proto::v1::{self, DriverIdentity, StepProgress, StepRecord};
 use lake_proto::{DriverId, ErrorClass, Fault, MASTER_SEARCH};
 use lake_telemetry::lineage::Catalogue;
 use lake_telemetry::trace::traced;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tonic::transport::Channel;
 use tracing::{Instrument, Span};
 
 use super::inputs::profiles;
 use super::lease::Lease;
+use super::program::Launch;
 use super::run::{Commits, Identity, Run};
 use super::stop::{Stop, Why};
 use super::{rounds, settle, spans};
@@ -132,6 +135,9 @@ async fn run(
         .await?;
     Span::current().record("app_id", start.app_id.as_str());
     tracing::info!(attempt = start.attempt, run_number = start.run_number, "this driver has the application");
+    if start.options.as_ref().is_some_and(|options| options.kind == pyspark::KIND) {
+        return Box::pin(run_program(args, masters, driver, start.credentials.to_vec(), lease)).await;
+    }
     let pipeline = Pipeline::from_json(&start.pipeline)
         .map_err(|error| EngineError::internal(format!("the submission does not decode: {error}")))?;
     let run_number = i64::try_from(start.run_number)
@@ -154,7 +160,7 @@ async fn run(
         let settled = settle::execute(&pipeline, &identity, &stores, &*commits, &start.settle);
         let outcome = tokio::select! {
             outcome = settled => outcome,
-            ended = report_progress(masters, driver, watched, lease, stop) => Err(ended),
+            ended = report_progress(masters, driver, watched, lease, stop, None) => Err(ended),
         };
         drop(progress);
         return outcome;
@@ -187,7 +193,7 @@ async fn run(
     });
     let outcome = tokio::select! {
         outcome = &mut steps => outcome,
-        ended = report_progress(masters, driver, watched.clone(), lease, stop) => {
+        ended = report_progress(masters, driver, watched.clone(), lease, stop, None) => {
             if ended.class() == ErrorClass::Cancelled && stop.ask(Why::Killed) {
                 // The commit that is under way gets its end, and the masters get the steps.
                 let _ = steps.await;
@@ -198,6 +204,67 @@ async fn run(
     let steps = watched.borrow().clone();
     send_last_picture(masters, driver, steps).await;
     outcome.map(|_| ())
+}
+
+/// Runs a PySpark program to its end. Its private gateway sends the queries, and reports what it has written.
+async fn run_program(
+    args: &DriverArgs,
+    masters: &Masters,
+    driver: &DriverIdentity,
+    credentials: Vec<u8>,
+    lease: &Lease,
+) -> Result<()> {
+    let (Python::Named(python), Some(guard)) = (&args.python, &args.guard) else {
+        return Err(EngineError::internal("a program was given to a worker without --python"));
+    };
+    let fetched = masters.call(|channel| {
+        let driver = driver.clone();
+        async move { client(channel).fetch_program(driver).await }
+    });
+    let (master_url, driver_id) = (args.master_url.clone(), driver.driver_id.clone());
+    let file = DriverFile { master_url, driver_id, epoch: driver.epoch, credentials };
+    let launch = Launch { python, guard, work_dir: &args.work_dir, memory_bytes: args.memory_bytes, driver: file };
+    let (wanted, stop) = (Notify::new(), &args.stop);
+    let mut running = Box::pin(async {
+        let program = fetched.await?;
+        // The worker signals the whole process group, and the program gets its time to end.
+        stop.has_rounds();
+        tokio::select! {
+            outcome = launch.run(&program) => outcome,
+            never = restore_program(masters, driver, &program, &wanted) => match never {},
+        }
+    });
+    // A drain waits for the program, so it is no reason to stop.
+    let ((_progress, watched), ignored) = (watch::channel(Vec::new()), Stop::default());
+    let ended = tokio::select! {
+        outcome = &mut running => return outcome,
+        ended = report_progress(masters, driver, watched, lease, &ignored, Some(&wanted)) => ended,
+    };
+    if ended.class() == ErrorClass::Cancelled {
+        // The worker's signals are on their way.
+        let _: Result<()> = running.await;
+    }
+    Err(ended)
+}
+
+/// Gives the program to each new leader that asks for it.
+async fn restore_program(
+    masters: &Masters,
+    driver: &DriverIdentity,
+    program: &v1::Program,
+    wanted: &Notify,
+) -> Infallible {
+    loop {
+        wanted.notified().await;
+        let restored = masters.call(|channel| {
+            let request = v1::RestoreProgramRequest { driver: Some(driver.clone()), program: Some(program.clone()) };
+            async move { client(channel).restore_program(request).await }
+        });
+        match restored.await {
+            Ok(_) => tracing::info!("program restored to the leader"),
+            Err(error) => tracing::warn!("program not restored to the leader: {error}"),
+        }
+    }
 }
 
 /// When the submission was made, by the master's log: a driver that is launched again has the same. This moment when the
@@ -276,6 +343,7 @@ async fn report_progress(
     mut watched: watch::Receiver<Vec<StepProgress>>,
     lease: &Lease,
     stop: &Stop,
+    wants_program: Option<&Notify>,
 ) -> EngineError {
     let mut sent: Vec<StepProgress> = Vec::new();
     loop {
@@ -289,6 +357,9 @@ async fn report_progress(
         tokio::time::sleep(REPORT_INTERVAL).await;
         if let Ok(Ok(answer)) = &answer {
             stop.pause(answer.is_paused);
+            if let Some(wanted) = wants_program.filter(|_| answer.wants_program) {
+                wanted.notify_one();
+            }
             if answer.is_draining {
                 stop.ask(Why::Draining);
             }

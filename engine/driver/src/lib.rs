@@ -12,6 +12,7 @@
 //! A step reports each event once, to `report`; `log`, `progress` (for the master and the submitter) and `lineage` (for
 //! catalogues) take it from there. `spans` stand around the work. `upkeep` keeps the table in order after its step, and `trained`
 //! reports a model to a tracking server. `readers` knows which tables are made of which columns of others.
+//! `program` runs a PySpark program in the place of steps.
 
 // The future of a step holds those of all kinds of sources, and the compiler follows each to see that it is `Send`.
 #![recursion_limit = "256"]
@@ -29,6 +30,7 @@ mod lineage;
 mod local;
 mod log;
 mod made_from;
+mod program;
 mod progress;
 mod quarantine;
 mod query;
@@ -59,6 +61,7 @@ pub use backfill::is_done;
 pub use dry_run::{DryRun, DryStep, dry_run};
 pub use job_tests::{Cell as TestCell, Difference as TestDifference, TestOutcome, TestResult, Tested, test};
 pub use local::{run_guarded, run_local};
+pub use program::program_directory;
 pub use readers::Broken;
 pub use show::{Shown, show};
 pub use stop::Stop;

@@ -131,6 +131,11 @@ impl Guard {
         if self.secrets.has_variable(name) { Ok(()) } else { Err(Refusal::NotNamed) }
     }
 
+    /// Whether a PySpark program gets this variable of its worker: one that a job may use.
+    pub fn passes_variable(&self, name: &str) -> bool {
+        self.variable(name).is_ok()
+    }
+
     /// Whether a job may use what is at a place.
     pub(super) fn place(&self, purpose: Purpose, place: &Place<'_>) -> Result<(), Refusal> {
         let shows_processes = place.named.starts_with(PROCESSES) || place.real.starts_with(PROCESSES);

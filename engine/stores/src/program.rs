@@ -34,6 +34,7 @@ impl Profiles {
     #[must_use]
     pub fn with_key_references(mut self) -> Self {
         for profile in self.storage.values_mut() {
+            // A worker adds the token that belongs to its own key. A reference would fail where it has none.
             profile.options.remove("session_token");
             for (key, variable) in KEY_VARIABLES {
                 if let Some(setting) = profile.options.get_mut(key) {

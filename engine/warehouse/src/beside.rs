@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use lake_engine_base::Result;
 use lake_engine_delta::protocol::is_true;
-use lake_engine_delta::{Snapshot, checkpoint_if_due, wants_checkpoint};
+use lake_engine_delta::{Snapshot, Written, checkpoint_if_due, wants_checkpoint};
 use lake_engine_tables::maintain::{AUTO_COMPACT, merge_unasked, wants_merge};
 use lake_job::TableName;
 use tokio::sync::{Mutex, OwnedRwLockReadGuard, RwLock};
@@ -67,7 +67,7 @@ impl Locks {
 impl Warehouse {
     /// Begins what is due after `version` was committed on top of `base`. Work that is still under way for the table is left out.
     pub(super) fn after_commit(&self, base: &Snapshot, version: i64) {
-        self.record_output(base.location().as_str());
+        self.record_commit(base.location().as_str(), version, &Written::default());
         let Locks { checkpoint, merge, holds } = self.beside.locks(base.location());
         if wants_checkpoint(base, version)
             && let Ok(turn) = checkpoint.try_lock_owned()

@@ -32,6 +32,7 @@ use tokio::sync::watch;
 use url::Url;
 
 use super::cluster::{can_travel, label};
+use super::lineage::Reads;
 use super::program::{ProgramState, scan_location};
 use super::warehouse::Warehouse;
 
@@ -48,6 +49,7 @@ pub(super) struct Placement {
     stores: Arc<Stores>,
     /// `None` in a shared warehouse.
     program: Option<Arc<ProgramState>>,
+    reads: Mutex<Reads>,
 }
 
 /// What a program has learnt about its workers.
@@ -77,6 +79,7 @@ impl Warehouse {
             workers,
             stores: self.stores.clone(),
             program: self.is_private().then(|| self.program.clone()),
+            reads: Mutex::default(),
         })
     }
 
@@ -91,7 +94,7 @@ impl Warehouse {
         here: &Arc<dyn ExecutionPlan>,
         text: &str,
     ) -> Result<Option<SendableRecordBatchStream>> {
-        self.program.record_inputs(&opened(here.clone())?);
+        self.program.record_query(&opened(here.clone())?);
         let Some(workers) = Box::pin(self.workers_for(context, query, here)).await? else { return Ok(None) };
         let context = for_cluster(context, workers.cores());
         let plan = Box::pin(physical_plan(&context, query)).await?;
@@ -133,7 +136,7 @@ impl QueryRunner for Placement {
 
     async fn run(&self, query: Query, progress: watch::Sender<Vec<StageProgress>>) -> Result<Vec<RecordBatch>> {
         if let Some(program) = &self.program {
-            program.record_inputs(&opened(query.plan.clone())?);
+            program.record_write(&opened(query.plan.clone())?, write_location(&query.plan), &self.reads);
             if let Some(rows) = Box::pin(self.run_on_workers(&program.fallback, &query, &progress)).await? {
                 return Ok(rows);
             }

@@ -1,35 +1,35 @@
 //! A warehouse of one PySpark program: its stores, its application on a cluster, and what it has read and written. Edge.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::DeltaFilesScanExec;
+use lake_engine_delta::{DeltaFilesScanExec, Written};
 use lake_engine_files::FilesScanExec;
 use lake_engine_session::runner::ProgramOptions;
 use lake_job::StorageProfile;
 use lake_proto::Fault;
+use lake_proto::host::now_ms;
 use parking_lot::Mutex;
 use url::Url;
 
 use super::cluster::Cluster;
+use super::lineage::{ProgramLineage, Reads};
 use super::placement::Fallback;
 use super::warehouse::Warehouse;
 use super::{ClusterOptions, WarehouseOptions};
 
 /// Where the rows of temporary tables are, below the root or the spill directory.
 const TEMPORARY: &str = ".lake/temporary";
-/// Locations that are recorded of a program's inputs, and of its outputs.
-const MAX_LOCATIONS: usize = 1_000;
 
-/// The URLs of the tables and files that a program has used.
-#[derive(Debug, Clone, Default)]
-pub struct ProgramLineage {
-    /// Those that it has read.
-    pub inputs: BTreeSet<String>,
-    /// Those that it has written.
-    pub outputs: BTreeSet<String>,
+tokio::task_local! {
+    static SCOPE_READS: Mutex<Reads>;
+}
+
+/// Runs a statement that writes the rows of a query itself, so that [`Warehouse::record_files`] knows what they are made of.
+pub async fn with_read_scope<F: Future>(statement: F) -> F::Output {
+    SCOPE_READS.scope(Mutex::default(), statement).await
 }
 
 /// What only a private warehouse has.
@@ -64,13 +64,14 @@ impl Warehouse {
         }
     }
 
-    /// Makes the program an application of a cluster, and gives its id. To be called before the first session.
+    /// Makes the program an application of a cluster, and gives its id and page. To be called before the first session.
     ///
     /// # Errors
     /// `unavailable` when no master leads; `denied` when this process may not submit there.
-    pub async fn register_program(&self, cluster: ClusterOptions, program: ProgramOptions) -> Result<String> {
+    pub async fn register_program(&self, cluster: ClusterOptions, program: ProgramOptions) -> Result<(String, String)> {
         let mut cluster = Cluster::new(cluster, self.root().to_owned(), self.stores.clone());
-        cluster.application = cluster.application.for_program(program);
+        let (state, root) = (self.program.clone(), self.root().to_owned());
+        cluster.application = cluster.application.for_program(program, move || state.lineage.lock().steps(&root));
         Box::pin(self.cluster.get_or_init(|| cluster).application.register()).await
     }
 
@@ -94,10 +95,25 @@ impl Warehouse {
         self.program.lineage.lock().clone()
     }
 
-    /// Notes that a program has written the table or files at this URL.
-    pub fn record_output(&self, url: &str) {
+    /// Notes that a program has written so many rows into plain files at this URL.
+    pub fn record_files(&self, url: &str, rows: u64) {
         if self.is_private() {
-            record(&mut self.program.lineage.lock().outputs, url);
+            let reads = SCOPE_READS.try_with(|reads| reads.lock().clone()).unwrap_or_default();
+            self.program.lineage.lock().add_edges(url, &reads);
+            self.record_commit(url, -1, &Written { output_rows: rows, ..Written::default() });
+        }
+    }
+
+    /// Notes that a program has made this version of a table, and adds `written` to the table's figures.
+    pub(super) fn record_commit(&self, url: &str, version: i64, written: &Written) {
+        if self.is_private()
+            && let Some(record) = self.program.lineage.lock().add_output(url, now_ms())
+        {
+            record.version = version;
+            record.rows_in += written.input_rows;
+            record.rows_out += written.output_rows;
+            record.bytes_out += written.output_bytes;
+            record.files = record.files.saturating_add(u32::try_from(written.adds.len()).unwrap_or(u32::MAX));
         }
     }
 
@@ -109,13 +125,29 @@ impl Warehouse {
 }
 
 impl ProgramState {
-    /// Notes the tables and files that a plan reads.
-    pub(super) fn record_inputs(&self, plan: &Arc<dyn ExecutionPlan>) {
+    /// Notes the tables and files that a query reads.
+    pub(super) fn record_query(&self, plan: &Arc<dyn ExecutionPlan>) {
+        let mut reads = Reads::new();
+        self.record_inputs(plan, &mut reads);
+        // The rows of most queries go to the program, outside any scope.
+        let _ = SCOPE_READS.try_with(|scope| scope.lock().append(&mut reads));
+    }
+
+    /// Notes one plan of a statement that writes. `reads` has what its earlier plans have read.
+    pub(super) fn record_write(&self, plan: &Arc<dyn ExecutionPlan>, target: Option<&Url>, reads: &Mutex<Reads>) {
+        let mut reads = reads.lock();
+        self.record_inputs(plan, &mut reads);
+        if let Some(target) = target {
+            self.lineage.lock().add_edges(target.as_str(), &reads);
+        }
+    }
+
+    fn record_inputs(&self, plan: &Arc<dyn ExecutionPlan>, reads: &mut Reads) {
         if let Some(location) = scan_location(plan) {
-            record(&mut self.lineage.lock().inputs, location.as_str());
+            self.lineage.lock().add_input(location.as_str(), plan.is::<DeltaFilesScanExec>(), reads);
         }
         for child in plan.children() {
-            self.record_inputs(child);
+            self.record_inputs(child, reads);
         }
     }
 }
@@ -124,11 +156,4 @@ impl ProgramState {
 pub(super) fn scan_location(node: &Arc<dyn ExecutionPlan>) -> Option<&Url> {
     let table = node.downcast_ref::<DeltaFilesScanExec>().map(DeltaFilesScanExec::location);
     table.or_else(|| node.downcast_ref::<FilesScanExec>().map(FilesScanExec::location))
-}
-
-fn record(locations: &mut BTreeSet<String>, url: &str) {
-    let is_internal = url.split('/').any(|part| matches!(part, ".lake" | "_lake"));
-    if !is_internal && locations.len() < MAX_LOCATIONS {
-        locations.insert(url.trim_end_matches('/').to_owned());
-    }
 }

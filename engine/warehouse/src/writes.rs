@@ -311,7 +311,7 @@ impl Writing<'_> {
                 }
                 let (stores, request) = (&self.session.warehouse.stores, commit_request(self.session, rows, 0));
                 let made = DeltaTable::create_with_rows(stores, location, &table, declared, &request).await?;
-                self.session.warehouse.record_output(location.as_str());
+                self.session.warehouse.record_commit(location.as_str(), 0, &rows.written);
                 if let Some(transaction) = self.session.transaction().as_mut() {
                     transaction.make(&made);
                 }
@@ -334,6 +334,7 @@ pub(super) async fn commit_rows(session: &Session, mut base: Snapshot, rows: &Un
         let last = base.txn_version(TRANSACTION).await?.unwrap_or(0);
         match commit(stores, &base, commit_request(session, rows, last)).await {
             Ok(outcome) => {
+                warehouse.record_commit(base.location().as_str(), outcome.version(), &rows.written);
                 warehouse.after_commit(&base, outcome.version());
                 return Ok(());
             }

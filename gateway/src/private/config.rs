@@ -6,6 +6,8 @@ use std::path::PathBuf;
 
 use lake_engine_warehouse::ProgramOptions;
 use lake_proto::host::memory_bytes;
+use lake_proto::pyspark::{DRIVER_FILE_VARIABLE, DriverFile};
+use lake_proto::v1::DriverIdentity;
 use lake_proto::{Fault, quantity};
 use lake_security::bundle;
 use lake_settings::invalid;
@@ -29,6 +31,8 @@ pub(super) struct Config {
     pub(super) warehouse: String,
     /// URL of the masters; `None` in local mode.
     pub(super) master: Option<String>,
+    /// In cluster mode. Its masters take the place of those that the program names.
+    pub(super) driver: Option<DriverFile>,
     pub(super) cluster_above_bytes: u64,
     pub(super) program: ProgramOptions,
     pub(super) cores: usize,
@@ -64,7 +68,9 @@ impl Config {
         let (master, cores) = parse_master(get("spark.master").unwrap_or("local[*]"), host_cores)?;
         let memory = size("spark.lake.memory", memory_bytes().map_or(1 << 30, |total| total / 5 * 3))?;
         let max_cores = get("spark.cores.max").filter(|_| master.is_some()).map_or(Ok(0), str::parse::<u32>);
+        let driver = variable(DRIVER_FILE_VARIABLE).map(|path| read_driver_file(&path)).transpose()?;
         let program = ProgramOptions {
+            driver: driver.as_ref().map(|file| DriverIdentity { driver_id: file.driver_id.clone(), epoch: file.epoch }),
             max_cores: max_cores.map_err(|_| invalid("spark.cores.max: expected a number of cores"))?,
             requires_tls: bundle::requires_tls,
             sends_keys_in_clear: get("spark.lake.sendKeysInClear").is_some_and(|on| on.eq_ignore_ascii_case("true")),
@@ -79,6 +85,7 @@ impl Config {
             name: name.chars().take(MAX_NAME_CHARACTERS).collect(),
             warehouse: without_short_scheme(get("spark.sql.warehouse.dir").unwrap_or("spark-warehouse")).to_owned(),
             master,
+            driver,
             cluster_above_bytes: size("spark.lake.clusterAbove", CLUSTER_ABOVE_BYTES)?,
             program,
             cores,
@@ -89,6 +96,11 @@ impl Config {
             settings,
         })
     }
+}
+
+fn read_driver_file(path: &str) -> Result<DriverFile, Fault> {
+    let file = std::fs::read(path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+    file.ok_or_else(|| invalid(format!("{DRIVER_FILE_VARIABLE} names {path}, which is no file of a running driver")))
 }
 
 fn variable(name: &str) -> Option<String> {

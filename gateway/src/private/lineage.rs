@@ -36,7 +36,7 @@ impl ProgramRun {
         self.event.at = Utc::now();
         self.event.run.error = failure.map(|fault| fault.message);
         self.event.inputs = lineage.inputs.iter().map(|url| data_set(url)).collect();
-        self.event.outputs = lineage.outputs.iter().map(output).collect();
+        self.event.outputs = lineage.outputs().map(output).collect();
         self.emit();
         self.catalogue.close().await;
     }

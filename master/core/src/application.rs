@@ -43,6 +43,8 @@ pub enum ApplicationKind {
     /// Queries of people, for as long as the process runs that asks them. It commits nothing under the masters, so its end is
     /// no failure, and any number of them run at once.
     Session,
+    /// A PySpark program in cluster mode. Its driver needs a worker with Python, and any number of them run at once.
+    Program,
 }
 
 impl ApplicationKind {
@@ -51,6 +53,7 @@ impl ApplicationKind {
         match self {
             Self::Job => "job",
             Self::Session => "session",
+            Self::Program => lake_proto::pyspark::KIND,
         }
     }
 
@@ -247,6 +250,16 @@ pub struct Ended {
 }
 
 impl Application {
+    /// Whether it is a PySpark program in cluster mode.
+    pub fn is_program(&self) -> bool {
+        self.options.kind == ApplicationKind::Program
+    }
+
+    /// Applications with the same key run one after the other.
+    pub(crate) fn queue_key(&self) -> &str {
+        if self.is_program() { self.id.as_str() } else { &self.options.job_name }
+    }
+
     /// Memory its driver holds on a worker.
     pub const fn driver_memory_bytes(&self) -> u64 {
         match self.options.driver_memory_bytes {

@@ -177,12 +177,17 @@ fn taking<'a>(state: &'a State, observed: &'a Observed) -> impl Iterator<Item = 
     attached.filter_map(|(id, _)| state.worker(id)).filter(|worker| worker.is_alive())
 }
 
+fn has_python(worker: &Worker, observed: &Observed) -> bool {
+    observed.workers.get(&worker.id).is_some_and(|seen| seen.has_python)
+}
+
 fn places(state: &State, observed: &Observed) -> Vec<Place> {
     let place = |worker: &Worker| Place {
         worker: worker.id.clone(),
         memory_bytes: worker.registration.memory_bytes,
         memory_used_bytes: state.memory_used_bytes(&worker.id),
         drivers: state.count_drivers_on(&worker.id),
+        has_python: has_python(worker, observed),
     };
     taking(state, observed).map(place).collect()
 }
@@ -200,8 +205,14 @@ fn waiting(state: &State, observed: &Observed, largest_bytes: u64) -> impl Itera
         driver: application.driver.clone(),
         memory_bytes: application.driver_memory_bytes(),
         avoid: application.phase.worker().cloned(),
+        needs_python: application.is_program(),
     };
-    state.placeable(largest_bytes).filter(is_due).take(ASSIGNMENTS_AT_ONCE).map(waiting)
+    let with_python = taking(state, observed).filter(|worker| has_python(worker, observed));
+    let python_bytes = with_python.map(|worker| worker.registration.memory_bytes).max().unwrap_or(0);
+    let fits = move |application: &&Application| {
+        !application.is_program() || application.driver_memory_bytes() <= python_bytes
+    };
+    state.placeable(largest_bytes).filter(is_due).filter(fits).take(ASSIGNMENTS_AT_ONCE).map(waiting)
 }
 
 #[cfg(test)]

@@ -71,7 +71,7 @@ impl Index {
         if is_open_run(application) {
             let driver_memory_bytes = application.driver_memory_bytes();
             let run = Run { app: app.clone(), driver_memory_bytes, is_waiting: application.is_waiting() };
-            self.change_runs(&application.options.job_name, |runs| drop(runs.insert(at, run)));
+            self.change_runs(application.queue_key(), |runs| drop(runs.insert(at, run)));
         }
     }
 
@@ -93,7 +93,7 @@ impl Index {
             }
         }
         if is_open_run(application) {
-            self.change_runs(&application.options.job_name, |runs| drop(runs.remove(&at)));
+            self.change_runs(application.queue_key(), |runs| drop(runs.remove(&at)));
         }
     }
 
@@ -175,9 +175,9 @@ impl Index {
     }
 }
 
-/// Whether other runs of its job wait for it. Sessions wait for nobody, and nobody for them.
+/// Whether later runs with its key wait for it. Sessions wait for nobody, and nobody for them.
 fn is_open_run(application: &Application) -> bool {
-    application.options.kind == ApplicationKind::Job && application.phase.ended().is_none()
+    application.options.kind != ApplicationKind::Session && application.phase.ended().is_none()
 }
 
 fn waiting_head(runs: &BTreeMap<u64, Run>) -> Option<(u64, Run)> {

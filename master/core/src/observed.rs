@@ -60,6 +60,8 @@ pub struct ObservedWorker {
     pub is_attached: bool,
     /// It takes nothing new and waits to be released.
     pub is_draining: bool,
+    /// Its operator has named a Python.
+    pub has_python: bool,
     /// When the stream was opened last.
     pub attached_at_ms: u64,
     /// Last message of any kind.

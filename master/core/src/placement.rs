@@ -4,6 +4,7 @@
 //! placed before it, so that large drivers are not starved by small ones. A driver that fits no worker even when all
 //! are empty is passed over. Drivers are spread: the worker with the most memory left takes it; ties go to the
 //! smaller number of drivers, then to the id. A relaunched driver prefers another worker than its last.
+//! A PySpark program keeps its turn only on the workers that have a Python.
 
 use std::cmp::Reverse;
 
@@ -16,6 +17,7 @@ pub(crate) struct Place {
     pub(crate) memory_bytes: u64,
     pub(crate) memory_used_bytes: u64,
     pub(crate) drivers: usize,
+    pub(crate) has_python: bool,
 }
 
 impl Place {
@@ -30,10 +32,10 @@ pub(crate) struct Waiting {
     pub(crate) driver: DriverId,
     pub(crate) memory_bytes: u64,
     pub(crate) avoid: Option<WorkerId>,
+    pub(crate) needs_python: bool,
 }
 
-/// Assignments for `waiting`, which is in the order of the queue. Nobody behind the first one without a place is
-/// looked at.
+/// Assignments for `waiting`, which is in the order of the queue.
 pub(crate) fn place(mut places: Vec<Place>, waiting: impl IntoIterator<Item = Waiting>) -> Vec<(DriverId, WorkerId)> {
     let mut assignments = Vec::new();
     let largest = places.iter().map(|place| place.memory_bytes).max();
@@ -42,9 +44,15 @@ pub(crate) fn place(mut places: Vec<Place>, waiting: impl IntoIterator<Item = Wa
         if !fits_when_empty {
             continue;
         }
-        let fitting = places.iter_mut().filter(|place| place.memory_free_bytes() >= driver.memory_bytes);
+        let suits = |place: &Place| place.has_python || !driver.needs_python;
+        let fitting =
+            places.iter_mut().filter(|place| suits(place) && place.memory_free_bytes() >= driver.memory_bytes);
         let Some(place) = fitting.min_by(|one, other| preference(&driver, one).cmp(&preference(&driver, other))) else {
-            break;
+            places.retain(|place| !suits(place));
+            if places.is_empty() {
+                break;
+            }
+            continue;
         };
         place.memory_used_bytes = place.memory_used_bytes.saturating_add(driver.memory_bytes);
         place.drivers += 1;
@@ -74,6 +82,7 @@ mod tests {
             memory_bytes: *total,
             memory_used_bytes: *used,
             drivers: 0,
+            has_python: false,
         };
         sizes.iter().enumerate().map(place).collect()
     }
@@ -83,6 +92,7 @@ mod tests {
             driver: format!("driver-{number:04}").parse().unwrap(),
             memory_bytes: *size,
             avoid: None,
+            needs_python: false,
         };
         sizes.iter().enumerate().map(driver).collect()
     }
@@ -110,6 +120,15 @@ mod tests {
         queue[0].avoid = Some("worker-0".parse().unwrap());
         assert_eq!(named(&place(places(&[(9, 0), (2, 0)]), queue.clone())), [("driver-0000", "worker-1")]);
         assert_eq!(named(&place(places(&[(9, 0)]), queue)), [("driver-0000", "worker-0")]);
+    }
+
+    #[test]
+    fn a_program_waits_for_a_worker_with_python_and_leaves_the_others_to_jobs() {
+        let (mut workers, mut queue) = (places(&[(9, 7), (4, 0)]), waiting(&[1, 4, 1]));
+        workers[1].has_python = true;
+        queue[0].needs_python = true;
+        queue[1].needs_python = true;
+        assert_eq!(named(&place(workers, queue)), [("driver-0000", "worker-1"), ("driver-0002", "worker-0")]);
     }
 
     proptest! {

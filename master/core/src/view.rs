@@ -64,7 +64,7 @@ pub struct ApplicationSummary {
     pub is_paused: bool,
     /// `cluster` or `client`.
     pub deploy_mode: String,
-    /// `session`; empty for jobs, whose records are as they were before there was anything else.
+    /// `session` or `program`; empty for jobs, whose records are as they were before there was anything else.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub kind: String,
     /// When it was submitted.
@@ -160,6 +160,11 @@ impl ApplicationSummary {
     /// Whether it runs queries of people, and has no steps.
     pub fn is_session(&self) -> bool {
         self.kind == ApplicationKind::Session.name()
+    }
+
+    /// Whether it is a PySpark program, in either deploy mode. The name of no job.toml can have this suffix.
+    pub fn is_program(&self) -> bool {
+        self.job_name.contains(" (PySpark")
     }
 
     /// When its driver ran first, or when it was submitted if none has run.
@@ -297,7 +302,7 @@ fn view_of(state: &State, application: &Application, room: &Room) -> Application
         deploy_mode: application.options.deploy_mode.name().to_owned(),
         kind: match application.options.kind {
             ApplicationKind::Job => String::new(),
-            ApplicationKind::Session => ApplicationKind::Session.name().to_owned(),
+            kind @ (ApplicationKind::Session | ApplicationKind::Program) => kind.name().to_owned(),
         },
         submitted_at_ms: application.submitted_at_ms,
         started_at_ms: application.started_at_ms.unwrap_or(0),
@@ -326,12 +331,16 @@ fn waits_for(state: &State, application: &Application, room: &Room) -> Option<St
     if !application.is_waiting() {
         return None;
     }
-    let earlier = state.first_run(&application.options.job_name);
+    let earlier = state.first_run(application.queue_key());
     if let Some(earlier) = earlier.filter(|earlier| earlier.id != application.id) {
         return Some(format!("{}, an earlier run of the same job", earlier.id));
     }
     let wanted = application.driver_memory_bytes();
     let mib = |bytes: u64| bytes / (1024 * 1024);
+    if application.is_program() {
+        // Only the leader knows which workers have one.
+        return Some(format!("a worker with --python and {} MiB of free memory", mib(wanted)));
+    }
     match (room.largest_bytes, &application.phase) {
         (None, _) => Some("a worker: none is registered".to_owned()),
         (Some(largest), _) if largest < wanted => {

@@ -1,5 +1,6 @@
 //! What drivers call. Edge. Every call is fenced by the driver's epoch.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use lake_master_core::{Application, ApplicationKind, Attempt, Command, Event, State, Step, Timeouts};
@@ -8,6 +9,7 @@ use lake_proto::places::Places;
 use lake_proto::v1::drivers_server::Drivers;
 use lake_proto::{AppId, DriverId, ErrorClass, Fault, v1};
 use lake_scheduler::CODEC_VERSION;
+use lake_security::listener::Peer;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::StreamExt;
@@ -64,6 +66,14 @@ impl Service {
         })?
     }
 
+    /// The page of an application, at the address at which the caller has reached this master.
+    fn ui_url(&self, extensions: &Extensions, app: &AppId) -> String {
+        let Some(local) = extensions.get::<Peer>().and_then(|peer| peer.local) else { return String::new() };
+        let scheme = if self.master.ports.http_is_encrypted { "https" } else { "http" };
+        let address = SocketAddr::new(local.ip().to_canonical(), self.master.ports.http);
+        format!("{scheme}://{address}/applications/{app}")
+    }
+
     /// What an application may use now.
     fn places(&self, app: &AppId) -> Places {
         self.master.raft.read(|state| {
@@ -115,19 +125,25 @@ impl Drivers for Service {
         let (driver, epoch) = self.caller(request.extensions(), request.get_ref().driver.as_ref())?;
         self.master.confirm().await?;
         let total = self.master.leadership().scheduler.total_cores();
-        let (app, is_on_worker, mut answer) = self.admitted(&driver, epoch, |application| {
+        let (app, is_on_worker, is_program, mut answer) = self.admitted(&driver, epoch, |application| {
             let is_on_worker = application.running().is_some_and(|attempt| attempt.worker.is_some());
-            (application.id.clone(), is_on_worker, answer(application, total))
+            (application.id.clone(), is_on_worker, application.is_program(), answer(application, total))
         })?;
         let places = self.places(&app);
         // A driver in the process of a person gets no secret of the cluster, also when it calls with the certificate that it has
-        // for the workers.
-        if is_on_worker && request.extensions().get::<Admitted>().is_some_and(Admitted::is_driver) {
+        // for the workers. Nor does that of a PySpark program, which shares its identity with the program.
+        let is_certified = request.extensions().get::<Admitted>().is_some_and(Admitted::is_driver);
+        if is_on_worker && is_certified && !is_program {
             answer.cluster_profiles = self.master.profiles.with_secrets(&places).into();
         }
         answer.places = places.to_message();
         answer.workers_have_python = self.master.leadership().fleet.has_python();
-        answer.credentials = self.master.security.certify_client(request.extensions(), &driver, epoch)?.into();
+        answer.credentials = if is_program && is_certified {
+            self.master.security.certify_driver(&driver, epoch)?.into()
+        } else {
+            self.master.security.certify_client(request.extensions(), &driver, epoch)?.into()
+        };
+        answer.ui_url = self.ui_url(request.extensions(), &app);
         Ok(Response::new(answer))
     }
 
@@ -139,14 +155,38 @@ impl Drivers for Service {
         let (_, extensions, request) = request.into_parts();
         let (driver, epoch) = self.caller(&extensions, request.driver.as_ref())?;
         self.master.confirm().await?;
-        let (app, worker, is_paused) = self.admitted(&driver, epoch, |application| {
+        let (app, worker, is_paused, program) = self.admitted(&driver, epoch, |application| {
             let worker = application.running().and_then(|attempt| attempt.worker.clone());
-            (application.id.clone(), worker, application.is_paused)
+            let may_relaunch = application.is_program() && application.options.supervise;
+            (
+                application.id.clone(),
+                worker,
+                application.is_paused,
+                may_relaunch.then(|| application.submission.clone()),
+            )
         })?;
         let leadership = self.master.leadership();
         let wants_all = leadership.progress.report(&app, request.steps, request.is_complete);
         let is_draining = worker.is_some_and(|worker| leadership.fleet.is_draining(&worker));
-        Ok(Response::new(v1::DriverProgressResponse { wants_all, is_draining, is_paused }))
+        let wants_program = program.is_some_and(|id| !leadership.programs.contains(&id));
+        Ok(Response::new(v1::DriverProgressResponse { wants_all, is_draining, is_paused, wants_program }))
+    }
+
+    async fn fetch_program(&self, request: Request<v1::DriverIdentity>) -> Result<Response<v1::Program>, Status> {
+        let (driver, epoch) = self.caller(request.extensions(), Some(request.get_ref()))?;
+        let (id, submitter) = self
+            .admitted(&driver, epoch, |application| (application.submission.clone(), application.submitter.clone()))?;
+        Ok(Response::new(self.stored_program(&id, submitter.as_deref())?))
+    }
+
+    async fn restore_program(&self, request: Request<v1::RestoreProgramRequest>) -> Result<Response<v1::Ack>, Status> {
+        let (_, extensions, request) = request.into_parts();
+        let (driver, epoch) = self.caller(&extensions, request.driver.as_ref())?;
+        let id = self
+            .admitted(&driver, epoch, |application| application.is_program().then(|| application.submission.clone()))?;
+        let (id, program) = id.zip(request.program).ok_or_else(|| invalid(format!("{driver} has no program")))?;
+        self.master.leadership().programs.insert(&id, program)?;
+        Ok(Response::new(v1::Ack {}))
     }
 
     async fn permit_commit(
@@ -266,6 +306,7 @@ fn answer(application: &Application, total_cores: u32) -> v1::DriverStartRespons
         unsettled: application.unsettled().cloned().collect(),
         credentials: Vec::new().into(),
         workers_have_python: false,
+        ui_url: String::new(),
         places: None,
         cluster_profiles: Vec::new().into(),
         is_paused: application.is_paused,

@@ -2,7 +2,7 @@
 
 use lake_master_core::decide::change;
 use lake_master_core::schedule::{shown, unknown};
-use lake_master_core::{Command, DeployMode, Plan, Submission, When};
+use lake_master_core::{ApplicationKind, Command, DeployMode, Plan, Submission, When};
 use lake_proto::host::now_ms;
 use lake_proto::{Fault, v1};
 use tonic::Request;
@@ -19,7 +19,7 @@ impl Service {
         let v1::PutScheduleRequest { job, cron, after, time_zone, skips_missed, fresh_by, changed } = request;
         let job = job.ok_or_else(|| invalid("the schedule has no job".to_owned()))?;
         let job = submission(job, self.master.queue)?;
-        if job.options.deploy_mode != DeployMode::Cluster {
+        if job.options.deploy_mode != DeployMode::Cluster || job.options.kind != ApplicationKind::Job {
             return Err(invalid("only jobs in cluster mode have a schedule".to_owned()));
         }
         let name = job.options.job_name.clone();

@@ -64,7 +64,7 @@ impl Service {
     /// there once more.
     pub(super) fn check_places(&self, submission: &Submission) -> Result<(), Fault> {
         let places = self.master.raft.read(|state| state.security().places_of(submission.submitter.as_deref()));
-        if places.are_all() || submission.options.kind == ApplicationKind::Session {
+        if places.are_all() || submission.options.kind != ApplicationKind::Job {
             return Ok(());
         }
         let pipeline = Pipeline::from_json(submission.pipeline.as_bytes()).map_err(|error| {
@@ -156,10 +156,12 @@ impl Submissions for Service {
 
     async fn submit(&self, request: Request<v1::SubmitRequest>) -> Result<Response<v1::SubmitResponse>, Status> {
         let submitter = Admitted::submitter(&request);
-        let (_, extensions, request) = request.into_parts();
+        let (_, extensions, mut request) = request.into_parts();
+        let program = request.program.take();
         let submission = Submission { submitter, ..submission(request, self.master.queue)? };
         self.check_room(&submission).await?;
         self.check_places(&submission)?;
+        self.accept_program(&submission, program)?;
         point::reached("submit-before-propose");
         let events = self.master.raft.propose(Command::Submit(submission)).await?;
         point::reached("submit-after-propose");
@@ -377,11 +379,12 @@ pub(super) fn submission(request: v1::SubmitRequest, queue: QueueBound) -> Resul
     };
     let kind = match (options.kind.as_str(), deploy_mode) {
         ("" | "job", _) => ApplicationKind::Job,
+        ("program", DeployMode::Cluster) => ApplicationKind::Program,
         ("session", DeployMode::Client) => ApplicationKind::Session,
         ("session", DeployMode::Cluster) => {
             return Err(invalid(format!("submission {id} is a session in cluster mode: expected client mode")));
         }
-        (other, _) => return Err(invalid(format!("kind '{other}' is not known: expected job or session"))),
+        (other, _) => return Err(invalid(format!("kind '{other}' is not known: expected job, session or program"))),
     };
     if options.job_name.len() > MAX_NAME_BYTES {
         return Err(invalid(format!("submission {id} has a job name of more than {MAX_NAME_BYTES} bytes")));

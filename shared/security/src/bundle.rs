@@ -1,7 +1,7 @@
 //! A certificate with its key, on the way from the masters to a driver. Edge: makes keys.
 //!
 //! It travels on the encrypted stream of the driver's worker, and through the standard input of the driver's process. So it
-//! is in no file, argument or variable.
+//! is in no file, argument or variable. Only a PySpark program gets one in a file, which opens no secret of the cluster.
 
 use lake_proto::Fault;
 use lake_proto::channel::Way;

@@ -59,6 +59,8 @@ pub const TABLE: &[(&str, Rule)] = &[
     ("/lake.v1.Drivers/PermitCommit", Rule::Itself),
     ("/lake.v1.Drivers/RecordStep", Rule::Itself),
     ("/lake.v1.Drivers/Finish", Rule::Itself),
+    ("/lake.v1.Drivers/FetchProgram", Rule::Itself),
+    ("/lake.v1.Drivers/RestoreProgram", Rule::Itself),
     ("/lake.v1.Drivers/RunQuery", Rule::Itself),
     ("/lake.v1.Drivers/AttachQuery", Rule::Itself),
     ("/lake.v1.Workers/Attach", Rule::Itself),

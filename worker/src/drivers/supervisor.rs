@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use lake_engine_driver::program_directory;
 use lake_proto::v1::{DriverExited, DriverStarted, DriverStatus, LaunchDriver, driver_status::Outcome};
 use lake_proto::{AppId, DriverId, ErrorClass, Fault};
 use tokio_util::sync::CancellationToken;
@@ -71,6 +72,12 @@ impl Drivers {
             self.report(launch, Outcome::Started(DriverStarted { pid }));
         }
         let exited = process.wait(launch.memory_bytes, stop, GRACE).await;
+        if exited.exit_code != Some(0)
+            && let Ok(directory) = self.work.driver(app, driver)
+        {
+            // Most drivers have none, or have removed it.
+            let _ = tokio::fs::remove_dir_all(program_directory(&directory, launch.epoch)).await;
+        }
         let is_stopped =
             exited.failure.is_none() && exited.exit_code != Some(0) && self.stopping.load(Ordering::Acquire);
         if is_stopped { DriverExited { failure: Some(stopping().into()), ..exited } } else { exited }

@@ -4,6 +4,7 @@
 //! its next query makes another application.
 //!
 //! A PySpark program is a job without steps instead of a session, so that it can fail, and has a history under its name.
+//! In cluster mode the program's driver has the application, and this process neither submits nor ends it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -35,8 +36,10 @@ const LAST_WORD: Duration = Duration::from_secs(5);
 const MAX_NAMESAKES: u32 = 1_000;
 
 /// What a PySpark program asks of its cluster.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct ProgramOptions {
+    /// Its driver, in cluster mode.
+    pub driver: Option<DriverIdentity>,
     /// Cores that it may use at once; 0 = all.
     pub max_cores: u32,
     /// Its keys for S3 go to the workers of a cluster without TLS, too.
@@ -58,12 +61,16 @@ pub struct Application {
     most_cores: u32,
     /// `None` for a session.
     program: Option<ProgramOptions>,
+    steps: Steps,
     is_killed: Arc<AtomicBool>,
     registered: Mutex<Option<Registered>>,
 }
 
 /// Makes the way to workers of what the masters send to a process without a certificate of its own.
 pub(crate) type Certified = fn(&[u8]) -> Result<Way, Fault>;
+
+/// Gives the tables that a program has written so far.
+type Steps = Arc<dyn Fn() -> Vec<v1::StepProgress> + Send + Sync>;
 
 struct Registered {
     driver: DriverIdentity,
@@ -75,21 +82,27 @@ impl Application {
     /// Nothing is sent yet.
     pub fn new(masters: Masters, name: String, warehouse: String, stores: Arc<Stores>, certified: Certified) -> Self {
         let (is_killed, registered) = (Arc::default(), Mutex::new(None));
-        Self { masters, name, warehouse, stores, certified, most_cores: 0, program: None, is_killed, registered }
+        let steps: Steps = Arc::new(Vec::<v1::StepProgress>::new);
+        Self { masters, name, warehouse, stores, certified, most_cores: 0, program: None, steps, is_killed, registered }
     }
 
-    /// The same for a PySpark program, which does not go on after it was killed.
+    /// The same for a PySpark program, which does not go on after it was killed. The masters show its `steps`.
     #[must_use]
-    pub fn for_program(self, program: ProgramOptions) -> Self {
-        Self { most_cores: program.max_cores, program: Some(program), ..self }
+    pub fn for_program(
+        self,
+        program: ProgramOptions,
+        steps: impl Fn() -> Vec<v1::StepProgress> + Send + Sync + 'static,
+    ) -> Self {
+        Self { most_cores: program.max_cores, program: Some(program), steps: Arc::new(steps), ..self }
     }
 
-    /// Makes it known to the masters before its first query, and gives its id.
+    /// Makes it known to the masters before its first query, and gives its id and the URL of its page.
     ///
     /// # Errors
     /// As [`Self::runner`].
-    pub async fn register(&self) -> Result<String> {
-        Ok(Box::pin(self.find()).await?.1.app_id)
+    pub async fn register(&self) -> Result<(String, String)> {
+        let (_, started) = Box::pin(self.find()).await?;
+        Ok((started.app_id, started.ui_url))
     }
 
     /// Refuses further work of a program that was killed on request.
@@ -124,7 +137,7 @@ impl Application {
             false => (self.certified)(&started.credentials)?,
         };
         let cores = usize::try_from(started.cores).unwrap_or(1);
-        let stores = match self.program {
+        let stores = match &self.program {
             None => self.stores.clone(),
             Some(program) if program.sends_keys_in_clear || (program.requires_tls)(&started.credentials) => {
                 Arc::new(Stores::new(self.stores.program_profiles()))
@@ -141,6 +154,9 @@ impl Application {
         if let Some(Registered { driver, .. }) = registered.as_ref() {
             match start(&self.masters, driver).await {
                 Ok(started) => return Ok((driver.clone(), started)),
+                Err(error) if is_over(error.class()) && self.cluster_driver().is_some() => {
+                    self.is_killed.store(true, Ordering::Relaxed);
+                }
                 Err(error) if is_over(error.class()) => {
                     tracing::info!(error.code = error.code(), "the masters have ended this application: {error}");
                     self.is_killed.fetch_or(error.class() == ErrorClass::Cancelled, Ordering::Relaxed);
@@ -154,12 +170,28 @@ impl Application {
         let driver = self.submit().await?;
         let started = start(&self.masters, &driver).await?;
         let mut signs = JoinSet::new();
-        signs.spawn(give_signs(self.masters.clone(), driver.clone(), self.is_killed.clone()));
+        let (masters, identity, steps) = (self.masters.clone(), driver.clone(), self.steps.clone());
+        let (is_killed, has_driver) = (self.is_killed.clone(), self.cluster_driver().is_some());
+        signs.spawn(async move {
+            let error = give_signs(&masters, &identity, &steps).await;
+            // In cluster mode another launch of the program may run by now.
+            is_killed.fetch_or(has_driver || error.class() == ErrorClass::Cancelled, Ordering::Relaxed);
+            if !has_driver {
+                end(&masters, &identity, Some(error)).await;
+            }
+        });
         *registered = Some(Registered { driver: driver.clone(), _signs: signs });
         Ok((driver, started))
     }
 
+    fn cluster_driver(&self) -> Option<&DriverIdentity> {
+        self.program.as_ref()?.driver.as_ref()
+    }
+
     async fn submit(&self) -> Result<DriverIdentity> {
+        if let Some(driver) = self.cluster_driver() {
+            return Ok(driver.clone());
+        }
         if self.program.is_none() {
             return self.submit_as("session", &self.name).await;
         }
@@ -188,6 +220,7 @@ impl Application {
             submission_id: uuid::Uuid::now_v7().to_string(),
             pipeline: pipeline(job_name, &self.warehouse).into(),
             options: Some(options),
+            program: None,
             traceparent: trace::current(),
         };
         let submitted = self.masters.call(|channel| {
@@ -207,7 +240,13 @@ impl Application {
     /// The same, with the failure of a program.
     pub async fn finish(&self, failure: Option<EngineError>) {
         let registered = self.registered.lock().await.take();
-        if let Some(Registered { driver, .. }) = &registered {
+        let Some(Registered { driver, .. }) = &registered else { return };
+        let steps = (self.steps)();
+        if !steps.is_empty() {
+            // Without this report only the pages lack something.
+            let _ = timeout(LAST_WORD, report(&self.masters, driver, steps)).await;
+        }
+        if self.cluster_driver().is_none() {
             end(&self.masters, driver, failure).await;
         }
     }
@@ -239,21 +278,23 @@ async fn start(masters: &Masters, driver: &DriverIdentity) -> Result<v1::DriverS
     Ok(started.await?)
 }
 
-/// Ends when the masters want nothing more from the driver.
-async fn give_signs(masters: Masters, driver: DriverIdentity, is_killed: Arc<AtomicBool>) {
-    let report = v1::DriverProgressRequest { driver: Some(driver.clone()), steps: Vec::new(), is_complete: true };
+async fn report(masters: &Masters, driver: &DriverIdentity, steps: Vec<v1::StepProgress>) -> Result<()> {
+    let request = v1::DriverProgressRequest { driver: Some(driver.clone()), steps, is_complete: true };
+    let said = masters.call(|channel| {
+        let request = request.clone();
+        async move { DriversClient::new(channel).report_progress(request).await }
+    });
+    said.await?;
+    Ok(())
+}
+
+/// Ends with the reason why the masters want nothing more from the driver.
+async fn give_signs(masters: &Masters, driver: &DriverIdentity, steps: &Steps) -> EngineError {
     loop {
         sleep(SIGN_OF_LIFE).await;
-        let said = masters.call(|channel| {
-            let report = report.clone();
-            async move { DriversClient::new(channel).report_progress(report).await }
-        });
-        match said.await.map_err(EngineError::from) {
-            Ok(_) => {}
-            Err(error) if is_over(error.class()) => {
-                is_killed.fetch_or(error.class() == ErrorClass::Cancelled, Ordering::Relaxed);
-                return end(&masters, &driver, Some(error)).await;
-            }
+        match report(masters, driver, steps()).await {
+            Ok(()) => {}
+            Err(error) if is_over(error.class()) => return error,
             Err(error) => {
                 tracing::debug!(error.code = error.code(), "no master has heard that this process lives: {error}")
             }

@@ -1,8 +1,12 @@
 //! `df.write` of plain files. Edge.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use datafusion::physical_plan::SendableRecordBatchStream;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use futures::TryStreamExt as _;
 use lake_engine_connectors::export::{FolderTarget, Found};
 use lake_engine_files::spark::Format;
 use lake_proto::Fault;
@@ -49,8 +53,13 @@ impl FileWrite {
         let options = engine_options(client, self.format, Direction::Write, &self.options)?;
         let target = FolderTarget { url, format: self.format, options, partition_by: self.partition_by };
         let url = target.url.clone();
-        client.files.write(target, found, rows).await?;
-        client.warehouse.record_output(&url);
+        let count = Arc::new(AtomicU64::new(0));
+        let (schema, counter) = (rows.schema(), count.clone());
+        let rows = rows.inspect_ok(move |batch| {
+            counter.fetch_add(u64::try_from(batch.num_rows()).unwrap_or(0), Ordering::Relaxed);
+        });
+        client.files.write(target, found, Box::pin(RecordBatchStreamAdapter::new(schema, rows))).await?;
+        client.warehouse.record_files(&url, count.load(Ordering::Relaxed));
         Ok(())
     }
 }

@@ -34,8 +34,8 @@ enum Cause {
 pub(super) fn assign(state: &mut State, stamp: Stamp, driver: &DriverId, worker: &WorkerId) -> Followed {
     let refused = |message: String| rejected(ErrorClass::Conflict, "not-assignable", message);
     let app = of_driver(state, driver)?.id.clone();
-    let job_name = state.applications.get(&app).map(|application| application.options.job_name.as_str());
-    if let Some(earlier) = job_name.and_then(|name| state.first_run(name)).filter(|earlier| earlier.id != app) {
+    let key = state.applications.get(&app).map(Application::queue_key);
+    if let Some(earlier) = key.and_then(|key| state.first_run(key)).filter(|earlier| earlier.id != app) {
         return Err(refused(format!("{driver} waits for {}, an earlier run of the same job", earlier.id)));
     }
     let used = state.memory_used_bytes(worker);

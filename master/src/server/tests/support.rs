@@ -151,6 +151,7 @@ pub(super) fn submission(id: &str) -> v1::SubmitRequest {
             kind: String::new(),
         }),
         traceparent: String::new(),
+        program: None,
     }
 }
 

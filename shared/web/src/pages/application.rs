@@ -68,8 +68,7 @@ pub struct Application<'a> {
 /// The page.
 pub fn application(application: &Application<'_>) -> Page {
     let record = application.record;
-    // A PySpark program has this suffix, which the name of no job.toml can have.
-    if record.summary.is_session() || record.summary.job_name.contains(" (PySpark") {
+    if record.summary.is_session() || record.summary.is_program() {
         return session(application);
     }
     let body = [
@@ -99,7 +98,7 @@ fn page(record: &ApplicationRecord, body: impl IntoIterator<Item = Html>) -> Pag
     page
 }
 
-/// The page of a process that runs queries of people or of a program: there are no steps to show.
+/// The page of a process that runs queries of people or of a program. The steps of a program are the tables that it has written.
 fn session(application: &Application<'_>) -> Page {
     let record = application.record;
     let summary = &record.summary;
@@ -110,7 +109,14 @@ fn session(application: &Application<'_>) -> Page {
         body.push(failed::notice(summary));
     }
     body.extend(remarks(record));
-    body.extend([course::queries(application), application.facts()]);
+    if !record.steps.is_empty() {
+        body.extend([steps::steps(application), quality::reads(record)]);
+    }
+    body.push(course::queries(application));
+    if summary.deploy_mode == "cluster" {
+        body.push(attempts::attempts(application));
+    }
+    body.push(application.facts());
     page(record, body)
 }
 

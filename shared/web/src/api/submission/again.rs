@@ -101,6 +101,9 @@ fn repeatable(record: &ApplicationRecord) -> Result<&Pipeline, Fault> {
     if summary.is_session() || summary.deploy_mode == "client" {
         return Err(refused(summary, "its driver was a process of its client; submit it there"));
     }
+    if summary.is_program() {
+        return Err(refused(summary, "the masters do not keep PySpark programs; submit the file"));
+    }
     record.pipeline.as_ref().ok_or_else(|| refused(summary, "its job.toml was not kept; submit the file"))
 }
 
@@ -131,7 +134,12 @@ fn request(
         deploy_mode: "cluster".to_owned(),
         kind: String::new(),
     };
-    Ok(v1::SubmitRequest { submission_id, pipeline: json.into(), options: Some(options), traceparent: String::new() })
+    Ok(v1::SubmitRequest {
+        submission_id,
+        pipeline: json.into(),
+        options: Some(options),
+        ..v1::SubmitRequest::default()
+    })
 }
 
 /// The steps that a run has not done.

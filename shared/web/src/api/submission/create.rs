@@ -100,6 +100,7 @@ pub fn create(body: &[u8], fresh_id: String, today: NaiveDate) -> Result<Created
         submission_id: submit.id,
         pipeline: json.into(),
         options: Some(options),
+        program: None,
         // The REST protocol of Spark has no trace context.
         traceparent: String::new(),
     };

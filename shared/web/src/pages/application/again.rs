@@ -33,7 +33,7 @@ pub(crate) fn form(record: &ApplicationRecord, token: Option<&str>) -> Html {
 }
 
 fn can_run(summary: &ApplicationSummary) -> bool {
-    summary.is_over() && !summary.is_session() && summary.deploy_mode != "client"
+    summary.is_over() && !summary.is_session() && !summary.is_program() && summary.deploy_mode != "client"
 }
 
 /// A field for each parameter; `None` where the masters cannot fill in others.
