@@ -256,7 +256,7 @@ fn can_store_struct(from: &Fields, to: &Fields, path: &str) -> Result<()> {
                 "write-columns",
                 format!(
                     "the query gives field '{inner}', which the table does not have; evolve = \"add_columns\" adds fields, but \
-                     not inside of lists and maps"
+                     not to the keys of maps"
                 ),
             )
         })?;

@@ -239,7 +239,7 @@ fn find<'a>(fields: &'a [FieldRef], name: &str) -> Option<&'a FieldRef> {
 }
 
 /// The fields of `table`, and behind them those that only `given` has, which go to `new` under their paths below `above`.
-/// Fields inside lists and maps cannot be added.
+/// The keys of maps get no fields.
 ///
 /// # Errors
 /// `invalid-job` for a type that no table can have.
@@ -253,12 +253,32 @@ pub(super) fn with_new(table: &Fields, given: &Fields, above: &str, new: &mut Ve
             new.push(made);
             continue;
         };
-        if let (DataType::Struct(inside), DataType::Struct(given)) = (known.data_type(), field.data_type()) {
-            let inside = with_new(inside, given, &format!("{path}."), new)?;
-            *known = Arc::new((**known).clone().with_data_type(DataType::Struct(inside)));
-        }
+        *known = with_new_inside(known, field.data_type(), &path, new)?;
     }
     Ok(fields.into())
+}
+
+/// The field at `path` with what [`with_new`] adds to the structs in it.
+fn with_new_inside(known: &FieldRef, given: &DataType, path: &str, new: &mut Vec<FieldRef>) -> Result<FieldRef> {
+    use DataType as T;
+    let data_type = match (known.data_type(), given) {
+        (T::Struct(inside), T::Struct(given)) => T::Struct(with_new(inside, given, &format!("{path}."), new)?),
+        (T::List(item), T::List(given) | T::LargeList(given) | T::FixedSizeList(given, _)) => {
+            T::List(with_new_inside(item, given.data_type(), &format!("{path}.element"), new)?)
+        }
+        (T::Map(entries, is_sorted), T::Map(given, _)) => {
+            let (T::Struct(sides), T::Struct(given)) = (entries.data_type(), given.data_type()) else {
+                return Ok(known.clone());
+            };
+            let (Some(key), Some(value), Some(given)) = (sides.first(), sides.last(), given.last()) else {
+                return Ok(known.clone());
+            };
+            let sides = vec![key.clone(), with_new_inside(value, given.data_type(), &format!("{path}.value"), new)?];
+            T::Map(Arc::new(entries.as_ref().clone().with_data_type(T::Struct(sides.into()))), *is_sorted)
+        }
+        _ => return Ok(known.clone()),
+    };
+    Ok(Arc::new(known.as_ref().clone().with_data_type(data_type)))
 }
 
 /// The fields of `given` as those of a table. One that `table` has with its type is that one.

@@ -77,16 +77,23 @@ fn the_next_step_finds_nothing_to_add() {
 }
 
 #[test]
-fn fields_are_added_inside_of_structs_and_nowhere_else() {
+fn fields_are_added_inside_of_structs_and_lists() {
     let address = |more: &[(&str, DataType)]| inside(&[&[("city", TEXT)][..], more].concat());
     let table = fields(&[("s", inside(&[("address", address(&[])), ("n", NUMBER)])), ("l", list(address(&[])))]);
     let zip = [("Zip", NUMBER)];
     let given = fields(&[("s", inside(&[("address", address(&zip)), ("n", NUMBER)])), ("l", list(address(&zip)))]);
     let (columns, differences) =
         shown(before(&table, RowsBefore::Stay).after(Evolution::AddColumns, &given, &[])).unwrap();
-    let expected = "s struct<address struct<city string, Zip bigint>, n bigint>, l array<struct<city string>>";
+    let expected =
+        "s struct<address struct<city string, Zip bigint>, n bigint>, l array<struct<city string, Zip bigint>>";
     assert_eq!(columns, expected);
-    assert_eq!(differences, ["new column s.address.Zip bigint: NULL in the rows that are there"]);
+    assert_eq!(
+        differences,
+        [
+            "new column s.address.Zip bigint: NULL in the rows that are there",
+            "new column l.element.Zip bigint: NULL in the rows that are there"
+        ]
+    );
 }
 
 #[test]
