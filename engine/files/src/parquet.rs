@@ -1,5 +1,7 @@
 //! Parquet files: footers for planning, row groups through DataFusion's own scan for reading. Edge.
 
+mod repair;
+
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -139,12 +141,33 @@ impl AsyncFileReader for ListedReader {
             }
             let reader = ParquetMetaDataReader::new().with_prefetch_hint(Some(FOOTER_BYTES));
             let (reader, size) = (reader.with_page_index_policy(page_indexes), self.file.file.size);
-            let footer = Arc::new(reader.load_and_finish(&mut *self, size).await?);
+            let loaded = reader.load_and_finish(&mut *self, size).await;
+            let footer = match loaded {
+                Ok(footer) => footer,
+                Err(error @ ParquetError::General(_)) => {
+                    let repaired = repaired_footer(&self.file).await;
+                    repaired.map_err(|cause| ParquetError::External(Box::new(cause)))?.ok_or(error)?
+                }
+                Err(error) => return Err(error),
+            };
+            let footer = Arc::new(repair::with_counted_rows(footer));
             self.footer.put(&self.file.file, page_indexes, footer.clone());
             Ok(footer)
         }
         .boxed()
     }
+}
+
+/// The footer without page indexes, if [`repair::with_list_types`] makes it readable.
+async fn repaired_footer(file: &OpenFile) -> Result<Option<ParquetMetaData>> {
+    // A file ends with the length of its footer and four letters.
+    let Some(end) = file.file.size.checked_sub(8) else { return Ok(None) };
+    let tail = file.range(end..file.file.size).await?;
+    let length = tail.first_chunk::<4>().filter(|_| tail.ends_with(b"PAR1")).map(|length| u32::from_le_bytes(*length));
+    let start = length.and_then(|length| end.checked_sub(u64::from(length)));
+    let Some(start) = start.filter(|start| *start < end) else { return Ok(None) };
+    let bytes = file.range(start..end).await?;
+    Ok(repair::with_list_types(&bytes).and_then(|bytes| ParquetMetaDataReader::decode_metadata(&bytes).ok()))
 }
 
 /// The file's columns with the types they are read as. The old 96-bit timestamps of Spark and Hive are instants, also
