@@ -110,7 +110,12 @@ async fn load(file: OpenFile, excel: ExcelOptions) -> Result<(Table, Vec<String>
         let others = other_sheets(&workbook, &excel, &file.name);
         let mut table = Table::new(rows, workbook.texts, excel.header, begin);
         let total = table.settle_total(&file.name);
-        let notes: Vec<String> = others.into_iter().chain(table.merged(&merged, &file.name)).chain(total).collect();
+        let notes: Vec<String> = others
+            .into_iter()
+            .chain(table.merged(&merged, &file.name))
+            .chain(total)
+            .chain(table.unsaved_formulas(&file.name))
+            .collect();
         Ok((table, notes))
     });
     load.await.unwrap_or_else(|error| Err(EngineError::internal(format!("reading a workbook: {error}"))))

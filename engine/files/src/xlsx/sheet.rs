@@ -16,6 +16,9 @@ const MOST_DAYS_OF_A_TIME: f64 = 366.0;
 /// Up to 2^53 a double has all digits of a whole number.
 const MOST_WHOLE: f64 = 9_007_199_254_740_992.0;
 
+/// The [`Cell::Error`] of a formula that no program has computed.
+pub(super) const UNSAVED_FORMULA: &str = "a formula whose value was not saved";
+
 /// What a cell holds.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Cell {
@@ -139,6 +142,8 @@ struct Open {
     form: Form,
     value: String,
     has_formula: bool,
+    /// It has an inline string. Some programs write a number beside that, which is no part of the text.
+    is_inline: bool,
 }
 
 impl Sheet<'_> {
@@ -160,7 +165,19 @@ impl Sheet<'_> {
                     self.merged.extend(cells.filter(|cells| cells.rows.0 < cells.rows.1));
                 }
                 b"rPh" => self.is_reading_aid = true,
-                b"v" | b"t" => self.reads = !self.is_reading_aid,
+                b"is" => {
+                    if let Some(cell) =
+                        self.cell.as_mut().filter(|cell| cell.kind == "inlineStr" || cell.value.is_empty())
+                    {
+                        cell.value.clear();
+                        cell.is_inline = true;
+                    }
+                }
+                b"v" => self.reads = self.cell.as_ref().is_some_and(|cell| !cell.is_inline),
+                b"t" => {
+                    let is_value = self.cell.as_ref().is_some_and(|cell| cell.is_inline || cell.value.is_empty());
+                    self.reads = is_value && !self.is_reading_aid;
+                }
                 _ => {}
             },
             Event::End(element) => match element.local_name().as_ref() {
@@ -185,7 +202,7 @@ impl Sheet<'_> {
         let style: Option<usize> = attribute(element, b"s")?.and_then(|style| style.parse().ok());
         let form = style.and_then(|style| self.workbook.forms.get(style).copied()).unwrap_or(Form::Number);
         let kind = attribute(element, b"t")?.unwrap_or_default();
-        Ok(Open { column: at, kind, form, value: String::new(), has_formula: false })
+        Ok(Open { column: at, kind, form, value: String::new(), has_formula: false, is_inline: false })
     }
 
     fn close(&mut self) {
@@ -225,9 +242,7 @@ impl Open {
             "s" => value.parse().map_or(Cell::Empty, Cell::Shared),
             "inlineStr" | "str" if !self.value.is_empty() => Cell::Text(unescaped(&self.value)),
             "e" => Cell::Error(value.to_owned()),
-            _ if value.is_empty() && self.has_formula && self.kind != "str" => {
-                Cell::Error("a formula whose value was not saved".to_owned())
-            }
+            _ if value.is_empty() && self.has_formula && self.kind != "str" => Cell::Error(UNSAVED_FORMULA.to_owned()),
             _ if value.is_empty() => Cell::Empty,
             "b" => Cell::Boolean(value == "1" || value == "true"),
             "d" => iso_date(value).map_or_else(|| Cell::Text(value.to_owned()), Cell::Date),
@@ -320,7 +335,14 @@ mod tests {
     #[test]
     fn numbers_are_what_their_format_shows() {
         let cell = |value: &str, form| {
-            let open = Open { column: 0, kind: String::new(), form, value: value.to_owned(), has_formula: false };
+            let open = Open {
+                column: 0,
+                kind: String::new(),
+                form,
+                value: value.to_owned(),
+                has_formula: false,
+                is_inline: false,
+            };
             open.cell(false)
         };
         assert_eq!(

@@ -3,7 +3,7 @@
 use arrow::datatypes::{DataType, Field, Schema};
 use chrono::DateTime;
 
-use super::sheet::{Cell, Range, Row, name_of};
+use super::sheet::{Cell, Range, Row, UNSAVED_FORMULA, name_of};
 use crate::csv::evidence;
 use crate::days;
 use crate::kind::Kind;
@@ -182,6 +182,17 @@ impl Table {
              the other rows in the query",
             name_of(columns.0, rows.0),
             name_of(columns.1, rows.1)
+        ))
+    }
+
+    /// What the author should know of formulas without values.
+    pub(super) fn unsaved_formulas(&self, file: &str) -> Option<String> {
+        let is_unsaved = |cell: &Cell| matches!(cell, Cell::Error(error) if error == UNSAVED_FORMULA);
+        let cell =
+            self.rows.iter().find_map(|row| Some(name_of(row.cells.iter().position(is_unsaved)?, row.number)))?;
+        Some(format!(
+            "'{file}' has formulas whose values were not saved, such as {cell}: they are NULL, and their rows count as malformed; \
+             open and save it in a spreadsheet program"
         ))
     }
 
