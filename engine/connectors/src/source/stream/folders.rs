@@ -1,9 +1,10 @@
 //! Whether anything has arrived in local folders, without a look at each of their files. Edge: reads directories.
 //!
-//! A folder gets a new time when a file in it is made, renamed or removed. So while the folders have their times, they have
-//! their files. A file that is written again in place is not noticed by this.
+//! The names in a folder are read much faster than the sizes and times of its files. The folder's time alone would not do: archives
+//! set it back, and some mounts have none. A file that is written again in place is not noticed by this.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -16,7 +17,7 @@ const TICK: Duration = Duration::from_millis(50);
 /// Of file systems that know whole seconds only.
 const COARSE_TICK: Duration = Duration::from_secs(2);
 
-/// When each folder below a place was changed last, in nanoseconds since 1970.
+/// The [`fingerprint`] of each folder below a place.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Folders(BTreeMap<String, u64>);
 
@@ -34,6 +35,8 @@ impl Folders {
             if settled > now || found.len() == MOST_FOLDERS {
                 return None;
             }
+            // Before its folders are looked for, so that none is in the fingerprint and not among them.
+            found.insert(folder.to_str()?.to_owned(), fingerprint(&folder)?);
             for entry in std::fs::read_dir(&folder).ok()? {
                 let entry = entry.ok()?;
                 let kind = entry.file_type().ok()?;
@@ -45,15 +48,24 @@ impl Folders {
                     open.push(entry.path());
                 }
             }
-            found.insert(folder.to_str()?.to_owned(), changed);
         }
         Some(Self(found))
     }
 
     /// Whether nothing has arrived in them since.
     pub(super) fn are_unchanged(&self) -> bool {
-        !self.0.is_empty() && self.0.iter().all(|(folder, then)| changed(Path::new(folder)) == Some(*then))
+        !self.0.is_empty() && self.0.iter().all(|(folder, then)| fingerprint(Path::new(folder)) == Some(*then))
     }
+}
+
+/// Of a folder's time and the names in it, in any order. Another hash in a later release costs one look at all files.
+fn fingerprint(folder: &Path) -> Option<u64> {
+    let hasher = BuildHasherDefault::<DefaultHasher>::default();
+    let mut sum = changed(folder)?;
+    for entry in std::fs::read_dir(folder).ok()? {
+        sum = sum.wrapping_add(hasher.hash_one(entry.ok()?.file_name()));
+    }
+    Some(sum)
 }
 
 /// Nanoseconds since 1970; `None` for what is no folder.
