@@ -3,6 +3,8 @@
 //! `step` knows no query. A step of another kind, such as one that tidies a table, is another file like this: what it has
 //! done is a [`Work`], which `step` commits and reports like this one's.
 
+mod absent;
+
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
@@ -71,6 +73,7 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     let frame = completed(table, &frame, &inputs, target.as_ref(), &session)?.unwrap_or(frame);
     let frame = watermark::once(table, frame, target.as_ref(), &session)?;
     let frame = Box::pin(script::made(step, &session, frame)).await?;
+    let frame = Box::pin(absent::mark(step, &session, frame)).await?;
     let query = frame.logical_plan();
     let plan = physical_plan(&session, query).await.map_err(|error| places::in_query(table, error))?;
     let columns = planning::columns(&session, query)?;

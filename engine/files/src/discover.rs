@@ -33,14 +33,14 @@ pub(super) async fn columns(
         (FileFormat::Json, declared) => json::columns(listing, spec, declared).await?,
         (FileFormat::Avro, declared) => {
             let found = columns_of_each(listing, CONCURRENT_HEADERS, avro::columns).await?;
-            declared_or_united(declared, found.iter().map(|(name, schema)| (name.as_str(), schema)))?
+            declared_or_united(spec, declared, found.iter().map(|(name, schema)| (name.as_str(), schema)))?
         }
         (FileFormat::Parquet, declared) => {
             let count = listing.files.len();
             let footers =
                 columns_of_each(listing, CONCURRENT_HEADERS, move |file| parquet::footer(file, count)).await?;
             let files = footers.iter().map(|(name, footer)| (name.as_str(), &footer.schema));
-            let table = declared_or_united(declared, files)?;
+            let table = declared_or_united(spec, declared, files)?;
             spec.has_other_case = footers.iter().any(|(_, footer)| has_other_case(&table, &footer.schema));
             let is_lacking =
                 |name: &String| footers.iter().any(|(_, footer)| schema::column_of(&footer.schema, name).is_none());
@@ -61,7 +61,7 @@ pub(super) async fn columns(
             match declared {
                 None => union::union_of_guesses(files)?,
                 Some(table) if !spec.excel.header => table,
-                declared => declared_or_united(declared, files)?,
+                declared => declared_or_united(spec, declared, files)?,
             }
         }
     };
@@ -110,21 +110,46 @@ pub(super) fn has_other_case(table: &Schema, file: &Schema) -> bool {
 
 /// The declared columns, or those of all files.
 fn declared_or_united<'a>(
+    spec: &mut ScanSpec,
     declared: Option<Schema>,
-    files: impl Iterator<Item = (&'a str, &'a Schema)>,
+    files: impl Iterator<Item = (&'a str, &'a Schema)> + Clone,
 ) -> Result<Schema> {
-    let Some(table) = declared else { return union::union(files) };
-    check_present(&table, files)?;
+    if let Some(table) = declared {
+        check_present(&table, spec, files)?;
+        return Ok(table);
+    }
+    let table = union::union_with_nulls(files.clone())?;
+    let read = union::with_types_of(&table, &Schema::new(spec.memory.columns.clone()), false);
+    for column in
+        read.fields().iter().filter(|column| column.data_type().is_floating() || column.data_type().is_nested())
+    {
+        let is_rounded = |own: &Schema| {
+            schema::column_of(own, column.name())
+                .is_some_and(|at| union::may_round(own.field(at).data_type(), column.data_type()))
+        };
+        if let Some((file, _)) = files.clone().find(|(_, own)| is_rounded(own)) {
+            spec.notes.push(format!(
+                "column '{}' has exact numbers in '{file}' and doubles in other files, so numbers with more than 15 digits are \
+                 rounded: declare it as decimal or string to keep them",
+                column.name()
+            ));
+        }
+    }
     Ok(table)
 }
 
-/// A declared column that no file has is a misspelt one: it would be NULL throughout.
-fn check_present<'a>(table: &Schema, mut files: impl Iterator<Item = (&'a str, &'a Schema)>) -> Result<()> {
+/// A declared column that no file has or had is a misspelt one: it would be NULL throughout.
+fn check_present<'a>(
+    table: &Schema,
+    spec: &ScanSpec,
+    mut files: impl Iterator<Item = (&'a str, &'a Schema)>,
+) -> Result<()> {
     let Some((name, first)) = files.next() else { return Ok(()) };
     let mut missing: Vec<&str> = table.fields().iter().map(|field| field.name().as_str()).collect();
     for schema in std::iter::once(first).chain(files.map(|(_, schema)| schema)) {
         missing.retain(|name| schema::column_of(schema, name).is_none());
     }
+    missing.retain(|name| spec.memory.data_type(name).is_none());
     match missing.first() {
         None => Ok(()),
         Some(column) => Err(EngineError::invalid(

@@ -1,10 +1,11 @@
 //! The scan of a file source: an interior node over a work list of pieces. It carries no secret: tasks open stores
 //! through their own session. Edge.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, RecordBatch};
+use arrow::array::{ArrayRef, ListBuilder, RecordBatch, StringBuilder};
 use arrow::datatypes::{Field, SchemaRef};
 use datafusion::common::stats::Precision;
 use datafusion::common::{ColumnStatistics, Statistics};
@@ -28,7 +29,7 @@ use lake_job::{CsvOptions, ExcelOptions, FileFormat, FilesSource, ParseMode};
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-use super::csv::{self, CsvFormat};
+use super::csv::{self, CsvFormat, SourceMemory};
 use super::folders::{self, Assembly, FolderColumn};
 use super::gaps::Gaps;
 use super::input::OpenFile;
@@ -63,6 +64,12 @@ pub(super) struct ScanSpec {
     /// What the author should know about the files. For the driver only.
     #[serde(skip)]
     pub notes: Vec<String>,
+    /// What earlier files of the source have shown. For the driver only.
+    #[serde(skip)]
+    pub memory: SourceMemory,
+    /// By the key of a file, the value of the column that names what the file lacks.
+    #[serde(default)]
+    pub absent: BTreeMap<String, Vec<String>>,
     /// The columns were declared, not inferred.
     pub is_declared: bool,
     /// The columns come from a part of the files: others may have more.
@@ -109,6 +116,8 @@ impl ScanSpec {
             found: csv::Found::default(),
             encoding: source.encoding.clone(),
             notes: Vec::new(),
+            memory: SourceMemory::default(),
+            absent: BTreeMap::new(),
             is_declared: source.schema.is_some(),
             is_sampled: false,
             has_other_case: false,
@@ -122,6 +131,30 @@ impl ScanSpec {
             bytes: usize::try_from(bytes).unwrap_or(usize::MAX),
             spark: None,
         }
+    }
+
+    /// The values of a column that is the same throughout a file, one row for each of the files with these `keys`.
+    ///
+    /// # Errors
+    /// As [`folders::values_of`].
+    pub(super) fn file_values<'a>(
+        &self,
+        field: &Field,
+        column: &FolderColumn,
+        keys: impl Iterator<Item = &'a str>,
+        zone: &Zone,
+    ) -> Result<ArrayRef> {
+        if column.is_file_name() {
+            return Ok(folders::file_names(&self.base, keys));
+        }
+        if column.key != folders::ABSENT_KEY {
+            return folders::values_of(field, column, Stores::path(&self.base)?.as_ref(), keys, zone);
+        }
+        let mut lists = ListBuilder::new(StringBuilder::new());
+        for key in keys {
+            lists.append_option(self.absent.get(key).map(|names| names.iter().map(Some)));
+        }
+        Ok(Arc::new(lists.finish()))
     }
 
     /// Whether the files name their columns.
@@ -294,13 +327,8 @@ impl Reader {
         if spec.folders.is_empty() {
             return self.open_filled(piece).await;
         }
-        let base = Stores::path(&spec.base)?;
         let value = |folder: &FolderColumn| {
-            let key = std::iter::once(piece.file.key.as_str());
-            if folder.is_file_name() {
-                return Ok(folders::file_names(&spec.base, key));
-            }
-            folders::values_of(table.field(folder.at), folder, base.as_ref(), key, &self.zone)
+            spec.file_values(table.field(folder.at), folder, std::iter::once(piece.file.key.as_str()), &self.zone)
         };
         let values: Vec<ArrayRef> = spec.folders.iter().map(value).collect::<Result<_>>()?;
         let assembly = self.assembly.clone();

@@ -19,6 +19,8 @@ use super::{columns, values};
 
 /// What Hive and Spark write for NULL.
 const NULL: &str = "__HIVE_DEFAULT_PARTITION__";
+/// [`FolderColumn::key`] of the column that names what a file lacks. No folder has it, because it is in upper case.
+pub(super) const ABSENT_KEY: &str = "ABSENT";
 
 /// A column whose values are in the names of folders.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

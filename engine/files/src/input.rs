@@ -213,6 +213,21 @@ impl Input {
         self.offset += bytes as u64;
     }
 
+    /// Drops the rest of the line.
+    ///
+    /// # Errors
+    /// What fetching met.
+    pub(super) async fn skip_line(&mut self, file: &OpenFile) -> Result<()> {
+        loop {
+            let line_end = memchr::memchr(b'\n', &self.window);
+            self.consume(line_end.map_or(usize::MAX, |at| at + 1));
+            if line_end.is_some() || self.is_last {
+                return Ok(());
+            }
+            self.grow(file).await?;
+        }
+    }
+
     /// Makes the window larger, or learns that it is the last one.
     ///
     /// # Errors

@@ -46,11 +46,12 @@ mod xlsx;
 #[cfg(test)]
 mod tests;
 
-pub use csv::renamed_columns;
+pub use csv::{CsvSpellings, SourceMemory, renamed_columns};
 pub use exec::FilesScanExec;
 pub use file_names::{FILE_METADATA, TableFiles, with_file_names, with_table_files};
 pub use infer::sampled;
 pub use listing::{Listing, SourceFile, base_of, display_name, fingerprint, list, urls};
+pub use provider::absent::AbsentColumns;
 pub use provider::{FilesProvider, columns_without_files, provider, provider_of};
 pub use schema::arrow_type;
 pub use temporary::{Temporary, in_memory};

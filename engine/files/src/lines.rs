@@ -3,7 +3,7 @@
 use arrow::array::RecordBatch;
 use futures::stream::{self, BoxStream, StreamExt};
 use lake_engine_base::{EngineError, Result};
-use memchr::{memchr, memchr_iter};
+use memchr::memchr_iter;
 
 use super::input::{Input, OpenFile};
 use super::text::Place;
@@ -72,7 +72,7 @@ impl<D: RecordDecoder> Lines<D> {
     async fn next(&mut self) -> Result<Option<RecordBatch>> {
         if self.skip_line {
             self.skip_line = false;
-            self.skip_first_line().await?;
+            self.input.skip_line(&self.file).await?;
         }
         while !self.finished {
             let Input { window: bytes, offset, is_last, .. } = &self.input;
@@ -96,19 +96,5 @@ impl<D: RecordDecoder> Lines<D> {
             }
         }
         Ok(None)
-    }
-
-    async fn skip_first_line(&mut self) -> Result<()> {
-        loop {
-            if let Some(at) = memchr(b'\n', &self.input.window) {
-                self.input.consume(at + 1);
-                return Ok(());
-            }
-            self.input.consume(usize::MAX);
-            if self.input.is_last {
-                return Ok(());
-            }
-            self.input.grow(&self.file).await?;
-        }
     }
 }

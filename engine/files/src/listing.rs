@@ -3,17 +3,21 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use datafusion::common::runtime::SpawnedTask;
 use futures::TryStreamExt;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::Stores;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
 use percent_encoding::percent_decode_str;
+use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
 use url::Url;
 
 use super::glob::Glob;
-use super::input::{self, OpenFile};
+use super::input::{self, Blocks, OpenFile};
 
 /// What stores put before a part of a key that is empty, `.` or `..`, which only S3 takes for a path.
 const MARK: &str = "\u{2205}";
@@ -66,6 +70,23 @@ pub struct Listing {
 }
 
 impl Listing {
+    /// The first 128 bits of the SHA-256 of a file's bytes, in Base64.
+    ///
+    /// # Errors
+    /// `conflict` (code `file-changed`) when the file is not the one that was listed; the store's class.
+    pub async fn digest(&self, file: &SourceFile) -> Result<String> {
+        let mut blocks = Blocks::stored(&self.open(file), 0, file.size);
+        let mut hash = Context::new(&SHA256);
+        while let Some(block) = blocks.next().await? {
+            let hashing = SpawnedTask::spawn_blocking(move || {
+                hash.update(&block);
+                hash
+            });
+            hash = hashing.await.map_err(|error| EngineError::internal(error.to_string()))?;
+        }
+        Ok(STANDARD_NO_PAD.encode(hash.finish().as_ref().get(..16).unwrap_or_default()))
+    }
+
     /// A file of the listing, to be read.
     pub(super) fn open(&self, file: &SourceFile) -> OpenFile {
         OpenFile { store: self.store.clone(), name: display_name(&self.base, &file.key), file: file.clone() }

@@ -1,5 +1,7 @@
 //! A file source as a table: listing and schema are fixed when it is made, pieces when it is scanned. Edge.
 
+pub(super) mod absent;
+
 use std::fmt::Write as _;
 use std::sync::Arc;
 
@@ -18,6 +20,7 @@ use lake_engine_base::{EngineError, Result, worklist};
 use lake_engine_stores::Stores;
 use lake_job::{FileFormat, FilesSource, ParseMode, RESCUED};
 
+use super::csv::SourceMemory;
 use super::exec::{FilesScanExec, Scan, ScanSpec};
 use super::folders::{self, FolderColumn};
 use super::listing::{self, Listing, SourceFile};
@@ -59,7 +62,7 @@ async fn open(stores: &Stores, source_name: &str, source: &FilesSource) -> Resul
 
 /// As [`provider`], over files that are listed. Only the first `read` of them are read: the others tell what columns there
 /// are, too. Unless columns are declared, those that `earlier` files of the source had stay: they are NULL where these files
-/// lack them, and keep their types where these have no values.
+/// lack them, and keep their types and spellings where the values of these fit them.
 ///
 /// # Errors
 /// As [`provider`].
@@ -68,7 +71,7 @@ pub async fn provider_of(
     read: usize,
     source_name: &str,
     source: &FilesSource,
-    earlier: Option<&Schema>,
+    earlier: Option<&SourceMemory>,
 ) -> Result<FilesProvider> {
     let mut declared = source.schema.as_deref().map(schema::declared).transpose()?;
     let is_text = matches!(source.format, FileFormat::Csv | FileFormat::Json);
@@ -80,6 +83,13 @@ pub async fn provider_of(
     let mut spec = ScanSpec::new(source_name, listing.base.clone(), source, bytes);
     let base = Stores::path(&listing.base)?;
     let mut named_by_folders = folders::columns_of(base.as_ref(), listing.files.iter().map(|file| file.key.as_str()));
+    spec.memory = earlier.cloned().unwrap_or_default();
+    let earlier = earlier.map(|earlier| Schema::new(earlier.columns.clone()));
+    for folder in &mut named_by_folders {
+        if spec.memory.data_type(folder.name()) == Some(&DataType::Utf8View) {
+            folder.set_data_type(DataType::Utf8View);
+        }
+    }
     if let Some(table) = declared.take() {
         let own = discover::columns_beside(&listing, &spec, &table, &named_by_folders).await?;
         declared = Some(folders::take_declared(table, &mut named_by_folders, own.as_ref()));
@@ -92,7 +102,7 @@ pub async fn provider_of(
     let (table, folders) = folders::with_folders(table, named_by_folders);
     spec.folders = folders;
     let (table, absent) = match earlier.filter(|_| !spec.is_declared) {
-        Some(earlier) => with_earlier(&table, earlier, &spec),
+        Some(earlier) => with_earlier(&table, &earlier, &spec),
         None => (table, Vec::new()),
     };
     let mut table = checked(union::without_nulls(&table), source_name)?;
@@ -154,6 +164,23 @@ impl FilesProvider {
         fields.push(Arc::new(Field::new(column, DataType::Utf8, true)));
         named.table = Arc::new(Schema::new_with_metadata(fields, self.table.metadata().clone()));
         Some(named)
+    }
+
+    /// What these files and the earlier ones have shown.
+    pub fn memory(&self) -> SourceMemory {
+        SourceMemory { columns: self.table.fields().clone(), csv: self.spec.memory.csv.clone() }
+    }
+
+    /// The same without the columns that only earlier files had, unless no others are left.
+    #[must_use]
+    pub fn without_earlier_columns(self) -> Self {
+        // They stand behind the columns of folders, whose places stay.
+        let own: Vec<FieldRef> =
+            self.table.fields().iter().filter(|field| !self.absent.contains(field.name())).cloned().collect();
+        if own.iter().all(|field| field.name() == RESCUED || self.is_folder(field.name())) {
+            return self;
+        }
+        Self { table: Arc::new(Schema::new(own)), absent: Vec::new(), ..self }
     }
 
     /// Number of files that were listed, and their bytes.
@@ -290,18 +317,13 @@ impl FilesProvider {
     fn chosen(&self, state: &dyn Session, filters: &[Expr]) -> PlanResult<Option<BooleanArray>> {
         let about_folders: Vec<Expr> = filters.iter().filter(|filter| self.is_of_folders(filter)).cloned().collect();
         let Some(filter) = conjunction(about_folders) else { return Ok(None) };
-        let base = Stores::path(&self.spec.base)?;
         let files = &self.listing.files;
         let zone = Zone::of(state.config().options())?;
         let mut columns = Vec::with_capacity(self.spec.folders.len());
         for folder in &self.spec.folders {
             let field = self.table.field(folder.at);
             let keys = files.iter().map(|file| file.key.as_str());
-            let values = if folder.is_file_name() {
-                folders::file_names(&self.spec.base, keys)
-            } else {
-                folders::values_of(field, folder, base.as_ref(), keys, &zone)?
-            };
+            let values = self.spec.file_values(field, folder, keys, &zone)?;
             columns.push((field.name(), values, true));
         }
         let values = RecordBatch::try_from_iter_with_nullable(columns)?;

@@ -17,7 +17,15 @@ use super::schema::column_of;
 /// `invalid-job` (code `schema-conflict`) naming both files and the column; (code `source-schema`) for a file that has
 /// one name twice.
 pub fn union<'a>(schemas: impl Iterator<Item = (&'a str, &'a Schema)>) -> Result<Schema> {
-    united(schemas, widened).map(|schema| without_nulls(&schema))
+    union_with_nulls(schemas).map(|schema| without_nulls(&schema))
+}
+
+/// The same, but a column that is NULL throughout has the type of NULL, so that earlier files can give it theirs.
+///
+/// # Errors
+/// As [`union`].
+pub(super) fn union_with_nulls<'a>(schemas: impl Iterator<Item = (&'a str, &'a Schema)>) -> Result<Schema> {
+    united(schemas, widened)
 }
 
 /// The same of files that do not store types: they come from the values, and those that have nothing in common are text. A
@@ -89,7 +97,11 @@ pub(super) fn with_types_of(columns: &Schema, earlier: &Schema, are_guesses: boo
     let typed = |field: &FieldRef| {
         let before = column_of(earlier, field.name()).map(|at| earlier.field(at).data_type());
         let both = before.and_then(|before| {
-            widened(before, field.data_type()).or_else(|| are_guesses.then_some(DataType::Utf8View))
+            if are_guesses {
+                Some(common_guess(before, field.data_type(), DataType::Utf8View))
+            } else {
+                widened(before, field.data_type())
+            }
         });
         match both {
             Some(data_type) => Arc::new(field.as_ref().clone().with_data_type(data_type)),
@@ -97,6 +109,32 @@ pub(super) fn with_types_of(columns: &Schema, earlier: &Schema, are_guesses: boo
         }
     };
     Schema::new(columns.fields().iter().map(typed).collect::<Vec<_>>())
+}
+
+/// As [`widened`]; only the innermost parts that have nothing in common are `text`.
+fn common_guess(a: &DataType, b: &DataType, text: DataType) -> DataType {
+    let inner = |a: &DataType, b: &DataType| common_guess(a, b, DataType::Utf8);
+    match (a, b) {
+        (DataType::List(a), DataType::List(b)) => {
+            DataType::List(Arc::new(Field::new(a.name(), inner(a.data_type(), b.data_type()), true)))
+        }
+        (DataType::Struct(a), DataType::Struct(b)) => {
+            members(a, b, &|a, b| Some(inner(a, b))).map_or(text, DataType::Struct)
+        }
+        _ => widened(a, b).unwrap_or(text),
+    }
+}
+
+/// Whether numbers that a file stores as `stored` may be rounded when they are read as `read`.
+pub(super) fn may_round(stored: &DataType, read: &DataType) -> bool {
+    match (stored, read) {
+        (DataType::Int64 | DataType::Decimal128(16.., _), DataType::Float32 | DataType::Float64) => true,
+        (DataType::List(stored), DataType::List(read)) => may_round(stored.data_type(), read.data_type()),
+        (DataType::Struct(stored), DataType::Struct(read)) => stored.iter().any(|field| {
+            read.find(field.name()).is_some_and(|(_, other)| may_round(field.data_type(), other.data_type()))
+        }),
+        _ => false,
+    }
 }
 
 /// The narrowest type that holds the values of both, of those that [`super::schema::readable`] gives; `None` where that
@@ -108,7 +146,7 @@ pub(super) fn widened(a: &DataType, b: &DataType) -> Option<DataType> {
             let item = widened(a.data_type(), b.data_type())?;
             Some(List(Arc::new(Field::new(a.name(), item, true))))
         }
-        (Struct(a), Struct(b)) => members(a, b).map(Struct),
+        (Struct(a), Struct(b)) => members(a, b, &widened).map(Struct),
         // Of structs it does not compare the names.
         (a, b) if a.equals_datatype(b) => Some(a.clone()),
         (Null, other) | (other, Null) => Some(other.clone()),
@@ -132,11 +170,11 @@ pub(super) fn widened(a: &DataType, b: &DataType) -> Option<DataType> {
     }
 }
 
-fn members(a: &Fields, b: &Fields) -> Option<Fields> {
+fn members(a: &Fields, b: &Fields, common: &dyn Fn(&DataType, &DataType) -> Option<DataType>) -> Option<Fields> {
     let mut all: Vec<Field> = a.iter().map(|field| field.as_ref().clone().with_nullable(true)).collect();
     for field in b {
         match all.iter_mut().find(|known| known.name() == field.name()) {
-            Some(known) => known.set_data_type(widened(known.data_type(), field.data_type())?),
+            Some(known) => known.set_data_type(common(known.data_type(), field.data_type())?),
             None => all.push(field.as_ref().clone().with_nullable(true)),
         }
     }

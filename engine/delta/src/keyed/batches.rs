@@ -217,7 +217,14 @@ impl Batches {
         let names = cast(&lists.value(at.row), &DataType::Utf8)?;
         let names = names.as_string_opt::<i32>().ok_or_else(missing)?;
         let place = |name: &str| self.names.iter().take(self.width).position(|known| known.eq_ignore_ascii_case(name));
-        Ok(names.iter().flatten().filter_map(place).collect())
+        // A query may give a default for a column that a file lacks.
+        let is_unknown = |column: &usize| !self.has_absent_columns() || self.is_null(*column, at).unwrap_or(false);
+        Ok(names.iter().flatten().filter_map(place).filter(is_unknown).collect())
+    }
+
+    /// Whether what changes leave out is [`decision::ABSENT`].
+    pub(super) fn has_absent_columns(&self) -> bool {
+        self.names.last().is_some_and(|name| name == decision::ABSENT)
     }
 
     fn number<T: ArrowPrimitiveType>(&self, column: usize, at: At) -> Result<Option<T::Native>> {

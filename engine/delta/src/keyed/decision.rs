@@ -21,6 +21,8 @@ pub const ROWS: &str = "_lake_rows";
 /// Names of columns whose values a change leaves out because they stay as they were: the last column of rows, where changes
 /// can do that.
 pub const LEFT_OUT: &str = "_lake_left_out";
+/// In the place of [`LEFT_OUT`]: names of columns that the file of a row lacks. They are NULL where the key has no earlier value.
+pub const ABSENT: &str = "_lake_absent";
 /// Columns after those of the table, of rows and of answers, without [`LEFT_OUT`].
 pub(super) const FURTHER: usize = 4;
 
@@ -126,7 +128,7 @@ impl SortedBy {
 
 /// How many of the columns of rows or of an answer are the table's.
 pub fn width(rows: &Schema) -> usize {
-    let can_leave_out = rows.fields().last().is_some_and(|field| field.name() == LEFT_OUT);
+    let can_leave_out = rows.fields().last().is_some_and(|field| field.name() == LEFT_OUT || field.name() == ABSENT);
     rows.fields().len().saturating_sub(FURTHER + usize::from(can_leave_out))
 }
 

@@ -66,12 +66,15 @@ impl Holes {
             return Ok(change);
         }
         let before = before.filter(|_| !self.is_anew);
-        let value = |hole: &Hole| match hole.value.or(before) {
-            Some(value) => Ok((hole.column, value)),
-            None => Err(unknown(batches, change, hole.column)),
-        };
-        let values = self.list.iter().map(value).collect::<Result<Vec<_>>>()?;
-        batches.with_values(change, &values)
+        let mut values = Vec::with_capacity(self.list.len());
+        for hole in &self.list {
+            match hole.value.or(before) {
+                Some(value) => values.push((hole.column, value)),
+                None if batches.has_absent_columns() => {}
+                None => return Err(unknown(batches, change, hole.column)),
+            }
+        }
+        if values.is_empty() { Ok(change) } else { batches.with_values(change, &values) }
     }
 
     /// The changes that have values.

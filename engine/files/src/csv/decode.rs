@@ -4,19 +4,22 @@
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, new_null_array};
-use arrow::datatypes::DataType;
+use arrow::datatypes::{DataType, Field};
 use lake_engine_base::{EngineError, Result};
 use lake_job::ParseMode;
 use lake_kernels::csv::{Fields, plain_columns};
 use lake_proto::quantity::counted;
+use parking_lot::Mutex;
 
 use super::CsvFormat;
+use super::boundary::Progress;
 use super::dialect::{Dialect, unquote};
 use super::evidence::is_code;
 use super::header::Layout;
 use super::infer::hint;
+use super::lossy::is_changed_by_double;
 use super::spelling::Spelling;
-use super::tokenize::{Limits, Malformed, Records, tokenize};
+use super::tokenize::{Limits, Malformed, Records, tokenize_joining};
 use crate::columns::{Cells, ColumnBuilder};
 use crate::lines::{Decoded, RecordDecoder, Window};
 use crate::text::{self, Fault, Place, TextPlan, shown};
@@ -33,6 +36,7 @@ pub(in super::super) struct CsvDecoder {
     /// Per table column how its values are written, when not plainly.
     spellings: Vec<Option<Spelling>>,
     records: Records,
+    pub(super) progress: Arc<Mutex<Progress>>,
 }
 
 impl CsvDecoder {
@@ -43,7 +47,28 @@ impl CsvDecoder {
     pub(super) fn new(format: Arc<CsvFormat>, plan: Arc<TextPlan>, layout: Layout) -> Result<Self> {
         let spellings = plan.columns.iter().map(|column| format.spelling(column)).collect::<Result<_>>()?;
         let records = Records::default();
-        Ok(Self { format, plan, layout, spellings, records })
+        Ok(Self { format, plan, layout, spellings, records, progress: Arc::default() })
+    }
+
+    fn tokenize(&mut self, window: &Window<'_>, limits: Limits) {
+        let has_joined =
+            tokenize_joining(window.bytes, &self.format.dialect, &self.layout.widths(), limits, &mut self.records);
+        let mut progress = self.progress.lock();
+        progress.has_joined |= has_joined;
+        progress.offset = window.offset + self.records.consumed as u64;
+    }
+
+    /// How the cells of a table column are read.
+    fn cell(&self, index: usize, field: &Field) -> Cell<'_> {
+        let found = &self.format.found;
+        match (self.spellings.get(index).and_then(Option::as_ref), field.data_type()) {
+            (Some(spelling), _) => Cell::Spelled(spelling),
+            (None, DataType::Int64) if found.is_sampled => Cell::Whole,
+            (None, DataType::Float64) if found.is_sampled && found.exact.contains(&field.name().to_lowercase()) => {
+                Cell::Exact
+            }
+            (None, _) => Cell::Plain,
+        }
     }
 
     /// For each table column its array, where all its values are plain.
@@ -66,11 +91,7 @@ impl CsvDecoder {
             let place = self.layout.fields.get(index).copied().flatten();
             columns.push(match place.filter(|_| self.plan.decodes(index) && built.is_none()) {
                 Some(place) => {
-                    let written = match self.spellings.get(index).and_then(Option::as_ref) {
-                        Some(spelling) => Cell::Spelled(spelling),
-                        None if self.format.found.is_sampled && *field.data_type() == DataType::Int64 => Cell::Whole,
-                        None => Cell::Plain,
-                    };
+                    let written = self.cell(index, field);
                     Some((
                         ColumnBuilder::new(field.data_type(), rows, &self.plan.zone)?,
                         self.cells(text, place),
@@ -90,7 +111,10 @@ impl CsvDecoder {
                 let Some((builder, cells, written)) = column else { continue };
                 match written {
                     Cell::Plain => builder.append(cells, group.clone(), &mut failed),
-                    Cell::Whole => builder.append(&WholeCells(*cells), group.clone(), &mut failed),
+                    Cell::Whole => builder.append(&GuardedCells(*cells, is_code), group.clone(), &mut failed),
+                    Cell::Exact => {
+                        builder.append(&GuardedCells(*cells, is_changed_by_double), group.clone(), &mut failed)
+                    }
                     Cell::Spelled(spelling) => {
                         let cells = SpelledCells { cells: *cells, spelling };
                         builder.append(&cells, group.clone(), &mut failed);
@@ -194,12 +218,12 @@ impl RecordDecoder for CsvDecoder {
             ));
         }
         let limits = Limits { records: self.plan.batch_rows, owned_until: window.owned_until, is_last: window.is_last };
-        tokenize(window.bytes, &self.format.dialect, self.layout.width, limits, &mut self.records);
+        self.tokenize(&window, limits);
         // A batch ends before a total, which is then passed by itself.
         let total = self.first_total(window.bytes);
         if let Some(row) = total {
             let limits = Limits { records: row.max(1), ..limits };
-            tokenize(window.bytes, &self.format.dialect, self.layout.width, limits, &mut self.records);
+            self.tokenize(&window, limits);
         }
         let consumed = self.records.consumed;
         let reached_end = self.records.reached_end;
@@ -264,17 +288,19 @@ enum Cell<'a> {
     Plain,
     /// As whole numbers, which the sample had throughout.
     Whole,
+    /// As doubles, which kept all values of the sample.
+    Exact,
     /// Brought into plain form first.
     Spelled(&'a Spelling),
 }
 
-/// Whole numbers; a code among them, which the sample did not have, is none.
-struct WholeCells<'a>(CsvCells<'a>);
+/// Numbers by a sample. A text of which the function says that it would lose a part is none.
+struct GuardedCells<'a, F>(CsvCells<'a>, F);
 
-impl Cells for WholeCells<'_> {
+impl<F: Fn(&str) -> bool> Cells for GuardedCells<'_, F> {
     #[inline]
     fn get<'a>(&'a self, row: usize, scratch: &'a mut String) -> Option<&'a str> {
-        self.0.get(row, scratch).map(|text| if is_code(text) { "" } else { text })
+        self.0.get(row, scratch).map(|text| if (self.1)(text) { "" } else { text })
     }
 }
 

@@ -46,8 +46,6 @@ const TIMES: [&str; 6] = ["", " H:mm", " H:mm:ss", " H:mm:ss.SSSSSS", " h:mm a",
 const FEWEST_SHORTENED: u32 = 11;
 /// with so many characters before the `E` at most.
 const LONGEST_SHORTENED: usize = 7;
-/// A double keeps so many digits of any number.
-const DOUBLE_DIGITS: usize = 15;
 const UNITS: [char; 6] = ['$', '€', '£', '¥', '%', ' '];
 /// Digits of a telephone number behind its plus, or between blanks.
 const FEWEST_PHONE_DIGITS: usize = 9;
@@ -85,19 +83,6 @@ fn is_whole_number(text: &str) -> bool {
 pub(super) fn is_code(text: &str) -> bool {
     let has_plus = matches!(text.as_bytes(), [b'+', digits @ ..] if digits.len() >= FEWEST_PHONE_DIGITS);
     has_plus || matches!(text.as_bytes(), [b'-' | b'+', b'0', b'0'..=b'9', ..] | [b'0', b'0'..=b'9', ..])
-}
-
-/// Whether a number has more digits than a double keeps. Programs write the doubles that they have with up to 17.
-fn is_too_long(text: &str, kind: Kind) -> bool {
-    match kind {
-        Kind::Integer if text.len() > DOUBLE_DIGITS => {
-            values::integer(text).is_some_and(|number| number.unsigned_abs() > 1 << f64::MANTISSA_DIGITS)
-        }
-        Kind::Double if text.len() > DOUBLE_DIGITS && !text.contains(['e', 'E']) => {
-            text.trim_matches(['-', '+', '0', '.']).bytes().filter(u8::is_ascii_digit).count() > DOUBLE_DIGITS + 2
-        }
-        _ => false,
-    }
 }
 
 /// Whether a text is written like a telephone number: `+49 151 234 567`, `600 123 456`.
@@ -207,8 +192,6 @@ pub(super) struct Evidence {
     serial: Option<i64>,
     /// The first number, as long as all could be dates without signs.
     compact: Option<String>,
-    /// The first number of which a double would lose digits.
-    long: Option<String>,
 }
 
 impl Evidence {
@@ -219,9 +202,6 @@ impl Evidence {
         }
         let kind = kind_of(text);
         self.kind = self.kind.merge(kind);
-        if self.long.is_none() && is_too_long(text, kind) {
-            self.long = Some(text.to_owned());
-        }
         match kind {
             Kind::Null => {}
             Kind::Integer => {
@@ -340,6 +320,16 @@ impl Evidence {
         true
     }
 
+    /// Of several orders of day and month that fit, keeps that of an `earlier` pattern.
+    pub(super) fn prefer(&mut self, earlier: Option<&str>) {
+        let (Some(earlier), Some(fitting)) = (earlier, &mut self.patterns) else { return };
+        let is_alike =
+            |at: &usize| PATTERNS.get(*at).is_some_and(|(text, _)| text.split(' ').next() == earlier.split(' ').next());
+        if fitting.iter().any(is_alike) {
+            fitting.retain(is_alike);
+        }
+    }
+
     /// Every value is a number, and not all of them can be telephone numbers.
     pub(super) fn is_numeric(&self) -> bool {
         self.numbers > self.phones && self.times == 0 && self.texts == 0
@@ -410,11 +400,6 @@ impl Evidence {
         self.compact.as_deref().filter(|_| self.kind == Kind::Integer)
     }
 
-    /// A number that is rounded, because its column is a double.
-    pub(super) fn rounded(&self) -> Option<&str> {
-        self.long.as_deref().filter(|_| self.kind == Kind::Double)
-    }
-
     /// A number of which a spreadsheet has left only the first digits, as it shows long ones.
     pub(super) fn shortened(&self) -> Option<&str> {
         let is_shortened = |text: &&str| {
@@ -426,10 +411,15 @@ impl Evidence {
     }
 }
 
-/// What else the texts of a column could be, where all are dates or numbers that no cast reads as they stand.
+/// What else the texts of a column could be, where all are dates or numbers.
 pub(crate) fn other_reading<'a>(texts: impl Iterator<Item = &'a str>) -> Option<String> {
     let mut evidence = Evidence::default();
+    let mut texts = texts.peekable();
+    let first = *texts.peek()?;
     texts.for_each(|text| evidence.add(text));
+    if matches!(evidence.kind, Kind::Integer | Kind::Double) {
+        return Some(format!("{} is a number that was typed as text", shown(first)));
+    }
     if evidence.is_foreign_time() {
         let readings: Vec<String> = match evidence.patterns(true).as_slice() {
             // Versions look so, too: 1.2.15.

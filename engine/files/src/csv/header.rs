@@ -1,6 +1,7 @@
 //! Header lines: names, and how a file's fields map to the table's columns. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use arrow::datatypes::FieldRef;
 use lake_engine_base::{EngineError, Result};
@@ -25,6 +26,13 @@ pub(in super::super) struct Layout {
     pub unknown: Vec<String>,
     /// Fields without a name that no column takes: they have no values.
     pub unnamed: Vec<usize>,
+}
+
+impl Layout {
+    /// How many fields a sound record has.
+    pub(super) fn widths(&self) -> RangeInclusive<usize> {
+        self.least..=self.width
+    }
 }
 
 /// The start of a file.

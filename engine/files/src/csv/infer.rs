@@ -6,7 +6,7 @@
 
 mod hints;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use arrow::datatypes::{DataType, Field, Schema};
 use lake_engine_base::sql_type::sql_type;
@@ -17,9 +17,10 @@ pub(super) use self::hints::hint;
 use self::hints::{two_numbers, two_times};
 use super::decode::CsvCells;
 use super::evidence::{self, Evidence};
+use super::lossy::Losses;
 use super::spelling::Written;
-use super::tokenize::{Limits, Records, first_record, tokenize};
-use super::{CsvFormat, header};
+use super::tokenize::{Limits, Records, tokenize_joining};
+use super::{CsvFormat, header, preamble};
 use crate::columns::Cells;
 use crate::infer::{Sample, nothing_to_infer};
 use crate::kind::Kind;
@@ -35,6 +36,10 @@ pub(super) struct Learned {
     pub columns: Vec<Field>,
     /// How values are written, by column in lower case.
     pub written: BTreeMap<String, Written>,
+    /// Columns whose numbers have shown a decimal point, in lower case.
+    pub with_point: Vec<String>,
+    /// Columns without a value that a double would change, in lower case.
+    pub exact: BTreeSet<String>,
     /// What the author should know.
     pub notes: Vec<String>,
 }
@@ -46,6 +51,7 @@ struct Column {
     /// The header has no name for it.
     is_unnamed: bool,
     evidence: Evidence,
+    losses: Losses,
     /// Values, and how many of them are of the declared patterns of times and dates.
     values: u32,
     timestamps: u32,
@@ -85,7 +91,7 @@ pub(super) fn infer(samples: &[Sample], format: &CsvFormat, is_found: bool) -> R
             }
         })?;
     }
-    if columns.is_empty() {
+    if columns.is_empty() && (format.earlier.columns.is_empty() || !options.header) {
         return Err(nothing_to_infer("no header and no record"));
     }
     // A spreadsheet's empty columns at the right.
@@ -94,8 +100,20 @@ pub(super) fn infer(samples: &[Sample], format: &CsvFormat, is_found: bool) -> R
     }
     let sign = common_sign(columns.iter().map(|column| &column.evidence));
     let mut learned = Learned::default();
-    for column in &columns {
-        let (kind, written) = column.resolve(options, sign, is_found, &mut learned.notes);
+    for column in &mut columns {
+        column.evidence.prefer(format.earlier.csv.pattern(&column.name));
+        let sign = format.earlier.csv.decimal(&column.name, sign);
+        let (kind, written) = match column.lossless(format.earlier.data_type(&column.name), &mut learned.notes) {
+            Some(kind) => (kind, None),
+            None => column.resolve(options, sign, is_found, &mut learned.notes),
+        };
+        if kind == Kind::Double && written.is_none() {
+            learned.with_point.push(column.name.to_lowercase());
+        }
+        if kind != Kind::Text && column.losses.is_exact() {
+            learned.exact.insert(column.name.to_lowercase());
+        }
+        learned.notes.extend(column.loss(kind));
         learned.written.extend(written.map(|written| (column.name.to_lowercase(), written)));
         let data_type = if column.values == 0 { DataType::Null } else { kind.data_type() };
         learned.columns.push(Field::new(&column.name, data_type, true));
@@ -142,7 +160,8 @@ pub(super) fn learn(
             }
         })?;
     }
-    if let Some(missing) = columns.iter().zip(&present).find(|(_, present)| !**present).map(|(column, _)| column)
+    let mut lacking = columns.iter().zip(&present).filter(|(_, present)| !**present).map(|(column, _)| column);
+    if let Some(missing) = lacking.find(|column| format.earlier.data_type(column.name()).is_none())
         && are_all_files
         && present.contains(&true)
     {
@@ -151,7 +170,12 @@ pub(super) fn learn(
     }
     let sign = common_sign(seen.iter());
     let mut learned = Learned::default();
-    for (column, evidence) in columns.iter().zip(&seen) {
+    for (column, evidence) in columns.iter().zip(&mut seen) {
+        evidence.prefer(format.earlier.csv.pattern(column.name()));
+        let sign = format.earlier.csv.decimal(column.name(), sign);
+        if evidence.decimal() == Some('.') {
+            learned.with_point.push(column.name().to_lowercase());
+        }
         let written = if column.data_type().is_numeric() {
             declared_number(column, evidence, &format.options, sign, is_found)?
         } else if is_time(column) {
@@ -237,6 +261,32 @@ impl Column {
             self.null = Some(value.to_owned());
         }
         self.evidence.add(value);
+        if self.evidence.kind == Kind::Timestamp {
+            self.losses.add_timestamp(value);
+        } else if self.evidence.is_numeric() {
+            self.losses.add_number(value);
+        }
+    }
+
+    /// The type of plain numbers, where the usual one would lose a part of them or needlessly differ from the `earlier` one.
+    fn lossless(&self, earlier: Option<&DataType>, notes: &mut Vec<String>) -> Option<Kind> {
+        let losses = &self.losses;
+        let why = match (self.evidence.kind, earlier) {
+            (Kind::Double, Some(DataType::Int64)) if !losses.has_fraction => return Some(Kind::Integer),
+            (Kind::Integer | Kind::Double, Some(DataType::Utf8View)) => return Some(Kind::Text),
+            (Kind::Integer, Some(DataType::Float64)) => {
+                format!("earlier files made it a double, which would round {}", losses.long.as_deref()?)
+            }
+            (Kind::Double, _) if !losses.has_point && earlier != Some(&DataType::Float64) => {
+                format!(
+                    "{} looks like a code; if it is a number, declare the column as double",
+                    losses.code.as_deref()?
+                )
+            }
+            _ => return None,
+        };
+        notes.push(self.stays_text(&why));
+        Some(Kind::Text)
     }
 
     /// The column's type and how its values are written. `sign`: the decimal sign of the other columns.
@@ -326,8 +376,8 @@ fn columns_of(sample: &Sample, format: &CsvFormat, known: &[Column]) -> Result<O
         return Ok(Some((known.iter().map(|column| (column.name.clone(), false)).collect(), head.data_start)));
     }
     let rest = sample.bytes.get(head.data_start..).unwrap_or_default();
-    let first = first_record(rest, &format.dialect, sample.is_whole);
-    Ok(first.map(|(fields, _)| ((0..fields.len()).map(|at| (format!("_c{at}"), false)).collect(), head.data_start)))
+    let width = preamble::usual_width(rest, &format.dialect, sample.is_whole, None);
+    Ok(width.map(|width| ((0..width).map(|at| (format!("_c{at}"), false)).collect(), head.data_start)))
 }
 
 /// Gives every value that is not NULL to `take`, with its field, record by record.
@@ -338,10 +388,15 @@ fn each_value(
     data_start: usize,
     mut take: impl FnMut(usize, &str),
 ) -> Result<()> {
-    let bytes = sample.bytes.get(data_start..).unwrap_or_default();
-    let limits = Limits { records: usize::MAX, owned_until: usize::MAX, is_last: sample.is_whole };
+    let mut bytes = sample.bytes.get(data_start..).unwrap_or_default();
+    let is_last = sample.is_whole || !format.dialect.multiline;
+    if is_last && !sample.is_whole {
+        // The sample ends with its last whole line. Otherwise a stray quote would hide all lines below it.
+        bytes = bytes.get(..memchr::memrchr(b'\n', bytes).unwrap_or(0)).unwrap_or_default();
+    }
+    let limits = Limits { records: usize::MAX, owned_until: usize::MAX, is_last };
     let mut records = Records::default();
-    tokenize(bytes, &format.dialect, width, limits, &mut records);
+    tokenize_joining(bytes, &format.dialect, &(width..=width), limits, &mut records);
     let head = sample.bytes.get(..data_start).unwrap_or_default();
     let lines_before = memchr::memchr_iter(b'\n', head).count() as u64;
     let place = Place { file: &sample.name, piece_start: 0, offset: data_start as u64, lines_before };

@@ -4,6 +4,7 @@
 //! The driver settles once for all tasks what the source leaves open ([`columns`]). Only where files of one source may
 //! differ, each task looks by itself: encoding, titles, header.
 
+mod boundary;
 pub(super) mod decode;
 pub(super) mod dialect;
 pub(super) mod evidence;
@@ -11,6 +12,8 @@ mod footer;
 pub(super) mod header;
 mod headless;
 pub(super) mod infer;
+pub(super) mod lossy;
+mod memory;
 mod preamble;
 mod scanner;
 mod shape;
@@ -18,7 +21,7 @@ mod sniff;
 mod spelling;
 pub(super) mod tokenize;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
@@ -31,16 +34,18 @@ use lake_engine_stores::Stores;
 use lake_job::{Column, ColumnType, CsvOptions, FilesSource};
 use serde::{Deserialize, Serialize};
 
+use self::boundary::Boundaries;
 use self::decode::CsvDecoder;
 use self::dialect::Dialect;
 use self::header::{Head, Layout};
 use self::headless::FirstHeader;
 use self::infer::Learned;
+pub use self::memory::{CsvSpellings, SourceMemory};
 use self::spelling::{Spelling, Written};
 use super::encoding::{self, HEAD_BYTES};
 use super::exec::ScanSpec;
 use super::infer::{Sample, heads, texts};
-use super::input::{self, Blocks, Input, OpenFile};
+use super::input::{self, Input, OpenFile};
 use super::lines;
 use super::listing::{Listing, list};
 use super::text::{self, Place, TextPlan, shown};
@@ -57,6 +62,8 @@ pub(super) struct CsvFormat {
     pub is_declared: bool,
     /// A name that the header has twice gets a number, and is not refused.
     renames: bool,
+    /// What earlier files of the source have shown. For the driver only.
+    earlier: SourceMemory,
 }
 
 /// What the driver found out about a source's files and job.toml has no key for. Travels in plans.
@@ -74,6 +81,9 @@ pub(super) struct Found {
     /// The columns were inferred from a part of the text: the rest may have other values.
     #[serde(default)]
     is_sampled: bool,
+    /// Columns of doubles whose sample had nothing that a double would change, in lower case.
+    #[serde(default)]
+    exact: BTreeSet<String>,
     /// The column of numbers or dates in which a word marks a record as a total, which is left out.
     #[serde(default)]
     totals: Option<String>,
@@ -94,6 +104,7 @@ impl CsvFormat {
             found: found.clone(),
             is_declared,
             renames: false,
+            earlier: SourceMemory::default(),
         })
     }
 
@@ -125,13 +136,14 @@ pub(super) async fn columns(listing: &Listing, spec: &mut ScanSpec, declared: Op
     let encoding = spec.encoding.as_deref().map(encoding::named).transpose()?;
     let samples = if declared.is_some() { heads(listing, encoding).await } else { texts(listing, encoding).await }?;
     let are_all_files = samples.len() == listing.files.iter().filter(|file| file.size > 0).count();
-    let options = spec.csv.clone();
-    let settling = SpawnedTask::spawn_blocking(move || settle(&samples, options, declared, are_all_files));
+    let (options, earlier) = (spec.csv.clone(), spec.memory.clone());
+    let settling = SpawnedTask::spawn_blocking(move || settle(&samples, options, declared, are_all_files, earlier));
     let settled = settling.join().await.map_err(|error| EngineError::internal(error.to_string()))??;
     if !settled.notes.is_empty() {
         tracing::info!(source = spec.source, "files were looked into: {}", settled.notes.join("; "));
     }
     (spec.csv, spec.found, spec.notes) = (settled.options, settled.found, settled.notes);
+    spec.memory.csv = settled.spellings;
     Ok(settled.columns)
 }
 
@@ -151,7 +163,7 @@ pub async fn renamed_columns(stores: &Stores, source: &FilesSource) -> Result<Ve
 fn renamed(samples: &[Sample], mut options: CsvOptions) -> Result<Vec<Column>> {
     let is_open = options.delimiter.is_none();
     let mut dialect = Dialect::new(&options)?;
-    sniff::sniff(samples, &mut options, &mut dialect);
+    sniff::sniff(samples, &mut options, &mut dialect, None);
     let found = Found { trims: dialect.trims, ..Found::default() };
     let format = CsvFormat { renames: true, ..CsvFormat::new(&options, &found, false)? };
     let is_found = is_open && options.delimiter.is_some_and(|found| found != ',');
@@ -173,6 +185,7 @@ struct Settled {
     columns: Schema,
     options: CsvOptions,
     found: Found,
+    spellings: CsvSpellings,
     /// What differs from the defaults, in one text, and what the author should know.
     notes: Vec<String>,
 }
@@ -182,11 +195,16 @@ fn settle(
     declared_options: CsvOptions,
     declared: Option<Schema>,
     are_all_files: bool,
+    mut earlier: SourceMemory,
 ) -> Result<Settled> {
     shape::refuse_other_formats(samples, &declared_options)?;
     let mut options = declared_options.clone();
+    if options.header && options.delimiter.is_none() && sniff::have_one_column(samples) {
+        options.delimiter = earlier.csv.delimiter.filter(|delimiter| *delimiter != ',');
+    }
     let mut dialect = Dialect::new(&options)?;
-    sniff::sniff(samples, &mut options, &mut dialect);
+    sniff::sniff(samples, &mut options, &mut dialect, declared.as_ref().map(|table| table.fields().len()));
+    earlier.csv.set_delimiter(options.delimiter);
     let is_declared = declared.is_some();
     let is_found = declared_options.delimiter.is_none() && options.delimiter.is_some_and(|found| found != ',');
     let is_sampled = !(is_declared || are_all_files && samples.iter().all(|sample| sample.is_whole));
@@ -199,12 +217,14 @@ fn settle(
     let ends_empty = |samples: &[Sample]| sniff::ends_with_empty_records(samples, dialect.delimiter);
     found.skips_empty = !is_declared && (ends_empty(samples) || cut.as_deref().is_some_and(ends_empty));
     let samples = cut.as_deref().unwrap_or(samples);
-    let format = CsvFormat::new(&options, &found, is_declared)?;
-    let Learned { columns, written, notes } = match declared {
+    let mut spellings = earlier.csv.clone();
+    let format = CsvFormat { earlier, ..CsvFormat::new(&options, &found, is_declared)? };
+    let Learned { columns, written, with_point, exact, notes } = match declared {
         Some(table) => infer::learn(samples, &format, &table, are_all_files, is_found)?,
         None => infer::infer(samples, &format, is_found)?,
     };
-    found.columns = written;
+    spellings.learn(&written, with_point);
+    (found.columns, found.exact) = (written, exact);
     let known: Vec<FieldRef> = columns.iter().cloned().map(Arc::new).collect();
     let head = |sample: &Sample| header::read(&sample.bytes, &format, &known, sample.is_whole);
     let heads: Vec<(&Sample, Head)> = samples.iter().filter_map(|sample| Some((sample, head(sample)?))).collect();
@@ -225,7 +245,7 @@ fn settle(
     let rare = shape::rare_delimiter(&heads).filter(|_| declared_options.delimiter.is_none());
     let footers = footer::notes(&heads, &format.dialect);
     let notes = differences.into_iter().chain(rare).chain(doubt).chain(notes).chain(empty).chain(footers).collect();
-    Ok(Settled { columns: Schema::new(columns), options, found, notes })
+    Ok(Settled { columns: Schema::new(columns), options, found, spellings, notes })
 }
 
 /// What was found out and is not as usual: `delimiter ';', decimal ','`.
@@ -275,30 +295,43 @@ pub(super) async fn read(
     if start > 0 && !is_plain {
         return Ok(stream::empty().boxed());
     }
-    let (layout, lines) = skip_header(&format, &plan, &file, &mut input).await?;
-    let Some(layout) = layout else { return Ok(stream::empty().boxed()) };
-    if start == 0 {
-        let end = if is_plain { end } else { u64::MAX };
-        let decoder = CsvDecoder::new(format, plan, layout)?;
-        return Ok(lines::batches(input, file, (0, lines), end, false, decoder));
+    let (layout, lines) = skip_header(&format, &plan.columns, &file, &mut input).await?;
+    let (data_start, end) = (input.offset, if is_plain { end } else { u64::MAX });
+    let Some(layout) = layout.filter(|_| start == 0 || data_start < end) else { return Ok(stream::empty().boxed()) };
+    let boundaries =
+        Boundaries { file: file.clone(), dialect: format.dialect.clone(), widths: layout.widths(), data_start };
+    let mut begin = (0, lines);
+    if start > 0 {
+        input = boundaries.seek(start, end).await?;
+        begin = (start.max(data_start), 0);
     }
-    let data_start = input.offset;
-    if data_start >= end {
-        return Ok(stream::empty().boxed());
-    }
-    // The header's end is the start of a line; any other start may lie within one.
-    let skips_line = start > data_start;
-    let begin = if skips_line { start - 1 } else { data_start };
-    let input = Input::new(Blocks::stored(&file, begin, end), begin);
     let decoder = CsvDecoder::new(format, plan, layout)?;
-    Ok(lines::batches(input, file, (start.max(data_start), 0), end, skips_line, decoder))
+    let (first, progress) = (input.offset, decoder.progress.clone());
+    let verified = async move {
+        let progress = *progress.lock();
+        boundaries.verify(first, end, progress).await.err().map(Err::<RecordBatch, EngineError>)
+    };
+    let batches = lines::batches(input, file, begin, end, false, decoder);
+    Ok(batches.chain(stream::once(verified).filter_map(std::future::ready)).boxed())
+}
+
+/// For each of `columns`, whether the file has it. An empty file lacks none.
+///
+/// # Errors
+/// As [`read`].
+pub(super) async fn has_columns(file: &OpenFile, spec: &ScanSpec, columns: &[FieldRef]) -> Result<Vec<bool>> {
+    let encoding = spec.encoding.as_deref().map(encoding::named).transpose()?;
+    let format = CsvFormat::new(&spec.csv, &spec.found, spec.is_declared)?;
+    let (mut input, _) = input::open_text(file, 0, encoding).await?;
+    let (layout, _) = skip_header(&format, columns, file, &mut input).await?;
+    Ok(layout.unwrap_or_else(|| header::by_position(columns)).fields.iter().map(Option::is_some).collect())
 }
 
 /// Reads past what stands before the records. Returns the file's layout (`None` for an empty file) and the line ends that
 /// were passed.
 async fn skip_header(
     format: &CsvFormat,
-    plan: &TextPlan,
+    columns: &[FieldRef],
     file: &OpenFile,
     input: &mut Input,
 ) -> Result<(Option<Layout>, u64)> {
@@ -308,10 +341,10 @@ async fn skip_header(
     }
     loop {
         let window = input.window.clone();
-        if let Some(head) = header::read(&window, format, &plan.columns, input.is_last) {
+        if let Some(head) = header::read(&window, format, columns, input.is_last) {
             let bytes = window.get(..head.data_start).unwrap_or_default();
             text::utf8(bytes, &Place { file: &file.name, piece_start: 0, offset: 0, lines_before: 0 })?;
-            let layout = head.layout(&plan.columns, format, &file.name)?;
+            let layout = head.layout(columns, format, &file.name)?;
             let lines = memchr::memchr_iter(b'\n', bytes).count() as u64;
             input.consume(head.data_start);
             return Ok((layout, lines));

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::dialect::Dialect;
-use super::evidence::kind_of;
+use super::evidence::{Evidence, kind_of};
 use super::header::named;
 use super::tokenize::first_record;
 use crate::kind::Kind;
@@ -58,6 +58,9 @@ pub(super) fn titles(text: &[u8], dialect: &Dialect, is_last: bool, is_known: im
         let Some((fields, length)) = first_record(text.get(next..).unwrap_or_default(), dialect, is_last) else {
             break;
         };
+        if records.len() < MOST_TITLES && fields.len() > 1 && fields.iter().all(|name| is_known(name.trim())) {
+            return next;
+        }
         records.push((next, fields));
         next += length;
         if let [(_, first), (start, second)] = records.as_slice()
@@ -83,6 +86,32 @@ pub(super) fn titles(text: &[u8], dialect: &Dialect, is_last: bool, is_known: im
     // Keys and values above the table look like a header of two columns, too.
     let named_all = headers.iter().find(|at| records.get(**at..).is_some_and(names_all_columns));
     named_all.or_else(|| headers.first()).and_then(|at| records.get(*at)).map_or(0, |(start, _)| *start)
+}
+
+/// How many fields the records of a text have: as many as the first one, unless that is a control line. `declared` is the number
+/// of declared columns. `None` without a record.
+pub(super) fn usual_width(mut text: &[u8], dialect: &Dialect, is_last: bool, declared: Option<usize>) -> Option<usize> {
+    let mut widths: Vec<usize> = Vec::new();
+    while widths.len() < RECORDS
+        && let Some((fields, length)) = first_record(text, dialect, is_last)
+    {
+        let first = widths.first().copied().unwrap_or(fields.len());
+        // Neither delimiters at the end of a line nor a decimal comma make more columns.
+        let is_number =
+            first == 1 && declared.is_none() && dialect.delimiter == b',' && Evidence::is_typed(&fields.join(","));
+        let is_same = is_number || (named(&fields)..=fields.len()).contains(&first);
+        widths.push(if is_same { first } else { fields.len() });
+        text = text.get(length..).unwrap_or_default();
+    }
+    let count = |width: usize| widths.iter().filter(|other| **other == width).count();
+    let first = *widths.first()?;
+    let usual = match declared {
+        Some(width) => (count(width) > 0).then_some(width),
+        None => widths.iter().copied().find(|width| count(*width) * 2 > widths.len()),
+    };
+    // The last line may be a control line, too.
+    let is_odd = widths.iter().skip(1).rev().skip(1).all(|width| *width != first);
+    Some(usual.filter(|_| is_odd).unwrap_or(first))
 }
 
 /// Length of the empty lines that a text begins with.

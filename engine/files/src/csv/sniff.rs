@@ -20,14 +20,15 @@ const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
 const RECORDS: usize = 100;
 const SAMPLES: usize = 10;
 
-/// Puts into `dialect` and `options` what the samples say and the options leave open.
-pub(super) fn sniff(samples: &[Sample], options: &mut CsvOptions, dialect: &mut Dialect) {
+/// Puts into `dialect` and `options` what the samples say and the options leave open. `declared` is the number of declared
+/// columns.
+pub(super) fn sniff(samples: &[Sample], options: &mut CsvOptions, dialect: &mut Dialect, declared: Option<usize>) {
     let texts: Vec<Text<'_>> = samples.iter().take(SAMPLES).filter_map(Text::new).collect();
     if texts.is_empty() {
         return;
     }
     if options.delimiter.is_none() {
-        let delimiter = delimiter(&texts, dialect, options.header);
+        let delimiter = delimiter(&texts, dialect, options.header, declared);
         options.delimiter = Some(char::from(delimiter));
         dialect.delimiter = delimiter;
     }
@@ -41,6 +42,13 @@ pub(super) fn sniff(samples: &[Sample], options: &mut CsvOptions, dialect: &mut 
         (options.escape, options.multiline) = (found.escape.map(char::from), found.multiline);
         *dialect = found;
     }
+}
+
+/// Whether the samples begin without any delimiter, so that they cannot say which one their source has.
+pub(super) fn have_one_column(samples: &[Sample]) -> bool {
+    samples
+        .iter()
+        .all(|sample| !sample.bytes.iter().take(HEAD_BYTES).any(|byte| DELIMITERS.contains(&char::from(*byte))))
 }
 
 /// Whether a file ends with records that have no values, as spreadsheets save cells that were once filled.
@@ -137,24 +145,28 @@ impl<'a> Text<'a> {
         (!bytes.is_empty()).then_some(Self { bytes, is_last: sample.is_whole, separator })
     }
 
-    fn shape(&self, dialect: &Dialect, has_header: bool) -> Shape {
+    fn shape(&self, dialect: &Dialect, has_header: bool, declared: Option<usize>) -> Shape {
         let titles = if has_header { preamble::titles(self.bytes, dialect, self.is_last, |_| false) } else { 0 };
         let text = self.bytes.get(titles..).unwrap_or_default();
         let Some((header, _)) = first_record(text, dialect, self.is_last) else { return Shape::default() };
         let limits = Limits { records: usize::MAX, owned_until: usize::MAX, is_last: self.is_last };
         let mut records = Records::default();
-        tokenize(text, dialect, header.len(), limits, &mut records);
+        // Where nothing else names the columns, the first line does.
+        let may_be_odd = !has_header || declared.is_some_and(|columns| columns > header.len());
+        let usual = may_be_odd.then(|| preamble::usual_width(text, dialect, self.is_last, declared));
+        let width = usual.flatten().unwrap_or(header.len());
+        tokenize(text, dialect, width, limits, &mut records);
         let same = records.len() - records.malformed.len();
         let mut typed = 0;
         for record in 1..records.len().min(RECORDS) {
-            for field in 0..header.len() {
+            for field in 0..width {
                 let (start, end, _) = records.field(record, field);
                 let value = text.get(start..end).and_then(|value| std::str::from_utf8(value).ok()).unwrap_or_default();
                 typed += usize::from(Evidence::is_typed(value.trim_matches(char::from(dialect.quote))));
             }
         }
-        let is_table = header.len() > 1;
-        let is_spaced = is_table && header.iter().skip(1).all(|name| name.starts_with(' '));
+        let is_table = width > 1;
+        let is_spaced = header.len() > 1 && header.iter().skip(1).all(|name| name.starts_with(' '));
         Shape { records: records.len(), same, tables: is_table.into(), spaced: is_spaced.into(), typed }
     }
 
@@ -206,7 +218,7 @@ fn raw_record(text: &[u8], dialect: &Dialect, is_last: bool) -> Option<(Vec<Stri
     Some((raw.collect(), next))
 }
 
-fn delimiter(texts: &[Text<'_>], dialect: &Dialect, has_header: bool) -> u8 {
+fn delimiter(texts: &[Text<'_>], dialect: &Dialect, has_header: bool, declared: Option<usize>) -> u8 {
     if let Some(separator) = texts.iter().find_map(|text| text.separator) {
         return separator;
     }
@@ -218,7 +230,7 @@ fn delimiter(texts: &[Text<'_>], dialect: &Dialect, has_header: bool) -> u8 {
         let dialect = Dialect { delimiter, ..dialect.clone() };
         // Names may have line breaks, too.
         let dialect = quoting(texts, &dialect).unwrap_or(dialect);
-        let shapes = texts.iter().map(|text| text.shape(&dialect, has_header));
+        let shapes = texts.iter().map(|text| text.shape(&dialect, has_header, declared));
         let shape = shapes.fold(Shape::default(), Shape::and);
         if shape.is_better_than(&best.1) {
             best = (delimiter, shape);
@@ -275,7 +287,7 @@ mod tests {
         let mut options = options.clone();
         let mut dialect = Dialect::new(&options).unwrap();
         let sample = Sample { name: "f".to_owned(), bytes: text.as_bytes().to_vec().into(), is_whole: true };
-        sniff(&[sample], &mut options, &mut dialect);
+        sniff(&[sample], &mut options, &mut dialect, None);
         assert_eq!(Some(char::from(dialect.delimiter)), options.delimiter.or(Some(',')));
         (options, dialect.trims)
     }

@@ -10,7 +10,7 @@ use crate::lines::{RecordDecoder, Window};
 
 fn settled(texts: &[&str], options: CsvOptions) -> Result<Settled> {
     let sample = |text: &&str| Sample { name: "f.csv".to_owned(), bytes: (*text).to_owned().into(), is_whole: true };
-    settle(&texts.iter().map(sample).collect::<Vec<_>>(), options, None, true)
+    settle(&texts.iter().map(sample).collect::<Vec<_>>(), options, None, true, SourceMemory::default())
 }
 
 /// Names and types of the columns.
@@ -117,7 +117,7 @@ fn columns_of_a_header_with_a_name_twice_get_names_of_their_own() {
     ];
     assert_eq!(named, expected);
     let schema = crate::schema::declared(&columns).unwrap();
-    let settled = settle(&[sample], CsvOptions::default(), Some(schema), true).unwrap();
+    let settled = settle(&[sample], CsvOptions::default(), Some(schema), true, SourceMemory::default()).unwrap();
     assert_eq!(settled.columns.fields().len(), 5);
 }
 

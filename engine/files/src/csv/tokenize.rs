@@ -5,9 +5,12 @@
 //!
 //! `lake_kernels` finds the plain records at the start of a text. The loop here has all rules, and reads the rest.
 
+mod line_breaks;
+
 use lake_kernels::csv::{OFFSET, QUOTED, Shape, plain_records};
 use memchr::{memchr, memchr2, memchr3};
 
+pub(super) use self::line_breaks::tokenize_joining;
 use super::dialect::{Dialect, unquote};
 use super::scanner::Scanner;
 

@@ -17,6 +17,7 @@ use super::framing::{Framing, Records};
 use super::lenient;
 use super::members::Known;
 use crate::columns::{self, is_scalar};
+use crate::csv::lossy::is_too_long;
 use crate::input::OpenFile;
 use crate::lines::{Decoded, RecordDecoder, Window};
 use crate::text::{self, Fault, Place, TextPlan, mark_length, shown};
@@ -174,6 +175,11 @@ impl LineDecoder {
         };
         let mut failed = Vec::new();
         let built = columns::build(field.data_type(), cells, &self.plan.zone, &mut failed)?;
+        if self.known.is_some() && *field.data_type() == DataType::Float64 {
+            // The type is a guess from other records.
+            let is_rounded = |text: &str| is_too_long(text) && !text.contains('.');
+            failed.extend((0..cells.len()).filter(|row| cells.is_valid(*row) && is_rounded(cells.value(*row))));
+        }
         faults.extend(failed.into_iter().map(|row| Fault {
             row: first_row + row,
             column: Some(column),
@@ -195,7 +201,8 @@ impl LineDecoder {
                 return Ok(self.nulls());
             }
             Err(error) => {
-                let found = format!("expected one JSON object, found {}: {error}", shown(line));
+                let found = lenient::too_deep(line)
+                    .unwrap_or_else(|| format!("expected one JSON object, found {}: {error}", shown(line)));
                 faults.push(Fault { row, column: None, found });
                 return Ok(self.nulls());
             }

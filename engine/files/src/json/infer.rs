@@ -9,6 +9,7 @@ use lake_engine_base::{EngineError, Result};
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
 use super::lenient;
+use crate::csv::lossy::is_long_integer;
 use crate::infer::nothing_to_infer;
 use crate::schema;
 
@@ -18,7 +19,11 @@ enum Shape {
     Null,
     Boolean,
     Integer,
+    /// Whole numbers of which a double would round some.
+    LongInteger,
     Double,
+    /// Doubles, and such whole numbers.
+    Rounded,
     Text,
     List(Box<Shape>),
     Struct(Members),
@@ -32,17 +37,39 @@ impl Shape {
         matches!(self, Self::List(_) | Self::Struct(_))
     }
 
+    fn is_number(&self) -> bool {
+        matches!(self, Self::Integer | Self::LongInteger | Self::Double | Self::Rounded)
+    }
+
+    fn from_integer(number: i64) -> Self {
+        if is_long_integer(number) { Self::LongInteger } else { Self::Integer }
+    }
+
+    /// Whether whole numbers in it lose digits. `earlier` is the type that earlier files gave this place.
+    fn is_rounded(&self, earlier: Option<&DataType>) -> bool {
+        match (self, earlier) {
+            (_, Some(DataType::Utf8 | DataType::Utf8View)) => false,
+            (Self::Rounded, _) | (Self::LongInteger, Some(DataType::Float64)) => true,
+            (Self::List(item), Some(DataType::List(known))) => item.is_rounded(Some(known.data_type())),
+            (Self::List(item), _) => item.is_rounded(None),
+            (Self::Struct(members), Some(DataType::Struct(known))) => !rounded_members(members, known).is_empty(),
+            (Self::Struct(members), _) => members.values().any(|shape| shape.is_rounded(None)),
+            _ => false,
+        }
+    }
+
     /// What both are; values that have nothing in common are text.
     fn merge(self, other: Self) -> Self {
         match (self, other) {
             (Self::Null, shape) | (shape, Self::Null) => shape,
-            (Self::Integer, Self::Double) | (Self::Double, Self::Integer) => Self::Double,
+            (Self::Integer, other) | (other, Self::Integer) if other.is_number() => other,
             (Self::List(a), Self::List(b)) => Self::List(Box::new(a.merge(*b))),
             (Self::Struct(mut a), Self::Struct(b)) => {
                 merge_all(&mut a, b);
                 Self::Struct(a)
             }
             (a, b) if a == b => a,
+            (a, b) if a.is_number() && b.is_number() => Self::Rounded,
             _ => Self::Text,
         }
     }
@@ -52,8 +79,8 @@ impl Shape {
         match self {
             Self::Null => DataType::Null,
             Self::Boolean => DataType::Boolean,
-            Self::Integer => DataType::Int64,
-            Self::Double => DataType::Float64,
+            Self::Integer | Self::LongInteger => DataType::Int64,
+            Self::Double | Self::Rounded => DataType::Float64,
             Self::List(item) => DataType::List(Arc::new(Field::new_list_field(item.data_type(DataType::Utf8), true))),
             Self::Struct(members) if !members.is_empty() => DataType::Struct(fields(members, &DataType::Utf8)),
             // A struct without members has no columnar form: it is kept as its JSON text.
@@ -86,13 +113,13 @@ impl<'de> Visitor<'de> for ShapeOfValue {
         Ok(Shape::Boolean)
     }
 
-    fn visit_i64<E>(self, _: i64) -> Result<Shape, E> {
-        Ok(Shape::Integer)
+    fn visit_i64<E>(self, number: i64) -> Result<Shape, E> {
+        Ok(Shape::from_integer(number))
     }
 
     fn visit_u64<E>(self, number: u64) -> Result<Shape, E> {
         // Beyond bigint: as a double it would lose digits.
-        Ok(if i64::try_from(number).is_ok() { Shape::Integer } else { Shape::Text })
+        Ok(i64::try_from(number).map_or(Shape::Text, Shape::from_integer))
     }
 
     fn visit_f64<E: Error>(self, number: f64) -> Result<Shape, E> {
@@ -134,6 +161,12 @@ fn merge_all(known: &mut Members, new: Members) {
     }
 }
 
+fn rounded_members<'a>(members: &'a Members, earlier: &Fields) -> Vec<&'a String> {
+    let rounded =
+        members.iter().filter(|(name, shape)| shape.is_rounded(earlier.find(name).map(|(_, field)| field.data_type())));
+    rounded.map(|(name, _)| name).collect()
+}
+
 fn fields(members: &Members, text: &DataType) -> Fields {
     members.iter().map(|(name, shape)| Field::new(name, shape.data_type(text.clone()), true)).collect()
 }
@@ -141,7 +174,7 @@ fn fields(members: &Members, text: &DataType) -> Fields {
 /// The members of a record; `None` when it is no object.
 fn members_of(record: &[u8]) -> Option<Members> {
     let shape: Option<Shape> = serde_json::from_slice(record).ok().or_else(|| {
-        let plain = lenient::with_plain_numbers(std::str::from_utf8(record).ok()?)?;
+        let plain = lenient::parsable(std::str::from_utf8(record).ok()?)?;
         serde_json::from_str(&plain).ok()
     });
     match shape {
@@ -156,6 +189,10 @@ pub struct Inference {
     members: Members,
     records: usize,
     has_objects: bool,
+    /// Why a record was too deep to be read.
+    too_deep: Option<String>,
+    /// The first number with a fraction and more digits than a double keeps.
+    long_fraction: Option<String>,
 }
 
 impl Inference {
@@ -165,7 +202,31 @@ impl Inference {
         if let Some(members) = members_of(record) {
             self.has_objects = true;
             merge_all(&mut self.members, members);
+        } else if self.too_deep.is_none() {
+            self.too_deep = std::str::from_utf8(record).ok().and_then(lenient::too_deep);
         }
+    }
+
+    /// Looks at the digits of a record's numbers, which the parser does not show.
+    pub(super) fn add_fractions(&mut self, record: &[u8]) {
+        if self.long_fraction.is_none() {
+            self.long_fraction = lenient::long_fraction(record).map(str::to_owned);
+        }
+    }
+
+    /// What the author should know of numbers that lose digits, after files with the columns `earlier`.
+    pub(super) fn rounding_notes(&self, earlier: &Fields) -> Vec<String> {
+        let whole = rounded_members(&self.members, earlier).into_iter().map(|name| {
+            format!("column '{name}' has doubles, which rounds its whole numbers of 16 digits or more: declare it as decimal or string")
+        });
+        let fractions = self.long_fraction.iter().map(|number| {
+            format!("a double rounds numbers such as {number}: declare their column as decimal or string")
+        });
+        whole.chain(fractions).collect()
+    }
+
+    pub(super) fn has_member(&self, name: &str) -> bool {
+        self.members.contains_key(name)
     }
 
     /// Takes in a record that comes after many others. It adds members and widens numbers, but one odd value does not make
@@ -199,6 +260,8 @@ impl Inference {
     pub(super) fn merge(mut self, other: Self) -> Self {
         self.records += other.records;
         self.has_objects |= other.has_objects;
+        self.too_deep = self.too_deep.or(other.too_deep);
+        self.long_fraction = self.long_fraction.or(other.long_fraction);
         merge_all(&mut self.members, other.members);
         self
     }
@@ -224,7 +287,8 @@ impl Inference {
     /// `invalid-job` when there is no object at all, or two members differ only in case.
     pub fn schema(self) -> Result<Schema> {
         if !self.has_objects {
-            return Err(nothing_to_infer("no JSON object (one object per line is expected, or an array of objects)"));
+            let none = "no JSON object (one object per line is expected, or an array of objects)";
+            return Err(nothing_to_infer(self.too_deep.as_deref().unwrap_or(none)));
         }
         if self.members.is_empty() {
             return Err(nothing_to_infer("only empty JSON objects"));

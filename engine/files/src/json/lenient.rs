@@ -1,5 +1,5 @@
-//! Records that the parsers refuse and Spark reads: with `NaN` and `Infinity` as bare words, as Python writes them, and
-//! with an object or a list where a column has text. Pure.
+//! Records that the parsers refuse and Spark reads: with `NaN` and `Infinity` as bare words, as Python writes them, with
+//! half a surrogate pair, and with an object or a list where a column has text. Pure.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,24 @@ use memchr::memchr;
 use serde_json::value::RawValue;
 
 use super::framing::end_of_text;
+use crate::csv::lossy::is_too_long;
+
+/// Levels of objects and lists that the parser reads.
+const MAX_DEPTH: usize = 127;
+/// Programs write the doubles that they have with up to so many digits.
+const MAX_DOUBLE_DIGITS: usize = 17;
 
 /// The record as Arrow's decoder takes it for `fields`, in which every scalar is a text: bare words in quotes, and the JSON
 /// of an object or a list as a text where one is wanted. `None`: it stays as it is.
 pub(super) fn decodable(record: &str, fields: &Fields) -> Option<String> {
-    let quoted = respelled(record, |word| match word {
+    let mended = without_lone_surrogates(record);
+    let quoted = respelled(mended.as_deref().unwrap_or(record), |word| match word {
         "NaN" => Some("\"NaN\""),
         "Infinity" => Some("\"Infinity\""),
         "-Infinity" => Some("\"-Infinity\""),
         _ => None,
-    });
+    })
+    .or(mended);
     let mut json = String::new();
     let text = quoted.as_deref().unwrap_or(record).trim_ascii_start();
     match add(text, &DataType::Struct(fields.clone()), &mut json) {
@@ -26,9 +34,65 @@ pub(super) fn decodable(record: &str, fields: &Fields) -> Option<String> {
     }
 }
 
+/// The record as the parser takes it for finding out members and types. `None`: it stays as it is.
+pub(super) fn parsable(record: &str) -> Option<String> {
+    let mended = without_lone_surrogates(record);
+    with_plain_numbers(mended.as_deref().unwrap_or(record)).or(mended)
+}
+
+/// What to say of a record that is nested deeper than the parser reads.
+pub(super) fn too_deep(record: &str) -> Option<String> {
+    let (mut depth, mut deepest) = (0_usize, 0_usize);
+    for byte in parts(record).filter(|part| !part.starts_with('"')).flat_map(str::bytes) {
+        match byte {
+            b'{' | b'[' => depth += 1,
+            b'}' | b']' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        deepest = deepest.max(depth);
+    }
+    (deepest > MAX_DEPTH).then(|| format!("JSON nested {deepest} deep (the greatest depth is {MAX_DEPTH})"))
+}
+
+/// The first number of a record with a fraction and more digits than a double keeps.
+pub(super) fn long_fraction(record: &[u8]) -> Option<&str> {
+    let is_digit = |byte: &&u8| byte.is_ascii_digit();
+    // Few records have so many digits around a point, and only those are taken apart.
+    memchr::memchr_iter(b'.', record).find(|at| {
+        let (before, after) = record.split_at(*at);
+        before.iter().rev().take_while(is_digit).count() + after.iter().skip(1).take_while(is_digit).count()
+            > MAX_DOUBLE_DIGITS
+    })?;
+    let outside = parts(std::str::from_utf8(record).ok()?).filter(|part| !part.starts_with('"'));
+    let mut words = outside.flat_map(|part| part.split([',', ':', '[', ']', '{', '}'])).map(str::trim);
+    words.find(|word| word.contains('.') && is_too_long(word))
+}
+
+/// The record with U+FFFD for each half of a surrogate pair that stands alone, as in a text that was cut within an emoji. `None`:
+/// there is none.
+fn without_lone_surrogates(record: &str) -> Option<String> {
+    const REPLACEMENT: &str = "\\ufffd";
+    const LENGTH: usize = REPLACEMENT.len();
+    let unit = |at: usize| u16::from_str_radix(record.get(at..at + LENGTH)?.strip_prefix("\\u")?, 16).ok();
+    let (mut mended, mut copied, mut at) = (String::new(), 0_usize, 0_usize);
+    while let Some(distance) = record.as_bytes().get(at..).and_then(|rest| memchr(b'\\', rest)) {
+        at += distance;
+        match (unit(at), unit(at + LENGTH)) {
+            (Some(0xd800..=0xdbff), Some(0xdc00..=0xdfff)) => at += 2 * LENGTH,
+            (Some(0xd800..=0xdfff), _) => {
+                mended.extend([record.get(copied..at)?, REPLACEMENT]);
+                at += LENGTH;
+                copied = at;
+            }
+            _ => at += 2,
+        }
+    }
+    (copied > 0).then(|| mended + record.get(copied..).unwrap_or_default())
+}
+
 /// The record with a plain value for each number that the parser refuses or would round: a text for a whole number beyond
 /// bigint, else a small double. Good for finding out types. `None`: there is none.
-pub(super) fn with_plain_numbers(record: &str) -> Option<String> {
+fn with_plain_numbers(record: &str) -> Option<String> {
     respelled(record, |word| {
         let digits = word.strip_prefix('-').unwrap_or(word);
         let is_whole = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());

@@ -40,7 +40,7 @@ impl Known {
         // Looking ends with the first one, as an error.
         let looked = Looking { place: self, missing: &mut missing }.deserialize(&mut parser);
         if looked.is_err() && missing.is_none() {
-            return self.missing(&lenient::with_plain_numbers(record)?);
+            return self.missing(&lenient::parsable(record)?);
         }
         missing
     }

@@ -9,7 +9,7 @@ mod members;
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
-use arrow::datatypes::Schema;
+use arrow::datatypes::{FieldRef, Schema};
 use datafusion::common::runtime::SpawnedTask;
 use encoding_rs::Encoding;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
@@ -69,7 +69,25 @@ pub(super) async fn columns(listing: &Listing, spec: &mut ScanSpec, declared: Op
              jobs of version 2"
         ));
     }
+    spec.notes.extend(found.rounding_notes(&spec.memory.columns));
+    if !found.has_records() && !spec.memory.columns.is_empty() {
+        // A day without rows.
+        return Ok(Schema::empty());
+    }
     found.schema()
+}
+
+/// For each of `columns`, whether some record of the file has it. A file without records lacks none.
+///
+/// # Errors
+/// As [`read`].
+pub(super) async fn has_columns(file: OpenFile, spec: &ScanSpec, columns: &[FieldRef]) -> Result<Vec<bool>> {
+    let encoding = spec.encoding.as_deref().map(encoding::named).transpose()?;
+    let mut found = look(file.clone(), 1, encoding).await?;
+    if !columns.iter().all(|column| found.has_member(column.name())) {
+        found = look(file, u64::MAX, encoding).await?;
+    }
+    Ok(columns.iter().map(|column| !found.has_records() || found.has_member(column.name())).collect())
 }
 
 /// What so many files say, as [`look`] finds it.
@@ -98,6 +116,7 @@ async fn look(file: OpenFile, limit: u64, encoding: Option<&'static Encoding>) -
             let Records { spans, consumed, .. } = records.map_err(|problem| file.bad(problem))?;
             let is_late = input.offset > SAMPLE_BYTES;
             for record in spans.into_iter().filter_map(|span| bytes.get(span)) {
+                inference.add_fractions(record);
                 if is_late { inference.add_late(record) } else { inference.add(record) }
             }
             input.consume(consumed);

@@ -10,6 +10,7 @@ use chrono::{DateTime, Utc};
 use datafusion::logical_expr::ident;
 use datafusion::prelude::DataFrame;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::keyed::decision::ABSENT;
 use lake_engine_delta::pending::{Replaces, Slice};
 use lake_engine_delta::{
     DeltaTable, NewTable, Shape, Snapshot, WriteSpec, columns_of_rows, quarantine_columns, widening,
@@ -47,7 +48,11 @@ impl Quarantine {
                     return Err(EngineError::invalid("quarantine", message));
                 }
                 let there = match table.evolve {
-                    Evolution::None => there,
+                    // Rows keep the names of the columns that their files lack, for a replay.
+                    Evolution::None => match rows.index_of(ABSENT) {
+                        Ok(at) => extended(there, &rows.project(&[at])?)?,
+                        Err(_) => there,
+                    },
                     Evolution::AddColumns | Evolution::Overwrite => extended(there, &quarantine_columns(rows)?)?,
                 };
                 let spec = WriteSpec::new(&there, table.target_file_size_bytes)?;

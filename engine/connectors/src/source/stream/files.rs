@@ -3,16 +3,18 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use arrow::datatypes::Schema;
+use arrow::datatypes::{Field, Fields, Schema};
 use chrono::Utc;
 use datafusion::datasource::empty::EmptyTable;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Memory;
+use lake_engine_files::schema::{column_of, readable};
 use lake_engine_files::{
-    Listing, SourceFile, base_of, columns_without_files, display_name, list, provider_of, sampled,
+    CsvSpellings, Listing, SourceFile, SourceMemory, base_of, columns_without_files, display_name, list, provider_of,
+    sampled,
 };
 use lake_engine_stores::{Purpose, Stores};
-use lake_job::{Column, FilesSource, Start};
+use lake_job::{Column, FileFormat, FilesSource, Start};
 use lake_proto::ErrorClass;
 use lake_proto::v1::StepRead;
 use serde::{Deserialize, Serialize};
@@ -20,7 +22,7 @@ use url::Url;
 
 use super::folders::Folders;
 use super::known::{Files, Mark, Packed};
-use super::{Begin, Cursor, Reader};
+use super::{Begin, Cursor, Reader, digests};
 use crate::source::files::{opened, refuse_partition};
 use crate::source::{Opened, Shown};
 
@@ -48,6 +50,9 @@ struct Document {
     folders: Option<Folders>,
     /// Of all files that were read.
     columns: Schema,
+    /// Documents of release 0.1.0 have none.
+    #[serde(default)]
+    spellings: Option<CsvSpellings>,
     /// When the newest file was written, in milliseconds since the epoch: it may have been moved away since.
     newest_ms: Option<i64>,
 }
@@ -62,6 +67,7 @@ struct Known {
     recent: Files,
     folders: Option<Folders>,
     columns: Option<Schema>,
+    spellings: Option<CsvSpellings>,
     newest_ms: Option<i64>,
 }
 
@@ -73,8 +79,10 @@ pub struct FilesRead {
     known: Known,
     /// The files that count as read after this run.
     read: Files,
+    /// The files whose digests are remembered, too.
+    to_hash: Option<Listing>,
     folders: Option<Folders>,
-    columns: Schema,
+    learned: SourceMemory,
     newest_ms: Option<i64>,
 }
 
@@ -124,27 +132,39 @@ async fn open(
     };
     let newest_ms = newest_ms(listing.as_ref(), &known);
     let folders = folders.filter(|_| listing.as_ref().is_none_or(are_filled));
-    let Sifted { news, seen, read } = sifted;
-    // They tell what types and columns there are, too.
-    let samples = if reader.keeps_values { Vec::new() } else { sampled(&seen, SAMPLES) };
-    let samples: Vec<SourceFile> = samples.into_iter().cloned().collect();
-    let earlier = known.columns.as_ref().filter(|_| !reader.keeps_values);
-    let (count, files) = (news.len(), news.into_iter().chain(samples).collect::<Vec<_>>());
+    let Sifted { news, seen, read, unhashed, resent } = sifted;
+    let to_hash = listing.as_ref().map(|listing| digests::choose(listing, &news, &unhashed));
+    let samples: Vec<SourceFile> = sampled(&seen, SAMPLES).into_iter().cloned().collect();
+    let seen = to_hash.clone().map(|listing| Listing { files: samples.clone(), ..listing });
+    let mut learned = Box::pin(learned(&known, seen, source, name, reader)).await?;
+    let (count, mut files) = (news.len(), news);
+    if !reader.keeps_values {
+        // They tell what types and columns there are, too.
+        files.extend(samples);
+    }
     let mut opened = match (listing, &known.columns) {
-        (Some(listing), _) if !files.is_empty() => {
-            opened(provider_of(Listing { files, ..listing }, count, name, source, earlier).await?)
+        (Some(listing), columns) if !files.is_empty() || columns.is_none() => {
+            let listing = if files.is_empty() { listing } else { Listing { files, ..listing } };
+            let files = Box::pin(provider_of(listing, count, name, source, learned.as_ref())).await?;
+            learned = Some(files.memory());
+            opened(if reader.keeps_values { files.without_earlier_columns() } else { files })
         }
         (_, Some(columns)) => nothing(source, columns),
-        (Some(listing), None) => opened(provider_of(listing, 0, name, source, None).await?),
-        (None, None) => {
+        (_, None) => {
             let unknown = || EngineError::internal("files were read and nothing is known of them");
             nothing(source, &columns_without_files(source, awaited.ok_or_else(unknown)?)?)
         }
     };
     opened.shown.newest_file_ms = newest_ms;
-    let columns = opened.provider.schema().as_ref().clone();
+    opened.shown.notes.extend(
+        resent.map(|url| format!("files that came again with the same bytes are passed over, such as '{url}'")),
+    );
+    let learned = learned.unwrap_or_else(|| SourceMemory {
+        columns: opened.provider.schema().fields().clone(),
+        ..SourceMemory::default()
+    });
     let folders = folders.filter(|_| known.old.len() + known.recent.len() + read.len() >= MANY_FILES);
-    let read = FilesRead { memory, path: source.path.clone(), known, read, folders, columns, newest_ms };
+    let read = FilesRead { memory, path: source.path.clone(), known, read, to_hash, folders, learned, newest_ms };
     Ok((opened, Cursor::Files(Box::new(read))))
 }
 
@@ -168,7 +188,9 @@ pub async fn has_new_files(
     }
     let known = Known::of(document, &memory, reader).await?;
     match list(stores, &source.path).await {
-        Ok(listing) => Ok(filled(&listing).any(|(file, name)| known.get(&name) != Some(&mark(&listing.base, file)))),
+        Ok(listing) => Ok(filled(&listing).any(|(file, name)| {
+            known.get(&name).is_none_or(|before| !before.is_same_version(&Mark::new(&listing.base, file)))
+        })),
         Err(error) if is_nothing_there(&error) => Ok(false),
         Err(error) => Err(error),
     }
@@ -219,13 +241,41 @@ fn newest_ms(listing: Option<&Listing>, known: &Known) -> Option<i64> {
     files.filter(|file| file.size > 0).map(|file| file.modified_ms).chain(known.newest_ms).max()
 }
 
-/// Copies keep the time of a local file, and not what a store would call its version.
-fn mark(base: &Url, file: &SourceFile) -> Mark {
-    let version = match &file.etag {
-        Some(etag) if base.scheme() != "file" => etag.clone(),
-        _ => file.modified_ms.to_string(),
+/// What the files that were read have shown; `None` before the first one. `seen` are those that are still there.
+async fn learned(
+    known: &Known,
+    seen: Option<Listing>,
+    source: &FilesSource,
+    name: &str,
+    reader: &Reader<'_>,
+) -> Result<Option<SourceMemory>> {
+    let has_files = !(known.old.is_empty() && known.recent.is_empty());
+    let Some(columns) = known.columns.as_ref().filter(|_| has_files) else { return Ok(None) };
+    let mut learned =
+        SourceMemory { columns: columns.fields().clone(), csv: known.spellings.clone().unwrap_or_default() };
+    let Some(table) = reader.table.filter(|_| reader.keeps_values && known.spellings.is_none()) else {
+        return Ok(Some(learned));
     };
-    Mark { size: file.size, version }
+    // For such a reader, a document without spellings has only the columns of its last files. The table has the others.
+    learned.columns = with_table_columns(columns, table.schema());
+    if let Some(seen) = seen.filter(|seen| source.format == FileFormat::Csv && !seen.files.is_empty()) {
+        match Box::pin(provider_of(seen, 0, name, source, None)).await {
+            Ok(files) => learned.csv = files.memory().csv,
+            // They were read in runs of their own, and need not fit each other.
+            Err(error) if matches!(error.class(), ErrorClass::InvalidJob | ErrorClass::DataQuality) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(Some(learned))
+}
+
+/// The columns that a table has got from files, and those of `files` that it does not have.
+fn with_table_columns(files: &Schema, table: &Schema) -> Fields {
+    let is_added = |name: &str| name.starts_with('_') || ["valid_from", "valid_to"].contains(&name);
+    let stored =
+        table.fields().iter().filter(|field| !is_added(field.name()) || column_of(files, field.name()).is_some());
+    let stored = stored.map(|field| Arc::new(Field::new(field.name(), readable(field.data_type()), true)));
+    stored.chain(files.fields().iter().filter(|field| column_of(table, field.name()).is_none()).cloned()).collect()
 }
 
 /// A listing, compared with what was read before.
@@ -237,6 +287,10 @@ struct Sifted {
     seen: Vec<SourceFile>,
     /// What counts as read after this run and did not before.
     read: Files,
+    /// Those of the others that have no digest.
+    unhashed: Vec<SourceFile>,
+    /// One that was written again with the same bytes.
+    resent: Option<String>,
 }
 
 async fn sift(
@@ -251,12 +305,23 @@ async fn sift(
         None => reader.begin(name).await?,
     };
     let mut sifted = Sifted::default();
-    for (file, url) in filled(listing) {
-        let mark = mark(&listing.base, file);
-        let is_read = match (known.get(&url), reader.streams.start) {
-            (Some(before), _) if *before == mark => {
+    let listed: Vec<(&SourceFile, String)> = filled(listing).collect();
+    for (file, url) in listed {
+        let (before, mut mark) = (known.get(&url), Mark::new(&listing.base, file));
+        if before
+            .is_some_and(|before| before.digest.is_some() && before.size == mark.size && before.version != mark.version)
+        {
+            mark.digest = Some(Box::pin(listing.digest(file)).await?);
+        }
+        let is_read = match (before, reader.streams.start) {
+            (Some(before), _) if before.is_same_version(&mark) => {
+                sifted.unhashed.extend(before.digest.is_none().then(|| file.clone()));
                 sifted.seen.push(file.clone());
                 continue;
+            }
+            (Some(before), _) if mark.digest.is_some() && before.digest == mark.digest => {
+                sifted.resent = Some(url.clone());
+                false
             }
             (None, _) => begin == Begin::All,
             (Some(_), Start::Beginning | Start::Anew) => true,
@@ -301,7 +366,7 @@ impl Known {
 
     async fn of(document: Document, memory: &Memory, reader: &Reader<'_>) -> Result<Self> {
         let damaged = || EngineError::internal(format!("what '{}' remembers of its files is damaged", reader.id));
-        let Document { older, recent: packed, folders, columns, newest_ms, .. } = document;
+        let Document { older, recent: packed, folders, columns, spellings, newest_ms, .. } = document;
         let (mut old, mut recent) = (Files::new(), Files::new());
         let mut is_whole = packed.add_to(&mut recent);
         if let (Some(table), Some(number)) = (reader.table, older) {
@@ -310,7 +375,7 @@ impl Known {
         if !is_whole {
             return Err(damaged());
         }
-        Ok(Self { named: None, older, old, recent, folders, columns: Some(columns), newest_ms })
+        Ok(Self { named: None, older, old, recent, folders, columns: Some(columns), spellings, newest_ms })
     }
 
     fn get(&self, url: &str) -> Option<&Mark> {
@@ -327,6 +392,9 @@ impl FilesRead {
         }
         let mut recent = known.recent.clone();
         recent.extend(self.read.iter().map(|(url, mark)| (url.clone(), mark.clone())));
+        if let Some(listing) = &self.to_hash {
+            recent.extend(Box::pin(digests::hash(listing)).await);
+        }
         let mut older = known.older;
         if recent.len() > MOST_RECENT + known.old.len() / SHARE_OF_RECENT {
             let mut all = known.old.clone();
@@ -338,7 +406,8 @@ impl FilesRead {
             older,
             recent: Packed::of(&recent),
             folders: self.folders.clone(),
-            columns: self.columns.clone(),
+            columns: Schema::new(self.learned.columns.clone()),
+            spellings: Some(self.learned.csv.clone()),
             newest_ms: self.newest_ms,
         };
         self.memory.keep(stores, location, run_number, &document).await
@@ -347,7 +416,7 @@ impl FilesRead {
 
 #[cfg(test)]
 mod tests {
-    use arrow::datatypes::{DataType, Field};
+    use arrow::datatypes::DataType;
     use lake_engine_delta::{Change, CommitRequest, DeltaTable, NewTable, Snapshot, commit};
     use lake_engine_stores::Profiles;
     use lake_job::Streams;
@@ -355,7 +424,7 @@ mod tests {
     use super::*;
 
     fn files(numbers: std::ops::Range<usize>) -> Files {
-        let file = |number| (format!("s3://b/{number:05}"), Mark { size: 1, version: "1".to_owned() });
+        let file = |number| (format!("s3://b/{number:05}"), Mark { size: 1, version: "1".to_owned(), digest: None });
         numbers.map(file).collect()
     }
 
@@ -372,8 +441,8 @@ mod tests {
         let memory = memory(&reader, "landing");
         let known = Known::recall(&memory, &reader).await.unwrap().unwrap_or_default();
         let path = "s3://b/".to_owned();
-        let columns = Schema::empty();
-        let read = FilesRead { memory, path, known, read, folders: None, columns, newest_ms: None };
+        let learned = SourceMemory::default();
+        let read = FilesRead { memory, path, known, read, to_hash: None, folders: None, learned, newest_ms: None };
         let state = read.keep(table.stores(), table.location(), run_number).await.unwrap();
         let request = CommitRequest {
             change: Change::append(),

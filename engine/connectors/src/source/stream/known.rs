@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use lake_engine_files::SourceFile;
 use serde::{Deserialize, Serialize};
+use url::Url;
 
 /// Files by their URL, each with what tells it from the same file after it was written again.
 pub(super) type Files = BTreeMap<String, Mark>;
@@ -14,6 +16,23 @@ pub(super) struct Mark {
     pub(super) size: u64,
     /// The store's name for this version of the file, or when it was written.
     pub(super) version: String,
+    /// Of its bytes, where they were hashed.
+    pub(super) digest: Option<String>,
+}
+
+impl Mark {
+    /// Of a file as it was listed. Copies keep the time of a local file, and not what a store would call its version.
+    pub(super) fn new(base: &Url, file: &SourceFile) -> Self {
+        let version = match &file.etag {
+            Some(etag) if base.scheme() != "file" => etag.clone(),
+            _ => file.modified_ms.to_string(),
+        };
+        Self { size: file.size, version, digest: None }
+    }
+
+    pub(super) fn is_same_version(&self, other: &Self) -> bool {
+        self.size == other.size && self.version == other.version
+    }
 }
 
 /// Files in the order of their names, column by column.
@@ -25,6 +44,9 @@ pub(super) struct Packed {
     names: Vec<String>,
     sizes: Vec<u64>,
     versions: Vec<String>,
+    /// Empty when no file has one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    digests: Vec<Option<String>>,
 }
 
 impl Packed {
@@ -39,17 +61,27 @@ impl Packed {
             packed.versions.push(mark.version.clone());
             before = name;
         }
+        if files.values().any(|mark| mark.digest.is_some()) {
+            packed.digests = files.values().map(|mark| mark.digest.clone()).collect();
+        }
         packed
     }
 
     /// Adds the files to others; `false` when the columns do not go together.
     pub(super) fn add_to(self, files: &mut Files) -> bool {
         let count = self.names.len();
-        if [self.shared.len(), self.sizes.len(), self.versions.len()] != [count; 3] {
+        if [self.shared.len(), self.sizes.len(), self.versions.len()] != [count; 3]
+            || ![0, count].contains(&self.digests.len())
+        {
             return false;
         }
         let mut name = String::new();
-        let marks = self.sizes.into_iter().zip(self.versions).map(|(size, version)| Mark { size, version });
+        let mut digests = self.digests.into_iter();
+        let marks = self.sizes.into_iter().zip(self.versions).map(|(size, version)| Mark {
+            size,
+            version,
+            digest: digests.next().flatten(),
+        });
         for ((shared, rest), mark) in self.shared.into_iter().zip(self.names).zip(marks) {
             if !name.is_char_boundary(shared) {
                 return false;
@@ -74,7 +106,7 @@ mod tests {
 
     fn files(names: &[&str]) -> Files {
         let file = |(name, size): (&&str, u64)| {
-            let mark = Mark { size, version: format!("\"{size}\"") };
+            let mark = Mark { size, version: format!("\"{size}\""), digest: None };
             ((*name).to_owned(), mark)
         };
         names.iter().zip(1..).map(file).collect()

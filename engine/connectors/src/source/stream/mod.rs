@@ -3,10 +3,11 @@
 //!
 //! What was read and what came of it are one commit: it has a transaction for each input, so a step that is cut anywhere
 //! reads the same rows again, or goes on behind them. Rooms: `tables` and `files` (what is new, and how that is remembered)
-//! with `known` (files that were read) and `folders` (whether any has arrived), `database` (changes of a table there),
+//! with `known` and `digests` (files that were read) and `folders` (whether any has arrived), `database` (changes of a table there),
 //! `topics`, `query` (which queries can have them).
 
 mod database;
+mod digests;
 mod files;
 mod folders;
 mod known;

@@ -6,6 +6,7 @@ use lake_proto::quantity::counted;
 
 use super::Column;
 use crate::csv::evidence::{self, Evidence};
+use crate::csv::lossy::is_changed_by_double;
 use crate::csv::spelling::Spelling;
 use crate::days;
 use crate::kind::Kind;
@@ -15,6 +16,9 @@ use crate::text::shown;
 pub(in super::super) fn hint(data_type: &DataType, text: &str) -> Option<String> {
     if *data_type == DataType::Int64 && evidence::kind_of(text) == Kind::Text && text.parse::<i64>().is_ok() {
         return Some(", a code, of which a number would lose a part: declare the column as string".to_owned());
+    }
+    if *data_type == DataType::Float64 && text.parse::<f64>().is_ok() && is_changed_by_double(text) {
+        return Some(", of which a double would lose a part: declare the column's type".to_owned());
     }
     let mut evidence = Evidence::default();
     if data_type.is_numeric() {
@@ -50,6 +54,9 @@ pub(super) fn two_numbers(text: &str) -> String {
         let mut plain = String::new();
         Spelling::Number { decimal, thousands: None }.plain(text, &mut plain).unwrap_or(text).to_owned()
     };
+    if read(',') == read('.') {
+        return format!("{} may be a code; csv = {{ decimal = \".\" }} reads it as a number", shown(text));
+    }
     format!(
         "{} is {} with csv = {{ decimal = \",\" }} and {} with csv = {{ decimal = \".\" }}",
         shown(text),
@@ -64,7 +71,7 @@ pub(super) fn two_times(text: &str, readings: &[(&str, String)], key: &str) -> S
 }
 
 impl Column {
-    fn stays_text(&self, why: &str) -> String {
+    pub(super) fn stays_text(&self, why: &str) -> String {
         format!("column '{}' stays text: {why}", self.name)
     }
 
@@ -95,6 +102,28 @@ impl Column {
         }
     }
 
+    /// What the values lose when they are read as `kind`.
+    pub(super) fn loss(&self, kind: Kind) -> Option<String> {
+        let (name, losses) = (&self.name, &self.losses);
+        Some(match (kind, &losses.long) {
+            (Kind::Double, Some(number)) => {
+                format!(
+                    "column '{name}' is a double, which rounds numbers such as {number}: declare it as decimal or string"
+                )
+            }
+            (Kind::Double, None) => format!(
+                "column '{name}' is a double, so {} is read as a number: if it is a code, declare the column as string",
+                losses.code.as_ref().or(losses.respelled.as_ref())?
+            ),
+            (Kind::Timestamp, _) => format!(
+                "column '{name}' is a timestamp, which cuts times such as {} to microseconds: declare it as string to keep all \
+                 digits",
+                losses.nanoseconds.as_ref()?
+            ),
+            _ => return None,
+        })
+    }
+
     /// What looks like a mistake in the file or in how it is read.
     pub(super) fn oddity(&self) -> Option<String> {
         let evidence = &self.evidence;
@@ -111,11 +140,6 @@ impl Column {
             return Some(format!(
                 "column '{name}' has numbers such as {number}: a spreadsheet has probably cut the digits of a code; \
                  export them as text"
-            ));
-        }
-        if let Some(number) = evidence.rounded() {
-            return Some(format!(
-                "column '{name}' is a double, which rounds numbers such as {number}: declare it as decimal or string"
             ));
         }
         if evidence.kind != Kind::Text {

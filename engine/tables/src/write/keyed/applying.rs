@@ -10,7 +10,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExecBuilder;
 use datafusion::prelude::{DataFrame, JoinType};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::keyed::decision::{self, IS_DELETE, LEFT_OUT, ORIGIN, Origin, Outcome, Plan};
+use lake_engine_delta::keyed::decision::{self, ABSENT, IS_DELETE, LEFT_OUT, ORIGIN, Origin, Outcome, Plan};
 use lake_engine_delta::keyed::exec::DecideExec;
 use lake_engine_delta::{
     Change, Check, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Reads, Removes, Snapshot, Written, stats,
@@ -252,7 +252,8 @@ impl<R: Rule> Applying<'_, R> {
     /// The column of the input that names values which its changes leave out.
     fn left_out(&self) -> Option<&Field> {
         let mut fields = self.checked.fields().iter();
-        let found: &Field = fields.find(|field| field.name().eq_ignore_ascii_case(change::UNCHANGED))?;
+        let found: &Field =
+            fields.find(|field| field.name().eq_ignore_ascii_case(change::UNCHANGED) || field.name() == ABSENT)?;
         matches!(found.data_type(), DataType::List(_)).then_some(found)
     }
 
@@ -284,7 +285,7 @@ impl<R: Rule> Applying<'_, R> {
                 Origin::Change => ident(field.name().clone()),
                 Origin::Table | Origin::Deletion => lit(ScalarValue::try_from(field.data_type())?),
             };
-            columns.push(names.alias(LEFT_OUT));
+            columns.push(names.alias(if field.name() == ABSENT { ABSENT } else { LEFT_OUT }));
         }
         Ok(rows.select(columns)?)
     }

@@ -28,7 +28,7 @@ use datafusion::logical_expr::{Expr, ident, lit};
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result, places};
-use lake_engine_delta::keyed::decision::{Outcome, Plan};
+use lake_engine_delta::keyed::decision::{ABSENT, Outcome, Plan};
 use lake_engine_delta::keyed::exec::Decisions;
 use lake_engine_delta::{Change, Check, CheckKind, Snapshot, WriteSpec, Written, as_in_table};
 use lake_job::{AUDIT, Condition, Keyed, Missing, NullKeys, RESCUED, Table, TableInput};
@@ -98,7 +98,8 @@ impl<R: Rule> Mode for ByKeys<'_, R> {
     }
 
     fn columns(&self, query: &Schema) -> Schema {
-        let is_omitted = |name: &str| self.table.omit.iter().any(|omitted| omitted.eq_ignore_ascii_case(name));
+        let is_omitted =
+            |name: &str| name == ABSENT || self.table.omit.iter().any(|omitted| omitted.eq_ignore_ascii_case(name));
         let kept = query.fields().iter().filter(|field| !is_omitted(field.name()) && !is_added::<R>(field.name()));
         let added = self.rule.added(query).into_iter().map(Arc::new);
         Schema::new(kept.cloned().chain(added).collect::<Vec<FieldRef>>())
@@ -121,7 +122,8 @@ impl<R: Rule> Mode for ByKeys<'_, R> {
         self.check_omitted(query)?;
         let demanded = spec.demanded();
         let of_query = demanded.fields().iter().filter(|field| !is_added::<R>(field.name()));
-        as_in_table(query, &Schema::new(of_query.cloned().collect::<Vec<_>>()), &self.table.omit)
+        let omitted: Vec<String> = self.table.omit.iter().cloned().chain([ABSENT.to_owned()]).collect();
+        as_in_table(query, &Schema::new(of_query.cloned().collect::<Vec<_>>()), &omitted)
     }
 
     fn spared(&self) -> Option<&Condition> {

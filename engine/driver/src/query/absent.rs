@@ -1,0 +1,58 @@
+//! Steps that update rows from files of which some lack a column: the rows keep the values that they have there. Edge.
+
+use datafusion::common::TableReference;
+use datafusion::prelude::{DataFrame, SessionContext};
+use lake_engine_base::Result;
+use lake_engine_delta::keyed::decision::ABSENT;
+use lake_engine_files::{AbsentColumns, FilesProvider};
+use lake_job::{FileFormat, Read, SourceInput, WriteMode, change};
+
+use crate::inputs::streamed;
+use crate::report::StepEvent;
+use crate::step::Step;
+
+/// The step's query with the column [`ABSENT`], where it needs one.
+///
+/// # Errors
+/// Those of reading the files.
+pub(super) async fn mark(step: &Step<'_>, session: &SessionContext, mut frame: DataFrame) -> Result<DataFrame> {
+    for name in file_sources(step) {
+        let rows = session.table_provider(TableReference::bare(name.to_lowercase())).await?;
+        let Some(files) = rows.downcast_ref::<FilesProvider>() else { continue };
+        let Some(absent) = Box::pin(AbsentColumns::find(files)).await? else { continue };
+        let has_marker =
+            [ABSENT, change::UNCHANGED].iter().any(|name| frame.schema().has_column_with_unqualified_name(name));
+        let marked = if has_marker { None } else { absent.mark(frame.logical_plan(), ABSENT)? };
+        let effect = match marked {
+            Some(_) => "NULL in new rows, and updated ones keep theirs",
+            None => {
+                "the query reads NULL there, which replaces the values of updated rows; to keep them, merge these files into a \
+                 table of their own first"
+            }
+        };
+        let text = format!("source {name}: {}: {effect}", absent.example());
+        step.report(StepEvent::Noted { text: &text, is_warning: marked.is_none() });
+        if let Some(plan) = marked {
+            frame = DataFrame::new(frame.into_parts().0, plan);
+        }
+    }
+    Ok(frame)
+}
+
+/// The sources whose files update rows; those of which only new files are read come first.
+fn file_sources(step: &Step<'_>) -> Vec<String> {
+    let table = step.table;
+    let mut names = Vec::new();
+    for read in table.reads.iter().filter(|_| table.mode.keyed().is_some()) {
+        let Read::Source(name) = read else { continue };
+        let source = step.run.pipeline.sources.iter().find(|source| source.name == *name);
+        let Some(SourceInput::Files(files)) = source.map(|source| &source.input) else { continue };
+        if streamed(table, read).is_some() {
+            names.insert(0, name.clone());
+        } else if matches!(table.mode, WriteMode::Merge(_)) && files.format != FileFormat::Json {
+            // A history compares all files with the versions that they have made, and an extract in JSON leaves out its NULLs.
+            names.push(name.clone());
+        }
+    }
+    names
+}
