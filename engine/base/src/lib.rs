@@ -21,6 +21,7 @@ pub mod moment;
 pub mod new_rows;
 pub mod older_versions;
 pub mod origins;
+pub mod parquet_file;
 pub mod places;
 pub mod query_share;
 pub mod sql_type;

@@ -12,8 +12,9 @@ use arrow::{csv, json};
 use futures::{Stream, StreamExt};
 use lake_engine_base::EngineError;
 use lake_engine_base::batches::with_text_keys;
+use lake_engine_base::parquet_file::ParquetWriter;
 use lake_proto::{ErrorClass, Fault};
-use parquet::arrow::ArrowWriter;
+use parquet::file::properties::WriterProperties;
 
 use super::grid::{self, Column};
 use super::options::Format;
@@ -81,7 +82,7 @@ enum Kind {
     /// Made with the first rows.
     Parquet {
         out: Option<Out>,
-        writer: Option<Box<ArrowWriter<Out>>>,
+        writer: Option<Box<ParquetWriter<Out>>>,
     },
 }
 
@@ -116,7 +117,7 @@ impl Sink {
             Kind::Csv(writer) => writer.write(&without_nested(batch)?),
             Kind::Parquet { out, writer } => {
                 if let Some(out) = out.take() {
-                    *writer = Some(Box::new(ArrowWriter::try_new(out, batch.schema(), None)?));
+                    *writer = Some(Box::new(ParquetWriter::try_new(out, batch.schema(), WriterProperties::builder())?));
                 }
                 match writer {
                     Some(writer) => Ok(writer.write(batch)?),
@@ -141,9 +142,9 @@ impl Sink {
                 out.flush()?;
             }
             Kind::Csv(writer) => writer.into_inner().flush()?,
-            Kind::Parquet { writer: Some(writer), .. } => {
-                let mut out = writer.into_inner()?;
-                out.flush()?;
+            Kind::Parquet { writer: Some(mut writer), .. } => {
+                writer.finish()?;
+                writer.inner_mut().flush()?;
             }
             Kind::Parquet { writer: None, .. } => {}
         }

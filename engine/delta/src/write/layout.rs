@@ -11,11 +11,13 @@ use delta_kernel::expressions::Scalar;
 use delta_kernel::table_properties::DataSkippingNumIndexedCols;
 use deltalake_core::datafile::writer::{PartitionWriter, PartitionWriterConfig};
 use deltalake_core::kernel::scalars::ScalarExt;
+use lake_engine_base::parquet_file::mark_gregorian;
 use lake_engine_base::{EngineError, Result};
 use object_store::ObjectStore;
 use object_store::path::Path;
-use parquet::basic::{Compression, GzipLevel, ZstdLevel};
-use parquet::file::properties::{WriterProperties, WriterPropertiesBuilder};
+use parquet::arrow::ArrowSchemaConverter;
+use parquet::basic::{Compression, GzipLevel, Type, ZstdLevel};
+use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesBuilder};
 
 use super::align::with_views;
 use super::flat::{FlatWriter, ROWS_AT_ONCE, Series, is_flat};
@@ -65,7 +67,7 @@ impl Layout {
         let file = Arc::new(target.physical.project(&file_columns)?);
         let most = if partition_columns.is_empty() { ROW_GROUP_BYTES } else { PARTITIONED_ROW_GROUP_BYTES };
         let row_group_bytes = row_group_bytes(pool).min(most);
-        let properties = WriterProperties::builder()
+        let properties = mark_gregorian(WriterProperties::builder())
             // In the shape that the format asks for: readers such as Spark skip nothing by the texts in files of a writer
             // that they cannot parse.
             .set_created_by(concat!("lake version ", env!("CARGO_PKG_VERSION"), " (build release)").to_owned())
@@ -122,6 +124,7 @@ impl Layout {
         store: Arc<dyn ObjectStore>,
         values: Vec<(String, Scalar)>,
         rows: &RecordBatch,
+        nans: &NaNs,
     ) -> Result<Writer> {
         let folders = hive_path(&values);
         let prefix = match self.target.prefix_length {
@@ -157,7 +160,7 @@ impl Layout {
         let config = PartitionWriterConfig::try_new(
             self.file.clone(),
             values.into_iter().collect(),
-            Some(properties.build()),
+            Some(self.without_statistics(properties, nans)?.build()),
             Some(self.target.file_bytes),
             Some(ROWS_AT_ONCE),
             Some(UPLOADS_PER_FILE),
@@ -166,6 +169,23 @@ impl Layout {
         let indexed = indexed.map_or(DataSkippingNumIndexedCols::AllColumns, DataSkippingNumIndexedCols::NumColumns);
         let writer = PartitionWriter::try_with_config(store, config, indexed, None)?;
         Ok(Writer::General(Box::new(writer), self.file.clone()))
+    }
+
+    /// The writer of delta-rs cannot leave out the bounds of single chunks, so floats with NaN get no statistics in its files.
+    fn without_statistics(
+        &self,
+        mut properties: WriterPropertiesBuilder,
+        nans: &NaNs,
+    ) -> Result<WriterPropertiesBuilder> {
+        let stored = ArrowSchemaConverter::new().convert(&self.file)?;
+        for (index, leaf) in stored.columns().iter().enumerate() {
+            if matches!(leaf.physical_type(), Type::FLOAT | Type::DOUBLE)
+                && nans.contains(stored.get_column_root_idx(index))
+            {
+                properties = properties.set_column_statistics_enabled(leaf.path().clone(), EnabledStatistics::None);
+            }
+        }
+        Ok(properties)
     }
 
     /// The statistics of a file as the log may have them; `nans` are of all rows that were written with it.

@@ -127,25 +127,39 @@ impl Sink {
         Ok(())
     }
 
-    async fn append(&mut self, partition: usize, keys: &[ArrayRef], first: usize, rows: &RecordBatch) -> Result<()> {
+    async fn append(
+        &mut self,
+        partition: usize,
+        keys: &[ArrayRef],
+        first: usize,
+        rows: &RecordBatch,
+        nans: &NaNs,
+    ) -> Result<()> {
         self.clock += 1;
+        let mut nans = self.open.get(&partition).map(|file| file.nans.clone()).unwrap_or_default();
+        nans.look(rows);
+        // The writer of delta-rs has to know the columns with NaN before its first row.
+        if self.open.get(&partition).is_some_and(|file| matches!(file.writer, Writer::General(..)) && file.nans != nans)
+        {
+            self.close_file(Some(partition)).await?;
+        }
         if !self.open.contains_key(&partition) {
             if self.open.len() >= OPEN_FILES {
                 let oldest = self.open.iter().min_by_key(|(_, file)| file.used).map(|(partition, _)| *partition);
                 self.close_file(oldest).await?;
             }
-            self.open_file(partition, keys, first, rows)?;
+            self.open_file(partition, keys, first, rows, &nans)?;
         }
         let bytes: usize = rows.columns().iter().map(|column| value_bytes(column.as_ref())).sum();
         self.reserve(partition, bytes).await?;
         if !self.open.contains_key(&partition) {
             // Its own file had to go to make room.
-            self.open_file(partition, keys, first, rows)?;
+            self.open_file(partition, keys, first, rows, &nans)?;
         }
         let file = self.open.get_mut(&partition).ok_or_else(|| EngineError::internal("an open data file was lost"))?;
         file.used = self.clock;
         file.rows += rows.num_rows();
-        file.nans.look(rows);
+        file.nans = nans;
         file.sketches.look(rows);
         let written = file.writer.write(rows).await;
         self.check()?;
@@ -153,13 +167,11 @@ impl Sink {
     }
 
     fn open_file(&mut self, partition: usize, keys: &[ArrayRef], first: usize, rows: &RecordBatch) -> Result<()> {
-        let writer = self.layout.open_file(self.store.clone(), self.layout.values(keys, first)?, rows)?;
+        let writer = self.layout.open_file(self.store.clone(), self.layout.values(keys, first)?, rows, nans)?;
         let target = &self.layout.target;
         let sketches = Sketches::new(rows.schema_ref(), target.indexed_columns, target.stats_columns.as_deref());
-        self.open.insert(
-            partition,
-            OpenFile { writer, rows: 0, held: 0, used: self.clock, nans: NaNs::default(), sketches },
-        );
+        self.open
+            .insert(partition, OpenFile { writer, rows: 0, held: 0, used: self.clock, nans: nans.clone(), sketches });
         Ok(())
     }
 

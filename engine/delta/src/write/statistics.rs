@@ -5,8 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use arrow::array::{Array, AsArray, RecordBatch};
-use arrow::datatypes::{DataType, Fields, Float32Type, Float64Type, Schema};
+use arrow::array::RecordBatch;
+use arrow::datatypes::{DataType, Fields, Schema};
+use lake_engine_base::parquet_file::has_nan;
 use lake_engine_base::{EngineError, Result};
 use serde_json::value::{RawValue, to_raw_value};
 
@@ -17,7 +18,7 @@ type Object = BTreeMap<String, Box<RawValue>>;
 
 /// The columns of one writer that hold NaN, by position. Parquet leaves NaN out of its statistics, and it is the largest
 /// number for Spark, so that such a column has no maximum that others could go by.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct NaNs(BTreeSet<usize>);
 
 impl NaNs {
@@ -29,15 +30,10 @@ impl NaNs {
             }
         }
     }
-}
 
-/// Elements of lists and maps have no statistics.
-fn has_nan(column: &dyn Array) -> bool {
-    match column.data_type() {
-        DataType::Float32 => column.as_primitive::<Float32Type>().values().iter().any(|value| value.is_nan()),
-        DataType::Float64 => column.as_primitive::<Float64Type>().values().iter().any(|value| value.is_nan()),
-        DataType::Struct(_) => column.as_struct().columns().iter().any(|child| has_nan(child.as_ref())),
-        _ => false,
+    /// Whether the column at this position has NaN.
+    pub(super) fn contains(&self, column: usize) -> bool {
+        self.0.contains(&column)
     }
 }
 
@@ -100,6 +96,8 @@ impl Keep<'_> {
     fn is_right(&self, kind: &DataType, bound: &str) -> bool {
         match (self.side, kind) {
             (Side::Nulls, _) => true,
+            // JSON has no infinity.
+            _ if bound == "null" => false,
             // Computed as a floating point number.
             (_, DataType::Decimal128(precision, _)) => *precision <= EXACT_DIGITS,
             (Side::Max, DataType::Float32 | DataType::Float64) => !self.has_nan,

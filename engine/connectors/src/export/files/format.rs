@@ -5,10 +5,10 @@ use arrow::csv;
 use arrow::datatypes::{DataType, Schema, SchemaRef};
 use arrow::json::writer::{LineDelimited, WriterBuilder};
 use lake_engine_base::batches::with_text_keys;
+use lake_engine_base::parquet_file::ParquetWriter;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use lake_job::ExportFormat;
-use parquet::arrow::ArrowWriter;
 use parquet::basic::Compression;
 use parquet::file::properties::WriterProperties;
 
@@ -18,7 +18,7 @@ use super::workbook::Workbook;
 pub(in crate::export) enum Encoder {
     Csv { header: bool, delimiter: u8, quote: u8 },
     Json,
-    Parquet(Box<ArrowWriter<Vec<u8>>>),
+    Parquet(Box<ParquetWriter<Vec<u8>>>),
     Workbook(Box<Workbook>),
 }
 
@@ -37,8 +37,8 @@ impl Encoder {
             }
             ExportFormat::Json => Self::Json,
             ExportFormat::Parquet => {
-                let properties = WriterProperties::builder().set_compression(Compression::SNAPPY).build();
-                let writer = ArrowWriter::try_new(Vec::new(), columns.clone(), Some(properties))?;
+                let properties = WriterProperties::builder().set_compression(Compression::SNAPPY);
+                let writer = ParquetWriter::try_new(Vec::new(), columns.clone(), properties)?;
                 Self::Parquet(Box::new(writer))
             }
             ExportFormat::Xlsx => Self::Workbook(Box::new(Workbook::new(columns)?)),

@@ -8,9 +8,9 @@ use bytes::Bytes;
 use datafusion::datasource::file_format::file_compression_type::FileCompressionType;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::Result;
+use lake_engine_base::parquet_file::ParquetWriter;
 use lake_engine_files::spark::{Format, Options};
 use lake_engine_functions::file_values::{csv_strings, json_lines};
-use parquet::arrow::ArrowWriter;
 use parquet::basic::{Compression, GzipLevel, ZstdLevel};
 use parquet::file::properties::WriterProperties;
 
@@ -34,7 +34,7 @@ enum Body {
     Csv(CsvWriter),
     Json,
     Text,
-    Parquet(Box<ArrowWriter<Vec<u8>>>),
+    Parquet(Box<ParquetWriter<Vec<u8>>>),
 }
 
 impl Encoder {
@@ -64,11 +64,8 @@ impl Encoder {
             }
             Format::Parquet => {
                 let (codec, extension) = parquet_codec(options)?;
-                let properties = WriterProperties::builder().set_compression(codec).build();
-                (
-                    Body::Parquet(Box::new(ArrowWriter::try_new(Vec::new(), columns.clone(), Some(properties))?)),
-                    extension,
-                )
+                let properties = WriterProperties::builder().set_compression(codec);
+                (Body::Parquet(Box::new(ParquetWriter::try_new(Vec::new(), columns.clone(), properties)?)), extension)
             }
         };
         let (compression, suffix) =

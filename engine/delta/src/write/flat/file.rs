@@ -5,6 +5,7 @@ use std::mem;
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, SchemaRef};
 use bytes::Bytes;
+use lake_engine_base::parquet_file::{has_nan, take_float_bounds};
 use lake_kernels::pages::{PageEncoder, Physical};
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_writer::{ArrowColumnWriter, ArrowRowGroupWriterFactory, compute_leaves};
@@ -12,6 +13,7 @@ use parquet::basic::Type;
 use parquet::errors::Result;
 use parquet::file::metadata::ParquetMetaData;
 use parquet::file::properties::WriterProperties;
+use parquet::file::statistics::Statistics;
 use parquet::file::writer::SerializedFileWriter;
 
 use super::chunk::Chunk;
@@ -24,13 +26,15 @@ pub(super) struct FileEncoder {
     /// Of the open row group; none while it has no rows.
     columns: Vec<Column>,
     rows: usize,
+    /// The bounds that the footer lacks because of NaN, by the position of their column.
+    pub(super) omitted_bounds: Vec<(usize, Statistics)>,
 }
 
 enum Column {
     /// Texts and what is stored as whole numbers.
     Own(Box<Chunk>),
     /// Parquet's writer has the other types.
-    Other(Box<ArrowColumnWriter>),
+    Other { writer: Box<ArrowColumnWriter>, with_nan: bool },
 }
 
 impl FileEncoder {
@@ -38,7 +42,7 @@ impl FileEncoder {
     pub(super) fn new(schema: SchemaRef, properties: WriterProperties) -> Result<Self> {
         let writer = ArrowWriter::try_new(Vec::<u8>::new(), schema.clone(), Some(properties))?;
         let (file, factory) = writer.into_serialized_writer()?;
-        Ok(Self { schema, file, factory, columns: Vec::new(), rows: 0 })
+        Ok(Self { schema, file, factory, columns: Vec::new(), rows: 0, omitted_bounds: Vec::new() })
     }
 
     /// Takes rows with the file's columns. Their texts may be views.
@@ -52,7 +56,8 @@ impl FileEncoder {
             for ((column, field), values) in self.columns.iter_mut().zip(self.schema.fields()).zip(part.columns()) {
                 match column {
                     Column::Own(chunk) => chunk.write(values.as_ref())?,
-                    Column::Other(writer) => {
+                    Column::Other { writer, with_nan } => {
+                        *with_nan |= has_nan(values.as_ref());
                         compute_leaves(field, values)?.iter().try_for_each(|leaf| writer.write(leaf))?;
                     }
                 }
@@ -92,7 +97,7 @@ impl FileEncoder {
                 (DataType::Utf8, _) => Physical::Text,
                 (DataType::Int32 | DataType::Date32 | DataType::Decimal128(..), Type::INT32) => Physical::Int32,
                 (DataType::Int64 | DataType::Timestamp(..) | DataType::Decimal128(..), Type::INT64) => Physical::Int64,
-                _ => return Column::Other(Box::new(writer)),
+                _ => return Column::Other { writer: Box::new(writer), with_nan: false },
             };
             let mut encoder = PageEncoder::new(physical, column.max_def_level() > 0);
             if !self.file.properties().dictionary_enabled(column.path()) {
@@ -106,7 +111,7 @@ impl FileEncoder {
     fn open_bytes(&self) -> usize {
         let bytes = |column: &Column| match column {
             Column::Own(chunk) => chunk.bytes(),
-            Column::Other(writer) => writer.get_estimated_total_bytes(),
+            Column::Other { writer, .. } => writer.get_estimated_total_bytes(),
         };
         self.columns.iter().map(bytes).sum()
     }
@@ -124,13 +129,19 @@ impl FileEncoder {
         self.file.inner_mut().reserve(bytes + bytes / 16);
         self.rows = 0;
         let mut group = self.file.next_row_group()?;
-        for column in mem::take(&mut self.columns) {
+        for (index, column) in mem::take(&mut self.columns).into_iter().enumerate() {
             match column {
                 Column::Own(chunk) => {
                     let (bytes, closed) = chunk.close()?;
                     group.append_column(&bytes, closed)?;
                 }
-                Column::Other(writer) => writer.close()?.append_to_row_group(&mut group)?,
+                Column::Other { writer, with_nan } => {
+                    let mut chunk = writer.close()?;
+                    if with_nan {
+                        self.omitted_bounds.extend(take_float_bounds(&mut chunk)?.map(|bounds| (index, bounds)));
+                    }
+                    chunk.append_to_row_group(&mut group)?;
+                }
             }
         }
         group.close()?;

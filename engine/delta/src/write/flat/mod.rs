@@ -132,7 +132,7 @@ impl FlatWriter {
             size: i64::try_from(encoder.bytes()).unwrap_or(i64::MAX),
             modification_time: Utc::now().timestamp_millis(),
             data_change: true,
-            stats: Some(summary(&footer, &self.series.schema, self.series.indexed_columns)),
+            stats: Some(summary(&footer, &encoder.omitted_bounds, &self.series.schema, self.series.indexed_columns)),
             ..Add::default()
         });
         let rest = encoder.take();

@@ -6,8 +6,13 @@ use parquet::file::metadata::ParquetMetaData;
 use parquet::file::statistics::Statistics;
 use serde_json::{Map, Value, json};
 
-/// The statistics of the first `indexed` columns as JSON.
-pub(super) fn summary(footer: &ParquetMetaData, schema: &Schema, indexed: usize) -> String {
+/// The statistics of the first `indexed` columns as JSON. `omitted` has the bounds that the footer lacks, by column.
+pub(super) fn summary(
+    footer: &ParquetMetaData,
+    omitted: &[(usize, Statistics)],
+    schema: &Schema,
+    indexed: usize,
+) -> String {
     let (mut minima, mut maxima, mut nulls) = (Map::new(), Map::new(), Map::new());
     for (index, field) in schema.fields().iter().enumerate().take(indexed) {
         let chunks = footer.row_groups().iter().map(|group| group.columns().get(index)?.statistics());
@@ -15,7 +20,9 @@ pub(super) fn summary(footer: &ParquetMetaData, schema: &Schema, indexed: usize)
         let Some(chunks) = chunks.filter(|_| *field.data_type() != DataType::Binary) else { continue };
         let count: u64 = chunks.iter().copied().filter_map(Statistics::null_count_opt).sum();
         nulls.insert(field.name().clone(), Value::from(count));
-        let (least, greatest): (Vec<Stored>, Vec<Stored>) = chunks.into_iter().filter_map(bounds).unzip();
+        let omitted = omitted.iter().filter(|(column, _)| *column == index).map(|(_, chunk)| chunk);
+        let (least, greatest): (Vec<Stored>, Vec<Stored>) =
+            chunks.into_iter().chain(omitted).filter_map(bounds).unzip();
         let least = least.into_iter().reduce(|one, other| if one < other { one } else { other });
         let greatest = greatest.into_iter().reduce(|one, other| if one > other { one } else { other });
         for (side, bound) in [(&mut minima, least), (&mut maxima, greatest)] {
