@@ -111,6 +111,7 @@ pub async fn commit_while(
     if is_committed? {
         return Ok(CommitOutcome::AlreadyCommitted(snapshot.version()));
     }
+    stores.probe(snapshot.location()).await?;
     let root = stores.rooted(snapshot.location())?;
     let attempt = Attempt::new(snapshot, request).await?;
     attempt.run(root.as_ref(), may_write).await

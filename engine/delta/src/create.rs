@@ -77,6 +77,7 @@ pub(super) async fn create_with_rows(
 
 /// Writes version 0 unless there is one, and opens the table that is there afterwards.
 async fn put_first(stores: &Arc<Stores>, location: &Url, draft: &Draft) -> Result<Snapshot> {
+    stores.probe(location).await?;
     let (root, body) = (stores.rooted(location)?, draft.encode()?);
     for attempt in 0..ATTEMPTS {
         let answer = put(root.as_ref(), 0, body.clone()).await;

@@ -62,6 +62,7 @@ pub(super) async fn version(table: &Snapshot, name: PinName) -> Result<i64> {
 pub async fn add(table: &Snapshot, name: PinName, version: i64) -> Result<()> {
     let root = table.stores().rooted(table.location())?;
     let body = serde_json::to_vec(&Document { version }).map_err(|error| EngineError::internal(error.to_string()))?;
+    table.stores().probe(table.location()).await?;
     let (path, options) = (path_of(table, name), PutOptions { mode: PutMode::Create, ..PutOptions::default() });
     match root.put_opts(&path, body.into(), options).await {
         Ok(_) => {}

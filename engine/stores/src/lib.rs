@@ -22,7 +22,7 @@ mod s3;
 #[cfg(test)]
 mod server;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -73,6 +73,8 @@ pub struct Stores {
     access: Access,
     places: Places,
     open: Mutex<BTreeMap<String, Arc<dyn ObjectStore>>>,
+    /// The origins that have passed the probe.
+    probed: Mutex<BTreeSet<String>>,
     clean_ups: TaskTracker,
     holders: Holders,
 }
@@ -251,7 +253,7 @@ impl Stores {
     }
 
     /// Proves that the store under `url` honours create-if-absent: of several racing creates of one object exactly one
-    /// may win. Delta commits stand on it.
+    /// may win. Delta commits stand on it. A store that has passed is not asked again.
     ///
     /// # Errors
     /// `invalid-job` (code `store-unsafe`) when several win; `unavailable`, `denied` or `not-found` (no such bucket) when
@@ -261,9 +263,13 @@ impl Stores {
             // Creation by hard link is atomic, and refused where the file system has none.
             return Ok(());
         }
+        let origin = self.origin(url).replacen("s3a://", "s3://", 1);
+        if self.probed.lock().contains(&origin) {
+            return Ok(());
+        }
         // It may be in the root of a warehouse of which the job may write one table. Nothing of the job is written.
         let (store, folder) = (self.whole_store(url)?, Self::path(url)?.join("_lake_probe"));
-        probe::excludes_writers(store.as_ref(), &folder).await.map_err(|error| {
+        Box::pin(probe::excludes_writers(store.as_ref(), &folder)).await.map_err(|error| {
             let error = match error {
                 // A write creates its object: what was not found is the bucket.
                 object_store::Error::NotFound { .. } => answers::missing(url.host_str().unwrap_or_default()),
@@ -271,7 +277,9 @@ impl Stores {
             };
             let is_unsafe = error.code() == "store-unsafe";
             error.within(if is_unsafe { format!("'{url}' is not safe") } else { format!("cannot write to '{url}'") })
-        })
+        })?;
+        self.probed.lock().insert(origin);
+        Ok(())
     }
 
     /// Runs what takes back the writes of somebody who cannot wait for it, because it was dropped. It ends by itself,

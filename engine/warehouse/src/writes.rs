@@ -276,6 +276,7 @@ impl Writing<'_> {
         plan: &LogicalPlan,
         columns: &Schema,
     ) -> Result<(Target, Uncommitted)> {
+        self.session.warehouse.stores.probe(location).await?;
         if found.is_none() {
             for (key, value) in self.session.default_properties()? {
                 step.properties.entry(key).or_insert(value);

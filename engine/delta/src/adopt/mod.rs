@@ -33,6 +33,7 @@ fn commit_info(operation: &str, parameters: &[(&str, String)], metrics: &BTreeMa
 
 /// Writes version 0 of a table. After any doubt the log decides.
 async fn put_first(stores: &Stores, location: &Url, mut draft: Draft) -> Result<()> {
+    stores.probe(location).await?;
     let (root, id) = (stores.rooted(location)?, uuid::Uuid::new_v4().to_string());
     draft.info.info.insert(COMMIT_ID.to_owned(), json!(id));
     let error = match put(root.as_ref(), 0, draft.encode()?).await {
