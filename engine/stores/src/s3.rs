@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use lake_engine_base::{EngineError, Result};
 use lake_job::{Setting, StorageProfile};
-use object_store::ClientOptions;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
+use object_store::{ClientConfigKey, ClientOptions};
 use url::{Host, Url};
 
 use super::connector::Connector;
@@ -39,8 +39,15 @@ pub(super) fn open(
     let declared = profile.map(|profile| Declared::resolved(url, profile, access)).transpose()?.unwrap_or_default();
     let builder = configured(bucket, declared, amazon::variables().into_iter()).map_err(unusable)?;
     let region = builder.get_config_value(&Key::Region).unwrap_or_else(|| DEFAULT_REGION.to_owned());
+    // These options replace those that variables have set.
+    let mut options = http_options();
+    for key in [ClientConfigKey::Timeout, ClientConfigKey::ConnectTimeout] {
+        if let Some(value) = builder.get_config_value(&Key::Client(key)) {
+            options = options.with_config(key, value);
+        }
+    }
     let mut builder = builder
-        .with_client_options(http_options())
+        .with_client_options(options)
         .with_http_connector(Connector::new(bucket, &region))
         .with_retry(retry_limit.retry());
     if let Some(keys) = profile.map(|profile| kept_in_files(url, profile, access)).transpose()?.flatten() {
