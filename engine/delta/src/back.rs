@@ -98,7 +98,7 @@ impl Back {
             parameters: vec![("version", self.to.to_string())],
             ..Change::append()
         };
-        let (base, adds) = (table.shaped_as(&before), adds.iter().map(add_again).collect());
+        let (base, adds) = (table.shaped_as(&before)?, adds.iter().map(add_again).collect());
         Ok(Way { base, before, change, adds, removed, states })
     }
 }

@@ -31,7 +31,8 @@ impl Position {
         entry.info.in_commit_timestamp = self.timestamp_ms.map(|last| now_ms.max(last.saturating_add(1)));
         let Some(last) = self.row_id else { return Ok(entry) };
         let mut highest = last;
-        for add in &mut entry.adds {
+        // A file that RESTORE brings back keeps its numbers.
+        for add in entry.adds.iter_mut().filter(|add| add.base_row_id.is_none()) {
             add.base_row_id = Some(highest + 1);
             add.default_row_commit_version = Some(version);
             highest += rows(&add.path, add.stats.as_deref())?;

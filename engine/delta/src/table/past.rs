@@ -5,15 +5,17 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
-use delta_kernel::actions::{LOG_REMOVE_SCHEMA, LOG_TXN_SCHEMA};
+use delta_kernel::actions::{LOG_REMOVE_SCHEMA, LOG_TXN_SCHEMA, Metadata};
 use delta_kernel::engine::arrow_data::EngineDataArrowExt;
 use lake_engine_base::{EngineError, Result};
+use serde_json::Value;
 
 use super::{Inner, Snapshot};
-use crate::metadata::Reshaping;
+use crate::metadata::{Reshaping, damaged};
 use crate::protocol::is_true;
 use crate::replay::{self, Removed};
 
+const IDENTITY_MARK: &str = "delta.identity.highWaterMark";
 /// As jobs have it.
 const TARGET_BYTES: u64 = 128 << 20;
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -37,20 +39,21 @@ impl Snapshot {
 
     /// This version with the columns, partitions and properties that the table had `then`, which the next commit on top of it
     /// gives back.
-    pub(crate) fn shaped_as(&self, then: &Self) -> Self {
+    pub(crate) fn shaped_as(&self, then: &Self) -> Result<Self> {
         let (now, then) = (&self.inner, &then.inner);
-        if now.kernel.metadata() == then.kernel.metadata() {
-            return self.clone();
+        let metadata = with_identity_marks(then.kernel.metadata(), now.kernel.metadata()).map_err(damaged)?;
+        if *now.kernel.metadata() == metadata {
+            return Ok(self.clone());
         }
         let inner = Inner {
             columns: then.columns.clone(),
             schema: then.schema.clone(),
             properties: then.properties.clone(),
             partition_by: then.partition_by.clone(),
-            reshaping: Some(Reshaping { metadata: then.kernel.metadata().clone(), protocol: None }),
+            reshaping: Some(Reshaping { metadata, protocol: None }),
             ..Inner::clone(now)
         };
-        Self { inner: Arc::new(inner) }
+        Ok(Self { inner: Arc::new(inner) })
     }
 
     /// The number of the last transaction of each application, by its id; those that [`Self::txn_version`] gives.
@@ -130,4 +133,29 @@ impl Snapshot {
     fn duration(&self, key: &str, found: Option<Duration>, default: Duration) -> Option<Duration> {
         if self.properties().contains_key(key) { found } else { Some(default) }
     }
+}
+
+/// The `older` metadata with the high-water marks that its identity columns have in the `newest`, so that no id is given out twice.
+fn with_identity_marks(older: &Metadata, newest: &Metadata) -> serde_json::Result<Metadata> {
+    if older == newest || !newest.schema_string().contains(IDENTITY_MARK) {
+        return Ok(older.clone());
+    }
+    let name =
+        |field: &Value| field.pointer("/metadata/delta.columnMapping.physicalName").or(field.get("name")).cloned();
+    let mut schema: Value = serde_json::from_str(older.schema_string())?;
+    let current: Value = serde_json::from_str(newest.schema_string())?;
+    for field in schema.get_mut("fields").and_then(Value::as_array_mut).into_iter().flatten() {
+        let wanted = name(field);
+        let same =
+            current.get("fields").and_then(Value::as_array).into_iter().flatten().find(|other| name(other) == wanted);
+        if let Some(mark) = same.and_then(|same| same.get("metadata")?.get(IDENTITY_MARK))
+            && let Some(Value::Object(metadata)) = field.get_mut("metadata")
+            && metadata.contains_key("delta.identity.start")
+        {
+            metadata.insert(IDENTITY_MARK.to_owned(), mark.clone());
+        }
+    }
+    let mut metadata: serde_json::Map<String, Value> = serde_json::from_value(serde_json::to_value(older)?)?;
+    metadata.insert("schemaString".to_owned(), Value::String(schema.to_string()));
+    serde_json::from_value(Value::Object(metadata))
 }
