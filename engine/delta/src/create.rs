@@ -17,7 +17,7 @@ use super::columns::physical_path;
 use super::commit::{CONFLICT, CommitRequest, metrics, transactions};
 use super::definition::{MAPPING_MODE, TableDefinition};
 use super::log::{Draft, Put, put};
-use super::protocol::Protocol;
+use super::protocol::{Protocol, is_true};
 use super::table::{DeltaTable, NewTable, Snapshot};
 use super::types::table_schema;
 
@@ -29,6 +29,8 @@ const BACKOFF: Duration = Duration::from_millis(100);
 const SPARK_REFUSES: [char; 10] = [' ', ',', ';', '{', '}', '(', ')', '\n', '\t', '='];
 /// Properties whose features need work at creation that we do not do.
 const REFUSED: [&str; 2] = ["delta.enableInCommitTimestamps", "delta.enableRowTracking"];
+/// The columns that readers of a change data feed add to those of the table.
+const FEED_COLUMNS: [&str; 3] = ["_change_type", "_commit_version", "_commit_timestamp"];
 
 pub(super) async fn create(stores: &Arc<Stores>, location: &Url, table: &NewTable) -> Result<Snapshot> {
     let schema = planned_schema(table)?;
@@ -103,7 +105,26 @@ async fn put_first(stores: &Arc<Stores>, location: &Url, draft: &Draft) -> Resul
 pub(super) fn planned_schema(table: &NewTable) -> Result<SchemaRef> {
     let schema = table_schema(&table.schema)?;
     check_layout(&schema, table)?;
+    if let Some(column) = feed_collisions(&schema, &table.properties).first() {
+        return Err(reserved_by_feed(&table.name, column));
+    }
     Ok(schema)
+}
+
+/// The columns that make the change data feed of such a table unreadable.
+pub(super) fn feed_collisions(schema: &Schema, properties: &BTreeMap<String, String>) -> Vec<&'static str> {
+    let has_feed = is_true(properties, "delta.enableChangeDataFeed");
+    let is_taken =
+        |name: &&str| has_feed && schema.fields().iter().any(|field| field.name().eq_ignore_ascii_case(name));
+    FEED_COLUMNS.into_iter().filter(is_taken).collect()
+}
+
+pub(super) fn reserved_by_feed(table: &str, column: &str) -> EngineError {
+    let message = format!(
+        "table '{table}' has a column '{column}', which its change data feed needs for itself: rename it, or switch \
+         delta.enableChangeDataFeed off"
+    );
+    EngineError::invalid("delta-cdf", message)
 }
 
 /// Warns of names of columns that Spark only puts up with, in a table whose files have them too.

@@ -10,7 +10,7 @@ use lake_engine_base::{EngineError, Result};
 
 use super::{Inner, NewTable, Snapshot};
 use crate::columns::{Columns, Mapping};
-use crate::create::check_layout;
+use crate::create::{check_layout, feed_collisions, reserved_by_feed};
 use crate::definition::{MAPPING_MODE, TableDefinition};
 use crate::metadata::{self, Reshaping, Shape, reshaped};
 use crate::stats::KnownStatistics;
@@ -70,6 +70,13 @@ impl Snapshot {
             &schema,
             &NewTable { name: self.location().to_string(), schema: schema.clone(), partition_by, properties: changed },
         )?;
+        // A table that has such a column already can still be changed.
+        let tolerated = feed_collisions(&known.schema, &known.properties);
+        if let Some(column) =
+            feed_collisions(&schema, &definition.properties).into_iter().find(|name| !tolerated.contains(name))
+        {
+            return Err(reserved_by_feed(self.location().as_str(), column));
+        }
         let columns = Columns::new(&schema, &definition.partition_by, mapping)?;
         let stays = |name: &str| columns.list.iter().any(|column| column.physical == name);
         if self.is_clustered()

@@ -279,13 +279,7 @@ impl WriteSpec {
         let mut target = self.target.clone();
         if let Some(field) = target.schema.fields().iter().find(|field| field.name().eq_ignore_ascii_case(CHANGE_TYPE))
         {
-            let message = format!(
-                "table '{}' has a column '{}', which its change data feed needs for itself: rename it, or switch \
-                 delta.enableChangeDataFeed off",
-                target.location,
-                field.name()
-            );
-            return Err(EngineError::invalid("delta-cdf", message));
+            return Err(crate::create::reserved_by_feed(target.location.as_str(), field.name()));
         }
         // Constraints were checked on the table's own rows.
         let with_type = |columns: &SchemaRef| -> SchemaRef {
