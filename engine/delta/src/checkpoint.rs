@@ -6,8 +6,9 @@ use delta_kernel::checkpoint::{CheckpointSpec, V2CheckpointConfig};
 use delta_kernel::table_features::TableFeature;
 use delta_kernel::table_properties::CheckpointPolicy;
 use lake_engine_base::{EngineError, Result};
-use object_store::ObjectStore;
+use lake_engine_stores::if_there;
 use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt};
 
 use super::expire::{is_due, remove_expired, remove_objects};
 use super::newest::{Mark, find};
@@ -70,6 +71,10 @@ fn due_by_size(version: i64, last: Option<(i64, i64)>) -> Option<i64> {
 async fn write_checked(snapshot: &Snapshot, version: i64) -> Result<()> {
     let root = snapshot.stores().rooted(snapshot.location())?;
     let entry = find(root.as_ref(), version).await?;
+    if snapshot.location().scheme() == "file" {
+        // Hadoop's checksum of the old hint would make the new one unreadable for Spark.
+        if_there(root.delete(&Path::from("_delta_log/._last_checkpoint.crc")).await)?;
+    }
     write(snapshot, version).await?;
     keep_if_same(root.as_ref(), version, entry).await
 }

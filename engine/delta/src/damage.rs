@@ -71,8 +71,14 @@ async fn find(root: &dyn ObjectStore) -> lake_engine_base::Result<Option<String>
         if body.trim_ascii().is_empty() {
             return Ok(Some(format!("its log is damaged: '{}' is empty", file.location)));
         }
-        if let Err(error) = log::parse(&body) {
-            return Ok(Some(format!("its log is damaged: '{}' {error}", file.location)));
+        let metadata = match log::parse(&body) {
+            Ok(entry) => entry.metadata,
+            Err(error) => return Ok(Some(format!("its log is damaged: '{}' {error}", file.location))),
+        };
+        let is_missing =
+            |key: &&str| metadata.as_ref().is_some_and(|found| found.get(*key).is_none_or(serde_json::Value::is_null));
+        if let Some(key) = ["schemaString", "id", "format", "partitionColumns"].into_iter().find(is_missing) {
+            return Ok(Some(format!("its log is damaged: the metadata in '{}' has no {key}", file.location)));
         }
     }
     Ok(None)
