@@ -57,6 +57,8 @@ pub enum Reads {
 
 /// The operation of a commit after which the table has the same rows in other files: who reads only new rows finds none.
 pub const COMPACTION: &str = "OPTIMIZE";
+/// The operation of a commit that brings back an older version.
+pub const RESTORE: &str = "RESTORE";
 /// The parameter that says the same of another operation, with the value `false`.
 pub const DATA_CHANGE: &str = "dataChange";
 
@@ -121,7 +123,7 @@ impl Change {
     }
 
     /// Whether it depends on no row of the table and leaves all of them.
-    pub(super) fn is_blind(&self) -> bool {
+    pub fn is_blind(&self) -> bool {
         matches!((&self.removes, &self.reads), (Removes::Nothing, Reads::Nothing))
     }
 

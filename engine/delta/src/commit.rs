@@ -15,7 +15,7 @@ use lake_proto::ErrorClass;
 use object_store::ObjectStore;
 use serde_json::{Value, json};
 
-use super::change::{Change, Reads, Removes};
+use super::change::{Change, RESTORE, Reads, Removes};
 use super::columns::Mapping;
 use super::conflict::{Conflict, Intent, Winner, check};
 use super::create::warn_of_names;
@@ -206,7 +206,14 @@ impl<'a> Attempt<'a> {
             changes_protocol: entry.changes_protocol,
             app_ids: entry.txns.iter().map(|txn| txn.app_id.clone()).collect(),
         };
-        check(&self.intent, &winner).map_err(|conflict: Conflict| self.conflict(version, &conflict.to_string()))
+        check(&self.intent, &winner).map_err(|conflict: Conflict| self.conflict(version, &conflict.to_string()))?;
+        let change = &self.request.change;
+        // A commit that removes no file has no other way to notice a DELETE. A RESTORE is repeated in that case.
+        let is_insert = self.intent.removes.is_empty() && change.operation != RESTORE;
+        if is_insert && matches!(change.reads, Reads::Everything) && entry.changes_rows() {
+            return Err(self.conflict(version, "rows that it has read were deleted"));
+        }
+        Ok(())
     }
 
     fn reads_any(&self, adds: &[Add]) -> Result<bool> {

@@ -94,6 +94,8 @@ struct Inner {
     reshaping: Option<Reshaping>,
     /// Its log is known to have no files and no transactions, so that it is not read for them.
     is_blank: bool,
+    /// It was opened by its number, not as the newest version.
+    is_time_travel: bool,
     files: OnceCell<Arc<[LiveFile]>>,
     /// Of these files.
     statistics: KnownStatistics,
@@ -243,6 +245,7 @@ impl Snapshot {
             partition_by,
             reshaping: None,
             is_blank: false,
+            is_time_travel: false,
             files: OnceCell::new(),
             statistics: KnownStatistics::default(),
         };

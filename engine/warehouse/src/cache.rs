@@ -21,7 +21,8 @@ use lake_engine_tables::catalog::Edit;
 use lake_job::{Language, TableName};
 use parking_lot::Mutex;
 
-use self::rows::{CachedTable, RowSlot};
+pub(crate) use self::rows::CachedTable;
+use self::rows::RowSlot;
 use super::names::Names;
 use super::session::Session;
 use super::statement::Asked;

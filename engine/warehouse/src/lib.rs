@@ -50,6 +50,7 @@ mod locations;
 mod mistakes;
 mod names;
 mod older;
+mod own_reads;
 mod parameters;
 mod parts;
 mod placement;

@@ -18,6 +18,7 @@ use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::{Query, Statement};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::{EngineError, Result, titles};
+use lake_engine_delta::CONFLICT;
 use lake_engine_session::operators;
 use lake_engine_session::planning::{self, physical_plan};
 use lake_engine_tables::catalog::{User, View};
@@ -273,6 +274,18 @@ impl Session {
         if let Asked::Write { name, query, write } = prepared.asked.as_ref() {
             return Box::pin(self.save_rows(&prepared.asked, name, query, write)).await;
         }
+        let is_write = matches!(*prepared.asked, Asked::MoreRows { .. } | Asked::NewTable { .. });
+        let mut attempt = 0;
+        loop {
+            attempt += 1;
+            match Box::pin(self.plan_and_run(prepared, parameters.clone(), watch)).await {
+                Err(error) if is_write && error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
+                answer => return answer,
+            }
+        }
+    }
+
+    async fn plan_and_run(&self, prepared: &Prepared, parameters: Vec<ScalarValue>, watch: &Watch) -> Result<Answer> {
         let planned = match prepared.asked.query() {
             Some(query) => {
                 let mut planned = Box::pin(self.planned(&prepared.asked, query)).await?;

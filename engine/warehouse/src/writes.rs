@@ -22,7 +22,7 @@ use datafusion::sql::sqlparser::ast::Query;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::TableDefinition;
 use lake_engine_delta::{
-    CONFLICT, Change, CommitRequest, DeltaTable, LiveFile, NewTable, Removes, Snapshot, WriteSpec, Written, commit,
+    CONFLICT, Change, CommitRequest, DeltaTable, LiveFile, NewTable, Reads, Snapshot, WriteSpec, Written, commit,
     table_schema,
 };
 use lake_engine_session::planning::{self, physical_plan};
@@ -38,6 +38,7 @@ pub(crate) use self::save::inserted;
 pub(crate) use self::settings::is_applied;
 pub use self::settings::parse_transaction;
 use super::mistakes;
+use super::own_reads::reads_target;
 use super::placement::Placement;
 use super::session::Session;
 use super::transaction::Sight;
@@ -276,6 +277,7 @@ impl Writing<'_> {
         plan: &LogicalPlan,
         columns: &Schema,
     ) -> Result<(Target, Uncommitted)> {
+        let is_read = found.as_ref().map_or(Ok(false), |table| reads_target(plan, table))?;
         self.session.warehouse.stores.probe(location).await?;
         if found.is_none() {
             for (key, value) in self.session.default_properties()? {
@@ -292,7 +294,10 @@ impl Writing<'_> {
         }
         let writer = self.writer(self.session.with_file_options(spec, self.options)?, moment, &runner);
         let rows = Rows { query: plan, plan: physical, checks };
-        let rows = Box::pin(write::mode(&step).write(rows, &target, &writer)).await?;
+        let mut rows = Box::pin(write::mode(&step).write(rows, &target, &writer)).await?;
+        if is_read {
+            rows.change.reads = Reads::Everything;
+        }
         Ok((target, rows))
     }
 
@@ -323,14 +328,14 @@ impl Writing<'_> {
     }
 }
 
-/// Commits what was written on top of `base`. Rows that are only added go on top of whatever others have added meanwhile.
+/// Commits what was written on top of `base`. A blind append goes on top of whatever others have added meanwhile.
 ///
 /// # Errors
 /// As [`commit`].
 pub(super) async fn commit_rows(session: &Session, mut base: Snapshot, rows: &Uncommitted) -> Result<()> {
     let (warehouse, stores) = (&session.warehouse, &session.warehouse.stores);
     // A newer version of the table would not have its new shape.
-    let is_added = matches!(rows.change.removes, Removes::Nothing) && !base.is_reshaped();
+    let is_added = rows.change.is_blind() && !base.is_reshaped();
     for attempt in 1.. {
         let last = base.txn_version(TRANSACTION).await?.unwrap_or(0);
         match commit(stores, &base, commit_request(session, rows, last)).await {

@@ -116,6 +116,19 @@ impl DeltaTableProvider {
         }
     }
 
+    /// The root of its files.
+    pub const fn location(&self) -> &Url {
+        &self.location
+    }
+
+    /// The version whose files it reads, if it reads all of them.
+    pub const fn snapshot(&self) -> Option<&Snapshot> {
+        match &self.files {
+            Files::OfTable(snapshot) | Files::WithFileColumns(snapshot) => Some(snapshot),
+            Files::These(_) => None,
+        }
+    }
+
     async fn files(&self) -> lake_engine_base::Result<Arc<[LiveFile]>> {
         match &self.files {
             Files::OfTable(snapshot) => snapshot.live_files().await,

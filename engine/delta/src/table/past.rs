@@ -32,9 +32,17 @@ impl Snapshot {
             .map_err(|_| EngineError::internal(format!("table '{}' has no version {version}", known.location)))?;
         let root = known.stores.rooted(&known.location)?;
         match Box::pin(super::fallback::open(&known.log, root.as_ref(), Some(wanted))).await {
-            Ok(opened) => Self::new(known.stores.clone(), known.location.clone(), known.log.clone(), opened),
+            Ok(opened) => {
+                let older = Self::new(known.stores.clone(), known.location.clone(), known.log.clone(), opened)?;
+                Ok(Self { inner: Arc::new(Inner { is_time_travel: true, ..Arc::unwrap_or_clone(older.inner) }) })
+            }
             Err(error) => Err(self.read_error(error).await),
         }
+    }
+
+    /// Whether [`Self::as_of`] has opened it.
+    pub fn is_time_travel(&self) -> bool {
+        self.inner.is_time_travel
     }
 
     /// This version with the columns, partitions and properties that the table had `then`, which the next commit on top of it

@@ -35,11 +35,11 @@ pub(super) type RowSlot = OnceCell<CachedTable>;
 
 /// A cached query in the plan of another.
 #[derive(Clone)]
-pub(super) struct CachedTable {
+pub(crate) struct CachedTable {
     /// The stored rows, or while they are pending their query.
     rows: Arc<dyn TableProvider>,
     /// The folders of the Delta tables that they come from.
-    pub(super) tables: BTreeSet<String>,
+    pub(crate) tables: BTreeSet<String>,
     pending: Option<(Arc<RowSlot>, Arc<RuntimeEnv>)>,
 }
 
