@@ -15,7 +15,7 @@ use object_store::path::Path;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-use super::change::{Change, Reads, Removes};
+use super::change::{Change, RESTORE, Reads, Removes};
 use super::commit::{CONFLICT, CommitRequest};
 use super::files::{FileKey, LiveFile};
 use super::ledger::{add_again, objects};
@@ -86,7 +86,7 @@ impl Back {
             let message = format!("table '{}' is append-only: it cannot lose rows by going back", table.location());
             return Err(EngineError::invalid("delta-append-only", message));
         }
-        let states = states(table, &before).await?;
+        let states = changed_states(table, &before).await?;
         refuse_incomplete(&before, &adds, &states).await?;
         let removed = removes.len();
         let change = Change {
@@ -94,7 +94,7 @@ impl Back {
             // Whatever is added meanwhile would stay.
             reads: Reads::Everything,
             is_copying: true,
-            operation: "RESTORE",
+            operation: RESTORE,
             parameters: vec![("version", self.to.to_string())],
             ..Change::append()
         };
@@ -206,7 +206,10 @@ pub async fn difference(table: &Snapshot, before: &Snapshot) -> Result<(Vec<Live
 }
 
 /// What steps had remembered then, where it is something else now. Numbers of runs are none of it.
-async fn states(table: &Snapshot, before: &Snapshot) -> Result<Vec<(String, i64)>> {
+///
+/// # Errors
+/// The store's class.
+pub async fn changed_states(table: &Snapshot, before: &Snapshot) -> Result<Vec<(String, i64)>> {
     let (now, then) = (table.transactions().await?, before.transactions().await?);
     let is_state = |id: &str| is_cursor(id) || folder_of(id).is_some();
     let changed = now.into_iter().filter_map(|(id, number)| {
@@ -216,9 +219,10 @@ async fn states(table: &Snapshot, before: &Snapshot) -> Result<Vec<(String, i64)
     Ok(changed.collect())
 }
 
-/// Whether the transaction itself says what was read, `lake/<job>/<table>/from/<name>/<id>`. A job may be called `from`, too.
+/// Whether the transaction itself says what was read, as `lake/<job>/<table>/from/<name>/<id>` does, or how late its events were.
+/// A job may be called `from`, too.
 fn is_cursor(id: &str) -> bool {
-    id.split('/').nth(3) == Some("from")
+    id.starts_with("lake/") && matches!(id.split('/').nth(3), Some("from" | "watermark" | "newest"))
 }
 
 /// Refuses a version of which something is gone.

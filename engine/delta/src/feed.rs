@@ -17,6 +17,7 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use serde_json::Value;
 
+use super::ancestry::{Ancestry, ancestry};
 use super::changed::changed_at_ms;
 use super::columns::Columns;
 use super::files::{FileKey, LiveFile};
@@ -93,7 +94,7 @@ impl Feed {
     /// # Errors
     /// The store's class; `internal` for a damaged entry.
     pub async fn after(table: &Snapshot, since: i64, since_ms: i64) -> Result<Result<Self, Obstacle>> {
-        let Some(entries) = entries(table, since).await? else { return Ok(Err(Obstacle::Gone)) };
+        let Some(entries) = unapplied(table, since).await? else { return Ok(Err(Obstacle::Gone)) };
         let mut has_feed = is_true(table.properties(), ENABLED);
         if entries.iter().any(|(_, entry)| entry.metadata.is_some()) {
             let before = match Box::pin(table.as_of(since)).await {
@@ -149,7 +150,8 @@ impl Feed {
             return Ok(Ok(()));
         }
         for file in entry.removes.iter().filter(|file| file.data_change) {
-            if !has_feed {
+            // A RESTORE writes no change files in any table.
+            if !has_feed && entry.restore.is_none() {
                 return Ok(Err(Obstacle::NoFeed { version }));
             }
             let Some(file) = of_remove(file) else { return Ok(Err(Obstacle::Gone)) };
@@ -194,6 +196,19 @@ impl Feed {
         }
         Ok(true)
     }
+}
+
+/// The commits that bring a reader at version `since` up to date. One that has applied what was taken back needs the RESTORE, too.
+async fn unapplied(table: &Snapshot, since: i64) -> Result<Option<Vec<(i64, Entry)>>> {
+    let (restore, unread) = match ancestry(table, since).await? {
+        Some(Ancestry { unread, reverted_by: None }) => return Ok(Some(unread)),
+        Some(Ancestry { unread, reverted_by: Some(restore) }) => (restore, unread),
+        None => (table.version(), Vec::new()),
+    };
+    let Some(mut all) = entries(table, since).await? else { return Ok(None) };
+    all.retain(|(version, _)| *version <= restore);
+    all.extend(unread.into_iter().filter(|(version, _)| *version > restore));
+    Ok(Some(all))
 }
 
 /// A file of the change data feed.

@@ -20,10 +20,11 @@
 //! of a log are good for, and `expire` removes those that are good for nothing. `clustered` says which columns files may be
 //! clustered by. `pins` has the versions that are kept under a name. `mentions` reads an entry line by line, and
 //! `readable` finds by entries how far back a table can be read. `definition` is a table as CREATE and ALTER describe it. [`adopt`] converts and clones, and [`manifest`] lists the
-//! data files for readers that know no log.
+//! data files for readers that know no log. `ancestry` leaves out the commits that a RESTORE has taken back.
 
 pub mod adopt;
 mod after;
+mod ancestry;
 mod back;
 pub mod change;
 mod changed;
@@ -75,7 +76,8 @@ mod wire;
 pub mod write;
 
 pub use after::{Size, Stays, history, size_after};
-pub use back::{Back, difference, written_since};
+pub use ancestry::restored_version;
+pub use back::{Back, changed_states, difference, written_since};
 pub use change::{Change, Reads, Removes};
 pub use changed::{changed_at_ms, last_change};
 pub use checkpoint::{checkpoint_if_due, wants_checkpoint};

@@ -19,6 +19,7 @@ use object_store::{GetOptions, GetRange, ObjectMeta, ObjectStore, ObjectStoreExt
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
+use super::change::RESTORE;
 use super::damage::DAMAGED;
 use super::files::FileKey;
 use super::table::Snapshot;
@@ -49,6 +50,8 @@ pub(super) struct Entry {
     pub(super) changes_protocol: bool,
     pub(super) commit_id: Option<String>,
     pub(super) is_fence: bool,
+    /// Set for a RESTORE, by whichever program.
+    pub(super) restore: Option<Restore>,
     /// What the writer tells of its commit, by Spark's names.
     pub(super) metrics: BTreeMap<String, u64>,
     /// When it was made, in tables whose log says so itself.
@@ -57,6 +60,23 @@ pub(super) struct Entry {
     pub(super) written_at_ms: Option<i64>,
     /// The highest number of a row so far, when it gives out some.
     pub(super) highest_row_id: Option<i64>,
+}
+
+/// What a RESTORE says of itself.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Restore {
+    /// `None` when it names a timestamp.
+    pub(super) target: Option<i64>,
+    pub(super) read_version: Option<i64>,
+}
+
+impl Restore {
+    fn from_commit_info(info: &Value) -> Option<Self> {
+        let number =
+            |path: &str| info.pointer(path).and_then(|value| value.as_i64().or_else(|| value.as_str()?.parse().ok()));
+        (info.get("operation")?.as_str()? == RESTORE)
+            .then(|| Self { target: number("/operationParameters/version"), read_version: number("/readVersion") })
+    }
 }
 
 impl Entry {
@@ -176,6 +196,7 @@ impl Entry {
             "commitInfo" => {
                 self.commit_id = value.get(COMMIT_ID).and_then(Value::as_str).map(str::to_owned);
                 self.is_fence = value.get("operation").and_then(Value::as_str) == Some(FENCE);
+                self.restore = Restore::from_commit_info(&value);
                 self.metrics = value.get("operationMetrics").map(metrics).unwrap_or_default();
                 self.timestamp_ms = value.get("inCommitTimestamp").and_then(Value::as_i64);
                 self.written_at_ms = value.get("timestamp").and_then(Value::as_i64);

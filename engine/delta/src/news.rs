@@ -7,6 +7,7 @@ use lake_engine_base::Result;
 use lake_engine_stores::if_there;
 use object_store::ObjectStoreExt;
 
+use super::ancestry::{Ancestry, ancestry};
 use super::files::{FileKey, LiveFile};
 use super::log::{self, Entry};
 use super::paths::locate;
@@ -21,19 +22,21 @@ pub struct News {
     pub added: Vec<LiveFile>,
     /// The first version that changed or deleted rows.
     pub changed: Option<i64>,
+    /// A RESTORE that has taken back changes from before the version.
+    pub reverted_by: Option<i64>,
     /// All files that were taken out, also by compactions, which change no row.
     removed: BTreeSet<FileKey>,
 }
 
 /// What the commits after version `since` have done, up to the version of the snapshot; `None` when that cannot be found out
-/// any more: the log was cleaned up, or files that were compacted since are gone.
+/// any more: the log was cleaned up, or files that were compacted since are gone. Commits that were taken back do not count.
 ///
 /// # Errors
 /// The store's class; `internal` for a damaged entry.
 pub async fn news(table: &Snapshot, since: i64) -> Result<Option<News>> {
-    let Some(entries) = entries(table, since).await? else { return Ok(None) };
-    let mut news = News::default();
-    for (version, entry) in entries {
+    let Some(Ancestry { unread, reverted_by }) = ancestry(table, since).await? else { return Ok(None) };
+    let mut news = News { reverted_by, ..News::default() };
+    for (version, entry) in unread {
         news.follow(version, &entry)?;
     }
     let removed = news.added.iter().filter(|file| news.removed.contains(&file.key()));
@@ -64,6 +67,11 @@ impl News {
     /// Takes the next entry of the log.
     fn follow(&mut self, version: i64, entry: &Entry) -> Result<()> {
         self.removed.extend(entry.removed());
+        if entry.restore.is_some() {
+            // It equals no earlier version, so only its files say what it has taken back.
+            let reverted: BTreeSet<FileKey> = entry.removed().collect();
+            self.added.retain(|file| !reverted.contains(&file.key()));
+        }
         if entry.removes.iter().any(|file| file.data_change) {
             self.changed.get_or_insert(version);
             return Ok(());

@@ -178,6 +178,14 @@ async fn news_after(
     let Some(news) = news(table, after).await? else {
         return if has_place_to_begin { first(name, reader).await } else { Err(gone(name, after)) };
     };
+    if let (Some(version), OnChange::Fail) = (news.reverted_by, reader.streams.on_change) {
+        let message = format!(
+            "version {version} of table {name} has taken back rows that this step has already read: take back the run that read \
+             them with `lake table undo`, or run the job with --full-refresh; on_change = \"apply\" takes them back here too, \
+             also in the target of an export, and \"skip\" leaves them"
+        );
+        return Err(EngineError::new(ErrorClass::DataQuality, "rows-changed", message));
+    }
     match (news.changed, reader.streams.on_change) {
         (Some(version), OnChange::Fail) => {
             let message = format!(
