@@ -23,7 +23,7 @@ use super::files::LiveFile;
 use super::log::{COMMIT_ID, Draft, Entry, Put, Removal, Return, put, read};
 use super::newest::outdated;
 use super::table::Snapshot;
-use super::{short_lived, stats};
+use super::{receipts, short_lived, stats};
 
 /// How commits name their writer.
 pub(super) const ENGINE: &str = concat!("lake/", env!("CARGO_PKG_VERSION"));
@@ -171,8 +171,12 @@ impl<'a> Attempt<'a> {
             lake_proto::point::reached("commit-before-put");
             may_write()?;
             let entry = position.next(&self.draft, version, chrono::Utc::now().timestamp_millis())?;
-            match put(root, version, entry.encode()?).await {
-                Put::Written => return Ok(CommitOutcome::Committed(version)),
+            let body = entry.encode()?;
+            match put(root, version, body.clone()).await {
+                Put::Written => {
+                    receipts::issue(self.snapshot, version, body.len(), &self.id);
+                    return Ok(CommitOutcome::Committed(version));
+                }
                 Put::Exists => {}
                 Put::Doubtful(error) => {
                     doubts += 1;
@@ -192,6 +196,8 @@ impl<'a> Attempt<'a> {
     /// Our transaction in an entry means that the rows are in, unless it is a fence, which is there to keep them out.
     fn recognise(&self, version: i64, entry: &Entry) -> Option<CommitOutcome> {
         if entry.commit_id.as_deref() == Some(self.id.as_str()) {
+            // Without its size, a check reads the entry.
+            receipts::issue(self.snapshot, version, 0, &self.id);
             return Some(CommitOutcome::Committed(version));
         }
         let is_done = entry.has(&self.request.txn) && !entry.is_fence;
@@ -207,6 +213,9 @@ impl<'a> Attempt<'a> {
             app_ids: entry.txns.iter().map(|txn| txn.app_id.clone()).collect(),
         };
         check(&self.intent, &winner).map_err(|conflict: Conflict| self.conflict(version, &conflict.to_string()))?;
+        if entry.restore.is_some() && !self.request.states.is_empty() {
+            return Err(self.conflict(version, "the table was restored"));
+        }
         let change = &self.request.change;
         // A commit that removes no file has no other way to notice a DELETE. A RESTORE is repeated in that case.
         let is_insert = self.intent.removes.is_empty() && change.operation != RESTORE;

@@ -20,7 +20,8 @@
 //! of a log are good for, and `expire` removes those that are good for nothing. `clustered` says which columns files may be
 //! clustered by. `pins` has the versions that are kept under a name. `mentions` reads an entry line by line, and
 //! `readable` finds by entries how far back a table can be read. `definition` is a table as CREATE and ALTER describe it. [`adopt`] converts and clones, and [`manifest`] lists the
-//! data files for readers that know no log. `ancestry` leaves out the commits that a RESTORE has taken back.
+//! data files for readers that know no log. `ancestry` leaves out the commits that a RESTORE has taken back, and [`receipts`]
+//! finds those that another writer has overwritten.
 
 pub mod adopt;
 mod after;
@@ -61,6 +62,7 @@ mod position;
 pub mod protocol;
 mod read_versions;
 mod readable;
+pub mod receipts;
 mod rename;
 pub mod replace;
 mod replay;

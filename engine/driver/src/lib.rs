@@ -30,6 +30,7 @@ mod lineage;
 mod local;
 mod log;
 mod made_from;
+mod other_writers;
 mod program;
 mod progress;
 mod quarantine;

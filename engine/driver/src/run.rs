@@ -24,6 +24,7 @@ use tracing::Instrument;
 
 use super::inputs::{Planned, Planning};
 use super::lineage::{RunLineage, UnderWay};
+use super::other_writers::{TableChecks, open_target};
 use super::progress::Progress;
 use super::report::StepEvent;
 use super::upkeep::Beside;
@@ -62,6 +63,7 @@ pub(super) struct Run {
     pub(super) is_further: bool,
     /// Where work for tables goes that no round waits for, in a job that keeps running.
     pub(super) beside: Option<Arc<Beside>>,
+    pub(super) checks: Arc<TableChecks>,
     /// What steps leave to each other of the logs of databases. Further rounds of a `continuous` job also leave connections.
     pub(super) logs: Arc<wal::Kept>,
 }
@@ -137,6 +139,7 @@ impl Run {
             python: Python::Own,
             is_further: false,
             beside: None,
+            checks: Arc::default(),
             logs: Arc::new(wal::Kept::for_one_run()),
         }
     }
@@ -163,6 +166,7 @@ impl Run {
             identity,
             is_further,
             beside: self.beside.clone(),
+            checks: self.checks.clone(),
             logs: if keeps_logs { self.logs.clone() } else { Arc::new(wal::Kept::for_one_run()) },
         }
     }
@@ -340,6 +344,12 @@ impl Run {
                 // Its input may not exist, and that error would hide the cause.
                 refused.push(&table.name);
                 continue;
+            }
+            if !table.streams.reads.is_empty()
+                && let Err(error) = Box::pin(open_target(self, index, table)).await
+            {
+                // The plan or the step meets it again, and names its place.
+                tracing::debug!(table = %table.name, "positions were not checked before planning: {error}");
             }
             let planning = self.planning(&planned);
             let session = planning.session(local_config(1))?;

@@ -20,6 +20,7 @@ use tracing::Instrument;
 use url::Url;
 
 use super::made_from::MadeFrom;
+use super::other_writers::open_target;
 use super::report::StepEvent;
 use super::run::{Run, transaction};
 use super::{export, inputs, quarantine, query, record, spans, trained, upkeep};
@@ -59,7 +60,7 @@ async fn attempt(run: &Run, index: usize, table: &Table, is_new: &mut bool) -> R
     let transaction = transaction(&run.pipeline, table, run.identity.run_number);
     let step = Step { run, index, table, location, transaction, started: Instant::now() };
     step.report(StepEvent::Started);
-    let target = DeltaTable::open(&run.stores, &step.location).await?;
+    let target = Box::pin(open_target(run, index, table)).await?;
     *is_new = target.is_none();
     step.report(StepEvent::Opened { version: target.as_ref().map(Snapshot::version) });
     if let Some(target) = &target {
@@ -69,6 +70,9 @@ async fn attempt(run: &Run, index: usize, table: &Table, is_new: &mut bool) -> R
         finished?;
         if is_committed? {
             return Ok(step.skipped(target, target.version()).await);
+        }
+        if let Some(text) = Box::pin(run.checks.audit.check(target)).await? {
+            step.report(StepEvent::Noted { text: &text, is_warning: true });
         }
     }
     step.report(StepEvent::Needed);
@@ -214,6 +218,7 @@ impl Step<'_> {
         let outcome = commit_while(stores, &base, request, &|| commits.check()).await?;
         point::reached("driver-after-commit");
         if let CommitOutcome::Committed(version) = outcome {
+            self.run.checks.mark_consistent(&base, version);
             upkeep::checkpoint(self.run, &base, version).await;
         }
         Ok((base, outcome))

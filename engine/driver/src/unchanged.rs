@@ -8,13 +8,14 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use lake_engine_base::Result;
-use lake_engine_delta::{DeltaTable, Snapshot, pending};
+use lake_engine_delta::{Snapshot, pending};
 use lake_engine_stores::parse_url;
 use lake_job::{Pipeline, PostgresSource, Read, SourceInput, Start, Table};
 use lake_proto::StepState;
 use lake_proto::v1::StepRecord;
 use tracing::Instrument;
 
+use super::other_writers::open_target;
 use super::report::StepEvent;
 use super::run::{Run, transaction};
 use super::{freshness, inputs, record, spans};
@@ -64,7 +65,7 @@ fn follows_log(pipeline: &Pipeline, table: &Table) -> bool {
 async fn step(run: &Run, index: usize, table: &Table) -> Result<Option<StepRecord>> {
     let started = Instant::now();
     let location = parse_url(&table.location)?;
-    let Some(target) = DeltaTable::open(&run.stores, &location).await? else { return Ok(None) };
+    let Some(target) = Box::pin(open_target(run, index, table)).await? else { return Ok(None) };
     // An earlier attempt of the run may have committed it, which is another thing to tell.
     if table.streams.start != Start::Last
         || target.has_committed(&transaction(&run.pipeline, table, run.identity.run_number)).await?

@@ -8,6 +8,7 @@
 //! Never here: the Delta protocol, the order of steps, statements.
 
 pub mod catalog;
+pub mod log_audit;
 pub mod maintain;
 pub mod pending_commits;
 #[cfg(test)]

@@ -19,6 +19,7 @@ use lake_engine_session::session::{builder, local_config, runtime, spark_at};
 use lake_engine_sql::overflow;
 use lake_engine_stores::{Profiles, RetryLimit, Stores, parse_url};
 use lake_engine_tables::catalog::{Found, Grants, Objects, Outside, Right, Stored, Tables, User};
+use lake_engine_tables::log_audit::LogAudit;
 use lake_job::{Language, Pipeline, SENSITIVE, TableName};
 use tokio::sync::Mutex;
 use url::Url;
@@ -49,6 +50,7 @@ pub struct Warehouse {
     answers: OnceLock<Arc<Answers>>,
     pub(super) journal: Journal,
     pub(super) beside: Beside,
+    pub(super) audit: LogAudit,
     pub(super) program: Arc<ProgramState>,
     listed: Mutex<Option<Listed>>,
     is_private: AtomicBool,
@@ -125,6 +127,7 @@ impl Warehouse {
             answers,
             journal,
             beside,
+            audit: LogAudit::default(),
             program: Arc::default(),
             listed,
             is_private: AtomicBool::default(),

@@ -334,6 +334,9 @@ impl Writing<'_> {
 /// As [`commit`].
 pub(super) async fn commit_rows(session: &Session, mut base: Snapshot, rows: &Uncommitted) -> Result<()> {
     let (warehouse, stores) = (&session.warehouse, &session.warehouse.stores);
+    if let Some(warning) = Box::pin(warehouse.audit.check(&base)).await? {
+        *session.warning.lock() = Some(warning);
+    }
     // A newer version of the table would not have its new shape.
     let is_added = rows.change.is_blind() && !base.is_reshaped();
     for attempt in 1.. {

@@ -4,8 +4,8 @@
 //! Rooms: `warehouse` (tables by their names), `list`, `show` and `history` (what there is), with `figures` (as text);
 //! `vacuum` (removing files that no version needs), `optimize` (merging small files), `restore` (going back to an earlier
 //! version), `diff` (what two versions differ in), `bisect` (which commit broke a condition), `undo` (taking back a run in all
-//! its tables), with `limits` (of queries); `pins` (versions that are kept under a name), `notes` (commits without files).
-//! Never here: jobs and their steps.
+//! its tables), with `limits` (of queries); `pins` (versions that are kept under a name), `notes` (commits without files),
+//! `rewind` (after a RESTORE of another program). Never here: jobs and their steps.
 
 pub mod bisect;
 pub mod diff;
@@ -17,6 +17,7 @@ mod notes;
 pub mod optimize;
 pub mod pins;
 pub mod restore;
+pub mod rewind;
 pub mod show;
 pub mod undo;
 pub mod vacuum;
