@@ -20,6 +20,7 @@ use lake_engine_base::EngineError;
 use lake_engine_warehouse::{Answer, SaveMode, TableWrite, show_intervals};
 use lake_proto::v1::RowChanges;
 use lake_proto::{ErrorClass, Fault};
+use lake_spark_proto::command::CommandType;
 use lake_spark_proto::execute_plan_response::ResponseType;
 use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePlanResponse};
 
@@ -70,8 +71,8 @@ impl From<Rows> for Found {
 pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<Bytes>) -> Result<(), Fault> {
     let work = understood(client, plan::work, plan.as_ref()).await?;
     if client.is_in_doubt(&operation.id) && is_change(&work) {
-        let message = "the gateway went away while this change was on its way, and may have made it: look at the table, and run \
-                       it again if it is not there";
+        let message = "the gateway was out of reach while this change was on its way, and may have made it: look at the table, and \
+                       run it again if it is not there";
         return Err(Fault::new(ErrorClass::Unavailable, "spark-in-doubt", message));
     }
     match work {
@@ -150,7 +151,8 @@ pub(super) async fn note(client: &Client, operation: &Operation, plan: Option<By
 /// Whether it may change what others see, so that it must not be done twice.
 fn is_change(work: &Work) -> bool {
     match work {
-        Work::Save(_) | Work::Frame(Frame { source: Source::Change(_), .. }) => true,
+        Work::Stream(command) => matches!(**command, CommandType::WriteStreamOperationStart(_)),
+        Work::Pipeline(_) | Work::Save(_) | Work::Frame(Frame { source: Source::Change(_), .. }) => true,
         Work::Sql { text, .. }
         | Work::Frame(Frame { source: Source::Statement(text) | Source::Query(Query { text, .. }), .. }) => {
             match read(text) {

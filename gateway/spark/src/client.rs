@@ -11,7 +11,7 @@ mod restarts;
 mod views;
 mod warnings;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -75,8 +75,10 @@ pub(super) struct Client {
     tables: Mutex<BTreeMap<String, String>>,
     /// What was not restored, until the client has learnt it.
     lost: Mutex<Vec<String>>,
-    /// Operations that the session may have run before it was restored.
-    in_doubt: Mutex<BTreeSet<String>>,
+    /// Operations that the session may have run and does not know any more, the oldest first.
+    in_doubt: Mutex<VecDeque<String>>,
+    /// Whether it has given up an operation whose client was away.
+    has_abandoned: AtomicBool,
     named_functions: Mutex<BTreeMap<String, Lent>>,
     pub(super) persisted: Mutex<BTreeMap<FrameKey, PersistedFrame>>,
     /// What the program has said of its pipeline.
@@ -121,6 +123,7 @@ impl Client {
             tables: Mutex::default(),
             lost: Mutex::default(),
             in_doubt: Mutex::default(),
+            has_abandoned: AtomicBool::new(false),
             named_functions: Mutex::default(),
             persisted: Mutex::default(),
             pipeline: Mutex::default(),
@@ -316,6 +319,8 @@ impl Client {
         self.operations().retain(|_, operation| {
             let is_abandoned = operation.is_abandoned();
             if is_abandoned {
+                self.has_abandoned.store(true, Ordering::Relaxed);
+                self.mark_in_doubt(&operation.id);
                 operation.stopped.cancel();
             }
             !is_abandoned

@@ -21,6 +21,8 @@ use super::problem::unknown_handle;
 
 /// Responses that wait for the client. Beyond it the query waits, too.
 const MOST_BYTES: usize = 10 << 20;
+/// Responses that were sent and not released, for a client that reattaches. Beyond it the oldest go.
+const MAX_SENT_BYTES: usize = 16 << 20;
 /// Without a reader for so long, an operation ends: its client is gone.
 const ABANDONED: Duration = Duration::from_secs(300);
 
@@ -44,7 +46,10 @@ struct Kept {
     responses: VecDeque<ExecutePlanResponse>,
     /// Number of the first response that is kept; they count from 0.
     first: usize,
-    bytes: usize,
+    /// Number of the first response that no reader has got.
+    unsent: usize,
+    unsent_bytes: usize,
+    sent_bytes: usize,
     /// How it ended.
     end: Option<Result<(), Status>>,
     readers: usize,
@@ -64,7 +69,16 @@ impl Operation {
         stopped: CancellationToken,
     ) -> Arc<Self> {
         let responses = VecDeque::new();
-        let kept = Kept { responses, first: 0, bytes: 0, end: None, readers: 0, used: Instant::now() };
+        let kept = Kept {
+            responses,
+            first: 0,
+            unsent: 0,
+            unsent_bytes: 0,
+            sent_bytes: 0,
+            end: None,
+            readers: 0,
+            used: Instant::now(),
+        };
         let (kept, changed) = (Mutex::new(kept), Notify::new());
         Arc::new(Self { id, tags, session_id, server_id, is_reattachable, kept, changed, stopped })
     }
@@ -75,7 +89,7 @@ impl Operation {
             let changed = self.changed.notified();
             tokio::pin!(changed);
             changed.as_mut().enable();
-            if self.kept.lock().bytes < MOST_BYTES {
+            if self.kept.lock().unsent_bytes < MOST_BYTES {
                 break;
             }
             changed.await;
@@ -89,7 +103,7 @@ impl Operation {
         response.server_side_session_id.clone_from(&self.server_id);
         response.operation_id.clone_from(&self.id);
         response.response_id = format!("{}_{}", self.id, kept.first + kept.responses.len());
-        kept.bytes += response.encoded_len();
+        kept.unsent_bytes += response.encoded_len();
         kept.responses.push_back(response);
         drop(kept);
         self.changed.notify_waiters();
@@ -115,8 +129,7 @@ impl Operation {
     ) -> Result<impl Stream<Item = Result<ExecutePlanResponse, Status>> + Send + use<>, Status> {
         let next = last.map_or(Some(0), |last| self.number(last).map(|last| last + 1));
         let next = next.filter(|next| *next >= self.kept.lock().first);
-        let next =
-            next.ok_or_else(|| unknown_handle("INVALID_HANDLE", "this response is not kept any more: run it again"))?;
+        let next = next.ok_or_else(not_kept)?;
         let reader = Reader::new(self.clone());
         Ok(unfold((reader, next, false), |(reader, next, is_over)| async move {
             if is_over {
@@ -143,7 +156,20 @@ impl Operation {
     fn next(&self, number: usize) -> Poll<Next> {
         let mut kept = self.kept.lock();
         let found = number.checked_sub(kept.first).and_then(|at| kept.responses.get(at)).cloned();
+        if number < kept.first {
+            return Poll::Ready(Some(Err(not_kept())));
+        }
         if let Some(response) = found {
+            if number == kept.unsent {
+                while kept.sent_bytes > MAX_SENT_BYTES && kept.first + 1 < number {
+                    let oldest = kept.first;
+                    self.forget(&mut kept, oldest);
+                }
+                kept.unsent += 1;
+                kept.unsent_bytes -= response.encoded_len();
+                kept.sent_bytes += response.encoded_len();
+                self.changed.notify_waiters();
+            }
             if !self.is_reattachable {
                 self.forget(&mut kept, number);
             }
@@ -167,8 +193,10 @@ impl Operation {
         while kept.first <= number
             && let Some(response) = kept.responses.pop_front()
         {
+            let bytes = if kept.first < kept.unsent { &mut kept.sent_bytes } else { &mut kept.unsent_bytes };
+            *bytes -= response.encoded_len();
             kept.first += 1;
-            kept.bytes = kept.bytes.saturating_sub(response.encoded_len());
+            kept.unsent = kept.unsent.max(kept.first);
         }
         self.changed.notify_waiters();
     }
@@ -187,6 +215,10 @@ impl Operation {
         let kept = self.kept.lock();
         kept.readers == 0 && kept.used.elapsed() > ABANDONED
     }
+}
+
+fn not_kept() -> Status {
+    unknown_handle("INVALID_HANDLE", "this response is not kept any more: run it again")
 }
 
 /// A connection that reads the responses.
@@ -249,7 +281,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_query_waits_for_a_client_that_does_not_release() {
+    async fn a_query_waits_for_a_client_that_does_not_read() {
         let operation = operation(true);
         operation.send(rows(MOST_BYTES)).await;
         let late = operation.send(rows(1));

@@ -16,7 +16,7 @@ use super::statement::DEFAULT;
 const INFO: &str = "type.googleapis.com/google.rpc.ErrorInfo";
 const DOMAIN: &str = "org.apache.spark";
 /// Message and details travel in headers, which clients bound to some thousand bytes.
-const MOST_LETTERS: usize = 1_000;
+const MAX_MESSAGE_BYTES: usize = 1_000;
 
 /// `google.rpc.Status`.
 #[derive(Clone, PartialEq, Message)]
@@ -65,8 +65,8 @@ pub(super) fn refusal(fault: &Fault) -> Status {
 
 fn status((exception, class, state): Thrown, message: &str) -> Status {
     let mut message = format!("[{class}] {message}");
-    if let Some((end, _)) = message.char_indices().nth(MOST_LETTERS) {
-        message.truncate(end);
+    if message.len() > MAX_MESSAGE_BYTES {
+        message.truncate(message.floor_char_boundary(MAX_MESSAGE_BYTES));
         message.push('…');
     }
     let classes = if exception.starts_with(DELTA_PACKAGE) { json!([exception, SPARK]) } else { json!([exception]) };

@@ -116,6 +116,8 @@ impl SparkConnectService for Service {
             (Some(operation), Some(Release::ReleaseUntil(until))) => operation.release(&until.response_id),
             (Some(operation), _) => {
                 operation.stopped.cancel();
+                // The network may still deliver a copy of its plan.
+                client.mark_in_doubt(&operation.id);
                 client.operations().remove(&operation.id);
             }
             (None, _) => {}

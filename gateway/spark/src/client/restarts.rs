@@ -1,5 +1,7 @@
 //! What a session keeps over a restart of the gateway, what it loses, and which operations are in doubt. Edge.
 
+use std::sync::atomic::Ordering;
+
 use lake_proto::{ErrorClass, Fault};
 
 use super::Client;
@@ -46,18 +48,22 @@ impl Client {
 
     /// The client has asked for an operation that is not here, and will send it again.
     pub(crate) fn miss(&self, operation: &str) {
-        if self.generation == 0 {
-            return;
+        if self.generation > 0 || self.has_abandoned.load(Ordering::Relaxed) {
+            self.mark_in_doubt(operation);
         }
-        let mut in_doubt = self.in_doubt.lock();
-        if in_doubt.len() >= MOST_IN_DOUBT {
-            in_doubt.pop_first();
-        }
-        in_doubt.insert(operation.to_owned());
     }
 
-    /// Whether the session may have run this operation before it was restored.
+    /// If a plan comes again under this id, it must change nothing.
+    pub(crate) fn mark_in_doubt(&self, operation: &str) {
+        let mut in_doubt = self.in_doubt.lock();
+        if in_doubt.len() >= MOST_IN_DOUBT {
+            in_doubt.pop_front();
+        }
+        in_doubt.push_back(operation.to_owned());
+    }
+
+    /// Whether the session may have run this operation before.
     pub(crate) fn is_in_doubt(&self, operation: &str) -> bool {
-        self.in_doubt.lock().contains(operation)
+        self.in_doubt.lock().iter().any(|known| known == operation)
     }
 }
