@@ -11,7 +11,7 @@ mod plan;
 use std::sync::Arc;
 
 use axum::extract::{Path, Query, Request, State};
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
@@ -69,7 +69,11 @@ impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
         let Self(fault) = self;
         let status = if fault.code == LOGIN { StatusCode::UNAUTHORIZED } else { status_of(fault.class) };
-        let kind = format!("{}/{}", fault.class, fault.code);
+        let kind = match (fault.class, fault.code.as_str()) {
+            (ErrorClass::NotFound, "schema") => "NoSuchNamespaceException".to_owned(),
+            (ErrorClass::NotFound, "table") => "NoSuchTableException".to_owned(),
+            (class, code) => format!("{class}/{code}"),
+        };
         let error = json!({"error": {"message": fault.message, "type": kind, "code": status.as_u16()}});
         (status, Json(error)).into_response()
     }
@@ -159,17 +163,23 @@ async fn scan(
     State(catalog): State<Arc<Catalog>>,
     Extension(user): Extension<User>,
     Path((schema, table)): Path<(String, String)>,
+    headers: HeaderMap,
     body: Bytes,
 ) -> Answer {
-    let scan: Scan =
+    let mut scan: Scan =
         serde_json::from_slice(&body).map_err(|error| refused(format!("the scan cannot be read: {error}")))?;
+    scan.has_numeric_times =
+        headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"PyIceberg/"));
     let snapshot = catalog.open(&schema, &table, user).await?;
     scan.check(snapshot.version(), snapshot.partition_columns())?;
     let mut tasks = Vec::new();
     for file in apart::files(&snapshot).await?.iter() {
         tasks.push(scan.task(&described(&snapshot, file)?)?);
     }
-    Ok(Json(json!({"status": "completed", "file-scan-tasks": tasks, "delete-files": [], "plan-tasks": []})))
+    let id = uuid::Uuid::new_v4().to_string();
+    Ok(Json(
+        json!({"status": "completed", "plan-id": id, "file-scan-tasks": tasks, "delete-files": [], "plan-tasks": []}),
+    ))
 }
 
 impl Catalog {
@@ -185,6 +195,9 @@ impl Catalog {
         let name = name(schema, table);
         // Only what is listed: a path is no name.
         let is_there = entries.iter().any(|entry| entry.kind == EntryKind::Table && entry.name == name);
+        if !is_there {
+            self.check_schema(schema).await?;
+        }
         let found = if is_there { apart::table(&self.warehouse, name, user).await? } else { None };
         let missing = || Fault::new(ErrorClass::NotFound, "table", format!("there is no table '{schema}.{table}'"));
         let snapshot = found.ok_or_else(missing)?;

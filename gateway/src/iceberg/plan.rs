@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use chrono::{DateTime, NaiveDate};
 use datafusion::common::ScalarValue;
 use lake_proto::Fault;
 use serde::Deserialize;
@@ -21,6 +22,9 @@ pub(super) struct Scan {
     /// Columns of the answer; all without.
     select: Option<Vec<String>>,
     filter: Option<Value>,
+    /// PyIceberg does not convert partition values, so it needs days and microseconds where the protocol has strings.
+    #[serde(skip)]
+    pub(super) has_numeric_times: bool,
 }
 
 /// A data file.
@@ -66,14 +70,17 @@ impl Scan {
     pub(super) fn task(&self, file: &File) -> Result<Value, Fault> {
         let mut partition = Vec::with_capacity(file.partition.len());
         for value in file.partition.iter().filter(|value| !value.is_null()) {
-            partition.push(json_of(value)?);
+            partition.push(match iso_time(value).filter(|_| !self.has_numeric_times) {
+                Some(time) => Value::String(time),
+                None => json_of(value)?,
+            });
         }
         let data_file = json!({
             "content": "data",
             "spec-id": spec_id(file.partition.iter().map(|value| !value.is_null())),
             "partition": partition,
             "file-path": file.path,
-            "file-format": "PARQUET",
+            "file-format": "parquet",
             "file-size-in-bytes": file.bytes,
             "record-count": file.rows,
         });
@@ -103,7 +110,18 @@ fn add_terms(filter: &Value, terms: &mut BTreeSet<String>) {
     }
 }
 
-/// Days and microseconds are numbers there.
+fn iso_time(value: &ScalarValue) -> Option<String> {
+    match value {
+        ScalarValue::Date32(Some(days)) => Some(NaiveDate::from_epoch_days(*days)?.to_string()),
+        ScalarValue::TimestampMicrosecond(Some(micros), zone) => {
+            let pattern = if zone.is_some() { "%FT%T%.6f+00:00" } else { "%FT%T%.6f" };
+            Some(DateTime::from_timestamp_micros(*micros)?.format(pattern).to_string())
+        }
+        _ => None,
+    }
+}
+
+/// With days and microseconds as numbers.
 fn json_of(value: &ScalarValue) -> Result<Value, Fault> {
     Ok(match value {
         ScalarValue::Boolean(Some(value)) => json!(value),
@@ -151,7 +169,10 @@ mod tests {
         let file = |partition| File { path: "file:///t/f.parquet".to_owned(), bytes: 9, rows: 2, partition };
         let days = file(vec![ScalarValue::Utf8(None), ScalarValue::Date32(Some(3))]);
         let task = scan("{}").task(&days).unwrap();
-        assert_eq!((&task["data-file"]["spec-id"], &task["data-file"]["partition"]), (&json!(2), &json!([3])));
+        assert_eq!(
+            (&task["data-file"]["spec-id"], &task["data-file"]["partition"]),
+            (&json!(2), &json!(["1970-01-04"]))
+        );
         assert_eq!(task.get("residual-filter"), None);
         let task = scan(r#"{"filter": {"type": "not-null", "term": "id"}}"#).task(&file(Vec::new())).unwrap();
         assert_eq!(task["residual-filter"]["term"], "id");
