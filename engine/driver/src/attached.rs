@@ -181,15 +181,18 @@ async fn run(
     let runner = Arc::new(runner.reading_by(to_workers));
     let keeps_running = pipeline.trigger.keeps_running();
     stop.pause(start.is_paused);
-    let mut run = Run::new(pipeline, identity, stores, runtime, runner, commits, progress).reported_to(catalogue);
+    let mut run =
+        Run::new(pipeline, identity, stores.clone(), runtime, runner, commits, progress).reported_to(catalogue);
     run.python = args.python.clone();
 
     let recorded = start.steps;
     let mut steps = Box::pin(async move {
-        match keeps_running {
-            true => Box::pin(rounds::execute(run, stop)).await,
-            false => Box::pin(run.execute(recorded)).await,
-        }
+        let records = match keeps_running {
+            true => Box::pin(rounds::execute(run, stop)).await?,
+            false => Box::pin(run.execute(recorded)).await?,
+        };
+        stores.cleaned_up().await;
+        Ok::<_, EngineError>(records)
     });
     let outcome = tokio::select! {
         outcome = &mut steps => outcome,

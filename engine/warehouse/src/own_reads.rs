@@ -1,5 +1,8 @@
 //! Whether a statement reads the table that it writes. Then it is no blind append, and commits of others conflict with it. Pure.
 
+use std::sync::Arc;
+
+use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::LogicalPlan;
@@ -15,7 +18,7 @@ use super::view::Behind;
 /// # Errors
 /// `conflict` when it was planned over an earlier version: the commit is only checked against those after `target`.
 pub(super) fn reads_target(plan: &LogicalPlan, target: &Snapshot) -> Result<bool> {
-    let mut providers = Vec::new();
+    let mut providers: Vec<Arc<dyn TableProvider>> = Vec::new();
     plan.apply_with_subqueries(|node| {
         if let LogicalPlan::TableScan(scan) = node {
             providers.extend(source_as_provider(&scan.source).ok());

@@ -36,6 +36,12 @@ pub(crate) async fn run(options: &TableOptions) -> u8 {
 
 async fn execute(options: &TableOptions) -> Result<(), Failed> {
     let warehouse = warehouse(options)?;
+    Box::pin(execute_verb(&warehouse, options)).await?;
+    warehouse.flush().await;
+    Ok(())
+}
+
+async fn execute_verb(warehouse: &Warehouse, options: &TableOptions) -> Result<(), Failed> {
     match &options.verb {
         Verb::Optimize { table, condition, cluster_by, target_size, master, total_executor_cores, dry_run } => {
             let wanted = OptimizeOptions {
@@ -51,37 +57,37 @@ async fn execute(options: &TableOptions) -> Result<(), Failed> {
             let done = match master.as_deref().filter(|_| !dry_run) {
                 Some(master) => {
                     let cluster = cluster(master, *total_executor_cores)?;
-                    Box::pin(maintain::optimize_on(cluster, &warehouse, &table, wanted, resources)).await?
+                    Box::pin(maintain::optimize_on(cluster, warehouse, &table, wanted, resources)).await?
                 }
-                None => Box::pin(maintain::optimize(&warehouse, &table, wanted, resources)).await?,
+                None => Box::pin(maintain::optimize(warehouse, &table, wanted, resources)).await?,
             };
             show(&done, options)?;
         }
         Verb::Diff { table, from, to, keys, examples, master, total_executor_cores } => {
             let directory = Directory::create(None)?;
-            let limits = limits(master.as_deref(), *total_executor_cores, &warehouse, &directory)?;
+            let limits = limits(master.as_deref(), *total_executor_cores, warehouse, &directory)?;
             let wanted = DiffOptions { from: *from, to: *to, keys: keys.clone(), examples: *examples, limits };
-            let found = maintain::diff(&warehouse, &place(table)?, &wanted).await;
+            let found = maintain::diff(warehouse, &place(table)?, &wanted).await;
             wanted.limits.close().await;
             show(&found?, options)?;
         }
         Verb::Bisect { table, condition, from, to, pages, master, total_executor_cores } => {
             let directory = Directory::create(None)?;
             let (condition, pages) = (condition.clone(), pages.clone());
-            let limits = limits(master.as_deref(), *total_executor_cores, &warehouse, &directory)?;
+            let limits = limits(master.as_deref(), *total_executor_cores, warehouse, &directory)?;
             let wanted = BisectOptions { condition, from: *from, to: *to, pages, report, limits };
-            let found = maintain::bisect(&warehouse, &place(table)?, &wanted).await;
+            let found = maintain::bisect(warehouse, &place(table)?, &wanted).await;
             wanted.limits.close().await;
             show(&found?, options)?;
         }
         Verb::Undo { run, dry_run, allow_loss } => {
             let wanted = UndoOptions { run: run.clone(), dry_run: *dry_run, allow_loss: *allow_loss };
-            show(&maintain::undo(&warehouse, &wanted).await?, options)?;
+            show(&maintain::undo(warehouse, &wanted).await?, options)?;
         }
         Verb::Restore { table, number, moment, pin, dry_run } => {
             let then = number.map(AsOf::Version).or(*moment).or(pin.map(AsOf::Pin));
             let then = then.ok_or_else(|| Fault::new(ErrorClass::InvalidJob, "usage", "name a version or a time"))?;
-            show(&maintain::restore(&warehouse, &place(table)?, then, *dry_run).await?, options)?;
+            show(&maintain::restore(warehouse, &place(table)?, then, *dry_run).await?, options)?;
         }
         Verb::Vacuum { table, retain, dry_run, allow_loss } => {
             let wanted = VacuumOptions {
@@ -91,24 +97,24 @@ async fn execute(options: &TableOptions) -> Result<(), Failed> {
                 allow_loss: *allow_loss,
                 report: Some(|files| say(format_args!("looked at {}", counted(files, "file")))),
             };
-            show(&maintain::vacuum(&warehouse, &place(table)?, wanted).await?, options)?;
+            show(&maintain::vacuum(warehouse, &place(table)?, wanted).await?, options)?;
         }
         Verb::Pin { table, name, then } => {
-            show(&Box::pin(maintain::pin(&warehouse, &place(table)?, *name, *then)).await?, options)?;
+            show(&Box::pin(maintain::pin(warehouse, &place(table)?, *name, *then)).await?, options)?;
         }
-        Verb::Pins { table } => show(&Box::pin(maintain::pins(&warehouse, &place(table)?)).await?, options)?,
+        Verb::Pins { table } => show(&Box::pin(maintain::pins(warehouse, &place(table)?)).await?, options)?,
         Verb::Unpin { table, name } => {
-            show(&Box::pin(maintain::unpin(&warehouse, &place(table)?, *name)).await?, options)?;
+            show(&Box::pin(maintain::unpin(warehouse, &place(table)?, *name)).await?, options)?;
         }
         Verb::List => {
             if let (None, Some(root)) = (&options.job, &options.warehouse) {
                 check_folder(root)?;
             }
-            show(&maintain::list(&warehouse).await?, options)?;
+            show(&maintain::list(warehouse).await?, options)?;
         }
-        Verb::Show { table } => show(&maintain::show(&warehouse, &place(table)?).await?, options)?,
+        Verb::Show { table } => show(&maintain::show(warehouse, &place(table)?).await?, options)?,
         Verb::History { table, limit } => {
-            show(&maintain::history(&warehouse, &place(table)?, *limit).await?, options)?;
+            show(&maintain::history(warehouse, &place(table)?, *limit).await?, options)?;
         }
     }
     Ok(())

@@ -63,7 +63,7 @@ pub async fn rewind(table: &Snapshot, step: &str, may_write: MayWrite<'_>) -> Re
 
 /// The last RESTORE up to version `end`, unless a rewind or a commit of the step has followed it.
 async fn last_restore(table: &Snapshot, step: &str, mut end: i64) -> Result<Option<Description>> {
-    let mut count = 1;
+    let mut count: i64 = 1;
     while end > 0 {
         let versions = (end - count + 1).max(1)..=end;
         let commits: Vec<_> = versions.rev().map(|version| describe(table, version)).collect();

@@ -32,6 +32,11 @@ impl fmt::Debug for Warehouse {
 }
 
 impl Warehouse {
+    /// Waits for what commits have left to write, before the process ends.
+    pub async fn flush(&self) {
+        self.tables.stores.cleaned_up().await;
+    }
+
     /// The tables below `root`, an absolute URL; stores are reached as the environment of this process says.
     ///
     /// # Errors
