@@ -190,8 +190,8 @@ struct Flags {
     #[arg(long, env = "LAKE_TOKEN_FILE", value_parser = str::parse::<PathBuf>, value_name = "FILE")]
     token_file: Option<PathBuf>,
     /// Python with pyarrow that runs the scripts of jobs, such as /opt/venv/bin/python; with pyspark-client and pandas also
-    /// the functions of PySpark programs. They can read and write what the worker's system user can [default: none are run]
-    #[arg(long, env = "LAKE_WORKER_PYTHON", value_name = "PATH")]
+    /// PySpark programs and their functions. They can read and write what the worker's system user can [default: none are run]
+    #[arg(long, env = "LAKE_WORKER_PYTHON", value_parser = str::parse::<PathBuf>, value_name = "PATH")]
     python: Option<PathBuf>,
     /// Log lines on stderr [default: text]
     #[arg(long, env = "LAKE_LOG_FORMAT")]
