@@ -53,7 +53,7 @@ class DataFrameReader(readwriter.DataFrameReader):
         options = {key: value for key, value in options.items() if key.lower() not in about_files}
         if any("\n" in record.rstrip("\n") for record in records):
             options["multiLine"] = True
-        with tempfile.TemporaryDirectory(prefix="lake-spark-records-") as folder:
+        with tempfile.TemporaryDirectory(prefix="records-", dir=self._client._sc._private_gateway.folder) as folder:
             path = os.path.join(folder, f"records.{kind}")
             with open(path, "w", encoding="utf-8") as file:
                 file.writelines(record + "\n" for record in records)
