@@ -6,7 +6,9 @@
 #
 # Works with BuildKit and with the legacy builder. With the latter, a step takes longer the larger the image is by then, so
 # the programs come last.
-ARG BASE=debian:bookworm-slim
+#
+# The base is made by python/Dockerfile. With debian:bookworm-slim the image has no Python.
+ARG BASE=lake-python:4.3
 ARG BINARIES=lake-binaries:latest
 
 FROM ${BINARIES} AS binaries

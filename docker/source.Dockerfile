@@ -2,6 +2,7 @@
 # root of the repository:
 #
 #   docker build -t lake-binaries -f docker/source.Dockerfile .
+#   docker build -t lake-python:4.3 docker/python
 #   docker build -t lake -f docker/Dockerfile docker
 #
 # Works with BuildKit and with the legacy builder.

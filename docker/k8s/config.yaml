@@ -22,6 +22,8 @@ data:
   LAKE_LOG_FORMAT: json
   # What jobs may use of the workers: these variables. Folders with files are named in LAKE_WORKER_ALLOW_LOCAL.
   LAKE_WORKER_ALLOW_SECRET: AWS_*,CRM_URL
+  # Runs scripts of jobs and PySpark programs, which can use all that is in a worker's pod.
+  #LAKE_WORKER_PYTHON: /opt/python/bin/python
   LAKE_CONF: warehouse.root=s3://lakehouse
   LAKE_GATEWAY_WAREHOUSE: s3://lakehouse
   LAKE_GATEWAY_MASTER: lake://master-0.master:7077,master-1.master:7077,master-2.master:7077

@@ -122,4 +122,22 @@ def crash(platform):
     expect("drivers after the crash", set(platform.drivers("customers")), known)
 
 
-ANYWHERE = [run_both, run_again, kill, crash]
+def check_visits(platform, root):
+    """What examples/pyspark/visits.py has written, once."""
+    rows, version = platform.table(f"{root}/by_page")
+    expect("visits by page", ({row["page"]: row["count"] for row in rows.to_pylist()}, version), ({0: 334, 1: 333, 2: 333}, 0))
+
+
+def run_python(platform):
+    """Spark's operator runs a PySpark program on a worker"""
+    airflow = platform.airflow
+    wait_for("the DAG spark_python", lambda: "spark_python" in airflow.dags())
+    before = set(platform.drivers("visits"))
+    airflow.unpause("spark_python")
+    airflow.trigger("spark_python", "once")
+    airflow.wait_for_success("spark_python", "once")
+    expect("states of its drivers", [platform.state(driver) for driver in set(platform.drivers("visits")) - before], ["FINISHED"])
+    check_visits(platform, "s3://lakehouse/visits")
+
+
+ANYWHERE = [run_python, run_both, run_again, kill, crash]

@@ -60,7 +60,9 @@ class Platform:
         self.postgres.sql("CREATE DATABASE airflow")
         self.start_store()
         os.environ["CRM_URL"] = self.postgres.url
-        self.cluster = self.stack.enter_context(Cluster(scratch / "cluster", workers=2, cores=1, memory="1g"))
+        # Spark's provider brings PySpark's client.
+        cluster = Cluster(scratch / "cluster", workers=2, cores=1, memory="1g", worker_options=["--python", self.python])
+        self.cluster = self.stack.enter_context(cluster)
         self.alerts = Alerts()
         self.start_airflow()
 

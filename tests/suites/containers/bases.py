@@ -8,8 +8,9 @@ from stack import ROOT, run
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "lake"
 # What these images are made of; the S3 server's is made of a program of this build, in seconds.
-RECIPES = ["build", "postgres.Dockerfile", "postgres-entrypoint"]
-KEPT = ["debian:bookworm-slim", "lake-local/postgres:latest"]
+RECIPES = ["build", "postgres.Dockerfile", "postgres-entrypoint", "../python/Dockerfile", "../python/requirements.txt"]
+PYTHON = "lake-python:4.3"
+KEPT = ["debian:bookworm-slim", "lake-local/postgres:latest", PYTHON]
 
 
 def has(image):

@@ -6,6 +6,7 @@ import subprocess
 import time
 
 import bases
+from both import check_visits
 from stack import MASTERS, PROJECT, ROOT, expect, run, wait_for
 
 CUSTOMERS = "/jobs/customers/job.toml"
@@ -20,6 +21,8 @@ CUSTOMERS_BY_COUNTRY = """
 # larger: nobody ships it, but it must not grow unseen either.
 IMAGE_LIMIT_MB = 250
 UNOPTIMISED_LIMIT_MB = 480
+# What Python and PySpark's client add to both.
+PYTHON_LIMIT_MB = 400
 # Steps one after another, each a join of some millions of pairs: long enough for something to happen in the middle. Programs
 # that are not optimised take as long for an eighth of the pairs.
 STEPS = 8
@@ -84,11 +87,18 @@ def build_images(stack):
     packages = {package["name"] for package in json.loads(bill)["packages"]}
     if not {"lake", "lake-master", "lake-worker", "lake-client", "datafusion", "deltalake-core", "tokio"} <= packages:
         raise SystemExit(f"the bill of materials lacks programs or their largest parts: it has {len(packages)} packages")
-    size = int(run("docker", "image", "inspect", "--format", "{{.Size}}", stack.environment["LAKE_IMAGE"]).stdout) / 1e6
+    python = megabytes(bases.PYTHON) - megabytes("debian:bookworm-slim")
+    if python > PYTHON_LIMIT_MB:
+        raise SystemExit(f"Python adds {python:.0f} MB to the image: expected at most {PYTHON_LIMIT_MB} MB")
+    size = megabytes(stack.environment["LAKE_IMAGE"]) - python
     limit = UNOPTIMISED_LIMIT_MB if stack.programs.name == "debug" else IMAGE_LIMIT_MB
     if size > limit:
-        raise SystemExit(f"the runtime image has {size:.0f} MB: expected at most {limit} MB\n{answer.stdout}")
+        raise SystemExit(f"the runtime image has {size:.0f} MB without Python: expected at most {limit} MB\n{answer.stdout}")
     return [f"bases {made:.0f} s", *answer.stdout.splitlines()[:-1]]
+
+
+def megabytes(image):
+    return int(run("docker", "image", "inspect", "--format", "{{.Size}}", image).stdout) / 1e6
 
 
 def come_up(stack):
@@ -105,6 +115,17 @@ def come_up(stack):
     yield f"idle memory of the core: {sum(idle.values()):.0f} MiB, of it masters and workers " \
           f"{sum(size for name, size in idle.items() if 'master' in name or 'worker' in name):.0f} MiB"
     check_customers(stack)
+
+
+def run_python(stack):
+    """spark-submit runs a PySpark program in the submitter's container, and on a worker"""
+    for mode in "client", "cluster":
+        done = run("docker", "exec", stack.container("submitter"), "spark-submit", "--deploy-mode", mode, "--name", mode,
+                   "--conf", "spark.standalone.submit.waitAppCompletion=true", "--conf", "spark.lake.clusterAbove=0",
+                   "/jobs/pyspark/visits.py", f"s3a://lakehouse/{mode}")
+        log = stack.submit("--logs", re.search(r"driver-[\d-]+", done.stderr)[0]).stdout if mode == "cluster" else done.stderr
+        expect(f"warnings in {mode} mode", [line for line in log.splitlines() if "WARN" in line], [])
+        check_visits(stack, f"s3://lakehouse/{mode}")
 
 
 def memory(stack):
