@@ -83,13 +83,20 @@ def test_scans_of_files_writes_and_merges_run_on_workers(connect, cluster, folde
         statement()
         processes.wait_for("a query on the workers", lambda before=before: queries(cluster, spark) > before, 10)
     assert totals(spark, table) == (101, 5050)
+    # Without a column of the series in the plan.
+    before = queries(cluster, spark)
+    assert orders.crossJoin(spark.range(7)).count() == 700
+    processes.wait_for("a query on the workers", lambda: queries(cluster, spark) > before, 10)
     application = spark.sparkContext.applicationId
+    assert spark.sparkContext.uiWebUrl == f"http://{cluster.http}/applications/{application}"
     spark.stop()
     assert cluster.ended(application)["state"] == "FINISHED" and "WARN" not in capfd.readouterr().err
     start, end = map(json.loads, (tmp_path / "lineage").read_text().splitlines())
     assert (start["eventType"], end["eventType"], end["job"]["name"]) == ("START", "COMPLETE", "orders")
     assert {found["name"] for found in end["inputs"]} == {str(source), str(table)}
     assert {found["name"] for found in end["outputs"]} == {str(table), str(tmp_path / "plain")}
+    edges = [(edge["from"], edge["to"]) for edge in cluster.get("/api/v1/lineage")["edges"] if edge["app_id"] == application]
+    assert sorted(edges) == sorted((source.as_uri(), output.as_uri()) for output in (table, tmp_path / "plain"))
 
 
 def test_paths_that_workers_may_not_open_are_used_by_the_program(connect, tmp_path, capfd):
@@ -126,6 +133,11 @@ def test_keys_go_to_workers_in_clear_only_on_request_and_into_no_file(connect, c
     log = capfd.readouterr().err
     assert ("sendKeysInClear" in log) != sends_keys and SECRET not in log
     assert subprocess.run(["grep", "-rqs", SECRET, cluster.folder, "s3"]).returncode != 0
+
+
+def test_cluster_mode_needs_a_worker_with_python(cluster, submit):
+    done = submit("--master", cluster.url, "--deploy-mode", "cluster", "print(1)\n")
+    assert done.returncode == 2 and "--python" in done.stderr
 
 
 def test_namesakes_run_at_once_and_end_by_exit_code_or_kill(connect, cluster, submit):

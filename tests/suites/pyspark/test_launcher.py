@@ -79,8 +79,40 @@ def test_the_package_is_unpacked_without_a_home_and_mended(launched, tmp_path):
         launched("job.py", **homeless)
 
 
+def test_a_cache_below_a_folder_that_others_can_change_is_not_used(launched, tmp_path):
+    (tmp_path / "open/cache").mkdir(parents=True)
+    (tmp_path / "link").symlink_to("open/cache")
+
+    def is_used():
+        return launched("job.py", XDG_CACHE_HOME=str(tmp_path / "link"), TMPDIR=str(tmp_path))["package"].parent.name == "spark"
+
+    for mode, expected in (0o777, False), (0o1777, True), (0o755, True):
+        (tmp_path / "open").chmod(mode)
+        assert is_used() == expected, oct(mode)
+    if os.getuid() == 0:
+        os.chown(tmp_path / "open", 4242, -1)
+        assert not is_used()
+
+
+def test_a_killed_program_leaves_neither_its_files_nor_the_rows_of_an_rdd(submit, tmp_path):
+    (temporary := tmp_path / "tmp").mkdir()
+    done = submit("""
+        import os
+        from pyspark import SparkFiles
+        from pyspark.sql import SparkSession
+        spark = SparkSession.builder.getOrCreate()
+        print(SparkFiles.getRootDirectory())
+        type(spark.range(1)).localCheckpoint = lambda _: os.kill(os.getpid(), 9)
+        spark.read.json(spark.sparkContext.parallelize(['{"a": 1}']))
+    """, env={"TMPDIR": str(temporary)})
+    assert done.returncode == -9 and done.stdout.startswith(str(temporary)), done.stderr
+    wait_for("an empty folder", lambda: not list(temporary.iterdir()), 20)
+
+
 @pytest.mark.parametrize(("line", "code", "message"), [
-    ("--master spark://127.0.0.1:1 --deploy-mode cluster job.py", 2, "--deploy-mode client"),
+    ("--master spark://127.0.0.1:1 --deploy-mode cluster --py-files . job.py", 2, "ZIP file"),
+    ("--master spark://127.0.0.1:1 --deploy-mode cluster --files job.py#a/b job.py", 2, "without a folder"),
+    ("--no-wait job.py", 2, "--deploy-mode cluster"),
     ("--dry-run job.py", 2, "--dry-run"),
     ("--archives env.zip job.py", 2, "--archives"),
     ("--conf hunter2 job.py", 2, "KEY=VALUE"),
