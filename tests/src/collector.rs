@@ -21,7 +21,7 @@ pub struct Posted {
     pub path: String,
     /// Lines of the head, names in lower case.
     pub headers: Vec<String>,
-    /// What was posted; null for a file of ONNX.
+    /// What was posted; null for an artifact that is no JSON.
     pub document: Value,
     /// The same as it came.
     pub body: Vec<u8>,
@@ -95,7 +95,8 @@ fn take(stream: TcpStream) -> Result<Posted> {
     anyhow::ensure!(length <= MAX_DOCUMENT_BYTES, "a document of {length} bytes");
     let mut body = vec![0; length];
     reader.read_exact(&mut body)?;
-    let document = if path.ends_with(".onnx") { Value::Null } else { serde_json::from_slice(&body)? };
+    let is_opaque = path.contains("/mlflow-artifacts/") && !path.ends_with(".json");
+    let document = if is_opaque { Value::Null } else { serde_json::from_slice(&body)? };
     let head = "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nConnection: close";
     let answer = format!("{head}\r\nContent-Length: {}\r\n\r\n{ANSWER}", ANSWER.len());
     reader.into_inner().write_all(answer.as_bytes())?;

@@ -22,6 +22,14 @@ const HABITS: Habits = Habits {
 };
 /// Of a parameter. Servers refuse longer ones.
 const MOST_CHARACTERS: usize = 500;
+/// Names that are tried for the experiment of one job.
+const MAX_EXPERIMENTS: usize = 100;
+/// The files by which MLflow loads and serves a model.
+const PACKAGING: [(&str, &str); 3] = [
+    ("code/lake_onnx.py", include_str!("mlflow/lake_onnx.py")),
+    ("python_env.yaml", include_str!("mlflow/python_env.yaml")),
+    ("MLmodel", include_str!("mlflow/MLmodel")),
+];
 
 /// A version of a model.
 #[derive(Debug, Clone)]
@@ -147,14 +155,22 @@ impl Server {
         Ok(found.pointer("/model_versions/0").map(|version| json!({"model_version": version}).to_string().into_bytes()))
     }
 
-    /// The id of the experiment with this name, which is made when it is not there.
-    async fn experiment(&self, name: &str) -> Result<String, String> {
-        let wanted = json!({"filter": format!("name = '{name}'"), "max_results": 1});
-        let found = self.call("experiments/search", &wanted).await?;
-        match text(&found, "/experiments/0/experiment_id") {
-            Ok(id) => Ok(id),
-            Err(_) => text(&self.call("experiments/create", &json!({"name": name})).await?, "/experiment_id"),
+    /// The id of the job's experiment, which is made when it is not there. A deleted one keeps its name, and restoring it would
+    /// bring back its runs, so `shop (2)` follows `shop`.
+    async fn experiment(&self, job: &str) -> Result<String, String> {
+        for number in 1..=MAX_EXPERIMENTS {
+            let name = if number == 1 { job.to_owned() } else { format!("{job} ({number})") };
+            let wanted = json!({"filter": format!("name = '{name}'"), "max_results": 1, "view_type": "ALL"});
+            let found = self.call("experiments/search", &wanted).await?;
+            if text(&found, "/experiments/0/lifecycle_stage").is_ok_and(|stage| stage == "deleted") {
+                continue;
+            }
+            return match text(&found, "/experiments/0/experiment_id") {
+                Ok(id) => Ok(id),
+                Err(_) => text(&self.call("experiments/create", &json!({"name": name})).await?, "/experiment_id"),
+            };
         }
+        Err(format!("{MAX_EXPERIMENTS} experiments of '{job}' are deleted: restore one, or run mlflow gc"))
     }
 
     /// Puts the model among the artifacts of its run, where the server takes them itself. Gives the source of its version.
@@ -162,7 +178,9 @@ impl Server {
         let Some(place) = Url::parse(artifacts).ok().filter(|place| place.scheme() == "mlflow-artifacts") else {
             return Ok(source_without_files(&trained.table, artifacts).to_owned());
         };
-        for (name, content) in [("model.json", trained.document.as_bytes()), ("model.onnx", trained.onnx.as_slice())] {
+        let mut files = vec![("model.json", trained.document.as_bytes()), ("model.onnx", trained.onnx.as_slice())];
+        files.extend(PACKAGING.map(|(name, content)| (name, content.as_bytes())));
+        for (name, content) in files {
             let path = format!("api/2.0/mlflow-artifacts/artifacts{}/model/{name}", place.path());
             let sent = self.http.send(Method::PUT, below(self.url.clone(), &path), content.to_vec());
             sent.await.map_err(|why| format!("{name}: {why}"))?;
@@ -238,8 +256,12 @@ mod tests {
             let request = mock.next();
             let (head, body) = request.split_once("\r\n\r\n").unwrap();
             let line = head.lines().next().unwrap().trim_end_matches(" HTTP/1.1").to_owned();
-            let document: Value =
-                if line.starts_with("GET ") { Value::Null } else { serde_json::from_str(body).unwrap() };
+            let document: Value = if line.starts_with("GET ") || PACKAGING.iter().any(|(name, _)| line.ends_with(*name))
+            {
+                Value::Null
+            } else {
+                serde_json::from_str(body).unwrap()
+            };
             (line, document)
         };
         (0..requests).map(request).collect()
@@ -250,7 +272,8 @@ mod tests {
         let run = r#"{"run":{"info":{"run_id":"r","artifact_uri":"mlflow-artifacts:/7/r/artifacts"}}}"#;
         let made = r#"{"experiment_id":"7"}"#;
         let done = (200, "{}");
-        let found = logged(&[done, (200, made), (200, run), done, done, done, done, (400, "{}"), done], 9);
+        let found =
+            logged(&[done, (200, made), (200, run), done, done, done, done, done, done, done, (400, "{}"), done], 12);
         let lines: Vec<&str> = found.iter().map(|(line, _)| line.as_str()).collect();
         let expected = [
             "POST /ml/api/2.0/mlflow/experiments/search",
@@ -259,6 +282,9 @@ mod tests {
             "POST /ml/api/2.0/mlflow/runs/log-batch",
             "PUT /ml/api/2.0/mlflow-artifacts/artifacts/7/r/artifacts/model/model.json",
             "PUT /ml/api/2.0/mlflow-artifacts/artifacts/7/r/artifacts/model/model.onnx",
+            "PUT /ml/api/2.0/mlflow-artifacts/artifacts/7/r/artifacts/model/code/lake_onnx.py",
+            "PUT /ml/api/2.0/mlflow-artifacts/artifacts/7/r/artifacts/model/python_env.yaml",
+            "PUT /ml/api/2.0/mlflow-artifacts/artifacts/7/r/artifacts/model/MLmodel",
             "POST /ml/api/2.0/mlflow/runs/update",
             "POST /ml/api/2.0/mlflow/registered-models/create",
             "POST /ml/api/2.0/mlflow/model-versions/create",
@@ -270,7 +296,7 @@ mod tests {
         assert_eq!(found[4].1, json!({"format": 1}));
         assert_eq!(found[5].1, json!([8]));
         let version = json!({"name": "churn", "source": "mlflow-artifacts:/7/r/artifacts/model", "run_id": "r"});
-        assert_eq!(found[8].1, version);
+        assert_eq!(found[11].1, version);
     }
 
     #[test]

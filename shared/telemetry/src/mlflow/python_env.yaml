@@ -1,0 +1,3 @@
+python: "3.12"
+build_dependencies: [pip]
+dependencies: [mlflow, onnxruntime, pandas]
