@@ -17,6 +17,7 @@ pub mod error;
 pub mod flow;
 pub mod malformed;
 pub mod missing_columns;
+pub mod ml_vector;
 pub mod moment;
 pub mod new_rows;
 pub mod older_versions;

@@ -6,6 +6,7 @@ use arrow::array::{Array, ArrayRef, AsArray, StringArray};
 use arrow::buffer::OffsetBuffer;
 use arrow::datatypes::DataType;
 use datafusion::error::Result;
+use lake_engine_base::ml_vector;
 
 use crate::string_casts;
 
@@ -34,7 +35,15 @@ pub(super) fn written(values: &ArrayRef, zone: &str) -> Result<Option<StringArra
         }
         DataType::Struct(_) => {
             let fields: Vec<StringArray> = values.as_struct().columns().iter().map(parts).collect::<Result<_>>()?;
-            let row = |row| format!("{{{}}}", joined(fields.iter().map(|field| part(field, row))));
+            let is_vector = ml_vector::is_vector(values.data_type());
+            let row = |row: usize| {
+                let texts = fields.iter().map(|field| part(field, row));
+                if is_vector {
+                    ml_vector::format(&texts.collect::<Vec<&str>>())
+                } else {
+                    format!("{{{}}}", joined(texts))
+                }
+            };
             each(values, (0..values.len()).map(row))
         }
         _ => return Ok(None),

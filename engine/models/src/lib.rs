@@ -4,6 +4,7 @@
 //! (`examples`, whose `values` are numbers) to a `document` with what `measures` say of it. `trees` grow from `bins` and are
 //! asked as a `forest`, `weights` are solved for, `clusters` are moved to the middle of their rows; `chance` is the same in each
 //! run. `spread` says how rows lie, and `drift` how far others are from that. `onnx` writes a document for other programs.
+//! `mllib` has the functions behind `pyspark.ml`.
 //!
 //! Never here: tables and stores; which version of a model counts.
 
@@ -16,6 +17,7 @@ mod examples;
 mod forest;
 mod learn;
 mod measures;
+pub mod mllib;
 mod onnx;
 mod plans;
 mod predict;

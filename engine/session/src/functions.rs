@@ -16,7 +16,8 @@ pub fn functions() -> BallistaFunctionRegistry {
     let mut functions = BallistaFunctionRegistry::default();
     // Ballista leaves out those of arrays and maps.
     let ours = zoned_times::functions().into_iter().chain([text_decimal::function(), curve::function()]);
-    let ours = ours.chain(models::functions()).chain(short_decimals::functions());
+    let ours =
+        ours.chain(models::functions()).chain(models::mllib::scalar_functions()).chain(short_decimals::functions());
     let ours = ours.chain(overflow::functions()).chain([clock_changes::function()]);
     let ours = ours.chain([padded_constants::function(), struct_fields::function(), null_xor::function()]);
     for function in all_default_nested_functions().into_iter().chain(ours) {
@@ -31,7 +32,7 @@ pub fn functions() -> BallistaFunctionRegistry {
         functions.higher_order_functions.entry(function.name().to_owned()).or_insert(function);
     }
     let aggregates = spark.aggregate.into_iter().chain(float_extremes::functions()).chain(window_frames::functions());
-    for function in aggregates.chain([models::train()]).chain(models::drifts()) {
+    for function in aggregates.chain([models::train(), models::mllib::aggregate_function()]).chain(models::drifts()) {
         functions.aggregate_functions.entry(function.name().to_owned()).or_insert(function);
     }
     for function in spark.window.into_iter().chain(window_calls::functions()) {

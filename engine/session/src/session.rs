@@ -163,7 +163,9 @@ pub fn builder(
         .with_physical_optimizer_rule(Arc::new(WholeBatches));
     let functions = builder.scalar_functions().get_or_insert_default();
     functions.extend(zoned_times::functions().into_iter().chain([models::unanswered()]));
+    functions.extend(models::mllib::scalar_functions());
     builder.aggregate_functions().get_or_insert_default().extend(models::drifts());
+    builder.aggregate_functions().get_or_insert_default().push(models::mllib::aggregate_function());
     builder.relation_planners().get_or_insert_default().insert(0, Arc::new(KeylessTables));
     builder
         .relation_planners()

@@ -102,7 +102,6 @@ impl<'a> Fact<'a> {
 /// By what PySpark sends for the call.
 fn call_refusal(name: &str) -> Option<Fault> {
     Some(match name {
-        "pyspark.ml" | "pyspark.mllib" => refused::refusal(&RelType::MlRelation(Bytes::new())),
         "cogroup" => refused::refusal(&RelType::CoGroupMap(Bytes::new())),
         "udtf" => refused::refusal(&RelType::CommonInlineUserDefinedTableFunction(Bytes::new())),
         "pyspark.sql.datasource" => refused::refusal(&RelType::CommonInlineUserDefinedDataSource(Bytes::new())),

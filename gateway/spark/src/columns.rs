@@ -5,6 +5,7 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef, TimeUnit};
 use bytes::Bytes;
 pub(super) use lake_engine_base::batches::{plain, plain_columns};
+use lake_engine_base::ml_vector::{self, is_vector};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::COLUMN_METADATA;
 use lake_proto::{ErrorClass, Fault};
@@ -13,6 +14,9 @@ use lake_spark_proto::data_type::{self as kinds, Kind};
 use serde_json::Value;
 
 use super::depth::closed;
+
+/// The one user-defined type that is known.
+pub(super) const VECTOR_CLASS: &str = "org.apache.spark.ml.linalg.VectorUDT";
 
 /// Columns as Spark's type of a row, in the bytes of its message.
 pub(super) fn of_row(columns: &Schema) -> Bytes {
@@ -80,6 +84,13 @@ pub(super) fn of_value(kind: &DataType) -> Bytes {
             contains_null: item.is_nullable(),
             ..kinds::Array::default()
         }),
+        DataType::Struct(fields) if is_vector(kind) => Kind::Udt(kinds::Udt {
+            r#type: "udt".to_owned(),
+            jvm_class: Some(VECTOR_CLASS.to_owned()),
+            python_class: Some("pyspark.ml.linalg.VectorUDT".to_owned()),
+            serialized_python_class: None,
+            sql_type: Some(closed(&SparkType { kind: Some(of_fields(&fields)) })),
+        }),
         DataType::Struct(fields) => of_fields(&fields),
         DataType::Map(entries, _) => match entries.data_type() {
             DataType::Struct(pair) => {
@@ -119,6 +130,7 @@ fn branch(text: &mut String, name: &str, kind: &DataType, what: &str, indent: &s
         DataType::Int32 => "integer".to_owned(),
         DataType::Int64 => "long".to_owned(),
         DataType::List(_) => "array".to_owned(),
+        DataType::Struct(_) if is_vector(&kind) => "vector".to_owned(),
         DataType::Struct(_) => "struct".to_owned(),
         DataType::Map(..) => "map".to_owned(),
         other => sql_type(other),
@@ -129,7 +141,7 @@ fn branch(text: &mut String, name: &str, kind: &DataType, what: &str, indent: &s
         DataType::List(item) => {
             branch(text, "element", item.data_type(), &format!("containsNull = {}", item.is_nullable()), &indent);
         }
-        DataType::Struct(fields) => branches(text, fields, &indent),
+        DataType::Struct(fields) if !is_vector(&kind) => branches(text, fields, &indent),
         DataType::Map(entries, _) => {
             if let DataType::Struct(pair) = entries.data_type()
                 && let [key, value] = &**pair
@@ -188,6 +200,7 @@ pub(super) fn of_json(json: &Value, zone: &str) -> Option<DataType> {
             let fields: Option<Vec<Field>> = json.get("fields")?.as_array()?.iter().map(field).collect();
             fields.map(|fields| DataType::Struct(fields.into()))
         }
+        "udt" if json.get("class")?.as_str()? == VECTOR_CLASS => Some(DataType::Struct(ml_vector::fields())),
         "array" => Some(DataType::new_list(nested("elementType")?, flag(json, "containsNull"))),
         "map" => {
             let key = Field::new("key", nested("keyType")?, false);

@@ -14,7 +14,7 @@ use lake_spark_proto::subquery_expression::SubqueryType;
 use lake_spark_proto::{DataType, Expression};
 use serde_json::Value;
 
-use super::columns::{of_json, of_value};
+use super::columns::{VECTOR_CLASS, of_json, of_value};
 use super::names::Scope;
 use super::problem::unsupported;
 use super::python;
@@ -248,6 +248,7 @@ pub(super) fn type_of(kind: &Bytes, scope: Scope<'_>) -> Result<String, Fault> {
             };
             format!("STRUCT<{}>", row.fields.iter().map(field).collect::<Result<Vec<_>, _>>()?.join(", "))
         }
+        Some(Kind::Udt(udt)) if udt.jvm_class.as_deref() == Some(VECTOR_CLASS) => within(udt.sql_type.as_ref())?,
         Some(Kind::Unparsed(text)) => text.data_type_string.clone(),
         _ => return Err(unsupported("this type in a data frame", INSTEAD)),
     })

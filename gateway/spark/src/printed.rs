@@ -5,6 +5,7 @@ use arrow::compute::cast;
 use arrow::datatypes::{DataType, Float32Type, Float64Type, TimeUnit, TimestampMicrosecondType};
 use arrow::error::ArrowError;
 use arrow::util::display::{ArrayFormatter, FormatOptions};
+use lake_engine_base::ml_vector;
 use lake_engine_base::zone::Zone;
 
 const LEAST_WIDTH: usize = 3;
@@ -135,7 +136,12 @@ fn value(array: &dyn Array, row: usize, zone: &str) -> Result<String, ArrowError
         DataType::List(_) => format!("[{}]", all(&array.as_list::<i32>().value(row), zone)?.join(", ")),
         DataType::Struct(_) => {
             let fields = array.as_struct().columns().iter().map(|column| value(column, row, zone));
-            format!("{{{}}}", fields.collect::<Result<Vec<_>, _>>()?.join(", "))
+            let fields = fields.collect::<Result<Vec<String>, _>>()?;
+            if ml_vector::is_vector(array.data_type()) {
+                ml_vector::format(&fields)
+            } else {
+                format!("{{{}}}", fields.join(", "))
+            }
         }
         DataType::Map(..) => {
             let entries = array.as_map().value(row);

@@ -32,6 +32,7 @@ MOST_LETTERS = 700
 ROWS, PANDAS, PANDAS_ITERATOR, ARROW, ARROW_ITERATOR = (100, 101), 200, 204, 250, 251
 PANDAS_TOTAL, ARROW_TOTAL = 202, 252
 PANDAS_GROUPS, ARROW_GROUPS, PANDAS_PARTS, ARROW_PARTS = 201, 209, 205, 207
+VECTOR = "struct<type:tinyint,size:int,indices:array<int>,values:array<double>>"
 
 
 def send(letter: bytes, body: bytes = b"") -> None:
@@ -129,11 +130,11 @@ class Function:
         given: Any = itertools.repeat((), rows)
         if columns:
             table = pa.table(columns, names=[f"_{at}" for at in range(len(columns))])
-            given = conversion.ArrowTableToRowsConversion.convert(table, from_arrow_schema(table.schema, True))
+            given = conversion.ArrowTableToRowsConversion.convert(table, with_vectors(from_arrow_schema(table.schema, True)))
         values = [(self.called(row),) for row in given]
         to_arrow = conversion.LocalDataToArrowConversion.convert
         more = [False] if "use_large_var_types" in inspect.signature(to_arrow).parameters else []
-        found = to_arrow(values, from_arrow_schema(self.schema, True), *more)
+        found = to_arrow(values, with_vectors(from_arrow_schema(self.schema, True)), *more)
         return joined(found.column(0).cast(self.schema.field(0).type))
 
     def total(self, rows: pa.StructArray) -> Any:
@@ -200,6 +201,17 @@ class Function:
         if pa.types.is_timestamp(kind) and kind.tz and values.dtype.kind == "M" and getattr(values.dt, "tz", None) is None:
             values = values.dt.tz_localize(self.zone, ambiguous=False, nonexistent="shift_forward")
         return joined(pa.Array.from_pandas(values, type=kind))
+
+
+def with_vectors(kind: Any) -> Any:
+    """Changes a type of Spark so that the structs of MLlib's vectors are vectors."""
+    if kind.simpleString() == VECTOR:
+        return importlib.import_module("pyspark.ml.linalg").VectorUDT()
+    for field in getattr(kind, "fields", []):
+        field.dataType = with_vectors(field.dataType)
+    for part in {"elementType", "valueType"} & vars(kind).keys():
+        setattr(kind, part, with_vectors(getattr(kind, part)))
+    return kind
 
 
 def groups(batches: Iterator[pa.RecordBatch], keys: int) -> Iterator[tuple[pa.Table, pa.Table]]:

@@ -5,12 +5,13 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::Transformed;
+use datafusion::common::tree_node::{Transformed, TreeNode as _};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{Expr, Filter, LogicalPlan};
 use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRule};
+use lake_engine_base::ml_vector::FUNCTION_PREFIX;
 
 /// Replaces the rule that moves conditions down by one that leaves these where they are.
 pub fn keep_late_conditions(optimizer: &mut Optimizer) {
@@ -58,6 +59,16 @@ fn is_late(condition: &Expr, rows: &LogicalPlan) -> bool {
             condition.is_volatile() || (has_total && !condition.any_column_refs())
         }
         LogicalPlan::Window(_) | LogicalPlan::Unnest(_) | LogicalPlan::Join(_) => condition.is_volatile(),
+        // Further down, the model would also get the rows that `dropna()` has left out, and fail at them.
+        LogicalPlan::Projection(projection) => condition.column_refs().into_iter().any(|column| {
+            let source = projection.schema.maybe_index_of_column(column).and_then(|at| projection.expr.get(at));
+            source.is_some_and(calls_model)
+        }),
         _ => false,
     }
+}
+
+fn calls_model(value: &Expr) -> bool {
+    let is_call = |part: &Expr| matches!(part, Expr::ScalarFunction(call) if call.name().starts_with(FUNCTION_PREFIX));
+    value.exists(|part| Ok(is_call(part))).unwrap_or(true)
 }

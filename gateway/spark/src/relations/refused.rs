@@ -23,7 +23,9 @@ pub(crate) fn refusal(kind: &RelType) -> Fault {
             ("createDataFrame() with so many rows from this client", "use a newer client, or read the rows from files")
         }
         RelType::RelationChanges(_) => ("spark.read.changes()", "read the changes in a job, with stream(…)"),
-        RelType::MlRelation(_) => ("pyspark.ml", "train the model in a job, with [[model]]"),
+        RelType::MlRelation(_) => {
+            ("pyspark.ml", "a plain Connect client has none, so start the program with lake submit")
+        }
         RelType::ShowString(_) | RelType::HtmlString(_) => ("a query over the text of show()", INSTEAD),
         RelType::Catalog(_) => ("a query over an answer of spark.catalog", INSTEAD),
         _ => ("this operation of a data frame", INSTEAD),
