@@ -171,13 +171,15 @@ impl FilesProvider {
         SourceMemory { columns: self.table.fields().clone(), csv: self.spec.memory.csv.clone() }
     }
 
-    /// The same without the columns that only earlier files had, unless no others are left.
+    /// The same without the columns that only earlier files had, unless no others are left or files outside the sample may
+    /// have them.
     #[must_use]
     pub fn without_earlier_columns(self) -> Self {
         // They stand behind the columns of folders, whose places stay.
         let own: Vec<FieldRef> =
             self.table.fields().iter().filter(|field| !self.absent.contains(field.name())).cloned().collect();
-        if own.iter().all(|field| field.name() == RESCUED || self.is_folder(field.name())) {
+        let is_sampled = self.spec.is_sampled || self.spec.found.is_sampled;
+        if is_sampled || own.iter().all(|field| field.name() == RESCUED || self.is_folder(field.name())) {
             return self;
         }
         Self { table: Arc::new(Schema::new(own)), absent: Vec::new(), ..self }

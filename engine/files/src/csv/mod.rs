@@ -80,7 +80,7 @@ pub(super) struct Found {
     columns: BTreeMap<String, Written>,
     /// The columns were inferred from a part of the text: the rest may have other values.
     #[serde(default)]
-    is_sampled: bool,
+    pub is_sampled: bool,
     /// Columns of doubles whose sample had nothing that a double would change, in lower case.
     #[serde(default)]
     exact: BTreeSet<String>,
