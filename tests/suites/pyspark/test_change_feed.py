@@ -39,12 +39,17 @@ def test_a_range_has_the_changes_of_its_versions(spark: Any) -> None:
         ({"startingVersion": 0}, AnalysisException, "not recorded for version 0"),
         ({"startingVersion": 6}, IllegalArgumentException, "newest version is 5"),
         ({"startingVersion": 3, "endingVersion": 2}, IllegalArgumentException, "start earlier"),
+        ({"startingVersion": 1, "endingTimestamp": "2999-01-01"}, AnalysisException, "after the last commit"),
         ({}, AnalysisException, "no start"),
         ({"startingVersion": 1, "startingTimestamp": "2026-01-01"}, AnalysisException, "both"),
         ({"startingVersion": 1, "endVersion": 2}, UnsupportedOperationException, "endVersion"),
     ):
         with pytest.raises(error, match=words):
             feed(spark, **options).collect()
+    assert changes(feed(spark, startingVersion=1, endingTimestamp=times[5])) == CHANGES
+    spark.conf.set("spark.databricks.delta.changeDataFeed.timestampOutOfRange.enabled", "true")
+    assert changes(feed(spark, startingVersion=1, endingTimestamp="2999-01-01")) == CHANGES
+    assert changes(feed(spark, startingTimestamp="2999-01-01")) == []
 
 
 def test_a_new_deletion_vector_changes_only_its_own_rows(spark: Any, tmp_path: pathlib.Path) -> None:

@@ -133,7 +133,7 @@ def test_a_shared_gateway_accepts_what_it_did_and_keeps_its_limits(shared_spark,
 
 def test_jdbc_writes_are_whole_or_nothing(spark):
     with tempfile.TemporaryDirectory() as folder, processes.Postgres(pathlib.Path(folder) / "server") as server:
-        url = f"jdbc:postgresql://127.0.0.1:{server.port}/postgres?user=lake"
+        url = f"jdbc:postgresql://127.0.0.1:{server.port}/postgres?user=l%61ke"
 
         def save(query, mode, **options):
             spark.sql(query).write.options(batchsize=10, **options).jdbc(url, "public.People", mode)

@@ -41,7 +41,8 @@ def test_a_setting_stops_only_the_statements_that_it_would_change(spark, tmp_pat
 def test_a_shared_gateway_warns_and_keeps_secrets(shared_spark, shared_warehouse):
     with pytest.warns(UserWarning, match="sizeOfNull"):
         shared_spark.conf.set("spark.sql.legacy.sizeOfNull", "false")
-    assert value(shared_spark, "size(array(1))") == 1
+    with pytest.raises(errors.UnsupportedOperationException, match="sizeOfNull"):
+        value(shared_spark, "size(array(1))")
     assert value(shared_spark, "'${env:PATH} ${unset}'") == "${env:PATH} ${unset}"
     shared_spark.conf.set("my.password", "hunter2")
     assert shared_spark.conf.get("my.password") == "hunter2"

@@ -1,0 +1,122 @@
+"""Queries whose meaning in Spark is not that of standard SQL or of DataFusion."""
+import datetime
+
+import pytest
+from pyspark.errors import AnalysisException, ArithmeticException, PySparkException, UnsupportedOperationException
+from pyspark.sql import Window
+from pyspark.sql import functions as F
+
+import delta_reader
+from conftest import PROGRAMS
+
+JOINED = "spark.sql.legacy.consecutiveStringLiterals.enabled"
+
+
+def rows(spark, query):
+    return [tuple(row) for row in spark.sql(query).collect()]
+
+
+@pytest.mark.parametrize("ansi", ["true", "false"])
+def test_structs_are_cast_and_compared_by_position(spark, ansi):
+    spark.conf.set("spark.sql.ansi.enabled", ansi)
+    frame = spark.sql("SELECT named_struct('a', int(id), 'b', 2) AS s FROM range(1, 2)")
+    frame.createTempView("v")
+    swapped = frame.select(F.col("s").cast("struct<b:int,a:string>"))
+    assert swapped.first().s.asDict() == {"b": 1, "a": "2"}
+    assert frame.to(swapped.schema).first().s.asDict() == {"b": 2, "a": "1"}
+    assert rows(spark, "SELECT try_cast(array(s) AS array<struct<b:int,c:int>>), CAST(map(1, s) AS map<int,struct<b:int,a:int>>), "
+                       "s = named_struct('b', 2, 'a', 1), s IN (struct(1, 2)) FROM v") == [([(1, 2)], {1: (1, 2)}, False, True)]
+
+
+def test_a_decimal_sum_does_not_wrap_around(spark):
+    # Four of them are a little more than 2 ** 128.
+    spark.sql(f"CREATE TEMP VIEW v AS SELECT id, CAST(concat('9{'0' * 36}', id % 4) AS DECIMAL(38, 0)) AS x FROM range(2000)")
+    queries = ["sum(x) FROM v WHERE id < 4", "sum(DISTINCT x), count(DISTINCT id) FROM v", "sum(x) FROM v WHERE id < 8 GROUP BY id DIV 4",
+               "sum(x) FROM v GROUP BY id DIV 4", "sum(x) OVER (PARTITION BY id DIV 4) FROM v"]
+    for query in queries:
+        with pytest.raises(ArithmeticException):
+            rows(spark, f"SELECT {query}")
+    spark.conf.set("spark.sql.ansi.enabled", "false")
+    assert {row[0] for query in queries for row in rows(spark, f"SELECT {query}")} == {None}
+    small = "CAST(nullif(id, 0) AS DECIMAL(38, 2))"
+    assert rows(spark, f"SELECT sum({small}) OVER (ORDER BY id ROWS 1 PRECEDING) FROM range(4)") == [(None,), (1,), (3,), (5,)]
+    assert rows(spark, f"SELECT sum({small}) FILTER (WHERE id <> 3) FROM range(6) GROUP BY id % 3 ORDER BY 1") == [(None,), (5,), (7,)]
+    assert rows(spark, f"SELECT sum(DISTINCT {small}), count(DISTINCT id) FROM range(4)") == [(6, 4)]
+
+
+def test_computed_nulls_are_in_no_window_and_not_outside_a_subquery(spark):
+    assert rows(spark, "SELECT id FROM range(3) WHERE nullif(id, id) NOT IN (SELECT id FROM range(2))") == []
+    assert rows(spark, "SELECT id FROM range(4) WHERE NOT (if(id = 2, NULL, id) IN (SELECT id FROM range(2)))") == [(3,)]
+    spark.conf.set("spark.sql.ansi.enabled", "false")
+    times = spark.createDataFrame([("2020-01-01",), ("n/a",), (None,)], "t string")
+    assert len(times.groupBy(F.window("t", "1 hour")).count().collect()) == times.select(F.window("t", "1 hour")).count() == 1
+
+
+def test_a_temporary_view_is_in_no_schema(spark):
+    spark.sql("CREATE TABLE v AS SELECT 1 AS n")
+    spark.table("default.v").selectExpr("n + 1 AS n").createTempView("v")
+    assert rows(spark, "SELECT a.n, v.n FROM v a, spark_catalog.default.V") == [(2, 1)]
+    for text in ("CREATE DATABASE gold", "USE gold", "CREATE TABLE gold.v AS SELECT 3 AS n", "CREATE TABLE t AS SELECT 4 AS n",
+                 "CREATE VIEW stored AS SELECT * FROM t", "CREATE TEMP VIEW own AS SELECT t.n + v.n AS n FROM t, v"):
+        spark.sql(text)
+    assert [spark.table(name).first().n for name in ("default.v", "v", "gold.v")] == [1, 2, 3]
+    spark.sql("USE default")
+    assert [spark.table(name).first().n for name in ("gold.stored", "own")] == [4, 6]
+    with pytest.raises(AnalysisException, match="TABLE_OR_VIEW_NOT_FOUND"):
+        spark.table("default.own")
+    assert spark.catalog.dropTempView("own")
+
+
+def test_a_view_keeps_its_zone_and_has_the_parser_of_its_reader(spark):
+    spark.sql("SET TIME ZONE 'Asia/Tokyo'")
+    for view in ("VIEW stored", "TEMP VIEW own"):
+        spark.sql(f"CREATE {view} AS SELECT hour(timestamp_seconds(0)) AS h, try_to_date('2020-1-2 x', 'yyyy-MM-dd') AS d")
+    spark.sql("SET TIME ZONE 'Europe/Berlin'")
+    for policy, day in [("CORRECTED", None), ("LEGACY", datetime.date(2020, 1, 2))]:
+        spark.conf.set("spark.sql.legacy.timeParserPolicy", policy)
+        assert rows(spark, "SELECT * FROM stored UNION ALL SELECT * FROM own") == [(9, day)] * 2
+
+
+def test_doubled_quotes_join_strings_before_spark_4_1(spark, monkeypatch, run, tmp_path):
+    assert rows(spark, "SELECT 'o''neil'") == [("o'neil",)]
+    monkeypatch.setattr("pyspark.sql.connect.client.core.__version__", "4.0.1")
+    assert tuple(spark.range(1).select(F.expr("'o''neil'"), F.lit("a''b"), F.expr(r"'a\''")).first()) == ("oneil", "a''b", "a'")
+    spark.conf.set(JOINED, "false")
+    assert rows(spark, "SELECT 'o''neil'") == [("o'neil",)]
+    (tmp_path / "job.toml").write_text("""
+        job = { name = "quotes", version = 2, ansi = false }
+        warehouse = { root = "lake" }
+        [[table]]
+        name = "t"
+        mode = "overwrite"
+        sql = "SELECT 'o''neil' AS name"
+        expect = [{ name = "same", check = "name = 'on''eil'", action = "fail" }]
+    """)
+    assert run(PROGRAMS / "lake", "submit", "--deploy-mode", "local", "job.toml").returncode == 0
+    assert delta_reader.rows("lake/t") == [("oneil",)]
+
+
+def test_seeds_hold_in_windows_and_groups(spark):
+    running = spark.range(2).select(F.sum(F.rand(1)).over(Window.orderBy(F.rand(2))))
+    assert sorted(row[0] for row in running.collect()) == [0.5993846534021868, 1.235763414927662]
+    spark.range(200).write.saveAsTable("t")
+    table = spark.table("t")
+    numbered = table.withColumn("n", F.row_number().over(Window.partitionBy(table.id % 2).orderBy(F.rand())))
+    for frame in (numbered, table.selectExpr("*", "rank() OVER (ORDER BY rand()) AS n"), table.groupBy(F.floor(F.rand() * 9)).sum("id")):
+        assert len(frame.columns) == 2 and sorted(frame.collect()) == sorted(frame.collect())
+    with pytest.raises(UnsupportedOperationException, match="withColumn"):
+        table.agg(F.sum(F.rand())).collect()
+
+
+def test_sql_reads_files(spark, tmp_path):
+    (tmp_path / "a.csv").write_text("id\tname\n1\tx\n")
+    spark.range(3).write.parquet("out/p")
+    spark.range(2).write.json("out/j")
+    assert rows(spark, "SELECT count(_c0) FROM csv.`a.csv`") == [(2,)]
+    spark.sql("CREATE TABLE t AS SELECT p.id FROM parquet.`out/p` p JOIN json.`out/j` j ON p.id = j.id").collect()
+    spark.sql("CREATE TEMP VIEW p AS SELECT * FROM parquet.`out/p`")
+    spark.sql(r"CREATE OR REPLACE TEMPORARY VIEW c (n INT, s STRING) USING csv OPTIONS (path 'a.csv', header = true, sep '\t')")
+    assert (spark.table("t").count(), spark.table("p").count(), rows(spark, "SELECT n, s FROM c")) == (2, 3, [(1, "x")])
+    for text, words in [("CREATE VIEW s AS SELECT * FROM csv.`a.csv`", "TEMPORARY"), ("SELECT * FROM csv.`b.csv`", "does not exist")]:
+        with pytest.raises(PySparkException, match=words):
+            spark.sql(text)
