@@ -127,14 +127,7 @@ impl Sink {
         Ok(())
     }
 
-    async fn append(
-        &mut self,
-        partition: usize,
-        keys: &[ArrayRef],
-        first: usize,
-        rows: &RecordBatch,
-        nans: &NaNs,
-    ) -> Result<()> {
+    async fn append(&mut self, partition: usize, keys: &[ArrayRef], first: usize, rows: &RecordBatch) -> Result<()> {
         self.clock += 1;
         let mut nans = self.open.get(&partition).map(|file| file.nans.clone()).unwrap_or_default();
         nans.look(rows);
@@ -166,7 +159,14 @@ impl Sink {
         written.map_err(|error| within(error, &self.layout.target))
     }
 
-    fn open_file(&mut self, partition: usize, keys: &[ArrayRef], first: usize, rows: &RecordBatch) -> Result<()> {
+    fn open_file(
+        &mut self,
+        partition: usize,
+        keys: &[ArrayRef],
+        first: usize,
+        rows: &RecordBatch,
+        nans: &NaNs,
+    ) -> Result<()> {
         let writer = self.layout.open_file(self.store.clone(), self.layout.values(keys, first)?, rows, nans)?;
         let target = &self.layout.target;
         let sketches = Sketches::new(rows.schema_ref(), target.indexed_columns, target.stats_columns.as_deref());
