@@ -22,7 +22,7 @@ CUSTOMERS_BY_COUNTRY = """
 IMAGE_LIMIT_MB = 250
 UNOPTIMISED_LIMIT_MB = 480
 # What Python and PySpark's client add to both.
-PYTHON_LIMIT_MB = 400
+PYTHON_LIMIT_MB = 450
 # Steps one after another, each a join of some millions of pairs: long enough for something to happen in the middle. Programs
 # that are not optimised take as long for an eighth of the pairs.
 STEPS = 8

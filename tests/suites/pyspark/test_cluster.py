@@ -1,6 +1,9 @@
 """A program with a master and with S3: its application, what workers run, and what they cannot."""
+import http.client
+import http.server
 import json
 import subprocess
+import threading
 import urllib.request
 
 import processes
@@ -133,6 +136,45 @@ def test_keys_go_to_workers_in_clear_only_on_request_and_into_no_file(connect, c
     log = capfd.readouterr().err
     assert ("sendKeysInClear" in log) != sends_keys and SECRET not in log
     assert subprocess.run(["grep", "-rqs", SECRET, cluster.folder, "s3"]).returncode != 0
+
+
+@pytest.fixture
+def recorded_s3(s3):
+    """The address of a proxy before the store, and the session token of each data file that is put through it."""
+    tokens = []
+
+    class Proxy(http.server.BaseHTTPRequestHandler):
+        def forward(self):
+            if self.command == "PUT" and ".parquet" in self.path:
+                tokens.append(self.headers["x-amz-security-token"])
+            store = http.client.HTTPConnection(s3)
+            store.request(self.command, self.path, self.rfile.read(int(self.headers["content-length"] or 0)), dict(self.headers))
+            answer = store.getresponse()
+            self.send_response_only(answer.status)
+            for name, value in answer.getheaders():
+                if name.lower() != "transfer-encoding":
+                    self.send_header(name, value)
+            self.end_headers()
+            self.wfile.write(answer.read())
+
+        do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = forward
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy) as server:
+        threading.Thread(target=server.serve_forever, args=[0.02], daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}", tokens
+        server.shutdown()
+
+
+@pytest.mark.parametrize(("sends_keys", "token"), [(True, "of-program"), (False, "of-worker")])
+def test_workers_send_the_session_token_of_the_keys_that_they_use(connect, recorded_s3, tmp_path, capfd, sends_keys, token):
+    endpoint, tokens = recorded_s3
+    keys = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_SESSION_TOKEN": "of-worker"}
+    with processes.Cluster(tmp_path / "cluster", workers=1, memory="1g", environment=keys, programs=PROGRAMS) as cluster:
+        spark = connect(**{"spark.master": cluster.url, "spark.lake.sendKeysInClear": sends_keys, "fs.s3a.endpoint": endpoint,
+                           "fs.s3a.access.key": "key", "fs.s3a.secret.key": SECRET, "fs.s3a.session.token": "of-program"})
+        read_orders(spark, tmp_path / "in").write.format("delta").save("s3a://lake/orders")
+        spark.stop()
+    assert set(tokens) == {token} and "WARN" not in capfd.readouterr().err
 
 
 def test_cluster_mode_needs_a_worker_with_python(cluster, submit):
