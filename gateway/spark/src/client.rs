@@ -315,9 +315,9 @@ impl Client {
     }
 
     /// Ends what lost clients have left, and says whether the session can leave the memory.
-    pub(super) fn sweep(&self) -> bool {
+    pub(super) fn sweep(&self, now: Instant) -> bool {
         self.operations().retain(|_, operation| {
-            let is_abandoned = operation.is_abandoned();
+            let is_abandoned = operation.is_abandoned(now);
             if is_abandoned {
                 self.has_abandoned.store(true, Ordering::Relaxed);
                 self.mark_in_doubt(&operation.id);

@@ -211,9 +211,9 @@ impl Operation {
     }
 
     /// Whether its client has gone without a word.
-    pub(super) fn is_abandoned(&self) -> bool {
+    pub(super) fn is_abandoned(&self, now: Instant) -> bool {
         let kept = self.kept.lock();
-        kept.readers == 0 && kept.used.elapsed() > ABANDONED
+        kept.readers == 0 && now.duration_since(kept.used) > ABANDONED
     }
 }
 

@@ -241,7 +241,7 @@ impl Sessions {
         }
         self.clients.lock().retain(|(user, _), client| {
             // A notebook may rest for days, and no record would bring its session back.
-            let is_over = client.sweep() && self.records.is_some();
+            let is_over = client.sweep(Instant::now()) && self.records.is_some();
             if is_over {
                 tracing::debug!(user, "a session of Spark Connect has left the memory unused");
                 client.ending.cancel();

@@ -182,6 +182,20 @@ async fn a_change_that_the_lost_gateway_may_have_made_is_not_made_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_change_whose_client_was_away_for_long_is_not_made_again() {
+    let directory = tempfile::tempdir().unwrap();
+    let sessions = gateway(&directory).await;
+    let client = session(&sessions, "ann", "1", None).await.unwrap();
+    sql(&client, "CREATE TABLE gold.t AS SELECT 1 AS a").await.unwrap();
+    let operation = Operation::new("o".to_owned(), Vec::new(), Default::default(), true, client.ending.child_token());
+    client.operations().insert("o".to_owned(), operation);
+    client.sweep(Instant::now() + Duration::from_secs(360));
+    assert!(client.operations().is_empty());
+    assert_eq!(sql(&client, "INSERT INTO gold.t VALUES (2)").await.unwrap_err().code, "spark-in-doubt");
+    assert_eq!(number(&client, "SELECT count(*) FROM gold.t").await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_comes_back_from_another_gateway_has_what_it_did_there() {
     let directory = tempfile::tempdir().unwrap();
     let (mut one, other) = (gateway(&directory).await, gateway(&directory).await);
