@@ -183,6 +183,7 @@ impl Writing<'_> {
         source_rows: Option<LogicalPlan>,
         operation: &'static str,
     ) -> Result<Uncommitted> {
+        self.session.warehouse.stores.probe(table.location()).await?;
         let (moment, location, columns) = (Utc::now(), table.location().clone(), table.schema().clone());
         let step = self.step(&location, WriteMode::Append, Evolution::None);
         let destination = target::plan(&step, &location, Some(table.clone()), &columns, self.context, moment)?;
