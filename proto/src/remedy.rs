@@ -108,6 +108,7 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
         | "no-change-feed"
         | "source-slot-missing"
         | "source-slot-lost"
+        | "source-drift"
         | "source-gap"
         | "source-truncated"
         | "changed-value" => OPTIONS,

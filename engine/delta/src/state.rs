@@ -20,7 +20,7 @@ const ATTEMPTS: i64 = 1 << 16;
 /// Whether this folder below `_lake/` has documents that transactions name, `…/<folder>`. Notes for other tables are removed by
 /// the steps that follow them.
 pub fn is_memory(folder: &str) -> bool {
-    folder == "deleted" || folder.starts_with("files.")
+    folder == "deleted" || folder.starts_with("files.") || folder.starts_with("fingerprint.")
 }
 
 /// The folder below `_lake/` with the documents that transactions of this id name; `None` when they name none. The numbers of

@@ -4,6 +4,8 @@
 mod changes;
 mod kept;
 mod older;
+mod reconcile;
+mod recopy;
 mod refreshed;
 mod streams;
 mod topics;
@@ -90,6 +92,8 @@ pub(super) struct Pinned {
     idle: usize,
     /// Rows that are there as long as this.
     staged: Vec<Staged>,
+    /// There when a followed table is copied again.
+    pub(super) recopied: Option<reconcile::Recopied>,
 }
 
 /// What is needed of inputs that are not read by the tasks of a plan.

@@ -71,6 +71,12 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     step.report(StepEvent::Resolved(frame.logical_plan()));
     made_from.columns = readers::metric(&run.pipeline, table, &inputs, frame.logical_plan());
     let frame = completed(table, &frame, &inputs, target.as_ref(), &session)?.unwrap_or(frame);
+    let frame = match inputs.recopied.as_ref().zip(target.as_ref()) {
+        Some((copy, target)) => {
+            audited(table, copy.reconcile(table, frame, target, &session)?, moment, &run.identity.run_id)?
+        }
+        None => frame,
+    };
     let frame = watermark::once(table, frame, target.as_ref(), &session)?;
     let frame = Box::pin(script::made(step, &session, frame)).await?;
     let frame = Box::pin(absent::mark(step, &session, frame)).await?;

@@ -31,7 +31,7 @@ enum Bad {
 /// The code of errors about values without counterpart.
 pub(super) const VALUE: &str = "source-value";
 /// How their messages end.
-pub(super) const ADVICE: &str = "; filter or cast it with a `query` in place of the table";
+pub(super) const ADVICE: &str = "; correct the row there, or filter or cast it with a `query` in place of the table";
 
 /// Collects rows until [`Self::is_full`], then gives them as a batch.
 pub(super) struct Decoder {

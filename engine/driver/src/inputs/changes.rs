@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
+use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use datafusion::datasource::empty::EmptyTable;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_connectors::source::stream::{self, Begun, NewChanges};
+use lake_engine_connectors::source::stream::{self, Begun, Followed, Logged, NewChanges};
 use lake_engine_connectors::source::{Opened, Shown};
-use lake_engine_postgres::wal;
+use lake_engine_postgres::wal::{self, Drift, DriftKind};
 use lake_engine_stores::parse_url;
 use lake_engine_tables::write::Staged;
-use lake_job::{Pipeline, PostgresSource, Source, Start, TableInput};
+use lake_job::{OnChange, Pipeline, PostgresSource, Source, Start, TableInput};
 
 use super::streams::Opening;
 use super::{Needed, Pinned};
@@ -33,72 +34,130 @@ impl Opening<'_> {
             let columns = Box::pin(stream::columns_of_changes(postgres, &source.name, self.stores)).await?;
             return Ok(opened(no_rows(columns), "planned".to_owned()));
         }
-        let slot = slot_name(self.pipeline, &postgres.connection);
+        let read = Box::pin(self.read_changes(source, postgres, pinned)).await;
+        read.map_err(|error| error.within(format!("source '{}'", source.name)))
+    }
+
+    pub(super) fn followed<'a>(&'a self, source: &'a Source, postgres: &'a PostgresSource) -> Followed<'a> {
+        let query = match &self.table.input {
+            TableInput::Sql { text, .. } => Some(text.as_str()),
+            TableInput::From(_) | TableInput::Replay(_) => None,
+        };
+        Followed {
+            source: postgres,
+            name: &source.name,
+            stores: self.stores,
+            reader: &self.reader,
+            slot: slot_name(self.pipeline, &postgres.connection),
+            kept: self.logs,
+            usage: wal::Usage { are_applied: self.reader.streams.on_change == OnChange::Apply, query },
+        }
+    }
+
+    async fn read_changes(&self, source: &Source, postgres: &PostgresSource, pinned: &mut Pinned) -> Result<Opened> {
+        let followed = self.followed(source, postgres);
         // A query may make its keys of other columns.
         let keyed = self.table.mode.keyed().filter(|_| matches!(self.table.input, TableInput::From(_)));
         let keys = keyed.map(|keyed| keyed.keys.as_slice()).unwrap_or_default();
-        let (schema, log, place, warning, staged) = loop {
-            let found = stream::new_changes(postgres, &source.name, self.stores, &self.reader, &slot, self.logs, keys);
-            let (schema, mut log, place, warning) = match Box::pin(found).await? {
-                NewChanges::Begun(begun) => return Ok(first(begun, &slot, pinned)),
-                NewChanges::Logged { schema, log, place, warning } => (schema, log, place, warning),
+        let (logged, staged, refusal) = loop {
+            let mut logged = match Box::pin(followed.new_changes(keys)).await? {
+                NewChanges::Begun(begun) => return Ok(first(begun, &followed.slot, pinned)),
+                NewChanges::Logged(logged) => logged,
             };
-            let logged = Box::pin(self.logged(&mut log, &source.name)).await;
-            let staged = match logged {
+            if logged.drift.as_ref().is_some_and(|drift| drift.kind == DriftKind::Unreadable) {
+                break (logged, None, None);
+            }
+            let staged = match Box::pin(self.logged(&mut logged.log)).await {
                 Ok(staged) => staged,
-                Err(error) if self.passes_over(&error) => {
-                    drop(log);
-                    let begun = stream::begin_again(postgres, &source.name, self.stores, &self.reader, &slot);
-                    return Ok(first(Box::pin(begun).await?, &slot, pinned));
+                Err(error) if wal::NOT_APPLIED.contains(&error.code()) => {
+                    logged.drift = Some(Drift::without_log(cause(&error)));
+                    break (logged, None, Some(error));
                 }
                 Err(error) => return Err(error),
             };
-            if staged.is_none() || !Box::pin(log.has_new_columns()).await? {
-                break (schema, log, place, warning, staged);
+            if !Box::pin(logged.log.is_outdated()).await? {
+                let shown = logged.log.drift(followed.usage.are_applied);
+                logged.drift = shown.into_iter().chain(logged.drift.take()).max_by_key(|drift| drift.kind);
+                break (logged, staged, None);
             }
-            tracing::info!(source = %source.name, "the table has got a column: its changes are read again");
-            Box::pin(log.close()).await;
+            tracing::info!(source = %source.name, "the table was altered: its changes are read again");
+            Box::pin(logged.log.close()).await;
         };
+        let Some(drift) = logged.drift.clone() else {
+            return Ok(Box::pin(self.go_on(logged, staged, &followed.slot, pinned)).await);
+        };
+        let hindrance = match logged.stored.is_partial {
+            true => Some("it was begun with --start-at, and is not meant to have the rows of its source".to_owned()),
+            false => Box::pin(self.hindrance(&source.name, &logged.fingerprint)).await?,
+        };
+        let (start, is_readable) = (self.reader.streams.start, drift.kind != DriftKind::Unreadable);
+        // Changes that were only collected stay true when their rows go.
+        let is_harmless = drift.kind == DriftKind::Removed && !followed.usage.are_applied;
+        if hindrance.is_some() && (is_harmless || (is_readable && start == Start::Now)) {
+            return Ok(Box::pin(self.go_on(logged, staged, &followed.slot, pinned)).await);
+        }
+        drop((logged, staged));
+        if start != Start::Last && (hindrance.is_some() || !is_readable) {
+            let (following, stored) = followed.open().await?;
+            return Ok(first(Box::pin(followed.begin(following, stored)).await?, &followed.slot, pinned));
+        }
+        match hindrance {
+            None => Box::pin(self.recopy(source, postgres, &drift, pinned)).await,
+            Some(hindrance) => Err(refusal.unwrap_or_else(|| self.drifted(&drift, &hindrance))),
+        }
+    }
+
+    /// Gives the step what was `staged` of a log that was read to its end.
+    async fn go_on(&self, logged: Box<Logged>, staged: Option<Staged>, slot: &str, pinned: &mut Pinned) -> Opened {
+        let Logged { schema, log, stored, fingerprint, drift, warning } = *logged;
         let end = match self.logs {
             Some(kept) => Box::pin(log.keep(kept)).await,
             None => Box::pin(log.close()).await,
         };
-        pinned.idle += usize::from(end.is_idle);
-        pinned.cursors.push(place.cursor(end.position, end.clock));
+        let is_known = stored.fingerprint() == Some(&fingerprint);
+        let position = match (is_known, end.is_idle) {
+            // The log of a busy database always ends elsewhere, and a step with other inputs must not run for that.
+            (true, true) => format!("{slot} without changes"),
+            (true, false) => format!("{slot} up to {}", end.position),
+            (false, _) => format!("{slot} up to {} with a new fingerprint", end.position),
+        };
+        pinned.idle += usize::from(is_known && end.is_idle);
+        pinned.cursors.push(stored.moved_to(end, fingerprint));
         let rows: Arc<dyn TableProvider> = match &staged {
             Some(staged) => Arc::new(staged.provider()),
             None => no_rows(schema),
         };
         pinned.staged.extend(staged);
-        let position = match end.is_idle {
-            // The log of a busy database always ends elsewhere, and a step with other inputs must not run for that.
-            true => format!("{slot} without changes"),
-            false => format!("{slot} up to {}", end.position),
-        };
-        let shown = Shown { notes: warning.into_iter().collect(), ..Shown::default() };
-        Ok(Opened { shown, ..opened(rows, position) })
+        let passed =
+            drift.map(|drift| format!("{}, and table {} gets no changes for that", drift.cause, self.table.name));
+        let shown = Shown { notes: warning.into_iter().chain(passed).collect(), ..Shown::default() };
+        Opened { shown, ..opened(rows, position) }
     }
 
     /// Stages what the log says up to its end; `None` when that is nothing.
-    async fn logged(&self, log: &mut wal::Log, source_name: &str) -> Result<Option<Staged>> {
-        let table = parse_url(&self.pipeline.table_location(&self.table.name))?;
+    async fn logged(&self, log: &mut wal::Log) -> Result<Option<Staged>> {
         let mut staged: Option<Staged> = None;
-        let within = |error: EngineError| error.within(format!("source '{source_name}'"));
-        while let Some(rows) = Box::pin(log.next()).await.map_err(within)? {
-            let more = Box::pin(Staged::keep(self.session, &table, rows)).await?;
-            staged = Some(match staged {
-                Some(staged) => staged.and(more),
-                None => more,
-            });
+        while let Some(rows) = Box::pin(log.next()).await? {
+            staged = Some(self.stage(staged, rows).await?);
         }
         Ok(staged)
     }
 
-    /// Whether `--start-at` says where to begin instead of reading a log that cannot be applied.
-    fn passes_over(&self, error: &EngineError) -> bool {
-        let is_begun = matches!(self.reader.streams.start, Start::Now | Start::Beginning);
-        is_begun && wal::NOT_APPLIED.contains(&error.code())
+    /// Adds rows to those that are `staged`.
+    pub(super) async fn stage(&self, staged: Option<Staged>, rows: RecordBatch) -> Result<Staged> {
+        let table = parse_url(&self.pipeline.table_location(&self.table.name))?;
+        let more = Box::pin(Staged::keep(self.session, &table, rows)).await?;
+        Ok(match staged {
+            Some(staged) => staged.and(more),
+            None => more,
+        })
     }
+}
+
+/// The message about a change that cannot be applied, without its remedy.
+fn cause(error: &EngineError) -> &str {
+    let message = error.0.message.as_str();
+    message.strip_suffix(wal::REMEDY).and_then(|rest| rest.rsplit_once(": ")).map_or(message, |(cause, _)| cause)
 }
 
 /// The rows of a table that the step begins with.

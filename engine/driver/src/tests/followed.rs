@@ -371,12 +371,14 @@ async fn changes_that_were_not_committed_come_again_though_their_connection_was_
 async fn a_column_that_is_added_while_the_log_is_read_is_noticed() {
     let folder = tempfile::tempdir().unwrap();
     let (server, source, stores) = empty_orders(&folder);
-    let following = Box::pin(wal::follow(&source, "orders_wal", &stores, "", None)).await.unwrap();
-    // Nothing is behind this position, so that no slot is needed.
-    let mut log = Box::pin(following.log(u64::MAX, wal::Clock::default(), true)).await.unwrap();
-    assert!(!log.has_new_columns().await.unwrap());
+    let follow = || Box::pin(wal::follow(&source, "orders_wal", &stores, "kept", None));
+    let position = Box::pin(follow().await.unwrap().now()).await.unwrap();
+    server.psql(DATABASE, "INSERT INTO orders VALUES (1, 'Ulm')");
+    let mut log = Box::pin(follow().await.unwrap().log(position, wal::Clock::default(), true)).await.unwrap();
+    assert!(Box::pin(log.next()).await.unwrap().is_some());
+    assert!(!log.is_outdated().await.unwrap());
     server.psql(DATABASE, "ALTER TABLE orders ADD note text");
-    assert!(log.has_new_columns().await.unwrap());
+    assert!(log.is_outdated().await.unwrap());
 }
 
 #[tokio::test]
@@ -418,12 +420,7 @@ async fn what_the_log_does_not_have_any_more_is_refused_until_the_table_is_copie
     let moved = "SELECT pg_replication_slot_advance(slot_name, pg_current_wal_lsn()) FROM pg_replication_slots";
     let dropped = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots";
     let anew = "DROP TABLE orders; CREATE TABLE orders (id int PRIMARY KEY, city text)";
-    let faults = [
-        (moved, "source-gap"),
-        (dropped, "source-slot-missing"),
-        (anew, "source-replaced"),
-        ("TRUNCATE orders", "source-truncated"),
-    ];
+    let faults = [(moved, "source-gap"), (dropped, "source-slot-missing")];
     for (run, (fault, code)) in (1..).zip(faults) {
         server.psql(DATABASE, &format!("INSERT INTO orders VALUES ({run}0, 'Ulm')"));
         server.psql(DATABASE, fault);
@@ -432,6 +429,12 @@ async fn what_the_log_does_not_have_any_more_is_refused_until_the_table_is_copie
         assert!(!refused.is_transient() && refused.to_string().contains("--full-refresh"), "{refused}");
         job.run_with(run * 10 + 1, |options| options.full_refresh = true).await.unwrap();
         assert_eq!(rows(&job, "silver.orders").await, there(&server, "*", "orders"), "{fault}");
+    }
+    // These need no option.
+    for (run, fault) in (30..).zip([anew, "TRUNCATE orders"]) {
+        server.psql(DATABASE, &format!("{fault}; INSERT INTO orders VALUES ({run}, 'Ulm')"));
+        job.run(run).await.unwrap();
+        assert_eq!(rows(&job, "silver.orders").await, [format!("{run}|Ulm")], "{fault}");
     }
 }
 
@@ -465,7 +468,6 @@ async fn a_history_goes_on_where_start_at_says_after_changes_that_cannot_be_appl
     job.run(1).await.unwrap();
 
     server.psql(DATABASE, "TRUNCATE orders; INSERT INTO orders VALUES (1, 'Ulm'), (2, 'Bonn')");
-    assert_eq!(job.code(2).await, "source-truncated");
     job.run_with(3, |options| options.start_at = Start::Beginning).await.unwrap();
     assert_eq!(job.outcomes(4).await, [unchanged()]);
 
@@ -481,6 +483,9 @@ async fn a_history_goes_on_where_start_at_says_after_changes_that_cannot_be_appl
         .map(|row| row.split('|').take(2).collect::<Vec<_>>().join("|"))
         .collect();
     assert_eq!(versions, ["1|Rom", "1|Ulm", "2|Bonn", "3|Jena"]);
+    // It was asked to keep rows that its source lacks, so it is not copied again unasked.
+    server.psql(DATABASE, "TRUNCATE orders");
+    assert_eq!(job.code(8).await, "source-truncated");
 }
 
 #[tokio::test]

@@ -11,6 +11,7 @@ use pgwire_replication::{Lsn, PgWireError, ReplicationClient, ReplicationConfig}
 use tokio_postgres::config::ChannelBinding;
 use uuid::Uuid;
 
+use super::timeline::Timeline;
 use super::tunnel::Tunnel;
 use crate::connect::{Server, Way};
 use crate::errors::{self, UNAVAILABLE};
@@ -125,20 +126,7 @@ impl Moment {
     /// # Errors
     /// As [`explain`].
     pub(super) async fn now(route: &Route) -> Result<Self> {
-        let begun = Instant::now();
-        loop {
-            match Box::pin(Self::of(route)).await {
-                Err(error) if error.class() != ErrorClass::Resource => return Err(error),
-                Err(error) if begun.elapsed() > SLOT_WITHIN => {
-                    return Err(error.within(
-                        "a copy needs a replication slot and a connection for a moment, see max_replication_slots and \
-                         max_wal_senders",
-                    ));
-                }
-                Err(_) => tokio::time::sleep(LOOK_EVERY).await,
-                Ok(moment) => return Ok(moment),
-            }
-        }
+        when_free(|| Self::of(route)).await
     }
 
     async fn of(Route { config, tunnel }: &Route) -> Result<Self> {
@@ -152,6 +140,57 @@ impl Moment {
             value.map(|value| String::from_utf8_lossy(value).into_owned()).unwrap_or_default()
         };
         Ok(Self { lsn: position(&text(1))?, snapshot: text(2), _client: client, _tunnel: tunnel.clone() })
+    }
+}
+
+/// The timeline that the server writes.
+///
+/// # Errors
+/// As [`explain`].
+pub(super) async fn timeline(route: &Route) -> Result<Timeline> {
+    when_free(|| ask_timeline(route)).await
+}
+
+async fn ask_timeline(route: &Route) -> Result<Timeline> {
+    let mut client = ReplicationClient::connect_gated(route.config.clone()).await.map_err(|error| explain(&error))?;
+    let id = second_value(&mut client, "IDENTIFY_SYSTEM").await.map_err(|error| explain(&error))?;
+    let id: u32 = id.parse().map_err(|_| EngineError::internal(format!("the server calls its timeline '{id}'")))?;
+    if id == 1 {
+        return Ok(Timeline::parse(id, ""));
+    }
+    match second_value(&mut client, &format!("TIMELINE_HISTORY {id}")).await {
+        Ok(history) => Ok(Timeline::parse(id, &history)),
+        // The file is not there.
+        Err(PgWireError::Server(text)) if sqlstate(&text) == "58P01" => Ok(Timeline::parse(id, "")),
+        Err(error) => Err(explain(&error)),
+    }
+}
+
+async fn second_value(client: &mut ReplicationClient, command: &str) -> std::result::Result<String, PgWireError> {
+    let rows = client.simple_query(command).await?;
+    let value = rows.first().and_then(|row| row.get(1)).and_then(Option::as_ref);
+    Ok(value.map(|value| String::from_utf8_lossy(value).into_owned()).unwrap_or_default())
+}
+
+/// Tries again while the server has no free slot or connection.
+///
+/// # Errors
+/// Those of `attempt`.
+pub(super) async fn when_free<T, F: Future<Output = Result<T>>>(attempt: impl Fn() -> F) -> Result<T> {
+    let begun = Instant::now();
+    loop {
+        match Box::pin(attempt()).await {
+            Err(error) if error.class() != ErrorClass::Resource => return Err(error),
+            Err(error) if begun.elapsed() > SLOT_WITHIN => {
+                return Err(error.within(
+                    "a further replication slot and a connection are needed for a moment, see max_replication_slots and \
+                     max_wal_senders",
+                ));
+            }
+            Err(_) => {}
+            Ok(found) => return Ok(found),
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
     }
 }
 

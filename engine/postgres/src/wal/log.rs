@@ -11,13 +11,15 @@ use pgwire_replication::{Lsn, ReplicationClient, ReplicationConfig, ReplicationE
 use tokio_postgres::SimpleQueryMessage;
 
 use super::client::{Route, explain, is_taken, position};
+use super::fingerprint::{Catalog, Drift, Fingerprint};
 use super::kept::{Kept, Stream, passes_for_standby};
 use super::pgoutput::Value;
 use super::rows::{Changes, Clock, Holes};
 use super::shared::{Link, Turn};
-use super::slot;
 use super::tape::decoded;
+use super::trace::{Commit, Trace, unknown_label};
 use super::tunnel::Tunnel;
+use super::{catalog, slot};
 use crate::errors::UNAVAILABLE;
 use crate::session::Session;
 use crate::sql;
@@ -42,11 +44,18 @@ pub struct Log {
     slot: String,
     /// FROM item of the table, with alias `src`.
     from: String,
-    /// As [`columns_ever`] said when the columns of the changes were looked at.
-    columns_ever: String,
+    /// Of the moment when the columns of the changes were looked at.
+    catalog: Catalog,
+    /// Of a connection that no other step reads.
+    trace: Trace,
+    /// Enums have labels that the reader's fingerprint lacks.
+    has_new_labels: bool,
+    renamed_label: Option<Drift>,
     changes: Changes,
     began: u64,
     until: u64,
+    /// No transaction behind `until` may be read.
+    is_end_exact: bool,
     /// Every transaction that ends before it was read.
     reached: u64,
     rows: usize,
@@ -70,6 +79,8 @@ pub struct End {
     pub clock: Clock,
     /// There was no change, and so little log that the position need not be remembered.
     pub is_idle: bool,
+    /// The last transaction that was read, of any table.
+    pub commit: Option<Commit>,
 }
 
 impl Log {
@@ -82,7 +93,7 @@ impl Log {
         entry: Entry,
         slot: String,
         from: String,
-        columns_ever: String,
+        catalog: Catalog,
         changes: Changes,
         began: u64,
     ) -> Result<Self> {
@@ -113,7 +124,36 @@ impl Log {
             }
             Entry::New(_) => (None, None, changes, began),
         };
-        Ok(Self { session, client, tunnel, slot, from, columns_ever, changes, began, until, reached, rows: 0, turn })
+        Ok(Self {
+            session,
+            client,
+            tunnel,
+            slot,
+            from,
+            catalog,
+            trace: Trace::default(),
+            has_new_labels: false,
+            renamed_label: None,
+            changes,
+            began,
+            until,
+            is_end_exact: false,
+            reached,
+            rows: 0,
+            turn,
+        })
+    }
+
+    /// Without the transactions whose commits begin at `end` or later.
+    pub(super) fn ending_at(self, end: u64) -> Self {
+        Self { until: end, is_end_exact: true, ..self }
+    }
+
+    /// For a reader that has stored this with its position.
+    #[must_use]
+    pub fn since(self, known: Option<&Fingerprint>) -> Self {
+        let has_new_labels = known.is_some_and(|known| known.catalog.labels != self.catalog.labels);
+        Self { has_new_labels, ..self }
     }
 
     /// The next changes, as many as fit into memory; `None` after the last ones.
@@ -145,17 +185,32 @@ impl Log {
             self.changes.fill(&holes, &found);
         }
         let rows = self.changes.batch()?;
+        if self.has_new_labels && self.renamed_label.is_none() {
+            self.renamed_label = unknown_label(&self.catalog, &rows);
+        }
         self.rows += rows.num_rows();
         Ok(Some(rows))
     }
 
-    /// Whether the table has got a column since its columns were looked at. The changes that were read lack its values.
+    /// Whether the table was altered since it was looked at, and changes that were read may be from after that. Whatever else
+    /// was altered meanwhile differs from the fingerprint in the next run.
     ///
     /// # Errors
     /// The server's class.
-    pub async fn has_new_columns(&mut self) -> Result<bool> {
-        let now = columns_ever(&self.session, self.changes.table.id).await?;
-        Ok(now != self.columns_ever)
+    pub async fn is_outdated(&mut self) -> Result<bool> {
+        let transactions = self.trace().transactions(self.catalog.table, self.began);
+        if transactions.is_empty() {
+            return Ok(false);
+        }
+        slot::wait_until_visible(&self.session, transactions.into_iter()).await?;
+        let now = catalog::read(&self.session, self.catalog.table, &self.slot).await?;
+        Ok(now.as_ref() != Some(&self.catalog))
+    }
+
+    /// What the changes that were read show, and the catalogue does not. `are_applied`: by keys.
+    pub fn drift(&self, are_applied: bool) -> Option<Drift> {
+        let described = self.trace().drift(&self.catalog, self.began, are_applied);
+        described.into_iter().chain(self.renamed_label.clone()).max_by_key(|drift| drift.kind)
     }
 
     /// Ends the sessions, after the last changes.
@@ -174,8 +229,8 @@ impl Log {
     pub async fn keep(mut self, kept: &Kept) -> End {
         let stays_open = !kept.is_for_one_run() && matches!(passes_for_standby(&self.session).await, Ok(false));
         let Some(client) = self.client.take_if(|_| stays_open) else {
-            let turn = self.turn.take();
-            let end = Box::pin(self.close()).await;
+            let (end, turn) = (self.end(), self.turn.take());
+            Box::pin(self.close()).await;
             if let Some(turn) = turn {
                 turn.pass_on(None);
             }
@@ -197,7 +252,11 @@ impl Log {
         // A log that steps share may end before the position of this one.
         let position = self.reached.max(self.began);
         let is_idle = self.rows == 0 && position - self.began < IDLE_BYTES;
-        End { position, clock: self.changes.clock, is_idle }
+        End { position, clock: self.changes.clock, is_idle, commit: self.trace().commit }
+    }
+
+    fn trace(&self) -> &Trace {
+        self.turn.as_ref().map_or(&self.trace, |turn| &turn.tape.trace)
     }
 
     /// Whether the connection is within a transaction.
@@ -206,6 +265,12 @@ impl Log {
     }
 
     fn take(&mut self, event: ReplicationEvent) -> Result<()> {
+        if self.is_end_exact
+            && matches!(&event, ReplicationEvent::Begin { final_lsn, .. } if final_lsn.as_u64() >= self.until)
+        {
+            self.reached = self.until;
+            return Ok(());
+        }
         if let Some(turn) = &mut self.turn {
             turn.take(event)?;
             self.reached = turn.tape.reached;
@@ -213,13 +278,18 @@ impl Log {
         }
         match event {
             ReplicationEvent::Begin { final_lsn, xid, commit_time_micros } => {
+                self.trace.begin(Commit { lsn: final_lsn.as_u64(), time_us: commit_time_micros }, xid);
                 self.changes.begin(final_lsn.as_u64(), commit_time_micros, xid);
             }
             ReplicationEvent::Commit { end_lsn, .. } => {
                 self.changes.commit();
                 self.reached = self.reached.max(end_lsn.as_u64());
             }
-            ReplicationEvent::XLogData { data, .. } => self.changes.take(decoded(&data)?)?,
+            ReplicationEvent::XLogData { data, .. } => {
+                let message = decoded(&data)?;
+                self.trace.record(&message);
+                self.changes.take(message)?;
+            }
             // Between transactions it says how far the server has read: all that ended before has been sent.
             ReplicationEvent::KeepAlive { wal_end, .. } if !self.changes.is_inside() => {
                 self.reached = self.reached.max(wal_end.as_u64());
@@ -230,14 +300,6 @@ impl Log {
         }
         Ok(())
     }
-}
-
-/// How many columns a table has, with those that were dropped: another text after each new one.
-///
-/// # Errors
-/// The server's class.
-pub(super) async fn columns_ever(session: &Session, table: u32) -> Result<String> {
-    session.value(&format!("SELECT relnatts FROM pg_class WHERE oid = {table}")).await
 }
 
 /// Takes the slot as soon as nobody else has it.
@@ -260,7 +322,7 @@ pub(super) async fn start(session: &Session, way: &ReplicationConfig, slot: &str
 async fn reason(session: &Session, slot: &str, error: EngineError) -> EngineError {
     match slot::find(session, slot).await {
         Ok(None) => super::missing_slot(slot),
-        Ok(Some(found)) if found.is_lost => super::lost_slot(slot),
+        Ok(Some(found)) if found.is_lost => found.lost(slot),
         Ok(Some(_)) | Err(_) => error,
     }
 }

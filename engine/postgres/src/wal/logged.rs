@@ -42,8 +42,14 @@ pub(super) async fn check(session: &Session, table: &Table, name: &str) -> Resul
     let kind: String = get(&row, 0)?;
     let (unlogged, keyless): (Option<String>, Option<String>) = (get(&row, 1)?, get(&row, 2)?);
     // Rows of tables that inherit from another one are logged as their own.
-    let is_followed = kind == "p" || (kind == "r" && !table.has_children);
-    if !is_followed {
+    if kind == "r" && table.has_children {
+        let message = format!(
+            "other tables inherit from table '{name}' (INHERITS), and the log has their rows under their own names: follow \
+             those tables, or read '{name}' without changes = true"
+        );
+        return Err(EngineError::invalid("source-table", message));
+    }
+    if kind != "r" && kind != "p" {
         return Err(no_table(name));
     }
     if let Some(unlogged) = unlogged {
@@ -104,12 +110,12 @@ pub(super) async fn check_publication(session: &Session, publication: &str, tabl
     }
     let message = format!(
         "publication '{publication}' leaves out changes of table '{name}': let its owner publish insert, update, delete and \
-         truncate, without WHERE and without a list of columns, and then run the job with --full-refresh"
+         truncate, without WHERE and without a list of columns, and then run the job again"
     );
     Err(EngineError::invalid("source-table", message))
 }
 
-/// For a view, and a table that others inherit from.
+/// For a view or a foreign table.
 pub(super) fn no_table(name: &str) -> EngineError {
     let message = format!("'{name}' is no table with rows of its own, and only such tables have changes");
     EngineError::invalid("source-table", message)

@@ -7,21 +7,27 @@
 //! (the first rows), `log` (reading what came after) with `kept` (its connections between rounds) and `shared` (one read for
 //! several steps); `pgoutput` (messages of the log), `text` (its values), `rows` (what they make of a table) and `tape` (what
 //! waits for other steps) are pure. `logged` says which tables can be followed.
+//! `resume` says whether a position still holds, by `catalog` and the pure `fingerprint`, `timeline` and `trace`.
 //! `keys` checks those of a table of ours.
 //! Never here: what a table of ours remembers, and when.
 
+mod catalog;
 mod client;
 mod copy;
+mod fingerprint;
 mod kept;
 mod keys;
 mod log;
 mod logged;
 mod pgoutput;
+mod resume;
 mod rows;
 mod shared;
 mod slot;
 mod tape;
 mod text;
+mod timeline;
+mod trace;
 mod tunnel;
 
 use std::sync::Arc;
@@ -30,20 +36,22 @@ use std::time::Duration;
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_stores::{Connection, Stores};
+use lake_engine_stores::Stores;
 use lake_job::{PostgresSource, Relation, change};
 
 use self::client::Route;
 use self::copy::CopyProvider;
+use self::fingerprint::Catalog;
+pub use self::fingerprint::{Drift, DriftKind, Fingerprint, Usage};
 pub use self::kept::Kept;
 use self::kept::Stream;
 use self::log::Entry;
-pub use self::log::Log;
+pub use self::log::{End, Log};
 use self::rows::{Changes, Table, with_changes};
 pub use self::rows::{Clock, NOT_APPLIED};
 use self::slot::Slot;
 pub use self::slot::name as slot_name;
-use super::describe::{FAMILY, get};
+pub use self::trace::Commit;
 use super::session::Session;
 use super::snapshot::Held;
 use super::{connect, types};
@@ -52,8 +60,10 @@ use super::{connect, types};
 const OLDEST_SERVER: u32 = 14;
 /// A slot that takes longer is worth a word, and a session that is silent for longer is given up.
 const LONG_WAIT: Duration = Duration::from_secs(10);
-/// How often a copy begins anew because its table was written anew meanwhile.
+/// How often a copy begins anew because its table was altered meanwhile.
 const COPIES: usize = 10;
+/// When the server was started, as the log counts time.
+const STARTED_US: &str = "(extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint - 946684800000000";
 /// What to do when the log cannot be read on. A history cannot be refreshed, and goes on with the second option.
 pub const REMEDY: &str = "run the job with --full-refresh to copy the table again, with --start-at beginning to add \
                                  its rows to those that are there, or with --start-at now to go on with later changes";
@@ -70,13 +80,14 @@ pub struct Following<'a> {
     table: Table,
     /// FROM item, with alias `src`.
     from: String,
-    /// As [`log::columns_ever`] said when the columns were looked at.
-    columns_ever: String,
+    /// Of the moment when the columns were looked at.
+    catalog: Catalog,
     slot_name: &'a str,
     slot: Option<Slot>,
     is_published: bool,
     /// The number that a cluster of servers got when it was made: positions mean nothing to another one.
     pub system: String,
+    started_us: i64,
 }
 
 /// All rows of a table at one moment.
@@ -87,6 +98,7 @@ pub struct Copied {
     /// The log has everything that came later behind this.
     pub position: u64,
     pub clock: Clock,
+    pub fingerprint: Fingerprint,
 }
 
 /// Looks at a table that is to be followed, and changes nothing. What is `kept` for the slot is taken over.
@@ -103,11 +115,15 @@ pub async fn follow<'a>(
 ) -> Result<Following<'a>> {
     let earlier = kept.and_then(|kept| kept.earlier(slot_name));
     let (session, stream) = Box::pin(enter(stores, &source.connection, earlier)).await?;
-    let (table, from, columns_ever) = Box::pin(look(&session, source, stores)).await?;
+    let (table, from, catalog) = Box::pin(look(&session, source, stores, slot_name)).await?;
     let slot = slot::find(&session, slot_name).await?;
     let is_published = slot::is_published(&session, slot_name, table.id).await?;
     Box::pin(logged::check_publication(&session, slot_name, table.id, &table.name)).await?;
-    let system = session.value("SELECT system_identifier FROM pg_control_system()").await?;
+    let server =
+        session.value(&format!("SELECT system_identifier || ' ' || {STARTED_US} FROM pg_control_system()")).await?;
+    let parsed = server.split_once(' ').and_then(|(system, started)| Some((system.to_owned(), started.parse().ok()?)));
+    let (system, started_us): (String, i64) =
+        parsed.ok_or_else(|| EngineError::internal(format!("the server calls itself '{server}'")))?;
     Ok(Following {
         stores,
         source_name,
@@ -117,11 +133,12 @@ pub async fn follow<'a>(
         kept,
         table,
         from,
-        columns_ever,
+        catalog,
         slot_name,
         slot,
         is_published,
         system,
+        started_us,
     })
 }
 
@@ -145,22 +162,16 @@ impl Following<'_> {
     pub fn obstacle(&self, position: u64) -> Option<EngineError> {
         match self.slot {
             None => Some(missing_slot(self.slot_name)),
-            Some(slot) if slot.is_lost => Some(lost_slot(self.slot_name)),
+            Some(slot) if slot.is_lost => Some(slot.lost(self.slot_name)),
+            Some(slot) if slot.is_foreign => Some(slot::foreign(self.slot_name)),
             Some(slot) if slot.confirmed > position => {
                 let message = format!(
-                    "replication slot '{}' was moved to {}, and the table has only what was changed before {}: {REMEDY}",
+                    "replication slot '{}' was made again or moved to {}, and the table has only what was changed before {}: {REMEDY}",
                     self.slot_name,
                     client::shown(slot.confirmed),
                     client::shown(position)
                 );
                 Some(EngineError::not_found("source-gap", message))
-            }
-            Some(_) if !self.is_published => {
-                let message = format!(
-                    "publication '{}' does not have table {} any more, which was made anew or taken out: {REMEDY}",
-                    self.slot_name, self.table.name
-                );
-                Some(EngineError::invalid("source-replaced", message))
             }
             Some(_) => None,
         }
@@ -171,12 +182,12 @@ impl Following<'_> {
     /// # Errors
     /// `denied` when the connection's user may not follow changes, with what an administrator has to run; as [`client::route`] and
     /// [`super::provider`].
-    pub async fn copy(self, clock: Clock) -> Result<Copied> {
+    pub async fn copy(mut self, clock: Clock) -> Result<Copied> {
         let connection = self.stores.connection(&self.source.connection)?;
-        let route = self.keep(&connection).await?;
         let started = self.session.started().await?;
         for _ in 0..COPIES {
-            let files = self.files().await?;
+            let fingerprint = Box::pin(self.publish()).await?;
+            let route = self.route().await?;
             let now = self
                 .session
                 .value("SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint - 946684800000000");
@@ -187,17 +198,26 @@ impl Following<'_> {
             let held = Held { id, server, started: started.clone(), process: 0 };
             let session = connect::join(&connection, &self.source.connection, &held).await?;
             let rows = Box::pin(super::export(session, self.stores, self.source_name, self.source)).await?;
-            // To a snapshot that is older, a table that was written anew is empty. Now it is locked against that.
-            if self.files().await? != files {
-                tracing::info!(source = self.source_name, "the table was written anew: its copy begins again");
+            // To a snapshot that is older, a table that was written anew is empty, and the fingerprint must not have a change
+            // that the rows lack. Now the table is locked against that.
+            let locked = rows.relation.table.as_ref().map_or(0, |table| table.oid);
+            let found = catalog::read(&self.session, locked, self.slot_name).await?;
+            if found.as_ref() != Some(&self.catalog) {
+                tracing::info!(source = self.source_name, "the table was altered: its copy begins again");
                 continue;
             }
             let (position, clock) = (moment.lsn, clock.next(moment.lsn, now_us));
             let (pinned, schema) = (rows.pinned(), self.schema());
             self.session.close().await;
-            return Ok(Copied { rows: Arc::new(CopyProvider::new(rows, schema, clock)), pinned, position, clock });
+            return Ok(Copied {
+                rows: Arc::new(CopyProvider::new(rows, schema, clock)),
+                pinned,
+                position,
+                clock,
+                fingerprint,
+            });
         }
-        let message = format!("table {} was written anew {COPIES} times while it was to be copied", self.table.name);
+        let message = format!("table {} was altered {COPIES} times while it was to be copied", self.table.name);
         Err(EngineError::unavailable(super::errors::LOCKED, message))
     }
 
@@ -206,7 +226,7 @@ impl Following<'_> {
     /// # Errors
     /// As [`Self::copy`].
     pub async fn now(self) -> Result<u64> {
-        self.keep(&self.stores.connection(&self.source.connection)?).await?;
+        self.keep().await?;
         let position = client::position(&self.session.value("SELECT pg_current_wal_insert_lsn()").await?)?;
         self.session.close().await;
         Ok(position)
@@ -237,26 +257,53 @@ impl Following<'_> {
                 Entry::New(Box::new(route))
             }
         };
-        Log::open(self.session, entry, self.slot_name.to_owned(), self.from, self.columns_ever, changes, position).await
+        Log::open(self.session, entry, self.slot_name.to_owned(), self.from, self.catalog, changes, position).await
     }
 
-    /// Makes the server keep the table's changes, and says how its log is read. That comes first: a slot that cannot be read
-    /// would only fill the server's disk. The publication comes before the slot, whose log would not know it otherwise.
-    async fn keep(&self, connection: &Connection) -> Result<Route> {
-        let route = client::route(&self.session, connection, &self.source.connection, self.slot_name).await?;
+    /// The changes behind `position` that a copy at `end` has. Such a log is [closed](Log::close), never kept.
+    ///
+    /// # Errors
+    /// As [`Self::log`].
+    pub async fn log_until(mut self, position: u64, end: u64, clock: Clock, are_applied: bool) -> Result<Log> {
+        // What other steps and rounds have read may end before or behind that.
+        self.stream = None;
+        let entry = match self.kept {
+            Some(kept) => Box::pin(kept.place(self.slot_name).enter_alone(&self, position)).await?,
+            None => Entry::New(Box::new(self.route().await?)),
+        };
+        let (slot, changes) = (self.slot_name.to_owned(), Changes::new(self.table, clock, are_applied));
+        Ok(Log::open(self.session, entry, slot, self.from, self.catalog, changes, position).await?.ending_at(end))
+    }
+
+    /// Makes the server keep the table's changes, and looks at the table again.
+    ///
+    /// # Errors
+    /// As [`Self::copy`].
+    pub async fn publish(&mut self) -> Result<Fingerprint> {
+        loop {
+            let published = self.table.id;
+            let kept = self.keep().await;
+            (self.table, self.from, self.catalog) =
+                Box::pin(look(&self.session, self.source, self.stores, self.slot_name)).await?;
+            if self.table.id == published {
+                kept?;
+                return Box::pin(self.fingerprint(None)).await;
+            }
+        }
+    }
+
+    async fn route(&self) -> Result<Route> {
+        let connection = self.stores.connection(&self.source.connection)?;
+        client::route(&self.session, &connection, &self.source.connection, self.slot_name).await
+    }
+
+    /// Makes the server keep the table's changes. The route comes first: a slot that cannot be read would only fill the server's
+    /// disk. The publication comes before the slot, whose log would not know it otherwise.
+    async fn keep(&self) -> Result<()> {
+        self.route().await?;
         let quoted = self.from.strip_suffix(" AS src").unwrap_or(&self.from);
         slot::publish(&self.session, self.slot_name, self.table.id, quoted).await?;
-        Box::pin(noted(slot::make(&self.session, self.slot_name))).await?;
-        Ok(route)
-    }
-
-    /// The files that the table is in. It gets others when it is emptied or written anew.
-    async fn files(&self) -> Result<String> {
-        let query = format!(
-            "{FAMILY} SELECT coalesce(string_agg(pg_relation_filenode(oid)::text, ',' ORDER BY oid), '') FROM family"
-        );
-        let row = self.session.client().query_one(&query, &[&self.table.id]).await;
-        get(&row.map_err(|error| self.session.explain(&error, None))?, 0)
+        Box::pin(noted(slot::make(&self.session, self.slot_name))).await
     }
 }
 
@@ -287,13 +334,22 @@ impl Watch {
 }
 
 /// Lets the server forget what all tables of a job have that follow changes over this connection. Without a `position` none has
-/// anything, and the slot goes.
+/// anything, and the slot goes. The slot stays where it is when the server was started again since `started_us`: the position
+/// may be of another history, and the log before it shows that.
 ///
 /// # Errors
 /// The server's class; `unavailable` while another run reads.
-pub async fn acknowledge(stores: &Stores, connection: &str, slot_name: &str, position: Option<u64>) -> Result<()> {
+pub async fn acknowledge(
+    stores: &Stores,
+    connection: &str,
+    slot_name: &str,
+    position: Option<u64>,
+    started_us: Option<i64>,
+) -> Result<()> {
     let session = connect::open(&stores.connection(connection)?, connection).await?;
+    let started = session.value(&format!("SELECT {STARTED_US}")).await?;
     let forgotten = match position {
+        Some(_) if started_us.is_some_and(|known| known.to_string() != started) => Ok(()),
         Some(position) => slot::advance(&session, slot_name, position).await,
         None => slot::remove(&session, slot_name).await,
     };
@@ -321,14 +377,6 @@ fn missing_slot(name: &str) -> EngineError {
     let message =
         format!("replication slot '{name}' was dropped, and with it what was changed since the last run: {REMEDY}");
     EngineError::not_found("source-slot-missing", message)
-}
-
-fn lost_slot(name: &str) -> EngineError {
-    let message = format!(
-        "the server has thrown away the log that replication slot '{name}' had not read, as its max_slot_wal_keep_size \
-         says: raise that or run the job more often, and now {REMEDY}"
-    );
-    EngineError::not_found("source-slot-lost", message)
 }
 
 /// A session at a server whose log can be followed: the `earlier` one with its stream, as long as it answers so.
@@ -365,37 +413,40 @@ async fn check_server(session: &Session) -> Result<()> {
     if level != "logical" {
         return refused(format!(
             "the server has wal_level = {level}, which does not log rows as followers need them: let an administrator run \
-             ALTER SYSTEM SET wal_level = logical, and start the server anew"
+             ALTER SYSTEM SET wal_level = logical, and start the server anew; a managed database has a parameter for it, \
+             such as rds.logical_replication = 1 in a parameter group of Amazon RDS"
         ));
     }
     Ok(())
 }
 
-/// The table as it is now, with its FROM item and [`log::columns_ever`].
-async fn look(session: &Session, source: &PostgresSource, stores: &Stores) -> Result<(Table, String, String)> {
+/// The table as it is now, with its FROM item and what the catalogue says under the same lock.
+async fn look(
+    session: &Session,
+    source: &PostgresSource,
+    stores: &Stores,
+    publication: &str,
+) -> Result<(Table, String, Catalog)> {
     let name = match &source.relation {
         Relation::Table(name) => name.clone(),
         Relation::Query(_) => return Err(EngineError::invalid("source-table", "a query has no changes: name a table")),
     };
     session.begin().await?;
+    // Estimates for recursive queries over a large catalogue would have them compiled in each round.
+    session.run("SET LOCAL jit = off").await?;
     let relation = super::locked(session, &source.relation, stores.holders()).await?;
     let stored = relation.table.as_ref().ok_or_else(|| logged::no_table(&name))?;
     logged::check(session, stored, &name).await?;
     let id = stored.oid;
-    // Generated columns are not in the log.
-    let query = "SELECT attname::text, atttypid FROM pg_attribute \
-                 WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = ''";
-    let logged = session.client().query(query, &[&id]).await.map_err(|error| session.explain(&error, None))?;
+    let catalog = catalog::read(session, id, publication).await?.ok_or_else(|| logged::no_table(&name))?;
     let (mut columns, mut type_ids) = (Vec::new(), Vec::new());
-    for row in &logged {
-        let (attribute, type_id): (String, u32) = (get(row, 0)?, get(row, 1)?);
-        let column = relation.columns.iter().find(|column| column.name == attribute);
+    for attribute in &catalog.columns {
+        let column = relation.columns.iter().find(|column| column.name == attribute.name);
         let Some(column) = column.filter(|column| !change::COLUMNS.contains(&column.name.as_str())) else { continue };
         // A deleted row has only its key.
         columns.push(types::Column { nullable: true, ..column.clone() });
-        type_ids.push(type_id);
+        type_ids.push(attribute.type_id);
     }
-    let columns_ever = log::columns_ever(session, id).await?;
     session.run("COMMIT").await?;
-    Ok((Table { name, id, columns, types: type_ids }, relation.from, columns_ever))
+    Ok((Table { name, id, columns, types: type_ids }, relation.from, catalog))
 }

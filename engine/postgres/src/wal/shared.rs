@@ -78,6 +78,18 @@ impl Place {
         Ok(Entry::Shared(Box::new(Turn { place, tape, reader, round, is_first }), link.map(Box::new)))
     }
 
+    /// Waits for the turn of a step that takes nothing from the others, and leaves them nothing.
+    ///
+    /// # Errors
+    /// As [`Self::enter`].
+    pub(super) async fn enter_alone(self, following: &Following<'_>, position: u64) -> Result<Entry> {
+        let mut place = self.0.lock_owned().await;
+        *place = None;
+        let (tape, link) = (Tape::new(position), Box::pin(connect(following, position)).await?);
+        let reader = tape.reader(following.table.id, position);
+        Ok(Entry::Shared(Box::new(Turn { place, tape, reader, round: 0, is_first: true }), Some(Box::new(link))))
+    }
+
     /// As [`super::Kept::acknowledge`].
     pub(super) fn acknowledge(&self, position: Option<u64>) -> bool {
         let Ok(mut place) = self.0.try_lock() else { return false };
@@ -131,9 +143,7 @@ impl Turn {
 }
 
 async fn connect(following: &Following<'_>, first: u64) -> Result<Link> {
-    let (session, name) = (&following.session, &following.source.connection);
-    let connection = following.stores.connection(name)?;
-    let client::Route { config, tunnel } = client::route(session, &connection, name, following.slot_name).await?;
+    let client::Route { config, tunnel } = following.route().await?;
     let config = config.with_start_lsn(Lsn::from_u64(first));
-    Ok(Link { client: Box::pin(log::start(session, &config, following.slot_name)).await?, tunnel })
+    Ok(Link { client: Box::pin(log::start(&following.session, &config, following.slot_name)).await?, tunnel })
 }

@@ -11,6 +11,7 @@ use lake_proto::ErrorClass;
 use lake_proto::quantity::bytes;
 use sha2::{Digest, Sha256};
 
+use super::REMEDY;
 use super::client::{position, shown};
 use crate::errors::UNAVAILABLE;
 use crate::session::Session;
@@ -27,7 +28,7 @@ const CLOSING: Duration = Duration::from_secs(5);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Making and moving a slot may read much log, which must not be cut off by what is usual for the user. It holds for the
 /// statement that is sent with it.
-const UNLIMITED: &str = "SET LOCAL statement_timeout = 0";
+pub(super) const UNLIMITED: &str = "SET LOCAL statement_timeout = 0";
 /// Steps of a job may make the same thing at once; the second one then finds it.
 const TRIES: usize = 5;
 
@@ -46,12 +47,16 @@ pub fn name(job: &str, connection: &str, warehouse: &str) -> String {
 }
 
 /// A slot as the server has it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Slot {
     /// What was committed before is gone from it.
     pub(super) confirmed: u64,
     /// The server has thrown away log that the slot needs.
     pub(super) is_lost: bool,
+    /// It was lost for not being used, as from version 18 on.
+    was_idle: bool,
+    /// It belongs to another database of the server.
+    pub(super) is_foreign: bool,
     pub(super) is_active: bool,
     /// Bytes of log that the server keeps for it.
     kept_bytes: u64,
@@ -60,6 +65,16 @@ pub(super) struct Slot {
 }
 
 impl Slot {
+    /// The error for one that [is lost](Self::is_lost).
+    pub(super) fn lost(&self, name: &str) -> EngineError {
+        let setting = if self.was_idle { "idle_replication_slot_timeout" } else { "max_slot_wal_keep_size" };
+        let message = format!(
+            "the server has thrown away the log that replication slot '{name}' had not read, as its {setting} says: raise that \
+             or run the job more often, and now {REMEDY}"
+        );
+        EngineError::not_found("source-slot-lost", message)
+    }
+
     /// What to do before the server throws log away that the slot needs: when half of the time for that is over.
     pub(super) fn warning(&self) -> Option<String> {
         let room = self.room_bytes.filter(|room| *room < self.kept_bytes)?;
@@ -72,6 +87,15 @@ impl Slot {
     }
 }
 
+/// The error for a slot that [is foreign](Slot::is_foreign).
+pub(super) fn foreign(name: &str) -> EngineError {
+    let message = format!(
+        "replication slot '{name}' belongs to another database of this server: correct the connection's url; if the tables \
+         have moved, run SELECT pg_drop_replication_slot('{name}') and then {REMEDY}"
+    );
+    EngineError::invalid("source-replaced", message)
+}
+
 /// The slot; `None` when there is none of this name.
 ///
 /// # Errors
@@ -79,8 +103,9 @@ impl Slot {
 pub(super) async fn find(session: &Session, name: &str) -> Result<Option<Slot>> {
     let query = format!(
         "SELECT confirmed_flush_lsn, coalesce(wal_status, '') = 'lost', active, \
-                pg_wal_lsn_diff(pg_current_wal_lsn(), restart_lsn)::bigint, safe_wal_size \
-         FROM pg_replication_slots WHERE slot_name = {}",
+                pg_wal_lsn_diff(pg_current_wal_lsn(), restart_lsn)::bigint, safe_wal_size, \
+                to_jsonb(s) ->> 'invalidation_reason' = 'idle_timeout', database <> current_database() \
+         FROM pg_replication_slots s WHERE slot_name = {}",
         sql::literal(name)
     );
     let Some(row) = session.row(&query).await? else { return Ok(None) };
@@ -93,7 +118,15 @@ pub(super) async fn find(session: &Session, name: &str) -> Result<Option<Slot>> 
         Some(u64::try_from(size).unwrap_or_default())
     };
     let (kept_bytes, room_bytes) = (size(3).unwrap_or_default(), size(4));
-    Ok(Some(Slot { confirmed, is_lost: is_true(1), is_active: is_true(2), kept_bytes, room_bytes }))
+    Ok(Some(Slot {
+        confirmed,
+        is_lost: is_true(1),
+        was_idle: is_true(5),
+        is_foreign: is_true(6),
+        is_active: is_true(2),
+        kept_bytes,
+        room_bytes,
+    }))
 }
 
 /// Makes the slot, unless it is there and good.
@@ -104,6 +137,7 @@ pub(super) async fn make(session: &Session, name: &str) -> Result<()> {
     let literal = sql::literal(name);
     for attempt in 1..=TRIES {
         match find(session, name).await? {
+            Some(slot) if slot.is_foreign => return Err(foreign(name)),
             Some(slot) if !slot.is_lost => return Ok(()),
             Some(_) => session.run(&format!("SELECT pg_drop_replication_slot({literal})")).await?,
             None => {}
@@ -118,7 +152,8 @@ pub(super) async fn make(session: &Session, name: &str) -> Result<()> {
             Err(error) if error.class() == ErrorClass::Denied => {
                 let user = session.value("SELECT current_user").await?;
                 return Err(error.within(format!(
-                    "user '{user}' may not follow changes: let an administrator run ALTER ROLE {} REPLICATION",
+                    "user '{user}' may not follow changes: let an administrator run ALTER ROLE {0} REPLICATION, or on Amazon \
+                     RDS, GRANT rds_replication TO {0}",
                     sql::identifier(&user)
                 )));
             }
@@ -149,9 +184,13 @@ pub(super) async fn is_published(session: &Session, name: &str, table: u32) -> R
 pub(super) async fn publish(session: &Session, name: &str, table: u32, quoted: &str) -> Result<()> {
     let publication = sql::identifier(name);
     let count = format!("SELECT count(*) FROM pg_publication WHERE pubname = {}", sql::literal(name));
+    let listed = format!("{count} AND oid IN (SELECT prpubid FROM pg_publication_rel WHERE prrelid = {table})");
     for attempt in 1..=TRIES {
         if is_published(session, name, table).await? {
             return Ok(());
+        }
+        if session.value(&listed).await? != "0" {
+            break;
         }
         let statement = if session.value(&count).await? == "0" {
             // The partitions of a table are one table to those who follow it.
@@ -160,7 +199,7 @@ pub(super) async fn publish(session: &Session, name: &str, table: u32, quoted: &
             format!("ALTER PUBLICATION {publication} ADD TABLE {quoted}")
         };
         match session.run(&statement).await {
-            Ok(()) => return Ok(()),
+            Ok(()) => break,
             Err(error) if error.class() == ErrorClass::Denied => {
                 return Err(error.within(format!(
                     "the changes of {quoted} are not published: let the table's owner run {statement}"
@@ -170,7 +209,14 @@ pub(super) async fn publish(session: &Session, name: &str, table: u32, quoted: &
             Err(_) => {}
         }
     }
-    Ok(())
+    if is_published(session, name, table).await? {
+        return Ok(());
+    }
+    let message = format!(
+        "publication '{name}' gives the changes of {quoted} under the name of another table: follow either a partitioned table \
+         or its partitions over one connection, and set publish_via_partition_root = true for the publication"
+    );
+    Err(EngineError::invalid("source-table", message))
 }
 
 /// Waits until nobody reads from the slot.
@@ -248,9 +294,8 @@ mod tests {
 
     #[test]
     fn a_slot_that_has_used_half_of_its_log_is_warned_of() {
-        let warning = |kept_bytes, room_bytes| {
-            Slot { confirmed: 1, is_lost: false, is_active: false, kept_bytes, room_bytes }.warning()
-        };
+        let warning =
+            |kept_bytes, room_bytes| Slot { confirmed: 1, kept_bytes, room_bytes, ..Slot::default() }.warning();
         for (kept, room) in [(5 << 30, None), (1 << 20, Some(1 << 20)), (0, Some(0))] {
             assert_eq!(warning(kept, room), None);
         }

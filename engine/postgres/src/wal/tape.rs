@@ -12,6 +12,7 @@ use lake_engine_base::{EngineError, Result};
 
 use super::pgoutput::{self, Message, Relation};
 use super::rows::Changes;
+use super::trace::{Commit, Trace};
 
 /// More than this is forgotten. A step that needs it reads the log again.
 const MOST_BYTES: usize = 32 << 20;
@@ -27,6 +28,7 @@ pub(super) struct Tape {
     transaction: Option<Transaction>,
     /// By the ids of their tables.
     tracks: BTreeMap<u32, Track>,
+    pub(super) trace: Trace,
     bytes: usize,
 }
 
@@ -73,7 +75,14 @@ pub(super) struct Reader {
 impl Tape {
     /// For a connection that starts at this position.
     pub(super) fn new(started_at: u64) -> Self {
-        Self { started_at, reached: started_at, transaction: None, tracks: BTreeMap::new(), bytes: 0 }
+        Self {
+            started_at,
+            reached: started_at,
+            transaction: None,
+            tracks: BTreeMap::new(),
+            trace: Trace::default(),
+            bytes: 0,
+        }
     }
 
     /// Whether it has, or will get, every change of the table behind `position`.
@@ -95,6 +104,7 @@ impl Tape {
     }
 
     pub(super) fn begin(&mut self, transaction: Transaction) {
+        self.trace.begin(Commit { lsn: transaction.final_lsn, time_us: transaction.committed_us }, transaction.xid);
         self.transaction = Some(transaction);
     }
 
@@ -117,7 +127,9 @@ impl Tape {
     /// `internal` for a message that is not understood.
     pub(super) fn record(&mut self, message: &Bytes) -> Result<()> {
         self.make_room(MOST_BYTES);
-        match decoded(message)? {
+        let parsed = decoded(message)?;
+        self.trace.record(&parsed);
+        match parsed {
             Message::Relation(relation) => {
                 let track = self.tracks.entry(relation.id).or_default();
                 track.columns = Some(Arc::new(relation));

@@ -4,13 +4,14 @@
 //! What was read and what came of it are one commit: it has a transaction for each input, so a step that is cut anywhere
 //! reads the same rows again, or goes on behind them. Rooms: `tables` and `files` (what is new, and how that is remembered)
 //! with `known` and `digests` (files that were read) and `folders` (whether any has arrived), `database` (changes of a table there),
-//! `topics`, `query` (which queries can have them).
+//! `log_position` (what is remembered of its log), `topics`, `query` (which queries can have them).
 
 mod database;
 mod digests;
 mod files;
 mod folders;
 mod known;
+mod log_position;
 mod query;
 mod tables;
 mod topics;
@@ -23,9 +24,11 @@ use lake_engine_stores::Stores;
 use lake_job::{Start, Streams};
 use url::Url;
 
-pub use self::database::{Begun, NewChanges, begin_again, columns_of_changes, new_changes, position_id};
+pub use self::database::{Begun, Followed, Logged, NewChanges, columns_of_changes};
 use self::files::FilesRead;
 pub use self::files::{has_new_files, new_files};
+use self::log_position::LogRead;
+pub use self::log_position::{LogPosition, position_id, started_id};
 pub use self::query::{Whole, check, completed};
 pub use self::tables::{NewRows, has_new_rows, new_rows, no_rows};
 pub use self::topics::{NewRecords, has_new_records, new_records, no_records};
@@ -99,6 +102,8 @@ pub enum Cursor {
     Table(Vec<(String, i64)>),
     /// Too much for a transaction.
     Files(Box<FilesRead>),
+    /// A position in the log of a database, with its fingerprint.
+    Log(Box<LogRead>),
 }
 
 impl Cursor {
@@ -109,6 +114,7 @@ impl Cursor {
     pub async fn states(&self, stores: &Stores, location: &Url, run_number: i64) -> Result<Vec<(String, i64)>> {
         match self {
             Self::Table(transactions) => Ok(transactions.clone()),
+            Self::Log(read) => read.keep(stores, location, run_number).await,
             Self::Files(read) => Ok(vec![read.keep(stores, location, run_number).await?]),
         }
     }

@@ -1,0 +1,116 @@
+//! What the log shows of changes to a table that the catalogue has forgotten: a partition that came and went, names and keys that
+//! were changed and changed back. Pure.
+//!
+//! The server describes a table before its first change in a connection, and again after each change of its definition. For a row
+//! of a partition it describes the root and then the partition.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use arrow::array::{Array, AsArray, RecordBatch};
+
+use super::fingerprint::{Catalog, Drift, DriftKind};
+use super::pgoutput::Message;
+
+/// A transaction in the log. No other history has the same position and time.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Commit {
+    pub lsn: u64,
+    /// In microseconds since 2000.
+    pub time_us: i64,
+}
+
+/// The descriptions that a connection has sent.
+#[derive(Debug, Default)]
+pub(super) struct Trace {
+    /// The last transaction that has begun.
+    pub(super) commit: Option<Commit>,
+    xid: u32,
+    /// The table that was described since the last change.
+    described: Option<u32>,
+    /// By table, each with position and number of the last transaction that had it.
+    seen: BTreeMap<u32, BTreeMap<Description, (u64, u32)>>,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Description {
+    /// Their names, and whether they identify a row.
+    Columns(Vec<(String, bool)>),
+    Partition(u32),
+}
+
+impl Trace {
+    pub(super) fn begin(&mut self, commit: Commit, xid: u32) {
+        (self.commit, self.xid, self.described) = (Some(commit), xid, None);
+    }
+
+    pub(super) fn record(&mut self, message: &Message) {
+        match message {
+            Message::Relation(relation) => {
+                let columns = relation.columns.iter().map(|column| (column.name.clone(), column.is_key));
+                self.add(relation.id, Description::Columns(columns.collect()));
+                self.described = Some(relation.id);
+            }
+            Message::Insert { relation, .. } | Message::Update { relation, .. } | Message::Delete { relation, .. } => {
+                if let Some(partition) = self.described.take().filter(|described| described != relation) {
+                    self.add(*relation, Description::Partition(partition));
+                }
+            }
+            Message::Truncate(_) => self.described = None,
+            Message::Other => {}
+        }
+    }
+
+    /// The transactions behind `position` in which the table was described.
+    pub(super) fn transactions(&self, table: u32, position: u64) -> Vec<u32> {
+        self.since(table, position).map(|(_, xid)| xid).collect()
+    }
+
+    /// The worst of what was described behind `position` and does not go with the catalogue.
+    pub(super) fn drift(&self, catalog: &Catalog, position: u64, are_applied: bool) -> Option<Drift> {
+        self.since(catalog.table, position).find_map(|(description, _)| match description {
+            Description::Columns(columns) => compare(columns, catalog, are_applied),
+            Description::Partition(id) => (catalog.is_partitioned && catalog.member(*id).is_none()).then(|| Drift {
+                cause: "a partition with changes was dropped or detached".to_owned(),
+                kind: DriftKind::Removed,
+            }),
+        })
+    }
+
+    fn since(&self, table: u32, position: u64) -> impl Iterator<Item = (&Description, u32)> {
+        let seen = self.seen.get(&table).into_iter().flatten();
+        seen.filter(move |(_, (lsn, _))| *lsn >= position).map(|(description, (_, xid))| (description, *xid))
+    }
+
+    fn add(&mut self, table: u32, description: Description) {
+        let lsn = self.commit.map_or(0, |commit| commit.lsn);
+        self.seen.entry(table).or_default().insert(description, (lsn, self.xid));
+    }
+}
+
+/// A label that was added, used and renamed looks like a new one in the catalogue. Only the changes have its first name.
+pub(super) fn unknown_label(catalog: &Catalog, changes: &RecordBatch) -> Option<Drift> {
+    catalog.columns.iter().find_map(|column| {
+        let labels = catalog.labels.iter().filter(|label| label.column == column.number);
+        let labels: BTreeSet<&str> = labels.map(|label| label.text.as_str()).collect();
+        let values = changes.column_by_name(&column.name).filter(|_| !labels.is_empty())?;
+        let values: &dyn Array = values.as_list_opt::<i32>().map_or(values, |list| list.values()).as_ref();
+        let is_unknown = values.as_string_opt::<i32>()?.iter().flatten().any(|value| !labels.contains(value));
+        is_unknown
+            .then(|| Drift::changed(format!("column '{}' has an enum whose new label may be renamed", column.name)))
+    })
+}
+
+fn compare(described: &[(String, bool)], catalog: &Catalog, are_applied: bool) -> Option<Drift> {
+    let mut last = 0;
+    for (name, is_key) in described {
+        let Some(column) = catalog.columns.iter().find(|column| column.name == *name) else { continue };
+        if column.number < last {
+            return Some(Drift::without_log(format!("column '{name}' or one before it was renamed")));
+        }
+        last = column.number;
+        if are_applied && !is_key && (catalog.identity.is_full || catalog.identity.key.contains(&column.number)) {
+            return Some(Drift::without_log(format!("changes were logged without '{name}' in the replica identity")));
+        }
+    }
+    None
+}
