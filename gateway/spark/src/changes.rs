@@ -208,7 +208,10 @@ fn pairs(renamed: &WithColumnsRenamed) -> Vec<(String, String)> {
 /// New columns, with their values as SQL has them.
 fn values_of(aliases: &[Alias], input: &Part, depth: Depth) -> Result<Vec<(Column, String)>, Fault> {
     let value = |alias: &Alias| match (alias.name.as_slice(), &alias.expr) {
-        ([name], Some(value)) => Ok((Column::of_alias(name, alias), sql(value, input.scope(depth))?)),
+        ([name], Some(value)) => {
+            let value = sql(value, input.scope(depth))?;
+            Ok((Column::of_alias(name, alias, &value, input.columns()), value))
+        }
         _ => Err(unsupported("a column of several names", INSTEAD)),
     };
     aliases.iter().map(value).collect()

@@ -51,7 +51,7 @@ pub(super) fn more_items(mut items: Items, expressions: &[Bytes], input: &Part, 
                 let Some(value) = &alias.expr else { return Err(unsupported("an alias of nothing", "name a column")) };
                 let value = sql(value, below)?;
                 match alias.name.as_slice() {
-                    [one] => items.add(&value, Column::of_alias(one, alias)),
+                    [one] => items.add(&value, Column::of_alias(one, alias, &value, input.columns())),
                     several => {
                         let names: Vec<String> = several.iter().map(|one| name(one)).collect();
                         items.texts.push(format!("{value} AS ({})", names.join(", ")));

@@ -38,9 +38,10 @@ impl Column {
         Self { name: name.to_owned(), ..Self::default() }
     }
 
-    /// One that an alias makes.
-    pub(super) fn of_alias(name: &str, alias: &Alias) -> Self {
-        Self { metadata: alias.metadata.clone().filter(|json| !json.is_empty()), ..Self::new(name) }
+    /// One that an alias makes of the SQL `value`. Another name for one of `columns` keeps its metadata.
+    pub(super) fn of_alias(name: &str, alias: &Alias, value: &str, columns: &[Self]) -> Self {
+        let inherited = || columns.iter().find(|column| column.sql == value).and_then(|column| column.metadata.clone());
+        Self { metadata: alias.metadata.clone().filter(|json| !json.is_empty()).or_else(inherited), ..Self::new(name) }
     }
 
     /// It is in a data frame that the client knows by this number.
