@@ -150,8 +150,7 @@ impl Feed {
             return Ok(Ok(()));
         }
         for file in entry.removes.iter().filter(|file| file.data_change) {
-            // A RESTORE writes no change files in any table.
-            if !has_feed && entry.restore.is_none() {
+            if !has_feed {
                 return Ok(Err(Obstacle::NoFeed { version }));
             }
             let Some(file) = of_remove(file) else { return Ok(Err(Obstacle::Gone)) };

@@ -182,7 +182,7 @@ async fn news_after(
         let message = format!(
             "version {version} of table {name} has taken back rows that this step has already read: take back the run that read \
              them with `lake table undo`, or run the job with --full-refresh; on_change = \"apply\" takes them back here too, \
-             also in the target of an export, and \"skip\" leaves them"
+             if that table has a change data feed, and \"skip\" leaves them"
         );
         return Err(EngineError::new(ErrorClass::DataQuality, "rows-changed", message));
     }
