@@ -16,18 +16,41 @@ use super::run::{Run, transaction};
 /// What the rounds of a job have checked already.
 #[derive(Default)]
 pub(super) struct TableChecks {
-    pub(super) audit: LogAudit,
+    audit: LogAudit,
+    /// By the index of the step. They wait until it has pinned its inputs, which replaces its notes.
+    warnings: Mutex<BTreeMap<usize, Vec<String>>>,
     /// By the id of the table, a version whose positions go with its rows.
     consistent: Mutex<BTreeMap<String, i64>>,
 }
 
 impl TableChecks {
+    /// # Errors
+    /// As [`LogAudit::check`].
+    pub(super) async fn audit(&self, index: usize, table: &Snapshot) -> Result<()> {
+        if let Some(warning) = self.audit.check(table).await? {
+            self.warn(index, warning);
+        }
+        Ok(())
+    }
+
+    fn warn(&self, index: usize, warning: String) {
+        self.warnings.lock().entry(index).or_default().push(warning);
+    }
+
     pub(super) fn mark_consistent(&self, table: &Snapshot, version: i64) {
         self.consistent.lock().insert(table.id().to_owned(), version);
     }
 
     fn is_consistent(&self, table: &Snapshot) -> bool {
         self.consistent.lock().get(table.id()) == Some(&table.version())
+    }
+}
+
+/// Shows what was found for the step at `index`.
+pub(super) fn report_warnings(run: &Run, index: usize) {
+    let warnings = run.checks.warnings.lock().remove(&index);
+    for text in warnings.iter().flatten() {
+        run.report(index, StepEvent::Noted { text, is_warning: true });
     }
 }
 
@@ -59,6 +82,6 @@ pub(super) async fn open_target(run: &Run, index: usize, table: &Table) -> Resul
             "another program has restored {} to version {version}: what was read since is read again",
             table.name
         );
-        run.report(index, StepEvent::Noted { text: &text, is_warning: true });
+        run.checks.warn(index, text);
     }
 }

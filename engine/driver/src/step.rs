@@ -20,7 +20,7 @@ use tracing::Instrument;
 use url::Url;
 
 use super::made_from::MadeFrom;
-use super::other_writers::open_target;
+use super::other_writers::{open_target, report_warnings};
 use super::report::StepEvent;
 use super::run::{Run, transaction};
 use super::{export, inputs, quarantine, query, record, spans, trained, upkeep};
@@ -71,13 +71,13 @@ async fn attempt(run: &Run, index: usize, table: &Table, is_new: &mut bool) -> R
         if is_committed? {
             return Ok(step.skipped(target, target.version()).await);
         }
-        if let Some(text) = Box::pin(run.checks.audit.check(target)).await? {
-            step.report(StepEvent::Noted { text: &text, is_warning: true });
-        }
+        Box::pin(run.checks.audit(index, target)).await?;
     }
     step.report(StepEvent::Needed);
     let version = target.as_ref().map_or(0, Snapshot::version);
-    let Some(work) = query::execute(&step, target).await? else {
+    let work = query::execute(&step, target).await;
+    report_warnings(run, index);
+    let Some(work) = work? else {
         return Ok(record::ended(table, StepState::Unchanged, version, step.started));
     };
     step.report(StepEvent::Committing);

@@ -15,7 +15,7 @@ use lake_proto::StepState;
 use lake_proto::v1::StepRecord;
 use tracing::Instrument;
 
-use super::other_writers::open_target;
+use super::other_writers::{open_target, report_warnings};
 use super::report::StepEvent;
 use super::run::{Run, transaction};
 use super::{freshness, inputs, record, spans};
@@ -90,6 +90,7 @@ async fn step(run: &Run, index: usize, table: &Table) -> Result<Option<StepRecor
     if freshness::limits(&run.pipeline, table).next().is_some() {
         Box::pin(look_at_ages(run, index, table, &target)).await?;
     }
+    report_warnings(run, index);
     Ok(Some(record::ended(table, StepState::Unchanged, target.version(), started)))
 }
 
