@@ -140,8 +140,8 @@ def test_a_token_that_grants_limit_is_refused(submit, run, tmp_path):
     try:
         url = "lake://" + master.listening("grpc")["grpc"]
         tokens = [PROGRAMS / "lake-submit", "token"]
-        (tmp_path / "token").write_text(run(*tokens, "create", "--role", "submit", "--name", "shop", env={"LAKE_MASTER": url}).stdout)
-        words = ["--master", url, "--token-file", "token", "--deploy-mode", "cluster", "print(1)\n"]
+        (tmp_path / "shop.token").write_text(run(*tokens, "create", "--role", "submit", "--name", "shop", env={"LAKE_MASTER": url}).stdout)
+        words = ["--master", url, "--token-file", "shop.token", "--deploy-mode", "cluster", "print(1)\n"]
         assert submit(*words).returncode == 0
         assert run(*tokens, "grant", "write", "s3://lake/shop", "--to", "shop", env={"LAKE_MASTER": url}).returncode == 0
         done = submit(*words)
