@@ -58,7 +58,14 @@ pub(super) fn options(
             say(format_args!("note: {key} is left out, because the program runs in the --python of its worker"));
         }
     }
+    let has_warehouse =
+        settings.get("spark.sql.warehouse.dir").is_some_and(|root| root.starts_with('/') || root.contains(":/"));
     options.program = Some(pack(&submission.program, settings, arguments)?);
+    if !has_warehouse {
+        say(
+            "note: relative paths, and named tables without spark.sql.warehouse.dir, are in a temporary folder of the worker",
+        );
+    }
     Ok(options)
 }
 

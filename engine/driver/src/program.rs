@@ -125,12 +125,8 @@ impl Drop for Folders {
     fn drop(&mut self) {
         // What cannot be removed goes with the application's folder.
         let _ = fs::remove_dir_all(&self.private);
-        for entry in fs::read_dir(&self.current).into_iter().flatten().flatten() {
-            if entry.path().is_symlink() && !entry.path().exists() {
-                let _ = fs::remove_file(entry.path());
-            }
-        }
-        if fs::remove_dir(&self.current).is_err() && self.current.exists() {
+        remove_empty(&self.current);
+        if self.current.exists() {
             tracing::warn!(
                 "the program has written into {}, which the worker removes with this log: use absolute paths or URLs, also for \
                  spark.sql.warehouse.dir",
@@ -138,6 +134,18 @@ impl Drop for Folders {
             );
         }
     }
+}
+
+/// Removes links that lead nowhere, and then folders that are empty.
+fn remove_empty(folder: &Path) {
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            remove_empty(&entry.path());
+        } else if entry.path().is_symlink() && !entry.path().exists() {
+            let _ = fs::remove_file(entry.path());
+        }
+    }
+    let _ = fs::remove_dir(folder);
 }
 
 struct Process(Child);
