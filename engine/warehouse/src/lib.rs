@@ -95,7 +95,6 @@ pub use self::journal::{Journal, Recorded};
 pub use self::lineage::ProgramLineage;
 pub use self::mistakes::place;
 pub use self::parts::Part;
-pub use self::program::with_read_scope;
 pub use self::remembered::AnswerCounts;
 pub use self::session::Session;
 use self::statement::Asked;

@@ -94,7 +94,7 @@ impl Warehouse {
         here: &Arc<dyn ExecutionPlan>,
         text: &str,
     ) -> Result<Option<SendableRecordBatchStream>> {
-        self.program.record_query(&opened(here.clone())?);
+        self.program.record_query(text, &opened(here.clone())?);
         let Some(workers) = Box::pin(self.workers_for(context, query, here)).await? else { return Ok(None) };
         let context = for_cluster(context, workers.cores());
         let plan = Box::pin(physical_plan(&context, query)).await?;

@@ -1,6 +1,7 @@
 //! A warehouse of one PySpark program: its stores, its application on a cluster, and what it has read and written. Edge.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, OnceLock};
 
 use datafusion::physical_plan::ExecutionPlan;
@@ -22,21 +23,16 @@ use super::{ClusterOptions, WarehouseOptions};
 
 /// Where the rows of temporary tables are, below the root or the spill directory.
 const TEMPORARY: &str = ".lake/temporary";
-
-tokio::task_local! {
-    static SCOPE_READS: Mutex<Reads>;
-}
-
-/// Runs a statement that writes the rows of a query itself, so that [`Warehouse::record_files`] knows what they are made of.
-pub async fn with_read_scope<F: Future>(statement: F) -> F::Output {
-    SCOPE_READS.scope(Mutex::default(), statement).await
-}
+/// Queries whose inputs are remembered, in case their rows go into plain files.
+const MAX_RECENT_QUERIES: usize = 64;
 
 /// What only a private warehouse has.
 #[derive(Default)]
 pub(super) struct ProgramState {
     temporary: OnceLock<Url>,
     lineage: Mutex<ProgramLineage>,
+    /// The newest first.
+    recent_queries: Mutex<VecDeque<(u64, Reads)>>,
     pub(super) fallback: Fallback,
 }
 
@@ -97,10 +93,14 @@ impl Warehouse {
 
     /// Notes that a program has written so many rows into plain files at this URL.
     pub fn record_files(&self, url: &str, rows: u64) {
-        if self.is_private() {
-            let reads = SCOPE_READS.try_with(|reads| reads.lock().clone()).unwrap_or_default();
-            self.program.lineage.lock().add_edges(url, &reads);
-            self.record_commit(url, -1, &Written { output_rows: rows, ..Written::default() });
+        self.record_commit(url, -1, &Written { output_rows: rows, ..Written::default() });
+    }
+
+    /// Notes that the files at this URL get the rows of a query that has just begun.
+    pub fn record_origin(&self, url: &str, query: &str) {
+        let (recent, key) = (self.program.recent_queries.lock(), query_key(query));
+        if let Some((_, reads)) = recent.iter().find(|(known, _)| *known == key) {
+            self.program.lineage.lock().add_edges(url, reads);
         }
     }
 
@@ -126,11 +126,12 @@ impl Warehouse {
 
 impl ProgramState {
     /// Notes the tables and files that a query reads.
-    pub(super) fn record_query(&self, plan: &Arc<dyn ExecutionPlan>) {
+    pub(super) fn record_query(&self, text: &str, plan: &Arc<dyn ExecutionPlan>) {
         let mut reads = Reads::new();
         self.record_inputs(plan, &mut reads);
-        // The rows of most queries go to the program, outside any scope.
-        let _ = SCOPE_READS.try_with(|scope| scope.lock().append(&mut reads));
+        let mut recent = self.recent_queries.lock();
+        recent.push_front((query_key(text), reads));
+        recent.truncate(MAX_RECENT_QUERIES);
     }
 
     /// Notes one plan of a statement that writes. `reads` has what its earlier plans have read.
@@ -150,6 +151,10 @@ impl ProgramState {
             self.record_inputs(child, reads);
         }
     }
+}
+
+fn query_key(text: &str) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(text)
 }
 
 /// What a node reads, if it is a scan of a table or of files.

@@ -1,7 +1,7 @@
 //! Writes the rows of data frames into tables and folders. Edge.
 
 use datafusion::physical_plan::SendableRecordBatchStream;
-use lake_engine_warehouse::{Answer, Creation, Matching, TableWrite, with_read_scope};
+use lake_engine_warehouse::{Answer, Creation, Matching, TableWrite};
 use lake_proto::{ErrorClass, Fault};
 
 use super::answers::{lend, run};
@@ -24,8 +24,8 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
     let text = query.text.trim_end().trim_end_matches(';');
     match target {
         Target::Files(files, found) => {
-            with_read_scope(Box::pin(async move { files.write(client, found, query_rows(client, text).await?).await }))
-                .await
+            let (rows, named) = (query_rows(client, text).await?, client.named(text).await?);
+            Box::pin(files.write(client, found, rows, &named)).await
         }
         Target::Database(database, found) => {
             Box::pin(database.write(&client.files, found, query_rows(client, text).await?)).await

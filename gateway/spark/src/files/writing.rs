@@ -39,7 +39,7 @@ impl FileWrite {
         })
     }
 
-    /// Writes rows that are ordered by their partitions.
+    /// Writes the rows of `query`, which are ordered by their partitions.
     ///
     /// # Errors
     /// Those of the path, the options, the rows and the store.
@@ -48,11 +48,13 @@ impl FileWrite {
         client: &Client,
         found: Found,
         rows: SendableRecordBatchStream,
+        query: &str,
     ) -> Result<(), Fault> {
         let url = client.files.locate(self.path.trim_end_matches('/'), CALL)?;
         let options = engine_options(client, self.format, Direction::Write, &self.options)?;
         let target = FolderTarget { url, format: self.format, options, partition_by: self.partition_by };
         let url = target.url.clone();
+        client.warehouse.record_origin(&url, query);
         let count = Arc::new(AtomicU64::new(0));
         let (schema, counter) = (rows.schema(), count.clone());
         let rows = rows.inspect_ok(move |batch| {
