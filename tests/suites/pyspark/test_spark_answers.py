@@ -47,6 +47,7 @@ def test_a_decimal_sum_does_not_wrap_around(spark):
 def test_computed_nulls_are_in_no_window_and_not_outside_a_subquery(spark):
     assert rows(spark, "SELECT id FROM range(3) WHERE nullif(id, id) NOT IN (SELECT id FROM range(2))") == []
     assert rows(spark, "SELECT id FROM range(4) WHERE NOT (if(id = 2, NULL, id) IN (SELECT id FROM range(2)))") == [(3,)]
+    assert rows(spark, "SELECT k FROM VALUES (5), (NULL) t(k) WHERE if(true, NULL, k) NOT IN (SELECT id FROM range(2))") == []
     spark.conf.set("spark.sql.ansi.enabled", "false")
     times = spark.createDataFrame([("2020-01-01",), ("n/a",), (None,)], "t string")
     assert len(times.groupBy(F.window("t", "1 hour")).count().collect()) == times.select(F.window("t", "1 hour")).count() == 1

@@ -7,17 +7,19 @@ use std::sync::Arc;
 
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
-use datafusion::common::{Column, DFSchema, ScalarValue};
+use datafusion::common::{Column, DFSchemaRef, ScalarValue};
 use datafusion::error::Result;
 use datafusion::functions_aggregate::expr_fn::{count, first_value};
 use datafusion::logical_expr::expr::{Exists, InSubquery};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::simplify::SimplifyContext;
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{
     Aggregate, BinaryExpr, Expr, ExprSchemable, Filter, LogicalPlan, LogicalPlanBuilder, Operator, Projection, cast,
     exists, ident, in_subquery, lit, scalar_subquery, when,
 };
 use datafusion::optimizer::decorrelate_predicate_subquery::DecorrelatePredicateSubquery;
+use datafusion::optimizer::simplify_expressions::ExprSimplifier;
 use datafusion::optimizer::{AnalyzerRule, ApplyOrder, OptimizerConfig, OptimizerRule};
 use lake_job::Language;
 
@@ -72,7 +74,7 @@ fn has_subquery(value: &Expr) -> bool {
 }
 
 /// Whether DataFusion is right about a whole condition of WHERE.
-fn is_planned(condition: &Expr, schema: &DFSchema) -> bool {
+fn is_planned(condition: &Expr, schema: &DFSchemaRef) -> bool {
     let plain = if let Expr::Not(inner) = condition { inner.as_ref() } else { condition };
     match plain {
         Expr::InSubquery(found)
@@ -85,7 +87,10 @@ fn is_planned(condition: &Expr, schema: &DFSchema) -> bool {
 }
 
 /// Only a join with a key looks out for NULL, and only when a column of the key is nullable. A constant makes no key.
-fn is_null_aware(value: &Expr, schema: &DFSchema) -> bool {
+fn is_null_aware(value: &Expr, schema: &DFSchemaRef) -> bool {
+    // The join is made after constants were folded.
+    let simplifier = ExprSimplifier::new(SimplifyContext::builder().with_schema(Arc::clone(schema)).build());
+    let Ok(value) = &simplifier.simplify(value.clone()) else { return false };
     let is_nullable = |value: &Expr| value.nullable(schema).unwrap_or(true);
     let has_nullable_column = value.column_refs().into_iter().any(|column| is_nullable(&Expr::Column(column.clone())));
     value.any_column_refs() && (has_nullable_column || !is_nullable(value))
