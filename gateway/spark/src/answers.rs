@@ -26,7 +26,7 @@ use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePla
 
 use self::sending::{send, send_relation};
 pub(super) use self::views::{as_drop_view, is_plain, make_again, note_temporary};
-use self::views::{sql_over_files, view_of_plan};
+use self::views::{check_dropped_view, sql_over_files, view_of_plan};
 use super::client::{Client, Lent};
 use super::columns::{described, plain_columns, unreadable, with_metadata};
 use super::files::{Reading, default_format};
@@ -458,6 +458,7 @@ async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
             Ok(Rows::none())
         }
         Statement::Other { text: written, then } => {
+            check_dropped_view(client, &written)?;
             let written = as_drop_view(client, &written).unwrap_or(written);
             // What the engine refuses is refused before anything is done.
             for comment in &then {

@@ -65,6 +65,8 @@ def test_a_temporary_view_is_in_no_schema(spark):
     assert [spark.table(name).first().n for name in ("gold.stored", "own")] == [4, 6]
     with pytest.raises(AnalysisException, match="TABLE_OR_VIEW_NOT_FOUND"):
         spark.table("default.own")
+    with pytest.raises(UnsupportedOperationException, match="temporary"):
+        spark.sql("DROP VIEW default.own")
     assert spark.catalog.dropTempView("own")
 
 

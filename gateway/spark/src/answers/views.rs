@@ -7,6 +7,8 @@ use super::{lend, run, sql_command, statement, understood};
 use crate::client::Client;
 use crate::part::{Lendable, Query};
 use crate::plan::{self, Work};
+use crate::problem::unsupported;
+use crate::reader::Reader;
 use crate::record::View;
 use crate::statement::{GLOBAL, dropped, dropped_view, temporary, temporary_view};
 use crate::words::name;
@@ -34,6 +36,22 @@ pub(crate) fn as_drop_view(client: &Client, text: &str) -> Option<String> {
         Some((GLOBAL, global)) => format!("DROP VIEW {GLOBAL}.{}", name(global)),
         _ => format!("DROP VIEW {}", name(&view)),
     })
+}
+
+/// Refuses `DROP VIEW schema.v` where the engine would take it for the temporary view `v`.
+pub(super) fn check_dropped_view(client: &Client, text: &str) -> Result<(), Fault> {
+    let mut statement = Reader::of(text);
+    if !statement.take_all(&["drop", "view"]) {
+        return Ok(());
+    }
+    statement.take_all(&["if", "exists"]);
+    match statement.name().as_deref() {
+        Some([.., schema, view]) if client.has_view(view) && schema.eq_ignore_ascii_case(&client.schema()) => {
+            let what = format!("DROP VIEW {schema}.{view} beside the temporary view {view}");
+            client.tolerate(unsupported(&what, "drop the temporary one first"))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Notes the temporary view or table that a statement has made or dropped.
