@@ -1,11 +1,12 @@
 //! How statements write tables, over the modes that jobs have. Edge.
 //!
 //! `request` says what a data frame or an INSERT wants, and `save` does it. `conform`, `nested` and `schema_merge` fit rows and table to each
-//! other, `settings` has what the session adds, and `history` what the commit says of itself.
+//! other, `settings` has what the session adds, `repartition` the number of files, and `history` what the commit says of itself.
 
 mod conform;
 pub(crate) mod history;
 pub(crate) mod nested;
+mod repartition;
 mod request;
 mod save;
 pub(crate) mod schema_merge;
@@ -290,6 +291,11 @@ impl Writing<'_> {
         let physical = Box::pin(physical_plan(&runner.context, plan)).await?;
         let destination = target::plan(&step, location, found, columns, self.context, moment)?;
         let Destination { target, spec, mut checks, .. } = destination;
+        let is_spread = self.session.warehouse.is_private() && spec.partition_by().is_empty();
+        let physical = match self.options.and_then(|write| write.file_count).filter(|_| is_spread) {
+            Some(count) => repartition::spread(physical, count)?,
+            None => physical,
+        };
         if !self.session.checks_replacing_rows() {
             checks.retain(|check| !check.name.starts_with("replace_where ("));
         }

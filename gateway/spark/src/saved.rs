@@ -4,10 +4,11 @@ use bytes::Bytes;
 use lake_engine_connectors::export::Found;
 use lake_engine_warehouse::{self as warehouse, Creation, Matching, TableWrite};
 use lake_proto::Fault;
+use lake_spark_proto::relation::RelType;
 use lake_spark_proto::write_operation::save_table::TableSaveMethod;
 use lake_spark_proto::write_operation::{SaveMode, SaveTable, SaveType};
 use lake_spark_proto::write_operation_v2::Mode;
-use lake_spark_proto::{WriteOperation, WriteOperationV2};
+use lake_spark_proto::{Relation, WriteOperation, WriteOperationV2};
 
 use super::comments::is_format;
 use super::databases::DatabaseWrite;
@@ -162,8 +163,20 @@ pub(super) fn written_to(writer: Writer<'_>, write: &WriteOperationV2, depth: De
     save(writer, write.input.as_ref(), dotted(&write.table_name), Target::Table(Box::new(wanted)), depth)
 }
 
-fn save(writer: Writer<'_>, input: Option<&Bytes>, table: String, target: Target, depth: Depth) -> Result<Save, Fault> {
+fn save(
+    writer: Writer<'_>,
+    input: Option<&Bytes>,
+    table: String,
+    mut target: Target,
+    depth: Depth,
+) -> Result<Save, Fault> {
     let Some(input) = input else { return Err(unsupported("writing nothing", INSTEAD)) };
+    if let Target::Table(write) = &mut target
+        && let Some(RelType::Repartition(rows)) = depth.open::<Relation>(input)?.0.rel_type
+        && rows.shuffle == Some(true)
+    {
+        write.file_count = usize::try_from(rows.num_partitions).ok();
+    }
     Ok(Save::new(writer.written(input, depth)?, table, target))
 }
 

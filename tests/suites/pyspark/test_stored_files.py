@@ -79,6 +79,8 @@ def test_delta_files_follow_options_and_settings(spark, tmp_path):
         footers = map(pyarrow.parquet.read_metadata, deltalake.DeltaTable(tmp_path / table).file_uris())
         return sorted((footer.num_rows, footer.row_group(0).column(0).compression) for footer in footers)
 
+    spark.range(100).repartition(4).write.save("spread", "delta")
+    assert len(files("spread")) == 4 and sum(count for count, _ in files("spread")) == 100
     spark.conf.set("spark.sql.files.maxRecordsPerFile", 3)
     spark.range(5).write.save("a", "delta", compression="zstd", maxRecordsPerFile=2)
     spark.range(8).selectExpr("id", "id % 2 AS day").write.save("b", "delta", partitionBy="day")

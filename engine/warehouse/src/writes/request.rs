@@ -40,6 +40,8 @@ pub struct TableWrite {
     pub compression: Option<String>,
     /// `maxRecordsPerFile`; `None` leaves it to the session.
     pub max_records_per_file: Option<String>,
+    /// The `n` of a `repartition(n)` right before the write.
+    pub file_count: Option<usize>,
     /// `dataChange` is false: the program promises that the table keeps the same rows.
     pub is_rearranging: bool,
 }
