@@ -326,5 +326,6 @@ fn csv(written: &spec::Export, separator: char, node: &Node, lowering: &mut Lowe
         lowering.error(place, Code::KeyCombination, "export.csv", "'delimiter' and 'quote' are the same character");
     }
     let header = written.csv.as_ref().and_then(|csv| csv.header).unwrap_or(true);
-    ExportFormat::Csv { header, delimiter, quote }
+    let escape_formulas = written.csv.as_ref().and_then(|csv| csv.escape_formulas);
+    ExportFormat::Csv { header, delimiter, quote, escape_formulas }
 }

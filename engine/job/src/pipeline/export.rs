@@ -136,6 +136,9 @@ pub enum ExportFormat {
         delimiter: char,
         /// Quote, one ASCII character.
         quote: char,
+        /// Whether text that a spreadsheet would take for a formula gets an apostrophe; `None` = no, with a warning.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        escape_formulas: Option<bool>,
     },
     /// One JSON object a line.
     Json,

@@ -11,7 +11,9 @@ mod http;
 mod kafka;
 
 pub use http::{HttpFormat, HttpSource, PageSize, Paging, RateLimit};
-pub use kafka::{Authorities, DecimalsIn, KafkaFormat, KafkaProfile, KafkaSource, Mechanism, TimesIn, TopicStart};
+pub use kafka::{
+    Authorities, BinariesIn, DecimalsIn, KafkaFormat, KafkaProfile, KafkaSource, Mechanism, TimesIn, TopicStart,
+};
 
 /// The column of csv and json sources that keeps the raw line of rows that did not parse whole.
 pub const RESCUED: &str = "_rescued";

@@ -76,4 +76,7 @@ pub struct ExportCsv {
     /// Quote, one ASCII character.
     #[schemars(extend("default" = "\""))]
     pub quote: Option<String>,
+    /// Puts an apostrophe before text that a spreadsheet would take for a formula. Without the key such text is written as it
+    /// is, with a warning.
+    pub escape_formulas: Option<bool>,
 }

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::Value;
-use crate::pipeline::{DecimalsIn, ParseMode, TimesIn};
+use crate::pipeline::{BinariesIn, DecimalsIn, ParseMode, TimesIn};
 
 /// A named input: files, a table or query of a database, the answers of a web server, or a topic of Kafka.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -75,6 +75,9 @@ pub struct Source {
     /// http: with more answers than this the step fails.
     #[schemars(range(min = 1), extend("default" = 10000))]
     pub max_pages: Option<u32>,
+    /// http: takes the records that have come, although the answers suggest that there are more.
+    #[schemars(extend("default" = false))]
+    pub allow_partial: Option<bool>,
     /// kafka: name of the topic. Required.
     pub topic: Option<String>,
     /// kafka: where a table begins that has not read the topic before: `earliest`, `latest` or a time such as
@@ -84,6 +87,8 @@ pub struct Source {
     pub times: Option<TimesIn>,
     /// kafka, debezium without schemas: what decimals are that are texts.
     pub decimals: Option<DecimalsIn>,
+    /// kafka, debezium: how bytes are written where no schema says it.
+    pub binaries: Option<BinariesIn>,
     /// kafka: `_rescued` has partition and offset of a malformed record beside its text, as a JSON object.
     #[schemars(extend("default" = false))]
     pub rescue_offsets: Option<bool>,

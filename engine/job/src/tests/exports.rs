@@ -53,7 +53,7 @@ fn a_run_of_some_tables_exports_only_what_is_asked_for() {
 
 #[test]
 fn the_format_follows_from_the_name_of_the_file() {
-    let csv = |delimiter, quote| ExportFormat::Csv { header: true, delimiter, quote };
+    let csv = |delimiter, quote| ExportFormat::Csv { header: true, delimiter, quote, escape_formulas: None };
     for (path, more, expected) in [
         ("a.csv", "", csv(',', '"')),
         ("a.TSV", "csv = { quote = \"'\" }", csv('\t', '\'')),

@@ -219,6 +219,7 @@ mod tests {
             headers: BTreeMap::from([("Authorization".to_owned(), literal("Bearer hidden6"))]),
             rate_limit: None,
             max_pages: 1,
+            allow_partial: false,
             rows: FilesSource::new(FileFormat::Json, String::new(), ParseMode::Permissive),
         };
         let origin = Origin { file: "job.toml".to_owned(), line: 1 };

@@ -13,7 +13,7 @@ use crate::pipeline::{FileFormat, HttpFormat, HttpSource, PageSize, Paging, Rate
 use crate::spec;
 
 /// Keys that no other source has.
-pub(super) const KEYS: [&str; 6] = ["url", "records", "paging", "headers", "rate_limit", "max_pages"];
+pub(super) const KEYS: [&str; 7] = ["url", "records", "paging", "headers", "rate_limit", "max_pages", "allow_partial"];
 /// Keys of files that mean nothing for answers.
 pub(super) const OTHER_KEYS: [&str; 5] = ["path", "excel", "incremental", "version", "timestamp"];
 
@@ -65,7 +65,8 @@ pub(super) fn source(written: &spec::Source, node: &Node, lowering: &mut Lowerin
         lowering.error(node.place_of("records"), Code::InvalidValue, "source.records", message);
     }
     let max_pages = written.max_pages.unwrap_or(DEFAULT_MAX_PAGES);
-    Some(HttpSource { url: url?, format, records, paging, headers, rate_limit, max_pages, rows })
+    let allow_partial = written.allow_partial.unwrap_or(false);
+    Some(HttpSource { url: url?, format, records, paging, headers, rate_limit, max_pages, allow_partial, rows })
 }
 
 fn format(written: spec::FileFormat, node: &Node, lowering: &mut Lowering<'_>) -> Option<HttpFormat> {

@@ -9,7 +9,8 @@ use crate::pipeline::{KafkaFormat, KafkaSource, ParseMode, TopicStart};
 use crate::spec;
 
 /// Keys that no other source has.
-pub(super) const KEYS: [&str; 6] = ["topic", "start", "times", "decimals", "rescue_offsets", "order_by_offset"];
+pub(super) const KEYS: [&str; 7] =
+    ["topic", "start", "times", "decimals", "binaries", "rescue_offsets", "order_by_offset"];
 /// Keys of files and databases that mean nothing for topics.
 pub(super) const OTHER_KEYS: [&str; 12] = [
     "path",
@@ -62,6 +63,7 @@ pub(super) fn source(written: &spec::Source, node: &Node, lowering: &mut Lowerin
         start: written.start.as_deref().map_or_else(TopicStart::default, |written| start(written, node, lowering)),
         times: written.times,
         decimals: written.decimals,
+        binaries: written.binaries,
         rescue_offsets: written.rescue_offsets.unwrap_or(false),
         order_by_offset: written.order_by_offset.unwrap_or(false),
     })
@@ -98,6 +100,7 @@ fn refuse_keys(format: KafkaFormat, node: &Node, lowering: &mut Lowering<'_>) {
         ("rescue_offsets", has_columns, "json, avro and debezium"),
         ("times", format == KafkaFormat::Debezium, "debezium"),
         ("decimals", format == KafkaFormat::Debezium, "debezium"),
+        ("binaries", format == KafkaFormat::Debezium, "debezium"),
         ("order_by_offset", format == KafkaFormat::Debezium, "debezium"),
     ] {
         if !is_fit {

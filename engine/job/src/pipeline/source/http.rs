@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::FilesSource;
-use crate::pipeline::Setting;
+use crate::pipeline::{Setting, is_default};
 
 /// A header with one of these in its name has a secret.
 const SECRET_HEADERS: [&str; 7] = ["auth", "cookie", "token", "secret", "password", "credential", "key"];
@@ -31,6 +31,9 @@ pub struct HttpSource {
     pub rate_limit: Option<RateLimit>,
     /// With more answers the source is refused.
     pub max_pages: u32,
+    /// Whether the records are taken although the answers suggest that there are more.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub allow_partial: bool,
     /// How the records are read, as if they were in files. Its path is empty.
     pub rows: FilesSource,
 }

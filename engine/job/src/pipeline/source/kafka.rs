@@ -34,6 +34,9 @@ pub struct KafkaSource {
     /// Debezium without schemas: what decimals are that are texts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decimals: Option<DecimalsIn>,
+    /// Debezium: how bytes are written where no schema says it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub binaries: Option<BinariesIn>,
     /// Whether `_rescued` has partition and offset of a record beside its text.
     #[serde(default, skip_serializing_if = "is_default")]
     pub rescue_offsets: bool,
@@ -93,6 +96,16 @@ pub enum DecimalsIn {
     String,
     /// The unscaled number in Base64: `decimal.handling.mode = precise`
     Base64,
+}
+
+/// What Debezium makes of bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum BinariesIn {
+    /// `binary.handling.mode = bytes`, `base64` or `base64-url-safe`
+    Base64,
+    /// `binary.handling.mode = hex`
+    Hex,
 }
 
 /// How to reach the brokers of a Kafka cluster.

@@ -56,8 +56,9 @@ fn write_files(text: &mut String, target: &FilesTarget) {
     if !target.partition_by.is_empty() {
         pair(text, "partition_by", &list(&target.partition_by));
     }
-    if let ExportFormat::Csv { header, delimiter, quote } = target.format {
+    if let ExportFormat::Csv { header, delimiter, quote, escape_formulas } = target.format {
         let (delimiter, quote) = (quoted(&delimiter.to_string()), quoted(&quote.to_string()));
-        pair(text, "csv", &format!("{{ header = {header}, delimiter = {delimiter}, quote = {quote} }}"));
+        let escape = escape_formulas.map(|escape| format!(", escape_formulas = {escape}")).unwrap_or_default();
+        pair(text, "csv", &format!("{{ header = {header}, delimiter = {delimiter}, quote = {quote}{escape} }}"));
     }
 }

@@ -22,6 +22,9 @@ pub(super) fn write(text: &mut String, http: &HttpSource) {
         pair(text, "rate_limit", &quoted(&rate(limit)));
     }
     pair(text, "max_pages", &http.max_pages.to_string());
+    if http.allow_partial {
+        pair(text, "allow_partial", "true");
+    }
     write_reading(text, &http.rows);
 }
 

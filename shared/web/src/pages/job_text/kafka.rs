@@ -44,6 +44,9 @@ pub(super) fn write(text: &mut String, source: &KafkaSource) {
     if let Some(decimals) = source.decimals {
         pair(text, "decimals", &quoted(&word(&decimals)));
     }
+    if let Some(binaries) = source.binaries {
+        pair(text, "binaries", &quoted(&word(&binaries)));
+    }
     if source.order_by_offset {
         pair(text, "order_by_offset", "true");
     }
