@@ -107,7 +107,20 @@ pub fn header(access: &Access, name: &str, setting: &Setting) -> Result<(HeaderN
 
 /// The pause that a server wants before the next request.
 pub fn asked_pause(headers: &HeaderMap) -> Option<Duration> {
-    headers.get(RETRY_AFTER).and_then(|value| retry::asked(value.to_str().ok()?, Utc::now()))
+    let asked = headers.get(RETRY_AFTER).and_then(|value| retry::asked(value.to_str().ok()?, Utc::now()));
+    let reset = rate_limit(headers, "reset").filter(|_| rate_limit(headers, "remaining") == Some("0"));
+    asked.or_else(|| retry::until_reset(reset?, Utc::now()))
+}
+
+/// Whether a later request may succeed. Some servers, such as GitHub's, report a rate limit as 403.
+pub fn is_retryable(status: u16, headers: &HeaderMap) -> bool {
+    let is_limited = headers.contains_key(RETRY_AFTER) || rate_limit(headers, "remaining") == Some("0");
+    retry::is_passing(status) || (status == 403 && is_limited)
+}
+
+fn rate_limit<'a>(headers: &'a HeaderMap, part: &str) -> Option<&'a str> {
+    let mut names = ["x-ratelimit", "x-rate-limit", "ratelimit"].into_iter();
+    names.find_map(|name| headers.get(format!("{name}-{part}"))?.to_str().ok())
 }
 
 /// What a server says about its refusal, as the end of a sentence; empty when people cannot read it. Some repeat what they were

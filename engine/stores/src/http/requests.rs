@@ -7,12 +7,12 @@ use std::time::Duration;
 use lake_engine_base::{EngineError, Result};
 use lake_job::{FileFormat, FilesSource, HttpFormat, HttpSource, ParseMode, RateLimit};
 use lake_proto::{ErrorClass, quantity};
-use reqwest::header::{ACCEPT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue, LINK, LOCATION};
+use reqwest::header::{ACCEPT_ENCODING, HeaderMap, HeaderValue, LOCATION};
 use reqwest::{Client, Response, StatusCode};
 use tokio::time::{Instant, sleep, sleep_until};
 use url::Url;
 
-use super::client::{asked_pause, check, client, header, said, unanswered};
+use super::client::{asked_pause, check, client, header, is_retryable, said, unanswered};
 use super::{retry, trust};
 use crate::{Access, Stores};
 
@@ -27,13 +27,28 @@ const REFUSAL_BYTES: usize = 4096;
 pub struct Answer {
     /// Where it came from in the end: links in it may be relative.
     pub url: Url,
-    /// All its headers `Link`.
-    pub links: String,
-    /// Its headers say so.
-    pub is_web_page: bool,
-    /// False when the server says that there is nothing (204).
-    pub has_content: bool,
+    pub status: u16,
+    pub headers: HeaderMap,
     pub body: Vec<u8>,
+}
+
+impl Answer {
+    /// All values of a header, with commas between them. Bytes outside ASCII are allowed there.
+    pub fn header(&self, name: &str) -> String {
+        let values = self.headers.get_all(name).iter().map(|value| String::from_utf8_lossy(value.as_bytes()));
+        values.collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// What a server answers in the end.
+pub enum Outcome {
+    Success(Box<Answer>),
+    /// It is `error`, unless status and body mean something else to the caller.
+    Refusal {
+        status: u16,
+        body: Vec<u8>,
+        error: EngineError,
+    },
 }
 
 /// The way to the server of one source.
@@ -90,9 +105,9 @@ impl Requests {
     /// The answer of an address. Waits for its turn, and asks again when that may help.
     ///
     /// # Errors
-    /// `denied`: the server refuses, or the address is closed to jobs; `not-found`, `invalid-job` as the server says;
-    /// `unavailable` when it gives no answer; `resource` when that is too large.
-    pub async fn get(&mut self, url: &Url) -> Result<Answer> {
+    /// `denied` when the address is closed to jobs; `unavailable` when the server gives no answer; `resource` when that is too
+    /// large.
+    pub async fn get(&mut self, url: &Url) -> Result<Outcome> {
         let mut tries = 0;
         loop {
             let (error, asked) = match Box::pin(self.follow(url)).await {
@@ -108,7 +123,7 @@ impl Requests {
     }
 
     /// One try, to wherever the server sends it.
-    async fn follow(&mut self, url: &Url) -> Result<Answer, Failure> {
+    async fn follow(&mut self, url: &Url) -> Result<Outcome, Failure> {
         let mut url = url.clone();
         for _ in 0..=MOST_REDIRECTS {
             check(&self.access, &url, self.remedy)?;
@@ -134,7 +149,7 @@ impl Requests {
         self.next = Some(Instant::now() + self.apart);
     }
 
-    async fn read(&self, url: Url, mut response: Response) -> Result<Answer, Failure> {
+    async fn read(&self, url: Url, mut response: Response) -> Result<Outcome, Failure> {
         let status = response.status();
         let most = if status.is_success() { MOST_BYTES } else { REFUSAL_BYTES };
         let headers = std::mem::take(response.headers_mut());
@@ -148,22 +163,26 @@ impl Requests {
                 Err(error) => return Err(failure(&url, &error)),
             }
         }
+        let code = status.as_u16();
+        if status == StatusCode::ACCEPTED || is_retryable(code, &headers) {
+            let (shown, said) = (trust::shown(&url), said(&self.secrets, &body));
+            let pending = if status == StatusCode::ACCEPTED { "; the records are not ready yet" } else { "" };
+            let error =
+                EngineError::unavailable("http-unavailable", format!("{shown} answered {status}{said}{pending}"));
+            return Err(Failure::ForNow(error, asked_pause(&headers)));
+        }
         if !status.is_success() {
-            return Err(self.refused(&url, status, &headers, &body));
+            return Ok(Outcome::Refusal { status: code, error: self.refused(&url, status, &body), body });
         }
         if body.len() > most {
             return Err(too_large().within(trust::shown(&url)).into());
         }
-        let links: Vec<&str> = headers.get_all(LINK).iter().filter_map(|value| value.to_str().ok()).collect();
-        let links = links.join(", ");
-        let content = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-        let is_web_page = content.trim_start().to_ascii_lowercase().starts_with("text/html");
-        Ok(Answer { url, links, is_web_page, has_content: status != StatusCode::NO_CONTENT, body })
+        Ok(Outcome::Success(Box::new(Answer { url, status: code, headers, body })))
     }
 
-    fn refused(&self, url: &Url, status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Failure {
+    fn refused(&self, url: &Url, status: StatusCode, body: &[u8]) -> EngineError {
         let what = format!("{} answered {status}{}", trust::shown(url), said(&self.secrets, body));
-        let error = match status.as_u16() {
+        match status.as_u16() {
             401 | 403 | 407 => {
                 let advice = if self.secrets.is_empty() {
                     "name what it wants to have by 'headers', as a reference".to_owned()
@@ -175,12 +194,8 @@ impl Requests {
                 EngineError::new(ErrorClass::Denied, "http-denied", format!("{what}; {advice}"))
             }
             404 | 410 => EngineError::not_found("http-not-found", format!("{what}; {}", self.remedy)),
-            passing if retry::is_passing(passing) => {
-                return Failure::ForNow(EngineError::unavailable("http-unavailable", what), asked_pause(headers));
-            }
             _ => EngineError::invalid("http-refused", format!("{what}; {}", self.remedy)),
-        };
-        Failure::ForGood(error)
+        }
     }
 }
 
@@ -191,7 +206,7 @@ fn apart(limit: RateLimit) -> Duration {
 /// Where the server sends a request.
 fn redirected(response: &Response, url: &Url) -> Option<Url> {
     let place = response.headers().get(LOCATION).filter(|_| response.status().is_redirection())?;
-    url.join(place.to_str().ok()?).ok()
+    url.join(std::str::from_utf8(place.as_bytes()).ok()?).ok()
 }
 
 fn failure(url: &Url, error: &reqwest::Error) -> Failure {
@@ -203,7 +218,7 @@ fn failure(url: &Url, error: &reqwest::Error) -> Failure {
 ///
 /// # Errors
 /// As [`Requests::get`].
-pub async fn get(url: &Url, stores: &Stores) -> Result<Vec<u8>> {
+pub async fn get(url: &Url, stores: &Stores) -> Result<Outcome> {
     let source = HttpSource {
         url: String::new(),
         format: HttpFormat::Json,
@@ -212,10 +227,11 @@ pub async fn get(url: &Url, stores: &Stores) -> Result<Vec<u8>> {
         headers: BTreeMap::new(),
         rate_limit: None,
         max_pages: 1,
+        allow_partial: false,
         rows: FilesSource::new(FileFormat::Json, String::new(), ParseMode::FailFast),
     };
     let mut requests = Requests::new(&source, url, stores)?;
-    Ok(Box::pin(requests.get(url)).await?.body)
+    Box::pin(requests.get(url)).await
 }
 
 /// Refuses what does not fit into memory.

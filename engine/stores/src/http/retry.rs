@@ -13,7 +13,7 @@ const LONGEST_ASKED: Duration = Duration::from_secs(15 * 60);
 
 /// Whether a later request may get an answer where one got this status.
 pub const fn is_passing(status: u16) -> bool {
-    matches!(status, 408 | 425 | 429 | 500 | 502 | 503 | 504)
+    matches!(status, 408 | 425 | 429 | 500 | 502..=504 | 506..=599)
 }
 
 /// The pause after so many requests without an answer; `None` when there is to be no other one. `asked` is the pause that the
@@ -37,9 +37,29 @@ pub(crate) fn asked(header: &str, now: DateTime<Utc>) -> Option<Duration> {
     end.to_utc().signed_duration_since(now).to_std().ok()
 }
 
+/// The pause until a rate limit begins anew. Servers name seconds from now, or seconds or milliseconds since 1970.
+pub(crate) fn until_reset(header: &str, now: DateTime<Utc>) -> Option<Duration> {
+    let number: i64 = header.trim().split('.').next()?.parse().ok()?;
+    let seconds = match number {
+        1_000_000_000_000.. => number / 1000 - now.timestamp(),
+        1_000_000_000..1_000_000_000_000 => number - now.timestamp(),
+        _ => number,
+    };
+    u64::try_from(seconds).ok().filter(|seconds| *seconds > 0).map(Duration::from_secs)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_rate_limit_ends_after_seconds_or_at_a_timestamp() {
+        let now = DateTime::from_timestamp(1_800_000_000, 0).unwrap();
+        for header in ["7", "7.2", "1800000007", "1800000007000"] {
+            assert_eq!(until_reset(header, now), Some(Duration::from_secs(7)), "{header}");
+        }
+        assert_eq!(until_reset("1799999999", now), None);
+    }
 
     #[test]
     fn pauses_grow_unless_the_server_names_one_and_end() {

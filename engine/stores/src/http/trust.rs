@@ -4,7 +4,7 @@ use url::Url;
 
 /// Whether a request to `url` may have the secrets that are meant for the host of `home`. A server may send its clients from
 /// plain HTTP to its encrypted port, and not back.
-pub(super) fn has_secrets(home: &Url, url: &Url) -> bool {
+pub fn has_secrets(home: &Url, url: &Url) -> bool {
     let is_upgrade =
         home.scheme() == "http" && url.scheme() == "https" && home.port().is_none() && url.port().is_none();
     home.origin() == url.origin() || (is_upgrade && home.host() == url.host())

@@ -3,9 +3,12 @@
 //! The driver reads each answer once and writes its records into temporary files beside the table that they are for. Tasks
 //! read those like the files of any source, so that a task that is repeated sees the same rows.
 //!
-//! Rooms: `source` (as a job names it), `paging` (from one answer to the next), `records` (what is in an answer). Never here:
-//! requests, which `lake-engine-stores` sends, and types of columns, which `lake-engine-files` finds out.
+//! Rooms: `source` (as a job names it), `paging` (from one answer to the next), `records` (what is in an answer),
+//! `hints` and `completeness` (whether the answers had all records).
+//! Never here: requests, which `lake-engine-stores` sends, and types of columns, which `lake-engine-files` finds out.
 
+mod completeness;
+mod hints;
 mod paging;
 mod records;
 mod source;
@@ -20,7 +23,7 @@ use datafusion::common::runtime::SpawnedTask;
 use datafusion::datasource::empty::EmptyTable;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_files::{Temporary, in_memory, provider_of};
-use lake_engine_stores::http::requests::{Answer, Requests};
+use lake_engine_stores::http::requests::{Outcome, Requests};
 use lake_engine_stores::http::trust;
 use lake_engine_stores::{Stores, parse_url};
 use lake_job::{FileFormat, FilesSource, HttpFormat, HttpSource};
@@ -28,6 +31,7 @@ use lake_proto::quantity::counted;
 use lake_proto::v1::StepRead;
 use url::Url;
 
+use self::completeness::Completeness;
 use self::paging::Way;
 use self::records::Page;
 use super::{Opened, Shown};
@@ -35,6 +39,7 @@ use crate::source::files::opened;
 
 /// A temporary file is closed when it has this size.
 const FILE_BYTES: usize = 64 << 20;
+const NO_CONTENT: u16 = 204;
 
 /// Reads all answers, for the table at `table`. What they had is removed when nothing reads it any more.
 ///
@@ -111,6 +116,7 @@ struct Answers {
     source: Arc<HttpSource>,
     requests: Requests,
     way: Way,
+    completeness: Completeness,
     next: Option<Url>,
     /// How many there were.
     read: u32,
@@ -121,7 +127,14 @@ impl Answers {
         let home = parse_url(&source.url)?;
         let (way, first) = Way::new(source, &home);
         let requests = Requests::new(source, &home, stores)?;
-        Ok(Self { source: Arc::new(source.clone()), requests, way, next: Some(first), read: 0 })
+        Ok(Self {
+            source: Arc::new(source.clone()),
+            requests,
+            way,
+            completeness: Completeness::new(source),
+            next: Some(first),
+            read: 0,
+        })
     }
 
     async fn next(&mut self) -> Result<Option<Page>> {
@@ -133,8 +146,15 @@ impl Answers {
             );
             return Err(EngineError::invalid("http-pages", message));
         }
-        let Answer { url, links, is_web_page, has_content, body } = Box::pin(self.requests.get(&asked)).await?;
-        let page = if has_content {
+        let mut answer = match Box::pin(self.requests.get(&asked)).await? {
+            Outcome::Success(answer) => answer,
+            Outcome::Refusal { status, error, .. } => {
+                return self.completeness.check_refusal(status, error).map(|()| None);
+            }
+        };
+        let (url, body) = (answer.url.clone(), std::mem::take(&mut answer.body));
+        let is_web_page = answer.header("content-type").trim_start().to_ascii_lowercase().starts_with("text/html");
+        let mut page = if answer.status != NO_CONTENT {
             let source = self.source.clone();
             let reading = SpawnedTask::spawn_blocking(move || records::page(body, is_web_page, &source));
             let page = reading.join().await.map_err(|error| EngineError::internal(error.to_string()))?;
@@ -143,7 +163,14 @@ impl Answers {
             Page::default()
         };
         self.read += 1;
+        let links = answer.header("link");
+        page.hints.has_next |= paging::next_link(&links).is_some();
+        page.hints.add_headers(&answer);
+        self.completeness.add(&page).map_err(|error| error.within(trust::shown(&url)))?;
         self.next = self.way.next(&url, &links, &page)?;
+        if self.next.is_none() {
+            self.completeness.check_end().map_err(|error| error.within(trust::shown(&url)))?;
+        }
         Ok(Some(page))
     }
 }

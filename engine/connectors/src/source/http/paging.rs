@@ -18,6 +18,7 @@ pub(super) struct Way {
     paging: Option<Paging>,
     /// What was asked for so far: an answer that comes twice would have its rows there twice.
     asked: BTreeSet<String>,
+    last: Url,
     records: u64,
     pages: u64,
     /// Of the records of the last answer.
@@ -37,7 +38,7 @@ impl Way {
             Some(Paging::Link { .. } | Paging::Cursor { .. }) | None => home.clone(),
         };
         let (paging, asked) = (source.paging.clone(), BTreeSet::from([first.to_string()]));
-        (Self { home, paging, asked, records: 0, pages: 0, digest: None }, first)
+        (Self { home, paging, asked, last: first.clone(), records: 0, pages: 0, digest: None }, first)
     }
 
     /// The next step after the answer of `url`, whose header `Link` was `links`; `None` at the end.
@@ -69,9 +70,16 @@ impl Way {
         if let Some(next) = &next
             && !self.asked.insert(next.to_string())
         {
+            // Some servers end by repeating their last cursor.
+            if (page.text.is_empty() && self.last == *next) || page.hints.has_more == Some(false) {
+                return Ok(None);
+            }
             let message = "an answer leads back to one that was read before, and its records would be there twice: check \
                            'paging' against what the server says about it";
             return Err(EngineError::invalid("http-paging", message));
+        }
+        if let Some(next) = &next {
+            self.last = next.clone();
         }
         Ok(next)
     }
@@ -117,7 +125,7 @@ fn with(url: &Url, name: &str, value: &str) -> Url {
 }
 
 /// The address in a header `Link` (RFC 8288) whose relation is `next`.
-fn next_link(header: &str) -> Option<&str> {
+pub(super) fn next_link(header: &str) -> Option<&str> {
     let mut rest = header;
     while let Some((_, link)) = rest.split_once('<') {
         let (target, parameters) = link.split_once('>')?;
@@ -136,9 +144,10 @@ fn next_link(header: &str) -> Option<&str> {
 
 /// What is before and after the first separator outside of quotes.
 fn cut(text: &str, separator: char) -> (&str, &str) {
-    let mut is_quoted = false;
+    let (mut is_quoted, mut is_escaped) = (false, false);
     let end = text.find(|letter: char| {
-        is_quoted ^= letter == '"';
+        is_quoted ^= letter == '"' && !is_escaped;
+        is_escaped = is_quoted && !is_escaped && letter == '\\';
         letter == separator && !is_quoted
     });
     let (before, after) = text.split_at(end.unwrap_or(text.len()));
@@ -159,6 +168,7 @@ mod tests {
     fn the_next_link_is_found_among_others() {
         for (header, expected) in [
             ("", None),
+            (r#"<https://a.example/?page=2>; title="5\" disks"; rel=next"#, Some("?page=2")),
             ("<https://a.example/?page=2>; rel=\"next\", <https://a.example/?page=9>; rel=\"last\"", Some("?page=2")),
             (
                 "<https://a.example/?page=1>; rel=prev,<https://a.example/?ids=1,2;3>; REL=\"last Next\"",

@@ -11,6 +11,8 @@ use lake_job::{HttpFormat, HttpSource, Paging};
 use lake_proto::ErrorClass;
 use serde_json::value::RawValue;
 
+use super::hints::Hints;
+
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 /// Names of fields in a message.
 const MOST_NAMES: usize = 10;
@@ -24,6 +26,7 @@ pub(super) struct Page {
     pub(super) records: usize,
     /// The field that leads to the next answer, where there is one and it is not empty.
     pub(super) next: Option<String>,
+    pub(super) hints: Hints,
 }
 
 /// The records in the body of an answer. `is_web_page` is what its header says.
@@ -42,9 +45,12 @@ pub(super) fn page(body: Vec<u8>, is_web_page: bool, source: &HttpSource) -> Res
         HttpFormat::Json => json(body, source),
         HttpFormat::Lines => {
             let records = body.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty()).count();
-            Ok(Page { text: with_line_end(body), records, next: None })
+            Ok(Page { text: with_line_end(body), records, ..Page::default() })
         }
-        HttpFormat::Csv => Ok(Page { text: with_line_end(body), records: 0, next: None }),
+        HttpFormat::Csv => {
+            let hints = Hints { is_blank: body.trim_ascii().is_empty(), ..Hints::default() };
+            Ok(Page { text: with_line_end(body), hints, ..Page::default() })
+        }
     }
 }
 
@@ -105,7 +111,8 @@ fn json(body: &[u8], source: &HttpSource) -> Result<Page> {
         Some(Paging::Link { field: Some(field), .. } | Paging::Cursor { field, .. }) => next(answer, field)?,
         Some(Paging::Link { field: None, .. } | Paging::Offset { .. } | Paging::Page { .. }) | None => None,
     };
-    Ok(Page { text, records: records.len(), next })
+    let hints = source.records.as_deref().map(|path| Hints::from_envelope(answer, path)).unwrap_or_default();
+    Ok(Page { text, records: records.len(), next, hints: Hints { is_blank: found.get() == "null", ..hints } })
 }
 
 fn elsewhere(message: String) -> EngineError {

@@ -220,7 +220,8 @@ async fn a_worker_names_its_own_host_before_jobs_may_read_from_it() {
 #[tokio::test]
 async fn a_refusal_speaks_of_paging_only_where_there_is_some() {
     let server = Server::start(|_, _| status(400, ("x-reason", "none".to_owned()), "no")).await;
-    let error = get(&server.url.parse().unwrap(), &Stores::new(Profiles::default())).await.unwrap_err();
+    let outcome = get(&server.url.parse().unwrap(), &Stores::new(Profiles::default())).await.unwrap();
+    let Outcome::Refusal { error, .. } = outcome else { panic!("the server refuses") };
     assert!(error.to_string().ends_with("and said: no; check the address"), "{error}");
 }
 
