@@ -25,6 +25,7 @@ pub mod origins;
 pub mod parquet_file;
 pub mod places;
 pub mod query_share;
+pub mod spreadsheet;
 pub mod sql_type;
 pub mod switches;
 pub mod titles;

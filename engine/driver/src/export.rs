@@ -83,6 +83,9 @@ async fn attempt(run: &Run, index: usize, export: &Export) -> Result<StepRecord>
     let permission = Box::pin(permit(run, index, export, inputs.digest()));
     let advance = known.map(|known| Advance::of(export, &known, inputs.table_positions()));
     let sent = export::send(&run.stores, export, &sending, advance.as_ref(), rows, permission).await?;
+    for text in &sent.warnings {
+        run.report(index, StepEvent::Noted { text, is_warning: true });
+    }
     if let ExportTarget::Files(to) = &export.target {
         match Box::pin(export::note_writer(&run.stores, &run.pipeline.warehouse_root, to, &sending)).await {
             Ok(Some(text)) => run.report(index, StepEvent::Noted { text: &text, is_warning: true }),

@@ -1,11 +1,10 @@
 //! Rows as a file that spreadsheets open, where no text of a table becomes a formula. Pure.
 
+use lake_engine_base::spreadsheet::escape_formulas;
 use lake_web::pages::gateway::Column;
 
 /// By this Excel knows the encoding.
 const MARK: char = '\u{feff}';
-/// What begins a formula, also as East Asian keyboards write it.
-const FORMULA: [char; 8] = ['=', '+', '-', '@', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}'];
 
 /// The first line.
 pub(super) fn head(columns: &[Column]) -> String {
@@ -28,27 +27,10 @@ pub(super) fn lines(columns: &[Column], rows: &[Vec<Option<String>>]) -> String 
     lines
 }
 
-/// In quotes, with an apostrophe before what a spreadsheet would take for a formula. In some countries a semicolon separates
-/// cells, and quotes inside of a line mean nothing then: so the text behind one is looked at like a cell.
+/// In quotes, with an apostrophe before what a spreadsheet would take for a formula.
 fn text(value: &str) -> String {
-    let is_figure = value.parse::<f64>().is_ok();
-    let (mut quoted, mut begins) = (String::from('"'), !is_figure);
-    for letter in value.chars() {
-        if begins && FORMULA.contains(&letter) {
-            quoted.push('\'');
-        }
-        begins = match letter {
-            ';' | '\t' | '\n' | '\r' => true,
-            ' ' | '"' => begins,
-            _ => false,
-        };
-        if letter == '"' {
-            quoted.push('"');
-        }
-        quoted.push(letter);
-    }
-    quoted.push('"');
-    quoted
+    let escaped = escape_formulas(value, &[';', '\t']);
+    format!("\"{}\"", escaped.as_deref().unwrap_or(value).replace('"', "\"\""))
 }
 
 #[cfg(test)]

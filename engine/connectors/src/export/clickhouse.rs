@@ -3,14 +3,16 @@
 //! The rows go into a new table beside the target, and then both change places in one step. So readers see all rows of one
 //! run. The comment of the table says which run has filled it (`marks`).
 //!
-//! Rooms: `columns` and `marks` (pure).
+//! Rooms: `columns`, `engines`, `marks` and `ranges` (pure).
 
 mod columns;
+mod engines;
 mod marks;
+mod ranges;
 
 use std::sync::Arc;
 
-use arrow::array::RecordBatch;
+use arrow::array::{Array, RecordBatch};
 use arrow::datatypes::{Field, Schema, SchemaRef};
 use bytes::Bytes;
 use datafusion::physical_plan::SendableRecordBatchStream;
@@ -25,7 +27,9 @@ use serde_json::Value;
 use uuid::Uuid;
 
 use self::columns::{Column, assign, definitions, identifier, literal};
+use self::engines::Cluster;
 use self::marks::Mark;
+use self::ranges::Ranges;
 use super::files::format::Encoder;
 use super::web::{Reply, Server};
 use super::{Permission, Run, Sent};
@@ -44,6 +48,7 @@ const CODE_HEADER: &str = "x-clickhouse-exception-code";
 pub(super) async fn check(stores: &Stores, to: &ClickhouseTarget, run: &Run, columns: &Schema) -> Result<()> {
     let transfer = Transfer::new(stores, to, run).await?;
     let target = transfer.find().await?;
+    transfer.check_engine(&to.table).await?;
     transfer.check_owner(target.as_ref())?;
     transfer.names(columns, target.as_ref()).map(drop)
 }
@@ -71,6 +76,7 @@ pub(super) async fn send(
 ) -> Result<Sent> {
     let transfer = Transfer::new(stores, to, run).await?;
     let target = transfer.find().await?;
+    transfer.check_engine(&to.table).await?;
     transfer.check_owner(target.as_ref())?;
     let last = target.as_ref().and_then(|target| target.mark.as_ref()).map(|mark| mark.number);
     if last == Some(run.number) {
@@ -158,14 +164,40 @@ impl<'a> Transfer<'a> {
         );
         let found = self.rows(&sql).await?;
         let Some(found) = found.first() else { return Ok(None) };
+        let columns = self.columns(&self.to.table).await?;
+        let has_rows = found.get("has_rows").is_some_and(|value| value.as_u64() != Some(0));
+        Ok(Some(Target { mark: Mark::read(&text(found, "comment")), has_rows, columns }))
+    }
+
+    /// The columns of a table that take values.
+    async fn columns(&self, table: &str) -> Result<Vec<Column>> {
+        let (database, table) = (literal(&self.database), literal(table));
         let sql = format!(
             "SELECT name, type FROM system.columns WHERE database = {database} AND table = {table} AND default_kind \
              NOT IN ('ALIAS', 'MATERIALIZED') ORDER BY position"
         );
         let columns = self.rows(&sql).await?;
-        let columns = columns.iter().map(|row| Column { name: text(row, "name"), kind: text(row, "type") }).collect();
-        let has_rows = found.get("has_rows").is_some_and(|value| value.as_u64() != Some(0));
-        Ok(Some(Target { mark: Mark::read(&text(found, "comment")), has_rows, columns }))
+        Ok(columns.iter().map(|row| Column { name: text(row, "name"), kind: text(row, "type") }).collect())
+    }
+
+    /// Refuses a table, if it is there, whose rows an exchange would not replace for all readers.
+    async fn check_engine(&self, table: &str) -> Result<()> {
+        let (database, table) = (literal(&self.database), literal(table));
+        let sql = format!(
+            "SELECT engine, (SELECT any(engine) FROM system.databases WHERE name = {database}) AS database_engine FROM \
+             system.tables WHERE database = {database} AND name = {table}"
+        );
+        let Some(found) = self.rows(&sql).await?.pop() else { return Ok(()) };
+        let (engine, mut cluster) = (text(&found, "engine"), None);
+        if text(&found, "database_engine") == "Replicated" && !engine.starts_with("Shared") {
+            let sql = format!(
+                "SELECT toUInt32(count()) AS servers, max(shard_num) AS shards FROM system.clusters WHERE cluster = {database}"
+            );
+            let counts = self.rows(&sql).await?.pop().unwrap_or_default();
+            cluster = Some(Cluster { servers: number(&counts, "servers"), shards: number(&counts, "shards") });
+        }
+        let Some(why) = engines::refusal(&engine, cluster) else { return Ok(()) };
+        Err(EngineError::invalid("export-table", format!("table {} has the engine {engine}, so {why}", self.shown())))
     }
 
     /// Refuses a target that others fill.
@@ -224,8 +256,11 @@ impl<'a> Transfer<'a> {
     ) -> Result<Sent> {
         let names = self.names(&rows.schema(), target)?;
         self.make(aside, &rows.schema(), target.is_some()).await?;
-        let known = target.map(|target| target.columns.as_slice()).unwrap_or_default();
-        let sent = Box::pin(self.fill(aside, names, known, rows)).await?;
+        if target.is_none() {
+            self.check_engine(aside).await?;
+        }
+        let known = self.columns(aside).await?;
+        let sent = Box::pin(self.fill(aside, names, &known, rows)).await?;
         permission.await?;
         point::reached("export-before-commit");
         Box::pin(self.show(aside, target.is_some())).await?;
@@ -244,7 +279,7 @@ impl<'a> Transfer<'a> {
     }
 
     /// Sends the rows. A request that fails is not repeated, because the server may have taken a part of it: the next attempt of
-    /// the run begins with a new table. `known` are the columns of a target that is there.
+    /// the run begins with a new table. `known` are the columns of that table.
     async fn fill(
         &self,
         aside: &str,
@@ -255,7 +290,8 @@ impl<'a> Transfer<'a> {
         let columns: Vec<String> = names.iter().map(|name| identifier(name)).collect();
         // A value that has no place is refused instead of changed.
         let insert = format!(
-            "INSERT INTO {} ({}) SETTINGS input_format_null_as_default = 0, async_insert = 0 FORMAT Parquet",
+            "INSERT INTO {} ({}) SETTINGS input_format_null_as_default = 0, async_insert = 0, \
+             max_partitions_per_insert_block = 0 FORMAT Parquet",
             self.name(aside),
             columns.join(", ")
         );
@@ -268,13 +304,22 @@ impl<'a> Transfer<'a> {
             .collect::<Vec<Field>>();
         let schema: SchemaRef = Arc::new(Schema::new(fields));
         let mut sent = Sent::default();
+        let mut ranges = Ranges::default();
         let mut part = Part::new(&schema)?;
         while let Some(batch) = rows.next().await.transpose()? {
             sent.rows += u64::try_from(batch.num_rows()).unwrap_or(0);
             let batch = RecordBatch::try_new(schema.clone(), batch.columns().to_vec())?;
             for column in known {
-                if let Some(values) = batch.column_by_name(&column.name) {
-                    columns::check_times(values.as_ref(), column)?;
+                let Some(values) = batch.column_by_name(&column.name) else { continue };
+                let probes = ranges.check(values.as_ref(), column)?;
+                for probe in probes {
+                    if number(&self.rows(&probe.sql).await?.pop().unwrap_or_default(), "fits") != 1 {
+                        return Err(probe.error);
+                    }
+                }
+                if values.data_type().is_nested() && values.null_count() > 0 {
+                    sent.warnings
+                        .insert(format!("column '{}' has NULL, which is an empty list in ClickHouse", column.name));
                 }
             }
             part.write(&batch)?;
@@ -365,6 +410,10 @@ fn text(row: &Value, name: &str) -> String {
     row.get(name).and_then(Value::as_str).unwrap_or_default().to_owned()
 }
 
+fn number(row: &Value, name: &str) -> u64 {
+    row.get(name).and_then(Value::as_u64).unwrap_or_default()
+}
+
 /// Who has to act after a refusal, by ClickHouse's number for it.
 fn class(status: u16, code: Option<u32>) -> (ErrorClass, &'static str) {
     match code {
@@ -378,7 +427,7 @@ fn class(status: u16, code: Option<u32>) -> (ErrorClass, &'static str) {
         // Another driver has removed the table, or made the target.
         Some(57 | 60) => (ErrorClass::Conflict, "export-overtaken"),
         // The engine of the database or of the table cannot do it.
-        Some(1 | 36 | 48) => (ErrorClass::InvalidJob, "export-table"),
+        Some(1 | 36 | 48 | 253) => (ErrorClass::InvalidJob, "export-table"),
         Some(_) => (ErrorClass::DataQuality, "export-value"),
         None if matches!(status, 401 | 403 | 407) => (ErrorClass::Denied, "http-denied"),
         None if is_passing(status) => (ErrorClass::Unavailable, "http-unavailable"),

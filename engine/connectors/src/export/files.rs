@@ -4,6 +4,7 @@
 //! completed. Names do not depend on the run: a repeat writes the same places again.
 
 mod archive;
+mod csv;
 pub(super) mod format;
 mod workbook;
 mod writer;
@@ -249,6 +250,7 @@ impl Files {
     /// Ends the file that is open, which nobody sees yet.
     async fn close(&mut self) -> Result<()> {
         let Some(OpenFile { encoder, mut buffer, mut upload, .. }) = self.open.take() else { return Ok(()) };
+        self.sent.warnings.extend(encoder.warnings());
         let ended = encoder.finish(&mut buffer);
         self.sent.bytes += u64::try_from(buffer.len()).unwrap_or(0);
         self.sent.files += 1;
@@ -268,7 +270,7 @@ impl Files {
         while let Some(mut upload) = self.uploaded.pop() {
             upload.complete().await?;
         }
-        Ok((self.sent, mem::take(&mut self.names)))
+        Ok((mem::take(&mut self.sent), mem::take(&mut self.names)))
     }
 }
 

@@ -13,15 +13,18 @@ use futures::StreamExt;
 use lake_engine_base::batches::with_text_keys;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::Stores;
-use lake_engine_stores::http::client::asked_pause;
+use lake_engine_stores::http::client::{asked_pause, is_retryable};
 use lake_engine_stores::http::retry;
 use lake_job::HttpTarget;
 use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
+use reqwest::StatusCode;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
+use serde_json::Value;
 use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 
+use super::files::format::has_non_finite;
 use super::web::{Reply, Server};
 use super::{Permission, Run, Sent};
 
@@ -58,6 +61,14 @@ pub(super) async fn send(
     permission.await?;
     let (mut waiting, mut count) = (Vec::new(), 0);
     while let Some(batch) = rows.next().await.transpose()? {
+        for (field, values) in batch.schema_ref().fields().iter().zip(batch.columns()) {
+            if has_non_finite(values.as_ref()) {
+                batches
+                    .sent
+                    .warnings
+                    .insert(format!("column '{}' has NaN or infinity, which is sent as null", field.name()));
+            }
+        }
         let mut begin = 0;
         while begin < batch.num_rows() {
             let length = (to.batch_rows - count).min(batch.num_rows() - begin);
@@ -113,8 +124,11 @@ impl Batches<'_> {
         loop {
             tries += 1;
             let (error, asked) = match self.server.post(&[], headers.clone(), body.clone()).await {
-                Ok(reply) if reply.status.is_success() => break,
-                Ok(reply) if retry::is_passing(reply.status.as_u16()) => {
+                Ok(reply) if is_taken(&reply) => break,
+                // 409 may say that an earlier request with this key is still in work.
+                Ok(reply)
+                    if reply.status == StatusCode::CONFLICT || is_retryable(reply.status.as_u16(), &reply.headers) =>
+                {
                     (self.refused(&reply), asked_pause(&reply.headers))
                 }
                 Ok(reply) => return Err(self.refused(&reply)),
@@ -132,15 +146,45 @@ impl Batches<'_> {
 
     fn refused(&self, reply: &Reply) -> EngineError {
         let (class, code) = match reply.status.as_u16() {
+            status if is_retryable(status, &reply.headers) => (ErrorClass::Unavailable, "http-unavailable"),
             401 | 403 | 407 => (ErrorClass::Denied, "http-denied"),
             404 | 410 => (ErrorClass::NotFound, "http-not-found"),
-            status if retry::is_passing(status) => (ErrorClass::Unavailable, "http-unavailable"),
+            300..=399 | 405 | 501 | 505 => (ErrorClass::InvalidJob, "http-refused"),
             _ => (ErrorClass::DataQuality, "export-value"),
         };
         let (server, said) = (self.server.shown(), self.server.said(reply));
         let taken = counted(self.sent.rows, "row");
-        let message = format!("after {taken}, {server} answered {} to batch {}{said}", reply.status, self.number);
+        let hint = match reply.status.as_u16() {
+            207 => "; that does not show that it has taken all rows of the batch",
+            300..=399 => "; write the address that it redirects to into 'url'",
+            _ => "",
+        };
+        let message = format!("after {taken}, {server} answered {} to batch {}{said}{hint}", reply.status, self.number);
         EngineError::new(class, code, message)
+    }
+}
+
+/// Whether the server has all rows of a batch. With 207 only the body says so.
+fn is_taken(reply: &Reply) -> bool {
+    if reply.status != StatusCode::MULTI_STATUS {
+        return reply.status.is_success();
+    }
+    let outcomes = outcomes("", &serde_json::from_slice::<Value>(&reply.body).unwrap_or_default());
+    !outcomes.is_empty() && !outcomes.contains(&false)
+}
+
+/// For each field at any depth that reports an outcome, whether that is a success.
+fn outcomes(name: &str, value: &Value) -> Vec<bool> {
+    match (name, value) {
+        ("status" | "statusCode" | "status_code", Value::Number(status)) => match status.as_u64() {
+            Some(207) => Vec::new(),
+            status => vec![matches!(status, Some(200..=299))],
+        },
+        ("success" | "ok", Value::Bool(is_success)) => vec![*is_success],
+        ("error" | "errors" | "failed", _) => vec![matches!(value.to_string().as_str(), "null" | "false" | "0" | "[]")],
+        (_, Value::Array(items)) => items.iter().flat_map(|item| outcomes("", item)).collect(),
+        (_, Value::Object(members)) => members.iter().flat_map(|(name, member)| outcomes(name, member)).collect(),
+        _ => Vec::new(),
     }
 }
 

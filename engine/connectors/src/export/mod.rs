@@ -14,7 +14,7 @@ mod http;
 mod postgres;
 mod web;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arrow::datatypes::Schema;
@@ -82,13 +82,15 @@ impl Advance {
 }
 
 /// What was sent.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Sent {
     pub rows: u64,
     pub bytes: u64,
     pub files: u32,
     /// An earlier attempt of the run has sent its rows: now nothing was sent.
     pub is_repeat: bool,
+    /// About values that readers of the target may not get as they were.
+    pub warnings: BTreeSet<String>,
 }
 
 /// The columns by whose values the rows must be ordered before they are sent; none when any order will do.

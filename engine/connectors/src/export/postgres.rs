@@ -6,13 +6,14 @@
 //! transaction (`positions`; docs/adr/0038-an-export-is-one-transaction.md).
 //!
 //! Rooms: `target`, `save`, `marks` and `positions` (edge: they talk to the server); `columns`, `types`, `encode`, `insert`, `changes`,
-//! `errors` (pure).
+//! `losses`, `errors` (pure).
 
 mod changes;
 mod columns;
 mod encode;
 mod errors;
 mod insert;
+mod losses;
 mod marks;
 mod positions;
 pub(super) mod save;
@@ -258,11 +259,12 @@ impl Transfer<'_> {
             return Ok(repeat);
         }
         let prepared = self.prepare(&rows.schema()).await?;
-        let sent = Box::pin(self.stage(&prepared, rows)).await?;
+        let mut sent = Box::pin(self.stage(&prepared, rows)).await?;
         if let Some(changes) = &prepared.changes {
             self.run(&changes.keep_latest).await?;
         }
         Box::pin(self.check_keys(&prepared)).await?;
+        sent.warnings.extend(Box::pin(self.check_values(&prepared)).await?);
         permission.await?;
         let target = &prepared.target;
         // From here on others may wait for this session: the server ends it when this process hangs.
@@ -315,6 +317,31 @@ impl Transfer<'_> {
             prepared.target.shown
         );
         Err(EngineError::new(ErrorClass::DataQuality, "export-keys", message))
+    }
+
+    /// Refuses staged values that the target would store as others, and gives warnings about those that it rounds.
+    async fn check_values(&self, prepared: &Prepared) -> Result<Vec<String>> {
+        let mut warnings = Vec::new();
+        let columns = prepared.target.columns.as_deref().unwrap_or_default();
+        for (index, given) in prepared.assigned.iter().enumerate() {
+            let Some(column) = columns.iter().find(|column| column.name == given.column) else { continue };
+            let Some((loss, sql)) = losses::query(index, given, column) else { continue };
+            let row = self.session.client().query_one(&sql, &[]).await;
+            let is_changed: bool = get(&row.map_err(|error| errors::of(self.session, &error))?, 0)?;
+            if !is_changed {
+                continue;
+            }
+            let message = format!(
+                "column '{}' has a value that {} in table {} rounds or cuts: do that in the query of the export, or widen the \
+                 column",
+                column.name, column.type_name, prepared.target.shown
+            );
+            match loss {
+                losses::Loss::Precision => warnings.push(message),
+                losses::Loss::Value => return Err(EngineError::new(ErrorClass::DataQuality, REFUSED_VALUE, message)),
+            }
+        }
+        Ok(warnings)
     }
 
     /// Brings the rows to the server, where only this session sees them.

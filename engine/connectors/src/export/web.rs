@@ -6,12 +6,13 @@ use lake_engine_stores::Stores;
 use lake_engine_stores::http::client::{check, client, header, said, unanswered};
 use lake_engine_stores::http::trust;
 use lake_job::Setting;
-use reqwest::header::HeaderMap;
+use reqwest::header::{HeaderMap, LOCATION};
 use reqwest::{Client, StatusCode};
 use url::Url;
 
 /// What is read of an answer.
 const MOST_BYTES: usize = 1 << 20;
+const MAX_REDIRECTS: usize = 10;
 
 /// A server that takes rows.
 pub(super) struct Server {
@@ -48,7 +49,8 @@ impl Server {
         trust::shown(&self.url)
     }
 
-    /// One request, with these parameters behind those of the address.
+    /// One request, with these parameters behind those of the address. It follows redirects that keep the POST and the host:
+    /// rows go to no other server than the job names.
     ///
     /// # Errors
     /// `unavailable` when there is no answer; `denied` when the name leads to an address that jobs may not use.
@@ -57,7 +59,19 @@ impl Server {
         if !query.is_empty() {
             url.query_pairs_mut().extend_pairs(query);
         }
-        let request = self.client.post(url).headers(self.headers.clone()).headers(headers).body(body);
+        let mut reply = self.post_once(&url, headers.clone(), body.clone()).await?;
+        for _ in 0..MAX_REDIRECTS {
+            let place = reply.headers.get(LOCATION).filter(|_| matches!(reply.status.as_u16(), 307 | 308));
+            let next = place.and_then(|place| url.join(std::str::from_utf8(place.as_bytes()).ok()?).ok());
+            let Some(next) = next.filter(|next| trust::has_secrets(&self.url, next)) else { break };
+            url = next;
+            reply = self.post_once(&url, headers.clone(), body.clone()).await?;
+        }
+        Ok(reply)
+    }
+
+    async fn post_once(&self, url: &Url, headers: HeaderMap, body: Bytes) -> Result<Reply> {
+        let request = self.client.post(url.clone()).headers(self.headers.clone()).headers(headers).body(body);
         let mut response = request.send().await.map_err(|error| unanswered(&self.url, &error))?;
         let (status, headers, mut body) = (response.status(), response.headers().clone(), Vec::new());
         while let Some(part) = response.chunk().await.map_err(|error| unanswered(&self.url, &error))? {

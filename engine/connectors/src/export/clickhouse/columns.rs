@@ -1,13 +1,11 @@
 //! Which types of ClickHouse take which columns, and names and texts in its SQL. Pure.
 
-use arrow::array::{Array, ArrayRef, AsArray};
-use arrow::datatypes::{DataType, Field, Schema, TimeUnit, TimestampMicrosecondType};
+use arrow::datatypes::{DataType, Field, Schema, TimeUnit};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
-use lake_proto::ErrorClass;
 
 /// Digits behind the seconds of our times.
-const MICROS: u8 = 6;
+pub(super) const MICROS: u8 = 6;
 
 /// A column of a table that is there.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,38 +61,6 @@ pub(super) fn assign(rows: &Schema, table: &str, columns: &[Column]) -> Result<V
         names.push(column.name.clone());
     }
     Ok(names)
-}
-
-/// Refuses times that `column` has no room for. With more digits than ours it spans fewer years, and the server would put its
-/// last moment in their place.
-///
-/// # Errors
-/// `data-quality` (code `export-value`) for such a time.
-pub(super) fn check_times(values: &dyn Array, column: &Column) -> Result<()> {
-    let digits = column.kind.split_once("DateTime64(").and_then(|(_, rest)| rest.chars().next()?.to_digit(10));
-    let further = digits.unwrap_or(0).saturating_sub(u32::from(MICROS));
-    if further == 0 || !has_time_beyond(values, i64::MAX.unsigned_abs() / 10_u64.pow(further)) {
-        return Ok(());
-    }
-    let message = format!(
-        "column '{}' has a time that {} has no room for: make it DateTime64({MICROS}), or correct the value in the query of \
-         the export",
-        column.name, column.kind
-    );
-    Err(EngineError::new(ErrorClass::DataQuality, "export-value", message))
-}
-
-/// Whether a time is further from 1970 than so many microseconds.
-fn has_time_beyond(values: &dyn Array, micros: u64) -> bool {
-    if let Some(times) = values.as_primitive_opt::<TimestampMicrosecondType>() {
-        return times.iter().flatten().any(|time| time.unsigned_abs() > micros);
-    }
-    let is_beyond = |items: ArrayRef| has_time_beyond(items.as_ref(), micros);
-    match values.data_type() {
-        DataType::List(_) => values.as_list::<i32>().iter().flatten().any(is_beyond),
-        DataType::LargeList(_) => values.as_list::<i64>().iter().flatten().any(is_beyond),
-        _ => false,
-    }
 }
 
 /// The type of a column without NULL.
@@ -191,23 +157,7 @@ fn whole(kind: &str) -> Option<(bool, u16)> {
 mod tests {
     use std::sync::Arc;
 
-    use arrow::array::{ListArray, TimestampMicrosecondArray};
-
     use super::*;
-
-    #[test]
-    fn the_year_9999_is_refused_where_nanoseconds_have_no_room_for_it() {
-        let (today, far) = (1_767_225_600_000_000_i64, 253_402_214_400_000_000_i64);
-        let column = |kind: &str| Column { name: "until".to_owned(), kind: kind.to_owned() };
-        let times = TimestampMicrosecondArray::from(vec![Some(today), None, Some(far)]);
-        let nanos = column("Nullable(DateTime64(9, 'UTC'))");
-        assert_eq!(check_times(&times, &nanos).unwrap_err().code(), "export-value");
-        assert!(check_times(&times.slice(0, 2), &nanos).is_ok());
-        assert!(check_times(&times, &column("DateTime64(6)")).is_ok());
-        assert!(check_times(&times, &column("DateTime64(7)")).is_ok());
-        let lists = ListArray::from_iter_primitive::<TimestampMicrosecondType, _, _>([Some(vec![Some(-far)])]);
-        assert!(check_times(&lists, &column("Array(DateTime64(9))")).is_err());
-    }
 
     #[test]
     fn a_column_fits_where_no_value_changes() {

@@ -1,8 +1,9 @@
 //! Rows as the bytes of a file. Pure.
 
-use arrow::array::RecordBatch;
-use arrow::csv;
-use arrow::datatypes::{DataType, Schema, SchemaRef};
+use std::collections::BTreeSet;
+
+use arrow::array::{Array, AsArray, RecordBatch, make_array};
+use arrow::datatypes::{DataType, Float32Type, Float64Type, Schema, SchemaRef};
 use arrow::json::writer::{LineDelimited, WriterBuilder};
 use lake_engine_base::batches::with_text_keys;
 use lake_engine_base::parquet_file::ParquetWriter;
@@ -12,12 +13,14 @@ use lake_job::ExportFormat;
 use parquet::basic::Compression;
 use parquet::file::properties::WriterProperties;
 
+use super::csv::CsvEncoder;
 use super::workbook::Workbook;
 
 /// One file under way.
 pub(in crate::export) enum Encoder {
-    Csv { header: bool, delimiter: u8, quote: u8 },
-    Json,
+    Csv(CsvEncoder),
+    /// With the columns that had NaN or infinity.
+    Json(BTreeSet<String>),
     Parquet(Box<ParquetWriter<Vec<u8>>>),
     Workbook(Box<Workbook>),
 }
@@ -29,13 +32,10 @@ impl Encoder {
     /// `invalid-job` for a type that the format does not have.
     pub(in crate::export) fn new(format: ExportFormat, columns: &SchemaRef) -> Result<Self> {
         Ok(match format {
-            ExportFormat::Csv { header, delimiter, quote } => {
-                let byte = |sign: char| {
-                    u8::try_from(sign).map_err(|_| EngineError::internal("a separator has more than one byte"))
-                };
-                Self::Csv { header, delimiter: byte(delimiter)?, quote: byte(quote)? }
+            ExportFormat::Csv { header, delimiter, quote, escape_formulas } => {
+                Self::Csv(CsvEncoder::new(header, delimiter, quote, escape_formulas))
             }
-            ExportFormat::Json => Self::Json,
+            ExportFormat::Json => Self::Json(BTreeSet::new()),
             ExportFormat::Parquet => {
                 let properties = WriterProperties::builder().set_compression(Compression::SNAPPY);
                 let writer = ParquetWriter::try_new(Vec::new(), columns.clone(), properties)?;
@@ -51,11 +51,13 @@ impl Encoder {
     /// `invalid-job` or `data-quality` for values that cannot be written.
     pub(in crate::export) fn write(&mut self, batch: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
         match self {
-            Self::Csv { header, delimiter, quote } => {
-                let options = csv::WriterBuilder::new().with_delimiter(*delimiter).with_quote(*quote);
-                options.with_header(std::mem::take(header)).build(out).write(batch)?;
-            }
-            Self::Json => {
+            Self::Csv(encoder) => encoder.write(batch, out)?,
+            Self::Json(non_finite) => {
+                for (field, values) in batch.schema_ref().fields().iter().zip(batch.columns()) {
+                    if has_non_finite(values.as_ref()) {
+                        non_finite.insert(field.name().clone());
+                    }
+                }
                 let mut writer =
                     WriterBuilder::new().with_explicit_nulls(true).build::<&mut Vec<u8>, LineDelimited>(out);
                 writer.write(&with_text_keys(batch)?)?;
@@ -70,13 +72,25 @@ impl Encoder {
         Ok(())
     }
 
+    /// About the values so far that readers may not get as they were.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let as_null = |name: &String| {
+            format!("column '{name}' has NaN or infinity, which is null in JSON: cast it to a string to keep it")
+        };
+        match self {
+            Self::Csv(encoder) => encoder.warnings(),
+            Self::Json(non_finite) => non_finite.iter().map(as_null).collect(),
+            Self::Parquet(_) | Self::Workbook(_) => Vec::new(),
+        }
+    }
+
     /// Appends the end of the file.
     ///
     /// # Errors
     /// `internal` when the last rows cannot be encoded; `invalid-job` for a workbook that is too large.
     pub(in crate::export) fn finish(self, out: &mut Vec<u8>) -> Result<()> {
         match self {
-            Self::Csv { .. } | Self::Json => {}
+            Self::Csv(_) | Self::Json(_) => {}
             Self::Parquet(mut writer) => {
                 writer.finish()?;
                 out.append(writer.inner_mut());
@@ -109,6 +123,15 @@ pub(super) fn check(format: ExportFormat, columns: &Schema) -> Result<()> {
         refused.join(", ")
     );
     Err(EngineError::invalid("export-type", message))
+}
+
+/// Whether there is NaN or infinity, at any depth.
+pub(in crate::export) fn has_non_finite(values: &dyn Array) -> bool {
+    match values.data_type() {
+        DataType::Float32 => values.as_primitive::<Float32Type>().iter().flatten().any(|value| !value.is_finite()),
+        DataType::Float64 => values.as_primitive::<Float64Type>().iter().flatten().any(|value| !value.is_finite()),
+        _ => values.to_data().child_data().iter().any(|child| has_non_finite(make_array(child.clone()).as_ref())),
+    }
 }
 
 fn is_binary(kind: &DataType) -> bool {
@@ -146,7 +169,7 @@ mod tests {
     #[test]
     fn several_batches_give_one_file() {
         let batches = [batch(&[]), batch(&[(1, Some("a;b")), (2, None)]), batch(&[(3, Some("say \"c\""))])];
-        let csv = ExportFormat::Csv { header: true, delimiter: ';', quote: '"' };
+        let csv = ExportFormat::Csv { header: true, delimiter: ';', quote: '"', escape_formulas: None };
         let text = String::from_utf8(file(csv, &batches)).unwrap();
         assert_eq!(text, "n;word\n1;\"a;b\"\n2;\n3;\"say \"\"c\"\"\"\n");
         let text = String::from_utf8(file(ExportFormat::Json, &batches)).unwrap();
@@ -170,7 +193,7 @@ mod tests {
 
     #[test]
     fn a_file_without_rows_has_its_columns() {
-        let csv = ExportFormat::Csv { header: true, delimiter: ',', quote: '"' };
+        let csv = ExportFormat::Csv { header: true, delimiter: ',', quote: '"', escape_formulas: None };
         assert_eq!(file(csv, &[batch(&[])]), b"n,word\n");
         let bytes = Bytes::from(file(ExportFormat::Parquet, &[batch(&[])]));
         assert_eq!(ParquetRecordBatchReaderBuilder::try_new(bytes).unwrap().schema().fields().len(), 2);
@@ -179,7 +202,7 @@ mod tests {
     #[test]
     fn columns_that_a_text_cannot_have_are_named() {
         let columns = Schema::new(vec![Field::new("s", DataType::Struct(Fields::empty()), true)]);
-        let csv = ExportFormat::Csv { header: true, delimiter: ',', quote: '"' };
+        let csv = ExportFormat::Csv { header: true, delimiter: ',', quote: '"', escape_formulas: None };
         let error = check(csv, &columns).unwrap_err();
         assert!(error.code() == "export-type" && error.to_string().contains("'s' is struct"), "{error}");
         assert!(check(ExportFormat::Xlsx, &columns).is_err());

@@ -10,7 +10,7 @@ use url::Url;
 
 use super::*;
 
-const CSV: ExportFormat = ExportFormat::Csv { header: true, delimiter: ',', quote: '"' };
+const CSV: ExportFormat = ExportFormat::Csv { header: true, delimiter: ',', quote: '"', escape_formulas: None };
 
 fn to(folder: &TempDir, name: &str, partition_by: &[&str]) -> FilesTarget {
     let url = Url::from_file_path(folder.path().join(name)).unwrap().to_string();

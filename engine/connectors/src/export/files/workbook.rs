@@ -209,8 +209,10 @@ impl Values<'_> {
     fn number(&self, row: usize, shown: &str) -> Option<String> {
         match self.column.kind {
             Kind::Exact => (significant_digits(shown) <= MOST_DIGITS).then(|| shown.to_owned()),
-            // Not of NaN and infinity.
-            Kind::Floating => shown.contains(|sign: char| sign.is_ascii_digit()).then(|| shown.to_owned()),
+            // Excel has no NaN and no infinity, and makes 0 of a subnormal number.
+            Kind::Floating => {
+                shown.parse::<f64>().is_ok_and(|value| value.is_normal() || value == 0.0).then(|| shown.to_owned())
+            }
             Kind::Boolean => Some(u8::from(self.values.as_boolean().value(row)).to_string()),
             Kind::Date => {
                 let day = i64::from(self.values.as_primitive::<Date32Type>().value(row));
@@ -218,7 +220,9 @@ impl Values<'_> {
             }
             Kind::Moment => {
                 let micros = self.values.as_primitive::<TimestampMicrosecondType>().value(row);
-                let is_known = DAYS.contains(&micros.div_euclid(DAY_MICROS));
+                // Excel rounds to seconds, which takes the end of 9999 out of its range.
+                let rounded = micros.saturating_add(500_000);
+                let is_known = [micros, rounded].iter().all(|micros| DAYS.contains(&micros.div_euclid(DAY_MICROS)));
                 is_known.then(|| (micros as f64 / DAY_MICROS as f64 + EPOCH as f64).to_string())
             }
             Kind::Text => None,

@@ -122,12 +122,21 @@ impl<'a> Column<'a> {
             Values::Numeric(values, scale) => put_numeric(values.value(row), *scale, out),
             Values::Text(values) => put_text(values.value(row), out)?,
             Values::Bytea(values) => out.extend_from_slice(values.value(row)),
+            // The least number stands for -infinity.
             Values::Date(values) => {
-                let days = values.value(row).checked_sub(EPOCH_DAYS).ok_or_else(out_of_range)?;
+                let days = values
+                    .value(row)
+                    .checked_sub(EPOCH_DAYS)
+                    .filter(|days| *days > i32::MIN)
+                    .ok_or_else(out_of_range)?;
                 out.extend_from_slice(&days.to_be_bytes());
             }
             Values::Time(values) => {
-                let micros = values.value(row).checked_sub(EPOCH_MICROS).ok_or_else(out_of_range)?;
+                let micros = values
+                    .value(row)
+                    .checked_sub(EPOCH_MICROS)
+                    .filter(|micros| *micros > i64::MIN)
+                    .ok_or_else(out_of_range)?;
                 out.extend_from_slice(&micros.to_be_bytes());
             }
             Values::List(values, element) => put_list(values.value(row).as_ref(), element, out)?,
