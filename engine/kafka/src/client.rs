@@ -1,6 +1,9 @@
-//! Requests to brokers. Edge, and the one file that names the client's crate.
+//! Requests to brokers. Edge, and the one module that names the client's crate.
 //!
 //! Nothing is kept at the brokers: no group, no committed offset. What was read is remembered by the tables that have it.
+
+mod admin;
+mod append_times;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -8,7 +11,7 @@ use std::time::{Duration, Instant};
 use krafka::auth::{AuthConfig, TlsConfig};
 use krafka::consumer::{AutoOffsetReset, Consumer, ConsumerRecord, IsolationLevel, TopicPartition};
 use krafka::error::ErrorCode;
-use krafka::{Kafka, KrafkaError};
+use krafka::{Kafka, KrafkaError, ProtocolErrorKind, TimestampType};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::{Brokers, Trusted};
 use lake_job::Mechanism;
@@ -28,6 +31,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const METADATA_AGE: Duration = Duration::from_secs(30);
 /// How long brokers are asked again that do not answer: leaders change within seconds.
 const TIME_LIMIT: Duration = Duration::from_secs(30);
+/// After so long without a record, the brokers are asked whether the user may read.
+const STALL: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(250);
 /// The client waits this long at the end of a partition, which it reaches only when the last offsets have no records.
 const POLL: Duration = Duration::from_millis(25);
@@ -148,6 +153,22 @@ impl Client {
         }
     }
 
+    /// The records of a short range, as far as they were not removed.
+    ///
+    /// # Errors
+    /// As [`Self::topic`].
+    pub(super) async fn records(&self, topic: &str, range: Range) -> Result<Vec<Record>> {
+        let mut reader = Box::pin(self.sample(topic, range)).await?;
+        let mut all = Vec::new();
+        loop {
+            match Box::pin(reader.next()).await {
+                Ok(Some(records)) => all.extend(records),
+                Err(error) if error.code() != "source-gap" => return Err(error),
+                Ok(None) | Err(_) => return Ok(all),
+            }
+        }
+    }
+
     async fn open_range(&self, topic: &str, range: Range, answer_bytes: i32) -> Result<Reader> {
         let Range { partition, from, until } = range;
         let start = (TopicPartition::new(topic, partition), from);
@@ -157,7 +178,17 @@ impl Client {
         while let Err(error) = Box::pin(consumer.assign(topic, vec![partition])).await {
             tries.wait(&error).await?;
         }
-        Ok(Reader { consumer, topic: topic.to_owned(), partition, next: from, until, epoch: None, tries })
+        Ok(Reader {
+            kafka: self.kafka.clone(),
+            needs_timestamps: false,
+            consumer,
+            topic: topic.to_owned(),
+            partition,
+            next: from,
+            until,
+            epoch: None,
+            tries,
+        })
     }
 
     async fn describe(&self, name: &str) -> Result<Topic, KrafkaError> {
@@ -284,6 +315,9 @@ async fn consumer(
 
 /// Reads one partition.
 pub(super) struct Reader {
+    kafka: Kafka,
+    /// Otherwise records have the time of their producer, whatever the topic is set to.
+    pub(super) needs_timestamps: bool,
     consumer: Box<Consumer>,
     topic: String,
     partition: i32,
@@ -303,9 +337,11 @@ impl Reader {
     pub(super) async fn next(&mut self) -> Result<Option<Vec<Record>>> {
         // The time since the last records was needed to make rows of them.
         self.tries.since = Instant::now();
+        let mut is_right_checked = false;
         while self.next < self.until {
             let records = match Box::pin(self.consumer.poll(POLL)).await {
                 Ok(records) => records,
+                Err(error) if is_undecodable(&error) => return Err(self.located(undecodable(self.next))),
                 Err(error) => {
                     self.tries.wait(&error).await.map_err(|error| self.located(error))?;
                     continue;
@@ -315,8 +351,16 @@ impl Reader {
             let wanted = self.next..self.until;
             let epochs = records.iter().filter(|found| wanted.contains(&found.offset)).map(|found| found.leader_epoch);
             self.epoch = self.epoch.max(epochs.max().flatten());
-            let records: Vec<Record> =
+            let appended: Vec<i64> = records
+                .iter()
+                .filter(|found| self.needs_timestamps && found.timestamp_type == TimestampType::LogAppendTime)
+                .map(|found| found.offset)
+                .collect();
+            let mut records: Vec<Record> =
                 records.into_iter().filter(|found| wanted.contains(&found.offset)).map(record).collect();
+            if !appended.is_empty() {
+                Box::pin(self.set_append_times(&mut records, &appended)).await.map_err(|error| self.located(error))?;
+            }
             let behind = records.last().map(|last| last.offset + 1);
             let position = Box::pin(self.consumer.position(&self.topic, self.partition)).await;
             match behind.max(position).filter(|position| *position > self.next) {
@@ -324,10 +368,18 @@ impl Reader {
                     self.next = position;
                     self.tries.since = Instant::now();
                 }
+                None if !is_right_checked && self.tries.since.elapsed() > STALL => {
+                    is_right_checked = true;
+                    Box::pin(self.check_right()).await.map_err(|error| self.located(error))?;
+                }
                 // Each look has waited for an answer.
                 None if self.tries.since.elapsed() < TIME_LIMIT => {}
                 None => {
-                    let error = explained(&KrafkaError::timeout("reading"), &self.tries.connection);
+                    let message = format!(
+                        "the brokers of connection '{}' give no records: they are away, or its user may not read the topic",
+                        self.tries.connection
+                    );
+                    let error = EngineError::unavailable("source-unavailable", message);
                     return Err(self.located(error));
                 }
             }
@@ -360,6 +412,19 @@ fn record(found: ConsumerRecord) -> Record {
         value: found.value,
         headers: found.headers,
     }
+}
+
+/// A short message of an old format is taken for a batch with a wrong length.
+fn is_undecodable(error: &KrafkaError) -> bool {
+    matches!(error.protocol_error_kind(), Some(ProtocolErrorKind::UnsupportedMagic | ProtocolErrorKind::InvalidValue))
+}
+
+fn undecodable(offset: i64) -> EngineError {
+    let message = format!(
+        "the records at offset {offset} have a format from before Kafka 0.11, or are damaged: copy the topic into a new one \
+         with MirrorMaker, or let the table begin behind them with a time in 'start'"
+    );
+    EngineError::invalid("source-batch", message)
 }
 
 /// Whether it may be over soon. That there is no topic is said at once.

@@ -4,16 +4,18 @@
 //! driver asks for these offsets; tasks read the records. Brokers keep nothing of it: no group, no committed offset.
 //!
 //! Rooms: `client` (edge: requests to brokers, and the only room that knows the client's crate), `registry` (schemas of
-//! values), `scan` (the plan node); `record`, `ranges` (which records are read), `rows` (what they
+//! values), `scan` (the plan node); `record`, `schema_header`, `order`, `ranges` (which records are read), `rows` (what they
 //! become) with `plain` and `values` are pure. Never here: what a table remembers, which is in `source/stream`.
 
 mod client;
+mod order;
 mod plain;
 mod ranges;
 mod record;
 mod registry;
 mod rows;
 mod scan;
+mod schema_header;
 mod values;
 
 use std::collections::BTreeMap;
@@ -46,6 +48,7 @@ use self::scan::ScanSpec;
 
 /// Of a part of a topic no more is looked at for the columns, but for the rest of an answer: the driver holds all of it.
 const SAMPLED_BYTES: usize = 4 << 20;
+const DIGEST_BITS: u32 = 24;
 
 /// A topic as it is now.
 pub struct Opened<'a> {
@@ -101,12 +104,38 @@ impl Opened<'_> {
     /// # Errors
     /// As [`open`].
     pub async fn was_cut(&self, partition: i32, position: i64, epoch: i32) -> Result<bool> {
-        if self.topic.epochs.get(&partition) == Some(&epoch) {
-            return Ok(false);
+        // Epochs only fall when brokers are brought back from a backup.
+        if let Some(current) = self.topic.epochs.get(&partition).filter(|current| **current <= epoch) {
+            return Ok(*current < epoch);
+        }
+        if let Some(end) = Box::pin(self.client.end_of_epoch(&self.source.topic, partition, epoch)).await {
+            return Ok(end < position);
         }
         let Some(last) = ranges::before(&self.topic, partition, position) else { return Ok(false) };
         let written_in = Box::pin(self.client.epoch_of(&self.source.topic, last)).await?;
         Ok(written_in.is_some_and(|written_in| written_in > epoch))
+    }
+
+    /// What the last record before a position is known by, for brokers without leader epochs; `None` when there is none near it.
+    /// It has the record's distance from the position above 24 bits of its digest.
+    ///
+    /// # Errors
+    /// As [`open`].
+    pub async fn fingerprint(&self, partition: i32, position: i64) -> Result<Option<i32>> {
+        let Some(range) = ranges::before(&self.topic, partition, position) else { return Ok(None) };
+        let Some(last) = Box::pin(self.client.records(&self.source.topic, range)).await?.pop() else { return Ok(None) };
+        let digest = i64::from(last.digest() % (1_u32 << DIGEST_BITS));
+        Ok(i32::try_from(((position - last.offset) << DIGEST_BITS) + digest).ok())
+    }
+
+    /// Whether another record is the last one before a position than when it had this fingerprint. An earlier one does not
+    /// count, because compaction removes records.
+    ///
+    /// # Errors
+    /// As [`open`].
+    pub async fn was_rewritten(&self, partition: i32, position: i64, fingerprint: i32) -> Result<bool> {
+        let found = Box::pin(self.fingerprint(partition, position)).await?;
+        Ok(found.is_some_and(|found| found != fingerprint && found >> DIGEST_BITS <= fingerprint >> DIGEST_BITS))
     }
 
     /// The records in these ranges as rows. `are_applied`: they are changes for a table that has one row for each key.
@@ -126,6 +155,14 @@ impl Opened<'_> {
             mode: self.source.mode,
             are_applied,
             are_filled: false,
+            format: self.source.format,
+            is_ordered_by_position: false,
+            first_offsets: self
+                .topic
+                .partitions
+                .iter()
+                .map(|(partition, offsets)| (*partition, offsets.first))
+                .collect(),
             projection: Vec::new(),
             records: ranges.iter().map(Range::records).sum(),
             rows,
@@ -149,6 +186,7 @@ impl Opened<'_> {
                 }
             }
         }
+        schema_header::frame(self.source.format, &mut samples);
         Ok(samples)
     }
 }
@@ -177,6 +215,11 @@ impl KafkaProvider {
     /// The same changes for a table that puts in the values that they leave out.
     pub fn filled(self) -> Self {
         Self { spec: ScanSpec { are_filled: true, ..self.spec }, ..self }
+    }
+
+    /// The same changes for a table in which the one with the highest position in the database's log wins.
+    pub fn ordered_by_position(self) -> Self {
+        Self { spec: ScanSpec { is_ordered_by_position: true, ..self.spec }, ..self }
     }
 
     /// The same records without the columns that `known` does not have, and a note about them. What such a record has there

@@ -15,3 +15,16 @@ pub(super) struct Record {
     /// In the order of the producer, who may have used a name twice.
     pub headers: Vec<(String, Option<Bytes>)>,
 }
+
+impl Record {
+    /// FNV-1a of time, key and value. Tables store it, so it never changes.
+    pub(super) fn digest(&self) -> u32 {
+        let time = self.timestamp_ms.to_be_bytes();
+        let parts =
+            [time.as_slice(), self.key.as_deref().unwrap_or_default(), self.value.as_deref().unwrap_or_default()];
+        parts
+            .into_iter()
+            .flatten()
+            .fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193))
+    }
+}

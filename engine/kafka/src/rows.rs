@@ -1,19 +1,21 @@
 //! How the records of a topic become rows: as they are, or by what their values say. Pure.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arrow::array::{Array, AsArray, BooleanArray, RecordBatch};
+use arrow::array::{Array, AsArray, BooleanArray, RecordBatch, TimestampMicrosecondArray};
 use arrow::compute::{cast, filter_record_batch, not};
-use arrow::datatypes::{DataType, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Int64Type, Schema, SchemaRef, TimestampMicrosecondType};
 use lake_engine_base::malformed::Reading;
 use lake_engine_base::{EngineError, Result};
 use lake_job::{KafkaFormat, KafkaSource, ParseMode, change};
 use lake_proto::ErrorClass;
 use serde::{Deserialize, Serialize};
 
+use super::order::Stamp;
 use super::plain::Plain;
 use super::record::Record;
-use super::values::Values;
+use super::values::{Values, offset_of};
 
 /// What has to happen to changes that do not say all of a row.
 const REMEDY: &str = "let the database log whole rows (ALTER TABLE … REPLICA IDENTITY FULL), and pass over the changes \
@@ -116,12 +118,46 @@ impl Rows {
 
     /// # Errors
     /// As [`Plain::read`] and [`Values::read`].
-    pub(super) fn read(&self, records: &[Record], reading: &Arc<Reading>) -> Result<RecordBatch> {
+    pub(super) fn read(
+        &self,
+        records: &[Record],
+        reading: &Arc<Reading>,
+        stamps: &mut Vec<Stamp>,
+    ) -> Result<RecordBatch> {
         match self {
             Self::Plain(plain) => plain.read(records, reading),
-            Self::Values(values) => values.read(records, reading),
+            Self::Values(values) => values.read(records, reading, stamps),
         }
     }
+
+    /// # Errors
+    /// As [`Values::stamps`].
+    pub(super) fn stamps(&self, records: &[Record]) -> Result<Vec<Stamp>> {
+        match self {
+            Self::Plain(_) => Ok(Vec::new()),
+            Self::Values(values) => values.stamps(records),
+        }
+    }
+}
+
+/// The changes with other times for the records at these offsets.
+///
+/// # Errors
+/// `internal` when they are no changes.
+pub(super) fn with_times(changes: RecordBatch, times: &BTreeMap<i64, i64>) -> Result<RecordBatch> {
+    if times.is_empty() {
+        return Ok(changes);
+    }
+    let schema = changes.schema();
+    let sequences = changes.column(schema.index_of(change::SEQUENCE)?).as_primitive::<Int64Type>();
+    let mut columns = changes.columns().to_vec();
+    if let Some(column) = columns.get_mut(schema.index_of(change::CHANGED_AT)?) {
+        let rows = sequences.iter().zip(column.as_primitive::<TimestampMicrosecondType>().iter());
+        let raised: TimestampMicrosecondArray =
+            rows.map(|(sequence, time)| times.get(&offset_of(sequence?)).copied().or(time)).collect();
+        *column = Arc::new(raised.with_data_type(column.data_type().clone()));
+    }
+    Ok(RecordBatch::try_new(schema, columns)?)
 }
 
 /// The changes that can be applied to a table that has one row for each key: TRUNCATE does not say which rows there were, and
@@ -136,6 +172,7 @@ pub(super) fn applicable(
     are_filled: bool,
     reading: &Reading,
 ) -> Result<RecordBatch> {
+    let changes = without_older_rows(changes)?;
     // A change whose values nothing has can only be passed over here.
     let can_have_holes = are_filled && mode != ParseMode::Drop;
     let (truncates, holes) = (truncates(&changes)?, if can_have_holes { none(&changes) } else { holes(&changes) });
@@ -153,6 +190,26 @@ pub(super) fn applicable(
     }
     reading.add(0, refused.true_count(), || what.to_owned());
     Ok(filter_record_batch(&changes, &not(&refused)?)?)
+}
+
+/// Takes out the delete that an update with left-out values begins with: the row that it would delete has those values.
+fn without_older_rows(changes: RecordBatch) -> Result<RecordBatch> {
+    let holes = holes(&changes);
+    let (Some(sequences), Some(ops), 1..) =
+        (changes.column_by_name(change::SEQUENCE), changes.column_by_name(change::OP), holes.true_count())
+    else {
+        return Ok(changes);
+    };
+    let (sequences, ops) = (sequences.as_primitive::<Int64Type>(), cast(ops, &DataType::Utf8)?);
+    let ops = ops.as_string::<i32>();
+    let is_older = |row: usize| {
+        row + 1 < holes.len()
+            && holes.value(row + 1)
+            && (ops.value(row), ops.value(row + 1)) == ("delete", "update")
+            && sequences.value(row).checked_add(1) == Some(sequences.value(row + 1))
+    };
+    let kept: BooleanArray = (0..changes.num_rows()).map(|row| Some(!is_older(row))).collect();
+    Ok(filter_record_batch(&changes, &kept)?)
 }
 
 fn truncates(changes: &RecordBatch) -> Result<BooleanArray> {

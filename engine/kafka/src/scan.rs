@@ -1,5 +1,7 @@
 //! The plan node that reads ranges of a topic in a task. Edge.
 
+mod changes;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::Arc;
@@ -18,16 +20,18 @@ use lake_engine_base::malformed::{Reading, Tally};
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input, over_one_input, properties};
 use lake_engine_base::{EngineError, Result, flow, worklist};
 use lake_engine_stores::Stores;
-use lake_job::ParseMode;
+use lake_job::{KafkaFormat, ParseMode, change};
 use lake_proto::ErrorClass;
 use serde::{Deserialize, Serialize};
 use tokio::sync::OnceCell;
 
 use super::client::{self, Client};
+use super::order::ChangeOrder;
 use super::ranges::Range;
 use super::record::Record;
 use super::registry::Registry;
 use super::rows::{Rows, applicable};
+use super::schema_header;
 
 /// All that a task needs to know, except its ranges. Names the connection, holds no secret.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -50,6 +54,21 @@ pub(super) struct ScanSpec {
     pub(super) projection: Vec<usize>,
     /// Records of all ranges at most.
     pub(super) records: u64,
+    pub(super) format: KafkaFormat,
+    /// Of two changes of a key, the one with the higher position in the database's log wins.
+    pub(super) is_ordered_by_position: bool,
+    /// Where the partitions began when the ranges were planned.
+    pub(super) first_offsets: BTreeMap<i32, i64>,
+}
+
+impl ScanSpec {
+    fn first_offset(&self, partition: i32) -> i64 {
+        self.first_offsets.get(&partition).copied().unwrap_or(0)
+    }
+
+    fn projects(&self, column: &str) -> bool {
+        self.rows.schema().column_with_name(column).is_some_and(|(index, _)| self.projection.contains(&index))
+    }
 }
 
 /// Reads ranges of a topic. Its child is a work list of them; the rows of a partition are those of its ranges, one after the
@@ -118,6 +137,9 @@ impl ExecutionPlan for KafkaScanExec {
             lists: self.input.execute(partition, context)?,
             waiting: VecDeque::new(),
             open: None,
+            range: Range { partition: 0, from: 0, until: 0 },
+            order: ChangeOrder::default(),
+            horizon_us: i64::MAX,
             first_snapshots: BTreeMap::new(),
             bytes: MetricBuilder::new(&self.metrics).counter(flow::READ_BYTES, partition),
         };
@@ -178,6 +200,11 @@ struct Reader {
     lists: SendableRecordBatchStream,
     waiting: VecDeque<Range>,
     open: Option<(client::Reader, Arc<Reading>)>,
+    /// The one that is open.
+    range: Range,
+    order: ChangeOrder,
+    /// `order` has the changes before the range that are later than this.
+    horizon_us: i64,
     /// What [`Self::first_snapshot`] has found, by partition.
     first_snapshots: BTreeMap<i32, Option<i64>>,
     bytes: Count,
@@ -188,12 +215,18 @@ impl Reader {
     async fn next(&mut self) -> Result<Option<RecordBatch>> {
         loop {
             if let Some((reader, reading)) = &mut self.open {
-                let Some(records) = Box::pin(reader.next()).await? else {
+                let Some(mut records) = Box::pin(reader.next()).await? else {
                     self.open = None;
                     continue;
                 };
                 let reading = reading.clone();
-                let batch = Box::pin(self.batch(&records, &reading)).await?;
+                schema_header::frame(self.spec.format, &mut records);
+                let (before, records) =
+                    records.split_at(records.partition_point(|record| record.offset < self.range.from));
+                if !before.is_empty() {
+                    Box::pin(self.lead_in(before)).await?;
+                }
+                let batch = Box::pin(self.batch(records, &reading)).await?;
                 if batch.num_rows() > 0 {
                     return Ok(Some(batch));
                 }
@@ -213,7 +246,13 @@ impl Reader {
         self.registry.teach(&mut self.rows, records).await?;
         let snapshot = Box::pin(self.first_snapshot(records)).await?;
         self.rows.begin_with(snapshot);
-        let mut batch = self.rows.read(records, reading)?;
+        let mut stamps = Vec::new();
+        let mut batch = self.rows.read(records, reading, &mut stamps)?;
+        if self.spec.is_ordered_by_position {
+            self.check_positions(&stamps)?;
+        } else if !stamps.is_empty() && self.spec.projects(change::CHANGED_AT) {
+            batch = Box::pin(self.raise_times(batch, &stamps)).await?;
+        }
         if self.spec.are_applied {
             batch = applicable(batch, self.spec.mode, self.spec.are_filled, reading)?;
         }
@@ -231,27 +270,21 @@ impl Reader {
         let found = if first.offset == 0 {
             Some(position)
         } else {
-            let oldest = Box::pin(self.oldest(first.partition)).await?;
-            self.registry.teach(&mut self.rows, &oldest).await?;
+            let oldest = Box::pin(self.records(Range { partition: first.partition, from: 0, until: 1 })).await?;
             oldest.first().map(|record| self.rows.snapshot_of(record)).transpose()?.flatten()
         };
         self.first_snapshots.insert(first.partition, found);
         Ok(found)
     }
 
-    /// The record with offset 0, unless it was removed.
-    async fn oldest(&mut self, partition: i32) -> Result<Vec<Record>> {
+    /// The records of a short range that were not removed, whose schemas are known then.
+    async fn records(&mut self, range: Range) -> Result<Vec<Record>> {
         let (stores, spec) = (&self.stores, &self.spec);
         let client = Box::pin(self.client.get_or_try_init(|| open(stores, &spec.connection))).await?;
-        let mut reader = Box::pin(client.sample(&spec.topic, Range { partition, from: 0, until: 1 })).await?;
-        let mut oldest = Vec::new();
-        loop {
-            match Box::pin(reader.next()).await {
-                Ok(Some(records)) => oldest.extend(records),
-                Err(error) if error.code() != "source-gap" => return Err(error),
-                Ok(None) | Err(_) => return Ok(oldest),
-            }
-        }
+        let mut records = Box::pin(client.records(&spec.topic, range)).await?;
+        schema_header::frame(spec.format, &mut records);
+        self.registry.teach(&mut self.rows, &records).await?;
+        Ok(records)
     }
 
     async fn start(&mut self, range: Range) -> Result<()> {
@@ -263,7 +296,11 @@ impl Reader {
             let message = format!("topic '{topic}' was made anew while it was read: run the job again");
             return Err(EngineError::new(ErrorClass::InvalidJob, "source-replaced", message));
         }
-        let reader = Box::pin(client.read(topic, range)).await?;
+        let lead_in = if self.spec.is_ordered_by_position { changes::LEAD_IN } else { 0 };
+        let from = self.spec.first_offset(range.partition).max(range.from - lead_in).min(range.from);
+        let mut reader = Box::pin(client.read(topic, Range { from, ..range })).await?;
+        reader.needs_timestamps = matches!(self.rows, Rows::Plain(_)) && self.spec.projects("timestamp");
+        (self.range, self.order, self.horizon_us) = (range, ChangeOrder::default(), i64::MAX);
         let reading = self.tally.of_piece(format!("{} {}", range.partition, range.from));
         self.open = Some((reader, reading));
         Ok(())

@@ -7,7 +7,7 @@ use lake_engine_base::Result;
 use lake_engine_connectors::source::stream::{self, NewRecords};
 use lake_engine_connectors::source::{Opened, Shown};
 use lake_engine_kafka::KafkaProvider;
-use lake_job::{KafkaSource, Source, Table, TableInput};
+use lake_job::{KafkaFormat, KafkaSource, Source, Table, TableInput, change};
 
 use super::kept::taken;
 use super::streams::Opening;
@@ -25,6 +25,7 @@ impl Opening<'_> {
         let NewRecords { rows, position, cursor } = Box::pin(found).await?;
         pinned.idle += usize::from(cursor.is_none());
         pinned.cursors.extend(cursor);
+        let rows = if is_ordered_by_position(self.table, topic) { rows.ordered_by_position() } else { rows };
         Ok(self.fitted(rows, position))
     }
 
@@ -43,6 +44,13 @@ impl Opening<'_> {
         let shown = Shown { notes: note.into_iter().collect(), ..Shown::default() };
         Opened { provider: Arc::new(rows), position, shown }
     }
+}
+
+/// Whether positions in the database's log decide which change of a key wins.
+fn is_ordered_by_position(table: &Table, topic: &KafkaSource) -> bool {
+    let first = table.mode.keyed().and_then(|keyed| keyed.sequence_by.first());
+    let has_positions = topic.format == KafkaFormat::Debezium && !topic.order_by_offset;
+    has_positions && first.is_some_and(|column| column.eq_ignore_ascii_case(change::SEQUENCE))
 }
 
 /// Whether the step puts in values that changes leave out. It does so when it compares them with the rows that are there, so

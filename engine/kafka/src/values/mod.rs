@@ -20,6 +20,8 @@ use lake_engine_files::union::union;
 use lake_job::{KafkaFormat, KafkaSource, ParseMode, RESCUED};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::debezium::offset_of;
+use super::order::Stamp;
 use super::record::Record;
 
 /// How the values of a topic become columns.
@@ -127,12 +129,18 @@ impl Values {
         self.first_snapshot = snapshot;
     }
 
-    /// The rows of these records, which `reading` counts. A record without a value has none.
+    /// The rows of these records, which `reading` counts. A record without a value has none. The stamps of changes are
+    /// appended to `stamps`.
     ///
     /// # Errors
     /// `data-quality` (code `bad-record`) for one that cannot be read, where the source does not bear it; `internal` when its
     /// schema was not learnt.
-    pub(super) fn read(&self, records: &[Record], reading: &Arc<Reading>) -> Result<RecordBatch> {
+    pub(super) fn read(
+        &self,
+        records: &[Record],
+        reading: &Arc<Reading>,
+        stamps: &mut Vec<Stamp>,
+    ) -> Result<RecordBatch> {
         let output = self.schema();
         let valued: Vec<Valued<'_>> = records.iter().filter_map(Valued::of).collect();
         if valued.is_empty() {
@@ -144,11 +152,19 @@ impl Values {
         match self.source.format {
             KafkaFormat::Json => json::read(self, plan, &valued),
             KafkaFormat::Avro => avro::read(self, &plan, &valued),
-            KafkaFormat::Debezium => debezium::read(self, &plan, &valued),
+            KafkaFormat::Debezium => debezium::read(self, &plan, &valued, stamps),
             KafkaFormat::Binary | KafkaFormat::Text => {
                 Err(EngineError::internal("bytes and text are read without columns of their own"))
             }
         }
+    }
+
+    /// The stamps of these records of Debezium.
+    ///
+    /// # Errors
+    /// `internal` when a schema was not learnt.
+    pub(super) fn stamps(&self, records: &[Record]) -> Result<Vec<Stamp>> {
+        debezium::stamps(self, &records.iter().filter_map(Valued::of).collect::<Vec<_>>())
     }
 
     /// The same without the columns that `known` does not have: records with them are malformed then, and kept as text. `None`
@@ -176,6 +192,15 @@ impl Values {
         };
         let mut fields: Vec<FieldRef> = self.columns.fields().iter().cloned().collect();
         if !self.is_declared() {
+            if self.source.format == KafkaFormat::Debezium {
+                // Release 0.1.0 has stored structured dates and timestamps as their JSON, and such a table goes on so.
+                for field in fields.iter_mut().filter(|field| field.data_type().is_temporal()) {
+                    let stored = table.field_with_name(field.name()).map(Field::data_type);
+                    if matches!(stored, Ok(DataType::Utf8 | DataType::Utf8View)) {
+                        *field = Arc::new(Field::new(field.name(), DataType::Utf8, true));
+                    }
+                }
+            }
             let missing = table.fields().iter().filter(is_missing);
             fields.extend(missing.map(|field| Arc::new(Field::new(field.name(), readable(field.data_type()), true))));
         }

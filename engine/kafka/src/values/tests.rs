@@ -21,6 +21,7 @@ fn source(format: KafkaFormat, mode: ParseMode, columns: &[(&str, ColumnType)]) 
         start: TopicStart::default(),
         times: None,
         decimals: None,
+        binaries: None,
         rescue_offsets: false,
         order_by_offset: false,
     }
@@ -40,7 +41,7 @@ fn records<V: AsRef<[u8]>>(values: &[V]) -> Vec<Record> {
 }
 
 fn read(values: &Values, records: &[Record]) -> RecordBatch {
-    values.read(records, &Arc::default()).unwrap()
+    values.read(records, &Arc::default(), &mut Vec::new()).unwrap()
 }
 
 /// The rows, with `|` between their values.
@@ -69,7 +70,7 @@ fn json_gives_columns_and_keeps_what_does_not_parse() {
     let declared = source(KafkaFormat::Json, ParseMode::Drop, &[("id", ColumnType::BigInt)]);
     let values = Values::new(&declared, &[]).unwrap();
     let reading = Arc::new(Reading::default());
-    assert_eq!(rows(&values.read(&records, &reading).unwrap()), ["1", "4"]);
+    assert_eq!(rows(&values.read(&records, &reading, &mut Vec::new()).unwrap()), ["1", "4"]);
     assert_eq!(reading.malformed(), 2);
 }
 
@@ -91,7 +92,7 @@ fn a_malformed_record_is_kept_with_its_partition_and_offset_where_the_source_ask
 fn json_that_spells_a_declared_column_in_another_case_is_malformed() {
     let strict = source(KafkaFormat::Json, ParseMode::FailFast, &[("id", ColumnType::BigInt)]);
     let values = Values::new(&strict, &[]).unwrap();
-    let error = values.read(&records(&[r#"{"ID":1}"#]), &Arc::default()).unwrap_err();
+    let error = values.read(&records(&[r#"{"ID":1}"#]), &Arc::default(), &mut Vec::new()).unwrap_err();
     assert!(error.to_string().contains("declare it as 'ID'"), "{error}");
     assert_eq!(rows(&read(&values, &records(&[r#"{"ID":1,"id":null}"#, "{}"]))), ["-", "-"]);
 }
@@ -108,7 +109,8 @@ fn a_record_in_another_case_is_left_out_wherever_it_stands_in_its_batch() {
 #[test]
 fn a_record_that_fails_the_step_is_named_by_its_place() {
     let strict = source(KafkaFormat::Json, ParseMode::FailFast, &[("id", ColumnType::BigInt)]);
-    let error = Values::new(&strict, &[]).unwrap().read(&records(&["{}", "{"]), &Arc::default()).unwrap_err();
+    let error =
+        Values::new(&strict, &[]).unwrap().read(&records(&["{}", "{"]), &Arc::default(), &mut Vec::new()).unwrap_err();
     assert_eq!((error.class(), error.code()), (ErrorClass::DataQuality, "bad-record"));
     assert!(error.to_string().starts_with("topic 'orders' partition 3 offset 1: "), "{error}");
 }
@@ -162,7 +164,7 @@ fn a_record_whose_schema_the_registry_does_not_have_is_malformed() {
         values.learn(7, PERSON).unwrap();
         values.learn_none(9);
         assert!(values.unknown_schemas(&records).is_empty());
-        values.read(&records, &Arc::default())
+        values.read(&records, &Arc::default(), &mut Vec::new())
     };
     assert_eq!(rows(&read(ParseMode::Drop).unwrap()), ["7|-"]);
     let error = read(ParseMode::FailFast).unwrap_err();
@@ -352,7 +354,7 @@ fn a_list_of_any_numbers_or_of_bytes_may_be_left_out() {
 fn a_document_of_mongodb_is_refused_with_what_to_do() {
     let strict = source(KafkaFormat::Debezium, ParseMode::FailFast, &[("id", ColumnType::BigInt)]);
     let records = records(&[r#"{"op":"c","source":{},"after":"{\"id\":1}"}"#]);
-    let error = Values::new(&strict, &[]).unwrap().read(&records, &Arc::default()).unwrap_err();
+    let error = Values::new(&strict, &[]).unwrap().read(&records, &Arc::default(), &mut Vec::new()).unwrap_err();
     assert!(error.to_string().contains("ExtractNewDocumentState"), "{error}");
 }
 
@@ -388,7 +390,7 @@ fn flattened_rows_need_to_say_whether_they_were_deleted() {
     assert_eq!(found, ["1|a|insert|8|-", "1|b|update|3|-", "1|-|delete|24|-"]);
     let columns = [("id", ColumnType::Int)];
     let values = Values::new(&source(KafkaFormat::Debezium, ParseMode::FailFast, &columns), &[]).unwrap();
-    let error = values.read(&records(&[r#"{"id":1}"#]), &Arc::default()).unwrap_err();
+    let error = values.read(&records(&[r#"{"id":1}"#]), &Arc::default(), &mut Vec::new()).unwrap_err();
     assert!(error.to_string().contains("delete.tombstone.handling.mode = rewrite"), "{error}");
 }
 

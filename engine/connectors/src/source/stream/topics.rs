@@ -2,7 +2,7 @@
 //!
 //! The step's table remembers the next offset of each partition, under the id that brokers gave the topic: offsets mean nothing
 //! for a topic that was made anew. Beside each offset it remembers the epoch of the partition's leader, which shows that a later
-//! leader has cut the partition back.
+//! leader has cut the partition back. Where brokers name no epochs, it remembers a fingerprint of the last record.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -72,18 +72,27 @@ async fn find(
         Start::Beginning => Missing::First,
     };
     let epochs = epochs(reader, &id, &opened.topic, &known).await?;
-    let starts = Box::pin(after_cuts(&opened, &source.topic, &known, &epochs, missing)).await?;
+    let cuts = Box::pin(cuts(&opened, reader, &id, &known, &epochs)).await?;
+    let starts = after_cuts(&opened.topic, &source.topic, &cuts, missing)?;
     from.extend(&starts);
     let ranges = behind(&from, &opened.topic, missing).map_err(|gap| gone(&source.topic, gap))?;
     let mut transactions: Vec<(String, i64)> = Vec::new();
     let mut has_news = !starts.is_empty();
     for range in &ranges {
-        let has_moved = known.get(&range.partition) != Some(&range.until);
+        let has_moved = known.get(&range.partition) != Some(&range.until) || starts.contains_key(&range.partition);
         has_news |= has_moved;
         if has_moved {
             transactions.push((of_partition(&id, &opened.topic, range.partition), range.until));
         }
-        let Some(&epoch) = opened.topic.epochs.get(&range.partition) else { continue };
+        let Some(&epoch) = opened.topic.epochs.get(&range.partition) else {
+            if has_moved {
+                // 0 matches every record, and takes the place of an older fingerprint.
+                let fingerprint = Box::pin(opened.fingerprint(range.partition, range.until)).await?.unwrap_or(0);
+                transactions
+                    .push((of_fingerprint(&id, &opened.topic, range.partition), packed(fingerprint, range.until)));
+            }
+            continue;
+        };
         if has_moved || (epoch > 0 && epochs.get(&range.partition) != Some(&epoch)) {
             transactions.push((of_epoch(&id, &opened.topic, range.partition), packed(epoch, range.until)));
         }
@@ -137,9 +146,14 @@ pub async fn has_new_records(
     stores: &Arc<Stores>,
     reader: &Reader<'_>,
 ) -> Result<bool> {
-    let topic = Box::pin(kafka::open(source, name, stores)).await?.topic;
-    let known = positions(reader, &position_id(&reader.id, name), &topic).await?;
-    Ok(known.is_empty() || topic.partitions.iter().any(|(at, offsets)| known.get(at) != Some(&offsets.end)))
+    let (opened, id) = (Box::pin(kafka::open(source, name, stores)).await?, position_id(&reader.id, name));
+    let known = positions(reader, &id, &opened.topic).await?;
+    if known.is_empty() || opened.topic.partitions.iter().any(|(at, offsets)| known.get(at) != Some(&offsets.end)) {
+        return Ok(true);
+    }
+    // A partition that was cut may have grown to just its former length.
+    let epochs = epochs(reader, &id, &opened.topic, &known).await?;
+    Ok(!Box::pin(cuts(&opened, reader, &id, &known, &epochs)).await?.is_empty())
 }
 
 /// The next offset of each partition that was read.
@@ -171,22 +185,39 @@ async fn epochs(
     Ok(epochs)
 }
 
-/// Where the partitions go on that were cut back since they were read.
-async fn after_cuts(
+/// Those of the `known` positions before which a partition has other records than were read.
+async fn cuts(
     opened: &Opened<'_>,
-    topic: &str,
+    reader: &Reader<'_>,
+    id: &str,
     known: &BTreeMap<i32, i64>,
     epochs: &BTreeMap<i32, i32>,
-    missing: Missing,
 ) -> Result<BTreeMap<i32, i64>> {
-    let mut starts = BTreeMap::new();
-    for (&partition, offsets) in &opened.topic.partitions {
-        let (Some(&from), Some(&epoch)) = (known.get(&partition), epochs.get(&partition)) else { continue };
-        if !Box::pin(opened.was_cut(partition, from, epoch)).await? {
-            continue;
+    let mut cuts = BTreeMap::new();
+    for (&partition, &position) in known {
+        let is_cut = if let Some(&epoch) = epochs.get(&partition) {
+            Box::pin(opened.was_cut(partition, position, epoch)).await?
+        } else if opened.topic.epochs.contains_key(&partition) {
+            false
+        } else {
+            let number = reader.position(&of_fingerprint(id, &opened.topic, partition)).await?;
+            let Some(fingerprint) = number.and_then(|number| unpacked(number, position)) else { continue };
+            Box::pin(opened.was_rewritten(partition, position, fingerprint)).await?
+        };
+        if is_cut {
+            cuts.insert(partition, position);
         }
+    }
+    Ok(cuts)
+}
+
+/// Where the partitions go on that were cut back since they were read.
+fn after_cuts(topic: &Topic, name: &str, cuts: &BTreeMap<i32, i64>, missing: Missing) -> Result<BTreeMap<i32, i64>> {
+    let mut starts = BTreeMap::new();
+    for (&partition, offsets) in &topic.partitions {
+        let Some(&from) = cuts.get(&partition) else { continue };
         let start = match missing {
-            Missing::Refused => return Err(gone(topic, Gap::Cut { partition, from })),
+            Missing::Refused => return Err(gone(name, Gap::Cut { partition, from })),
             Missing::First => offsets.first,
             Missing::Later => offsets.end,
         };
@@ -206,6 +237,10 @@ fn unpacked(number: i64, position: i64) -> Option<i32> {
 
 fn of_epoch(id: &str, topic: &Topic, partition: i32) -> String {
     format!("{}/epoch", of_partition(id, topic, partition))
+}
+
+fn of_fingerprint(id: &str, topic: &Topic, partition: i32) -> String {
+    format!("{}/last", of_partition(id, topic, partition))
 }
 
 fn of_partition(id: &str, topic: &Topic, partition: i32) -> String {

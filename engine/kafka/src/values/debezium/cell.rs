@@ -7,7 +7,7 @@ use arrow::buffer::{NullBuffer, OffsetBuffer};
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use chrono::DateTime;
 use lake_engine_base::Result;
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone};
@@ -16,10 +16,14 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::schema::{Form, Unit};
+use super::structured;
 
 /// The length that a schema says of `bit varying` without one. How many zeros a value begins with is not known then.
 const ANY_BITS: usize = 0x7fff_ffff;
 const ABOUT_DECIMALS: &str = "; say by 'decimals' what the texts of decimals are";
+const ABOUT_BINARIES: &str = "; say by 'binaries' whether bytes are hex or base64";
+/// From here on, and below its negative, a number stands for infinity, in any unit.
+const INFINITY: u64 = 9_223_372_036_825_200_000;
 const ABOUT_TIMES: &str = "; say by 'times' what the numbers of times count";
 
 /// What stands for a large value that stayed as it was, in all types that have such values: text, bytes in Base64 and in
@@ -68,6 +72,9 @@ pub(super) fn read(raw: &str, form: &Form, target: &DataType) -> Result<Cell, &'
         let items = items.into_iter().map(|value| read(value.get(), item, field.data_type()));
         return Ok(Cell::List(items.collect::<Result<_, _>>()?));
     }
+    if raw.starts_with('{') && matches!(target, DataType::Date32 | DataType::Timestamp(..)) {
+        return structured::parse(raw, target).map(Cell::Text).ok_or("");
+    }
     if raw.starts_with(['{', '[']) {
         let has_scale = *form == Form::OwnScale || matches!(target, DataType::Decimal128(..));
         return if has_scale { own_scale(raw).map(Cell::Text).ok_or("") } else { Ok(Cell::Text(raw.to_owned())) };
@@ -75,10 +82,15 @@ pub(super) fn read(raw: &str, form: &Form, target: &DataType) -> Result<Cell, &'
     let is_text = raw.starts_with('"');
     let text: String = if is_text { serde_json::from_str(raw).map_err(|_| "")? } else { raw.to_owned() };
     if *form == Form::Bytes && matches!(target, DataType::Binary | DataType::BinaryView) {
-        return STANDARD.decode(text).map(Cell::Bytes).map_err(|_| "");
+        return STANDARD.decode(&text).or_else(|_| URL_SAFE.decode(&text)).map(Cell::Bytes).map_err(|_| "");
     }
     let number = text.parse::<i64>().ok();
     let found = match (form, number) {
+        (Form::HexOrBase64, _) if !text.is_empty() => return Err(ABOUT_BINARIES),
+        (Form::Hex, _) => return hex(&text).map(Cell::Bytes).ok_or(""),
+        (Form::Moment(_), Some(number)) if number.unsigned_abs() >= INFINITY => {
+            return Err(", which stands for infinity");
+        }
         (Form::Number, _) if is_text => return Err(ABOUT_DECIMALS),
         (Form::Moment(None), Some(_)) => return Err(ABOUT_TIMES),
         (Form::Decimal { scale }, _) if is_text => unscaled(&text).map(|unscaled| decimal(unscaled, *scale)),
@@ -98,6 +110,12 @@ pub(super) fn read(raw: &str, form: &Form, target: &DataType) -> Result<Cell, &'
         _ => Some(without_zone(text, target)),
     };
     found.map(Cell::Text).ok_or("")
+}
+
+/// The bytes of hexadecimal digits, which Debezium writes in lower case.
+pub(super) fn hex(text: &str) -> Option<Vec<u8>> {
+    let digit = |byte: &u8| char::from(*byte).to_digit(16).filter(|_| !byte.is_ascii_uppercase());
+    text.as_bytes().chunks(2).map(|pair| u8::try_from(digit(pair.first()?)? * 16 + digit(pair.get(1)?)?).ok()).collect()
 }
 
 /// Some settings write a `Z` behind dates and wall-clock times, which have no zone.

@@ -2,12 +2,14 @@
 //! `ExtractNewRecordState` leaves it. Pure.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use lake_engine_files::text::shown;
 use serde_json::value::RawValue;
 
 use super::cell::is_left_out;
 use super::schema::Origin;
+use crate::order::{LogPosition, Stamp};
 use crate::record::Record;
 
 /// No log gets so long. A table that has positions of its log can therefore go on with offsets.
@@ -28,6 +30,8 @@ pub(super) struct Change<'a> {
     pub(super) snapshot: Option<i64>,
     /// In microseconds since 1970.
     pub(super) changed_us: Option<i64>,
+    /// Where the record has both the time and the position of the database.
+    pub(super) stamp: Option<Stamp>,
     pub(super) values: Members<'a>,
     /// What says how the values are written.
     pub(super) schema: Option<Origin<'a>>,
@@ -125,6 +129,26 @@ fn changed_us(values: &Members<'_>, micros: &[&str], millis: &[&str], record: &R
     of_source.unwrap_or_else(|| from_millis(record.timestamp_ms))
 }
 
+/// The offset of the record that has given a change this sequence, where that is no position of a log.
+pub(crate) fn offset_of(sequence: i64) -> i64 {
+    sequence % BEHIND_POSITIONS / 2
+}
+
+fn stamp(source: &Members<'_>, op: Option<&str>, record: &Record) -> Option<Stamp> {
+    let changed_us = number(source, &["ts_us"]).or_else(|| number(source, &["ts_ms"])?.checked_mul(1000))?;
+    let position = if let Some(lsn) = number(source, &["lsn"]) {
+        // `[\"24023119\",\"24023128\"]`, of which the first may be null.
+        let first = text(source, "sequence").and_then(|list| list.split(',').next());
+        let last_commit = first.and_then(|first| first.trim_matches(['[', '\\', '"']).parse::<i64>().ok());
+        LogPosition::Wal { lsn, last_commit }
+    } else {
+        let file = text(source, "file").and_then(|name| name.rsplit('.').next()?.parse::<i64>().ok()).unwrap_or(0);
+        LogPosition::Binlog { file, position: number(source, &["pos"])?, row: number(source, &["row"]).unwrap_or(0) }
+    };
+    let key = record.key.as_ref().map(|key| BuildHasherDefault::<DefaultHasher>::default().hash_one(key));
+    Some(Stamp { offset: record.offset, key, changed_us, is_snapshot: op == Some("r"), position })
+}
+
 fn enveloped<'a>(change: Change<'a>, record: &Record, payload: &Members<'a>) -> Result<Vec<Change<'a>>, String> {
     let row = |name: &str| -> Option<Members<'a>> {
         let raw: &'a RawValue = payload.get(name).copied()?;
@@ -134,7 +158,8 @@ fn enveloped<'a>(change: Change<'a>, record: &Record, payload: &Members<'a>) -> 
     let position = number(&source, &["lsn"]);
     let sequence = sequence(position, record);
     let changed_us = changed_us(&source, &["ts_us"], &["ts_ms"], record);
-    let change = Change { sequence: Some(sequence), changed_us: Some(changed_us), ..change };
+    let stamp = stamp(&source, text(payload, "op"), record);
+    let change = Change { stamp, sequence: Some(sequence), changed_us: Some(changed_us), ..change };
     let (before, after) = (row("before"), row("after"));
     let op = text(payload, "op").unwrap_or_default();
     match (op, before, after) {
@@ -178,12 +203,19 @@ fn flattened<'a>(change: Change<'a>, record: &Record, values: Members<'a>) -> Re
         _ => "update",
     };
     let position = number(&values, &["__lsn", "__source_lsn"]);
+    // `__ts_ms` is when the connector has read the change.
+    let added = values.iter().filter(|(name, _)| !name.starts_with("__ts_")).filter_map(|(name, value)| {
+        let name = name.strip_prefix("__source_").or_else(|| name.strip_prefix("__"))?;
+        Some((name.to_owned(), *value))
+    });
+    let source: Members<'a> = added.collect();
     let snapshot = position.filter(|_| text(&values, "__op") == Some("r"));
     let sequence = sequence(position, record);
     let changed_us = changed_us(&values, &["__source_ts_us", "__ts_us"], &["__source_ts_ms", "__ts_ms"], record);
     Ok(vec![Change {
         op: Some(op),
         sequence: Some(sequence),
+        stamp: stamp(&source, text(&values, "__op"), record),
         snapshot,
         changed_us: Some(changed_us),
         values,

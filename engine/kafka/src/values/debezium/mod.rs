@@ -1,10 +1,11 @@
 //! Changes of a table as Debezium describes them, with the columns that a followed table of PostgreSQL has. Pure.
 //!
-//! Rooms: `envelope` (what a record says of a row), `schema` (how its values are written), `cell` (the values).
+//! Rooms: `envelope` (what a record says of a row), `schema` (how its values are written), `cell` and `structured` (the values).
 
 mod cell;
 mod envelope;
 mod schema;
+mod structured;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,12 +19,14 @@ use base64::engine::general_purpose::STANDARD;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_files::text::{Fault, TextPlan, shown};
 use lake_engine_files::union::union;
-use lake_job::change;
+use lake_job::{BinariesIn, change};
 
 use self::cell::Cell;
 use self::envelope::Change;
+pub(crate) use self::envelope::offset_of;
 use self::schema::{Form, Origin};
 use super::{Valued, Values, avro};
+use crate::order::Stamp;
 use crate::record::Record;
 
 const UTC: &str = "UTC";
@@ -76,16 +79,24 @@ pub(super) fn columns_of_avro(id: i32, json: &str) -> Result<Schema> {
     Ok(Schema::new(fields))
 }
 
-/// The changes of these records: none for those that are about no row, two for an update that says how the row was.
+/// The changes of these records: none for those that are about no row, two for an update that says how the row was. Their
+/// stamps are appended to `stamps`.
 ///
 /// # Errors
 /// As [`Values::read`].
-pub(super) fn read(values: &Values, plan: &TextPlan, records: &[Valued<'_>]) -> Result<RecordBatch> {
+pub(super) fn read(
+    values: &Values,
+    plan: &TextPlan,
+    records: &[Valued<'_>],
+    stamps: &mut Vec<Stamp>,
+) -> Result<RecordBatch> {
     let in_avro = from_avro(values, records)?;
     let mut faults = Vec::new();
     let mut changes: Vec<Change<'_>> = Vec::new();
     for (at, record) in records.iter().enumerate() {
-        match changes_of(at, record, &in_avro) {
+        let found = changes_of(at, record, &in_avro);
+        stamps.extend(found.as_ref().ok().and_then(|found| found.last()?.stamp));
+        match found {
             Ok(found) if values.source.order_by_offset => changes.extend(envelope::by_offset(found, record.record)),
             Ok(found) => changes.extend(found),
             Err(found) => {
@@ -109,6 +120,19 @@ pub(super) fn read(values: &Values, plan: &TextPlan, records: &[Valued<'_>]) -> 
     let raws: BTreeMap<usize, String> = faults.iter().filter_map(text).collect();
     let raw = |row: usize| raws.get(&row).map(String::as_str).unwrap_or_default();
     plan.assemble(changes.len(), &decoded, &faults, raw, |row| values.place(record(row)))
+}
+
+/// The stamps of these records, without their rows.
+///
+/// # Errors
+/// `internal` when a schema was not learnt.
+pub(super) fn stamps(values: &Values, records: &[Valued<'_>]) -> Result<Vec<Stamp>> {
+    let in_avro = from_avro(values, records)?;
+    let mut stamps = Vec::new();
+    for (at, record) in records.iter().enumerate() {
+        stamps.extend(changes_of(at, record, &in_avro).unwrap_or_default().last().and_then(|change| change.stamp));
+    }
+    Ok(stamps)
 }
 
 /// The position of the snapshot that a record is a row of; `None` for any other record.
@@ -236,6 +260,15 @@ fn table_columns(values: &Values, changes: &[Change<'_>], faults: &mut Vec<Fault
     Ok(columns)
 }
 
+/// How the values of a column are written in changes without a schema.
+fn declared_form(values: &Values, field: &FieldRef, changes: &[Change<'_>]) -> Form {
+    let shows_base64 = |raw: &str| raw != "null" && cell::hex(raw.trim_matches('"')).is_none();
+    match Form::declared(field.data_type(), &values.source) {
+        Form::HexOrBase64 if changes.iter().any(|change| shows_base64(change.value(field.name()))) => Form::Bytes,
+        form => form,
+    }
+}
+
 /// For each change, how the values of the columns are written, by the schema that it has.
 fn forms(values: &Values, fields: &Fields, changes: &[Change<'_>]) -> Vec<Arc<[Form]>> {
     let mut known: BTreeMap<Option<Origin<'_>>, Arc<[Form]>> = BTreeMap::new();
@@ -251,14 +284,21 @@ fn forms(values: &Values, fields: &Fields, changes: &[Change<'_>]) -> Vec<Arc<[F
         }
         last = Some(change.schema);
         let forms = known.entry(change.schema).or_insert_with(|| match change.schema {
-            None => fields.iter().map(|field| Form::declared(field.data_type(), &values.source)).collect(),
+            None => fields.iter().map(|field| declared_form(values, field, changes)).collect(),
             Some(origin) => {
                 let columns = schema::columns(origin);
                 let form = |field: &FieldRef| {
                     let exact = columns.iter().find(|column| column.field.name() == field.name());
                     let in_any_case = |column: &&schema::Column| column.field.name().eq_ignore_ascii_case(field.name());
                     let column = exact.or_else(|| columns.iter().find(in_any_case));
-                    column.map_or(Form::Plain, |column| column.form.clone())
+                    let form = column.map_or(Form::Plain, |column| column.form.clone());
+                    // The schema calls bytes a string when the connector has encoded them.
+                    let is_binary = matches!(field.data_type(), DataType::Binary | DataType::BinaryView);
+                    match values.source.binaries.filter(|_| is_binary && form == Form::Plain) {
+                        Some(BinariesIn::Base64) => Form::Bytes,
+                        Some(BinariesIn::Hex) => Form::Hex,
+                        None => form,
+                    }
                 };
                 fields.iter().map(form).collect()
             }

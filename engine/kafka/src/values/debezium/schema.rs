@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Field, TimeUnit};
-use lake_job::{DecimalsIn, KafkaSource, TimesIn, change};
+use lake_job::{BinariesIn, DecimalsIn, KafkaSource, TimesIn, change};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -30,6 +30,10 @@ pub(super) enum Form {
     Number,
     /// Bytes in Base64.
     Bytes,
+    /// Bytes in hexadecimal digits.
+    Hex,
+    /// Bytes that may be either, and so are no value.
+    HexOrBase64,
     /// The bytes of a whole number in Base64, with so many digits after the point.
     Decimal { scale: i32 },
     /// The same with its own scale each.
@@ -73,7 +77,11 @@ impl Form {
                 TimesIn::Nanos => Unit::Nanos,
             })),
             DataType::Date32 => Self::Days,
-            DataType::Binary | DataType::BinaryView => Self::Bytes,
+            DataType::Binary | DataType::BinaryView => match source.binaries {
+                Some(BinariesIn::Base64) => Self::Bytes,
+                Some(BinariesIn::Hex) => Self::Hex,
+                None => Self::HexOrBase64,
+            },
             _ => Self::Plain,
         }
     }
@@ -177,6 +185,12 @@ fn form(described: &Described) -> (Form, DataType) {
         "io.debezium.data.Bits" => {
             let length = parameter("length").and_then(|length| usize::try_from(length).ok()).unwrap_or_default();
             (Form::Bits { length }, DataType::Utf8)
+        }
+        // These names go on with a precision and a column.
+        name if name.starts_with("io.debezium.time.StructuredDate") => (Form::Plain, DataType::Date32),
+        name if name.starts_with("io.debezium.time.StructuredTimestamp") => (Form::Plain, wall_clock),
+        name if name.starts_with("io.debezium.time.StructuredZonedTimestamp") => {
+            (Form::Plain, DataType::Timestamp(TimeUnit::Microsecond, Some(super::UTC.into())))
         }
         _ => of_kind(described),
     }
