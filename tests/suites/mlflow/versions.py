@@ -6,6 +6,8 @@ import tempfile
 from typing import Any
 
 import mlflow
+import mlflow.pyfunc
+import pandas
 
 
 def main() -> None:
@@ -20,7 +22,13 @@ def described(client: Any, version: Any) -> dict[str, Any]:
     run = client.get_run(version.run_id)
     return {"number": int(version.version), "experiment": client.get_experiment(run.info.experiment_id).name,
             "status": run.info.status, "tags": run.data.tags, "parameters": run.data.params, "metrics": run.data.metrics,
-            "files": files(version) if version.source.startswith("mlflow-artifacts:") else {}}
+            "experiment_id": run.info.experiment_id,
+            **({"files": files(version), "scores": scores(version)} if version.source.startswith("mlflow-artifacts:") else {})}
+
+
+def scores(version: Any) -> list[float]:
+    model = mlflow.pyfunc.load_model(f"models:/{version.name}/{version.version}")
+    return model.predict(pandas.DataFrame({"orders": [2, 7], "age": [30.5, None]})).tolist()
 
 
 def files(version: Any) -> dict[str, str]:
