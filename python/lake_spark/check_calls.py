@@ -9,6 +9,7 @@ import ast
 from typing import Any, NamedTuple
 
 from lake_spark.check_members import Members, assignments, type_name
+from lake_spark.ml import support
 
 # Stands in a string for a part that is computed.
 UNKNOWN = "\0"
@@ -31,6 +32,11 @@ class Instance(NamedTuple):
 
 
 class JavaName(NamedTuple):
+    name: str
+
+
+class MlName(NamedTuple):
+    """A module or class of pyspark.ml, or an object of that class."""
     name: str
 
 
@@ -63,8 +69,11 @@ class Scanner(ast.NodeVisitor):
             parts = (f"{node.module}.{alias.name}" if isinstance(node, ast.ImportFrom) else alias.name).split(".")
             is_spark = parts[0] == "pyspark"
             self.bind(alias.asname or alias.name, Instance(alias.name) if is_spark and alias.name in PUBLIC_TYPES else None)
-            # Vectors and matrices are plain Python.
-            if is_spark and "linalg" not in parts:
+            if parts[:2] in (["pyspark", "ml"], ["pyspark", "mllib"]):
+                self.bind(alias.asname or alias.name, MlName(".".join(parts)))
+                if alias.name == "*":
+                    self.names.update({name: MlName(".".join([*parts[:-1], name])) for name in support.exported(parts[-2])})
+            elif is_spark:
                 for name in (".".join(parts[:2]), ".".join(parts[:3]), parts[-1]):
                     self.add(node.lineno, "call", name=name)
 
@@ -146,6 +155,8 @@ class Scanner(ast.NodeVisitor):
         name, variable = node.attr, node.value.id if isinstance(node.value, ast.Name) else ""
         if isinstance(owner, JavaName):
             return JavaName(f"{owner.name}.{name}".lstrip("."))
+        if isinstance(owner, MlName) or (variable == "pyspark" and name in ("ml", "mllib")):
+            return MlName(f"{owner.name if isinstance(owner, MlName) else variable}.{name}")
         if name == "_jvm" or (name == "jvm" and type_name(node.value) == "_gateway"):
             return JavaName("")
         if isinstance(owner, Instance):
@@ -179,6 +190,8 @@ class Scanner(ast.NodeVisitor):
             return self.build(owner, name, line, arguments, keywords)
         if isinstance(callee, JavaName):
             return self.call_java(callee.name, line)
+        if isinstance(callee, MlName):
+            return self.call_ml(callee.name, line, {name[3:4].lower() + name[4:]: first} if is_setter(name) else keywords)
         if name in ("config", "set", "setConf", "setIfMissing"):
             self.setting(line, first, second)
         elif name in ("sql", "expr", "selectExpr", "table", "writeTo"):
@@ -199,6 +212,19 @@ class Scanner(ast.NodeVisitor):
             self.add(line, "call", name=name)
             self.add(line, "words", name=name.removesuffix("By"))
         return callee if isinstance(callee, Instance) or name == "writeTo" else None
+
+    def call_ml(self, name: str, line: int, params: dict[str, Any]) -> MlName | None:
+        parts = name.split(".")
+        if len(parts) < 4:
+            return None
+        if refusal := support.class_refusal(".".join(parts[:3]), parts[3]):
+            self.refuse(line, *refusal)
+        if parts[3] not in support.HONOURED or not all(member.startswith("set") for member in parts[4:]):
+            return None
+        for key, value in params.items():
+            if known(key) and (refusal := support.param_refusal(parts[3], key, known(value))):
+                self.refuse(line, *refusal)
+        return MlName(".".join(parts[:4]))
 
     def call_java(self, name: str, line: int) -> Instance | None:
         for qualified, kind in self.members.java_classes.items():
@@ -254,6 +280,10 @@ class Scanner(ast.NodeVisitor):
         for path in value if isinstance(value, list) else [value]:
             if start := text(path).partition(UNKNOWN)[0]:
                 self.add(line, "path", call=call, name=start)
+
+
+def is_setter(name: str) -> bool:
+    return name.startswith("set") and name not in ("set", "setParams")
 
 
 def text(value: Any) -> str:

@@ -6,7 +6,16 @@ import pytest
 
 PROGRAM = '''\
 open("ran", "w").write("yes")
-from pyspark.ml.clustering import KMeans  # pyspark.ml
+from pyspark.ml.clustering import KMeans, LDA
+from pyspark.ml.regression import *
+import pyspark.ml.classification as learners
+from pyspark.mllib.evaluation import MulticlassMetrics
+KMeans(k=3).setSeed(1).fit(df)  # pyspark.ml.clustering.KMeans
+GBTRegressor()  # use RandomForestRegressor
+learners.GBTClassificationModel.load("model")  # GBTClassificationModel
+learners.RandomForestClassifier(numTrees=9, leafCol="", cacheNodeIds=True).fit(df, params=grid)
+LinearRegression(loss=chosen).setMaxIter(3).setLoss("huber")  # loss='huber'
+MulticlassMetrics(pairs)  # evaluators
 ROOT = "hdfs://cluster"
 spark.read.csv(f"{ROOT}/{day}", header=True)  # HDFS
 reader = spark.read.option("skipRows", 2)  # set comment

@@ -23,6 +23,9 @@ pub(super) enum Transform {
     Assemble {
         inputs: Vec<(String, u32)>,
         keep: bool,
+        /// What the sparse form costs besides its entries, in words of 4 bytes.
+        #[serde(default)]
+        sparse_cost: u8,
     },
     /// `OneHotEncoderModel`. A category from `size` on has no value of its own.
     OneHot {
@@ -68,12 +71,12 @@ impl Transform {
         };
         match self {
             Self::Index { .. } => return Err(malformed_call().into()),
-            Self::Assemble { inputs, keep } => {
+            Self::Assemble { inputs, keep, sparse_cost } => {
                 if !*keep && let Some(((name, _), _)) = inputs.iter().zip(row).find(|(_, value)| value.is_none()) {
                     let remedy = "fill it in, or set handleInvalid to \"skip\" or \"keep\"";
                     return Err(refused(format!("VectorAssembler has found NULL in '{name}': {remedy}")).into());
                 }
-                assemble(inputs, row, output)?;
+                assemble(inputs, *sparse_cost, row, output)?;
             }
             Self::OneHot { categories, size, keep } => {
                 let value = input(0)?.get(0);
@@ -113,7 +116,12 @@ impl Transform {
     }
 }
 
-fn assemble(inputs: &[(String, u32)], row: &[Option<Vector<'_>>], output: &mut VectorBuilder) -> Result<()> {
+fn assemble(
+    inputs: &[(String, u32)],
+    sparse_cost: u8,
+    row: &[Option<Vector<'_>>],
+    output: &mut VectorBuilder,
+) -> Result<()> {
     let mut entries: Vec<(usize, f64)> = Vec::with_capacity(row.len());
     let mut size = 0_usize;
     for ((_, expected), input) in inputs.iter().zip(row) {
@@ -132,7 +140,7 @@ fn assemble(inputs: &[(String, u32)], row: &[Option<Vector<'_>>], output: &mut V
         }
     }
     // Spark takes the form that needs fewer bytes, and programs see which it is.
-    if 3 * (entries.len() + 1) < 2 * size {
+    if 3 * entries.len() + usize::from(sparse_cost) < 2 * size {
         output.push_sparse(size, entries);
     } else {
         let mut stored = entries.into_iter().peekable();

@@ -10,9 +10,9 @@ use datafusion::common::JoinType;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
-use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_expr::utils::collect_columns;
+use datafusion::physical_expr::{PhysicalExprRef, ScalarFunctionExpr};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::filter_pushdown::FilterPushdown;
 use datafusion::physical_plan::ExecutionPlan;
@@ -20,6 +20,7 @@ use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
+use lake_engine_base::ml_vector::FUNCTION_PREFIX;
 
 type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
 
@@ -101,11 +102,21 @@ fn has_ambiguous_key(node: &Arc<dyn ExecutionPlan>) -> bool {
     sort.is_some_and(|sort| is_ambiguous(sort.input(), names(sort.expr().iter().map(|key| &key.expr))))
 }
 
-/// Whether one of these names stands for two columns, in the node or on the way down from it.
+/// Further down, a model of `pyspark.ml` would also get the rows that `dropna()` has left out, and fail at them.
+fn is_model_output(node: &Arc<dyn ExecutionPlan>, wanted: &BTreeSet<String>) -> bool {
+    let Some(projection) = node.downcast_ref::<ProjectionExec>() else { return false };
+    let is_call = |part: &PhysicalExprRef| {
+        part.downcast_ref::<ScalarFunctionExpr>().is_some_and(|call| call.name().starts_with(FUNCTION_PREFIX))
+    };
+    let mut sources = projection.expr().iter().filter(|column| wanted.contains(&column.alias));
+    sources.any(|column| column.expr.exists(|part| Ok(is_call(part))).unwrap_or(true))
+}
+
+/// Whether one of these names stands for two columns or for the output of a model, in the node or on the way down from it.
 fn is_ambiguous(node: &Arc<dyn ExecutionPlan>, mut wanted: BTreeSet<String>) -> bool {
     let schema = node.schema();
     let count = |name: &str| schema.fields().iter().filter(|field| field.name().as_str() == name).count();
-    if wanted.iter().any(|name| count(name) > 1) {
+    if wanted.iter().any(|name| count(name) > 1) || is_model_output(node, &wanted) {
         return true;
     }
     wanted.retain(|name| count(name) == 1);

@@ -114,6 +114,7 @@ const CONDITIONS: &[(&str, &str, Thrown)] = &[
     ("delta-conflict", "removed or rewritten", (DELETE, "DELTA_CONCURRENT_DELETE_READ", "2D521")),
     ("delta-conflict", "rows were added", (APPEND, "DELTA_CONCURRENT_APPEND", "2D521")),
     ("delta-conflict", "", (WRITE, "DELTA_CONCURRENT_WRITE", "2D521")),
+    ("model-rows", "", (SPARK, "FAILED_EXECUTE_UDF", "39000")),
     ("spark-lost", "", (SPARK, "SESSION_STATE_LOST", "08003")),
     ("spark-in-doubt", "", (SPARK, "OUTCOME_UNKNOWN", "08007")),
 ];
