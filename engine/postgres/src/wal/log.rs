@@ -11,10 +11,11 @@ use pgwire_replication::{Lsn, ReplicationClient, ReplicationConfig, ReplicationE
 use tokio_postgres::SimpleQueryMessage;
 
 use super::client::{Route, explain, is_taken, position};
+use super::completion::{Completion, Live, Requirements};
 use super::fingerprint::{Catalog, Drift, Fingerprint};
 use super::kept::{Kept, Stream, passes_for_standby};
 use super::pgoutput::Value;
-use super::rows::{Changes, Clock, Holes};
+use super::rows::{Changes, Clock, Holes, Lookup};
 use super::shared::{Link, Turn};
 use super::tape::decoded;
 use super::trace::{Commit, Trace, unknown_label};
@@ -52,6 +53,7 @@ pub struct Log {
     has_new_labels: bool,
     renamed_label: Option<Drift>,
     changes: Changes,
+    completion: Box<Completion>,
     began: u64,
     until: u64,
     /// No transaction behind `until` may be read.
@@ -134,6 +136,7 @@ impl Log {
             trace: Trace::default(),
             has_new_labels: false,
             renamed_label: None,
+            completion: Box::default(),
             changes,
             began,
             until,
@@ -156,11 +159,25 @@ impl Log {
         Self { has_new_labels, ..self }
     }
 
+    /// Says what the changes are for, before any is read.
+    pub fn require(&mut self, requirements: Requirements) {
+        self.completion.requirements = requirements;
+    }
+
     /// The next changes, as many as fit into memory; `None` after the last ones.
     ///
     /// # Errors
     /// As [`Changes::take`]; those of the server.
     pub async fn next(&mut self) -> Result<Option<RecordBatch>> {
+        Box::pin(self.read()).await?;
+        Box::pin(self.batch()).await
+    }
+
+    /// The first half of [`Self::next`]. For a history it returns the large values that only the history itself may still have.
+    ///
+    /// # Errors
+    /// As [`Self::next`].
+    pub async fn read(&mut self) -> Result<Option<Lookup>> {
         if let Some(turn) = &mut self.turn {
             turn.play(&mut self.changes)?;
         }
@@ -177,12 +194,31 @@ impl Log {
             };
             self.take(event)?;
         }
-        if self.changes.is_empty() {
-            return Ok(None);
+        if self.completion.requirements.is_history {
+            let live = Live { session: &self.session, from: &self.from };
+            return Box::pin(self.completion.fill_history(live, &mut self.changes)).await;
         }
         if let Some(holes) = self.changes.holes()? {
             let found = Box::pin(missing(&self.session, &self.from, &self.changes.table.columns, &holes)).await?;
             self.changes.fill(&holes, &found);
+        }
+        Ok(None)
+    }
+
+    /// Takes answers to a [`Lookup`]: the number of its row as `UInt64`, then some of the wanted columns.
+    pub fn take_earlier(&mut self, found: &RecordBatch) {
+        self.completion.take_earlier(&mut self.changes, found);
+    }
+
+    /// The second half of [`Self::next`].
+    ///
+    /// # Errors
+    /// As [`Self::next`].
+    pub async fn batch(&mut self) -> Result<Option<RecordBatch>> {
+        let live = Live { session: &self.session, from: &self.from };
+        Box::pin(self.completion.finish(live, &mut self.changes)).await?;
+        if self.changes.is_empty() && !self.changes.is_full() {
+            return Ok(None);
         }
         let rows = self.changes.batch()?;
         if self.has_new_labels && self.renamed_label.is_none() {
@@ -190,6 +226,21 @@ impl Log {
         }
         self.rows += rows.num_rows();
         Ok(Some(rows))
+    }
+
+    /// How many updates were left out, because nothing has their large values.
+    pub fn skipped(&self) -> usize {
+        self.completion.skipped
+    }
+
+    /// Whether an update was read.
+    pub fn has_updates(&self) -> bool {
+        self.changes.has_updates
+    }
+
+    /// Whether a delete was read, or the old row of an update.
+    pub fn has_deletes(&self) -> bool {
+        self.changes.has_deletes
     }
 
     /// Whether the table was altered since it was looked at, and changes that were read may be from after that. Whatever else

@@ -8,11 +8,12 @@
 //! several steps); `pgoutput` (messages of the log), `text` (its values), `rows` (what they make of a table) and `tape` (what
 //! waits for other steps) are pure. `logged` says which tables can be followed.
 //! `resume` says whether a position still holds, by `catalog` and the pure `fingerprint`, `timeline` and `trace`.
-//! `keys` checks those of a table of ours.
+//! `keys` checks those of a table of ours, and `completion` asks the table for what its changes do not say.
 //! Never here: what a table of ours remembers, and when.
 
 mod catalog;
 mod client;
+mod completion;
 mod copy;
 mod fingerprint;
 mod kept;
@@ -40,6 +41,7 @@ use lake_engine_stores::Stores;
 use lake_job::{PostgresSource, Relation, change};
 
 use self::client::Route;
+pub use self::completion::Requirements;
 use self::copy::CopyProvider;
 use self::fingerprint::Catalog;
 pub use self::fingerprint::{Drift, DriftKind, Fingerprint, Usage};
@@ -48,7 +50,7 @@ use self::kept::Stream;
 use self::log::Entry;
 pub use self::log::{End, Log};
 use self::rows::{Changes, Table, with_changes};
-pub use self::rows::{Clock, NOT_APPLIED};
+pub use self::rows::{Clock, Lookup, NOT_APPLIED};
 use self::slot::Slot;
 pub use self::slot::name as slot_name;
 pub use self::trace::Commit;
@@ -151,6 +153,11 @@ impl Following<'_> {
     /// Ends its session.
     pub async fn close(self) {
         self.session.close().await;
+    }
+
+    /// Whether another session reads the slot, and is not just closing.
+    pub async fn is_busy(&self) -> bool {
+        slot::wait_until_free(&self.session, self.slot_name, slot::CLOSING).await.is_err()
     }
 
     /// What the job's users should know of the log that is kept for it.

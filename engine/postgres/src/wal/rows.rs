@@ -1,5 +1,8 @@
 //! What the log says of one table, as rows with what has become of them ([`lake_job::change`]). Pure.
 
+mod chains;
+mod duplicates;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use arrow::array::RecordBatch;
@@ -8,6 +11,9 @@ use lake_engine_base::{EngineError, Result};
 use lake_job::change;
 use lake_proto::ErrorClass;
 
+pub(super) use self::chains::Chains;
+pub use self::chains::Lookup;
+pub(super) use self::duplicates::LastChange;
 use super::REMEDY;
 use super::pgoutput::{Message, Old, Relation, Tuple, Value};
 use super::text::{binary, push_field, texts};
@@ -24,6 +30,9 @@ const TRUNCATED: &str = "source-truncated";
 const ROUND_BYTES: usize = 32 << 20;
 /// What a row takes besides its values.
 const ROW_BYTES: usize = 64;
+
+/// Values of some columns, as the log writes them.
+pub(super) type Key = Vec<Option<Bytes>>;
 
 /// A table as it is now.
 #[derive(Debug, Clone)]
@@ -76,13 +85,15 @@ pub(super) fn with_changes(own: &[Column]) -> Vec<Column> {
 }
 
 /// A change that waits to be written.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Change {
     op: &'static str,
     clock: Clock,
     transaction: u32,
     /// In the order of the table's columns.
     values: Tuple,
+    /// The change before it deletes the row that it replaces.
+    has_old_row: bool,
 }
 
 impl Change {
@@ -90,11 +101,15 @@ impl Change {
         self.values.contains(&Value::Unchanged)
     }
 
-    /// The values of these columns.
+    /// The values of these columns, of which none is NULL.
     fn key(&self, columns: &[usize]) -> Vec<Bytes> {
+        self.values_at(columns).into_iter().map(Option::unwrap_or_default).collect()
+    }
+
+    fn values_at(&self, columns: &[usize]) -> Key {
         let text = |column: &usize| match self.values.get(*column) {
-            Some(Value::Text(text)) => text.clone(),
-            Some(Value::Null | Value::Unchanged) | None => Bytes::new(),
+            Some(Value::Text(text)) => Some(text.clone()),
+            Some(Value::Null | Value::Unchanged) | None => None,
         };
         columns.iter().map(text).collect()
     }
@@ -142,13 +157,25 @@ pub(super) struct Changes {
     transaction: Option<Transaction>,
     waiting: Vec<Change>,
     bytes: usize,
+    pub(super) has_updates: bool,
+    pub(super) has_deletes: bool,
 }
 
 impl Changes {
     /// Of this table, after those that the clock has seen.
     pub(super) fn new(table: Table, clock: Clock, are_applied: bool) -> Self {
         let (layout, transaction, waiting) = (None, None, Vec::new());
-        Self { table, are_applied, layout, clock, transaction, waiting, bytes: 0 }
+        Self {
+            table,
+            are_applied,
+            layout,
+            clock,
+            transaction,
+            waiting,
+            bytes: 0,
+            has_updates: false,
+            has_deletes: false,
+        }
     }
 
     /// Whether both are about the same table with the same columns.
@@ -230,7 +257,11 @@ impl Changes {
             }
         }
         self.push("delete", &old)?;
-        self.push("update", &new)
+        self.push("update", &new)?;
+        if let Some(update) = self.waiting.last_mut() {
+            update.has_old_row = true;
+        }
+        Ok(())
     }
 
     fn truncate(&mut self) -> Result<()> {
@@ -263,8 +294,22 @@ impl Changes {
             Value::Null | Value::Unchanged => 0,
         };
         self.bytes += ROW_BYTES + values.iter().map(length).sum::<usize>();
-        self.waiting.push(Change { op, clock: self.clock, transaction: xid, values });
+        self.waiting.push(Change { op, clock: self.clock, transaction: xid, values, has_old_row: false });
+        self.has_updates |= op == "update";
+        self.has_deletes |= op == "delete";
         Ok(())
+    }
+
+    /// The columns that identify a row in the log.
+    fn identity(&self) -> Vec<usize> {
+        let Some(Layout { places, are_keys }) = &self.layout else { return Vec::new() };
+        let is_key = |place: &Option<usize>| place.and_then(|place| are_keys.get(place)) == Some(&true);
+        places.iter().enumerate().filter(|(_, place)| is_key(place)).map(|(at, _)| at).collect()
+    }
+
+    /// Those of the waiting changes.
+    pub(super) fn transactions(&self) -> BTreeSet<u32> {
+        self.waiting.iter().map(|change| change.transaction).collect()
     }
 
     /// What has to be asked for before the changes can be applied; `None` when they are complete.
@@ -276,10 +321,7 @@ impl Changes {
         if !self.are_applied || !self.waiting.iter().any(Change::has_holes) {
             return Ok(None);
         }
-        if let Some(Layout { places, are_keys }) = &self.layout {
-            let is_key = |place: &Option<usize>| place.and_then(|place| are_keys.get(place)) == Some(&true);
-            holes.keys = places.iter().enumerate().filter(|(_, place)| is_key(place)).map(|(at, _)| at).collect();
-        }
+        holes.keys = self.identity();
         if holes.keys.is_empty() {
             let message = format!("nothing identifies the rows of table {}: give it a primary key", self.table.name);
             return Err(EngineError::invalid("source-no-key", message));

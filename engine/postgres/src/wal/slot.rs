@@ -24,7 +24,7 @@ const FAILOVER_SINCE: u32 = 17;
 /// For transactions that are logged and not seen yet.
 const LONGEST_WAIT: Duration = Duration::from_secs(600);
 /// The session that has read a slot ends soon after.
-const CLOSING: Duration = Duration::from_secs(5);
+pub(super) const CLOSING: Duration = Duration::from_secs(5);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Making and moving a slot may read much log, which must not be cut off by what is usual for the user. It holds for the
 /// statement that is sent with it.
