@@ -80,15 +80,29 @@ pub async fn dry_run(pipeline: Pipeline) -> Result<DryRun, Fault> {
     let mut planned = inputs::Planned::new();
     let mut steps = Vec::with_capacity(pipeline.tables.len() + pipeline.exports.len());
     for table in &pipeline.tables {
-        let planning =
-            Planning { pipeline: &pipeline, stores: &stores, runtime: &runtime, moment, planned: &planned, logs: None };
+        let planning = Planning {
+            pipeline: &pipeline,
+            stores: &stores,
+            runtime: &runtime,
+            moment,
+            planned: &planned,
+            logs: None,
+            usage: None,
+        };
         let step = step(planning, table).await;
         let (step, schema) = step.map_err(|error| error.within(format!("table {} ({})", table.name, table.origin)))?;
         planned.insert(table.name.clone(), schema);
         steps.push(step);
     }
-    let planning =
-        Planning { pipeline: &pipeline, stores: &stores, runtime: &runtime, moment, planned: &planned, logs: None };
+    let planning = Planning {
+        pipeline: &pipeline,
+        stores: &stores,
+        runtime: &runtime,
+        moment,
+        planned: &planned,
+        logs: None,
+        usage: None,
+    };
     for export in &pipeline.exports {
         let exported = Box::pin(export::dry_run(planning, export)).await;
         let place = format!("step {} ({})", export.step.name, export.step.origin);

@@ -9,6 +9,7 @@ mod recopy;
 mod refreshed;
 mod streams;
 mod topics;
+mod usage;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -39,10 +40,13 @@ use lake_proto::v1::StepRead;
 use sha2::{Digest, Sha256};
 use url::Url;
 
-pub(super) use self::changes::slot_name;
+pub(super) use self::changes::{followed_source, is_log_lost, slot_name};
 pub(super) use self::older::is_only_older;
+pub(super) use self::recopy::unlike_copy;
 pub(super) use self::refreshed::{changed_query, same_query};
 pub(super) use self::streams::{has_news, streamed};
+pub(super) use self::usage::{ChangeUsage, UsageCache, strategy};
+use super::retract::Identity;
 use super::run::transaction;
 
 /// Columns of tables that an earlier step of the same job would create, or leave with other columns than they have.
@@ -60,6 +64,8 @@ pub(super) struct Planning<'a> {
     pub(super) planned: &'a Planned,
     /// What steps and rounds leave to each other of the logs of databases.
     pub(super) logs: Option<&'a wal::Kept>,
+    /// Of the step whose rows are read.
+    pub(super) usage: Option<&'a ChangeUsage>,
 }
 
 impl Planning<'_> {
@@ -92,6 +98,8 @@ pub(super) struct Pinned {
     idle: usize,
     /// Rows that are there as long as this.
     staged: Vec<Staged>,
+    /// What changes of tables say about old rows, by the names of their inputs in small letters.
+    pub(super) identities: BTreeMap<String, Identity>,
     /// There when a followed table is copied again.
     pub(super) recopied: Option<reconcile::Recopied>,
 }
@@ -235,7 +243,7 @@ pub(super) async fn register(
 
 /// As [`register`], behind what this reader has read.
 pub(super) async fn register_for(
-    Planning { pipeline, stores, planned, logs, .. }: Planning<'_>,
+    Planning { pipeline, stores, planned, logs, usage, .. }: Planning<'_>,
     table: &Table,
     session: &SessionContext,
     reader: Reader<'_>,
@@ -243,7 +251,7 @@ pub(super) async fn register_for(
 ) -> Result<Pinned> {
     let mut pinned = Pinned::default();
     let target = reader.table;
-    let opening = streams::Opening { pipeline, table, stores, session, planned, logs, reader, needed };
+    let opening = streams::Opening { pipeline, table, stores, session, planned, logs, usage, reader, needed };
     for read in table.reads.iter().filter(|read| !is_only_older(table, read)) {
         if let Some(found) = streamed(table, read) {
             Box::pin(opening.register(read, found, &mut pinned)).await?;

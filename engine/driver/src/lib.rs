@@ -12,7 +12,7 @@
 //! A step reports each event once, to `report`; `log`, `progress` (for the master and the submitter) and `lineage` (for
 //! catalogues) take it from there. `spans` stand around the work. `upkeep` keeps the table in order after its step, and `trained`
 //! reports a model to a tracking server. `readers` knows which tables are made of which columns of others.
-//! `program` runs a PySpark program in the place of steps.
+//! `program` runs a PySpark program in the place of steps. `retract` adds the deletes that a query over changes lacks.
 
 // The future of a step holds those of all kinds of sources, and the compiler follows each to see that it is `Send`.
 #![recursion_limit = "256"]
@@ -38,6 +38,7 @@ mod query;
 mod readers;
 mod record;
 mod report;
+mod retract;
 mod rounds;
 mod run;
 mod script;

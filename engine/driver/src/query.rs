@@ -4,6 +4,7 @@
 //! done is a [`Work`], which `step` commits and reports like this one's.
 
 mod absent;
+pub(super) mod changes;
 
 use std::sync::Arc;
 
@@ -45,7 +46,8 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     let table: &Table = &dated;
     let moment = run.identity.moment;
     let planned = Planned::new();
-    let planning = run.planning(&planned);
+    let usage = Box::pin(changes::usage(run, table, target.as_ref())).await?;
+    let planning = Planning { usage: Some(&*usage), ..run.planning(&planned) };
     let session = planning.session(run.runner.session_config())?;
     let inputs = Box::pin(register(planning, table, &session, target.as_ref(), Needed::Rows)).await?;
     step.report(StepEvent::Pinned(&inputs));
@@ -70,16 +72,7 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     let frame = Box::pin(answered(planning, &session, frame)).await?;
     step.report(StepEvent::Resolved(frame.logical_plan()));
     made_from.columns = readers::metric(&run.pipeline, table, &inputs, frame.logical_plan());
-    let frame = completed(table, &frame, &inputs, target.as_ref(), &session)?.unwrap_or(frame);
-    let frame = match inputs.recopied.as_ref().zip(target.as_ref()) {
-        Some((copy, target)) => {
-            audited(table, copy.reconcile(table, frame, target, &session)?, moment, &run.identity.run_id)?
-        }
-        None => frame,
-    };
-    let frame = watermark::once(table, frame, target.as_ref(), &session)?;
-    let frame = Box::pin(script::made(step, &session, frame)).await?;
-    let frame = Box::pin(absent::mark(step, &session, frame)).await?;
+    let frame = Box::pin(as_written(step, table, frame, &inputs, target.as_ref(), &session)).await?;
     let query = frame.logical_plan();
     let plan = physical_plan(&session, query).await.map_err(|error| places::in_query(table, error))?;
     let columns = planning::columns(&session, query)?;
@@ -125,6 +118,35 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
         step.report(StepEvent::Noted { text, is_warning: false });
     }
     Ok(Some(Work { target, rows, quarantine, made_from }))
+}
+
+/// The rows that go to the step's table, for those of its query.
+async fn as_written(
+    step: &Step<'_>,
+    table: &Table,
+    frame: DataFrame,
+    inputs: &Pinned,
+    target: Option<&Snapshot>,
+    session: &SessionContext,
+) -> Result<DataFrame> {
+    let (run, moment) = (step.run, step.run.identity.moment);
+    let (frame, warnings) = match completed(table, &frame, inputs, target, session)? {
+        Some(completed) => (completed, Vec::new()),
+        None => Box::pin(changes::with_deletes(run, table, frame, inputs, target, session)).await?,
+    };
+    for text in &warnings {
+        step.report(StepEvent::Noted { text, is_warning: true });
+    }
+    let frame = match inputs.recopied.as_ref().zip(target) {
+        Some((copy, target)) => {
+            audited(table, copy.reconcile(table, frame, target, session)?, moment, &run.identity.run_id)?
+        }
+        None => frame,
+    };
+    let frame = watermark::once(table, frame, target, session)?;
+    let frame = Box::pin(script::made(step, session, frame)).await?;
+    let frame = Box::pin(absent::mark(step, session, frame)).await?;
+    Ok(frame)
 }
 
 /// Reports what is suspicious about the step's query. Returns the transaction by which its commit remembers the query.

@@ -22,7 +22,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::Instrument;
 
-use super::inputs::{Planned, Planning};
+use super::inputs::{Planned, Planning, UsageCache};
 use super::lineage::{RunLineage, UnderWay};
 use super::other_writers::{TableChecks, open_target};
 use super::progress::Progress;
@@ -64,6 +64,7 @@ pub(super) struct Run {
     /// Where work for tables goes that no round waits for, in a job that keeps running.
     pub(super) beside: Option<Arc<Beside>>,
     pub(super) checks: Arc<TableChecks>,
+    pub(super) usages: Arc<UsageCache>,
     /// What steps leave to each other of the logs of databases. Further rounds of a `continuous` job also leave connections.
     pub(super) logs: Arc<wal::Kept>,
 }
@@ -140,6 +141,7 @@ impl Run {
             is_further: false,
             beside: None,
             checks: Arc::default(),
+            usages: Arc::default(),
             logs: Arc::new(wal::Kept::for_one_run()),
         }
     }
@@ -167,6 +169,7 @@ impl Run {
             is_further,
             beside: self.beside.clone(),
             checks: self.checks.clone(),
+            usages: self.usages.clone(),
             logs: if keeps_logs { self.logs.clone() } else { Arc::new(wal::Kept::for_one_run()) },
         }
     }
@@ -194,7 +197,15 @@ impl Run {
     /// Its steps as they are planned, with the columns of tables that others will change.
     pub(super) fn planning<'a>(&'a self, planned: &'a Planned) -> Planning<'a> {
         let Self { pipeline, stores, runtime, identity, .. } = self;
-        Planning { pipeline, stores, runtime, moment: identity.moment, planned, logs: Some(self.logs.as_ref()) }
+        Planning {
+            pipeline,
+            stores,
+            runtime,
+            moment: identity.moment,
+            planned,
+            logs: Some(self.logs.as_ref()),
+            usage: None,
+        }
     }
 
     /// Runs every step that is not in `recorded`; each result is recorded before steps that read it start.

@@ -4,10 +4,11 @@
 //! driver asks for these offsets; tasks read the records. Brokers keep nothing of it: no group, no committed offset.
 //!
 //! Rooms: `client` (edge: requests to brokers, and the only room that knows the client's crate), `registry` (schemas of
-//! values), `scan` (the plan node); `record`, `schema_header`, `order`, `ranges` (which records are read), `rows` (what they
+//! values), `scan` (the plan node); `record`, `key`, `schema_header`, `order`, `ranges` (which records are read), `rows` (what they
 //! become) with `plain` and `values` are pure. Never here: what a table remembers, which is in `source/stream`.
 
 mod client;
+mod key;
 mod order;
 mod plain;
 mod ranges;
@@ -169,6 +170,29 @@ impl Opened<'_> {
         };
         let (schema, client) = (spec.rows.schema(), Arc::new(OnceCell::new_with(Some(self.client))));
         Ok(KafkaProvider { spec, schema, ranges, client })
+    }
+
+    /// The columns in the keys of recent records: none when the keys do not say it, and `None` without records.
+    ///
+    /// # Errors
+    /// As [`open`], and as asking the registry.
+    pub async fn key_columns(&self) -> Result<Option<Vec<String>>> {
+        let samples = Box::pin(self.samples()).await?;
+        let last = samples.iter().rev().find_map(|record| record.key.clone());
+        let Some(last) = last else { return Ok((!samples.is_empty()).then(Vec::new)) };
+        if let Some(columns) = key::json_columns(&last) {
+            return Ok(Some(columns));
+        }
+        let bytes: &[u8] = &last;
+        let path = match bytes {
+            [0, a, b, c, d, ..] if self.stores.registry(&self.source.connection)?.is_some() => {
+                format!("ids/{}", i32::from_be_bytes([*a, *b, *c, *d]))
+            }
+            _ => return Ok(Some(Vec::new())),
+        };
+        let registry = Registry::new(self.stores, &self.source.connection);
+        let schema = Box::pin(registry.schema(&path)).await?;
+        Ok(Some(schema.as_deref().and_then(key::avro_columns).unwrap_or_default()))
     }
 
     async fn samples(&self) -> Result<Vec<Record>> {

@@ -54,7 +54,7 @@ impl Registry {
         Ok(())
     }
 
-    async fn schema(&self, path: &str) -> Result<Option<String>> {
+    pub(super) async fn schema(&self, path: &str) -> Result<Option<String>> {
         // The address may have a password, so no message repeats it.
         let refused = |message: String| EngineError::invalid("source-registry", message);
         let address = self.stores.registry(&self.connection)?.ok_or_else(|| {

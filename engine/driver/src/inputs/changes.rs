@@ -12,14 +12,29 @@ use lake_engine_connectors::source::{Opened, Shown};
 use lake_engine_postgres::wal::{self, Drift, DriftKind};
 use lake_engine_stores::parse_url;
 use lake_engine_tables::write::Staged;
-use lake_job::{OnChange, Pipeline, PostgresSource, Source, Start, TableInput};
+use lake_job::{OnChange, Pipeline, PostgresSource, Read, Source, SourceInput, Start, Table, TableInput};
 
 use super::streams::Opening;
+use super::usage::{identity, skipped_note};
 use super::{Needed, Pinned};
 
 /// What a database keeps for the job is called so.
 pub(crate) fn slot_name(pipeline: &Pipeline, connection: &str) -> String {
     wal::slot_name(&pipeline.name, connection, &pipeline.warehouse_root)
+}
+
+/// The first table of a database that the step follows, with the name of its source.
+pub(crate) fn followed_source<'a>(pipeline: &'a Pipeline, table: &Table) -> Option<(&'a str, &'a PostgresSource)> {
+    pipeline.sources.iter().find_map(|source| {
+        let SourceInput::Postgres(postgres) = &source.input else { return None };
+        let is_read = table.reads.iter().any(|read| matches!(read, Read::Source(name) if *name == source.name));
+        (is_read && source.input.has_changes()).then_some((source.name.as_str(), postgres))
+    })
+}
+
+/// Whether the error says that the log does not go on at the position of the step's table.
+pub(crate) fn is_log_lost(error: &EngineError) -> bool {
+    ["source-gap", "source-slot-missing", "source-slot-lost"].contains(&error.code())
 }
 
 impl Opening<'_> {
@@ -34,7 +49,12 @@ impl Opening<'_> {
             let columns = Box::pin(stream::columns_of_changes(postgres, &source.name, self.stores)).await?;
             return Ok(opened(no_rows(columns), "planned".to_owned()));
         }
-        let read = Box::pin(self.read_changes(source, postgres, pinned)).await;
+        let read = match Box::pin(self.read_changes(source, postgres, pinned)).await {
+            Err(error) if self.must_copy() && is_log_lost(&error) => {
+                Box::pin(self.recopy(source, postgres, &Drift::without_log(cause(&error)), pinned)).await
+            }
+            read => read,
+        };
         read.map_err(|error| error.within(format!("source '{}'", source.name)))
     }
 
@@ -67,7 +87,8 @@ impl Opening<'_> {
             if logged.drift.as_ref().is_some_and(|drift| drift.kind == DriftKind::Unreadable) {
                 break (logged, None, None);
             }
-            let staged = match Box::pin(self.logged(&mut logged.log)).await {
+            let (identity, is_partial) = (identity(&logged.fingerprint), logged.stored.is_partial);
+            let staged = match Box::pin(self.logged(&mut logged.log, &source.name, &identity, is_partial)).await {
                 Ok(staged) => staged,
                 Err(error) if wal::NOT_APPLIED.contains(&error.code()) => {
                     logged.drift = Some(Drift::without_log(cause(&error)));
@@ -78,6 +99,11 @@ impl Opening<'_> {
             if !Box::pin(logged.log.is_outdated()).await? {
                 let shown = logged.log.drift(followed.usage.are_applied);
                 logged.drift = shown.into_iter().chain(logged.drift.take()).max_by_key(|drift| drift.kind);
+                if !is_partial || self.must_copy() {
+                    let lacking = Box::pin(self.shortfall(&mut logged.log, &source.name, &logged.fingerprint)).await?;
+                    logged.drift = lacking.into_iter().chain(logged.drift.take()).max_by_key(|drift| drift.kind);
+                }
+                pinned.identities.insert(source.name.to_lowercase(), identity);
                 break (logged, staged, None);
             }
             tracing::info!(source = %source.name, "the table was altered: its changes are read again");
@@ -86,7 +112,7 @@ impl Opening<'_> {
         let Some(drift) = logged.drift.clone() else {
             return Ok(Box::pin(self.go_on(logged, staged, &followed.slot, pinned)).await);
         };
-        let hindrance = match logged.stored.is_partial {
+        let hindrance = match logged.stored.is_partial && !self.must_copy() {
             true => Some("it was begun with --start-at, and is not meant to have the rows of its source".to_owned()),
             false => Box::pin(self.hindrance(&source.name, &logged.fingerprint)).await?,
         };
@@ -97,6 +123,7 @@ impl Opening<'_> {
             return Ok(Box::pin(self.go_on(logged, staged, &followed.slot, pinned)).await);
         }
         drop((logged, staged));
+        pinned.identities.remove(&source.name.to_lowercase());
         if start != Start::Last && (hindrance.is_some() || !is_readable) {
             let (following, stored) = followed.open().await?;
             return Ok(first(Box::pin(followed.begin(following, stored)).await?, &followed.slot, pinned));
@@ -110,6 +137,7 @@ impl Opening<'_> {
     /// Gives the step what was `staged` of a log that was read to its end.
     async fn go_on(&self, logged: Box<Logged>, staged: Option<Staged>, slot: &str, pinned: &mut Pinned) -> Opened {
         let Logged { schema, log, stored, fingerprint, drift, warning } = *logged;
+        let skipped = skipped_note(&log);
         let end = match self.logs {
             Some(kept) => Box::pin(log.keep(kept)).await,
             None => Box::pin(log.close()).await,
@@ -130,17 +158,8 @@ impl Opening<'_> {
         pinned.staged.extend(staged);
         let passed =
             drift.map(|drift| format!("{}, and table {} gets no changes for that", drift.cause, self.table.name));
-        let shown = Shown { notes: warning.into_iter().chain(passed).collect(), ..Shown::default() };
+        let shown = Shown { notes: warning.into_iter().chain(passed).chain(skipped).collect(), ..Shown::default() };
         Opened { shown, ..opened(rows, position) }
-    }
-
-    /// Stages what the log says up to its end; `None` when that is nothing.
-    async fn logged(&self, log: &mut wal::Log) -> Result<Option<Staged>> {
-        let mut staged: Option<Staged> = None;
-        while let Some(rows) = Box::pin(log.next()).await? {
-            staged = Some(self.stage(staged, rows).await?);
-        }
-        Ok(staged)
     }
 
     /// Adds rows to those that are `staged`.

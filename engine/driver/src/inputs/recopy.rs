@@ -3,19 +3,22 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, RecordBatch};
 use datafusion::logical_expr::lit;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_connectors::source::stream::{Followed, position_id};
 use lake_engine_connectors::source::{Opened, Shown};
+use lake_engine_delta::Snapshot;
 use lake_engine_postgres::wal::{self, Clock, Copied, Drift, DriftKind, Fingerprint};
 use lake_engine_tables::write::Staged;
-use lake_job::{PostgresSource, Source, TableInput, WriteMode, change, tokens};
+use lake_job::{OnChange, Pipeline, PostgresSource, Source, Table, TableInput, WriteMode, change, tokens};
 use lake_proto::ErrorClass;
 
 use super::Pinned;
 use super::reconcile::Recopied;
 use super::streams::Opening;
+use super::usage::{identity, skipped_note};
+use crate::retract::applies_deletes;
+use crate::run::transaction;
 
 impl Opening<'_> {
     /// All rows at a new position. A history and a table of changes first get what the log has up to there, if that can be read.
@@ -36,9 +39,10 @@ impl Opening<'_> {
             return Err(self.drifted(drift, &hindrance));
         }
         let mut note = format!("{}: the table is copied again", drift.cause);
+        let mut notes = Vec::new();
         let keeps_changes = !matches!(self.table.mode, WriteMode::Merge(_));
         let logged = match stored.position.filter(|_| keeps_changes && drift.kind != DriftKind::Unreadable) {
-            Some(position) => Box::pin(self.logged_before(&followed, position, &copied)).await?,
+            Some(position) => Box::pin(self.logged_before(&followed, position, &copied, &mut notes)).await?,
             None => None,
         };
         if keeps_changes && logged.is_none() {
@@ -55,13 +59,15 @@ impl Opening<'_> {
         let rows = self.session.read_table(copied.rows)?.with_column(change::SEQUENCE, lit(clock.sequence))?;
         let mut rows = rows.with_column(change::CHANGED_AT, recopied.changed_at())?;
         if let Some(staged) = &staged {
+            pinned.identities.insert(source.name.to_lowercase(), identity(&copied.fingerprint));
             rows = rows.union(self.session.read_table(Arc::new(staged.provider()))?)?;
         }
         stored.is_partial = false;
         pinned.cursors.push(stored.begun_at(copied.position, clock, copied.fingerprint));
         pinned.staged.extend(staged);
         pinned.recopied = Some(recopied);
-        let shown = Shown { notes: vec![note], ..Shown::default() };
+        notes.insert(0, note);
+        let shown = Shown { notes, ..Shown::default() };
         Ok(Opened { provider: rows.into_view(), position: copied.pinned, shown })
     }
 
@@ -72,27 +78,8 @@ impl Opening<'_> {
     pub(super) async fn hindrance(&self, source: &str, fingerprint: &Fingerprint) -> Result<Option<String>> {
         let Some(target) = self.reader.table else { return Ok(None) };
         let table = self.table;
-        let (own, position) = (format!("{}/", self.reader.id), format!("{}/", position_id(&self.reader.id, source)));
-        let is_foreign = |id: &String| match id.split('/').collect::<Vec<_>>().as_slice() {
-            ["lake", _, _, "from", ..] => !format!("{id}/").starts_with(&position),
-            ["lake", job, _] => *job != "state" && format!("{id}/") != own,
-            _ => false,
-        };
-        if table.streams.reads.len() > 1 || target.transactions().await?.keys().any(is_foreign) {
-            return Ok(Some("it has rows of other sources or jobs, too".to_owned()));
-        }
-        if table.script.is_some() || table.watermark.is_some() {
-            return Ok(Some("its rows pass a script or a watermark".to_owned()));
-        }
-        let mut needed = vec![change::OP.to_owned(), change::SEQUENCE.to_owned()];
-        if matches!(table.mode, WriteMode::Scd2(_)) {
-            needed.push(change::CHANGED_AT.to_owned());
-        }
-        if let TableInput::Sql { text, .. } = &table.input {
-            let words = tokens(self.pipeline.language(), text).unwrap_or_default();
-            if let Some(column) = needed.iter().find(|column| !is_only_selected(&words, column)) {
-                return Ok(Some(format!("its query does more with {column} than to select it")));
-            }
+        if let Some(hindrance) = Box::pin(unlike_copy(self.pipeline, table, target, source)).await? {
+            return Ok(Some(hindrance));
         }
         if table.mode.keyed().is_some() {
             return Ok(None);
@@ -100,6 +87,7 @@ impl Opening<'_> {
         if fingerprint.key().is_empty() {
             return Ok(Some("its source has no primary key".to_owned()));
         }
+        let mut needed = vec![change::OP.to_owned(), change::SEQUENCE.to_owned()];
         needed.extend(fingerprint.key());
         let has = |name: &str| target.schema().fields().iter().any(|field| field.name().eq_ignore_ascii_case(name));
         Ok(needed.iter().find(|name| !has(name)).map(|name| format!("it has no column {name}")))
@@ -121,29 +109,71 @@ impl Opening<'_> {
         followed: &Followed<'_>,
         position: u64,
         copied: &Copied,
+        notes: &mut Vec<String>,
     ) -> Result<Option<(Option<Staged>, Clock)>> {
         let (following, stored) = followed.open().await?;
         let are_applied = followed.usage.are_applied;
         let mut log = Box::pin(following.log_until(position, copied.position, stored.clock, are_applied)).await?;
-        let mut staged: Option<Staged> = None;
-        loop {
-            match Box::pin(log.next()).await {
-                // The step's table is not to be trusted for them.
-                Ok(Some(rows)) if are_applied && leaves_values_out(&rows) => return Ok(None),
-                Ok(Some(rows)) => staged = Some(self.stage(staged, rows).await?),
-                Ok(None) => break,
-                Err(error) if wal::NOT_APPLIED.contains(&error.code()) => return Ok(None),
-                Err(error) => return Err(error),
-            }
-        }
+        let (identity, is_partial) = (identity(&copied.fingerprint), stored.is_partial || self.must_copy());
+        let staged = match Box::pin(self.logged(&mut log, followed.name, &identity, is_partial)).await {
+            Err(error) if wal::NOT_APPLIED.contains(&error.code()) => return Ok(None),
+            staged => staged?,
+        };
+        notes.extend(skipped_note(&log));
         let is_readable = log.drift(are_applied).is_none_or(|drift| drift.kind != DriftKind::Unreadable);
         let end = Box::pin(log.close()).await;
         Ok(is_readable.then_some((staged, end.clock)))
     }
 }
 
-fn leaves_values_out(changes: &RecordBatch) -> bool {
-    changes.column_by_name(change::UNCHANGED).is_some_and(|names| names.null_count() < names.len())
+/// Why the table is not meant to have just the rows that its step makes of a copy.
+///
+/// # Errors
+/// The store's class.
+pub(crate) async fn unlike_copy(
+    pipeline: &Pipeline,
+    table: &Table,
+    target: &Snapshot,
+    source: &str,
+) -> Result<Option<String>> {
+    if has_other_writers(pipeline, table, target, source).await? {
+        return Ok(Some("it has rows of other sources or jobs, too".to_owned()));
+    }
+    if table.script.is_some() || table.watermark.is_some() {
+        return Ok(Some("its rows pass a script or a watermark".to_owned()));
+    }
+    let mut needed = vec![change::OP.to_owned(), change::SEQUENCE.to_owned()];
+    if matches!(table.mode, WriteMode::Scd2(_)) {
+        needed.push(change::CHANGED_AT.to_owned());
+    }
+    if let TableInput::Sql { text, .. } = &table.input {
+        let words = tokens(pipeline.language(), text).unwrap_or_default();
+        if let Some(column) = needed.iter().find(|column| !is_only_selected(&words, column)) {
+            return Ok(Some(format!("its query does more with {column} than to select it")));
+        }
+    }
+
+    let keeps_deleted =
+        table.streams.on_change == OnChange::Apply && table.mode.keyed().is_some_and(|keyed| !applies_deletes(keyed));
+    Ok(keeps_deleted.then(|| "its delete_when may keep deleted rows".to_owned()))
+}
+
+/// Whether the table has rows that the step has not read from `source`.
+pub(super) async fn has_other_writers(
+    pipeline: &Pipeline,
+    table: &Table,
+    target: &Snapshot,
+    source: &str,
+) -> Result<bool> {
+    let (reader, _) = transaction(pipeline, table, 0);
+    let (own, position) = (format!("{reader}/"), format!("{}/", position_id(&reader, source)));
+    let is_foreign = |id: &String| match id.split('/').collect::<Vec<_>>().as_slice() {
+        ["lake", _, _, "from", ..] => !format!("{id}/").to_lowercase().starts_with(&position.to_lowercase()),
+        ["lake", job, _] => *job != "state" && format!("{id}/") != own,
+        _ => false,
+    };
+
+    Ok(table.streams.reads.len() > 1 || target.transactions().await?.keys().any(is_foreign))
 }
 
 /// Whether a query has the column only as a whole item of select lists.

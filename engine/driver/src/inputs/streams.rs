@@ -16,7 +16,8 @@ use lake_job::{FilesSource, OnChange, Pipeline, Read, Source, SourceInput, Strea
 use lake_proto::v1::StepRead;
 
 use super::kept::as_taken;
-use super::{Needed, Pinned, Planned, open_source, open_table, reference};
+use super::{ChangeUsage, Needed, Pinned, Planned, open_source, open_table, reference};
+use crate::retract::Identity;
 
 /// What the table says of an input of which it reads only what is new; `None` for any other.
 pub(crate) fn streamed<'a>(table: &'a Table, read: &Read) -> Option<&'a Stream> {
@@ -35,6 +36,7 @@ pub(super) struct Opening<'a> {
     pub(super) session: &'a SessionContext,
     pub(super) planned: &'a Planned,
     pub(super) logs: Option<&'a wal::Kept>,
+    pub(super) usage: Option<&'a ChangeUsage>,
     pub(super) reader: Reader<'a>,
     pub(super) needed: Needed,
 }
@@ -100,6 +102,12 @@ impl Opening<'_> {
             pinned.name(self.session, by_stream, rows, whole.position.clone())?;
             return pinned.add(self.session, by_name, whole);
         };
+        // A history has several rows of a key.
+        if let Some(keys) = table.properties().get("lake.keys").filter(|_| table.schema().index_of("valid_to").is_err())
+        {
+            let identity = Identity { columns: keys.split(',').map(str::to_owned).collect(), is_full: true };
+            pinned.identities.insert(found.name.to_string().to_lowercase(), identity);
+        }
         let rows = Box::pin(stream::new_rows(&found.name, &table, &self.reader)).await;
         let NewRows { provider, position, size, cursor, whole: table } =
             rows.map_err(|error| error.within(&found.origin))?;
