@@ -124,9 +124,12 @@ mod open {
 
     /// Compares tables that follow changes with those of a run over everything, which are in `directory`.
     pub(crate) async fn verify(pipeline: Pipeline, options: &Options, directory: &Path) -> Result<Verified, Fault> {
-        let found = driver::verify(pipeline, memory_of(options), directory).await?;
+        let found = match options.repair {
+            true => driver::repair(pipeline, memory_of(options), directory).await?,
+            false => driver::verify(pipeline, memory_of(options), directory).await?,
+        };
         let different = found.tables.iter().filter(|table| matches!(table.result, Upgraded::OtherRows { .. }));
-        let different = different.map(|table| table.table.clone()).collect();
+        let different = different.filter(|table| table.repaired.is_none()).map(|table| table.table.clone()).collect();
         Ok(Verified { plan: shown(&found)?, different })
     }
 

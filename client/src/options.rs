@@ -161,6 +161,14 @@ pub struct Options {
     )]
     pub verify: bool,
 
+    /// As --verify for the tables that follow PostgreSQL, and mend the ranges of keys that differ. Runs in this process.
+    #[arg(
+        long,
+        requires = "job",
+        conflicts_with_all = ["no_wait", "show", "dry_run", "upgrade", "test", "backfill", "schedule", "full_refresh", "replay", "start_at"]
+    )]
+    pub repair: bool,
+
     /// Run the tests of the job, its `[[test]]` entries, in this process. Nothing is submitted, and no store is used. Exit
     /// code 8 when one fails.
     #[arg(
@@ -271,7 +279,7 @@ impl Options {
 
     /// Whether this process may plan queries or read rows itself.
     pub(crate) fn runs_engine(&self) -> bool {
-        let looks_at_job = self.dry_run || self.upgrade || self.verify || self.test;
+        let looks_at_job = self.dry_run || self.upgrade || self.verify || self.repair || self.test;
         let looks_at_tables = self.backfill.is_some() || !self.show.is_empty();
         self.job.is_some() && (self.deploy_mode != DeployMode::Cluster || looks_at_job || looks_at_tables)
     }

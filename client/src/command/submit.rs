@@ -138,7 +138,7 @@ fn check_usage(options: &Options) -> Result<(), Fault> {
 
 /// Whether the job is submitted once it has been read.
 fn is_for_masters(options: &Options) -> bool {
-    let is_only_looked_at = options.upgrade || options.verify || options.dry_run;
+    let is_only_looked_at = options.upgrade || options.verify || options.repair || options.dry_run;
     options.deploy_mode != DeployMode::Local && !is_only_looked_at
 }
 
@@ -198,7 +198,7 @@ impl Run<'_> {
         if options.upgrade {
             return self.upgrade(pipeline).await;
         }
-        if options.verify {
+        if options.verify || options.repair {
             return self.verify(pipeline).await;
         }
         if options.output == Output::Text && has_older_language(&pipeline) {

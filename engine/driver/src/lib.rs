@@ -67,7 +67,7 @@ pub use program::program_directory;
 pub use readers::Broken;
 pub use show::{Shown, show};
 pub use stop::Stop;
-pub use upgrade::{Difference, Upgrade, Upgraded, UpgradedStep, Verified, upgrade, verify};
+pub use upgrade::{Difference, Upgrade, Upgraded, UpgradedStep, Verified, repair, upgrade, verify};
 
 #[cfg(test)]
 mod tests;

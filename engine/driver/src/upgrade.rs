@@ -30,7 +30,7 @@ use url::Url;
 
 pub use self::differences::Difference;
 use self::differences::{Rows, compared};
-pub use self::verify::{Verified, verify};
+pub use self::verify::{Verified, repair, verify};
 use super::inputs::{self, Planned, Planning};
 use super::local::Alone;
 use super::run::{Identity, Run};

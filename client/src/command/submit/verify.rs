@@ -1,4 +1,4 @@
-//! `--verify`: compares tables that follow changes with what a run over everything gives. Edge.
+//! `--verify` and `--repair`: compare tables that follow changes with what a run over everything gives. Edge.
 
 use lake_job::Pipeline;
 use lake_proto::{ErrorClass, Fault};
@@ -25,7 +25,10 @@ impl Run<'_> {
         if found.different.is_empty() {
             return Ok(());
         }
-        let message = format!("a run over everything gives other rows for {}", found.different.join(", "));
+        let tables = found.different.join(", ");
+        let message = format!(
+            "a run over everything gives other rows for {tables}; --repair mends tables that follow PostgreSQL"
+        );
         Err(Fault::new(ErrorClass::DataQuality, "verify", message).into())
     }
 }

@@ -125,7 +125,7 @@ async fn a_table_that_follows_changes_is_compared_with_a_run_over_everything() {
         let resources = Resources { cores: 1, memory_bytes: 256 << 20, spill_directory: spill.clone() };
         let (progress, _) = watch::channel(Vec::new());
         run_here(shortened, resources, progress).await.unwrap();
-        let found = Box::pin(verify::verified(pipeline, 256 << 20, &spill)).await.unwrap();
+        let found = Box::pin(verify::verified(pipeline, 256 << 20, &spill, verify::Action::Report)).await.unwrap();
         let [found, history] = found.tables.as_slice() else { panic!("{found:?}") };
         assert!(history.result.to_string().contains("keeps the history"), "{}", history.result);
         found.result.clone()
