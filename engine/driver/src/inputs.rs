@@ -133,6 +133,14 @@ impl Pinned {
         Ok(())
     }
 
+    /// An error of writing these inputs, with what is unusual about them.
+    pub(super) fn explain(&self, error: EngineError) -> EngineError {
+        match &self.recopied {
+            Some(copy) => copy.explain(error),
+            None => error,
+        }
+    }
+
     /// Whether `table` reads only what is new, and nothing is.
     pub(super) fn are_idle(&self, table: &Table) -> bool {
         !table.streams.reads.is_empty() && self.idle == table.streams.reads.len()

@@ -105,7 +105,8 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
         progress: &progress,
         written: &written,
     };
-    let mut rows = write::mode(table).write(Rows { query, plan, checks }, &target, &writer).await?;
+    let rows = write::mode(table).write(Rows { query, plan, checks }, &target, &writer).await;
+    let mut rows = rows.map_err(|error| inputs.explain(error))?;
     step.report(StepEvent::Violating(&violating(step, &inputs, &target, &rows.written)));
     rows.states.extend(Box::pin(inputs.states(&run.stores, &step.location, run.identity.run_number)).await?);
     rows.states.extend(ages.states.into_iter().chain(query_state));

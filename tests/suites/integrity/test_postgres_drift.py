@@ -40,6 +40,8 @@ DRIFTS = {
     "reattached": (PARTITIONED, "ALTER TABLE @ DETACH PARTITION @_3; DELETE FROM @_3; ALTER TABLE @ ATTACH PARTITION @_3 DEFAULT"),
     "reloaded": (PARTITIONED, "TRUNCATE @_1; INSERT INTO @ VALUES (2, 'e')"),
     "unlogged": (PARTITIONED, f"ALTER TABLE @_1 SET UNLOGGED; {UPDATE}; ALTER TABLE @_1 SET LOGGED"),
+    "leaf_identity": (PARTITIONED, "CREATE UNIQUE INDEX @_a ON @_1 (a); ALTER TABLE @_1 REPLICA IDENTITY USING INDEX @_a; "
+                                   "DELETE FROM @ WHERE id = 1; ALTER TABLE @_1 REPLICA IDENTITY DEFAULT"),
     "fleeting": (PARTITIONED, f"{NEW_PARTITION}; DROP TABLE @_4"),
 }
 HARMLESS = {
@@ -60,7 +62,9 @@ def step(name, mode, rows=None, table=None):
 
 
 def behind(name):
-    rows = f'from = "stream(by_append.{name})"\nsequence_by = ["_sequence"]\ndelete_when = "_op = \'delete\'"'
+    rows = f"""sql = "SELECT * FROM stream(by_append.{name}) WHERE _op <> 'truncate'"
+               sequence_by = ["_sequence"]
+               delete_when = "_op = 'delete'" """
     return step(name, "merge", rows, "behind")
 
 
@@ -108,6 +112,15 @@ def test_histories_and_tables_of_changes_keep_unread_changes_and_get_only_the_di
     project.run()
     for table in ["by_scd2", "behind"]:
         assert_equal(project, database, "t", table)
+
+
+def test_a_step_behind_a_table_of_changes_gets_the_deletes_that_the_log_lacks(project, database):
+    execute(database, "t", PLAIN)
+    project.job(CONNECTION + source("t") + step("t", "append") + behind("t"))
+    for statements in ["SELECT", DRIFTS["identity_back"][1], "TRUNCATE t; INSERT INTO t VALUES (2, 'x')"]:
+        execute(database, "t", statements)
+        project.run()
+        assert_equal(project, database, "t", "behind")
 
 
 def test_a_table_that_keeps_deleted_rows_stops_with_the_cause(project, database):

@@ -25,6 +25,7 @@ const RANK: &str = "_lake_rank";
 /// A copy among the rows of a step's query. Rows with a lower `_sequence` are changes from the log.
 #[derive(Debug)]
 pub(crate) struct Recopied {
+    cause: String,
     clock: Clock,
     keys: Vec<String>,
     /// Updates come behind a delete of the row that they replace.
@@ -32,9 +33,14 @@ pub(crate) struct Recopied {
 }
 
 impl Recopied {
-    pub(super) fn new(table: &Table, fingerprint: &Fingerprint, clock: Clock) -> Self {
+    pub(super) fn new(table: &Table, fingerprint: &Fingerprint, clock: Clock, cause: &str) -> Self {
         let keys = table.mode.keyed().map_or_else(|| fingerprint.key(), |keyed| keyed.keys.clone());
-        Self { clock, keys, has_old_rows: fingerprint.has_old_rows() }
+        Self { cause: cause.to_owned(), clock, keys, has_old_rows: fingerprint.has_old_rows() }
+    }
+
+    /// A step that fails shows no notes, so its error says why it has read all rows.
+    pub(crate) fn explain(&self, error: EngineError) -> EngineError {
+        error.within(format!("copying its source again, because {}", self.cause))
     }
 
     pub(super) fn changed_at(&self) -> Expr {
@@ -145,7 +151,7 @@ impl Layout {
 
     /// Whether the sides of a [join](Self::join) have different values.
     fn differs(&self, table: &Table, target: &Snapshot) -> Expr {
-        let mut differences = Vec::new();
+        let mut differences: Vec<Expr> = Vec::new();
         for field in &self.fields {
             let name = field.name().to_lowercase();
             let is_audit = table.audit && AUDIT.contains(&name.as_str());
@@ -158,7 +164,11 @@ impl Layout {
             }
             differences.push(binary_expr(ident(field.name()), Operator::IsDistinctFrom, ident(other(field.name()))));
         }
-        differences.into_iter().reduce(Expr::or).unwrap_or_else(|| lit(false))
+        // In pairs: a chain would be as deep as the table is wide.
+        while differences.len() > 1 {
+            differences = differences.chunks(2).filter_map(|pair| pair.iter().cloned().reduce(Expr::or)).collect();
+        }
+        differences.pop().unwrap_or_else(|| lit(false))
     }
 }
 

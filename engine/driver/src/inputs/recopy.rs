@@ -55,7 +55,7 @@ impl Opening<'_> {
             sequence: copied.clock.sequence.max(last.sequence.saturating_add(2)),
             changed_us: copied.clock.changed_us.max(last.changed_us.saturating_add(1)),
         };
-        let recopied = Recopied::new(self.table, &copied.fingerprint, clock);
+        let recopied = Recopied::new(self.table, &copied.fingerprint, clock, &drift.cause);
         let rows = self.session.read_table(copied.rows)?.with_column(change::SEQUENCE, lit(clock.sequence))?;
         let mut rows = rows.with_column(change::CHANGED_AT, recopied.changed_at())?;
         if let Some(staged) = &staged {
@@ -120,7 +120,8 @@ impl Opening<'_> {
             staged => staged?,
         };
         notes.extend(skipped_note(&log));
-        let is_readable = log.drift(are_applied).is_none_or(|drift| drift.kind != DriftKind::Unreadable);
+        // Later steps apply what this one only collects.
+        let is_readable = log.drift(true).is_none_or(|drift| drift.kind != DriftKind::Unreadable);
         let end = Box::pin(log.close()).await;
         Ok(is_readable.then_some((staged, end.clock)))
     }

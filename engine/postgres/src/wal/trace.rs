@@ -36,6 +36,7 @@ enum Description {
     /// Their names, and whether they identify a row.
     Columns(Vec<(String, bool)>),
     Partition(u32),
+    Truncated,
 }
 
 impl Trace {
@@ -55,7 +56,12 @@ impl Trace {
                     self.add(*relation, Description::Partition(partition));
                 }
             }
-            Message::Truncate(_) => self.described = None,
+            Message::Truncate(tables) => {
+                self.described = None;
+                for table in tables {
+                    self.add(*table, Description::Truncated);
+                }
+            }
             Message::Other => {}
         }
     }
@@ -67,13 +73,25 @@ impl Trace {
 
     /// The worst of what was described behind `position` and does not go with the catalogue.
     pub(super) fn drift(&self, catalog: &Catalog, position: u64, are_applied: bool) -> Option<Drift> {
-        self.since(catalog.table, position).find_map(|(description, _)| match description {
-            Description::Columns(columns) => compare(columns, catalog, are_applied),
-            Description::Partition(id) => (catalog.is_partitioned && catalog.member(*id).is_none()).then(|| Drift {
-                cause: "a partition with changes was dropped or detached".to_owned(),
-                kind: DriftKind::Removed,
-            }),
-        })
+        let removed = |cause: &str| Drift { cause: cause.to_owned(), kind: DriftKind::Removed };
+        let mut found: Vec<Drift> = Vec::new();
+        for member in &catalog.members {
+            for (description, _) in self.since(member.id, position) {
+                match description {
+                    Description::Columns(columns) => {
+                        found.extend(without_key(columns, catalog, are_applied));
+                        // A partition has an order of its own.
+                        found.extend(reordered(columns, catalog).filter(|_| member.id == catalog.table));
+                    }
+                    Description::Partition(id) if catalog.is_partitioned && catalog.member(*id).is_none() => {
+                        found.push(removed("a partition with changes was dropped or detached"));
+                    }
+                    Description::Partition(_) => {}
+                    Description::Truncated => found.push(removed("TRUNCATE does not say which rows it has removed")),
+                }
+            }
+        }
+        found.into_iter().max_by_key(|drift| drift.kind)
     }
 
     fn since(&self, table: u32, position: u64) -> impl Iterator<Item = (&Description, u32)> {
@@ -100,17 +118,26 @@ pub(super) fn unknown_label(catalog: &Catalog, changes: &RecordBatch) -> Option<
     })
 }
 
-fn compare(described: &[(String, bool)], catalog: &Catalog, are_applied: bool) -> Option<Drift> {
+fn reordered(described: &[(String, bool)], catalog: &Catalog) -> Option<Drift> {
     let mut last = 0;
-    for (name, is_key) in described {
+    for (name, _) in described {
         let Some(column) = catalog.columns.iter().find(|column| column.name == *name) else { continue };
         if column.number < last {
             return Some(Drift::without_log(format!("column '{name}' or one before it was renamed")));
         }
         last = column.number;
-        if are_applied && !is_key && (catalog.identity.is_full || catalog.identity.key.contains(&column.number)) {
-            return Some(Drift::without_log(format!("changes were logged without '{name}' in the replica identity")));
-        }
     }
     None
+}
+
+/// A table that only collects such changes can take them, but lacks the deletes of some keys.
+fn without_key(described: &[(String, bool)], catalog: &Catalog, are_applied: bool) -> Option<Drift> {
+    let identity = &catalog.identity;
+    let mut needed = catalog
+        .columns
+        .iter()
+        .filter(|column| (are_applied && identity.is_full) || identity.key.contains(&column.number));
+    let column = needed.find(|column| described.iter().any(|(name, is_key)| !is_key && *name == column.name))?;
+    let cause = format!("changes were logged without '{}' in the replica identity", column.name);
+    Some(Drift { cause, kind: if are_applied { DriftKind::Unreadable } else { DriftKind::Removed } })
 }
