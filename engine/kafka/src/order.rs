@@ -71,9 +71,10 @@ impl ChangeOrder {
     /// A lower position alone says nothing: a long transaction has one, and so has a change that is sent again.
     pub(super) fn begins_new_log(&mut self, stamp: &Stamp) -> bool {
         let LogPosition::Wal { lsn, last_commit } = stamp.position else { return false };
-        let is_lower = match (last_commit, self.highest_commit) {
-            (Some(commit), Some(highest)) => commit.max(lsn) < highest,
-            _ => {
+        let is_lower = match self.highest_commit {
+            // Only a new connector knows no commit.
+            Some(highest) => last_commit.unwrap_or(lsn).max(lsn) < highest,
+            None => {
                 let before = self.latest.get(&stamp.key).map(|latest| latest.position);
                 matches!(before, Some(LogPosition::Wal { lsn: earlier, .. }) if lsn < earlier)
                     || lsn < (self.highest_lsn / 2).min(self.highest_lsn - SEGMENT_BYTES)
@@ -84,7 +85,7 @@ impl ChangeOrder {
             *self = Self::default();
         }
         self.prune(stamp.offset);
-        if stamp.key.is_some() && !stamp.is_snapshot {
+        if last_commit.is_none() && stamp.key.is_some() && !stamp.is_snapshot {
             self.latest.insert(stamp.key, *stamp);
         }
         self.newest_us = self.newest_us.max(stamp.changed_us);
