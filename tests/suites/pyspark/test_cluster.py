@@ -200,3 +200,11 @@ def test_namesakes_run_at_once_and_end_by_exit_code_or_kill(connect, cluster, su
     assert cluster.ended(spark.sparkContext.applicationId)["state"] == "KILLED"
     with pytest.raises(Exception, match="killed on request"):
         spark.range(1).collect()
+
+
+def test_workers_follow_the_layout_that_a_writer_asks_for(cluster, connect, folders):
+    spark, table = connect(), folders["shared"] / "layout"
+    orders = read_orders(spark, folders["shared"] / "layout_in")
+    orders.repartition(3).write.save(str(table), "delta", maxRecordsPerFile=10, compression="gzip")
+    assert queries(cluster, spark) == 1 and len(list(table.glob("*.gz.parquet"))) >= 10
+    assert totals(spark, table) == (100, 4950)
