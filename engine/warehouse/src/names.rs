@@ -246,9 +246,18 @@ impl Names {
     async fn behind_view(self: &Arc<Self>, schema: &str, table: &str) -> Result<Option<Rows>> {
         let name = TableName { schema: if schema == PUBLIC { "" } else { schema }.to_owned(), table: table.to_owned() };
         let mut found = Box::pin(self.find_stored(&name)).await?;
-        // It may be a global temporary view. A shared gateway also finds the others by their schema.
-        if found.is_none() && (self.temporary_view(table).as_ref() != Some(&name) || !self.warehouse.is_private()) {
+        let temporary = self.temporary_view(table);
+        // It may be a global temporary view.
+        if found.is_none() && temporary.as_ref() != Some(&name) {
             found = self.find(&name).await?;
+        }
+        // A shared gateway also finds a temporary view in the schema that it was made in.
+        let was_made_there = |own: &TableName| {
+            *own == name || self.own.views.get(own).is_some_and(|own| view::default_schema(own) == schema)
+        };
+        let temporary = temporary.filter(was_made_there).filter(|_| found.is_none() && !self.warehouse.is_private());
+        if let Some(temporary) = temporary {
+            found = self.find(&temporary).await?;
         }
         if found.is_none() {
             self.miss(schema.to_owned(), table.to_owned());

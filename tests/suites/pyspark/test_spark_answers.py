@@ -70,6 +70,12 @@ def test_a_temporary_view_is_in_no_schema(spark):
     assert spark.catalog.dropTempView("own")
 
 
+def test_a_shared_gateway_finds_a_temporary_view_in_its_first_schema_too(shared_spark):
+    for text in ("CREATE TEMP VIEW v AS SELECT 1 AS n", "CREATE DATABASE gold", "USE gold"):
+        shared_spark.sql(text)
+    assert rows(shared_spark, "SELECT a.n, b.n FROM default.v a, v b") == [(1, 1)]
+
+
 def test_a_view_keeps_its_zone_and_has_the_parser_of_its_reader(spark):
     spark.sql("SET TIME ZONE 'Asia/Tokyo'")
     for view in ("VIEW stored", "TEMP VIEW own"):
