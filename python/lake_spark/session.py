@@ -147,7 +147,7 @@ class SparkSession(ConnectSession):
             data = list(data)
         if isinstance(schema, str):
             schema = self._client._analyze(method="ddl_parse", ddl_string=schema).parsed
-        if isinstance(data, pandas.DataFrame) and not self._sends_pandas_by_arrow():
+        if isinstance(data, pandas.DataFrame) and (has_user_type(data) or not self._sends_pandas_by_arrow()):
             schema = schema or [str(name) for name in data.columns]
             data = self._pandas_rows(data, schema)
         if verifySchema and isinstance(data, list) and isinstance(schema, StructType):
@@ -234,3 +234,8 @@ class SQLContext(Substitute):
         if name in ("cacheTable", "uncacheTable", "clearCache", "refreshTable", "registerFunction", "createExternalTable"):
             return getattr(self.sparkSession.catalog, name)
         return super().__getattr__(name)
+
+
+def has_user_type(frame: Any) -> bool:
+    """Arrow cannot infer the type of vectors. Classic Spark then sends rows."""
+    return any(hasattr(value, "__UDT__") for row in frame.head(1).itertuples() for value in row)

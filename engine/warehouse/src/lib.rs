@@ -52,6 +52,7 @@ mod names;
 mod older;
 mod own_reads;
 mod parameters;
+mod partition_order;
 mod parts;
 mod placement;
 mod program;

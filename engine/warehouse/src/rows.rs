@@ -19,6 +19,7 @@ use lake_proto::{ErrorClass, quantity};
 use parking_lot::Mutex;
 
 use super::journal::Watch;
+use super::partition_order::execute_in_order;
 use super::queue::{Place, needs_place};
 use super::remembered::Question;
 use super::session::Session;
@@ -66,7 +67,8 @@ impl Session {
                 let plan = operators::substitute(plan)?;
                 // Joins, aggregations and what is above them are other nodes now, with figures of their own.
                 watch.follow(&plan);
-                execute_stream(plan, self.task_context(context))?
+                let task = self.task_context(context);
+                if self.warehouse.is_private() { execute_in_order(plan, task)? } else { execute_stream(plan, task)? }
             }
         };
         let rows = match (answers, question) {

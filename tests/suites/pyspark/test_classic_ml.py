@@ -66,7 +66,7 @@ def test_vectors_are_vectors_wherever_they_go(spark, capsys):
     rows = spark.createDataFrame(list(enumerate(vectors)), ["id", "v"])
     rows.write.parquet("plain")
     assert [row.v for row in spark.read.parquet("plain").orderBy("id").collect()] == rows.toPandas().v.tolist() == vectors
-    rows.show()
+    spark.createDataFrame(rows.toPandas()).show()
     rows.printSchema()
     printed = capsys.readouterr().out
     assert "[1.0,0.5]|" in printed and "|(2,[1],[1.0E-5])|" in printed and "v: vector (nullable = true)" in printed
@@ -89,6 +89,16 @@ def test_a_pipeline_may_have_two_stages_for_each_of_many_columns(spark):
                    encoder.copy().setInputCol(f"i{at}").setOutputCol(f"h{at}")]
     rows = PipelineModel(stages).transform(spark.range(4)).orderBy("id").collect()
     assert rows == [(1, 1, *[0, Vectors.dense(1)] * 20), (2, 0, *[1, Vectors.dense(0)] * 20)]
+
+
+def test_columns_that_are_collected_apart_have_the_same_order(spark, tmp_path):
+    (tmp_path / "in.csv").write_text("".join(f"{number},{'x' * 30}\n" for number in range(80_000)))
+    rows = spark.read.csv("in.csv", "id int, text string")
+    for frame in (rows, rows.randomSplit([0.8, 0.2])[0]):
+        scored = VectorAssembler(inputCols=["id"], outputCol="v").transform(frame)
+        ids = frame.select("id").toPandas().id
+        for _ in range(2):
+            assert (scored.select(vector_to_array("v")[0].alias("id")).toPandas().id == ids).all()
 
 
 def test_a_validator_chooses_and_is_saved(spark):

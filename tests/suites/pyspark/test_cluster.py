@@ -208,3 +208,17 @@ def test_workers_follow_the_layout_that_a_writer_asks_for(cluster, connect, fold
     orders.repartition(3).write.save(str(table), "delta", maxRecordsPerFile=10, compression="gzip")
     assert queries(cluster, spark) == 1 and len(list(table.glob("*.gz.parquet"))) >= 10
     assert totals(spark, table) == (100, 4950)
+
+
+def test_models_are_fitted_and_asked_on_workers_and_saved_to_s3(connect, cluster, folders, s3):
+    from pyspark.ml import Pipeline, PipelineModel
+    from pyspark.ml.classification import RandomForestClassifier
+    from pyspark.ml.feature import StandardScaler, StringIndexer, VectorAssembler
+
+    spark = connect(**{"fs.s3a.endpoint": f"http://{s3}", "fs.s3a.access.key": "key", "fs.s3a.secret.key": SECRET})
+    orders = read_orders(spark, folders["shared"] / "examples").selectExpr("*", "id % 2 AS odd")
+    stages = [StringIndexer(inputCol="shop", outputCol="label"), VectorAssembler(inputCols=["odd"], outputCol="raw"),
+              StandardScaler(inputCol="raw", outputCol="features"), RandomForestClassifier(numTrees=2, seed=1)]
+    Pipeline(stages=stages).fit(orders).save("s3a://lake/model")
+    assert PipelineModel.load("s3a://lake/model").transform(orders).where("prediction = label").count() == 100
+    assert queries(cluster, spark) >= 6
