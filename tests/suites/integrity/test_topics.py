@@ -117,7 +117,7 @@ def test_a_statement_of_mysql_that_waited_for_its_row_gives_the_current_version(
             project.run()
     # A connector sends changes again after a crash. They are late, and get no new times.
     broker.append(*changes[1:])
-    project.write("job.toml", (project.folder / "job.toml").read_text() + '\nlate = "ignore"')
+    project.write("job.toml", (project.folder / "job.toml").read_text() + '\nlate = "ignore"\nsequence_by = ["_changed_at"]')
     broker.append(update("d", 9, pos=4))
     broker.append(update("other", 3, row=2, pos=5), key=b"2")
     project.run()
