@@ -111,7 +111,8 @@ impl Rewrite<'_> {
             names.filter_map(|name| Some(branch.output(name)?.clone().alias(next(name)))).collect();
         let (sequence, later) = (self.column(change::SEQUENCE), ident(next(change::SEQUENCE)));
         let by: Vec<Expr> = anchors.iter().map(|name| ident(next(name))).collect();
-        let previous = lag(later.clone(), None, None).partition_by(by).order_by(vec![later.clone().sort(true, false)]);
+        let previous =
+            lag(later.clone(), Some(1), None).partition_by(by).order_by(vec![later.clone().sort(true, false)]);
         let changes =
             self.changes(branch, identity)?.select(columns)?.window(vec![previous.build()?.alias(PREVIOUS)])?;
         let mut sides = vec![(rows, sequence.clone().eq(ident(PREVIOUS)))];
