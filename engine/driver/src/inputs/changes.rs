@@ -15,7 +15,7 @@ use lake_engine_tables::write::Staged;
 use lake_job::{OnChange, Pipeline, PostgresSource, Read, Source, SourceInput, Start, Table, TableInput};
 
 use super::streams::Opening;
-use super::usage::{identity, skipped_note};
+use super::usage::identity;
 use super::{Needed, Pinned};
 
 /// What a database keeps for the job is called so.
@@ -137,7 +137,7 @@ impl Opening<'_> {
     /// Gives the step what was `staged` of a log that was read to its end.
     async fn go_on(&self, logged: Box<Logged>, staged: Option<Staged>, slot: &str, pinned: &mut Pinned) -> Opened {
         let Logged { schema, log, stored, fingerprint, drift, warning } = *logged;
-        let skipped = skipped_note(&log);
+        let lacking = log.notes();
         let end = match self.logs {
             Some(kept) => Box::pin(log.keep(kept)).await,
             None => Box::pin(log.close()).await,
@@ -158,7 +158,7 @@ impl Opening<'_> {
         pinned.staged.extend(staged);
         let passed =
             drift.map(|drift| format!("{}, and table {} gets no changes for that", drift.cause, self.table.name));
-        let shown = Shown { notes: warning.into_iter().chain(passed).chain(skipped).collect(), ..Shown::default() };
+        let shown = Shown { notes: warning.into_iter().chain(passed).chain(lacking).collect(), ..Shown::default() };
         Opened { shown, ..opened(rows, position) }
     }
 

@@ -16,7 +16,7 @@ use lake_proto::ErrorClass;
 use super::Pinned;
 use super::reconcile::Recopied;
 use super::streams::Opening;
-use super::usage::{identity, skipped_note};
+use super::usage::identity;
 use crate::retract::applies_deletes;
 use crate::run::transaction;
 
@@ -119,7 +119,7 @@ impl Opening<'_> {
             Err(error) if wal::NOT_APPLIED.contains(&error.code()) => return Ok(None),
             staged => staged?,
         };
-        notes.extend(skipped_note(&log));
+        notes.extend(log.notes());
         // Later steps apply what this one only collects.
         let is_readable = log.drift(true).is_none_or(|drift| drift.kind != DriftKind::Unreadable);
         let end = Box::pin(log.close()).await;

@@ -66,17 +66,6 @@ pub(super) fn identity(fingerprint: &Fingerprint) -> Identity {
     Identity { columns: fingerprint.key(), is_full: fingerprint.has_old_rows() }
 }
 
-/// Says that a history lacks versions.
-pub(super) fn skipped_note(log: &wal::Log) -> Option<String> {
-    (log.skipped() > 0).then(|| {
-        format!(
-            "the history gets no version for {} of the updates, because nothing has the large values of their time any more: \
-             REPLICA IDENTITY FULL puts these into the log",
-            log.skipped()
-        )
-    })
-}
-
 impl Opening<'_> {
     /// Stages what the log says up to its end; `None` when that is nothing. `is_partial`: the table may have missed changes.
     pub(super) async fn logged(

@@ -48,7 +48,9 @@ pub(super) struct Completion {
     touched: BTreeMap<Key, LastChange>,
     transactions: BTreeSet<u32>,
     /// Changes that were left out because nothing has their large values.
-    pub(super) skipped: usize,
+    skipped: usize,
+    /// A row was stated again that the job's own order may rank below the delete of another row.
+    is_contested: bool,
 }
 
 /// The followed table in a session.
@@ -88,6 +90,25 @@ impl Completion {
         self.chains.lookup(changes)
     }
 
+    pub(super) fn notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        if self.skipped > 0 {
+            notes.push(format!(
+                "the history gets no version for {} of the updates, because nothing has the large values of their time any \
+                 more: REPLICA IDENTITY FULL puts these into the log",
+                self.skipped
+            ));
+        }
+        if self.is_contested {
+            notes.push(format!(
+                "a deleted row shares ({}) with rows that stay, and the table loses that key if sequence_by puts them before \
+                 it: check with --verify, or use 'keys' that are unique",
+                self.requirements.keys.join(", ")
+            ));
+        }
+        notes
+    }
+
     pub(super) fn take_earlier(&self, changes: &mut Changes, found: &RecordBatch) {
         self.chains.take_earlier(changes, found);
     }
@@ -116,6 +137,7 @@ impl Completion {
             }
         }
         let found = live.rows(&changes.table, &keys, &probes, std::mem::take(&mut self.transactions)).await?;
+        self.is_contested |= self.requirements.is_ordered && !found.is_empty();
         changes.restate(found.into_iter().filter_map(|found| Some((*times.get(found.number)?, found.row))).collect());
         Ok(())
     }

@@ -228,9 +228,9 @@ impl Log {
         Ok(Some(rows))
     }
 
-    /// How many updates were left out, because nothing has their large values.
-    pub fn skipped(&self) -> usize {
-        self.completion.skipped
+    /// What the changes that were read may lack, for people.
+    pub fn notes(&self) -> Vec<String> {
+        self.completion.notes()
     }
 
     /// Whether an update was read.
