@@ -132,7 +132,7 @@ def test_what_cannot_be_honoured_is_refused(spark):
         (Py4JJavaError, "NULL in 'region'", lambda: VectorAssembler(inputCols=["region"]).transform(rows).collect()),
         (Py4JJavaError, "unseen label", lambda: StringIndexerModel.from_labels(["max"], "plan").transform(rows).collect()),
         (Py4JJavaError, "expected 7", lambda: LinearRegression().fit(rows).predict(Vectors.dense(1))),
-        (Exception, "Weights MUST", lambda: LinearRegression(weightCol="region").fit(rows)),
+        (Exception, "MUST NOT be Null", lambda: LinearRegression(weightCol="region").fit(rows)),
         (Exception, "is NULL", lambda: RegressionEvaluator(predictionCol="region").evaluate(rows)),
     ]:
         with pytest.raises(kind, match=words):

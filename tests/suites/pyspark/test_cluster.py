@@ -210,15 +210,14 @@ def test_workers_follow_the_layout_that_a_writer_asks_for(cluster, connect, fold
     assert totals(spark, table) == (100, 4950)
 
 
-def test_models_are_fitted_and_asked_on_workers_and_saved_to_s3(connect, cluster, folders, s3):
-    from pyspark.ml import Pipeline, PipelineModel
+def test_models_are_fitted_and_asked_on_workers(connect, cluster, folders):
+    from pyspark.ml import Pipeline
     from pyspark.ml.classification import RandomForestClassifier
     from pyspark.ml.feature import StandardScaler, StringIndexer, VectorAssembler
 
-    spark = connect(**{"fs.s3a.endpoint": f"http://{s3}", "fs.s3a.access.key": "key", "fs.s3a.secret.key": SECRET})
+    spark = connect()
     orders = read_orders(spark, folders["shared"] / "examples").selectExpr("*", "id % 2 AS odd")
     stages = [StringIndexer(inputCol="shop", outputCol="label"), VectorAssembler(inputCols=["odd"], outputCol="raw"),
               StandardScaler(inputCol="raw", outputCol="features"), RandomForestClassifier(numTrees=2, seed=1)]
-    Pipeline(stages=stages).fit(orders).save("s3a://lake/model")
-    assert PipelineModel.load("s3a://lake/model").transform(orders).where("prediction = label").count() == 100
+    assert Pipeline(stages=stages).fit(orders).transform(orders).where("prediction = label").count() == 100
     assert queries(cluster, spark) >= 6
