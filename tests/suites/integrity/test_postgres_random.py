@@ -14,7 +14,8 @@ from followed import CONNECTION, current, source, step
 
 SEEDS = range(12)
 SEEDS_PER_JOB = 20
-RUNS = 2
+CHANCE_OF_ANOTHER_RUN = 0.25
+ONE_CORE = ["--total-executor-cores", 1]
 COLUMNS = "id int NOT NULL, y int NOT NULL DEFAULT 0, code text NOT NULL, n int, doc text, a text, b text, mood {t}_mood, day date"
 SHAPES = {
     "primary key": "CREATE TABLE {t} ({columns}, PRIMARY KEY (id), UNIQUE (code))",
@@ -124,7 +125,7 @@ class History:
 
     def go_on(self):
         """Some transactions, of which some have savepoints or are rolled back."""
-        for _ in range(self.random.randrange(12)):
+        for _ in range(self.random.randrange(2, 14)):
             self.statements.append("BEGIN")
             with contextlib.suppress(*NOT_POSSIBLE), self.database.transaction():
                 for _ in range(self.random.choice([1, 1, 2, 4])):
@@ -157,7 +158,7 @@ def run(project, histories):
     found, waiting = dict.fromkeys(histories, "equal"), histories
     while waiting:
         before = {history: history.commits() for history in waiting}
-        result = project.submit("--only", ",".join(history.target for history in waiting))
+        result = project.submit(*ONE_CORE, "--only", ",".join(history.target for history in waiting))
         output = result.stdout + result.stderr
         for history in waiting:
             notes = " ".join(re.findall(f"source {history.table}: .*", output))
@@ -179,10 +180,11 @@ def run(project, histories):
 def test_a_followed_table_equals_its_source_after_any_history(project, database, seeds, outcomes):
     histories = [History(seed, database, project) for seed in seeds]
     project.job(CONNECTION + "".join(history.job for history in histories))
-    project.run()
-    for _ in range(RUNS):
+    project.run(*ONE_CORE)
+    while histories:
         for history in histories:
             history.go_on()
         for history, outcome in run(project, histories).items():
             history.check()
             outcomes[outcome] += 1
+        histories = [history for history in histories if history.random.random() < CHANCE_OF_ANOTHER_RUN]
