@@ -16,6 +16,7 @@ schema = { day = "int", device = "string", clicks = "int", at = "%s" }
 
 
 def table(name, mode, more=""):
+    more += 'late = "fail"' if mode == "scd2" else ""
     return f'[[table]]\nname = "{name}"\nfrom = "s"\nmode = "{mode}"\nkeys = ["day", "device"]\nsequence_by = "at"\n{more}\n'
 
 
