@@ -24,7 +24,7 @@ use lake_engine_operators::python::{Called, PythonMapExec, Task};
 use lake_engine_postgres::PostgresScanExec;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 10;
+pub const VERSION: u32 = 11;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 
