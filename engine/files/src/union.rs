@@ -147,8 +147,8 @@ pub(super) fn widened(a: &DataType, b: &DataType) -> Option<DataType> {
             Some(List(Arc::new(Field::new(a.name(), item, true))))
         }
         (Struct(a), Struct(b)) => members(a, b, &widened).map(Struct),
-        // Of structs it does not compare the names.
-        (a, b) if a.equals_datatype(b) => Some(a.clone()),
+        // Inside maps, structs with other names would be cast by position.
+        (a, b) if a.equals_datatype(b) => have_same_names(a, b).then(|| a.clone()),
         (Null, other) | (other, Null) => Some(other.clone()),
         (a, b) if a.is_signed_integer() && b.is_signed_integer() => {
             Some(if a.primitive_width() >= b.primitive_width() { a.clone() } else { b.clone() })
@@ -167,6 +167,28 @@ pub(super) fn widened(a: &DataType, b: &DataType) -> Option<DataType> {
             let fits = precision <= i16::from(DECIMAL128_MAX_PRECISION);
             fits.then_some(Decimal128(u8::try_from(precision).ok()?, i8::try_from(scale).ok()?))
         }
+    }
+}
+
+/// Whether the structs in two types of one layout have the same names, in any order. Writers name the parts of lists and maps freely.
+fn have_same_names(a: &DataType, b: &DataType) -> bool {
+    use DataType::{FixedSizeList, LargeList, List, Map, Struct};
+    match (a, b) {
+        (List(a), List(b)) | (LargeList(a), LargeList(b)) | (FixedSizeList(a, _), FixedSizeList(b, _)) => {
+            have_same_names(a.data_type(), b.data_type())
+        }
+        (Map(a, _), Map(b, _)) => {
+            let (Struct(a), Struct(b)) = (a.data_type(), b.data_type()) else { return true };
+            a.iter().zip(b.iter()).all(|(a, b)| have_same_names(a.data_type(), b.data_type()))
+        }
+        (Struct(a), Struct(b)) => {
+            let in_order = a.iter().zip(b.iter()).all(|(a, b)| a.name().eq_ignore_ascii_case(b.name()));
+            a.iter().enumerate().all(|(at, field)| {
+                let other = if in_order { b.get(at) } else { b.iter().find(|other| other.name() == field.name()) };
+                other.is_some_and(|other| have_same_names(field.data_type(), other.data_type()))
+            })
+        }
+        _ => true,
     }
 }
 

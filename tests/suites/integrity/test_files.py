@@ -112,6 +112,22 @@ def test_lists_of_objects_evolve(project):
         assert project.rows(f"copy.{name}", "id, v") == project.rows(f"t.{name}", "id, v") == list(enumerate(values[2]))
 
 
+def test_structs_in_maps_go_by_name_or_are_refused(project):
+    def write(number, **value):
+        kind = pyarrow.map_(pyarrow.string(), pyarrow.scalar(value).type)
+        return project.write(f"a/{number}.parquet", parquet(id=[number], m=pyarrow.array([[("k", value)]], kind)))
+
+    # deltalake cannot read older files whose maps lack a field, so it reads a copy.
+    project.job(step("a", "parquet") + '[[table]]\nname = "copy.a"\nfrom = "t.a"\nmode = "overwrite"\nevolve = "overwrite"')
+    first = write(1, net=1)
+    project.run()
+    write(2, gross=2)
+    project.fails("schema-conflict")
+    first.unlink()
+    project.run()
+    assert project.rows("copy.a") == [(1, [("k", {"net": 1, "gross": None})]), (2, [("k", {"net": None, "gross": 2})])]
+
+
 def test_a_file_may_come_again_only_with_the_same_bytes(project):
     project.job(step("a"))
     path = project.write("a/1.csv", "id\n1\n")
