@@ -69,7 +69,9 @@ pub(crate) fn is_too_long(text: &str) -> bool {
         return false;
     }
     if let Some(number) = values::integer(text) {
-        return is_long_integer(number);
+        // JavaScript and Go write doubles below 1e21 without a point or an exponent.
+        let is_double = |double: f64| double.to_string() == text || format!("{double:.0}") == text;
+        return is_long_integer(number) && !values::double(text).is_some_and(is_double);
     }
     let digits = text.trim_matches(['-', '+', '0', '.']);
     digits.len() > DOUBLE_DIGITS + 2
