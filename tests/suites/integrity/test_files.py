@@ -99,6 +99,7 @@ def test_lists_of_objects_evolve(project):
         "grows": ([{"a": 1}], [{"b": [{"c": 3}], "a": 2}], [[{"a": 1, "b": None}], [{"a": 2, "b": [{"c": 3}]}]]),
         "other": ([{"net": 1}], [{"gross": 2}], [[{"net": 1, "gross": None}], [{"net": None, "gross": 2}]]),
         "empty": ([], [{"a": 1}], [[], ['{"a":1}']]),
+        "hollow": ([{"a": 1}], [{}], [[{"a": 1}], [{"a": None}]]),
         "within": ({"a": None, "b": 1}, {"a": 7}, [{"a": None, "b": 1}, {"a": "7", "b": None}]),
     }
     copy = '[[table]]\nname = "copy.{0}"\nfrom = "t.{0}"\nmode = "overwrite"\nevolve = "overwrite"\n'

@@ -58,6 +58,18 @@ impl Shape {
         }
     }
 
+    /// Makes an object without members say nothing where `earlier` files had a struct. It would be text otherwise.
+    fn forget_empty_objects(&mut self, earlier: &DataType) {
+        if matches!((&*self, earlier), (Self::Struct(members), DataType::Struct(_)) if members.is_empty()) {
+            *self = Self::Null;
+        }
+        match (self, earlier) {
+            (Self::Struct(members), DataType::Struct(known)) => forget_empty_members(members, known),
+            (Self::List(item), DataType::List(known)) => item.forget_empty_objects(known.data_type()),
+            _ => {}
+        }
+    }
+
     /// What both are; values that have nothing in common are text.
     fn merge(self, other: Self) -> Self {
         match (self, other) {
@@ -161,6 +173,14 @@ fn merge_all(known: &mut Members, new: Members) {
     }
 }
 
+fn forget_empty_members(members: &mut Members, earlier: &Fields) {
+    for field in earlier {
+        if let Some(shape) = members.get_mut(field.name().as_str()) {
+            shape.forget_empty_objects(field.data_type());
+        }
+    }
+}
+
 fn rounded_members<'a>(members: &'a Members, earlier: &Fields) -> Vec<&'a String> {
     let rounded =
         members.iter().filter(|(name, shape)| shape.is_rounded(earlier.find(name).map(|(_, field)| field.data_type())));
@@ -223,6 +243,11 @@ impl Inference {
             format!("a double rounds numbers such as {number}: declare their column as decimal or string")
         });
         whole.chain(fractions).collect()
+    }
+
+    /// Leaves the type of `{}` to the structs among the columns of `earlier` files.
+    pub(super) fn forget_empty_objects(&mut self, earlier: &Fields) {
+        forget_empty_members(&mut self.members, earlier);
     }
 
     pub(super) fn has_member(&self, name: &str) -> bool {

@@ -62,7 +62,8 @@ pub(super) async fn columns(listing: &Listing, spec: &mut ScanSpec, declared: Op
         spec.notes.push(note.to_owned());
         (SAMPLED_FILES, SAMPLE_BYTES)
     };
-    let found = looked_into(listing, most, limit, encoding).await?;
+    let mut found = looked_into(listing, most, limit, encoding).await?;
+    found.forget_empty_objects(&spec.memory.columns);
     if let Some(rows) = found.wrapped_rows() {
         spec.notes.push(format!(
             "there is one record, whose column '{rows}' is a list of objects: SELECT inline({rows}) makes rows of them in \
