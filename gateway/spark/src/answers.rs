@@ -293,7 +293,7 @@ pub(super) async fn lend(client: &Client, lendable: Vec<(String, Lendable)>) -> 
             Lendable::Files(reading) => Box::pin(reading.table(client)).await?,
             Lendable::Database(database) => {
                 let allowed = database.allowed_hosts(&client.files);
-                Arc::new(database.open(&allowed).await?)
+                Arc::new(database.for_gateway(&client.files).open(&allowed).await?)
             }
             Lendable::Function(function) => {
                 lent.push(Box::pin(python::called(client, &name, &function)).await?);

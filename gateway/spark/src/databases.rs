@@ -31,6 +31,8 @@ const NAME: &str = "jdbc";
 #[derive(Debug, Clone)]
 pub(super) struct Database {
     connection: Connection,
+    /// With the parameters of the URL as they are written.
+    undecoded: Connection,
     source: PostgresSource,
 }
 
@@ -70,12 +72,21 @@ impl Database {
     /// # Errors
     /// `invalid-job` (code `spark-unsupported`) for other databases and options that are not supported.
     pub(super) fn of(asked: &DataSource) -> Result<Self, Fault> {
-        let (connection, options) = Options::parse(Direction::Read, asked.options.iter())?;
+        let (connection, options) = Options::parse(Direction::Read, asked.options.iter(), decode)?;
+        let (undecoded, _) = Options::parse(Direction::Read, asked.options.iter(), str::to_owned)?;
         let relation = relation(options.table, options.query, &asked.predicates)?;
         let partitions = options.partitions.filter(|_| options.partition_by.is_some()).unwrap_or(1).max(1);
         let partition_by = options.partition_by;
         let source = PostgresSource { connection: NAME.to_owned(), relation, partition_by, partitions, changes: None };
-        Ok(Self { connection, source })
+        Ok(Self { connection, undecoded, source })
+    }
+
+    /// A shared gateway takes the account in a URL as it is written, because its programs have passwords with a raw `+` or `%`.
+    pub(super) fn for_gateway(mut self, files: &Files) -> Self {
+        if !files.is_private() {
+            self.connection = self.undecoded.clone();
+        }
+        self
     }
 
     /// The servers that the program may use: on a private gateway, those that it names.
@@ -118,6 +129,7 @@ impl Options {
     fn parse<'a>(
         direction: Direction,
         given: impl Iterator<Item = (&'a String, &'a String)> + Clone,
+        decode: fn(&str) -> String,
     ) -> Result<(Connection, Self), Fault> {
         let url = given.clone().find(|(name, _)| name.eq_ignore_ascii_case("url")).map_or("", |(_, url)| url.as_str());
         refuse_other_databases(url)?;
@@ -140,8 +152,7 @@ impl Options {
         }
         for parameter in parameters.split('&').filter(|parameter| !parameter.is_empty()) {
             let (key, value) = parameter.split_once('=').unwrap_or((parameter, "true"));
-            // As PostgreSQL's driver decodes it.
-            options.set(direction, key, &percent_decode_str(&value.replace('+', " ")).decode_utf8_lossy())?;
+            options.set(direction, key, &decode(value))?;
         }
         let ssl = options.ssl.take().map(|mode| format!("?sslmode={}", encoded(&mode))).unwrap_or_default();
         let url = format!("postgres://{}@{}/{database}{ssl}", encoded(&options.user), hosts.join(","));
@@ -204,6 +215,11 @@ fn with_port(host: &str) -> String {
     // The address in [::1] has colons of its own.
     let has_port = host.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
     if has_port { host.to_owned() } else { format!("{host}:{PORT}") }
+}
+
+/// Decodes a parameter of a URL as PostgreSQL's driver does.
+fn decode(value: &str) -> String {
+    percent_decode_str(&value.replace('+', " ")).decode_utf8_lossy().into_owned()
 }
 
 /// A text as it stands in a URL.

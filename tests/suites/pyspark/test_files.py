@@ -6,6 +6,7 @@ import tempfile
 
 import processes
 import pytest
+from conftest import PROGRAMS
 from file_cases import ANSWERS, CASES, answer, put
 from pyspark.errors import AnalysisException
 from pyspark.sql import functions as F
@@ -129,6 +130,22 @@ def test_a_shared_gateway_accepts_what_it_did_and_keeps_its_limits(shared_spark,
         frame.write.csv(str(outside), "overwrite")
     with pytest.raises(Exception, match="shared gateway"):
         frame.write.jdbc(f"jdbc:postgresql://127.0.0.1:{processes.free_port()}/d", "t")
+
+
+def test_a_shared_gateway_takes_the_account_in_a_jdbc_url_as_written(tmp_path, shared_warehouse):
+    from pyspark.sql.connect.session import SparkSession
+
+    with tempfile.TemporaryDirectory() as folder, processes.Postgres(pathlib.Path(folder) / "server") as server:
+        server.sql('CREATE USER "a+b%41"')
+        host = f"127.0.0.1:{server.port}"
+        gateway = processes.Gateway(tmp_path, shared_warehouse, "--allow-databases", host, programs=PROGRAMS)
+        try:
+            session = SparkSession.builder.remote(f"sc://{gateway.ports['connect']}").create()
+            found = rows(session.read.jdbc(f"jdbc:postgresql://{host}/postgres?user=a+b%41", "(SELECT current_user::text AS name) t"))
+            session.stop()
+        finally:
+            gateway.kill()
+    assert found == [("a+b%41",)]
 
 
 def test_jdbc_writes_are_whole_or_nothing(spark):

@@ -24,7 +24,7 @@ impl DatabaseWrite {
     /// # Errors
     /// `invalid-job` (code `spark-unsupported`) for other databases, and for options that are not supported.
     pub(crate) fn new(asked: &WriteOperation) -> Result<Self, Fault> {
-        let (connection, options) = Options::parse(Direction::Write, asked.options.iter())?;
+        let (connection, options) = Options::parse(Direction::Write, asked.options.iter(), super::decode)?;
         let (schema, table) = match words(options.table.as_deref().unwrap_or_default()).as_slice() {
             [table] => (None, identifier(table)),
             [schema, dot, table] if dot.is(".") => (Some(identifier(schema)), identifier(table)),
