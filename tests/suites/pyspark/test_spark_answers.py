@@ -28,6 +28,18 @@ def test_structs_are_cast_and_compared_by_position(spark, ansi):
                        "s = named_struct('b', 2, 'a', 1), s IN (struct(1, 2)) FROM v") == [([(1, 2)], {1: (1, 2)}, False, True)]
 
 
+def test_a_union_pairs_fields_by_position_unless_it_goes_by_name(spark):
+    first, second = "SELECT named_struct('a', id, 'b', 1L) AS s FROM range(1)", "SELECT named_struct('b', 2L, 'a', 3L) AS s"
+    left, right = spark.sql(first), spark.sql(second)
+
+    def pairs(frame):
+        return sorted((row.s.a, row.s.b) for row in frame.collect())
+
+    assert pairs(left.unionByName(right)) == pairs(spark.sql(f"{first} UNION ALL BY NAME {second}")) == [(0, 1), (3, 2)]
+    assert pairs(left.union(right)) == pairs(spark.sql(f"{first} UNION {second}")) == [(0, 1), (2, 3)]
+    assert pairs(left.unionByName(right).union(right).where("s.a > 0")) == [(2, 3), (3, 2)]
+
+
 def test_a_decimal_sum_does_not_wrap_around(spark):
     # Four of them are a little more than 2 ** 128.
     spark.sql(f"CREATE TEMP VIEW v AS SELECT id, CAST(concat('9{'0' * 36}', id % 4) AS DECIMAL(38, 0)) AS x FROM range(2000)")

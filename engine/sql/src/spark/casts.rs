@@ -25,7 +25,7 @@ use lake_engine_optimizer::comparisons::compares;
 use super::expressions;
 use super::known::Known;
 
-const BY_POSITION: &str = "fields_by_position";
+pub(super) const BY_POSITION: &str = "fields_by_position";
 const BY_NAME: &str = "fields_by_name";
 
 /// CASE and functions that choose one of several values or compare them, by their names in plans.

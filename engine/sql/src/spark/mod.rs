@@ -58,6 +58,7 @@ mod text_totals;
 mod time_windows;
 mod totals;
 mod types;
+mod union_fields;
 mod unions;
 mod using_joins;
 mod views;
@@ -252,8 +253,10 @@ async fn planned_as_written(state: &SessionState, mut query: Box<Query>, joins: 
                 }
             }
             // With the types of the table that is made of them.
-            Ok(planned) if mode == EvalMode::Ansi => return unions::typed(planned, mode),
-            Ok(planned) => return legacy::rewrite_plan(unions::typed(planned, mode)?),
+            Ok(planned) => {
+                let planned = unions::typed(union_fields::UnionTree::new(&query.body).rename_fields(planned)?, mode)?;
+                return if mode == EvalMode::Ansi { Ok(planned) } else { legacy::rewrite_plan(planned) };
+            }
         }
     }
 }

@@ -17,6 +17,7 @@ use lake_engine_functions::common_type;
 use lake_engine_functions::legacy::promoted_type;
 
 use super::pivots::query;
+use super::union_fields::UnionTree;
 
 /// Writes the UNIONs that a query names as subqueries, which are planned here.
 ///
@@ -55,16 +56,17 @@ impl RelationPlanner for Unions {
         mut relation: TableFactor,
         context: &mut dyn RelationPlannerContext,
     ) -> Result<RelationPlanning> {
-        if !matches!(&relation, TableFactor::Derived { subquery, .. } if is_union(subquery)) {
-            return Ok(RelationPlanning::Original(Box::new(relation)));
-        }
+        let tree = match &relation {
+            TableFactor::Derived { subquery, .. } if is_union(subquery) => UnionTree::new(&subquery.body),
+            _ => return Ok(RelationPlanning::Original(Box::new(relation))),
+        };
         if let TableFactor::Derived { subquery, .. } = &mut relation {
             // In parentheses it is left to DataFusion.
             let mut inner = lake_job::spark_query("SELECT 1")?;
             std::mem::swap(&mut inner.body, &mut subquery.body);
             *subquery.body = SetExpr::Query(inner);
         }
-        let plan = typed(context.plan(relation)?, self.0)?;
+        let plan = typed(tree.rename_fields(context.plan(relation)?)?, self.0)?;
         Ok(RelationPlanning::Planned(Box::new(PlannedRelation::new(plan, None))))
     }
 }
