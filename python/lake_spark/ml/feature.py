@@ -86,6 +86,7 @@ class StringIndexerModel(Fitted):
             index = engine.number("index", strings, column=name, labels={label: at for at, label in enumerate(labels)},
                                   unseen=None if invalid == "error" else len(labels))
             outputs[output] = (index, {"type": "nominal", "name": output, "vals": labels + ["__unknown"] * (invalid == "keep")})
+            columns.indexed_names.add(output)
             known.append(index < len(labels))
         if not outputs:
             return frame

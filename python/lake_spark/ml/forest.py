@@ -23,6 +23,8 @@ from lake_spark.ml.params import Params, require
 MAX_BINS, MAX_CLASSES = 65_535, 255
 WITHOUT_ATTRIBUTES = ("the vectors have no metadata, so the forest takes all features as numbers: if some are categories, apply "
                       "StringIndexer and VectorAssembler after SQL, toDF(), checkpoints and Parquet files, which drop it")
+LOST_CATEGORIES = ("column {} has lost the metadata of its StringIndexer, so the forest takes its categories as numbers: apply the "
+                   "indexer after SQL, selectExpr(), toDF(), checkpoints and Parquet files")
 NODE = {"id": "integer", "prediction": "double", "impurity": "double", "impurityStats": ["double"], "rawCount": "long", "gain": "double",
         "leftChild": "integer", "rightChild": "integer",
         "split": {"featureIndex": "integer", "leftCategoriesOrThreshold": ["double"], "numCategories": "integer"}}
@@ -46,6 +48,9 @@ class ForestModel(Fitted):
             raise unsupported(f"a forest with {bins} bins and {classes} classes", f"use at most {MAX_BINS} and {MAX_CLASSES}")
         if not columns.find(frame, params["featuresCol"], columns.VECTOR).attribute:
             warnings.warn(WITHOUT_ATTRIBUTES, stacklevel=4)
+        for feature in training.features:
+            if feature.get("name") in columns.indexed_names and feature["type"] == "numeric":
+                warnings.warn(LOST_CATEGORIES.format(feature["name"]), stacklevel=4)
         counts = enumerate(map(columns.category_count, training.features))
         categories = {index: values for index, values in counts if values and values > 1}
         for index, values in categories.items():

@@ -137,3 +137,11 @@ def test_what_cannot_be_honoured_is_refused(spark):
     ]:
         with pytest.raises(kind, match=words):
             call()
+
+
+def test_a_forest_warns_of_an_index_that_has_lost_its_categories(spark):
+    rows = spark.sql("SELECT string(id % 3) AS shade, double(id % 2) AS label FROM range(12)")
+    StringIndexer(inputCol="shade", outputCol="shade_index").fit(rows).transform(rows).createTempView("indexed")
+    vectors = VectorAssembler(inputCols=["shade_index"], outputCol="features").transform(spark.sql("SELECT * FROM indexed"))
+    with pytest.warns(UserWarning, match="shade_index has lost"):
+        RandomForestClassifier(numTrees=1).fit(vectors)
