@@ -18,7 +18,7 @@ __all__ = ["activate"]
 
 # Modules of other packages, and the module of ours whose `install()` adapts each after it was imported.
 ADAPTERS = {"pyspark": "lake_spark.requirements", "py4j": "lake_spark.py4j_names", "delta.tables": "lake_spark.delta_table",
-            "pyspark.ml": "lake_spark.ml.adapter", "pyspark.mllib": "lake_spark.ml.mllib"}
+            "pyspark.ml": "lake_spark.ml.adapter", "pyspark.mllib": "lake_spark.ml.mllib", "pyspark.testing": "lake_spark.testing"}
 INSTALL_PYSPARK = f"{sys.executable} -m pip install 'pyspark[connect]>=3.5'"
 
 

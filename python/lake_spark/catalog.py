@@ -11,3 +11,7 @@ class Catalog(catalog.Catalog):
         # The data frame of Connect would create the table again at each action.
         super().createTable(tableName, *arguments, **options)
         return self._sparkSession.table(tableName)
+
+    def dropTempView(self, viewName: str) -> bool:
+        with self._sparkSession._views.removing(viewName):
+            return super().dropTempView(viewName)

@@ -2,15 +2,19 @@
 from __future__ import annotations
 
 import atexit
+import functools
 import os
+import pickle
 import sys
 from collections.abc import Callable
 from typing import Any
 
 import pyspark
 from pyspark import cloudpickle
+from pyspark.serializers import CloudPickleSerializer
 from pyspark.sql.connect import functions
 from pyspark.sql.connect.dataframe import DataFrame
+from pyspark.sql.connect.udf import UserDefinedFunction
 
 from lake_spark import context, spark_files
 from lake_spark.jvm import JavaDataFrame
@@ -29,6 +33,7 @@ def install() -> None:
     publish_classes()
     extend_data_frames()
     check_column_names(DataFrame)
+    pickle_at_first_use(UserDefinedFunction)
     if pyspark.__version__.startswith("3."):
         from lake_spark import spark3
         spark3.install()
@@ -65,6 +70,10 @@ def extend_data_frames() -> None:
     add_attribute("_jdf", JavaDataFrame)
     add_attribute("foreach", lambda frame: frame.rdd.foreach)
     add_attribute("foreachPartition", lambda frame: frame.rdd.foreachPartition)
+    add_attribute("createTempView", lambda frame: lambda name: frame._session._views.create(name, frame._plan, replace=False))
+    add_attribute("createOrReplaceTempView", lambda frame: lambda name: frame._session._views.create(name, frame._plan, replace=True))
+    persist = DataFrame.persist
+    add_attribute("persist", lambda frame: functools.partial(frame._session._views.persist, frame, persist))
     add_attribute("toJSON", lambda frame: lambda use_unicode=True: to_json(frame) if use_unicode else to_json(frame).map(str.encode))
 
 
@@ -82,6 +91,31 @@ def check_column_names(frame_class: Any) -> None:
         return original(frame, item)
 
     frame_class.__getitem__ = get_item
+
+
+def pickle_at_first_use(udf_class: Any) -> None:
+    """Connect pickles a UDF at each action, so those that a loop has made would all see the last value of its variable."""
+    original = udf_class._build_common_inline_user_defined_function
+
+    def build(udf: Any, *columns: Any, **named_columns: Any) -> Any:
+        call = original(udf, *columns, **named_columns)
+        if isinstance(SparkSession.getActiveSession() or SparkSession._instantiatedSession, SparkSession):
+            if "_pickled" not in vars(udf):
+                udf._pickled = Pickled(udf.func)
+            call._function._func = udf._pickled
+        return call
+
+    udf_class._build_common_inline_user_defined_function = build
+
+
+class Pickled:
+    """Unpickles as the value that it was made with."""
+
+    def __init__(self, value: object) -> None:
+        self.data = CloudPickleSerializer().dumps(value)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return pickle.loads, (self.data,)
 
 
 def add_attribute(name: str, compute: Callable[[Any], Any]) -> None:

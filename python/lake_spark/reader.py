@@ -22,6 +22,8 @@ class DataFrameReader(readwriter.DataFrameReader):
             plan._paths = plan._paths and [absolute_path(path) for path in plan._paths]
             plan._options = {key: absolute_path(value) if key.lower() in ("path", "basepath") else value
                              for key, value in (plan._options or {}).items()}
+        elif isinstance(plan, plans.Read):
+            plan = self._client._views.bind(plan)
         frame = super()._df(plan)
         _ = frame.schema
         return frame

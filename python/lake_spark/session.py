@@ -22,6 +22,7 @@ from lake_spark.jvm import JavaSparkSession
 from lake_spark.rdd import RDD
 from lake_spark.reader import DataFrameReader
 from lake_spark.settings import launch_settings
+from lake_spark.views import Views
 
 ARROW_SETTINGS = ("spark.sql.execution.arrow.pyspark.enabled", "spark.sql.execution.arrow.enabled")
 # A later builder cannot change these, as in Spark.
@@ -79,6 +80,7 @@ class SparkSession(ConnectSession):
     _activeSession: Any = classproperty(lambda _: ConnectSession.getActiveSession())
     _client: Client
     _sc: SparkContext
+    _views: Views
 
     def __new__(cls, sparkContext: SparkContext, jsparkSession: None = None, options: dict[str, Any] | None = None) -> Any:
         return cls._getActiveSessionOrCreate(**(options or {}))
@@ -95,6 +97,7 @@ class SparkSession(ConnectSession):
         session = object.__new__(cls)
         session._sc, session._client = context, context._connect()
         session._session_id = session._client._session_id
+        session._views = Views(session._client)
         return session
 
     def _apply(self, settings: dict[str, str]) -> None:
@@ -134,6 +137,12 @@ class SparkSession(ConnectSession):
     @property
     def _jsparkSession(self) -> JavaSparkSession:
         return JavaSparkSession(self)
+
+    def sql(self, sqlQuery: str, args: Any = None, **kwargs: Any) -> Any:
+        with self._views.running(sqlQuery, bool(args or kwargs)):
+            frame: Any = super().sql(sqlQuery, args, **kwargs)
+        frame._plan = self._views.bind(frame._plan)
+        return frame
 
     def newSession(self) -> SparkSession:
         """A session with the same tables, and with its own settings and temporary views."""

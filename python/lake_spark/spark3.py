@@ -21,6 +21,7 @@ from lake_spark.session import SparkSession
 
 # Fields of `Command` and `ExecutePlanResponse` in the protocol of Spark 4.
 CHECKPOINT_COMMAND, CHECKPOINT_RESULT = 14, 19
+UNFORMATTED_SQL = SparkSession.sql
 
 
 def install() -> None:
@@ -45,8 +46,8 @@ def checkpoint(frame: Any, eager: bool = True) -> Any:
     return frame.withPlan(cached_relation(relation.relation_id), frame.sparkSession)
 
 
-def sql(session: ConnectSession, sqlQuery: str, args: Any = None, **kwargs: Any) -> Any:
-    return ConnectSession.sql(session, SqlFormatter().format(sqlQuery, **kwargs) if kwargs else sqlQuery, args)
+def sql(session: SparkSession, sqlQuery: str, args: Any = None, **kwargs: Any) -> Any:
+    return UNFORMATTED_SQL(session, SqlFormatter().format(sqlQuery, **kwargs) if kwargs else sqlQuery, args)
 
 
 class SqlFormatter(string.Formatter):

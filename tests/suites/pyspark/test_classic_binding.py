@@ -1,0 +1,71 @@
+"""A data frame keeps the views and the variables of UDFs that it was made with."""
+import pyspark
+import pytest
+from pyspark.errors import AnalysisException
+from pyspark.sql import functions as F
+
+
+def values(*frames):
+    return [row[0] for frame in frames for row in frame.collect()]
+
+
+def test_a_loop_may_use_one_name_for_its_views(spark):
+    frames = []
+    for day in range(3):
+        spark.createDataFrame([(day,)], "id int").createOrReplaceTempView("Staged")
+        frames += [spark.sql("WITH a AS (SELECT staged.id FROM staged) SELECT id + :n AS id FROM a;", {"n": 10}), spark.table("staged")]
+    both = spark.sql("SELECT s.id FROM staged s, {other} o", other=frames[1])
+    assert spark.catalog.dropTempView("staged") and not spark.catalog.tableExists("staged")
+    assert values(*frames, both) == [10, 0, 11, 1, 12, 2, 2]
+    assert values(frames[0].join(frames[2], frames[0].id < frames[2].id).select(frames[2].id)) == [11]
+    frames[0].union(frames[2]).write.format("delta").saveAsTable("days")
+    assert sorted(values(spark.table("days"))) == [10, 11]
+
+
+def test_a_view_may_be_made_from_the_one_that_it_replaces(spark):
+    spark.range(1).createTempView("v")
+    for _ in range(6):
+        spark.sql("SELECT id + 1 AS id FROM v").createOrReplaceTempView("v")
+    with pytest.raises(AnalysisException):
+        spark.range(1).createTempView("v")
+    assert values(spark.table("v")) == [6]
+
+
+def test_only_views_in_sql_follow_the_views_that_they_read(spark):
+    spark.range(3).createTempView("v")
+    spark.table("v").where("id > 1").createTempView("of_frame")
+    spark.sql("-- the largest\nCREATE TEMP VIEW of_text AS SELECT max(id) AS id FROM v;")
+    earlier, ordered = spark.table("of_text"), spark.sql("SELECT id FROM v ORDER BY id DESC")
+    spark.sql("CREATE OR REPLACE TEMP VIEW v AS SELECT 7L AS id")
+    later = spark.table("of_text")
+    spark.sql("DROP VIEW IF EXISTS of_text")
+    assert values(spark.table("of_frame"), earlier, later) == [2, 2, 7]
+    assert values(ordered) == [2, 1, 0]
+
+
+def test_cached_rows_and_names_of_with_outlive_a_view(spark):
+    spark.range(1).createTempView("v")
+    cached = spark.sql("SELECT uuid() AS key FROM v").cache()
+    derived = cached.select(F.concat(cached.key, F.expr("uuid()"))).cache()
+    frames = [cached, derived, cached.select(cached.key), spark.sql("WITH v AS (SELECT 4 AS n) SELECT * FROM v")]
+    before = values(*frames)
+    cached.createOrReplaceTempView("v")
+    assert values(*frames, spark.table("v")) == [*before, before[0]]
+    cached.unpersist()
+
+
+def test_udfs_of_a_loop_keep_their_variables(spark):
+    frames = []
+    for rate in (2, 3):
+        frames.append(spark.range(1, 2).select(F.udf(lambda n: n * rate, "long")("id")))  # noqa: B023
+        frames.append(spark.range(1, 2).mapInPandas(lambda parts: (part * rate for part in parts), "id long"))  # noqa: B023
+    assert values(*frames) == [2, 2, 3, 3]
+
+
+@pytest.mark.skipif(pyspark.__version__.startswith("3."), reason="PySpark 3 always has its JAR files")
+def test_frames_are_compared_without_jar_files(spark):
+    from pyspark.testing import assertDataFrameEqual
+
+    assertDataFrameEqual(spark.range(2), spark.range(2))
+    with pytest.raises(AssertionError):
+        assertDataFrameEqual(spark.range(2), spark.range(3))
