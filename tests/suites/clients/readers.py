@@ -60,7 +60,7 @@ def files(table: str) -> None:
     chosen = polars.scan_delta(table).filter(polars.col("amount") > 0).select("id", "customer").collect()
     expect("Polars", chosen.rows(), [(1, "Ana")])
     sales = opened.to_pyarrow_dataset()
-    expect("DuckDB", duckdb.sql("SELECT count(*), max(day)::text FROM sales").fetchall(), [(len(sales.to_table()), "2026-02-28")])
+    expect("DuckDB", duckdb.execute("SELECT count(*), max(day)::text FROM sales").fetchall(), [(len(sales.to_table()), "2026-02-28")])
 
 
 def clickhouse(table: str) -> None:

@@ -156,6 +156,8 @@ pub(super) struct Changes {
     pub(super) clock: Clock,
     transaction: Option<Transaction>,
     waiting: Vec<Change>,
+    /// The `_sequence` of each waiting change after which the table may have been altered.
+    altered_after: Vec<i64>,
     bytes: usize,
     pub(super) has_updates: bool,
     pub(super) has_deletes: bool,
@@ -172,6 +174,7 @@ impl Changes {
             clock,
             transaction,
             waiting,
+            altered_after: Vec::new(),
             bytes: 0,
             has_updates: false,
             has_deletes: false,
@@ -223,7 +226,10 @@ impl Changes {
     pub(super) fn take(&mut self, message: Message) -> Result<()> {
         let id = self.table.id;
         match message {
-            Message::Relation(relation) if relation.id == id => self.layout = Some(layout(&self.table, &relation)?),
+            Message::Relation(relation) if relation.id == id => {
+                self.layout = Some(layout(&self.table, &relation)?);
+                self.altered_after.extend(self.waiting.last().map(|change| change.clock.sequence));
+            }
             Message::Insert { relation, new } if relation == id => self.push("insert", &new)?,
             Message::Update { relation, old, new } if relation == id => self.update(old, new)?,
             Message::Delete { relation, old: Old::Key(row) | Old::Row(row) } if relation == id => {
@@ -372,6 +378,7 @@ impl Changes {
         let mut decoder = Decoder::new(&with_changes(&self.table.columns), self.waiting.len());
         decoder.feed(&[SIGNATURE, &[0; 8]].concat())?;
         self.bytes = 0;
+        self.altered_after.clear();
         for change in std::mem::take(&mut self.waiting) {
             decoder.feed(&self.row(&change)?)?;
         }

@@ -25,7 +25,12 @@ impl Changes {
         let mut live: BTreeMap<Key, BTreeMap<Key, usize>> = BTreeMap::new();
         let mut deleted: Option<Key> = None;
         let mut changes = std::mem::take(&mut self.waiting).into_iter().peekable();
+        let mut altered_after = std::mem::take(&mut self.altered_after).into_iter().peekable();
         while let Some(change) = changes.next() {
+            // A default or a rewrite changes rows without the log, so their deletes would not find them here.
+            while altered_after.next_if(|sequence| *sequence < change.clock.sequence).is_some() {
+                live.clear();
+            }
             let (key, clock, transaction) = (change.values_at(keys), change.clock, change.transaction);
             let rows = live.entry(key.clone()).or_default();
             if change.op == "delete" {
