@@ -113,6 +113,21 @@ def test_rows_that_another_program_has_taken_back_are_read_again(project, by):
     assert ids(project, "b.t") == ids(project, "s.t") == [1, 2, 3]
 
 
+@pytest.mark.parametrize(("remedy", "expected"), [(["--full-refresh"], [1, 2, 3]), (["--start-at", "now"], [1, 3])])
+def test_a_restore_to_a_version_that_the_log_has_lost_stops_with_remedies_that_work(project, remedy, expected):
+    load(project, 1)
+    load(project, 2)
+    DeltaTable(project.path("b.t")).restore(1)
+    DeltaTable(project.path("b.t")).create_checkpoint()
+    for version in range(3):
+        (project.path("b.t") / f"_delta_log/{version:020}.json").unlink()
+    project.fails("table-restored")
+    project.run(*remedy)
+    project.run()
+    load(project, 3)
+    assert ids(project, "b.t") == expected
+
+
 def test_a_followed_table_catches_up_after_either_kind_of_restore(project, database):
     database.execute("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
     project.job('[connection.db]\nkind = "postgres"\nurl = { env = "DATABASE_URL" }\n[[source]]\nname = "s"\nconnection = "db"\n'
