@@ -31,6 +31,7 @@ class Broker(socketserver.ThreadingTCPServer):
         # -1: the broker has no leader epochs.
         self.epoch = 0
         self.may_read = True
+        self.has_time_index = True
         threading.Thread(target=self.serve_forever, args=[0.01], daemon=True).start()
 
     def __exit__(self, *_: object) -> None:
@@ -67,7 +68,7 @@ class Broker(socketserver.ThreadingTCPServer):
             return PREFIX + pack(">hiiq", 0, 0, epoch, next((b.offset for b in self.batches if b.epoch > epoch), self.end))
         if api == LIST_OFFSETS:
             [time_ms] = unpack_from(">q", request, -8)
-            found = next(((b.time_ms, b.offset) for b in self.batches if b.time_ms >= time_ms), (-1, -1))
+            found = next(((b.time_ms, b.offset) for b in self.batches if self.has_time_index and b.time_ms >= time_ms), (-1, -1))
             return PREFIX + pack(">ihqq", 0, 0, *{-1: (-1, self.end), -2: (-1, 0)}.get(time_ms, found))
         [offset] = unpack_from(">q", request, -12)
         log = b"".join(pack(">qi", b.offset, len(b.content)) + b.content for b in self.batches if b.end > offset and self.may_read)

@@ -68,6 +68,17 @@ def test_records_have_the_time_at_which_the_broker_stored_them(project, broker, 
     assert [round(time.timestamp() * 1000) for _, time in project.rows("b.t", '"offset", "timestamp"')] == sorted(times * 2)
 
 
+def test_a_broker_without_an_index_of_times_stops_only_jobs_that_read_the_timestamp(project, broker, job):
+    broker.has_time_index = False
+    broker.append(b"a", stored_ms=NOON)
+    path = project.folder / "job.toml"
+    job(TEXT)
+    project.fails("source-batch")
+    path.write_text(path.read_text().replace('from = "s"', 'sql = "SELECT value FROM s"'))
+    project.run()
+    assert project.rows("b.t") == [("a",)]
+
+
 @pytest.mark.parametrize("length", [1, 100])
 def test_an_old_format_is_refused_with_a_remedy_that_works(project, broker, job, length):
     broker.append_in_format_1(b"x" * length)
@@ -159,7 +170,7 @@ def test_a_large_value_stays_when_the_older_row_lacks_it_too(project, broker, jo
 
 def test_bytes_that_may_be_hex_need_the_job_to_say_so(project, broker, job):
     source = CHANGES.replace("string", "binary") + 'mode = "fail_fast"\n'
-    broker.append(update("c0ffee00"))
+    broker.append(update("c0ffee00" * 4))
     job(source)
     assert "'binaries'" in project.fails("bad-record")
     job(source + 'binaries = "hex"')
@@ -167,7 +178,14 @@ def test_bytes_that_may_be_hex_need_the_job_to_say_so(project, broker, job):
     broker.append(update("abcd"), update("AQI="))
     job(source)
     project.run()
-    assert project.rows("b.t", "v") == [(b"\1\2",), (b"i\xb7\x1d",), (b"\xc0\xff\xee\0",)]
+    assert project.rows("b.t", "v") == [(b"\1\2",), (b"i\xb7\x1d",), (b"\xc0\xff\xee\0" * 4,)]
+
+
+def test_short_base64_that_looks_like_hex_is_read_with_a_warning(project, broker, job):
+    broker.append(update("abcd"))
+    job(CHANGES.replace("string", "binary"))
+    assert "is read as Base64" in project.run()
+    assert project.rows("b.t", "v") == [(b"i\xb7\x1d",)]
 
 
 def described(**columns):

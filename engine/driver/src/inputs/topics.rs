@@ -7,7 +7,7 @@ use lake_engine_base::Result;
 use lake_engine_connectors::source::stream::{self, NewRecords};
 use lake_engine_connectors::source::{Opened, Shown};
 use lake_engine_kafka::KafkaProvider;
-use lake_job::{KafkaFormat, KafkaSource, Source, Table, TableInput, change};
+use lake_job::{ColumnType, KafkaFormat, KafkaSource, Source, Table, TableInput, change};
 
 use super::kept::taken;
 use super::streams::Opening;
@@ -26,7 +26,9 @@ impl Opening<'_> {
         pinned.idle += usize::from(cursor.is_none());
         pinned.cursors.extend(cursor);
         let rows = if is_ordered_by_position(self.table, topic) { rows.ordered_by_position() } else { rows };
-        Ok(self.fitted(rows, position))
+        let mut opened = self.fitted(rows, position);
+        opened.shown.notes.extend(binaries_warning(topic));
+        Ok(opened)
     }
 
     /// The records with the columns that the step's table takes of them.
@@ -44,6 +46,19 @@ impl Opening<'_> {
         let shown = Shown { notes: note.into_iter().collect(), ..Shown::default() };
         Opened { provider: Arc::new(rows), position, shown }
     }
+}
+
+/// Short values in hex are valid Base64 too, so only the job can say which they are.
+fn binaries_warning(topic: &KafkaSource) -> Option<String> {
+    if topic.format != KafkaFormat::Debezium || topic.binaries.is_some() {
+        return None;
+    }
+    let column = topic.schema.as_ref()?.iter().find(|column| column.data_type == ColumnType::Binary)?;
+    Some(format!(
+        "column '{}' is read as Base64 where records have no schema, which is wrong if the connector writes hex: set \
+         'binaries' to \"base64\" or \"hex\"",
+        column.name
+    ))
 }
 
 /// Whether positions in the database's log decide which change of a key wins.

@@ -30,6 +30,8 @@ use crate::order::Stamp;
 use crate::record::Record;
 
 const UTC: &str = "UTC";
+/// One of 2^64 values in Base64 of this length looks like hex, but one of 256 with four characters.
+const CERTAIN_HEX_DIGITS: usize = 32;
 
 /// The columns about changes, as [`lake_job::change`] has them.
 pub(super) fn about_changes() -> [FieldRef; 4] {
@@ -262,11 +264,23 @@ fn table_columns(values: &Values, changes: &[Change<'_>], faults: &mut Vec<Fault
 
 /// How the values of a column are written in changes without a schema.
 fn declared_form(values: &Values, field: &FieldRef, changes: &[Change<'_>]) -> Form {
-    let shows_base64 = |raw: &str| raw != "null" && cell::hex(raw.trim_matches('"')).is_none();
-    match Form::declared(field.data_type(), &values.source) {
-        Form::HexOrBase64 if changes.iter().any(|change| shows_base64(change.value(field.name()))) => Form::Bytes,
-        form => form,
+    let form = Form::declared(field.data_type(), &values.source);
+    if form != Form::HexOrBase64 {
+        return form;
     }
+    let mut is_hex = false;
+    for change in changes {
+        let raw = change.value(field.name());
+        let digits = raw.trim_matches('"');
+        if raw == "null" {
+            continue;
+        }
+        if cell::hex(digits).is_none() {
+            return Form::Bytes;
+        }
+        is_hex |= digits.len() >= CERTAIN_HEX_DIGITS || STANDARD.decode(digits).is_err();
+    }
+    if is_hex { form } else { Form::Bytes }
 }
 
 /// For each change, how the values of the columns are written, by the schema that it has.
