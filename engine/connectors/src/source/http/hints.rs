@@ -67,7 +67,8 @@ impl Hints {
     fn add_field(&mut self, key: &str, value: &Value) {
         match key {
             "hasmore" | "hasnext" | "hasnextpage" => self.has_more = value.as_bool(),
-            "next" | "nextcursor" | "nextpage" | "nextpagetoken" | "nexttoken" | "nextlink" | "odatanextlink" => {
+            "next" | "nextcursor" | "nextpage" | "nextpagetoken" | "nexttoken" | "nextlink" | "odatanextlink"
+            | "nextrecordsurl" | "nextpageurl" | "nextpageuri" => {
                 self.has_next |= is_set(value);
                 self.has_null_next |= value.is_null();
             }
