@@ -56,10 +56,15 @@ fn united<'a>(
                 Some((first, known)) => match common(known.data_type(), field.data_type()) {
                     Some(data_type) => known.set_data_type(data_type),
                     None => {
+                        let remedy = if known.data_type().is_nested() || field.data_type().is_nested() {
+                            "maps, arrays and structs cannot be declared: read the two with a source each"
+                        } else {
+                            "declare the schema to cast both"
+                        };
                         return Err(EngineError::invalid(
                             "schema-conflict",
                             format!(
-                                "column '{}' is {} in '{first}' and {} in '{file}'; declare the schema to cast both",
+                                "column '{}' is {} in '{first}' and {} in '{file}'; {remedy}",
                                 field.name(),
                                 sql_type(known.data_type()),
                                 sql_type(field.data_type())

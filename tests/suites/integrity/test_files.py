@@ -94,6 +94,24 @@ def test_a_merge_keeps_what_a_file_lacks_or_warns(project):
     assert "united/2.csv' has no column email: the query reads NULL" in output
 
 
+def test_values_that_a_later_file_loses_are_named(project):
+    schema = 'schema = { id = "int", n = "string", e = "string" }'
+    whole = step("b", "json", schema, MERGE) + step("c", "csv", schema, MERGE.replace("merge", "scd2"))
+    derived = step("a", table=MERGE, sql="SELECT *, n || e AS x, named_struct('e', e) AS y, upper(n) AS z FROM a")
+    project.job(derived + whole.replace("incremental = true", "") + step("d"))
+    project.write("c/other.csv", "id,n,e\n2,a,b\n")
+    for day, (row, code) in enumerate([({"id": "1", "n": "a", "e": "b"}, "999"), ({"id": "1", "n": "c"}, "007.0")]):
+        for path in (f"a/{day}.csv", "c/all.csv"):
+            project.write(path, f"{','.join(row)}\n{','.join(row.values())}\n")
+        project.write("b/all.json", json.dumps({**row, "id": 1}))
+        project.write(f"d/{day}.csv", f"id,v\n{day},{code}\n")
+        output = project.run()
+    assert project.rows("t.a", "n, e") == [("c", "b")]
+    for words in ["computes x, y from NULL", "all.json' has no column e: the query reads NULL",
+                  "all.csv' has no column e: the query reads NULL", "007.0 is read as a number"]:
+        assert words in output
+
+
 def test_lists_of_objects_evolve(project):
     days = {
         "grows": ([{"a": 1}], [{"b": [{"c": 3}], "a": 2}], [[{"a": 1, "b": None}], [{"a": 2, "b": [{"c": 3}]}]]),
@@ -124,7 +142,7 @@ def test_structs_in_maps_go_by_name_or_are_refused(project):
     first = write(1, net=1)
     project.run()
     write(2, gross=2)
-    project.fails("schema-conflict")
+    assert "a source each" in project.fails("schema-conflict")
     first.unlink()
     project.run()
     assert project.rows("copy.a") == [(1, [("k", {"net": 1, "gross": None})]), (2, [("k", {"net": None, "gross": 2})])]

@@ -16,9 +16,21 @@ use crate::step::Step;
 /// # Errors
 /// Those of reading the files.
 pub(super) async fn mark(step: &Step<'_>, session: &SessionContext, mut frame: DataFrame) -> Result<DataFrame> {
-    for name in file_sources(step) {
+    for (name, keeps_values) in file_sources(step) {
         let rows = session.table_provider(TableReference::bare(name.to_lowercase())).await?;
         let Some(files) = rows.downcast_ref::<FilesProvider>() else { continue };
+        if !keeps_values {
+            // The scan reports files that cannot be read, by the source's mode.
+            if let Ok(Some(absent)) = Box::pin(AbsentColumns::find(files)).await {
+                let text = format!(
+                    "source {name}: {}: the query reads NULL there, also for rows that had a value; to keep values, give the \
+                     source incremental = true",
+                    absent.example()
+                );
+                step.report(StepEvent::Noted { text: &text, is_warning: true });
+            }
+            continue;
+        }
         let Some(absent) = Box::pin(AbsentColumns::find(files)).await? else { continue };
         let has_marker =
             [ABSENT, change::UNCHANGED].iter().any(|name| frame.schema().has_column_with_unqualified_name(name));
@@ -33,14 +45,23 @@ pub(super) async fn mark(step: &Step<'_>, session: &SessionContext, mut frame: D
         let text = format!("source {name}: {}: {effect}", absent.example());
         step.report(StepEvent::Noted { text: &text, is_warning: marked.is_none() });
         if let Some(plan) = marked {
+            let computed = absent.computed_results(frame.logical_plan());
+            if !computed.is_empty() {
+                let text = format!(
+                    "source {name}: the query computes {} from NULL where a file lacks a column, which can replace the values \
+                     of updated rows; to compute from the kept values, merge these files into a table of their own first",
+                    computed.join(", ")
+                );
+                step.report(StepEvent::Noted { text: &text, is_warning: true });
+            }
             frame = DataFrame::new(frame.into_parts().0, plan);
         }
     }
     Ok(frame)
 }
 
-/// The sources whose files update rows; those of which only new files are read come first.
-fn file_sources(step: &Step<'_>) -> Vec<String> {
+/// The sources whose files update rows, and whether rows keep what a file lacks. Incremental ones come first.
+fn file_sources(step: &Step<'_>) -> Vec<(String, bool)> {
     let table = step.table;
     let mut names = Vec::new();
     for read in table.reads.iter().filter(|_| table.mode.keyed().is_some()) {
@@ -48,10 +69,11 @@ fn file_sources(step: &Step<'_>) -> Vec<String> {
         let source = step.run.pipeline.sources.iter().find(|source| source.name == *name);
         let Some(SourceInput::Files(files)) = source.map(|source| &source.input) else { continue };
         if streamed(table, read).is_some() {
-            names.insert(0, name.clone());
-        } else if matches!(table.mode, WriteMode::Merge(_)) && files.format != FileFormat::Json {
+            names.insert(0, (name.clone(), true));
+        } else {
             // A history compares all files with the versions that they have made, and an extract in JSON leaves out its NULLs.
-            names.push(name.clone());
+            let keeps_values = matches!(table.mode, WriteMode::Merge(_)) && files.format != FileFormat::Json;
+            names.push((name.clone(), keeps_values));
         }
     }
     names

@@ -70,6 +70,45 @@ impl AbsentColumns {
         self.mark_node(query, &results.collect::<Vec<Lineage>>(), marker)
     }
 
+    /// The results that a query computes from absent columns. A merge cannot compute them again from the values that it keeps.
+    pub fn computed_results(&self, query: &LogicalPlan) -> Vec<String> {
+        self.dependents(query)
+            .into_iter()
+            .filter(|(_, is_computed)| *is_computed)
+            .map(|(column, _)| column.name)
+            .collect()
+    }
+
+    /// The columns of `plan` that depend on absent ones, and whether they are more than copies or casts of them.
+    fn dependents(&self, plan: &LogicalPlan) -> BTreeMap<Column, bool> {
+        let below: BTreeMap<Column, bool> =
+            plan.inputs().into_iter().flat_map(|input| self.dependents(input)).collect();
+        let columns = plan.schema().columns();
+        let found: Vec<Option<bool>> = match plan {
+            LogicalPlan::TableScan(scan) if self.is_source(scan) => {
+                let is_absent = |column: &Column| self.by_file.values().any(|names| names.contains(&column.name));
+                columns.iter().map(|column| is_absent(column).then_some(false)).collect()
+            }
+            LogicalPlan::Projection(projection) => {
+                projection.expr.iter().map(|expr| dependence(expr, &below)).collect()
+            }
+            LogicalPlan::SubqueryAlias(alias) => {
+                alias.input.schema().columns().into_iter().map(|column| below.get(&column).copied()).collect()
+            }
+            LogicalPlan::Window(window) => {
+                let passed = window.input.schema().columns().into_iter().map(|column| below.get(&column).copied());
+                passed.chain(window.window_expr.iter().map(|expr| dependence(expr, &below))).collect()
+            }
+            _ => columns.iter().map(|column| below.get(column).copied()).collect(),
+        };
+        columns.into_iter().zip(found).filter_map(|(column, is_computed)| Some((column, is_computed?))).collect()
+    }
+
+    fn is_source(&self, scan: &TableScan) -> bool {
+        let Ok(rows) = source_as_provider(&scan.source) else { return false };
+        rows.downcast_ref::<FilesProvider>().is_some_and(|files| files.spec.source == self.files.spec.source)
+    }
+
     fn mark_node(&self, plan: &LogicalPlan, results: &[Lineage], marker: &str) -> PlanResult<Option<LogicalPlan>> {
         let below: Vec<Lineage> = results.iter().filter_map(|result| trace(plan, result)).collect();
         match plan {
@@ -102,10 +141,7 @@ impl AbsentColumns {
     }
 
     fn mark_scan(&self, scan: &TableScan, results: &[Lineage], marker: &str) -> PlanResult<Option<LogicalPlan>> {
-        let Ok(rows) = source_as_provider(&scan.source) else { return Ok(None) };
-        let is_source =
-            rows.downcast_ref::<FilesProvider>().is_some_and(|files| files.spec.source == self.files.spec.source);
-        if !is_source || scan.projection.is_some() || !scan.filters.is_empty() || scan.fetch.is_some() {
+        if !self.is_source(scan) || scan.projection.is_some() || !scan.filters.is_empty() || scan.fetch.is_some() {
             return Ok(None);
         }
         let mut files = self.files.clone();
@@ -119,6 +155,17 @@ impl AbsentColumns {
         fields.push(Arc::new(Field::new(marker, DataType::new_list(DataType::Utf8, true), true)));
         files.table = Arc::new(Schema::new(fields));
         LogicalPlanBuilder::scan(scan.table_name.clone(), provider_as_source(Arc::new(files)), None)?.build().map(Some)
+    }
+}
+
+/// Whether an expression is more than a copy or cast of an absent column; `None` when it reads none of `dependents`.
+fn dependence(expr: &Expr, dependents: &BTreeMap<Column, bool>) -> Option<bool> {
+    match expr {
+        Expr::Column(column) => dependents.get(column).copied(),
+        Expr::Alias(alias) => dependence(&alias.expr, dependents),
+        Expr::Cast(cast) => dependence(&cast.expr, dependents),
+        Expr::TryCast(cast) => dependence(&cast.expr, dependents),
+        _ => expr.column_refs().into_iter().any(|column| dependents.contains_key(column)).then_some(true),
     }
 }
 

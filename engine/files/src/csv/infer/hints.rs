@@ -115,6 +115,10 @@ impl Column {
                 "column '{name}' is a double, so {} is read as a number: if it is a code, declare the column as string",
                 losses.code.as_ref().or(losses.respelled.as_ref())?
             ),
+            (Kind::Integer, _) => format!(
+                "column '{name}' is a bigint, so {} is read as a number: if it is a code, declare the column as string",
+                losses.code.as_ref().or(losses.respelled.as_ref())?
+            ),
             (Kind::Timestamp, _) => format!(
                 "column '{name}' is a timestamp, which cuts times such as {} to microseconds: declare it as string to keep all \
                  digits",
