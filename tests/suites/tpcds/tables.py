@@ -27,7 +27,7 @@ mode = "overwrite"
 
 
 def connect(file: pathlib.Path | str = ":memory:") -> duckdb.DuckDBPyConnection:
-    database = duckdb.connect(str(file), config=OFFLINE)
+    database = duckdb.connect(str(file), config={**OFFLINE})
     extension, = pathlib.Path(duckdb_extension_tpcds.__file__).parent.rglob("tpcds.duckdb_extension")
     database.load_extension(str(extension))
     return database

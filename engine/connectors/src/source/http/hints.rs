@@ -37,7 +37,14 @@ impl Hints {
         let mut hints = Self::default();
         let members: BTreeMap<String, &RawValue> = serde_json::from_str(answer.get()).unwrap_or_default();
         for (name, raw) in members {
-            if name == records || records.split('.').next() == Some(name.as_str()) {
+            if name == records {
+                continue;
+            }
+            if let Some((_, below)) = records.split_once('.').filter(|(parent, _)| *parent == name) {
+                // GraphQL has its paging beside the records. A status or a count there may be content.
+                let inner = Self::from_envelope(raw, below);
+                hints.has_more = inner.has_more.or(hints.has_more);
+                hints.has_next |= inner.has_next;
                 continue;
             }
             let (key, value) = (normalize(&name), serde_json::from_str::<Value>(raw.get()).unwrap_or_default());
@@ -108,4 +115,16 @@ fn parse_range(header: &str) -> Option<(u64, u64, u64)> {
     let (range, total) = header.split_whitespace().next_back()?.split_once('/')?;
     let (first, last) = range.split_once('-')?;
     Some((first.parse().ok()?, last.parse::<u64>().ok()?.checked_add(1)?, total.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paging_beside_nested_records_is_found() {
+        let answer = r#"{"data": {"builds": {"nodes": [], "status": "error", "pageInfo": {"hasNextPage": true}}}}"#;
+        let hints = Hints::from_envelope(serde_json::from_str(answer).unwrap(), "data.builds.nodes");
+        assert_eq!((hints.has_more, hints.failure), (Some(true), None));
+    }
 }

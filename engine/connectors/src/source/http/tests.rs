@@ -204,7 +204,8 @@ async fn secrets_go_to_the_host_of_the_source_and_to_no_other_one() {
 #[tokio::test]
 async fn a_worker_names_its_own_host_before_jobs_may_read_from_it() {
     let server = Server::start(three_of_seven).await;
-    let source = source(&format!("{}/items", server.url), "format = \"json\"\nrecords = \"data.items\"");
+    let source =
+        source(&format!("{}/items", server.url), "format = \"json\"\nrecords = \"data.items\"\nallow_partial = true");
     let guarded = |local: &str| Stores::new(Profiles::default()).with_guard(Some(&Guard::new(local, "").unwrap()));
     let closed = Fixture::of(guarded("*"));
     let error = closed.count_and_sum(&source).await.unwrap_err();
