@@ -115,7 +115,7 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
         // Statements of people have a code of this name, too.
         "columns-changed" if fault.class == ErrorClass::DataQuality => OPTIONS,
         "sequence-order" => "convert the column as the message says; this step committed nothing",
-        "commit-lost" => "do what the message says; this step committed nothing",
+        "commit-lost" | "http-incomplete" => "do what the message says; this step committed nothing",
         "merge-null" => "correct the data, or leave such rows out as the message says",
         "merge-ambiguous" => {
             "correct the data, or order the rows with another column in `sequence_by`; this step committed nothing"

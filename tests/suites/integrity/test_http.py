@@ -38,6 +38,8 @@ IN_DOUBT = {
     "other_cursor": (CURSOR, [ok({"data": [ONE], "meta": {"next_cursor": "a"}})], "http-incomplete"),
     "next_records_url": (DATA, [ok({"data": [ONE], "nextRecordsUrl": "/x"})], "http-incomplete"),
     "next_page_url": (DATA, [ok({"data": [ONE], "next_page_url": "/x"})], "http-incomplete"),
+    "total_pages": (DATA, [ok({"data": [ONE], "total_pages": 3})], "http-incomplete"),
+    "total_beside_offset": (DATA, [ok({"data": [ONE], "total": 9, "offset": 0})], "http-incomplete"),
     "fewer_than_the_total": (PAGES, [ok([ONE, TWO], {"X-Total-Count": 3}), ok([])], "http-incomplete"),
     "refused_behind_a_full_page": (PAGES, [ok([ONE, TWO]), (404, {}, b"")], "http-not-found"),
     "csv_without_a_header": ('format = "csv"', [ok(b"")], "http-incomplete"),

@@ -230,15 +230,16 @@ impl WriteSpec {
     /// # Errors
     /// `invalid-job` (code `write-option`) for a value that they do not take.
     pub fn set_file_options(&mut self, compression: Option<&str>, max_records: Option<&str>) -> Result<()> {
-        let invalid = |option: &str, value: &str, expected: &str| {
+        let bad_option = |option: &str, value: &str, expected: &str| {
             EngineError::invalid("write-option", format!("{option} does not take '{value}': write {expected}"))
         };
         if let Some(text) = max_records {
-            let count: i64 = text.trim().parse().map_err(|_| invalid("maxRecordsPerFile", text, "a number"))?;
+            let count: i64 = text.trim().parse().map_err(|_| bad_option("maxRecordsPerFile", text, "a number"))?;
             self.target.file_rows = usize::try_from(count).ok().and_then(NonZeroUsize::new);
         }
         if let Some(name) = compression {
-            self.target.compression = Codec::parse(name).ok_or_else(|| invalid("compression", name, Codec::NAMES))?;
+            self.target.compression =
+                Codec::parse(name).ok_or_else(|| bad_option("compression", name, Codec::NAMES))?;
         }
         Ok(())
     }

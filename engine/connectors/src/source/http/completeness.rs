@@ -76,7 +76,10 @@ impl Completeness {
         }
         // Some servers name a next page behind every one.
         let has_more = self.last.has_more.unwrap_or(self.last.has_next && !self.is_last_empty);
-        if has_more || (self.last.is_part && self.paging.is_none()) {
+        let is_one_of_several = self.last.is_part
+            || self.last.pages > Some(1)
+            || (self.last.is_page && self.last.count > Some(self.records));
+        if has_more || (is_one_of_several && self.paging.is_none()) {
             return self.refuse(&format!("the answer says that there are more records: {remedy}"));
         }
         Ok(())

@@ -29,6 +29,10 @@ pub(super) struct Hints {
     pub(super) total: Option<u64>,
     /// A field `total` or `count`, which may count something else.
     pub(super) count: Option<u64>,
+    /// A field such as `total_pages`.
+    pub(super) pages: Option<u64>,
+    /// It has a field such as `page` or `offset`, beside which `count` is about records.
+    pub(super) is_page: bool,
 }
 
 impl Hints {
@@ -81,6 +85,10 @@ impl Hints {
             }
             "totalcount" | "odatacount" => self.total = value.as_u64(),
             "total" | "count" => self.count = self.count.max(value.as_u64()),
+            "totalpages" | "pagecount" | "lastpage" => self.pages = value.as_u64(),
+            "page" | "currentpage" | "perpage" | "pagesize" | "offset" | "limit" | "startat" => {
+                self.is_page |= value.is_u64()
+            }
             _ => {}
         }
     }
