@@ -26,7 +26,7 @@ use lake_engine_sql::spark_sql;
 use lake_engine_stores::{Stores, parse_url};
 use lake_engine_tables::write::quarantine::{self, Quarantine};
 use lake_engine_tables::write::target::{self, Destination, Target};
-use lake_engine_tables::write::{self, Rows, Writer, expectations};
+use lake_engine_tables::write::{self, Rows, Uncommitted, Writer, expectations};
 use lake_job::{AUDIT, Read, SENSITIVE, Table, TableInput};
 use lake_proto::v1::{StageProgress, ViolatingRows};
 
@@ -84,11 +84,7 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     let opening = with_quarantine(&mut destination, table, &run.stores, &columns, &run.identity.run_id, moment);
     let mut quarantine = Box::pin(opening).await?;
     if let Some(quarantine) = &mut quarantine {
-        let read = inputs.tables().next();
-        quarantine.replaces = match (&table.input, read) {
-            (TableInput::Replay(_), Some(read)) => Replaces::Files(read.live_files().await?.to_vec()),
-            _ => quarantine::replaces(&run.pipeline, table, moment),
-        };
+        quarantine.replaces = Box::pin(replaced_in_quarantine(step, table, &inputs)).await?;
     }
     let Destination { target, spec, checks, .. } = destination;
     step.report(StepEvent::Planned { inputs: &inputs, plan: &plan });
@@ -107,10 +103,23 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     };
     let rows = write::mode(table).write(Rows { query, plan, checks }, &target, &writer).await;
     let mut rows = rows.map_err(|error| inputs.explain(error))?;
-    step.report(StepEvent::Violating(&violating(step, &inputs, &target, &rows.written)));
-    rows.states.extend(Box::pin(inputs.states(&run.stores, &step.location, run.identity.run_number)).await?);
     rows.states.extend(ages.states.into_iter().chain(query_state));
-    let moved = watermark::moved(&run.pipeline, table, &target, &rows);
+    Box::pin(finish(step, table, &inputs, &target, &mut rows)).await?;
+    Ok(Some(Work { target, rows, quarantine, made_from }))
+}
+
+/// Reports on the rows that were written, and adds the positions of inputs and the watermark to their commit.
+async fn finish(
+    step: &Step<'_>,
+    table: &Table,
+    inputs: &Pinned,
+    target: &Target,
+    rows: &mut Uncommitted,
+) -> Result<()> {
+    let run = step.run;
+    step.report(StepEvent::Violating(&violating(step, inputs, target, &rows.written)));
+    rows.states.extend(Box::pin(inputs.states(&run.stores, &step.location, run.identity.run_number)).await?);
+    let moved = watermark::moved(&run.pipeline, table, target, rows);
     rows.states.extend(moved.state);
     if let Some(text) = &moved.warning {
         step.report(StepEvent::Noted { text, is_warning: true });
@@ -118,7 +127,16 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     if let Some(text) = &rows.hint {
         step.report(StepEvent::Noted { text, is_warning: false });
     }
-    Ok(Some(Work { target, rows, quarantine, made_from }))
+    Ok(())
+}
+
+/// The rows of the quarantine that those of this run replace.
+async fn replaced_in_quarantine(step: &Step<'_>, table: &Table, inputs: &Pinned) -> Result<Replaces> {
+    let read = inputs.tables().next();
+    Ok(match (&table.input, read) {
+        (TableInput::Replay(_), Some(read)) => Replaces::Files(read.live_files().await?.to_vec()),
+        _ => quarantine::replaces(&step.run.pipeline, table, step.run.identity.moment),
+    })
 }
 
 /// The rows that go to the step's table, for those of its query.
