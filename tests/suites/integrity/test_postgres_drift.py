@@ -202,3 +202,19 @@ def test_inheritance_is_named(project, database):
     execute(database, "t", f"{PLAIN}; CREATE TABLE child () INHERITS (t)")
     project.job(CONNECTION + source("t") + step("t", "merge"))
     assert "INHERITS" in project.fails("source-table")
+
+
+def test_a_copy_deletes_no_rows_that_a_person_has_added_or_kept(project, database):
+    execute(database, "t", PLAIN)
+    project.job(CONNECTION + source("t") + step("t", "merge"))
+    project.run()
+    inserted = project.lake("sql", "INSERT INTO by_merge.t (id, a) VALUES (99, 'mine')")
+    assert inserted.returncode == 0, inserted.stderr
+    execute(database, "t", "TRUNCATE t; INSERT INTO t VALUES (2, 'x')")
+    project.run()
+    assert project.rows("by_merge.t", "id") == [(2,), (99,)]
+    execute(database, "t", "TRUNCATE t")
+    project.run("--start-at", "beginning")
+    execute(database, "t", "ALTER TABLE t ADD d int DEFAULT 1")
+    project.fails("source-drift")
+    assert project.rows("by_merge.t", "id") == [(2,), (99,)]

@@ -12,7 +12,7 @@ use lake_engine_connectors::source::{Opened, Shown};
 use lake_engine_postgres::wal::{self, Drift, DriftKind};
 use lake_engine_stores::parse_url;
 use lake_engine_tables::write::Staged;
-use lake_job::{OnChange, Pipeline, PostgresSource, Read, Source, SourceInput, Start, Table, TableInput};
+use lake_job::{OnChange, Pipeline, PostgresSource, Read, Source, SourceInput, Start, Table, TableInput, WriteMode};
 
 use super::streams::Opening;
 use super::usage::identity;
@@ -71,6 +71,7 @@ impl Opening<'_> {
             slot: slot_name(self.pipeline, &postgres.connection),
             kept: self.logs,
             usage: wal::Usage { are_applied: self.reader.streams.on_change == OnChange::Apply, query },
+            is_merged: matches!(self.table.mode, WriteMode::Merge(_)),
         }
     }
 

@@ -30,12 +30,20 @@ pub(crate) struct Recopied {
     keys: Vec<String>,
     /// Updates come behind a delete of the row that they replace.
     has_old_rows: bool,
+    /// Rows without a `_sequence` stay. No change has made them, so the source never had them.
+    pub(super) keeps_foreign_rows: bool,
 }
 
 impl Recopied {
     pub(super) fn new(table: &Table, fingerprint: &Fingerprint, clock: Clock, cause: &str) -> Self {
         let keys = table.mode.keyed().map_or_else(|| fingerprint.key(), |keyed| keyed.keys.clone());
-        Self { cause: cause.to_owned(), clock, keys, has_old_rows: fingerprint.has_old_rows() }
+        Self {
+            cause: cause.to_owned(),
+            clock,
+            keys,
+            has_old_rows: fingerprint.has_old_rows(),
+            keeps_foreign_rows: true,
+        }
     }
 
     /// A step that fails shows no notes, so its error says why it has read all rows.
@@ -70,7 +78,10 @@ impl Recopied {
         let is_merged = matches!(table.mode, WriteMode::Merge(_));
         let known = if is_merged { stored } else { layout.latest(stored.union(logged.clone())?)? };
         if table.mode.keyed().is_some() {
-            let gone = layout.join(known, copy, JoinType::LeftAnti)?;
+            let mut gone = layout.join(known, copy, JoinType::LeftAnti)?;
+            if self.keeps_foreign_rows {
+                gone = gone.filter(ident(&layout.sequence).is_not_null())?;
+            }
             return Ok(rows.union(self.deleted(&layout, gone)?)?);
         }
         let is_unmatched = ident(other(&layout.sequence)).is_null();

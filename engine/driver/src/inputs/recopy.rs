@@ -55,7 +55,8 @@ impl Opening<'_> {
             sequence: copied.clock.sequence.max(last.sequence.saturating_add(2)),
             changed_us: copied.clock.changed_us.max(last.changed_us.saturating_add(1)),
         };
-        let recopied = Recopied::new(self.table, &copied.fingerprint, clock, &drift.cause);
+        let mut recopied = Recopied::new(self.table, &copied.fingerprint, clock, &drift.cause);
+        recopied.keeps_foreign_rows = !self.must_copy();
         let rows = self.session.read_table(copied.rows)?.with_column(change::SEQUENCE, lit(clock.sequence))?;
         let mut rows = rows.with_column(change::CHANGED_AT, recopied.changed_at())?;
         if let Some(staged) = &staged {

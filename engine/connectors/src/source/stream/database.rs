@@ -21,6 +21,8 @@ pub struct Followed<'a> {
     pub slot: String,
     pub kept: Option<&'a wal::Kept>,
     pub usage: Usage<'a>,
+    /// The step's table keeps nothing of a row that is deleted.
+    pub is_merged: bool,
 }
 
 /// Changes that a step has not read.
@@ -110,7 +112,9 @@ impl Followed<'_> {
     pub async fn begin(&self, mut following: wal::Following<'_>, mut stored: LogPosition) -> Result<Begun> {
         match self.reader.begin(self.name).await? {
             Begin::All => {
-                let is_added = stored.position.is_none() && self.reader.streams.start == Start::Beginning;
+                // A merged table may have the only copy of rows that the database has lost, which no later copy may delete.
+                let is_added =
+                    (stored.position.is_none() || self.is_merged) && self.reader.streams.start == Start::Beginning;
                 if let Some(table) = self.reader.table.filter(|_| is_added) {
                     stored.is_partial = !table.live_files().await?.is_empty();
                 }
