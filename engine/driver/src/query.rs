@@ -117,6 +117,9 @@ async fn finish(
     rows: &mut Uncommitted,
 ) -> Result<()> {
     let run = step.run;
+    if let (Some(copy), Some(counts)) = (&inputs.recopied, &rows.changes) {
+        copy.check_applied(table, counts.late)?;
+    }
     step.report(StepEvent::Violating(&violating(step, inputs, target, &rows.written)));
     rows.states.extend(Box::pin(inputs.states(&run.stores, &step.location, run.identity.run_number)).await?);
     let moved = watermark::moved(&run.pipeline, table, target, rows);

@@ -218,3 +218,16 @@ def test_a_copy_deletes_no_rows_that_a_person_has_added_or_kept(project, databas
     execute(database, "t", "ALTER TABLE t ADD d int DEFAULT 1")
     project.fails("source-drift")
     assert project.rows("by_merge.t", "id") == [(2,), (99,)]
+
+
+def test_a_copy_that_is_late_by_the_order_of_the_job_stops_the_table(project, database):
+    execute(database, "t", f"{PLAIN}; ALTER TABLE t REPLICA IDENTITY FULL; ALTER TABLE t DROP CONSTRAINT t_pkey")
+    execute(database, "t", "INSERT INTO t VALUES (1, 'older', 'b', 0)")
+    project.job(CONNECTION + source("t") + step("t", "merge") + 'sequence_by = "n"')
+    project.run()
+    execute(database, "t", SWAP)
+    assert " late" not in project.run()
+    execute(database, "t", "DELETE FROM t WHERE n = 0; ALTER TABLE t ALTER n TYPE int USING n - 10")
+    assert "sequence_by" in project.fails("source-drift")
+    project.run("--full-refresh")
+    assert_equal(project, database, "t")

@@ -17,6 +17,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaTableProvider, Snapshot};
 use lake_engine_postgres::wal::{Clock, Fingerprint};
 use lake_job::{AUDIT, Table, WriteMode, change};
+use lake_proto::ErrorClass;
 
 /// From 1970-01-01 to 2000-01-01.
 const EPOCH_MICROS: i64 = 946_684_800_000_000;
@@ -49,6 +50,22 @@ impl Recopied {
     /// A step that fails shows no notes, so its error says why it has read all rows.
     pub(crate) fn explain(&self, error: EngineError) -> EngineError {
         error.within(format!("copying its source again, because {}", self.cause))
+    }
+
+    /// Refuses a merge in which `late_rows` of the copy have lost against older rows, by a `sequence_by` of the job.
+    ///
+    /// # Errors
+    /// `data-quality` (code `source-drift`).
+    pub(crate) fn check_applied(&self, table: &Table, late_rows: u64) -> Result<()> {
+        if late_rows == 0 || !matches!(table.mode, WriteMode::Merge(_)) {
+            return Ok(());
+        }
+        let message = format!(
+            "{}, and a copy does not make table {} equal to its source, because sequence_by takes {late_rows} of its rows for \
+             late ones: run the job with --full-refresh",
+            self.cause, table.name
+        );
+        Err(EngineError::new(ErrorClass::DataQuality, "source-drift", message))
     }
 
     pub(super) fn changed_at(&self) -> Expr {
