@@ -117,7 +117,8 @@ impl Opening<'_> {
     async fn untraceable(&self, source: &str, fingerprint: &Fingerprint) -> Result<Option<String>> {
         let identity = identity(fingerprint);
         for branch in self.branches(source) {
-            let found = strategy(self.pipeline, self.table, self.reader.table, branch, &identity).await?;
+            // Other writers hinder a copy anyway, and looking for them reads the table's log.
+            let found = retract::strategy(self.table, branch, &identity);
             if found == Strategy::Unknown && self.hindrance(source, fingerprint).await?.is_none() {
                 let cause = format!(
                     "updates and deletes cannot be traced through the query, which needs REPLICA IDENTITY FULL or ({}) as 'keys'",
