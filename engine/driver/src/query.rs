@@ -181,6 +181,11 @@ async fn warn(
     let (pipeline, table) = (&step.run.pipeline, step.table);
     let (state, changed) = inputs::changed_query(pipeline, table, target).await?;
     let mut found = Vec::from_iter(changed);
+    if !step.run.is_further
+        && let Some(text) = changes::computed_keys(step.run, table)
+    {
+        step.report(StepEvent::Noted { text: &text, is_warning: false });
+    }
     // The rounds of a job all have the same query.
     if !step.run.is_further || target.is_none() {
         found.extend(warnings::quoted_columns(pipeline.language(), table, query)?);

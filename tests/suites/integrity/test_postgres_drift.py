@@ -231,3 +231,11 @@ def test_a_copy_that_is_late_by_the_order_of_the_job_stops_the_table(project, da
     assert "sequence_by" in project.fails("source-drift")
     project.run("--full-refresh")
     assert_equal(project, database, "t")
+
+
+def test_computed_keys_get_a_note(project, database):
+    execute(database, "t", f"{PLAIN}; ALTER TABLE t REPLICA IDENTITY FULL")
+    project.job(CONNECTION + source("t") + step("t", "merge", 'sql = "SELECT lower(a) AS id, n, _op, _sequence FROM t"'))
+    project.run()
+    execute(database, "t", UPDATE)
+    assert "not checked for uniqueness" in project.run()

@@ -79,6 +79,18 @@ pub(crate) async fn with_deletes(
     Ok((retract::with_retractions(table, frame, &incomplete, target, session)?, warnings))
 }
 
+/// A note when the query computes its keys, so that the database cannot be asked whether they are unique.
+pub(super) fn computed_keys(run: &Run, table: &Table) -> Option<String> {
+    let keys = &table.mode.keyed()?.keys;
+    let usage = run.usages.by_table.lock().get(&table.name).cloned()?;
+    let branch = usage.branches.iter().find(|branch| branch.source_keys(keys, |_| true).is_none())?;
+    Some(format!(
+        "computed keys ({}) are not checked for uniqueness: rows of {} that share them replace and delete each other",
+        keys.join(", "),
+        branch.source
+    ))
+}
+
 fn is_query_over_changes(table: &Table) -> bool {
     table.streams.on_change == OnChange::Apply && matches!(table.input, TableInput::Sql { .. })
 }
