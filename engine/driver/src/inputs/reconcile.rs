@@ -96,7 +96,7 @@ impl Recopied {
         let known = if is_merged { stored } else { layout.latest(stored.union(logged.clone())?)? };
         if table.mode.keyed().is_some() {
             let mut gone = layout.join(known, copy, JoinType::LeftAnti)?;
-            if self.keeps_foreign_rows {
+            if self.keeps_foreign_rows && stored_field(target, change::SEQUENCE).is_some() {
                 gone = gone.filter(ident(&layout.sequence).is_not_null())?;
             }
             return Ok(rows.union(self.deleted(&layout, gone)?)?);
