@@ -113,7 +113,7 @@ fn session(application: &Application<'_>) -> Page {
         body.extend([steps::steps(application), quality::reads(record)]);
     }
     body.push(course::queries(application));
-    if summary.deploy_mode == "cluster" {
+    if !summary.is_session() && summary.deploy_mode == "cluster" {
         body.push(attempts::attempts(application));
     }
     body.push(application.facts());
