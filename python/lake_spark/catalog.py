@@ -12,6 +12,10 @@ class Catalog(catalog.Catalog):
         super().createTable(tableName, *arguments, **options)
         return self._sparkSession.table(tableName)
 
+    def setCurrentDatabase(self, dbName: str) -> None:
+        self._sparkSession._names.leave_schema()
+        super().setCurrentDatabase(dbName)
+
     def dropTempView(self, viewName: str) -> bool:
         with self._sparkSession._views.removing(viewName):
             return super().dropTempView(viewName)

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import atexit
 import functools
+import math
 import os
 import pickle
 import sys
@@ -14,6 +15,7 @@ from pyspark import cloudpickle
 from pyspark.serializers import CloudPickleSerializer
 from pyspark.sql.connect import functions
 from pyspark.sql.connect.dataframe import DataFrame
+from pyspark.sql.connect.plan import LogicalPlan
 from pyspark.sql.connect.udf import UserDefinedFunction
 
 from lake_spark import context, spark_files
@@ -33,6 +35,7 @@ def install() -> None:
     publish_classes()
     extend_data_frames()
     check_column_names(DataFrame)
+    copy_arguments(LogicalPlan)
     pickle_at_first_use(UserDefinedFunction)
     if pyspark.__version__.startswith("3."):
         from lake_spark import spark3
@@ -72,9 +75,33 @@ def extend_data_frames() -> None:
     add_attribute("foreachPartition", lambda frame: frame.rdd.foreachPartition)
     add_attribute("createTempView", lambda frame: lambda name: frame._session._views.create(name, frame._plan, replace=False))
     add_attribute("createOrReplaceTempView", lambda frame: lambda name: frame._session._views.create(name, frame._plan, replace=True))
+    add_attribute("createGlobalTempView", lambda frame: lambda name: frame._session._names.create_global_view(frame._plan, name, False))
+    add_attribute("createOrReplaceGlobalTempView", lambda frame: lambda name: frame._session._names.create_global_view(frame._plan, name, True))
+    corr, cov = DataFrame.corr, DataFrame.cov
+    add_attribute("corr", lambda frame: lambda col1, col2, method=None: or_else(corr(zero_filled(frame, col1, col2), "x", "y", method), math.nan))
+    add_attribute("cov", lambda frame: lambda col1, col2: or_else(cov(zero_filled(frame, col1, col2), "x", "y"), 0.0))
     persist = DataFrame.persist
     add_attribute("persist", lambda frame: functools.partial(frame._session._views.persist, frame, persist))
     add_attribute("toJSON", lambda frame: lambda use_unicode=True: to_json(frame) if use_unicode else to_json(frame).map(str.encode))
+
+
+def zero_filled(frame: Any, *names: str) -> Any:
+    """`df.corr` and `df.cov` count NULL as 0, unlike the functions of SQL."""
+    return frame.select(*(functions.coalesce(functions.col(name).cast("double"), functions.lit(0.0)) for name in names)).toDF("x", "y")
+
+
+def or_else(value: float | None, default: float) -> float:
+    return default if value is None else value
+
+
+def copy_arguments(plan_class: Any) -> None:
+    """Connect reads the lists and dicts of a call at each action, when the program may have changed them."""
+    def copied(value: Any) -> Any:
+        if type(value) is list:
+            return [copied(item) for item in value]
+        return dict(value) if type(value) is dict else value
+
+    plan_class.__setattr__ = lambda plan, name, value: object.__setattr__(plan, name, copied(value))
 
 
 def check_column_names(frame_class: Any) -> None:

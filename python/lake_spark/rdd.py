@@ -163,6 +163,22 @@ class RDD(Substitute, Generic[T]):
 
         return self._shuffle(match, numPartitions)
 
+    def leftOuterJoin(self, other: RDD[Any], numPartitions: int | None = None) -> RDD[Any]:
+        def match(pairs: Iterable[Any]) -> Iterable[Any]:
+            matches = group_by_key(other.toLocalIterator())
+            return ((key, (left, right)) for key, left in pairs for right in matches.get(key, [None]))
+
+        return self._shuffle(match, numPartitions)
+
+    def aggregateByKey(self, zeroValue: Any, seqFunc: Function, combFunc: Function, numPartitions: int | None = None) -> RDD[Any]:
+        def fold(pairs: Iterable[Any]) -> Iterable[Any]:
+            totals: dict[Any, Any] = {}
+            for key, value in pairs:
+                totals[key] = seqFunc(totals[key] if key in totals else copy.deepcopy(zeroValue), value)
+            return totals.items()
+
+        return self.mapPartitions(fold).reduceByKey(combFunc, numPartitions)
+
     def toLocalIterator(self, prefetchPartitions: bool = False) -> Iterator[Any]:
         for partition in self._partitions():
             yield from partition

@@ -19,6 +19,7 @@ from lake_spark.client import Client
 from lake_spark.context import SparkContext
 from lake_spark.errors import Substitute, unsupported
 from lake_spark.jvm import JavaSparkSession
+from lake_spark.names import Names
 from lake_spark.rdd import RDD
 from lake_spark.reader import DataFrameReader
 from lake_spark.settings import launch_settings
@@ -81,6 +82,7 @@ class SparkSession(ConnectSession):
     _client: Client
     _sc: SparkContext
     _views: Views
+    _names: Names
 
     def __new__(cls, sparkContext: SparkContext, jsparkSession: None = None, options: dict[str, Any] | None = None) -> Any:
         return cls._getActiveSessionOrCreate(**(options or {}))
@@ -98,6 +100,7 @@ class SparkSession(ConnectSession):
         session._sc, session._client = context, context._connect()
         session._session_id = session._client._session_id
         session._views = Views(session._client)
+        session._names = Names(session)
         return session
 
     def _apply(self, settings: dict[str, str]) -> None:
@@ -139,9 +142,9 @@ class SparkSession(ConnectSession):
         return JavaSparkSession(self)
 
     def sql(self, sqlQuery: str, args: Any = None, **kwargs: Any) -> Any:
-        with self._views.running(sqlQuery, bool(args or kwargs)):
+        with self._names.running(sqlQuery), self._views.running(sqlQuery, bool(args or kwargs)):
             frame: Any = super().sql(sqlQuery, args, **kwargs)
-        frame._plan = self._views.bind(frame._plan)
+        frame._plan = self._names.bind(frame._plan)
         return frame
 
     def newSession(self) -> SparkSession:

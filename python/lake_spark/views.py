@@ -121,14 +121,18 @@ class Views:
                 yield
                 return
             try:
-                self._keep_cached_rows(old)
-                old.is_current = False
-                for reader in [view for view in self._current.values() if old in view.reads]:
-                    self._detach(reader)
+                self.outdate(old)
                 yield
             except BaseException:
                 old.is_current, self._current[key_of(name)] = True, old
                 raise
+
+    def outdate(self, old: View) -> None:
+        with self._lock:
+            self._keep_cached_rows(old)
+            old.is_current = False
+            for reader in [view for view in self._current.values() if old in view.reads]:
+                self._detach(reader)
 
     def _detach(self, view: View) -> None:
         try:

@@ -69,3 +69,33 @@ def test_frames_are_compared_without_jar_files(spark):
     assertDataFrameEqual(spark.range(2), spark.range(2))
     with pytest.raises(AssertionError):
         assertDataFrameEqual(spark.range(2), spark.range(3))
+
+
+def test_frames_keep_their_schema(spark):
+    for number, name in enumerate("ab"):
+        spark.sql(f"CREATE DATABASE {name}")
+        spark.sql(f"CREATE TABLE {name}.t AS SELECT {number} AS n")
+    spark.sql("USE a")
+    frames = [spark.table("t"), spark.sql("SELECT t.n FROM t"), spark.sql("SELECT t.n + o.n FROM t, b.t o")]
+    frames[0].createTempView("v")
+    spark.sql("USE b")
+    later = spark.sql("SELECT t.n + v.n FROM t, v")
+    assert values(*frames, later) == [0, 0, 1, 1]
+    spark.catalog.setCurrentDatabase("a")
+    assert values(later) == [1]
+
+
+def test_a_replaced_global_view_is_refused(spark):
+    spark.range(1).createGlobalTempView("g")
+    old = spark.table("global_temp.g")
+    spark.range(2).createOrReplaceGlobalTempView("g")
+    assert values(spark.table("global_temp.g")) == [0, 1]
+    with pytest.raises(Exception, match="was replaced"):
+        old.collect()
+
+
+def test_frames_keep_their_lists(spark):
+    frame, names = spark.createDataFrame([(1, None), (1, 2)], "id int, a int"), ["id"]
+    made = [frame.dropDuplicates(names), frame.dropna(subset=names), frame.join(frame, names)]
+    names[0] = "a"
+    assert [each.count() for each in made] == [1, 2, 4]

@@ -43,3 +43,9 @@ def test_strings_are_read_as_json_and_csv(spark, tmp_path):
     (tmp_path / "a.csv").write_text("n\r\n1\r\n")
     (tmp_path / "b.csv.gz").write_bytes(gzip.compress(b"n\n2"))
     assert sorted(spark.read.csv(context.textFile("*.{csv,gz}"), header=True).collect()) == [("1",), ("2",)]
+
+
+def test_pairs_are_aggregated_and_joined(spark):
+    pairs = spark.sparkContext.parallelize([("a", 1), ("b", 2), ("a", 3), ("a", 4)], 2)
+    totals = pairs.aggregateByKey(10, operator.add, operator.add)
+    assert totals.leftOuterJoin(spark.sparkContext.parallelize([("b", 0)])).collectAsMap() == {"a": (28, None), "b": (12, 0)}

@@ -117,3 +117,15 @@ def test_settings_come_from_the_host_the_file_the_variable_and_the_program(tmp_p
     monkeypatch.setenv("TZ", "Asia/Tokyo")
     found = settings.application_settings({"spark.c": "program"})
     assert [found.get(f"spark.{key}") for key in ("a", "b", "c", "z", "sql.session.timeZone")] == ["file", "x=y", "program", None, "Asia/Tokyo"]
+
+
+def test_statistics_count_null_as_zero(spark):
+    frame = spark.createDataFrame([(1, 2), (2, 4), (3, None)], "a int, b int")
+    assert (frame.stat.cov("a", "b"), frame.stat.corr("a", "b")) == pytest.approx((-1, -0.5))
+
+
+def test_a_table_is_not_read_as_parquet(spark):
+    spark.range(3).write.format("parquet").saveAsTable("pq")
+    for path in ("spark-warehouse/pq", "spark-warehouse/pq/*.parquet"):
+        with pytest.raises(Exception, match="Delta table"):
+            spark.read.parquet(path)
