@@ -34,7 +34,7 @@ class Stack:
             **os.environ, "COMPOSE_PROJECT_NAME": PROJECT, "LAKE_STACK_IMAGES": "local", "LAKE_BIN": str(programs),
             "LAKE_IMAGE": "lake-test/lake", "LAKE_TOOLS_IMAGE": "lake-test/tools", "LAKE_AIRFLOW_IMAGE": "lake-test/airflow",
             **dict.fromkeys(PORTS, "0"), "LAKE_WORKER_CORES": "1", "LAKE_WORKER_MEMORY": "1g",
-            "LAKE_WORKER_MEMORY_LIMIT": "2g", "LAKE_WORKER_DRAIN_TIMEOUT": "80s",
+            "LAKE_WORKER_MEMORY_LIMIT": "2g", "LAKE_WORKER_DRAIN_TIMEOUT": "80s", "LAKE_WORKER_PYTHON": "/opt/python/bin/python",
             "GATEWAY_USERS_FILE": str(scratch / "secrets/gateway-users"), "LAKE_SECRETS": str(scratch / "secrets/lake"),
         }
 
