@@ -23,7 +23,7 @@ class DataFrameReader(readwriter.DataFrameReader):
             plan._paths = plan._paths and [absolute_path(path) for path in plan._paths]
             plan._options = {key: absolute_path(value) if key.lower() in ("path", "basepath") else value
                              for key, value in (plan._options or {}).items()}
-            if (plan._format or self._client._client.chosen.get("spark.sql.sources.default") or "parquet").lower() == "parquet":
+            if (plan._format or self._client.conf.get("spark.sql.sources.default", None) or "parquet").lower() == "parquet":
                 for path in plan._paths or [value for key, value in plan._options.items() if key.lower() == "path"]:
                     refuse_delta_folder(path)
         elif isinstance(plan, plans.Read):
