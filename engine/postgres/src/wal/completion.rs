@@ -68,7 +68,7 @@ struct Probe {
     least_rows: u8,
 }
 
-struct Found {
+struct SourceRow {
     /// Of the probe.
     number: usize,
     xmin: u32,
@@ -83,7 +83,7 @@ impl Completion {
         let probes: Vec<Probe> = keys.map(|(number, key)| Probe { number, key, least_rows: 1 }).collect();
         if !probes.is_empty() {
             let found = live.rows(&changes.table, &self.chains.identity, &probes, changes.transactions()).await?;
-            for Found { number, xmin, row } in found {
+            for SourceRow { number, xmin, row } in found {
                 self.chains.take_current(changes, number, xmin, row);
             }
         }
@@ -170,7 +170,7 @@ impl Live<'_> {
         keys: &[usize],
         probes: &[Probe],
         transactions: BTreeSet<u32>,
-    ) -> Result<Vec<Found>> {
+    ) -> Result<Vec<SourceRow>> {
         let mut found = Vec::new();
         if probes.is_empty() {
             return Ok(found);
@@ -187,7 +187,7 @@ impl Live<'_> {
                 let (number, xmin) = number.zip(xmin).ok_or_else(|| EngineError::internal("a row lacks its number"))?;
                 let text = |column: usize| row.get(column).map(|text| Bytes::copy_from_slice(text.as_bytes()));
                 let values = (3..row.len()).map(|column| text(column).map_or(Value::Null, Value::Text));
-                found.push(Found { number, xmin, row: values.collect() });
+                found.push(SourceRow { number, xmin, row: values.collect() });
             }
         }
         self.session.run("COMMIT").await?;
