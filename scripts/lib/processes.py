@@ -190,19 +190,19 @@ class Gateway(Daemon):
 
 
 class Cluster:
-    """One master, or a group of them, and workers that share a work directory.
+    """One master, or a group of them, and workers, which by default share a work directory.
 
     With a `network` its first hosts are the masters', the next ones the workers'. `wrap(number, command)` gives the
     command with which worker `number` is started.
     """
 
     def __init__(self, folder, workers=2, cores=1, memory="6g", masters=1, master_options=(), worker_options=(),
-                 environment=None, network=None, wrap=None, programs=None):
+                 environment=None, network=None, wrap=None, programs=None, shares_work_dir=True):
         folder.mkdir(parents=True, exist_ok=True)
         self.programs = programs or BIN
         self.folder = folder
         self.master_options, self.worker_options = master_options, worker_options
-        self.cores, self.memory = cores, memory
+        self.cores, self.memory, self.shares_work_dir = cores, memory, shares_work_dir
         self.environment, self.network, self.wrap = environment, network, wrap
         self.ports = [(free_port(), free_port(), free_port()) for _ in range(masters)]
         self.addresses = [f"{self.host(at)}:{port}" for at, (port, _, _) in enumerate(self.ports)]
@@ -237,12 +237,15 @@ class Cluster:
                    "--data-dir", self.folder / f"master-{at}", *self.master_options]
         self.masters[at] = Daemon(self.on_host(at, command), self.folder / f"master-{at}.log", self.environment)
 
+    def work_dir(self, number: int) -> pathlib.Path:
+        return self.folder / ("work" if self.shares_work_dir else f"work-{number}")
+
     def start_worker(self, url=None):
         """One more worker, which looks for the masters at `url`, for example that of a proxy."""
         number = len(self.workers)
         at = len(self.ports) + number
         command = [self.programs / "lake-worker", "-h", self.host(at), "-p", 0, "--flight-port", 0, "--webui-port", 0,
-                   "-c", self.cores, "-m", self.memory, "-d", self.folder / "work", *self.worker_options, url or self.url]
+                   "-c", self.cores, "-m", self.memory, "-d", self.work_dir(number), *self.worker_options, url or self.url]
         if self.wrap:
             command = self.wrap(number, command)
         self.workers.append(Daemon(self.on_host(at, command), self.folder / f"worker-{number}.log", self.environment))
