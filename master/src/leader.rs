@@ -119,7 +119,7 @@ async fn release_drained(master: &Master, leadership: &Leadership, observed: &Ob
 async fn follow_up(master: &Master, leadership: &Leadership, term: &mut Term) {
     let lost = master.raft.read(|state| leadership.fleet.take_lost(state));
     for (worker, link) in lost {
-        leadership.scheduler.worker_lost(worker.clone()).await;
+        leadership.scheduler.worker_lost(worker.clone(), lake_scheduler::LossCause::Died).await;
         if let Some(link) = link {
             effects::reject(&link, &worker);
         }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use lake_proto::{AppId, ErrorClass, Fault, WorkerId, v1};
 use lake_record::QueryRecord;
+use lake_scheduler_core::LossCause;
 use lake_telemetry::trace;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
@@ -80,8 +81,18 @@ impl Scheduler {
     }
 
     /// A worker is gone with all that it ran and held. Its id must not come back.
-    pub async fn worker_lost(&self, worker: WorkerId) {
-        self.tell(Message::WorkerLost { worker }).await;
+    pub async fn worker_lost(&self, worker: WorkerId, cause: LossCause) {
+        self.tell(Message::WorkerLost { worker, cause }).await;
+    }
+
+    /// The leader does not hear from a worker: it takes no new tasks, and keeps what it runs and holds. May be repeated.
+    pub async fn worker_silent(&self, worker: WorkerId) {
+        self.tell(Message::WorkerSilent { worker }).await;
+    }
+
+    /// The leader hears from a silent worker again. Nothing else ends a silence, not even a new stream. May be repeated.
+    pub async fn worker_answered(&self, worker: WorkerId) {
+        self.tell(Message::WorkerAnswered { worker }).await;
     }
 
     /// A worker takes no new tasks; what it runs goes on.

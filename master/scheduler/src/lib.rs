@@ -60,6 +60,7 @@ mod uncuttable;
 pub use handle::Scheduler;
 /// Version of the plan codec that drivers, masters and workers must share.
 pub use lake_engine_session::codec::VERSION as CODEC_VERSION;
+pub use lake_scheduler_core::LossCause;
 pub use links::WorkerInfo;
 pub use overview::{Overview, QueryOverview};
 pub use settings::SchedulerSettings;

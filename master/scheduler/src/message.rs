@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use lake_proto::{AppId, Fault, QueryId, WorkerId, v1};
 use lake_record::QueryRecord;
-use lake_scheduler_core::{Launch, Spent};
+use lake_scheduler_core::{Launch, LossCause, Spent};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::links::WorkerInfo;
@@ -18,8 +18,15 @@ pub(crate) enum Message {
         worker: WorkerInfo,
         outbound: mpsc::Sender<v1::MasterMessage>,
     },
+    WorkerSilent {
+        worker: WorkerId,
+    },
+    WorkerAnswered {
+        worker: WorkerId,
+    },
     WorkerLost {
         worker: WorkerId,
+        cause: LossCause,
     },
     WorkerDraining {
         worker: WorkerId,

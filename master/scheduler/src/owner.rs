@@ -94,7 +94,9 @@ impl Owner {
     fn serve(&mut self, message: Message) {
         match message {
             Message::WorkerAttached { worker, outbound } => self.worker_attached(worker, outbound),
-            Message::WorkerLost { worker } => self.worker_lost(worker),
+            Message::WorkerSilent { worker } => self.event(Event::WorkerSilent { worker }),
+            Message::WorkerAnswered { worker } => self.event(Event::WorkerAnswered { worker }),
+            Message::WorkerLost { worker, cause } => self.worker_lost(worker, cause),
             Message::WorkerDraining { worker } => self.event(Event::WorkerDraining { worker }),
             Message::TaskStatus { worker, status } => self.task_status(worker, status),
             Message::Held { worker, held } => self.held(&worker, held),

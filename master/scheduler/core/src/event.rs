@@ -27,10 +27,22 @@ pub enum Event<O> {
         /// Which one.
         worker: WorkerId,
     },
+    /// The leader does not hear from a worker. It takes no new tasks, and keeps what it runs and holds. Repeats are ignored.
+    WorkerSilent {
+        /// Which one.
+        worker: WorkerId,
+    },
+    /// The leader hears from a silent worker again. Ignored for any other.
+    WorkerAnswered {
+        /// Which one.
+        worker: WorkerId,
+    },
     /// A worker is gone with all that it ran and held. Its id never comes back.
     WorkerLost {
         /// Which one.
         worker: WorkerId,
+        /// Why.
+        cause: LossCause,
     },
     /// A query is to be run.
     QuerySubmitted(QueryDefinition),
@@ -95,6 +107,17 @@ pub enum Event<O> {
         /// Which one.
         query: QueryId,
     },
+}
+
+/// Why a worker is gone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LossCause {
+    /// Its process ended without notice.
+    Died,
+    /// It stayed silent for longer than the grace time.
+    GraceOver,
+    /// It left after a notice, whether or not its tasks had ended.
+    Drained,
 }
 
 /// How an attempt ended.

@@ -10,6 +10,7 @@ pub(crate) struct Worker {
     pub(crate) cores: u32,
     /// It takes no new tasks.
     pub(crate) is_draining: bool,
+    pub(crate) is_silent: bool,
 }
 
 #[derive(Debug, Default)]
@@ -21,13 +22,20 @@ pub(crate) struct Fleet {
 impl Fleet {
     pub(crate) fn join(&mut self, worker: WorkerId, cores: u32, is_draining: bool) {
         self.changed.insert(worker.clone());
-        self.workers.entry(worker).or_insert(Worker { cores: cores.max(1), is_draining });
+        self.workers.entry(worker).or_insert(Worker { cores: cores.max(1), is_draining, is_silent: false });
     }
 
     pub(crate) fn drain(&mut self, worker: &WorkerId) {
         self.changed.insert(worker.clone());
         if let Some(worker) = self.workers.get_mut(worker) {
             worker.is_draining = true;
+        }
+    }
+
+    pub(crate) fn set_silent(&mut self, worker: &WorkerId, is_silent: bool) {
+        self.changed.insert(worker.clone());
+        if let Some(worker) = self.workers.get_mut(worker) {
+            worker.is_silent = is_silent;
         }
     }
 
@@ -44,7 +52,7 @@ impl Fleet {
 
     /// The cores of a worker that takes new tasks.
     pub(crate) fn placeable_cores(&self, worker: &WorkerId) -> Option<u32> {
-        self.workers.get(worker).filter(|worker| !worker.is_draining).map(|worker| worker.cores)
+        self.workers.get(worker).filter(|worker| !worker.is_draining && !worker.is_silent).map(|worker| worker.cores)
     }
 
     pub(crate) fn knows(&self, worker: &WorkerId) -> bool {

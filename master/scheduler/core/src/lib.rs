@@ -32,7 +32,7 @@ mod stage;
 mod stragglers;
 
 pub use event::{
-    Action, Event, HeldAttempt, HeldOutput, Kept, Launch, Origin, Outcome, QueryDefinition, QueryEnd, Remains,
+    Action, Event, HeldAttempt, HeldOutput, Kept, Launch, LossCause, Origin, Outcome, QueryDefinition, QueryEnd, Remains,
     ResultPiece, StageDefinition,
 };
 pub use ids::{Attempt, AttemptRef, StageId, TaskIndex};

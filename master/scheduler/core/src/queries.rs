@@ -94,7 +94,9 @@ impl<O> Queries<O> {
         match event {
             Event::WorkerJoined { worker, cores, is_draining } => self.fleet.join(worker, cores, is_draining),
             Event::WorkerDraining { worker } => self.fleet.drain(&worker),
-            Event::WorkerLost { worker } => self.worker_lost(&worker, &mut actions),
+            Event::WorkerSilent { worker } => self.fleet.set_silent(&worker, true),
+            Event::WorkerAnswered { worker } => self.fleet.set_silent(&worker, false),
+            Event::WorkerLost { worker, cause: _ } => self.worker_lost(&worker, &mut actions),
             Event::QuerySubmitted(definition) => {
                 self.enlist(definition, &mut actions);
             }

@@ -2,7 +2,7 @@
 
 use lake_proto::host::now_ms;
 use lake_proto::{WorkerId, v1};
-use lake_scheduler_core::Event;
+use lake_scheduler_core::{Event, LossCause};
 use tokio::sync::mpsc;
 
 use super::Owner;
@@ -29,7 +29,7 @@ impl Owner {
         self.event(Event::WorkerJoined { worker: id, cores, is_draining });
     }
 
-    pub(super) fn worker_lost(&mut self, worker: WorkerId) {
+    pub(super) fn worker_lost(&mut self, worker: WorkerId, cause: LossCause) {
         if self.links.remove(&worker).is_some() {
             tracing::warn!(worker_id = %worker, "worker lost: what it ran and held is made again");
         }
@@ -41,7 +41,7 @@ impl Owner {
                 self.services.settings.tally.task_lost(entry.attempt_ended(lost.attempt));
             }
         }
-        self.event(Event::WorkerLost { worker });
+        self.event(Event::WorkerLost { worker, cause });
     }
 
     pub(super) fn needs(&self, worker: &WorkerId) -> bool {

@@ -402,7 +402,7 @@ impl TestWorker {
                     Reaction::Ignore => {}
                     Reaction::Die => {
                         self.attempts.iter().for_each(|(query, attempt)| spoil(&self.shuffle, query, *attempt));
-                        self.scheduler.worker_lost(self.id.clone()).await;
+                        self.scheduler.worker_lost(self.id.clone(), crate::LossCause::Died).await;
                         return;
                     }
                 },
