@@ -418,7 +418,7 @@ class Network:
     def __init__(self, hosts):
         if os.geteuid() != 0:
             sys.exit("network namespaces need root")
-        self.name, self.hosts = f"lk{os.getpid() % 10**7}", hosts
+        self.name, self.hosts = f"lk{os.getpid() % 10**7}", 0
         self.prefix = f"10.{64 + os.getpid() % 128}.77"
         self.switch = f"{self.name}s"
         self.ip("netns", "add", self.switch)
@@ -429,14 +429,19 @@ class Network:
         self.ip("-n", self.switch, "link", "set", "clients", "master", "bridge", "up")
         self.ip("addr", "add", f"{self.prefix}.1/24", "dev", self.name)
         self.ip("link", "set", self.name, "up")
-        for at in range(hosts):
-            space = self.space(at)
-            self.ip("netns", "add", space)
-            self.ip("-n", self.switch, "link", "add", f"host{at}", "type", "veth", "peer", "name", "eth0", "netns", space)
-            self.ip("-n", self.switch, "link", "set", f"host{at}", "master", "bridge", "up")
-            self.ip("-n", space, "addr", "add", f"{self.host(at)}/24", "dev", "eth0")
-            self.ip("-n", space, "link", "set", "eth0", "up")
-            self.ip("-n", space, "link", "set", "lo", "up")
+        for _ in range(hosts):
+            self.add_host()
+
+    def add_host(self) -> None:
+        at = self.hosts
+        self.hosts += 1
+        space = self.space(at)
+        self.ip("netns", "add", space)
+        self.ip("-n", self.switch, "link", "add", f"host{at}", "type", "veth", "peer", "name", "eth0", "netns", space)
+        self.ip("-n", self.switch, "link", "set", f"host{at}", "master", "bridge", "up")
+        self.ip("-n", space, "addr", "add", f"{self.host(at)}/24", "dev", "eth0")
+        self.ip("-n", space, "link", "set", "eth0", "up")
+        self.ip("-n", space, "link", "set", "lo", "up")
 
     @staticmethod
     def ip(*words):
@@ -466,7 +471,8 @@ class Network:
     def __exit__(self, *_):
         for at in range(self.hosts):
             self.ip("netns", "del", self.space(at))
-        # The link to this host goes with its other end.
+        # A namespace goes in the background, and the next network needs the link's name at once.
+        self.ip("link", "del", self.name)
         self.ip("netns", "del", self.switch)
 
 
