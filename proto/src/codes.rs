@@ -2,7 +2,7 @@
 //!
 //! Never here: codes that only people read; they stand where their fault is made.
 
-/// `resource`: a query lost as many workers as it may. Another launch of its driver would take down more, so there is
+/// `resource`: a task lost as many workers as it may. Another launch of its driver would take down more, so there is
 /// none.
 pub const WORKER_LOSSES: &str = "worker-losses";
 
@@ -25,3 +25,12 @@ pub const NO_ANSWER: &str = "no-answer";
 /// `unavailable`: the rows that one task left for another could not be read. Errors of writers have the same types, and so
 /// they get this code, too. Code that writes rows replaces it.
 pub const SHUFFLE_FETCH: &str = "shuffle-fetch";
+
+/// `resource`: a disk has no room. The scheduler excludes the worker for a while.
+pub const DISK_FULL: &str = "disk-full";
+
+/// The work directory of a worker cannot be used. The scheduler excludes the worker for a while.
+pub const WORK_DIR: &str = "work-dir";
+
+/// `unavailable`: the worker ends. It gets no more tasks, and the failure does not count against the task.
+pub const WORKER_STOPPING: &str = "worker-stopping";

@@ -169,7 +169,8 @@ async fn run(
     let runtime = session::runtime(memory / 2, &args.work_dir.join("spill"))?;
     let cores = usize::try_from(start.cores).unwrap_or(1);
     let policy = v1::TaskPolicy {
-        speculation: pipeline.speculation,
+        speculation: pipeline.speculation == Some(true),
+        without_speculation: pipeline.speculation == Some(false),
         task_timeout_ms: pipeline.task_timeout_ms.unwrap_or_default(),
         without_join_filters: !pipeline.join_filters,
     };

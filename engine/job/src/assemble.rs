@@ -102,7 +102,7 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
         }),
         timeout_ms,
         task_timeout_ms,
-        speculation: file.job.speculation.unwrap_or(false),
+        speculation: file.job.speculation,
         join_filters: file.job.join_filters.unwrap_or(true),
         engine: file.job.engine.set(),
         maintain: Maintain {

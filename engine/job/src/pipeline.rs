@@ -71,9 +71,9 @@ pub struct Pipeline {
     /// Limit of one attempt of a task of the cluster in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task_timeout_ms: Option<u64>,
-    /// Whether slow tasks of the cluster are run a second time beside the first.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub speculation: bool,
+    /// Whether slow tasks of the cluster are run a second time beside the first. None: those without outside effects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub speculation: Option<bool>,
     /// Whether stages of the cluster leave out rows that a later join has no use for.
     #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
     pub join_filters: bool,

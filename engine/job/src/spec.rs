@@ -105,8 +105,7 @@ pub struct Job {
     /// worker; the fourth failure of a task ends the step. No limit by default.
     pub task_timeout: Option<String>,
     /// On a cluster, a task that takes much longer than the others of its stage is run a second time on another worker
-    /// with free cores; what is done first counts.
-    #[schemars(extend("default" = false))]
+    /// with free cores; what is done first counts. By default only tasks that neither call Python nor read PostgreSQL.
     pub speculation: Option<bool>,
     /// On a cluster, rows are left out before they are sent to a join whose smaller side does not have their keys.
     #[schemars(extend("default" = true))]

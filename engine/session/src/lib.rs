@@ -8,6 +8,7 @@
 //! Never here: names of tables, write modes, steps.
 
 pub mod codec;
+pub mod effects;
 pub mod functions;
 mod join_order;
 pub mod operators;

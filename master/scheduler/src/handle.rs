@@ -199,6 +199,7 @@ impl Scheduler {
             label: request.label,
             traceparent: trace::accepted(&request.traceparent),
             policy: TaskPolicy::new(request.task_policy, &self.settings),
+            unreachable: request.unreachable,
             prepare: v1::PrepareQuery {
                 query_id: id.as_str().to_owned(),
                 settings: of_tasks(request.settings, has_join_filters),

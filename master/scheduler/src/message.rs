@@ -91,6 +91,8 @@ pub(crate) struct Submission {
     /// W3C trace context of the query; empty = none.
     pub(crate) traceparent: String,
     pub(crate) policy: TaskPolicy,
+    /// Flight addresses from which the driver could not fetch a result.
+    pub(crate) unreachable: Vec<String>,
     pub(crate) prepare: v1::PrepareQuery,
     /// For the driver.
     pub(crate) accepted: v1::QueryAccepted,

@@ -36,6 +36,8 @@ pub(crate) struct Owner {
     /// The machine counts time from here.
     began: Instant,
     links: BTreeMap<WorkerId, Link>,
+    /// As it was logged last.
+    excluded: BTreeSet<WorkerId>,
     entries: BTreeMap<QueryId, Entry>,
     leftovers: Leftovers,
     account: Account,
@@ -52,6 +54,7 @@ impl Owner {
             machine: Queries::new(services.settings.task_pause).keeping(services.settings.kept_cores),
             began: Instant::now(),
             links: BTreeMap::new(),
+            excluded: BTreeSet::new(),
             entries: BTreeMap::new(),
             leftovers: Leftovers::default(),
             account: Account::default(),

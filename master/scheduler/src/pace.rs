@@ -13,8 +13,8 @@ use crate::settings::SchedulerSettings;
 /// What an application has set about the attempts of its tasks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct TaskPolicy {
-    /// Slow attempts get a second one beside them.
-    pub(crate) speculation: bool,
+    /// Slow attempts get a second one beside them. None: where that has no effect outside the cluster.
+    pub(crate) speculation: Option<bool>,
     /// How long an attempt may run.
     pub(crate) timeout: Option<Duration>,
 }
@@ -24,7 +24,8 @@ impl TaskPolicy {
     pub(crate) fn new(wanted: Option<v1::TaskPolicy>, settings: &SchedulerSettings) -> Self {
         let wanted = wanted.unwrap_or_default();
         let timeout = (wanted.task_timeout_ms > 0).then(|| Duration::from_millis(wanted.task_timeout_ms));
-        Self { speculation: wanted.speculation, timeout: timeout.or(settings.task_timeout) }
+        let speculation = (wanted.speculation || wanted.without_speculation).then_some(wanted.speculation);
+        Self { speculation, timeout: timeout.or(settings.task_timeout) }
     }
 }
 
@@ -65,6 +66,14 @@ impl Pace {
     /// The task was done in this time.
     pub(crate) fn done(&mut self, stage: StageId, task: TaskIndex, took: Duration) {
         self.done.entry(stage).or_default().insert(task, took);
+    }
+
+    /// The attempt of a task that has run for more than twice the time in which another one has done it.
+    pub(crate) fn outrun(&self, stage: StageId, task: TaskIndex, took: Duration, now: Instant) -> Option<Attempt> {
+        let (_, _, attempt) =
+            self.by_task.range((stage, task, Attempt(0))..=(stage, task, Attempt(u64::MAX))).next()?;
+        let elapsed = now.saturating_duration_since(self.running.get(attempt)?.since);
+        (elapsed > took.saturating_mul(2)).then_some(*attempt)
     }
 
     /// The attempts that run longer than `limit`.
@@ -122,6 +131,8 @@ mod tests {
         assert!(pace.starts(&attempt(9, 3), start + second * 2), "it is the second one");
         assert_eq!(pace.stragglers(&policy, &stages, start + second * 9), []);
         assert_eq!(pace.overdue(second * 8, start + second * 9), [Attempt(3)]);
+        let outrun = |took: u32| pace.outrun(StageId(1), TaskIndex(3), second * took, start + second * 9);
+        assert_eq!([outrun(4), outrun(5)], [Some(Attempt(3)), None]);
         assert_eq!(pace.ends(Attempt(3), start + second * 9), Some(second * 9));
         assert_eq!(pace.ends(Attempt(3), start + second * 9), None);
         assert_eq!(pace.stragglers(&policy, &stages, start + second * 9), [Attempt(9)]);
@@ -146,7 +157,7 @@ mod tests {
                 ..v1::TaskPolicy::default()
             });
             let found = TaskPolicy::new(policy, &settings);
-            assert_eq!(found, TaskPolicy { speculation: policy.is_some(), timeout: expected });
+            assert_eq!(found, TaskPolicy { speculation: policy.map(|_| true), timeout: expected });
         }
     }
 }

@@ -23,7 +23,7 @@ pub struct SchedulerSettings {
     pub watchdog: Duration,
     /// How long an attempt of an application that has no limit of its own may run; none is no limit.
     pub task_timeout: Option<Duration>,
-    /// When an attempt of an application that wants speculation straggles.
+    /// When an attempt straggles.
     pub speculation: Speculation,
     /// Result rows of one query that may be held in this process, in bytes; more fail it as `resource`.
     pub max_inline_bytes: u64,

@@ -41,6 +41,11 @@ impl Failed {
     /// nothing of the user's, so an error without a class of its own is the disk's or ours.
     pub(super) fn of_writer(error: DataFusionError, directory: &Path) -> Self {
         let classed = EngineError::from(error);
+        if matches!(classed.class(), ErrorClass::Denied | ErrorClass::NotFound) {
+            // A disk that has become read-only, or is gone: another worker can run the task.
+            let message = format!("cannot write below {}: {}", directory.display(), classed.0.message);
+            return Self::from(EngineError::new(ErrorClass::Resource, codes::WORK_DIR, message));
+        }
         // What cannot be written as IPC looks like what cannot be read.
         let is_unclear = classed.class() == ErrorClass::InvalidJob || classed.code() == codes::SHUFFLE_FETCH;
         if !is_unclear {
@@ -52,7 +57,7 @@ impl Failed {
                 "cannot write shuffle data: {free} bytes are free below {}; free space or use another --work-dir",
                 directory.display()
             );
-            return Self::from(EngineError::new(ErrorClass::Resource, "disk-full", message));
+            return Self::from(EngineError::new(ErrorClass::Resource, codes::DISK_FULL, message));
         }
         Self::from(EngineError::new(ErrorClass::Internal, "shuffle-write", classed.0.message))
     }
@@ -184,6 +189,9 @@ mod tests {
         let full = DataFusionError::IoError(io::Error::from(io::ErrorKind::StorageFull));
         let failed = Failed::of_writer(full, Path::new("/"));
         assert_eq!((failed.fault.class, failed.transient), (ErrorClass::Resource, true));
+        let read_only = DataFusionError::IoError(io::Error::from(io::ErrorKind::ReadOnlyFilesystem));
+        let failed = Failed::of_writer(read_only, Path::new("/"));
+        assert_eq!((failed.fault.code.as_str(), failed.transient), ("work-dir", true));
         let unclear = || DataFusionError::Execution("shuffle writer drain panicked".to_owned());
         let failed = Failed::of_writer(unclear(), Path::new("/"));
         assert_eq!((failed.fault.class, failed.transient), (ErrorClass::Internal, false));

@@ -107,7 +107,7 @@ impl ExecutionPlan for DeltaWriteExec {
             metrics: BaselineMetrics::new(&self.metrics, partition),
             written_bytes: MetricBuilder::new(&self.metrics).counter(flow::WRITTEN_BYTES, partition),
         };
-        let answer = futures::stream::once(async move { Ok(task.run(rows).await?) });
+        let answer = futures::stream::once(task.run(rows));
         Ok(Box::pin(RecordBatchStreamAdapter::new(SCHEMA.clone(), answer)))
     }
 
@@ -131,7 +131,8 @@ struct Task {
 }
 
 impl Task {
-    async fn run(mut self, mut rows: SendableRecordBatchStream) -> lake_engine_base::Result<RecordBatch> {
+    /// An error of `rows` keeps its type, by which the scheduler learns which input to make again.
+    async fn run(mut self, mut rows: SendableRecordBatchStream) -> Result<RecordBatch> {
         let mut received = 0;
         let elapsed = self.metrics.elapsed_compute().clone();
         while let Some(batch) = rows.try_next().await? {
@@ -158,7 +159,7 @@ impl Task {
         for add in adds.iter().chain(&quarantined) {
             self.written_bytes.add(usize::try_from(add.size).unwrap_or(0));
         }
-        answer(&adds, &quarantined, received, &self.checks, &malformed::found(&self.input))
+        Ok(answer(&adds, &quarantined, received, &self.checks, &malformed::found(&self.input))?)
     }
 
     async fn take(&mut self, batch: &RecordBatch) -> lake_engine_base::Result<()> {

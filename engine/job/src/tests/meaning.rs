@@ -135,12 +135,15 @@ fn a_pipeline_survives_its_json() {
 #[test]
 fn what_is_set_about_tasks_travels_and_what_is_not_set_leaves_the_json_as_it_was() {
     let pipeline = read(EXAMPLE).unwrap();
-    assert_eq!((pipeline.task_timeout_ms, pipeline.speculation, pipeline.join_filters), (None, false, true));
+    assert_eq!((pipeline.task_timeout_ms, pipeline.speculation, pipeline.join_filters), (None, None, true));
     let json = serde_json::to_string(&pipeline).unwrap();
     assert!(!["task_timeout", "speculation", "join_filters"].iter().any(|key| json.contains(key)));
     let set = "timeout = \"1h\"\ntask_timeout = \"90s\"\nspeculation = true\njoin_filters = false";
     let pipeline = read(&EXAMPLE.replace("timeout = \"1h\"", set)).unwrap();
-    assert_eq!((pipeline.task_timeout_ms, pipeline.speculation, pipeline.join_filters), (Some(90_000), true, false));
+    assert_eq!(
+        (pipeline.task_timeout_ms, pipeline.speculation, pipeline.join_filters),
+        (Some(90_000), Some(true), false)
+    );
     let json = serde_json::to_string(&pipeline).unwrap();
     assert_eq!(serde_json::from_str::<Pipeline>(&json).unwrap(), pipeline);
 }

@@ -196,15 +196,16 @@ impl WireNode for PythonMapExec {
 fn through(function: Arc<Ready>, rows: SendableRecordBatchStream) -> SendableRecordBatchStream {
     let mut builder = RecordBatchReceiverStreamBuilder::new(function.columns.clone(), WAITING);
     let sender = builder.tx();
-    builder.spawn(async move { run(&function, rows, sender).await.map_err(DataFusionError::from) });
+    builder.spawn(async move { run(&function, rows, sender).await });
     builder.build()
 }
 
+/// An error of `rows` keeps its type, by which the scheduler learns which input to make again.
 async fn run(
     function: &Ready,
     mut rows: SendableRecordBatchStream,
     sender: Sender<DataFusionResult<RecordBatch>>,
-) -> Result<()> {
+) -> DataFusionResult<()> {
     let mut process = function.process().await?;
     // A process learns such a function for one run: its rows follow at once.
     process.function.clear();
@@ -222,7 +223,7 @@ async fn run(
                     return Ok(false);
                 }
             }
-            Ok::<_, EngineError>(write(input, b'E', &[]).await.is_ok())
+            Ok::<_, DataFusionError>(write(input, b'E', &[]).await.is_ok())
         };
         let drain = async {
             loop {

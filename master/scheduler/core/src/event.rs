@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use lake_proto::{AppId, Fault, QueryId, WorkerId};
+use lake_proto::{AppId, ErrorClass, Fault, QueryId, WorkerId};
 
 use crate::ids::{Attempt, AttemptRef, StageId, TaskIndex};
 use crate::retry::Spent;
@@ -37,6 +37,11 @@ pub enum Event<O> {
         /// Which one.
         worker: WorkerId,
     },
+    /// A heartbeat came from a worker that is [in doubt](crate::Queries::is_in_doubt). Ignored for any other.
+    WorkerHeard {
+        /// Which one.
+        worker: WorkerId,
+    },
     /// A worker is gone with all that it ran and held. Its id never comes back.
     WorkerLost {
         /// Which one.
@@ -46,6 +51,13 @@ pub enum Event<O> {
     },
     /// A query is to be run.
     QuerySubmitted(QueryDefinition),
+    /// A query is to be run in place of one whose result its driver could not fetch.
+    QueryResubmitted {
+        /// The query.
+        definition: QueryDefinition,
+        /// Workers that the driver does not reach.
+        unreachable: BTreeSet<WorkerId>,
+    },
     /// A query that an earlier leader has run is to be run on. It must be cut as it was cut then.
     QueryAttached {
         /// The query.
@@ -88,6 +100,13 @@ pub enum Event<O> {
         query: QueryId,
         /// Attempts that do not decide about their task, or not alone, are ignored.
         attempts: Vec<Attempt>,
+    },
+    /// Another attempt has done the task in less than half the time that this one has run.
+    AttemptOutrun {
+        /// The attempt's query.
+        query: QueryId,
+        /// The slow attempt.
+        attempt: Attempt,
     },
     /// An attempt runs longer than it may: it is cancelled and has failed for a while. Its cores stay booked until its
     /// end is reported or its worker is lost, but its task waits for neither.
@@ -140,11 +159,18 @@ pub enum Outcome<O> {
         producer: StageId,
         /// The worker that should have served it.
         holder: WorkerId,
-        /// The reader's own words.
+        /// The reader's own words. Of class `not-found` when the holder has answered that the output is gone.
         fault: Fault,
     },
     /// It ended after a stop request.
     Cancelled,
+}
+
+impl<O> Outcome<O> {
+    /// Whether a fetch by `reader` has failed for another reason than the network.
+    pub(crate) fn is_input_missing(&self, reader: &WorkerId) -> bool {
+        matches!(self, Self::FetchFailed { holder, fault, .. } if holder == reader || fault.class == ErrorClass::NotFound)
+    }
 }
 
 /// Where the output of a task is.

@@ -1,6 +1,7 @@
 //! The stage machine: which task of which query runs where, decided as a pure function of what was reported.
 //!
-//! Lives here: queries, stages, tasks, attempts, where outputs are, the ledger of cores, placement, retry budgets.
+//! Lives here: queries, stages, tasks, attempts, where outputs are, the ledger of cores, placement, retry budgets,
+//! exclusions.
 //! Never here: plans, channels, clocks, randomness, I/O, unordered maps. Pure.
 //!
 //! Invariants, each held by the simulation in `simulation/`:
@@ -13,15 +14,18 @@
 //!   from one and the same attempt of it: what has read a lost output is run again before the new one is read;
 //! * of what earlier leaders have left of a query, no more counts than of an undisturbed run: one output of each task, and
 //!   all of it derived from the same attempts where others would give other rows;
+//! * pauses, cuts, drains, slow workers and full disks end no query while one worker with room remains;
 //! * a query that has ended and whose attempts have ended leaves no state.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 #![warn(missing_docs)]
 
 mod adopt;
 mod event;
+mod exclusion;
 mod fleet;
 mod ids;
 mod ledger;
+mod losses;
 mod placement;
 mod queries;
 mod query;
@@ -32,15 +36,15 @@ mod stage;
 mod stragglers;
 
 pub use event::{
-    Action, Event, HeldAttempt, HeldOutput, Kept, Launch, LossCause, Origin, Outcome, QueryDefinition, QueryEnd, Remains,
-    ResultPiece, StageDefinition,
+    Action, Event, HeldAttempt, HeldOutput, Kept, Launch, LossCause, Origin, Outcome, QueryDefinition, QueryEnd,
+    Remains, ResultPiece, StageDefinition,
 };
+pub use exclusion::{EXCLUSION_TIME, Exclusion};
 pub use ids::{Attempt, AttemptRef, StageId, TaskIndex};
+pub use losses::{Loss, MAX_LOSSES_IN_A_ROW, MAX_TASK_LOSSES};
 pub use queries::Queries;
 pub use readout::{Input, QueryView, StageView, WorkerView};
-pub use retry::{
-    MAX_FETCH_FAILURES, MAX_OUTPUT_LOSSES, MAX_TASK_FAILURES, MAX_WORKER_LOSSES, Spent, TASK_PAUSE, overdue,
-};
+pub use retry::{MAX_FETCH_FAILURES, MAX_OUTPUT_LOSSES, MAX_TASK_FAILURES, Spent, TASK_PAUSE, overdue};
 pub use shares::{PartitionSize, ShareLimits, TaskShare, task_shares};
 pub use stragglers::{Running, Speculation, stragglers};
 

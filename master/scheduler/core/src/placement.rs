@@ -114,6 +114,20 @@ impl Round {
         Some(id)
     }
 
+    /// Takes `cores` of the first of `workers` that has them free and is not in `avoid`.
+    pub(crate) fn place_on_first(
+        &mut self,
+        cores: u32,
+        workers: &[&WorkerId],
+        avoid: &BTreeSet<WorkerId>,
+    ) -> Option<WorkerId> {
+        let has_room = |id: &WorkerId| self.slots().by_worker.get(id).is_some_and(|slot| slot.free >= cores);
+        let id =
+            workers.iter().copied().find(|id| has_room(id) && !avoid.contains(*id) && !self.reserved.contains(*id))?;
+        self.take(id, cores);
+        Some(id.clone())
+    }
+
     /// Of the workers with at least `cores` that are not reserved, the one with most free cores, and how many these are.
     fn freest(&self, cores: u32, is_eligible: impl Fn(&WorkerId) -> bool) -> Option<(u32, &WorkerId)> {
         let sizes = self.slots().by_size.range(cores..);

@@ -6,14 +6,18 @@ use std::time::Duration;
 
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, WorkerId};
 
-use crate::event::{Action, Event, Launch, Outcome, QueryDefinition};
+use self::health::Health;
+use crate::event::{Action, Event, Launch, LossCause, QueryDefinition};
 use crate::fleet::Fleet;
-use crate::ids::{Attempt, AttemptRef};
+use crate::ids::AttemptRef;
 use crate::ledger::Ledger;
+use crate::losses::Loss;
 use crate::placement::{Round, for_batch};
 use crate::query::{Phase, Query};
 use crate::retry::{Clock, TASK_PAUSE};
 
+mod health;
+mod reports;
 mod slow;
 
 /// Every query of every application, the workers, and the cores in use.
@@ -21,6 +25,7 @@ mod slow;
 pub struct Queries<O> {
     pub(crate) fleet: Fleet,
     pub(crate) ledger: Ledger,
+    health: Health,
     round: Round,
     applications: BTreeMap<AppId, Application>,
     /// In line: those that people wait for first; by application in the order of their first query, then by query.
@@ -61,6 +66,7 @@ impl<O> Queries<O> {
         Self {
             fleet: Fleet::default(),
             ledger: Ledger::default(),
+            health: Health::default(),
             round: Round::default(),
             applications: BTreeMap::new(),
             queries: BTreeMap::new(),
@@ -91,14 +97,22 @@ impl<O> Queries<O> {
         self.clock.now = self.clock.now.max(now);
         let mut actions = Vec::new();
         let mut stragglers = None;
+        self.health.is_stale |= matches!(event, Event::WorkerJoined { .. } | Event::WorkerDraining { .. });
         match event {
             Event::WorkerJoined { worker, cores, is_draining } => self.fleet.join(worker, cores, is_draining),
             Event::WorkerDraining { worker } => self.fleet.drain(&worker),
-            Event::WorkerSilent { worker } => self.fleet.set_silent(&worker, true),
-            Event::WorkerAnswered { worker } => self.fleet.set_silent(&worker, false),
-            Event::WorkerLost { worker, cause: _ } => self.worker_lost(&worker, &mut actions),
+            Event::WorkerSilent { worker } => self.worker_silent(&worker),
+            Event::WorkerAnswered { worker } => self.worker_answered(&worker),
+            Event::WorkerHeard { worker } => self.health.heard(self.clock.now, &worker),
+            Event::WorkerLost { worker, cause } => self.worker_lost(&worker, cause, &mut actions),
             Event::QuerySubmitted(definition) => {
                 self.enlist(definition, &mut actions);
+            }
+            Event::QueryResubmitted { definition, unreachable } => {
+                let query = self.enlist(definition, &mut actions).and_then(|turn| self.queries.get_mut(&turn));
+                if let Some(Query { phase: Phase::Running(graph), .. }) = query {
+                    graph.keep_result_off(&unreachable);
+                }
             }
             Event::QueryAttached { definition, left } => self.attach(definition, left, &mut actions),
             Event::QueryCancelled { query } => self.cancel(&query, &mut actions),
@@ -114,9 +128,11 @@ impl<O> Queries<O> {
             }
             Event::Stragglers { query, attempts } => stragglers = Some((query, attempts)),
             Event::AttemptOverdue { query, attempt, limit } => self.overdue(&query, attempt, limit, &mut actions),
+            Event::AttemptOutrun { query, attempt } => self.outrun(&query, attempt),
             Event::TimePassed => {}
             Event::WorkersAwaitedInVain { query } => self.give_up_waiting(&query, &mut actions),
         }
+        self.review_exclusions(&mut actions);
         let mut round = mem::take(&mut self.round);
         self.launch(&mut round, &mut actions);
         // In the same round, so that they get what waiting tasks leave, and nothing that is reserved for one.
@@ -127,10 +143,9 @@ impl<O> Queries<O> {
         actions
     }
 
-    /// When the next of the tasks that wait for time to pass may be launched: [`Event::TimePassed`] is due then. None when
-    /// there is none, or when no core is free, so that the next event says more.
-    pub const fn due_at(&self) -> Option<Duration> {
-        self.due_at
+    /// When [`Event::TimePassed`] is due next: a task's pause is over and a core is free for it, or an exclusion ends.
+    pub fn due_at(&self) -> Option<Duration> {
+        self.due_at.into_iter().chain(self.health.due_at()).min()
     }
 
     pub(crate) fn find(&self, query: &QueryId) -> Option<&Query<O>> {
@@ -176,50 +191,27 @@ impl<O> Queries<O> {
         Some(turn)
     }
 
-    fn attempt_ended(
-        &mut self,
-        worker: &WorkerId,
-        id: &QueryId,
-        attempt: Attempt,
-        outcome: Outcome<O>,
-        actions: &mut Vec<Action<O>>,
-    ) {
-        // What holds no cores has been reported before, or was lost with its worker.
-        let Some(booking) = self.ledger.release(id, attempt, worker) else { return };
-        let Some(turn) = self.turns.get(id).copied() else { return };
-        let Some(query) = self.queries.get_mut(&turn) else { return };
-        match &mut query.phase {
-            Phase::Ended => self.retire_if_idle(turn, actions),
-            Phase::Running(graph) => {
-                let rival = graph.rival(attempt, &booking);
-                match graph.attempt_ended(self.clock, attempt, &booking, outcome) {
-                    Err(fault) => self.fail(turn, fault, actions),
-                    Ok(()) if graph.is_finished() => self.finish(turn, actions),
-                    Ok(()) => {
-                        // The task is done without it.
-                        let beaten = rival.filter(|rival| !graph.awaits(booking.stage, booking.task, *rival));
-                        actions.extend(beaten.and_then(|beaten| self.ledger.cancel(id, beaten)));
-                        self.restart_readers(turn, actions);
-                    }
-                }
-            }
-        }
-    }
-
-    fn worker_lost(&mut self, worker: &WorkerId, actions: &mut Vec<Action<O>>) {
+    fn worker_lost(&mut self, worker: &WorkerId, cause: LossCause, actions: &mut Vec<Action<O>>) {
+        // A host whose notice runs out is killed.
+        let had_notice = cause == LossCause::Drained || self.fleet.is_draining(worker);
         if !self.fleet.lose(worker) {
             return;
         }
+        self.health.lose(worker);
         self.ledger.release_worker(worker);
         let turns: Vec<Turn> = self.queries.keys().copied().collect();
         for turn in turns {
             let Some(query) = self.queries.get_mut(&turn) else { continue };
             match &mut query.phase {
                 Phase::Ended => self.retire_if_idle(turn, actions),
-                Phase::Running(graph) => match graph.worker_lost(&query.id, worker) {
-                    Err(fault) => self.fail(turn, fault, actions),
-                    Ok(()) => self.restart_readers(turn, actions),
-                },
+                Phase::Running(graph) => {
+                    let loss = Loss { worker: worker.clone(), tasks: graph.worker_lost(worker) };
+                    let verdict = if had_notice { Ok(()) } else { graph.count_loss(self.clock, &self.fleet, &loss) };
+                    match verdict {
+                        Err(fault) => self.fail(turn, fault, actions),
+                        Ok(()) => self.restart_readers(turn, actions),
+                    }
+                }
             }
         }
     }
@@ -251,7 +243,7 @@ impl<O> Queries<O> {
     }
 
     fn give_up_waiting(&mut self, query: &QueryId, actions: &mut Vec<Action<O>>) {
-        let has_hope = self.fleet.placeable().next().is_some() || self.ledger.of_query(query).next().is_some();
+        let has_hope = self.fleet.staying().next().is_some() || self.ledger.of_query(query).next().is_some();
         let Some(turn) = self.turns.get(query).copied().filter(|_| !has_hope) else { return };
         let message = format!(
             "no worker is registered to run query {query}: start a worker, or look why they cannot reach the master, \
@@ -300,6 +292,7 @@ impl<O> Queries<O> {
     /// Gives free cores to the queries in line.
     fn launch(&mut self, round: &mut Round, actions: &mut Vec<Action<O>>) {
         self.due_at = None;
+        let awaited = self.awaited_holders();
         let is_for_people = |app: &AppId| self.applications.get(app).is_some_and(|known| !known.is_batch);
         round.begin();
         round.follow(&mut self.fleet, &mut self.ledger, self.kept_cores, is_for_people);
@@ -318,7 +311,7 @@ impl<O> Queries<O> {
             let Phase::Running(graph) = &mut query.phase else { continue };
             let cap = self.applications.get(&query.app).and_then(|application| application.cores_cap);
             let cap = cap.unwrap_or(u32::MAX);
-            let stages = graph.launchable();
+            let stages = graph.launchable(&awaited);
             let mut last = None;
             while let Some((id, task)) = graph.next_pending(&stages, last) {
                 last = Some((id, task));
@@ -336,7 +329,10 @@ impl<O> Queries<O> {
                     break;
                 }
                 let Some(avoid) = stage.avoid(task) else { continue };
-                let Some(worker) = round.place(cores, avoid) else { continue };
+                // Where hosts are replaced in turn, the newest goes last. Where the task kills, it has least to lose.
+                let preferred = if graph.has_lost_a_worker(id, task) { self.fleet.newest() } else { Vec::new() };
+                let placed = round.place_on_first(cores, &preferred, avoid).or_else(|| round.place(cores, avoid));
+                let Some(worker) = placed else { continue };
                 let attempt = graph.next_attempt();
                 let lineage = graph.launch_lineage(id);
                 if let Some(stage) = graph.stages.get_mut(&id) {

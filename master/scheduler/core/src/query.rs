@@ -8,8 +8,11 @@ use lake_proto::{AppId, ErrorClass, Fault, QueryId, WorkerId};
 use crate::event::{Outcome, QueryDefinition, ResultPiece};
 use crate::ids::{Attempt, StageId, TaskIndex};
 use crate::ledger::Booking;
+use crate::losses::Losses;
 use crate::retry::{self, Clock, Spent, Verdict};
 use crate::stage::Stage;
+
+mod workers;
 
 #[derive(Debug)]
 pub(crate) struct Query<O> {
@@ -31,8 +34,9 @@ pub(crate) struct Graph<O> {
     consumers: BTreeMap<StageId, BTreeSet<StageId>>,
     result: StageId,
     next_attempt: u64,
-    /// Workers that it has lost while it needed them, each with the stages that it ran tasks of.
-    losses: BTreeMap<WorkerId, BTreeSet<StageId>>,
+    losses: Losses,
+    /// Of each worker that was silent, the first attempt of the query that was launched afterwards.
+    after_silence: BTreeMap<WorkerId, Attempt>,
 }
 
 impl<O> Query<O> {
@@ -64,17 +68,26 @@ impl<O> Query<O> {
         if graph.last_key_value().is_some_and(|(last, _)| *last != result) {
             return Err(invalid(format!("the result stage {result} does not have the greatest number")));
         }
-        let graph = Graph { stages: graph, consumers, result, next_attempt: 1, losses: BTreeMap::new() };
+        let graph = Graph {
+            stages: graph,
+            consumers,
+            result,
+            next_attempt: 1,
+            losses: Losses::default(),
+            after_silence: BTreeMap::new(),
+        };
         Ok(Self { id, app, phase: Phase::Running(graph) })
     }
 }
 
 impl<O> Graph<O> {
-    /// Stages whose inputs are complete and whose output is still needed, in their order.
-    pub(crate) fn launchable(&self) -> Vec<StageId> {
+    /// Stages whose inputs are complete and whose output is still needed, in their order. Without those that read from
+    /// an `awaited` worker.
+    pub(crate) fn launchable(&self, awaited: &BTreeSet<WorkerId>) -> Vec<StageId> {
         let demanded = self.demanded();
         let stages = self.stages.iter().filter(|(id, stage)| demanded.contains(*id) && self.is_ready(stage));
-        stages.map(|(id, _)| *id).collect()
+        let stages = stages.filter(|(_, stage)| stage.pending_from(TaskIndex(0)).is_some());
+        stages.map(|(id, _)| *id).filter(|id| !self.reads_from(*id, awaited)).collect()
     }
 
     /// The first pending task of these stages that comes after `last`, in the order of stages and tasks. A round looks only
@@ -134,9 +147,11 @@ impl<O> Graph<O> {
             stage.hold_back(*task, clock.again_at(failures, fault.class));
             retry::after_task_failure(failures, &retry::named(*id, &stage.operators), *task, fault)
         };
+        let is_input_missing = outcome.is_input_missing(worker);
         match outcome {
             Outcome::Done { output, kept } => {
                 stage.finish(*task, attempt, output, kept);
+                self.losses.clear((*id, *task));
                 Ok(())
             }
             // What was exhausted says little without what exhausted it.
@@ -151,10 +166,11 @@ impl<O> Graph<O> {
                     return try_again(stage, fault);
                 }
                 stage.reopen(*task, attempt);
-                let fetch_failures = stage.count_fetch_failure(*task);
-                let producing = self.stages.get_mut(&producer);
+                let fetch_failures = stage.count_fetch_failure(*task, &holder);
+                // Whether outputs that were only out of reach are given up depends on which worker is excluded for it.
+                let producing = self.stages.get_mut(&producer).filter(|_| is_input_missing);
                 let output_losses = producing.map_or(0, |producing| producing.lose_outputs(&holder, attempt));
-                retry::after_fetch_failure(output_losses, fetch_failures, producer, &holder, &fault)
+                retry::after_fetch_failure(output_losses, fetch_failures, producer, worker, &holder, &fault)
             }
             // The query runs, so it was not us who cancelled: the worker is giving up, for example to stop.
             Outcome::Cancelled => {
@@ -192,33 +208,6 @@ impl<O> Graph<O> {
         self.stages.get(&booking.stage)?.rival(booking.task, attempt)
     }
 
-    /// The worker is gone with what it ran and held.
-    pub(crate) fn worker_lost(&mut self, query: &QueryId, worker: &WorkerId) -> Verdict {
-        let demanded = self.demanded();
-        let mut is_hit = false;
-        let mut ran = BTreeSet::new();
-        for (id, stage) in &mut self.stages {
-            let running = stage.lose_running(worker);
-            if running > 0 {
-                ran.insert(*id);
-            }
-            // Outputs that nobody needs now may be needed after the next loss, so they are given up as well; they
-            // are made again only if that happens.
-            let held = stage.lose_held(worker);
-            is_hit |= running > 0 || (held > 0 && demanded.contains(id));
-        }
-        if !is_hit {
-            return Ok(());
-        }
-        self.losses.entry(worker.clone()).or_default().extend(ran);
-        let culprits = self.stages.iter().map(|(id, stage)| {
-            let lost = self.losses.values().filter(|ran| ran.contains(id)).count();
-            (lost, retry::named(*id, &stage.operators))
-        });
-        let culprits = culprits.filter(|(lost, _)| *lost > 0).collect();
-        retry::after_worker_loss(self.losses.len(), query, worker, culprits)
-    }
-
     /// What it has used up of its budgets.
     pub(crate) fn spent(&self) -> Spent {
         let failures = |(id, stage): (&StageId, &Stage<O>)| {
@@ -226,12 +215,12 @@ impl<O> Graph<O> {
             stage.failures().map(move |(task, failures)| ((id, task), failures)).collect::<Vec<_>>()
         };
         let task_failures = self.stages.iter().flat_map(failures).collect();
-        Spent { worker_losses: self.losses.clone(), task_failures }
+        Spent { worker_losses: self.losses.0.clone(), task_failures }
     }
 
     /// It had used up so much under an earlier leader.
     pub(crate) fn recall(&mut self, spent: Spent) {
-        self.losses.extend(spent.worker_losses);
+        self.losses = Losses(spent.worker_losses);
         for ((id, task), failures) in spent.task_failures {
             if let Some(stage) = self.stages.get_mut(&id) {
                 stage.recall_failures(task, failures);

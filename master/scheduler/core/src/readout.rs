@@ -3,6 +3,7 @@
 use lake_proto::{AppId, QueryId, WorkerId};
 
 use crate::event::Launch;
+use crate::exclusion::Exclusion;
 use crate::ids::{Attempt, AttemptRef, StageId, TaskIndex};
 use crate::queries::Queries;
 use crate::query::{Phase, Query};
@@ -58,6 +59,8 @@ pub struct WorkerView {
     pub used: u32,
     /// It takes no new tasks.
     pub is_draining: bool,
+    /// Why it gets no tasks for a while.
+    pub exclusion: Option<Exclusion>,
 }
 
 impl<O> Queries<O> {
@@ -122,6 +125,7 @@ impl<O> Queries<O> {
             cores: worker.cores,
             used: self.ledger.used_on(id),
             is_draining: worker.is_draining,
+            exclusion: self.fleet.exclusion(id).cloned(),
         })
     }
 

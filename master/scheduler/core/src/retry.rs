@@ -1,11 +1,12 @@
 //! How often what is tried again, and what a query ends with when that is used up. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lake_proto::{ErrorClass, Fault, QueryId, WorkerId, codes};
+use lake_proto::{ErrorClass, Fault, WorkerId, codes};
 
 use crate::ids::{Attempt, StageId, TaskIndex};
+use crate::losses::Loss;
 
 /// Attempts of one task that may fail transiently; the last of them ends the query.
 pub const MAX_TASK_FAILURES: u32 = 4;
@@ -13,11 +14,9 @@ pub const MAX_TASK_FAILURES: u32 = 4;
 /// [`crate::Queries::new`] takes the actual pause. The second attempt starts at once on another worker, because mostly
 /// the first worker was the cause.
 pub const TASK_PAUSE: Duration = Duration::from_secs(5);
-/// Workers that a query loses while it needs what they run or hold; the last of them ends it.
-pub const MAX_WORKER_LOSSES: u32 = 3;
-/// Times the outputs of one stage may be found unreadable and made again.
+/// Times the output of one task may be found missing and made again.
 pub const MAX_OUTPUT_LOSSES: u32 = 4;
-/// Times one reader may find an input unreadable; above [`MAX_OUTPUT_LOSSES`], because old locations count here too.
+/// Times one task may fail to fetch from one worker; above [`MAX_OUTPUT_LOSSES`], because old locations count here too.
 pub const MAX_FETCH_FAILURES: u32 = 12;
 
 /// What a query has used up of its budgets. The next leader is given it back, because it would begin with whole ones: a
@@ -25,8 +24,8 @@ pub const MAX_FETCH_FAILURES: u32 = 12;
 /// were unreadable is not part of it: what a new leader finds is what is there.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Spent {
-    /// Workers that it has lost while it needed them, each with the stages that it ran tasks of.
-    pub worker_losses: BTreeMap<WorkerId, BTreeSet<StageId>>,
+    /// Workers that were lost without notice, the oldest loss first.
+    pub worker_losses: Vec<Loss>,
     /// Transient failures of its tasks, of those that have any.
     pub task_failures: BTreeMap<(StageId, TaskIndex), u32>,
 }
@@ -64,28 +63,18 @@ pub(crate) fn after_task_failure(failures: u32, stage: &str, task: TaskIndex, fa
     Err(fault.within(format!("task {task} of {stage} failed {failures} times, the last time with")))
 }
 
-/// `culprits` are the stages that lost workers ran tasks of, each with how many of them did.
-pub(crate) fn after_worker_loss(
-    losses: usize,
-    query: &QueryId,
-    worker: &WorkerId,
-    mut culprits: Vec<(usize, String)>,
-) -> Verdict {
-    if losses < MAX_WORKER_LOSSES as usize {
-        return Ok(());
-    }
-    // Stable: of stages that are equally suspicious the one that comes first in the query is named first.
-    culprits.sort_by(|(left, _), (right, _)| right.cmp(left));
-    let ran: Vec<String> = culprits.iter().map(|(count, stage)| format!("{count} of them ran {stage}")).collect();
-    let ran = if ran.is_empty() { "none of them ran a task of it".to_owned() } else { ran.join(", ") };
-    Err(Fault::new(
+/// What a query ends with when these workers were lost under one of its tasks.
+pub(crate) fn kills_workers(stage: &str, task: TaskIndex, workers: &[&str]) -> Fault {
+    Fault::new(
         ErrorClass::Resource,
         codes::WORKER_LOSSES,
         format!(
-            "query {query} lost {losses} workers that it needed, the last one {worker}, and is not run on more; {ran}: \
-             look for the cause in the logs of the workers (memory?), then run the job again"
+            "task {task} of {stage} lost {} workers while it ran on them ({}), and is not run on more: look for the \
+             cause in their logs (memory?), then run the job again",
+            workers.len(),
+            workers.join(", ")
         ),
-    ))
+    )
 }
 
 /// What an attempt fails with when it runs longer than `limit`. A limit is a quota, so its class is `resource`, as that
@@ -110,6 +99,7 @@ pub(crate) fn after_fetch_failure(
     output_losses: u32,
     fetch_failures: u32,
     producer: StageId,
+    reader: &WorkerId,
     holder: &WorkerId,
     fault: &Fault,
 ) -> Verdict {
@@ -120,8 +110,8 @@ pub(crate) fn after_fetch_failure(
         ErrorClass::Unavailable,
         codes::SHUFFLE_FETCH,
         format!(
-            "output of stage {producer} could not be read {} times, the last time from worker {holder} ({fault}): \
-             check that workers reach each other's flight ports, then run the job again",
+            "worker {reader} cannot fetch the output of stage {producer} from worker {holder}, after {} tries ({fault}): \
+             check the Flight port and the work directory of the latter, then run the job again",
             output_losses.max(fetch_failures)
         ),
     ))

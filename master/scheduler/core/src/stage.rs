@@ -7,6 +7,7 @@ use lake_proto::WorkerId;
 
 use crate::event::{Kept, StageDefinition};
 use crate::ids::{Attempt, StageId, TaskIndex};
+use crate::retry::MAX_TASK_FAILURES;
 
 /// Where a task is.
 #[derive(Debug)]
@@ -37,8 +38,10 @@ pub(crate) struct Task<O> {
     state: TaskState<O>,
     /// Transient failures of its own.
     failures: u32,
-    /// Times an input could not be read.
-    fetch_failures: u32,
+    /// Times an input could not be read, by its holder.
+    fetch_failures: BTreeMap<WorkerId, u32>,
+    /// Times its output was found missing.
+    output_losses: u32,
     /// Not launched before.
     not_before: Duration,
     /// Workers it failed on, or whose copy of its output could not be read.
@@ -64,8 +67,8 @@ pub(crate) struct Stage<O> {
     pub(crate) discarded: usize,
     /// Attempts that ended without success and were tried again.
     pub(crate) retries: u32,
-    /// Times its outputs were found unreadable.
-    output_losses: u32,
+    /// A task that may kill workers. All others may, too, so none of them is launched before a task has succeeded.
+    suspect: Option<TaskIndex>,
 }
 
 impl<O> Stage<O> {
@@ -74,7 +77,8 @@ impl<O> Stage<O> {
         let task = || Task {
             state: TaskState::Pending,
             failures: 0,
-            fetch_failures: 0,
+            fetch_failures: BTreeMap::new(),
+            output_losses: 0,
             not_before: Duration::ZERO,
             avoid: BTreeSet::new(),
         };
@@ -90,7 +94,7 @@ impl<O> Stage<O> {
             done: 0,
             discarded: 0,
             retries: 0,
-            output_losses: 0,
+            suspect: None,
         }
     }
 
@@ -115,9 +119,26 @@ impl<O> Stage<O> {
         self.tasks.len()
     }
 
-    /// The first pending task that is not before `first`.
+    /// The first pending task that is not before `first`, and waits for no suspect.
     pub(crate) fn pending_from(&self, first: TaskIndex) -> Option<TaskIndex> {
-        self.pending.range(first..).next().copied()
+        match self.suspect {
+            Some(suspect) => (suspect >= first && self.pending.contains(&suspect)).then_some(suspect),
+            None => self.pending.range(first..).next().copied(),
+        }
+    }
+
+    /// The task may kill workers.
+    pub(crate) fn suspect(&mut self, index: TaskIndex) {
+        if self.done == 0 {
+            self.suspect.get_or_insert(index);
+        }
+    }
+
+    /// The task runs on this worker only when there is no other.
+    pub(crate) fn keep_off(&mut self, index: TaskIndex, worker: &WorkerId) {
+        if let Some(task) = self.tasks.get_mut(&index) {
+            task.avoid.insert(worker.clone());
+        }
     }
 
     /// Whether there is such a task, and it neither runs nor is done.
@@ -153,7 +174,8 @@ impl<O> Stage<O> {
     /// Where no second attempt beside this one may run: where it runs itself, and what the task avoids. None unless the
     /// task waits for this attempt and no other.
     pub(crate) fn avoid_beside(&self, index: TaskIndex, attempt: Attempt) -> Option<BTreeSet<WorkerId>> {
-        let task = self.tasks.get(&index)?;
+        // The failure of a second attempt must not end a query whose first one goes on.
+        let task = self.tasks.get(&index).filter(|task| task.failures + 1 < MAX_TASK_FAILURES)?;
         match &task.state {
             TaskState::Running { first, second: None } if first.attempt == attempt => {
                 let mut avoid = task.avoid.clone();
@@ -245,35 +267,37 @@ impl<O> Stage<O> {
         self.tasks.get(&index).map_or(Duration::ZERO, |task| task.not_before)
     }
 
-    /// Counts a failed read by this task; how many there have been.
-    pub(crate) fn count_fetch_failure(&mut self, index: TaskIndex) -> u32 {
+    /// Counts a failed read by this task; how many there have been from this holder.
+    pub(crate) fn count_fetch_failure(&mut self, index: TaskIndex, holder: &WorkerId) -> u32 {
         self.tasks.get_mut(&index).map_or(0, |task| {
-            task.fetch_failures += 1;
-            task.fetch_failures
+            let failures = task.fetch_failures.entry(holder.clone()).or_default();
+            *failures += 1;
+            *failures
         })
     }
 
     /// The outputs on `worker` of attempts before `reader` cannot be read: done → pending. Later attempts were not
-    /// yet there when `reader` was launched, so it says nothing about them. How often this has happened.
+    /// yet there when `reader` was launched, so it says nothing about them. How often one of these tasks has lost its
+    /// output at most.
     pub(crate) fn lose_outputs(&mut self, worker: &WorkerId, reader: Attempt) -> u32 {
         let lost = self.select(|state| {
             matches!(state, TaskState::Done { worker: holder, attempt, kept: Kept::OnWorker, .. }
                 if holder == worker && *attempt < reader)
         });
-        if !lost.is_empty() {
-            self.output_losses += 1;
-        }
+        let mut most = 0;
         for index in lost {
             self.set(index, TaskState::Pending);
             if let Some(task) = self.tasks.get_mut(&index) {
                 task.avoid.insert(worker.clone());
+                task.output_losses += 1;
+                most = task.output_losses.max(most);
             }
         }
-        self.output_losses
+        most
     }
 
-    /// The worker is gone: what it ran is pending again, unless an attempt runs elsewhere. How many attempts there were.
-    pub(crate) fn lose_running(&mut self, lost: &WorkerId) -> usize {
+    /// The worker is gone: what it ran is pending again, unless an attempt runs elsewhere. The attempts that it ran.
+    pub(crate) fn lose_running(&mut self, lost: &WorkerId) -> Vec<(TaskIndex, Attempt)> {
         let on_lost = |runner: &&Runner| runner.worker == *lost;
         let attempts: Vec<(TaskIndex, Attempt)> = self
             .tasks
@@ -281,15 +305,15 @@ impl<O> Stage<O> {
             .flat_map(|(index, task)| task.state.runners().filter(on_lost).map(|runner| (*index, runner.attempt)))
             .collect();
         attempts.iter().for_each(|(index, attempt)| self.reopen(*index, *attempt));
-        attempts.len()
+        attempts
     }
 
-    /// The worker is gone: what it held is pending again. How many there were.
-    pub(crate) fn lose_held(&mut self, lost: &WorkerId) -> usize {
+    /// The worker is gone: what it held is pending again. The tasks of these outputs.
+    pub(crate) fn lose_held(&mut self, lost: &WorkerId) -> Vec<TaskIndex> {
         let indexes = self
             .select(|state| matches!(state, TaskState::Done { worker, kept: Kept::OnWorker, .. } if worker == lost));
         indexes.iter().for_each(|index| self.set(*index, TaskState::Pending));
-        indexes.len()
+        indexes
     }
 
     /// Whether anything of it is on `worker` and would be lost with it.
@@ -347,7 +371,10 @@ impl<O> Stage<O> {
                 self.pending.insert(index);
             }
             TaskState::Running { .. } => {}
-            TaskState::Done { .. } => self.done += 1,
+            TaskState::Done { .. } => {
+                self.done += 1;
+                self.suspect = None;
+            }
         }
         task.state = state;
     }

@@ -10,7 +10,9 @@ use crate::ids::{Attempt, TaskIndex};
 pub struct Speculation {
     /// Tasks of the stage that must be done before anything can be said about the others, in percent.
     pub quantile_percent: u32,
-    /// What the median of the done tasks took, times this, in percent: who runs longer straggles.
+    /// Which of the done tasks the others are compared with: 50 is the median.
+    pub percentile: usize,
+    /// What that task took, times this, in percent: who runs longer straggles.
     pub multiplier_percent: u32,
     /// Who runs shorter does not straggle, however short the others are: a second attempt costs a core, and the time to
     /// send it.
@@ -19,7 +21,7 @@ pub struct Speculation {
 
 impl Default for Speculation {
     fn default() -> Self {
-        Self { quantile_percent: 75, multiplier_percent: 150, minimum: Duration::from_secs(1) }
+        Self { quantile_percent: 75, percentile: 50, multiplier_percent: 150, minimum: Duration::from_secs(1) }
     }
 }
 
@@ -42,8 +44,8 @@ pub fn stragglers(policy: &Speculation, tasks: u32, mut done: Vec<Duration>, run
         return Vec::new();
     }
     done.sort_unstable();
-    let Some(median) = done.get(done.len() / 2) else { return Vec::new() };
-    let limit = (median.saturating_mul(policy.multiplier_percent) / 100).max(policy.minimum);
+    let Some(usual) = done.get(done.len() * policy.percentile / 100) else { return Vec::new() };
+    let limit = (usual.saturating_mul(policy.multiplier_percent) / 100).max(policy.minimum);
     let mut attempts: BTreeMap<TaskIndex, u32> = BTreeMap::new();
     for run in running {
         *attempts.entry(run.task).or_default() += 1;
@@ -105,7 +107,8 @@ mod tests {
 
     #[test]
     fn the_multiplied_median_saturates() {
-        let policy = Speculation { quantile_percent: 0, multiplier_percent: u32::MAX, minimum: Duration::ZERO };
+        let policy =
+            Speculation { quantile_percent: 0, percentile: 50, multiplier_percent: u32::MAX, minimum: Duration::ZERO };
         let running = [Running { attempt: Attempt(1), task: TaskIndex(0), elapsed: Duration::from_secs(60) }];
         assert_eq!(stragglers(&policy, u32::MAX, vec![Duration::MAX], &running), []);
     }

@@ -44,9 +44,11 @@ impl Owner {
         let _ = events.try_send(entry::accepted(accepted));
         let ended = self.services.stop.child_token();
         self.services.cancel_when_closed(query.clone(), events.clone(), ended.clone());
+        let unreachable = self.workers_at(&submission.unreachable);
         self.entries.insert(query, Entry::new(submission, events, ended));
         match attachment {
-            None => self.event(Event::QuerySubmitted(definition)),
+            None if unreachable.is_empty() => self.event(Event::QuerySubmitted(definition)),
+            None => self.event(Event::QueryResubmitted { definition, unreachable }),
             Some(attachment) => self.attach(definition, attachment),
         }
         Ok(receiver)
@@ -68,8 +70,7 @@ impl Owner {
 
     /// Feeds the machine and does what it says, until it says nothing more.
     pub(super) fn event(&mut self, event: Event<TaskOutput>) {
-        let is_about_a_worker =
-            matches!(event, Event::WorkerJoined { .. } | Event::WorkerDraining { .. } | Event::WorkerLost { .. });
+        let revision = self.machine.fleet_revision();
         let mut events = VecDeque::from([event]);
         let now = self.began.elapsed();
         while let Some(event) = events.pop_front() {
@@ -119,7 +120,8 @@ impl Owner {
             }
         }
         // It looks at all workers.
-        if is_about_a_worker {
+        if self.machine.fleet_revision() != revision {
+            self.log_exclusions();
             self.publish();
         }
     }

@@ -10,7 +10,7 @@ impl Owner {
     /// Lets handles see the cores, and takes note since when there are none.
     pub(super) fn publish(&mut self) {
         let mut cluster = Cluster::default();
-        for worker in self.machine.workers().filter(|worker| !worker.is_draining) {
+        for worker in self.machine.workers().filter(|worker| !worker.is_draining && worker.exclusion.is_none()) {
             // Plans for more cores than they get would have tasks that wait for the others.
             let cores = self.machine.shared_cores(worker.cores);
             cluster.total = cluster.total.saturating_add(cores);

@@ -26,6 +26,7 @@ impl Owner {
         let booking = self.machine.booking(&query, attempt).filter(|booking| booking.worker == worker);
         // One that was superseded leaves nothing behind.
         let booking = booking.filter(|_| self.machine.awaits(&query, attempt));
+        let mut outrun = None;
         if let Some(entry) = self.entries.get_mut(&query) {
             let took = entry.attempt_ended(attempt);
             if let Some(booking) = booking {
@@ -38,6 +39,7 @@ impl Owner {
                     entry.spans.task_done(stage, task);
                     if let Some(took) = took {
                         entry.pace.done(stage, task, took);
+                        outrun = entry.pace.outrun(stage, task, took, Instant::now());
                     }
                     if let TaskOutput::Inline(rows) = output {
                         entry.inline_bytes.hold(booking.attempt.task, rows.len() as u64);
@@ -54,10 +56,19 @@ impl Owner {
         if self.machine.booking(&query, attempt).is_some_and(|booking| booking.worker == worker) {
             self.services.settings.tally.task_ended(status::ending(&outcome), elapsed);
         }
+        // First, so that the next stage does not begin on the slow worker.
+        if let Some(attempt) = outrun {
+            self.event(Event::AttemptOutrun { query: query.clone(), attempt });
+        }
         self.event(Event::AttemptEnded { worker, query, attempt, outcome });
     }
 
     pub(super) fn heartbeat(&mut self, worker: &WorkerId, heartbeat: v1::Heartbeat) {
+        if self.machine.is_in_doubt(worker) {
+            self.event(Event::WorkerHeard { worker: worker.clone() });
+        }
+        // Without queries there are no ticks, and exclusions end all the same.
+        self.pass_time();
         let Some(link) = self.links.get_mut(worker) else { return };
         let mut running = BTreeSet::new();
         let metrics = heartbeat.metrics.into_iter().map(Some).chain(std::iter::repeat(None));

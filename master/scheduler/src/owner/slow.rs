@@ -1,13 +1,20 @@
 //! Attempts that take long, looked for at every tick: second ones beside them, and their end when they take too long.
 //! Edge.
 
-use lake_scheduler_core::Event;
+use lake_engine_session::effects::has_effects;
+use lake_proto::QueryId;
+use lake_scheduler_core::{Attempt, Event, Speculation};
 use tokio::time::Instant;
 
 use super::Owner;
+use crate::entry::Entry;
+
+/// Unless a job asks for speculation, an attempt is compared with the slower tasks of its stage, so that tasks of uneven
+/// size cost no second attempts.
+const CAUTIOUS_PERCENTILE: usize = 90;
 
 impl Owner {
-    /// Tells the machine which attempts take too long and, where their application wants that, which straggle.
+    /// Tells the machine which attempts take too long, and which straggle.
     pub(super) fn look_for_slow_attempts(&mut self) {
         let now = Instant::now();
         let mut events = Vec::new();
@@ -18,12 +25,9 @@ impl Owner {
                     events.push(Event::AttemptOverdue { query: query.clone(), attempt, limit });
                 }
             }
-            if entry.policy.speculation {
-                let stages = self.machine.stages(query).unwrap_or_default();
-                let attempts = entry.pace.stragglers(&self.services.settings.speculation, &stages, now);
-                if !attempts.is_empty() {
-                    events.push(Event::Stragglers { query: query.clone(), attempts });
-                }
+            let attempts = self.stragglers(query, entry, now);
+            if !attempts.is_empty() {
+                events.push(Event::Stragglers { query: query.clone(), attempts });
             }
         }
         for event in events {
@@ -32,5 +36,27 @@ impl Owner {
             }
             self.event(event);
         }
+    }
+
+    /// The attempts that are slow or on a silent worker, and may have a second one.
+    fn stragglers(&self, query: &QueryId, entry: &Entry, now: Instant) -> Vec<Attempt> {
+        let policy = match entry.policy.speculation {
+            Some(false) => return Vec::new(),
+            Some(true) => self.services.settings.speculation,
+            None => Speculation { percentile: CAUTIOUS_PERCENTILE, ..self.services.settings.speculation },
+        };
+        let stages = self.machine.stages(query).unwrap_or_default();
+        let mut attempts = entry.pace.stragglers(&policy, &stages, now);
+        let unheard = self.machine.silent_workers().flat_map(|worker| self.machine.attempts_on(worker));
+        attempts.extend(unheard.filter(|attempt| attempt.query == *query).map(|attempt| attempt.attempt));
+        if entry.policy.speculation.is_none() {
+            attempts.retain(|attempt| {
+                let Some(booking) = self.machine.booking(query, *attempt) else { return false };
+                // A draining worker is slowed by the files that it hands over, and its notice bounds the wait.
+                !self.machine.is_draining(&booking.worker)
+                    && entry.stages.get(&booking.attempt.stage).is_some_and(|stage| !has_effects(&stage.plan))
+            });
+        }
+        attempts
     }
 }

@@ -18,12 +18,16 @@ impl Owner {
             let spent = self.machine.spent(query).map(spent::to_message);
             let _ = driver.try_send(entry::progress(stages, spent));
         }
-        if self.machine.due_at().is_some_and(|due| due <= self.began.elapsed()) {
-            self.event(Event::TimePassed);
-        }
+        self.pass_time();
         self.look_for_slow_attempts();
         self.give_up_waiting();
         self.drop_expired();
+    }
+
+    pub(super) fn pass_time(&mut self) {
+        if self.machine.due_at().is_some_and(|due| due <= self.began.elapsed()) {
+            self.event(Event::TimePassed);
+        }
     }
 
     fn give_up_waiting(&mut self) {

@@ -1,5 +1,7 @@
 //! Workers that come and go. Edge.
 
+use std::collections::BTreeSet;
+
 use lake_proto::host::now_ms;
 use lake_proto::{WorkerId, v1};
 use lake_scheduler_core::{Event, LossCause};
@@ -42,6 +44,29 @@ impl Owner {
             }
         }
         self.event(Event::WorkerLost { worker, cause });
+    }
+
+    /// The workers with these Flight addresses.
+    pub(super) fn workers_at(&self, addresses: &[String]) -> BTreeSet<WorkerId> {
+        let mut found = BTreeSet::new();
+        for address in addresses {
+            let workers = self.links.values().map(|link| &link.worker);
+            let there = workers.filter(|worker| format!("{}:{}", worker.host, worker.flight_port) == *address);
+            found.extend(there.map(|worker| worker.id.clone()));
+        }
+        found
+    }
+
+    pub(super) fn log_exclusions(&mut self) {
+        let before = std::mem::take(&mut self.excluded);
+        for view in self.machine.workers() {
+            match (&view.exclusion, before.contains(&view.worker)) {
+                (Some(why), false) => tracing::warn!(worker_id = %view.worker, reason = %why, "worker excluded"),
+                (None, true) => tracing::info!(worker_id = %view.worker, "worker no longer excluded"),
+                (Some(_), true) | (None, false) => {}
+            }
+            self.excluded.extend(view.exclusion.is_some().then_some(view.worker));
+        }
     }
 
     pub(super) fn needs(&self, worker: &WorkerId) -> bool {

@@ -247,7 +247,9 @@ impl Cluster {
             settings: settings.collect(),
             profiles: b"{}".as_slice().into(),
             estimated_scan_bytes: scan_bytes,
-            task_policy: None,
+            // Tests count attempts, and hold some back.
+            task_policy: Some(v1::TaskPolicy { without_speculation: true, ..v1::TaskPolicy::default() }),
+            unreachable: Vec::new(),
             replaces: String::new(),
             traceparent: String::new(),
             places: None,

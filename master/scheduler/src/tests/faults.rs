@@ -160,13 +160,13 @@ async fn a_lasting_failure_ends_the_query_with_its_class() {
 }
 
 #[tokio::test]
-async fn a_task_that_hangs_is_overtaken_on_another_worker_where_the_application_wants_that() {
+async fn a_task_that_hangs_is_overtaken_on_another_worker_by_default() {
     let speculation = Speculation { minimum: Duration::ZERO, ..Speculation::default() };
     let mut cluster = Cluster::with(SchedulerSettings { speculation, ..SchedulerSettings::default() }).await;
     let hangs = cluster.join(1, once(Reaction::Ignore, |_| true)).await;
     cluster.join(1, |_| Reaction::Work).await;
     let mut request = cluster.request(JOIN, HUGE).await;
-    request.task_policy = Some(v1::TaskPolicy { speculation: true, ..v1::TaskPolicy::default() });
+    request.task_policy = None;
     let events = cluster.submit(request).await;
     assert_eq!(read_answer(events).await.unwrap(), cluster.expected(JOIN).await);
     let (_, hung) = launches(&cluster.sent()).into_iter().find(|(worker, _)| *worker == hangs).unwrap();

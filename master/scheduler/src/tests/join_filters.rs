@@ -21,7 +21,8 @@ const QUERIES: [&str; 6] = [
 ];
 
 async fn request(cluster: &Cluster, sql: &str, without_join_filters: bool) -> v1::RunQueryRequest {
-    let task_policy = Some(v1::TaskPolicy { without_join_filters, ..v1::TaskPolicy::default() });
+    let task_policy =
+        Some(v1::TaskPolicy { without_join_filters, without_speculation: true, ..v1::TaskPolicy::default() });
     v1::RunQueryRequest { task_policy, ..cluster.request(sql, HUGE).await }
 }
 

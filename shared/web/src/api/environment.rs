@@ -91,7 +91,7 @@ impl Properties {
         for (key, value) in durations {
             value.iter().for_each(|value| self.add(key, value.to_string()));
         }
-        self.add("lake.job.speculation", pipeline.speculation.to_string());
+        self.add("lake.job.speculation", pipeline.speculation.unwrap_or(true).to_string());
         if !pipeline.ansi {
             self.add("lake.job.ansi", "false".to_owned());
         }
@@ -233,7 +233,7 @@ mod tests {
             max_attempts: 3,
             timeout_ms: Some(60_000),
             task_timeout_ms: None,
-            speculation: false,
+            speculation: None,
             join_filters: true,
             engine: BTreeMap::new(),
             maintain: lake_job::Maintain::default(),

@@ -33,8 +33,8 @@ pub(crate) fn render(pipeline: &Pipeline) -> String {
     if let Some(limit) = pipeline.task_timeout_ms {
         pair(&mut text, "task_timeout", &quoted(&span(limit)));
     }
-    if pipeline.speculation {
-        pair(&mut text, "speculation", "true");
+    if let Some(speculation) = pipeline.speculation {
+        pair(&mut text, "speculation", &speculation.to_string());
     }
     if !pipeline.ansi {
         pair(&mut text, "version", &pipeline.version.to_string());

@@ -20,6 +20,7 @@ impl<O> Queries<O> {
         actions: &mut Vec<Action<O>>,
     ) {
         let largest = round.largest();
+        let awaited = self.awaited_holders();
         let query = self.turns.get(id).and_then(|turn| self.queries.get_mut(turn));
         let Some(Query { app, phase: Phase::Running(graph), .. }) = query else { return };
         let cap = self.applications.get(app).and_then(|application| application.cores_cap).unwrap_or(u32::MAX);
@@ -29,7 +30,7 @@ impl<O> Queries<O> {
             let Some(avoid) = graph.avoid_beside(*slow, booking) else { continue };
             let Some(stage) = graph.stages.get(&stage_id) else { continue };
             let cores = stage.cores.min(largest).min(cap);
-            if self.ledger.used_by(app).saturating_add(cores) > cap {
+            if self.ledger.used_by(app).saturating_add(cores) > cap || graph.reads_from(stage_id, &awaited) {
                 continue;
             }
             let Some(worker) = round.place_elsewhere(cores, &avoid) else { continue };

@@ -1,0 +1,17 @@
+//! Whether anybody outside the cluster can notice that a task runs twice. Pure.
+//!
+//! Files and topics are read without a trace, and data files count only when a commit names them. A function in Python may do
+//! anything. A read of PostgreSQL takes one more of its connections, and a view there may call any function.
+
+use std::sync::Arc;
+
+use datafusion::common::tree_node::TreeNode;
+use datafusion::physical_plan::ExecutionPlan;
+use lake_engine_operators::python::{Need, need};
+use lake_engine_postgres::PostgresScanExec;
+
+/// Whether a task of the stage may have an effect outside the cluster.
+pub fn has_effects(stage: &Arc<dyn ExecutionPlan>) -> bool {
+    let has_python = !matches!(need(stage), Ok(Need::Nothing));
+    has_python || stage.exists(|node| Ok(node.is::<PostgresScanExec>())).unwrap_or(true)
+}
