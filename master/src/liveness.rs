@@ -290,7 +290,7 @@ impl Fleet {
 
     /// Momentary figures for people; cores come from the scheduler.
     pub(crate) fn live(&self) -> Live {
-        let live = |entry: &Entry| LiveWorker { is_draining: entry.seen.is_draining, ..entry.figures };
+        let live = |entry: &Entry| LiveWorker { is_draining: entry.seen.is_draining, ..entry.figures.clone() };
         self.seeing.lock().workers.iter().map(|(id, entry)| (id.clone(), live(entry))).collect()
     }
 }

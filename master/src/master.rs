@@ -148,6 +148,7 @@ impl Master {
         for worker in overview.workers {
             if let Some(figures) = live.get_mut(&worker.worker) {
                 figures.cores_used = worker.used;
+                figures.exclusion = worker.exclusion.map(|why| (why.reason(), why.to_string()));
             }
         }
         let mut queries: BTreeMap<AppId, Vec<QueryOverview>> = BTreeMap::new();

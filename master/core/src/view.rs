@@ -21,8 +21,10 @@ pub use self::page::OpenPage;
 pub type Live = BTreeMap<WorkerId, LiveWorker>;
 
 /// One worker's momentary figures.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LiveWorker {
+    /// As [`WorkerView::exclusion_reason`] and [`WorkerView::exclusion_message`].
+    pub exclusion: Option<(&'static str, String)>,
     /// Whether its page is at `https://`.
     pub http_is_encrypted: bool,
     /// Cores held by tasks.
@@ -143,6 +145,10 @@ pub struct WorkerView {
     pub lost_reason: Option<String>,
     /// When it was lost or had left; 0 = it is here.
     pub gone_at_ms: u64,
+    /// Why it gets no tasks for a while: `unreachable`, `cannot_fetch`, `disk` or `slow`.
+    pub exclusion_reason: Option<String>,
+    /// The same for people, with the other workers that it concerns.
+    pub exclusion_message: Option<String>,
     /// Drivers on it now.
     pub drivers: usize,
     /// When it registered.
@@ -363,7 +369,7 @@ fn waits_for(state: &State, application: &Application, room: &Room) -> Option<St
 }
 
 fn worker_view(state: &State, worker: &Worker, live: &Live) -> WorkerView {
-    let figures = live.get(&worker.id).copied().unwrap_or_default();
+    let figures = live.get(&worker.id).cloned().unwrap_or_default();
     let registration = &worker.registration;
     WorkerView {
         worker_id: worker.id.to_string(),
@@ -389,6 +395,8 @@ fn worker_view(state: &State, worker: &Worker, live: &Live) -> WorkerView {
             WorkerState::Lost { reason, .. } => Some(reason.clone()),
         },
         gone_at_ms: worker.state.gone_at_ms().unwrap_or(0),
+        exclusion_reason: figures.exclusion.as_ref().map(|(reason, _)| (*reason).to_owned()),
+        exclusion_message: figures.exclusion.map(|(_, message)| message),
         drivers: state.count_drivers_on(&worker.id),
         registered_at_ms: worker.registered_at_ms,
         last_heartbeat_ms: figures.last_heartbeat_ms,

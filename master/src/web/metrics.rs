@@ -62,6 +62,7 @@ async fn figures(master: &Master) -> metrics::Figures {
         applications,
         max_queued: master.queue.applications,
         workers: by_state,
+        excluded: workers.iter().filter_map(exclusion).collect(),
         cores: alive.iter().map(|worker| u64::from(worker.cores)).sum(),
         cores_used: alive.iter().map(|worker| u64::from(worker.cores_used)).sum(),
         memory_bytes: alive.iter().map(|worker| worker.memory_bytes).sum(),
@@ -71,6 +72,11 @@ async fn figures(master: &Master) -> metrics::Figures {
         tasks_waiting,
         lags: lags(master),
     }
+}
+
+fn exclusion(worker: &WorkerView) -> Option<(String, String)> {
+    let reason = worker.exclusion_reason.clone().filter(|_| worker.gone_at_ms == 0)?;
+    Some((format!("{}:{}", worker.host, worker.grpc_port), reason))
 }
 
 /// Only the leader hears from drivers.

@@ -40,6 +40,7 @@ metrics! {
     REGISTRATIONS = Counter "lake_master_worker_registrations_total" [] "Workers that registered under a new id";
     LOSSES = Counter "lake_master_worker_losses_total" [] "Workers that were given up";
     DEPARTURES = Counter "lake_master_worker_departures_total" [] "Workers that drained and left";
+    EXCLUDED = Gauge "lake_master_worker_excluded" ["worker", "reason"] "1 for a worker that gets no tasks for a while: unreachable, cannot_fetch, disk or slow; reported by the leader";
     CORES = Gauge "lake_master_cores" [] "Cores that living workers offer";
     CORES_USED = Gauge "lake_master_cores_used" [] "Cores that task attempts hold";
     CORES_FREE = Gauge "lake_master_cores_free" [] "Cores that no task attempt holds";
@@ -105,6 +106,8 @@ pub struct Figures {
     pub max_queued: u64,
     /// Workers by state; states without one may be missing.
     pub workers: BTreeMap<WorkerState, usize>,
+    /// Address and reason of each excluded worker.
+    pub excluded: Vec<(String, String)>,
     /// Cores that workers offer which take work.
     pub cores: u64,
     /// Those that task attempts hold.
@@ -176,6 +179,10 @@ fn write_workers(page: &mut Page, figures: &Figures, moves: &Moves) {
     page.value(&REGISTRATIONS, moves.worker_registrations.get());
     page.value(&LOSSES, moves.worker_losses.get());
     page.value(&DEPARTURES, moves.worker_departures.get());
+    let mut excluded = page.family(&EXCLUDED);
+    for (worker, reason) in &figures.excluded {
+        excluded.value(&[worker.as_str(), reason.as_str()], 1_u64);
+    }
     page.value(&CORES, figures.cores);
     page.value(&CORES_USED, figures.cores_used);
     page.value(&CORES_FREE, figures.cores.saturating_sub(figures.cores_used));

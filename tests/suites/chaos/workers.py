@@ -201,7 +201,7 @@ def task_over_memory(arguments, scratch):
 
 
 def query_kills_workers(arguments, scratch):
-    """a query that kills every worker it runs on: the job fails after at most 3 of them, and later jobs run"""
+    """a query that kills every worker it runs on: the job fails after at most 4 for each core and 4 more; later jobs run"""
     figures = Figures()
     fault = Point(scratch / "points", "task-before-close", "kill", 20)
     with Cluster(scratch / "cluster", workers=3, environment=fault.environment) as cluster:
@@ -217,7 +217,7 @@ def query_kills_workers(arguments, scratch):
         fired(killed > 0, "no worker died")
         fault.disarm()
         figures.say(f"the job ended with code {client.returncode} after {killed} workers")
-        figures.check("the job failed after at most 3 workers", client.returncode == 5 and killed <= 3)
+        figures.check("the job failed after at most 16 workers", client.returncode == 5 and killed <= 16)
         cluster.submit(JOBS / "one-row.toml", "--param", "number=1", "--conf", f"warehouse.root={scratch / 'later'}")
         figures.say("a later job has finished")
     return figures

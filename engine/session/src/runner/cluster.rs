@@ -2,34 +2,29 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use arrow::array::RecordBatch;
-use arrow::ipc::reader::StreamReader;
-use arrow_flight::Ticket;
-use arrow_flight::decode::FlightRecordBatchStream;
-use arrow_flight::error::FlightError;
-use arrow_flight::flight_service_client::FlightServiceClient;
 use async_trait::async_trait;
 use ballista_core::extension::SessionConfigHelperExt;
 use datafusion::error::DataFusionError;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::SessionConfig;
-use futures::stream::{self, BoxStream};
-use futures::{StreamExt, TryStreamExt};
+use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::Stores;
 use lake_proto::channel::{MAX_MESSAGE_BYTES, Way};
 use lake_proto::masters::{Masters, Turn};
 use lake_proto::v1::query_event::Event;
-use lake_proto::v1::{self, QueryEvent, ResultLocation, StageProgress, TaskResult};
+use lake_proto::v1::{self, QueryEvent, StageProgress, TaskResult};
 use lake_proto::{ErrorClass, Fault, MASTER_SEARCH, codes};
 use lake_telemetry::trace::{self, traced};
 use tokio::sync::watch;
 use tonic::{Code, Streaming};
 
 use super::course::{Call, Course, MAX_RESUBMISSIONS, Outlook};
+use super::results::{self, FetchError};
 use super::{Query, QueryRunner, fresh_query_id};
 use crate::codec;
 use crate::session::cluster_config;
@@ -37,8 +32,8 @@ use crate::session::cluster_config;
 /// Tasks whose rows are on their way at once.
 const PARALLEL_FETCHES: usize = 4;
 
-/// Rows of one task, as they come.
-type Rows = BoxStream<'static, Result<RecordBatch>>;
+/// Times a query runs again because its result could not be fetched.
+const MAX_RERUNS: usize = 4;
 
 /// Where the rows of a finished query are.
 struct Answered {
@@ -91,7 +86,7 @@ impl ClusterRunner {
     }
 
     /// What every call for the query says, but for its id.
-    fn request(&self, query: &Query) -> Result<v1::RunQueryRequest> {
+    fn request(&self, query: &Query, unreachable: &[String]) -> Result<v1::RunQueryRequest> {
         let profiles =
             serde_json::to_vec(self.stores.profiles()).map_err(|error| EngineError::internal(error.to_string()))?;
         let settings = query.config.to_key_value_pairs();
@@ -107,6 +102,7 @@ impl ClusterRunner {
             task_policy: Some(self.policy),
             replaces: String::new(),
             traceparent: trace::current(),
+            unreachable: unreachable.to_vec(),
             places: None,
             cluster_profiles: Vec::new().into(),
         })
@@ -153,8 +149,13 @@ impl ClusterRunner {
     ///
     /// # Errors
     /// The query's own; `unavailable` when no master was found that runs it.
-    async fn answered(&self, query: &Query, progress: &watch::Sender<Vec<StageProgress>>) -> Result<Answered> {
-        let request = self.request(query)?;
+    async fn answered(
+        &self,
+        query: &Query,
+        unreachable: &[String],
+        progress: &watch::Sender<Vec<StageProgress>>,
+    ) -> Result<Answered> {
+        let request = self.request(query, unreachable)?;
         let mut course = Course::new(query.id.clone());
         let mut give_up = Instant::now() + MASTER_SEARCH;
         loop {
@@ -240,21 +241,45 @@ impl QueryRunner for ClusterRunner {
         cluster_config(self.cores)
     }
 
-    async fn run(&self, query: Query, progress: watch::Sender<Vec<StageProgress>>) -> Result<Vec<RecordBatch>> {
-        let Answered { results, events: _open } = Box::pin(self.answered(&query, &progress)).await?;
-        let reads: Vec<_> = results.into_values().map(|result| gathered(result, self.to_workers.clone())).collect();
-        let outputs: Vec<Vec<RecordBatch>> = stream::iter(reads).buffered(PARALLEL_FETCHES).try_collect().await?;
-        Ok(outputs.into_iter().flatten().collect())
+    async fn run(&self, mut query: Query, progress: watch::Sender<Vec<StageProgress>>) -> Result<Vec<RecordBatch>> {
+        let mut unreachable = Vec::new();
+        loop {
+            let began = Instant::now();
+            let Answered { results, events: _open } = Box::pin(self.answered(&query, &unreachable, &progress)).await?;
+            // Waiting for a worker is worth as much time as another run would take.
+            let patience = began.elapsed();
+            let reads: Vec<_> = results
+                .into_values()
+                .map(|result| results::collect(result, self.to_workers.clone(), patience))
+                .collect();
+            let outputs: Result<Vec<Vec<RecordBatch>>, FetchError> =
+                stream::iter(reads).buffered(PARALLEL_FETCHES).try_collect().await;
+            match outputs {
+                Ok(outputs) => return Ok(outputs.into_iter().flatten().collect()),
+                Err(failed) => prepare_rerun(&mut query, &mut unreachable, failed)?,
+            }
+        }
     }
 
-    async fn stream(&self, query: Query) -> Result<SendableRecordBatchStream> {
+    async fn stream(&self, mut query: Query) -> Result<SendableRecordBatchStream> {
         let (progress, _watched) = watch::channel(Vec::new());
-        let Answered { results, events } = Box::pin(self.answered(&query, &progress)).await?;
+        let mut unreachable = Vec::new();
+        // Another run may divide and order its rows differently, so there can be none after the first row was given out.
+        let Answered { results, events } = loop {
+            let began = Instant::now();
+            let answered = Box::pin(self.answered(&query, &unreachable, &progress)).await?;
+            let probed = probe_holders(&answered.results, &self.to_workers, began.elapsed()).await;
+            match probed {
+                Ok(()) => break answered,
+                Err(failed) => prepare_rerun(&mut query, &mut unreachable, failed)?,
+            }
+        };
         // Workers send no more than a window of rows that nobody reads, so a few tasks may begin at once.
-        let reads: Vec<_> = results.into_values().map(|result| rows(result, self.to_workers.clone())).collect();
+        let reads: Vec<_> =
+            results.into_values().map(|result| results::rows(result, self.to_workers.clone(), Duration::MAX)).collect();
         let batches = stream::iter(reads).buffered(PARALLEL_FETCHES).try_flatten().map(move |batch| {
             let _open = &events;
-            batch.map_err(DataFusionError::from)
+            batch.map_err(|failed| DataFusionError::from(failed.error))
         });
         Ok(Box::pin(RecordBatchStreamAdapter::new(query.plan.schema(), batches)))
     }
@@ -277,33 +302,31 @@ fn setting(pair: ballista_core::serde::protobuf::KeyValuePair) -> Option<v1::Set
     Some(v1::Setting { key: pair.key, value: pair.value? })
 }
 
-async fn gathered(result: TaskResult, way: Way) -> Result<Vec<RecordBatch>> {
-    rows(result, way).await?.try_collect().await
-}
-
-async fn rows(result: TaskResult, way: Way) -> Result<Rows> {
-    if let Some(location) = result.location {
-        return fetch(location, &way).await;
-    }
-    let mut batches: Vec<Result<RecordBatch>> = Vec::new();
-    if !result.inline_ipc.is_empty() {
-        for batch in StreamReader::try_new(result.inline_ipc.as_ref(), None)? {
-            batches.push(Ok(batch?));
+/// Fails unless each worker that has a part of the result serves it.
+async fn probe_holders(tasks: &BTreeMap<u32, TaskResult>, way: &Way, patience: Duration) -> Result<(), FetchError> {
+    let mut probes = BTreeMap::new();
+    for result in tasks.values() {
+        if let Some(location) = &result.location {
+            probes.insert(results::address(location), results::rows(result.clone(), way.clone(), patience));
         }
     }
-    Ok(stream::iter(batches).boxed())
+    let probes: Vec<_> = probes.into_values().collect();
+    let mut opened = stream::iter(probes).buffer_unordered(PARALLEL_FETCHES);
+    while opened.try_next().await?.is_some() {}
+    Ok(())
 }
 
-async fn fetch(location: ResultLocation, way: &Way) -> Result<Rows> {
-    let address = format!("{}:{}", location.host, location.flight_port);
-    let mut client = FlightServiceClient::new(way.connect(&address).await?)
-        .max_decoding_message_size(MAX_MESSAGE_BYTES)
-        .max_encoding_message_size(MAX_MESSAGE_BYTES);
-    let answer = client.do_get(Ticket { ticket: location.ticket }).await.map_err(Fault::from)?;
-    let data = answer.into_inner().map_err(|status| FlightError::Tonic(Box::new(status)));
-    let batches = FlightRecordBatchStream::new_from_flight_data(data.boxed());
-    let failed = move |error: FlightError| {
-        EngineError::unavailable("result-fetch", format!("rows of a task could not be fetched from {address}: {error}"))
-    };
-    Ok(batches.map_err(failed).boxed())
+/// Prepares another run of a query whose result could not be fetched, with its last stage on other workers.
+///
+/// # Errors
+/// That of the fetch, when another run would not help or there were too many.
+fn prepare_rerun(query: &mut Query, unreachable: &mut Vec<String>, failed: FetchError) -> Result<()> {
+    let FetchError { error, holder } = failed;
+    // The scheduler returns to a worker only when it has no other.
+    let is_hopeful = |holder: &String| unreachable.len() < MAX_RERUNS && !unreachable.contains(holder);
+    let Some(holder) = holder.filter(is_hopeful) else { return Err(error) };
+    tracing::warn!(query_id = %query.id, %error, "result lost: the query runs again");
+    unreachable.push(holder);
+    query.id = fresh_query_id()?;
+    Ok(())
 }

@@ -5,6 +5,7 @@ mod application;
 pub mod cluster;
 mod course;
 pub mod local;
+mod results;
 
 use std::sync::Arc;
 

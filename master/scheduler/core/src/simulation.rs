@@ -44,6 +44,13 @@ fn every_row_is_counted_once_when_other_leaders_go_on_with_the_queries() {
     assert!(!is_whole || sum.leaders > 0 && sum.reused > 0, "no leader of any seed has taken anything over");
 }
 
+#[test]
+fn every_query_finishes_on_hosts_that_pause_are_cut_off_slow_or_full() {
+    let (sum, is_whole) = run_seeds(World::with_bad_hosts);
+    assert!(!is_whole || sum.silences > 0, "no pause of any seed was noticed");
+    assert!(!is_whole || sum.exclusions == ["cannot_fetch", "disk", "slow", "unreachable"].into(), "{sum:?}");
+}
+
 /// What came of all seeds together, and whether it was all of them.
 fn run_seeds(world: fn(u64) -> World) -> (Tally, bool) {
     let only = std::env::var("LAKE_SIMULATION_SEED").ok().map(|seed| seed.parse().unwrap());
@@ -59,6 +66,8 @@ fn run_seeds(world: fn(u64) -> World) -> (Tally, bool) {
                 sum.waited += tally.waited;
                 sum.leaders += tally.leaders;
                 sum.reused += tally.reused;
+                sum.silences += tally.silences;
+                sum.exclusions.extend(tally.exclusions);
             }
             Err(panic) => {
                 eprintln!("simulation failed: repeat it with LAKE_SIMULATION_SEED={seed}");

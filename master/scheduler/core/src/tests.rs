@@ -8,6 +8,7 @@ use crate::*;
 
 mod adoption;
 mod attempts;
+mod hosts;
 mod scale;
 
 type Output = &'static str;
@@ -59,7 +60,16 @@ fn done() -> Outcome<Output> {
     Outcome::Done { output: "rows", kept: Kept::OnWorker }
 }
 
+fn died(number: u32) -> Event<Output> {
+    Event::WorkerLost { worker: worker(number), cause: LossCause::Died }
+}
+
 fn fetch_failed(producer: u32, holder: u32) -> Outcome<Output> {
+    let fault = Fault::new(ErrorClass::NotFound, "shuffle-fetch", "no such file");
+    Outcome::FetchFailed { producer: StageId(producer), holder: worker(holder), fault }
+}
+
+fn not_reached(producer: u32, holder: u32) -> Outcome<Output> {
     let fault = Fault::new(ErrorClass::Unavailable, "shuffle-fetch", "connection refused");
     Outcome::FetchFailed { producer: StageId(producer), holder: worker(holder), fault }
 }
@@ -106,7 +116,7 @@ impl Table {
     }
 
     fn lose(&mut self, number: u32) -> &[String] {
-        self.event(Event::WorkerLost { worker: worker(number) })
+        self.event(died(number))
     }
 }
 
@@ -267,17 +277,6 @@ fn a_result_inside_its_report_survives_the_worker() {
 }
 
 #[test]
-fn the_third_lost_worker_ends_the_query() {
-    let mut table = Table::new(&[1]);
-    table.submit("q", "a", vec![stage(1, &[], 1)]);
-    for number in 1..=2 {
-        table.event(joined(worker(number), 1));
-        assert_eq!(table.lose(number - 1), [format!("launch q/1.0#{}@w{number}", number + 1)]);
-    }
-    assert_eq!(table.lose(2), ["failed q worker-losses", "retired q"]);
-}
-
-#[test]
 fn losing_workers_that_a_query_does_not_need_costs_it_nothing() {
     let mut table = Table::new(&[1, 1]);
     table.submit("q", "a", vec![stage(1, &[], 1)]);
@@ -331,12 +330,12 @@ fn outputs_that_stay_unreadable_end_the_query() {
 fn a_fetch_failure_of_something_that_is_not_read_is_the_readers_own() {
     let mut table = Table::new(&[1]);
     table.submit("q", "a", vec![stage(1, &[], 1)]);
-    assert_eq!(table.ends(0, "q", 1, fetch_failed(9, 0)), ["launch q/1.0#2@w0"]);
+    assert_eq!(table.ends(0, "q", 1, not_reached(9, 0)), ["launch q/1.0#2@w0"]);
     for attempt in 2..4 {
-        assert!(table.ends(0, "q", attempt, fetch_failed(9, 0)).is_empty());
+        assert!(table.ends(0, "q", attempt, not_reached(9, 0)).is_empty());
         assert_eq!(table.wait(), [format!("launch q/1.0#{}@w0", attempt + 1)]);
     }
-    assert_eq!(table.ends(0, "q", 4, fetch_failed(9, 0)), ["failed q shuffle-fetch", "retired q"]);
+    assert_eq!(table.ends(0, "q", 4, not_reached(9, 0)), ["failed q shuffle-fetch", "retired q"]);
 }
 
 #[test]

@@ -32,6 +32,8 @@ pub(crate) fn worker(host: &str, index: u32) -> WorkerView {
         disk_free_bytes: u64::from(820 - index * 90) << 30,
         running_tasks: [16, 12, 9, 2, 0, 0, 0].get(usize::try_from(index).unwrap_or(0)).copied().unwrap_or(0),
         shuffle_bytes: u64::from(7 - index) * 3_456_789_012,
+        exclusion_reason: None,
+        exclusion_message: None,
         lost_reason: (state == WorkerState::Lost).then(|| "no heartbeat for 5 s".to_owned()),
         gone_at_ms: if index > 4 { NOW_MS - 3_700_000 } else { 0 },
         state,

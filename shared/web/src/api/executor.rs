@@ -59,7 +59,7 @@ pub struct ExecutorSummary {
     pub total_shuffle_read: u64,
     /// Bytes of its shuffle files.
     pub total_shuffle_write: u64,
-    /// Workers are not excluded.
+    /// As `isExcluded`.
     pub is_blacklisted: bool,
     /// Memory of the worker, or of the driver.
     pub max_memory: u64,
@@ -74,7 +74,7 @@ pub struct ExecutorSummary {
     pub remove_reason: Option<String>,
     /// Logs are by driver, see `logs`.
     pub executor_logs: BTreeMap<String, String>,
-    /// Workers are not excluded.
+    /// Empty: an exclusion holds for all stages.
     pub blacklisted_in_stages: Vec<u64>,
     /// There are none.
     pub attributes: BTreeMap<String, String>,
@@ -82,9 +82,9 @@ pub struct ExecutorSummary {
     pub resources: BTreeMap<String, String>,
     /// There is one profile.
     pub resource_profile_id: u64,
-    /// Workers are not excluded.
+    /// It gets no tasks for a while.
     pub is_excluded: bool,
-    /// Workers are not excluded.
+    /// Empty: an exclusion holds for all stages.
     pub excluded_in_stages: Vec<u64>,
 }
 
@@ -141,6 +141,8 @@ fn describe(executor: &mut ExecutorSummary, worker: &WorkerView, is_over: bool) 
     let is_there = worker.gone_at_ms == 0;
     executor.host_port = format!("{}:{}", worker.host, worker.grpc_port);
     executor.is_active = is_there && !is_over;
+    executor.is_excluded = executor.is_active && worker.exclusion_reason.is_some();
+    executor.is_blacklisted = executor.is_excluded;
     executor.memory_used = worker.task_memory_bytes;
     executor.total_cores = worker.cores;
     executor.max_tasks = worker.cores;

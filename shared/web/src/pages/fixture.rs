@@ -66,6 +66,8 @@ pub(crate) fn worker() -> WorkerView {
         running_tasks: 3,
         shuffle_bytes: 7 << 20,
         state: WorkerState::Alive,
+        exclusion_reason: None,
+        exclusion_message: None,
         lost_reason: None,
         gone_at_ms: 0,
         drivers: 1,

@@ -11,8 +11,9 @@ impl World {
     /// The leader is gone, perhaps with a worker, and another one puts together what the others have. Drivers attach
     /// again in any order; the reports of some workers never come.
     pub(super) fn change_leader(&mut self) {
+        self.end_pauses();
         let workers: Vec<WorkerId> = self.workers.keys().cloned().collect();
-        if self.random.percent(40) && !workers.is_empty() {
+        if self.random.percent(40) && !workers.is_empty() && !self.has_bad_hosts() {
             let victim = workers[self.random.index(workers.len())].clone();
             self.faults += 1;
             self.kill(&victim);

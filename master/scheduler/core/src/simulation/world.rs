@@ -14,6 +14,7 @@ use super::oracle::{Contents, Output, ROWS_PER_TASK, Rows, derive, expected_rows
 
 mod checks;
 mod faults;
+mod hosts;
 
 const MAX_STEPS: u32 = 20_000;
 
@@ -72,6 +73,10 @@ pub(super) struct Tally {
     pub(super) leaders: u64,
     /// Outputs that a leader has taken over from an earlier one.
     pub(super) reused: u64,
+    /// Times the leader noticed a pause.
+    pub(super) silences: u64,
+    /// Reasons for which workers were excluded.
+    pub(super) exclusions: BTreeSet<&'static str>,
 }
 
 pub(super) struct Submitted {
@@ -120,6 +125,7 @@ pub(super) struct World {
     pub(super) next_query: u32,
     pub(super) faults: u32,
     pub(super) budget: u32,
+    hosts: hosts::Hosts,
 }
 
 impl World {
@@ -151,12 +157,24 @@ impl World {
             next_query: 0,
             faults: 0,
             budget,
+            hosts: hosts::Hosts::default(),
         }
     }
 
     /// A world in which the leader changes now and then.
     pub(super) fn with_leader_changes(seed: u64) -> Self {
         Self { leaders_change: true, ..Self::new(seed) }
+    }
+
+    /// A world in which only hosts and their network go wrong, and sometimes the leader changes.
+    pub(super) fn with_bad_hosts(seed: u64) -> Self {
+        let mut world = Self { leaders_change: seed.is_multiple_of(5), budget: 20, ..Self::new(seed) };
+        world.hosts.misbehave = true;
+        world
+    }
+
+    pub(super) const fn has_bad_hosts(&self) -> bool {
+        self.hosts.misbehave
     }
 
     pub(super) fn run(mut self) -> Tally {
@@ -178,7 +196,10 @@ impl World {
             if self.is_idle() && u64::from(self.next_query) < queries {
                 self.submit();
             }
-            if self.is_idle()
+            if self.is_idle() {
+                self.end_pauses();
+            }
+            while self.is_idle()
                 && let Some(due) = self.machine.due_at()
             {
                 assert!(due > self.now, "a task that is due was not launched: {:?}", self.machine);
@@ -222,7 +243,14 @@ impl World {
         }
         if self.budget > 0 && self.random.percent(12) {
             self.budget -= 1;
-            self.fault();
+            if self.has_bad_hosts() {
+                self.spoil_host();
+            } else {
+                self.fault();
+            }
+        }
+        if self.has_bad_hosts() {
+            self.watch_hosts();
         }
         if self.random.percent(10) {
             self.release();
@@ -241,8 +269,10 @@ impl World {
             self.event(event);
         } else if !self.running.is_empty() {
             let index = self.random.index(self.running.len());
-            let attempt = self.running.swap_remove(index);
-            self.work(attempt);
+            if !self.lags(index) {
+                let attempt = self.running.swap_remove(index);
+                self.work(attempt);
+            }
         }
     }
 
@@ -287,6 +317,10 @@ impl World {
             self.report(&attempt.launch, Outcome::Cancelled);
             return;
         }
+        if let Some(outcome) = self.host_failure(&attempt) {
+            self.report(&attempt.launch, outcome);
+            return;
+        }
         let definition = &self.queries[&query].definition;
         let stage = definition.stages.iter().find(|candidate| candidate.id == stage).unwrap().clone();
         let mut output = Output::default();
@@ -297,7 +331,7 @@ impl World {
         }
         for (producer, holder, input) in &attempt.inputs {
             let Some((_, file)) = self.files.get(&(query.clone(), *input)) else {
-                let fault = Fault::new(ErrorClass::Unavailable, codes::SHUFFLE_FETCH, "the file is gone");
+                let fault = Fault::new(ErrorClass::NotFound, codes::SHUFFLE_FETCH, "the file is gone");
                 let outcome = Outcome::FetchFailed { producer: *producer, holder: holder.clone(), fault };
                 self.report(&attempt.launch, outcome);
                 return;
@@ -330,7 +364,8 @@ impl World {
     pub(super) fn report(&mut self, launch: &Launch, outcome: Outcome<Output>) {
         let worker = launch.worker.clone();
         let AttemptRef { query, attempt, .. } = launch.attempt.clone();
-        self.in_flight.push(Event::AttemptEnded { worker, query, attempt, outcome });
+        let way = if self.hosts.paused.contains(&worker) { &mut self.hosts.unsent } else { &mut self.in_flight };
+        way.push(Event::AttemptEnded { worker, query, attempt, outcome });
     }
 
     pub(super) fn event(&mut self, event: Event<Output>) {
@@ -346,6 +381,7 @@ impl World {
             Action::Launch(launch) => {
                 let AttemptRef { query, stage, attempt, .. } = launch.attempt.clone();
                 assert!(!self.ended.contains(&query), "an attempt of an ended query is launched");
+                assert!(self.machine.takes_tasks(&launch.worker), "{launch:?} goes to a worker that takes no tasks");
                 assert!(self.used_attempts.insert((query.clone(), attempt)), "attempt {attempt} is used twice");
                 let first = self.awaited().into_iter().find(|(other, _)| other.is_beside(&launch.attempt));
                 if let Some((first, worker)) = first {
@@ -374,7 +410,7 @@ impl World {
             }
             Action::Cancel { worker, attempt } => {
                 if !self.ended.contains(&attempt.query) {
-                    self.check_superseded(&attempt);
+                    self.check_superseded(&attempt, &worker);
                 }
                 let running = self.running.iter_mut().find(|running| running.launch.attempt == attempt);
                 if let Some(running) = running {

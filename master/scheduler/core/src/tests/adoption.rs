@@ -82,21 +82,21 @@ fn a_query_whose_tasks_are_all_held_ends_at_once() {
 }
 
 #[test]
-fn a_query_that_loses_workers_ends_after_the_third_also_when_the_leader_was_another_one() {
+fn a_task_that_kills_all_three_workers_ends_its_query_also_when_the_leader_was_another_one() {
     let mut table = Table::new(&[2, 2]);
     let stages = || vec![StageDefinition { operators: "SortExec".to_owned(), ..stage(1, &[], 1) }];
     table.submit("q", "a", stages());
     table.lose(0);
     table.lose(1);
     let spent = table.machine.spent(&query("q")).unwrap();
-    let ran = BTreeSet::from([StageId(1)]);
-    assert_eq!(spent.worker_losses, BTreeMap::from([(worker(0), ran.clone()), (worker(1), ran)]));
+    let ran = BTreeSet::from([(StageId(1), TaskIndex(0))]);
+    assert_eq!(spent.worker_losses, [0, 1].map(|number| Loss { worker: worker(number), tasks: ran.clone() }));
 
     let mut next = Table::new(&[]);
     next.event(joined(worker(2), 1));
     next.attach_after(spent.clone(), stages(), vec![], vec![]);
     assert_eq!(next.machine.spent(&query("q")), Some(spent));
-    let actions = next.machine.on_event(Duration::ZERO, Event::WorkerLost { worker: worker(2) });
+    let actions = next.machine.on_event(Duration::ZERO, died(2));
     let fault = actions.into_iter().find_map(|action| match action {
         Action::Ended { end: Err(fault), .. } => Some(fault),
         _ => None,
@@ -104,7 +104,7 @@ fn a_query_that_loses_workers_ends_after_the_third_also_when_the_leader_was_anot
     let fault = fault.unwrap();
     assert_eq!(fault.code, "worker-losses");
     assert!(fault.message.contains("lost 3 workers"), "{fault}");
-    assert!(fault.message.contains("3 of them ran stage 1 (SortExec)"), "{fault}");
+    assert!(fault.message.contains("task 0 of stage 1 (SortExec)"), "{fault}");
 }
 
 #[test]

@@ -16,7 +16,7 @@ impl Table {
     }
 
     /// The fault that the event ends a query with.
-    fn fault(&mut self, event: Event<Output>) -> Fault {
+    pub(super) fn fault(&mut self, event: Event<Output>) -> Fault {
         let actions = self.machine.on_event(self.now, event);
         let fault = actions.into_iter().find_map(|action| match action {
             Action::Ended { end: Err(fault), .. } => Some(fault),
@@ -114,7 +114,8 @@ fn the_loss_of_a_worker_takes_only_its_attempt() {
     assert!(table.lose(0).is_empty(), "the second attempt goes on");
     assert_eq!(table.machine.stages(&query("q")).unwrap()[0].running, 1);
     table.event(joined(worker(2), 1));
-    assert_eq!(table.lose(1), ["launch q/1.0#3@w2"], "none is left");
+    assert!(table.lose(1).is_empty(), "it pauses after two losses in a row");
+    assert_eq!(table.wait(), ["launch q/1.0#3@w2"], "none is left");
     assert_eq!(table.ends(2, "q", 3, done()), ["finished q 1", "retired q"]);
 }
 
@@ -200,44 +201,6 @@ fn a_task_that_always_runs_too_long_ends_the_query_with_all_that_one_must_know()
     let expected = "task 0 of stage 3 (HashJoinExec, FilterExec) failed 4 times, the last time with: attempt 4 on \
                     worker w0 did not end within the task timeout of 90s: raise job.task_timeout";
     assert!(fault.message.starts_with(expected), "{fault}");
-}
-
-#[test]
-fn a_query_that_kills_workers_ends_with_the_operators_that_they_ran() {
-    let mut table = Table::new(&[2, 2, 2, 2]);
-    let stages = vec![named_stage(1, &[], 4, "DeltaFilesScanExec"), named_stage(2, &[1], 4, "HashJoinExec, SortExec")];
-    table.submit("q", "a", stages);
-    table.lose(0);
-    for number in 0..4 {
-        for attempt in 1..20 {
-            table.ends(number, "q", attempt, Outcome::Done { output: "rows", kept: Kept::InReport });
-            if table.machine.stages(&query("q")).unwrap()[0].done == 4 {
-                break;
-            }
-        }
-    }
-    table.lose(1);
-    let fault = table.fault(Event::WorkerLost { worker: worker(2) });
-    assert_eq!((fault.class, fault.code.as_str()), (ErrorClass::Resource, "worker-losses"));
-    let expected = "2 of them ran stage 2 (HashJoinExec, SortExec), 1 of them ran stage 1 (DeltaFilesScanExec): look";
-    assert!(fault.message.contains(expected), "{fault}");
-}
-
-#[test]
-fn operators_are_not_blamed_for_workers_that_ran_none() {
-    let mut table = Table::new(&[1]);
-    table.submit("q", "a", vec![stage(1, &[], 1), stage(2, &[1], 1)]);
-    table.event(Event::WorkerDraining { worker: worker(0) });
-    table.event(joined(worker(1), 1));
-    assert_eq!(table.ends(0, "q", 1, done()), ["launch q/2.0#2@w1"]);
-    for number in [0, 2] {
-        table.event(joined(worker(number.max(1) + 1), 1));
-        let remade = u64::from(number.max(1)) + 2;
-        assert_eq!(table.lose(number), [format!("launch q/1.0#{remade}@w{}", number.max(1) + 1)]);
-        assert!(table.ends(number.max(1) + 1, "q", remade, done()).is_empty());
-    }
-    let fault = table.fault(Event::WorkerLost { worker: worker(3) });
-    assert!(fault.message.contains("none of them ran a task of it"), "{fault}");
 }
 
 #[test]

@@ -10,12 +10,14 @@ use crate::pages::html::{
     Cell, Html, ago, badge, dash, link, meter, nowrap, number, optional, quantity_of_bytes, section, table, text, under,
 };
 use crate::pages::link as to;
-use crate::pages::state::{GOOD, Mark, Marked, STOPPED, WAITS};
+use crate::pages::state::{GOOD, Mark, Marked, STOPPED, WAITS, WARN};
 
 /// Workers on the page that are gone; the API has all.
 const GONE_SHOWN: usize = 10;
 /// Of a worker whose process has ended.
 const STOPPED_NAME: &str = "STOPPED";
+/// Of a worker that gets no tasks for a while.
+const EXCLUDED_NAME: &str = "EXCLUDED";
 
 impl Cluster<'_> {
     pub(super) fn workers(&self) -> Html {
@@ -23,7 +25,7 @@ impl Cluster<'_> {
         let shown = here.into_iter().chain(gone.iter().copied().take(GONE_SHOWN));
         let rows = shown.map(|worker| self.worker(worker)).collect();
         let mut remarks = Vec::new();
-        for name in WorkerState::ALL.iter().map(WorkerState::name).chain([STOPPED_NAME]) {
+        for name in WorkerState::ALL.iter().map(WorkerState::name).chain([EXCLUDED_NAME, STOPPED_NAME]) {
             match self.workers.iter().filter(|worker| standing(worker).0 == name).count() {
                 0 => {}
                 some => remarks.push(format!("{some} {}", name.to_lowercase())),
@@ -107,6 +109,9 @@ fn worker_name(worker: &WorkerView) -> Html {
 
 /// The state of a worker as people read it. Who stops a worker needs no alarm.
 pub(crate) fn standing(worker: &WorkerView) -> (&str, Mark) {
+    if is_here(worker) && worker.exclusion_reason.is_some() {
+        return (EXCLUDED_NAME, WARN);
+    }
     if worker.has_stopped() { (STOPPED_NAME, STOPPED) } else { (worker.state.name(), worker.state.mark()) }
 }
 
@@ -118,7 +123,10 @@ pub(crate) fn last_sign(worker: &WorkerView, now_ms: u64) -> String {
     match (&worker.lost_reason, worker.gone_at_ms, worker.last_heartbeat_ms) {
         (Some(reason), at_ms, _) => format!("lost {}: {reason}", ago(at_ms, now_ms)),
         (None, 0, 0) => "not attached yet".to_owned(),
-        (None, 0, at_ms) => ago(at_ms, now_ms),
+        (None, 0, at_ms) => match &worker.exclusion_message {
+            Some(why) => format!("{}; excluded because {why}", ago(at_ms, now_ms)),
+            None => ago(at_ms, now_ms),
+        },
         (None, at_ms, _) => format!("drained and left {}", ago(at_ms, now_ms)),
     }
 }

@@ -8,9 +8,9 @@ use super::{Running, Tally, World};
 use crate::{Attempt, AttemptRef, Event, Launch, StageId};
 
 impl World {
-    /// While a query goes on, an attempt is cancelled only once, and only for three reasons: it ran too long, another
-    /// attempt was faster, or it reads a stage that is not repeatable.
-    pub(super) fn check_superseded(&mut self, attempt: &AttemptRef) {
+    /// While a query goes on, an attempt is cancelled only once, and only for four reasons: it ran too long, another
+    /// attempt was faster, nobody could fetch its output, or it reads a stage that is not repeatable.
+    pub(super) fn check_superseded(&mut self, attempt: &AttemptRef, worker: &WorkerId) {
         assert!(!self.machine.awaits(&attempt.query, attempt.attempt), "{attempt:?} is cancelled and awaited");
         let is_known = |running: &Running| running.launch.attempt == *attempt && running.cancelled;
         assert!(!self.running.iter().any(is_known), "{attempt:?} is cancelled twice");
@@ -24,7 +24,7 @@ impl World {
             self.tally.overtaken += 1;
             return;
         }
-        if self.copies.contains_key(&key) {
+        if self.copies.contains_key(&key) || self.machine.fleet.unreachable().contains(worker) {
             return;
         }
         self.tally.superseded += 1;

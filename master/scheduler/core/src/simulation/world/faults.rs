@@ -5,7 +5,7 @@ use std::time::Duration;
 use lake_proto::{ErrorClass, Fault, QueryId, WorkerId};
 
 use super::{Running, World};
-use crate::{Attempt, AttemptRef, Event, Outcome};
+use crate::{Attempt, AttemptRef, Event, LossCause, Outcome};
 
 impl World {
     pub(super) fn fault(&mut self) {
@@ -99,9 +99,9 @@ impl World {
         self.files.retain(|_, (holder, _)| holder != worker);
         self.held.retain(|held| held.worker != *worker);
         if self.random.percent(50) {
-            self.event(Event::WorkerLost { worker: worker.clone() });
+            self.event(Event::WorkerLost { worker: worker.clone(), cause: LossCause::Died });
         } else {
-            self.in_flight.push(Event::WorkerLost { worker: worker.clone() });
+            self.in_flight.push(Event::WorkerLost { worker: worker.clone(), cause: LossCause::Died });
         }
     }
 
@@ -115,7 +115,7 @@ impl World {
         self.workers.remove(&worker);
         self.held.retain(|held| held.worker != worker);
         self.files.retain(|_, (holder, _)| *holder != worker);
-        let actions = self.machine.on_event(self.now, Event::WorkerLost { worker });
+        let actions = self.machine.on_event(self.now, Event::WorkerLost { worker, cause: LossCause::Drained });
         assert!(actions.is_empty(), "a worker that was not needed is missed: {actions:?}");
         self.check();
     }
