@@ -70,8 +70,8 @@ impl FunctionRewrite for Casts {
             Expr::Between(Between { expr, negated, low, high }) => {
                 let expr = self.beside(*expr, &low, schema)?;
                 let expr = Box::new(self.beside(expr, &high, schema)?);
-                let low = Box::new(self.beside(*low, &expr, schema)?);
-                let high = Box::new(self.beside(*high, &expr, schema)?);
+                let low = Box::new(self.by_position(self.beside(*low, &expr, schema)?, &expr, schema)?);
+                let high = Box::new(self.by_position(self.beside(*high, &expr, schema)?, &expr, schema)?);
                 Ok(Transformed::yes(Expr::Between(Between { expr, negated, low, high })))
             }
             Expr::InList(InList { expr, list, negated }) => {
@@ -80,14 +80,24 @@ impl FunctionRewrite for Casts {
                 let list = list.into_iter().map(aligned).collect::<Result<_>>()?;
                 Ok(Transformed::yes(Expr::InList(InList { expr: Box::new(expr), list, negated })))
             }
-            Expr::ScalarFunction(ScalarFunction { func, args }) if CHOOSING.contains(&func.name()) => {
+            Expr::ScalarFunction(ScalarFunction { func, mut args }) if CHOOSING.contains(&func.name()) => {
+                if let ("spark_equal_null", [left, right]) = (func.name(), args.as_mut_slice()) {
+                    *right = self.by_position(std::mem::take(right), left, schema)?;
+                }
                 let values = self.aligned(&func, args, schema)?;
                 Ok(Transformed::yes(if func.name() == "spark_case" { case(values)? } else { func.call(values) }))
             }
             Expr::ScalarFunction(ScalarFunction { func, args }) if is_of_seconds(&func, &args, schema) => {
                 self.functions.call("timestamp_seconds", args).map(Transformed::yes)
             }
-            Expr::InSubquery(found) => with_one_type(found, schema).map(Transformed::yes),
+            Expr::InSubquery(mut found) => {
+                let key = found.subquery.subquery.schema().fields().first().map(|field| field.data_type().clone());
+                if let Some(key) = key.filter(DataType::is_nested) {
+                    let value = std::mem::take(&mut *found.expr);
+                    *found.expr = self.by_position(value, &lit(ScalarValue::try_from(&key)?), schema)?;
+                }
+                with_one_type(found, schema).map(Transformed::yes)
+            }
             Expr::WindowFunction(mut call) => {
                 count_days(&mut call, schema)?;
                 type_default(&mut call, schema);

@@ -7,7 +7,7 @@ use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, lit};
-use datafusion::sql::sqlparser::ast::{SelectItem, SetExpr, SetOperator, SetQuantifier, TableFactor};
+use datafusion::sql::sqlparser::ast::{Expr as Sql, SelectItem, SetExpr, SetOperator, SetQuantifier, TableFactor};
 use lake_engine_functions::with_field_names;
 
 use super::casts::BY_POSITION;
@@ -62,11 +62,20 @@ impl UnionTree {
     }
 }
 
-/// `SELECT a, b FROM (…)` is how gateways write `unionByName` and the flows of a pipeline, also in SQL that is stored.
+/// ``SELECT `a`, `b` FROM (…) AS t`` is how gateways write `unionByName` and the flows of a pipeline, also in SQL that is stored.
 fn lists_subquery_columns(side: &SetExpr) -> bool {
     let SetExpr::Select(select) = side else { return false };
-    !select.projection.iter().any(|item| matches!(item, SelectItem::Wildcard(_)))
-        && matches!(select.from.as_slice(), [from] if matches!(from.relation, TableFactor::Derived { .. }))
+    let is_quoted = |item: &SelectItem| match item {
+        SelectItem::UnnamedExpr(Sql::Identifier(name)) | SelectItem::ExprWithAlias { alias: name, .. } => {
+            name.quote_style.is_some()
+        }
+        _ => false,
+    };
+    let is_named =
+        |from: &TableFactor| matches!(from, TableFactor::Derived { alias: Some(alias), .. } if alias.explicit);
+    select.projection.iter().all(is_quoted)
+        && select.selection.is_none()
+        && matches!(select.from.as_slice(), [from] if from.joins.is_empty() && is_named(&from.relation))
 }
 
 fn with_names_of(right: LogicalPlan, left: &LogicalPlan) -> Result<LogicalPlan> {
