@@ -87,7 +87,7 @@ def qualified(serialize: Callable[[Any], Any], tables: list[View], global_views:
         relation.read.named_table.unparsed_identifier = outdated[0].definition
         return relation
     references = [proto.Relation() for _ in outdated]
-    for reference, table in zip(references, outdated, strict=True):
+    for reference, table in zip(references, outdated):
         reference.subquery_alias.alias = table.name
         reference.subquery_alias.input.read.named_table.unparsed_identifier = table.definition
     fields: dict[int, Any] = {2: references}
