@@ -3,7 +3,6 @@ from __future__ import annotations
 
 import atexit
 import functools
-import math
 import os
 import pickle
 import sys
@@ -77,21 +76,9 @@ def extend_data_frames() -> None:
     add_attribute("createOrReplaceTempView", lambda frame: lambda name: frame._session._views.create(name, frame._plan, replace=True))
     add_attribute("createGlobalTempView", lambda frame: lambda name: frame._session._names.create_global_view(frame._plan, name, False))
     add_attribute("createOrReplaceGlobalTempView", lambda frame: lambda name: frame._session._names.create_global_view(frame._plan, name, True))
-    corr, cov = DataFrame.corr, DataFrame.cov
-    add_attribute("corr", lambda frame: lambda col1, col2, method=None: or_else(corr(zero_filled(frame, col1, col2), "x", "y", method), math.nan))
-    add_attribute("cov", lambda frame: lambda col1, col2: or_else(cov(zero_filled(frame, col1, col2), "x", "y"), 0.0))
     persist = DataFrame.persist
     add_attribute("persist", lambda frame: functools.partial(frame._session._views.persist, frame, persist))
     add_attribute("toJSON", lambda frame: lambda use_unicode=True: to_json(frame) if use_unicode else to_json(frame).map(str.encode))
-
-
-def zero_filled(frame: Any, *names: str) -> Any:
-    """`df.corr` and `df.cov` count NULL as 0, unlike the functions of SQL."""
-    return frame.select(*(functions.coalesce(functions.col(name).cast("double"), functions.lit(0.0)) for name in names)).toDF("x", "y")
-
-
-def or_else(value: float | None, default: float) -> float:
-    return default if value is None else value
 
 
 def copy_arguments(plan_class: Any) -> None:

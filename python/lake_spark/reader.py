@@ -12,9 +12,8 @@ from pyspark.sql.connect import plan as plans
 from pyspark.sql.connect import readwriter
 from pyspark.sql.types import StructType
 
-from lake_spark.errors import unsupported
 from lake_spark.rdd import RDD
-from lake_spark.settings import absolute_path, local_path
+from lake_spark.settings import absolute_path
 
 
 class DataFrameReader(readwriter.DataFrameReader):
@@ -23,9 +22,6 @@ class DataFrameReader(readwriter.DataFrameReader):
             plan._paths = plan._paths and [absolute_path(path) for path in plan._paths]
             plan._options = {key: absolute_path(value) if key.lower() in ("path", "basepath") else value
                              for key, value in (plan._options or {}).items()}
-            if (plan._format or self._client.conf.get("spark.sql.sources.default", None) or "parquet").lower() == "parquet":
-                for path in plan._paths or [value for key, value in plan._options.items() if key.lower() == "path"]:
-                    refuse_delta_folder(path)
         elif isinstance(plan, plans.Read):
             plan = self._client._names.bind(plan)
         frame = super()._df(plan)
@@ -64,15 +60,6 @@ class DataFrameReader(readwriter.DataFrameReader):
             with open(path, "w", encoding="utf-8") as file:
                 file.writelines(record + "\n" for record in records)
             return getattr(reader, kind)(path, *arguments, **options).localCheckpoint()
-
-
-def refuse_delta_folder(path: str) -> None:
-    """A table's folder keeps the files of earlier versions. The path may go on with partitions and wildcards."""
-    folder = local_path(path)
-    while folder:
-        if os.path.isdir(os.path.join(folder, "_delta_log")):
-            raise unsupported(f"reading the Delta table {folder} as Parquet", 'use format("delta") or spark.table()')
-        folder = os.path.dirname(folder) if re.search("[=*?]", os.path.basename(folder)) else None
 
 
 def to_strings(items: Iterable[Any]) -> list[str]:

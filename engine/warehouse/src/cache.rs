@@ -17,12 +17,14 @@ use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::{Query, Statement};
 use lake_engine_base::{EngineError, Result, titles};
 use lake_engine_delta::DeltaTableProvider;
+use lake_engine_files::spark::FileTable;
 use lake_engine_tables::catalog::Edit;
 use lake_job::{Language, TableName};
 use parking_lot::Mutex;
 
 pub(crate) use self::rows::CachedTable;
 use self::rows::RowSlot;
+use super::file_tables::FileStorage;
 use super::names::Names;
 use super::session::Session;
 use super::statement::Asked;
@@ -57,7 +59,7 @@ impl CacheEntry {
         }
         let Some(source) = Box::pin(self.source(names, name)).await? else { return Ok(None) };
         let inputs = Inputs::from_table(&source)?;
-        if !inputs.may_differ || !self.is_enabled.load(Ordering::Relaxed) {
+        if !inputs.may_differ || !source.is::<Behind>() || !self.is_enabled.load(Ordering::Relaxed) {
             return Ok(Some(source));
         }
         Ok(Some(Arc::new(CachedTable::pending(source, inputs.tables, slot, names.warehouse.share()))))
@@ -171,7 +173,11 @@ impl Session {
         if self.caches.lock().is_empty() {
             return None;
         }
-        let table = self.sight().await.ok()?.open(&self.warehouse.tables, name).await.ok()??;
+        let sight = self.sight().await.ok()?;
+        if let Some((storage, _)) = FileStorage::find(&sight.objects, name) {
+            return Some(storage.location);
+        }
+        let table = sight.open(&self.warehouse.tables, name).await.ok()??;
         Some(table.location().to_string())
     }
 }
@@ -179,7 +185,7 @@ impl Session {
 /// What decides the rows of a query.
 #[derive(Default)]
 struct Inputs {
-    /// The folders of the Delta tables that it reads.
+    /// The folders of the tables that it reads.
     tables: BTreeSet<String>,
     /// Whether the same versions of these tables may give other rows.
     may_differ: bool,
@@ -195,6 +201,9 @@ impl Inputs {
     fn add_table(&mut self, table: &Arc<dyn TableProvider>) -> datafusion::error::Result<()> {
         if let Some(delta) = table.downcast_ref::<DeltaTableProvider>() {
             self.tables.extend(delta.table().map(|table| table.location().to_string()));
+        } else if let Some(files) = table.downcast_ref::<FileTable>() {
+            self.may_differ = true;
+            self.tables.extend(files.locations().iter().map(|location| location.url.clone()));
         } else if let Some(view) = table.downcast_ref::<Behind>() {
             self.may_differ |= view.has_time;
             view.plan.apply_with_subqueries(|node| self.add_node(node))?;

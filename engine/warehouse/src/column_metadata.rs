@@ -1,4 +1,4 @@
-//! Finds the metadata of the columns that a query takes unchanged from Delta tables. Pure.
+//! Finds the metadata of the columns that a query takes unchanged from Delta tables and views. Pure.
 //!
 //! Scans carry no metadata, because DataFusion compares it between the sides of a union and between its plans.
 
@@ -9,13 +9,27 @@ use datafusion::common::Column;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{Expr, LogicalPlan};
-use lake_engine_delta::{COLUMN_METADATA, DeltaTableProvider, Snapshot};
+use lake_engine_delta::{COLUMN_METADATA, DeltaTableProvider};
+use lake_job::TableName;
+
+use super::session::Session;
+use super::view::Behind;
+
+impl Session {
+    /// Gives the columns of a temporary view the metadata of its data frame, by position.
+    pub fn annotate_view(&self, table: &str, metadata: &[Option<String>]) {
+        let Some(schema) = self.own().view_schema else { return };
+        if let Some(view) = self.views.lock().get_mut(&TableName { schema, table: table.to_lowercase() }) {
+            view.columns = annotated(&view.columns, &LogicalPlan::default(), metadata);
+        }
+    }
+}
 
 /// The `columns` of `plan` with their metadata: what is `given` by position, or else that of their tables.
 pub(super) fn annotated(columns: &Schema, plan: &LogicalPlan, given: &[Option<String>]) -> SchemaRef {
     let has_metadata =
-        |table: Snapshot| table.schema().fields().iter().any(|field| table.column_metadata(field.name()).is_some());
-    let is_worth_tracing = plan.exists(|node| Ok(scanned(node).is_some_and(has_metadata))).unwrap_or(false);
+        |node: &LogicalPlan| node.schema().fields().iter().any(|field| scanned(node, field.name()).is_some());
+    let is_worth_tracing = plan.exists(|node| Ok(has_metadata(node))).unwrap_or(false);
     let mut fields: Vec<FieldRef> = columns.fields().iter().cloned().collect();
     for (index, field) in fields.iter_mut().enumerate() {
         let inherited = || if is_worth_tracing { trace(plan, index) } else { None };
@@ -30,7 +44,7 @@ fn trace(mut plan: &LogicalPlan, mut index: usize) -> Option<String> {
     loop {
         let (relation, field) = plan.schema().iter().nth(index)?;
         let column = match plan {
-            LogicalPlan::TableScan(_) => return scanned(plan)?.column_metadata(field.name()),
+            LogicalPlan::TableScan(_) => return scanned(plan, field.name()),
             LogicalPlan::SubqueryAlias(_) | LogicalPlan::Union(_) => {
                 plan = plan.inputs().first().copied()?;
                 continue;
@@ -52,8 +66,14 @@ fn plain_column(value: &Expr) -> Option<&Column> {
     }
 }
 
-fn scanned(node: &LogicalPlan) -> Option<Snapshot> {
+/// The metadata of a column that this node scans.
+fn scanned(node: &LogicalPlan, column: &str) -> Option<String> {
     let LogicalPlan::TableScan(scan) = node else { return None };
     let rows = source_as_provider(&scan.source).ok()?;
-    rows.downcast_ref::<DeltaTableProvider>().and_then(DeltaTableProvider::table).cloned()
+    let Some(view) = rows.downcast_ref::<Behind>() else {
+        return rows.downcast_ref::<DeltaTableProvider>()?.table()?.column_metadata(column);
+    };
+    let (_, field) = view.declared.as_ref()?.column_with_name(column)?;
+    let inherited = || trace(&view.plan, view.plan.schema().index_of_column_by_name(None, column)?);
+    field.metadata().get(COLUMN_METADATA).cloned().or_else(inherited)
 }

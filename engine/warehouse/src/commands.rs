@@ -12,6 +12,7 @@ use lake_proto::ErrorClass;
 
 use super::changes::RowChange;
 use super::changing::Found;
+use super::file_tables::FileStorage;
 use super::inserts::Partition;
 use super::session::Session;
 use super::statement::refused;
@@ -51,10 +52,15 @@ impl Session {
     ) -> Result<Answer> {
         self.check_not_own(name)?;
         let sight = self.sight().await?;
-        let writing = self.writing(name, &planned.context, &sight);
-        let table = writes::open(&self.warehouse, &sight, name).await?;
         let write =
             TableWrite::insert(if is_overwrite { SaveMode::Overwrite } else { SaveMode::Append }, columns.to_vec());
+        if let Some((storage, stored)) = FileStorage::find(&sight.objects, name) {
+            return Box::pin(self.write_files(&storage, &stored, planned, &write, partition))
+                .await
+                .map(writes::inserted);
+        }
+        let writing = self.writing(name, &planned.context, &sight);
+        let table = writes::open(&self.warehouse, &sight, name).await?;
         Box::pin(writing.save_into(table, planned.plan, &write, partition)).await.map(writes::inserted)
     }
 
@@ -88,6 +94,9 @@ impl Session {
         loop {
             attempt += 1;
             let sight = self.sight().await?;
+            if let Some((storage, columns)) = FileStorage::find(&sight.objects, name) {
+                return Box::pin(self.truncate_files(&storage, &columns)).await.map(|()| done("TRUNCATE TABLE"));
+            }
             let table = writes::open(&self.warehouse, &sight, name).await?;
             match self.writing(name, &self.context, &sight).remove_all(table, "TRUNCATE").await {
                 Err(error) if error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
@@ -179,7 +188,9 @@ impl Session {
             return Err(EngineError::invalid("sql-plan", message));
         }
         let sight = self.sight().await?;
-        if sight.open(&self.warehouse.tables, name).await?.is_some() {
+        if sight.open(&self.warehouse.tables, name).await?.is_some()
+            || FileStorage::find(&sight.objects, name).is_some()
+        {
             let message = format!("there is a table {name}: give the view another name");
             return Err(EngineError::new(ErrorClass::Conflict, "view-exists", message));
         }
@@ -266,6 +277,9 @@ impl Session {
                     }
                 }
                 Ok(())
+            }
+            Edit::DropView { name, .. } if FileStorage::find(&sight.objects, name).is_some() => {
+                Err(refused(&format!("{name} is a table: write DROP TABLE")))
             }
             Edit::Own { name, .. } => self.check_there(sight, name).await,
             Edit::CommentOnSchema { name, .. } | Edit::SetSchemaOptions { name, .. }

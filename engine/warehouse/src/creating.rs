@@ -34,6 +34,13 @@ impl Session {
         otherwise: Otherwise,
         command: &str,
     ) -> Result<Answer> {
+        match (&clauses.file_format, &clauses.location) {
+            (Some(_), Some(_)) => {
+                return Box::pin(self.create_file_table(name, Some(planned), clauses, otherwise)).await;
+            }
+            (Some(format), None) if clauses.ignored.is_empty() => self.warn_of_delta(name, format),
+            _ => {}
+        }
         let Some((mut placement, found)) = Box::pin(self.claim_name(name, clauses, otherwise)).await? else {
             return Ok(done("CREATE TABLE"));
         };
@@ -85,6 +92,9 @@ impl Session {
         clauses: &TableClauses,
         otherwise: Otherwise,
     ) -> Result<Answer> {
+        if clauses.is_over_files() {
+            return Box::pin(self.create_file_table(name, None, clauses, otherwise)).await;
+        }
         match (Box::pin(self.claim_name(name, clauses, otherwise)).await?, &clauses.location) {
             (None, _) => Ok(done("CREATE TABLE")),
             (Some((placement, Some(table))), _) => Box::pin(self.adopt(name, &table, clauses, placement)).await,
@@ -240,7 +250,7 @@ fn mismatch(table: &Snapshot, what: &str, stored: &str) -> EngineError {
 }
 
 /// An edit of the catalogue for each comment of the statement, with what `stored` makes of it.
-fn comment_edits(name: &TableName, clauses: &TableClauses, stored: fn(&str) -> Option<String>) -> Vec<Edit> {
+pub(super) fn comment_edits(name: &TableName, clauses: &TableClauses, stored: fn(&str) -> Option<String>) -> Vec<Edit> {
     let of_table =
         clauses.comment.iter().map(|text| Edit::CommentOnTable { name: name.clone(), comment: stored(text) });
     let of_columns = clauses.columns.iter().filter_map(|column| {

@@ -9,6 +9,7 @@ use lake_job::TableName;
 use url::Url;
 
 use super::commands::{done, is_elsewhere, no_schema};
+use super::file_tables::FileStorage;
 use super::session::Session;
 use super::statement::refused;
 use super::transaction::Sight;
@@ -28,6 +29,12 @@ impl Session {
         }
         let (sight, tables) = (self.sight().await?, &self.warehouse.tables);
         if sight.objects.location(name).is_none() && sight.open(tables, name).await?.is_none() {
+            if FileStorage::find(&sight.objects, name).is_some() {
+                let folder = self.folder_of_files(&sight, name)?;
+                Box::pin(self.edit(Edit::DropView { name: name.clone(), otherwise })).await?;
+                self.warehouse.forget_names().await;
+                return Box::pin(self.remove_folders(folder.as_slice())).await.map(|()| done("DROP TABLE"));
+            }
             if sight.objects.views.contains_key(name) {
                 return Err(refused(&format!("{name} is a view: write DROP VIEW")));
             }
@@ -85,6 +92,9 @@ impl Session {
             edits.push(edit);
             folders.extend(folder);
         }
+        for view in sight.objects.views.keys().filter(|view| view.schema == name) {
+            folders.extend(self.folder_of_files(&sight, view)?);
+        }
         edits.push(Edit::DropSchema { name: name.to_owned(), cascade });
         // In a transaction a mistake is found now, and not at its end.
         sight.objects.after_all(&edits)?;
@@ -96,6 +106,16 @@ impl Session {
             Box::pin(self.remove_dropped()).await;
         }
         Ok(done("DROP SCHEMA"))
+    }
+
+    /// The folder that goes with this name, if it is that of a managed table of plain files.
+    fn folder_of_files(&self, sight: &Sight, name: &TableName) -> Result<Option<Url>> {
+        let found = FileStorage::find(&sight.objects, name);
+        let Some(folder) = found.and_then(|(storage, _)| storage.managed_folder()) else { return Ok(None) };
+        if self.transaction().is_some() {
+            return Err(refused("a table of plain files loses them at once: COMMIT first"));
+        }
+        self.warehouse.tables.check_location(&folder).map(|()| Some(folder))
     }
 
     /// The tables of the warehouse in a schema.
@@ -141,7 +161,7 @@ impl Session {
         Ok((Edit::DropTable { name: name.clone(), path, at_ms: Utc::now().timestamp_millis() }, None))
     }
 
-    async fn remove_folders(&self, folders: &[Url]) -> Result<()> {
+    pub(super) async fn remove_folders(&self, folders: &[Url]) -> Result<()> {
         for folder in folders {
             let removed = catalog::remove_table(&self.warehouse.stores, folder).await;
             removed

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use arrow::datatypes::Schema;
 use datafusion::common::DFSchema;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr;
@@ -101,12 +102,17 @@ impl Partition {
     ///
     /// # Errors
     /// `invalid-job` (code `write-columns`) for a column that is named twice, or is no partition column.
-    pub(super) fn values(&self, table: &Snapshot, state: &SessionState) -> Result<Vec<(String, logical_expr::Expr)>> {
+    pub(super) fn values(
+        &self,
+        table: &Schema,
+        partition_by: &[String],
+        state: &SessionState,
+    ) -> Result<Vec<(String, logical_expr::Expr)>> {
         let mut values = Vec::with_capacity(self.0.len());
         // A value that its column cannot store is an error in both modes.
         let mut state = state.clone();
         state.config_mut().set_extension(Arc::new(EvalMode::Ansi));
-        for (column, value) in self.written(table)? {
+        for (column, value) in self.written(table, partition_by)? {
             let value = spark_sql::expression(&state, value.as_deref().unwrap_or("NULL"), &DFSchema::empty())?;
             values.push((column, value));
         }
@@ -118,7 +124,7 @@ impl Partition {
     /// # Errors
     /// As [`Self::values`].
     pub(super) fn conditions(&self, table: &Snapshot) -> Result<Vec<String>> {
-        let values = self.written(table)?;
+        let values = self.written(table.schema(), table.partition_columns())?;
         let mut conditions = Vec::with_capacity(values.len());
         for (column, value) in values {
             let column = column.replace('`', "``");
@@ -131,8 +137,8 @@ impl Partition {
     }
 
     /// The columns with a value as the table spells them, and the values in Spark's SQL; `None` for NULL.
-    fn written(&self, table: &Snapshot) -> Result<Vec<(String, Option<String>)>> {
-        let (mut values, all) = (Vec::with_capacity(self.0.len()), table.partition_columns());
+    fn written(&self, table: &Schema, all: &[String]) -> Result<Vec<(String, Option<String>)>> {
+        let mut values = Vec::with_capacity(self.0.len());
         for (at, (name, value)) in self.0.iter().enumerate() {
             if self.0.iter().take(at).any(|(other, _)| other.eq_ignore_ascii_case(name)) {
                 return Err(EngineError::invalid("write-columns", format!("column '{name}' is named twice")));
@@ -144,7 +150,7 @@ impl Partition {
             };
             match value {
                 Some(Constant::Text(text)) => {
-                    let kind = sql_type(table.schema().field_with_name(column)?.data_type());
+                    let kind = sql_type(table.field_with_name(column)?.data_type());
                     let text = text.replace('\\', r"\\").replace('\'', r"\'");
                     values.push((column.clone(), Some(format!("CAST('{text}' AS {kind})"))));
                 }

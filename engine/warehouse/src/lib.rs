@@ -19,6 +19,7 @@
 //! `program` is what only the warehouse of one PySpark program has, and `placement` has its queries and writes run on workers.
 //! `cache` keeps the rows of queries for a session, and `legacy_times` follows Spark's legacy policy for patterns of times.
 //! `creating` makes tables, `locations` finds their places, and `altering` changes their metadata.
+//! `file_tables` has the tables that are no Delta tables, and `input_files` lists what a query reads.
 //! Never here: protocols of clients, how an answer is printed.
 
 mod altering;
@@ -40,7 +41,9 @@ mod describing;
 mod doubles;
 mod dropping;
 mod eval_mode;
+mod file_tables;
 mod grants;
+mod input_files;
 mod inserts;
 mod journal;
 mod legacy_times;
@@ -92,6 +95,7 @@ use lake_proto::Fault;
 use lake_proto::channel::Way;
 use lake_proto::v1::RowChanges;
 
+pub use self::file_tables::{FileStorage, ResolveOptions};
 pub use self::journal::{Journal, Recorded};
 pub use self::lineage::ProgramLineage;
 pub use self::mistakes::place;
@@ -165,6 +169,11 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// Of a table of plain files, which is listed as a view.
+    pub fn file_storage(&self) -> Option<FileStorage> {
+        FileStorage::parse(self.columns.metadata().get(DEFINITION)?)
+    }
+
     /// The query of a view; `None` for a table.
     pub fn query(&self) -> Option<String> {
         let text = self.columns.metadata().get(DEFINITION)?;

@@ -214,7 +214,7 @@ impl Session {
 
     /// A relative one begins in the working directory, as the paths of `save` do. Spark 3 begins in the warehouse, so a table that
     /// is only there is found, too.
-    async fn table_location(&self, location: &str) -> Result<Url> {
+    pub(super) async fn table_location(&self, location: &str) -> Result<Url> {
         let (stores, in_warehouse) = (&self.warehouse.stores, self.relative_to_warehouse(location)?);
         let url = table_url(location, &std::env::current_dir().unwrap_or_default())?;
         let is_only_there = url != in_warehouse

@@ -1,7 +1,8 @@
 //! Gives the rows of a plan partition by partition, as Spark's `collect()` does. Edge.
 //!
 //! Programs collect labels and predictions with two queries, and pair them by position. No partition waits for its turn, because
-//! an earlier one may need what it holds, such as a Python process. Its batches wait instead.
+//! an earlier one may need what it holds, such as a Python process. Its batches wait instead. Small joins and aggregations run
+//! in one partition, because rows leave a shuffle as they arrive.
 
 use std::sync::Arc;
 
@@ -10,12 +11,53 @@ use datafusion::error::Result;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::stream::{RecordBatchReceiverStream, RecordBatchStreamAdapter};
 use datafusion::physical_plan::{
-    ExecutionPlan, ExecutionPlanProperties as _, SendableRecordBatchStream, execute_stream,
+    ExecutionPlan, ExecutionPlanProperties as _, Partitioning, SendableRecordBatchStream, execute_stream,
 };
+use datafusion::prelude::{SessionConfig, SessionContext};
 use futures::{StreamExt as _, stream};
+use lake_engine_session::planning::estimated_scan_bytes;
+
+use super::program::scan_location;
 
 /// Of the batches that wait, which no pool counts. From then on, rows come as they are computed.
 const MAX_WAITING_BYTES: usize = 128 << 20;
+/// A query that reads more needs its cores.
+const MAX_SERIAL_BYTES: u64 = 8 << 20;
+
+/// Marks the configuration of [`serial`].
+struct Serial;
+
+/// Whether the plan is small, and its rows have a repeatable order only in a [`serial`] session.
+pub(super) fn needs_serial_plan(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    plan.output_ordering().is_none() && mixes_rows(plan) && input_bytes(plan) <= MAX_SERIAL_BYTES
+}
+
+fn input_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
+    if scan_location(plan).is_some() || plan.children().is_empty() {
+        return estimated_scan_bytes(plan);
+    }
+    plan.children().into_iter().map(input_bytes).fold(0, u64::saturating_add)
+}
+
+fn mixes_rows(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    plan.name().contains("Join")
+        || matches!(plan.output_partitioning(), Partitioning::Hash(..))
+        || plan.children().into_iter().any(mixes_rows)
+}
+
+/// The session with one partition, and with joins as they are written: their best sides depend on the selected columns.
+pub(super) fn serial(context: &SessionContext) -> SessionContext {
+    let mut state = context.state();
+    state.config_mut().set_extension(Arc::new(Serial));
+    let options = state.config_mut().options_mut();
+    options.execution.target_partitions = 1;
+    options.optimizer.join_reordering = false;
+    SessionContext::new_with_state(state)
+}
+
+pub(super) fn is_serial(config: &SessionConfig) -> bool {
+    config.get_extension::<Serial>().is_some()
+}
 
 pub(super) fn execute_in_order(
     plan: Arc<dyn ExecutionPlan>,

@@ -19,7 +19,7 @@ use lake_proto::{ErrorClass, quantity};
 use parking_lot::Mutex;
 
 use super::journal::Watch;
-use super::partition_order::execute_in_order;
+use super::partition_order::{execute_in_order, needs_serial_plan, serial};
 use super::queue::{Place, needs_place};
 use super::remembered::Question;
 use super::session::Session;
@@ -64,6 +64,8 @@ impl Session {
         let rows = match rows {
             Some(rows) => rows,
             None => {
+                let is_serial = self.warehouse.is_private() && query.max_rows() != Some(1) && needs_serial_plan(&plan);
+                let plan = if is_serial { Box::pin(physical_plan(&serial(context), query)).await? } else { plan };
                 let plan = operators::substitute(plan)?;
                 // Joins, aggregations and what is above them are other nodes now, with figures of their own.
                 watch.follow(&plan);

@@ -21,6 +21,7 @@ use lake_engine_base::{EngineError, Result, titles};
 use lake_engine_delta::CONFLICT;
 use lake_engine_session::operators;
 use lake_engine_session::planning::{self, physical_plan};
+use lake_engine_sql::spark::has_reordered_structs;
 use lake_engine_tables::catalog::{User, View};
 use lake_engine_tables::write::Staged;
 use lake_job::{Language, TableName};
@@ -30,6 +31,7 @@ use tokio::sync::watch;
 use super::cache::CacheEntry;
 use super::column_metadata::annotated;
 use super::commands::done;
+use super::file_tables::ResolveOptions;
 use super::journal::Watch;
 use super::legacy_times::POLICY;
 use super::names::{Names, Own};
@@ -52,6 +54,8 @@ pub struct Session {
     pub(super) context: SessionContext,
     /// Set when its client expects the answers of Delta Lake.
     delta_answers: OnceLock<()>,
+    /// Set when it may make and write tables of plain files.
+    pub(super) resolve_options: OnceLock<ResolveOptions>,
     /// Temporary views.
     pub(super) views: Mutex<BTreeMap<TableName, View>>,
     /// Rows of temporary tables.
@@ -86,6 +90,7 @@ impl Session {
             language,
             context,
             delta_answers: OnceLock::new(),
+            resolve_options: OnceLock::new(),
             views,
             tables,
             caches: Mutex::default(),
@@ -417,6 +422,11 @@ impl Session {
         let names = self.names().await?;
         let context = SessionContext::new_with_state(self.context.state());
         let mut planned = Box::pin(plan(context, &names, query)).await?;
+        if self.answers_as_delta() && has_reordered_structs(&planned.plan)? {
+            let message =
+                "structs that must have one type have their fields in different orders: write them in one order";
+            self.tolerate(EngineError::invalid("sql-plan", message), "pairs the fields by name")?;
+        }
         // PostgreSQL's names are given by the door.
         let is_for_people = matches!(asked, Asked::Rows(_)) && self.language == Language::Spark;
         if is_for_people {

@@ -32,10 +32,12 @@ use lake_job::{Language, TableName};
 use super::byte_texts::with_bytes;
 use super::delta_lake::with_feeds;
 use super::doubles::beside_doubles;
+use super::file_tables::FileStorage;
 use super::legacy_times::mark_patterns;
 use super::local_times::in_zone;
 use super::mistakes;
 use super::names::{Catalogs, Names, Own};
+use super::partition_order::{is_serial, serial};
 use super::rounding::rounded;
 use super::statement::{Asked, PUBLIC, Reading};
 
@@ -143,6 +145,9 @@ pub(super) async fn planned(
     view: &View,
     own: Own,
 ) -> Result<Arc<dyn TableProvider>> {
+    if let Some(storage) = FileStorage::parse(&view.definition) {
+        return storage.rows(&names.warehouse, &view.columns).await;
+    }
     let within = |error: EngineError| error.within(format!("view {name}"));
     if names.is_above(name) {
         return Err(within(EngineError::invalid("sql-unsupported", "it reads itself")));
@@ -166,7 +171,15 @@ pub(super) async fn planned(
     // What a plan gives may be NULL in fewer places than it says.
     let fields: Vec<Field> = schema.fields().iter().map(|field| field.as_ref().clone().with_nullable(true)).collect();
     let schema = Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()));
-    Ok(Arc::new(Behind { name: name.clone(), language: view.language, context, plan, has_time, schema }))
+    Ok(Arc::new(Behind {
+        name: name.clone(),
+        language: view.language,
+        context,
+        plan,
+        has_time,
+        schema,
+        declared: Some(view.columns.clone()),
+    }))
 }
 
 /// The rows of a query that is no view, as if it were one.
@@ -177,7 +190,7 @@ pub(super) fn unnamed(language: Language, planned: Planned) -> Result<Arc<dyn Ta
     let Planned { context, plan, has_time } = planned;
     let name = TableName { schema: String::new(), table: "a query".to_owned() };
     let schema = planning::columns(&context, &plan)?;
-    Ok(Arc::new(Behind { name, language, context, plan, has_time, schema }))
+    Ok(Arc::new(Behind { name, language, context, plan, has_time, schema, declared: None }))
 }
 
 /// What a scan of a view reads.
@@ -189,6 +202,8 @@ pub(super) struct Behind {
     /// As [`Planned`] has it.
     pub(super) has_time: bool,
     schema: SchemaRef,
+    /// The columns that a view was made with, which have their metadata.
+    pub(super) declared: Option<SchemaRef>,
 }
 
 impl fmt::Debug for Behind {
@@ -238,6 +253,9 @@ impl TableProvider for Behind {
             plan = plan.limit(0, Some(limit))?;
         }
         let plan = plan.build()?;
+        if is_serial(session.config()) {
+            return Ok(Box::pin(planning::physical_plan(&serial(&self.context), &plan)).await?);
+        }
         if is_for_cluster(session.config()) {
             let context = for_cluster(&self.context, session.config().target_partitions());
             return Ok(Box::pin(planning::physical_plan(&context, &plan)).await?);

@@ -38,6 +38,7 @@ pub use self::request::{Creation, Matching, SaveMode, TableWrite};
 pub(crate) use self::save::inserted;
 pub(crate) use self::settings::is_applied;
 pub use self::settings::parse_transaction;
+use super::file_tables::FileStorage;
 use super::mistakes;
 use super::own_reads::reads_target;
 use super::placement::Placement;
@@ -74,6 +75,10 @@ pub(super) fn check_names(language: Language, query: &Query, table: &TableName, 
 pub(super) async fn open(warehouse: &Warehouse, sight: &Sight, name: &TableName) -> Result<Snapshot> {
     if let Some(found) = sight.open(&warehouse.tables, name).await? {
         return Ok(found);
+    }
+    if FileStorage::find(&sight.objects, name).is_some() {
+        let message = format!("{name} is a table of plain files, and this takes a Delta table: copy its rows into one");
+        return Err(EngineError::invalid("sql-unsupported", message));
     }
     if sight.objects.views.contains_key(name) {
         return Err(is_view(name));

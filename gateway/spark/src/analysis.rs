@@ -5,6 +5,7 @@ use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use bytes::Bytes;
 use lake_engine_base::EngineError;
+use lake_gateway_base::apart::apart;
 use lake_proto::Fault;
 use lake_spark_proto::analyze_plan_request::Analyze;
 use lake_spark_proto::analyze_plan_request::explain::ExplainMode;
@@ -13,10 +14,10 @@ use lake_spark_proto::analyze_plan_response::{
     Schema as Columns, SemanticHash, SparkVersion, TreeString, Unpersist,
 };
 
-use super::answers::{columns, explanation, is_streaming, written};
+use super::answers::{columns, explanation, is_streaming, lend, understood, written};
 use super::client::Client;
 use super::columns::{of_row, of_value, tree, unreadable};
-use super::plan::is_local;
+use super::plan::{is_local, query_of};
 use super::problem::unsupported;
 use super::rows::Rows;
 use super::statement::columns_of;
@@ -72,10 +73,7 @@ pub(super) async fn answer(client: &Client, asked: Option<Analyze>) -> Result<An
             Analysis::GetStorageLevel(GetStorageLevel { storage_level })
         }
         Some(Analyze::InputFiles(asked)) => {
-            if !is_local(asked.plan.as_ref())? {
-                return Err(unsupported("inputFiles()", "see what the data frame reads with df.explain()"));
-            }
-            Analysis::InputFiles(InputFiles { files: Vec::new() })
+            Analysis::InputFiles(InputFiles { files: Box::pin(input_files(client, asked.plan)).await? })
         }
         Some(Analyze::SameSemantics(asked)) => {
             let one = Box::pin(written(client, asked.target_plan)).await?;
@@ -89,6 +87,16 @@ pub(super) async fn answer(client: &Client, asked: Option<Analyze>) -> Result<An
         }
         _ => return Err(unsupported("this question about a data frame", "look at it with spark.sql(…)")),
     })
+}
+
+async fn input_files(client: &Client, plan: Option<Bytes>) -> Result<Vec<String>, Fault> {
+    if is_local(plan.as_ref())? {
+        return Ok(Vec::new());
+    }
+    let query = understood(client, query_of, plan.as_ref()).await?;
+    let _lent = lend(client, query.lent).await?;
+    let (session, text) = (client.session.clone(), client.named(&query.text).await?.into_owned());
+    Ok(apart(move || async move { session.input_files(&text).await }).await?.into_iter().collect())
 }
 
 /// The kinds of the plans of a query, and the plans.

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, ListBuilder, StringBuilder};
 use bytes::Bytes;
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_delta::Snapshot;
 use lake_engine_warehouse::EntryKind;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::catalog::CatType;
@@ -21,7 +20,7 @@ use super::expressions::{dotted, type_of};
 use super::names::Scope;
 use super::problem::{no_schema, unsupported};
 use super::rows::Rows;
-use super::shown::{self, CATALOG, Listed, columns, comment, entry, flags, opened, rows, schemas, texts, visible};
+use super::shown::{self, CATALOG, Listed, columns, comment, entry, flags, rows, schemas, texts, visible};
 use super::statement::{DEFAULT, GLOBAL, Shown, Within, fits, parts, root_schema};
 use super::words::{literal, name};
 
@@ -102,7 +101,9 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         CatType::GetCreateTableString(asked) => {
             Box::pin(shown::answer(client, &Shown::Definition(named(&asked.table_name, None)))).await
         }
-        CatType::ListPartitions(asked) => partitions(client, &asked.table_name).await,
+        CatType::ListPartitions(asked) => {
+            Box::pin(super::partitions::list(client, &named(&asked.table_name, None), &[])).await
+        }
         CatType::DropTempView(dropped) => {
             let view = &dropped.view_name;
             let is_there = client.views().contains(&view.to_lowercase());
@@ -232,22 +233,6 @@ fn pairs<'a>(pairs: impl Iterator<Item = (&'a String, &'a String)>) -> String {
     format!("({})", pairs.join(", "))
 }
 
-/// The values of the columns that a table is partitioned by, as the names of folders have them.
-async fn partitions(client: &Client, called: &str) -> Result<Rows, Fault> {
-    let parts = named(called, None);
-    columns(client, &parts).await?;
-    let found = opened(client, entry(client, &parts).await?.as_ref()).await?;
-    let columns = found.as_ref().map(Snapshot::partition_columns).unwrap_or_default();
-    if columns.is_empty() {
-        return rows([("partition", texts(std::iter::empty()))]);
-    }
-    let value =
-        |column: &String| format!("concat({}, CAST({} AS STRING))", literal(&format!("{column}=")), name(column));
-    let values: Vec<String> = columns.iter().map(value).collect();
-    let table = dotted(called);
-    run(client, &format!("SELECT DISTINCT concat_ws('/', {}) AS partition FROM {table}", values.join(", "))).await
-}
-
 fn functions(names: &[String]) -> Result<Rows, Fault> {
     let nothing = || texts(names.iter().map(|_| None));
     let mut namespaces = ListBuilder::new(StringBuilder::new());
@@ -322,8 +307,7 @@ async fn tables(client: &Client, found: &[Listed]) -> Result<Rows, Fault> {
 
 async fn of_columns(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
     let columns = columns(client, parts).await?;
-    let table = opened(client, entry(client, parts).await?.as_ref()).await?;
-    let partitions = table.as_ref().map(Snapshot::partition_columns).unwrap_or_default();
+    let partitions = shown::partition_columns(client, entry(client, parts).await?.as_ref()).await?;
     let fields = columns.fields();
     rows([
         ("name", texts(fields.iter().map(|field| Some(field.name().clone())))),

@@ -11,7 +11,7 @@ use crate::databases::refuse_other_databases;
 use crate::files::{check_job_option, file_format, job_format, supported_scheme};
 use crate::options::{self, Direction, Verdict};
 use crate::relations::refused;
-use crate::saved::{bucket_refusal, of_tables};
+use crate::saved::of_tables;
 use crate::settings::{self, PATH_WITHOUT_SCHEME, Triggers};
 use crate::stream_limits;
 
@@ -106,7 +106,6 @@ fn call_refusal(name: &str) -> Option<Fault> {
         "udtf" => refused::refusal(&RelType::CommonInlineUserDefinedTableFunction(Bytes::new())),
         "pyspark.sql.datasource" => refused::refusal(&RelType::CommonInlineUserDefinedDataSource(Bytes::new())),
         "applyInPandasWithState" => refused::refusal(&RelType::ApplyInPandasWithState(Bytes::new())),
-        "df.write.bucketBy" | "df.write.sortBy" => bucket_refusal(),
         "foreachBatch" | "df.writeStream.foreach" => stream_limits::function_refusal(),
         "streams.addListener" => stream_limits::listener_refusal(),
         _ => return None,

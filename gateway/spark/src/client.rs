@@ -107,6 +107,9 @@ impl Client {
     ) -> Result<Self, EngineError> {
         let session = warehouse.session_of(user, Language::Spark)?;
         session.answer_as_delta();
+        if warehouse.is_private() {
+            session.allow_file_tables(super::files::table_options);
+        }
         Ok(Self {
             id: uuid::Uuid::new_v4().to_string(),
             generation: 0,

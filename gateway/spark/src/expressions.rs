@@ -28,6 +28,8 @@ pub(super) const SUBQUERY: &str = "lake_subquery_";
 pub(super) const ROW_ID: &str = "CAST(row_number() OVER () - 1 AS BIGINT)";
 /// The same among the keys of a window.
 pub(super) const ROW_ID_COLUMN: &str = "_lake_row_id";
+/// By its comment a query is known to ask for it.
+pub(super) const PARTITION_ID: &str = "CAST(0 /* spark_partition_id */ AS INT)";
 /// Functions that SQL writes between their arguments.
 const OPERATORS: [&str; 19] =
     ["+", "-", "*", "/", "%", "=", "<=>", "!=", "<", ">", "<=", ">=", "and", "or", "like", "rlike", "&", "|", "^"];
@@ -292,7 +294,7 @@ fn call(function: &UnresolvedFunction, scope: Scope<'_>) -> Result<String, Fault
         // The argument says whether Spark should keep the rows for a second pass.
         ("distributed_sequence_id", [] | [_]) | ("monotonically_increasing_id", []) => ROW_ID.to_owned(),
         // How rows are spread is the engine's to decide: here they are all in one place.
-        ("spark_partition_id", []) => "0".to_owned(),
+        ("spark_partition_id", []) => PARTITION_ID.to_owned(),
         ("unwrap_udt", [value]) => value.clone(),
         ("isnull", [value]) => format!("({value} IS NULL)"),
         ("isnotnull", [value]) => format!("({value} IS NOT NULL)"),

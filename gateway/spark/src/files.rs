@@ -10,9 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use datafusion::physical_plan::SendableRecordBatchStream;
-use futures::TryStreamExt as _;
-use lake_engine_base::EngineError;
-use lake_engine_connectors::export::{FolderTarget, Found, save};
+use lake_engine_connectors::export::{FolderTarget, Found, has_delta_table, save};
 use lake_engine_stores::{Guard, Profiles, RetryLimit, Stores};
 use lake_engine_warehouse::Outside;
 use lake_gateway_base::apart::apart;
@@ -23,15 +21,12 @@ use lake_settings::{invalid, listed};
 
 pub(crate) use self::job_source::{check_job_option, job_format};
 pub(crate) use self::reading::{Listings, Reading};
-pub(crate) use self::request::{default_format, file_format, path_option, supported_scheme};
+pub(crate) use self::request::{default_format, file_format, path_option, supported_scheme, table_options};
 pub(crate) use self::writing::FileWrite;
 use super::pipelines::Place;
 use super::problem::unsupported;
 use super::program::Program;
 use super::python::{Pool, pool_of};
-
-/// The folder by which a Delta table is known.
-const LOG: &str = "_delta_log";
 
 /// What programs may read and write besides the tables; nothing at first.
 #[derive(Debug, Default)]
@@ -80,7 +75,11 @@ impl Files {
 
     /// Whether a folder has a Delta table; `None` for one that may not be read.
     pub(super) async fn has_delta_log(&self, path: &str) -> Option<bool> {
-        let url = lake_engine_warehouse::table_url(path, Path::new("")).ok()?;
+        let url = lake_engine_warehouse::table_url(
+            path,
+            &std::env::current_dir().ok().filter(|_| self.is_private()).unwrap_or_default(),
+        )
+        .ok()?;
         let folder = self.stores_for(url.as_str(), Right::Read).ok()?.rooted(&url).ok()?;
         let mut entries = folder.list(Some(&"_delta_log".into()));
         futures::TryStreamExt::try_next(&mut entries).await.ok().map(|first| first.is_some())
@@ -142,7 +141,7 @@ impl Files {
         let stores = self.stores_for(&target.url, Right::Write)?.clone();
         let place = target.url.clone();
         let writing = apart(move || async move {
-            if has_table(&stores, &target.url, found).await? {
+            if has_delta_table(&stores, &target.url, found).await? {
                 return Ok(false);
             }
             save(&stores, &target, found, rows).await.map(|_| true)
@@ -195,35 +194,6 @@ pub(super) fn on_host(folders: &str) -> String {
 
 fn is_in_s3(path: &str) -> bool {
     path.starts_with("s3://") || path.starts_with("s3a://")
-}
-
-/// Whether a folder is a Delta table or within one. Where all that is in it goes, a table below it counts, too.
-async fn has_table(stores: &Stores, url: &str, found: Found) -> Result<bool, EngineError> {
-    let folder = url.trim_end_matches('/');
-    let mut next = Some(folder);
-    while let Some(above) = next {
-        match has_log(stores, &format!("{above}/{LOG}")).await {
-            Ok(false) => {}
-            // Programs may use the folder, and nothing above it.
-            Err(error) if error.class() == ErrorClass::Denied && above != folder => break,
-            known => return known,
-        }
-        // It ends at the slashes of the scheme.
-        next = above.rsplit_once('/').map(|(higher, _)| higher).filter(|higher| !higher.ends_with('/'));
-    }
-    if found == Found::Replace { has_log(stores, folder).await } else { Ok(false) }
-}
-
-/// Whether a folder has files that are in the log of a Delta table.
-async fn has_log(stores: &Stores, folder: &str) -> Result<bool, EngineError> {
-    let url = folder.parse().map_err(|_| EngineError::internal(format!("'{folder}' is no URL")))?;
-    let mut files = stores.store(&url)?.list(Some(&Stores::path(&url)?));
-    while let Some(file) = files.try_next().await? {
-        if file.location.as_ref().split('/').any(|part| part == LOG) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }
 
 /// Where a path leads. What is not there yet, such as a new warehouse, is below a folder that is.

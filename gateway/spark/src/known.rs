@@ -64,7 +64,12 @@ async fn table(client: &Client, name: &str, wanted: &str) -> Result<Snapshot, Fa
     client.columns(&format!("SELECT * FROM {name}")).await?;
     let parts = parts(&client.named(name).await?).unwrap_or_default();
     let found = opened(client, entry(client, &parts).await?.as_ref()).await?;
-    found.ok_or_else(|| unsupported(&format!("asking for the {wanted} of {name}, which is a view,"), "name a table"))
+    found.ok_or_else(|| {
+        unsupported(
+            &format!("asking for the {wanted} of {name}, which is a view or has plain files,"),
+            "name a Delta table",
+        )
+    })
 }
 
 /// With Spark's columns in their order. `modified_ms` is the time of the last commit.

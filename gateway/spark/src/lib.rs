@@ -44,6 +44,7 @@ pub mod options;
 mod parameters;
 mod parcels;
 mod part;
+mod partitions;
 mod pipelines;
 mod plan;
 mod port;

@@ -158,7 +158,9 @@ impl<'a> Writer<'a> {
         let outer = std::mem::replace(&mut self.plan, plan);
         let part = self.of_kind(kind, depth);
         self.plan = outer;
-        Ok(part?.called(plan))
+        let part = part?;
+        self.note_partitions(kind, &part);
+        Ok(part.called(plan))
     }
 
     /// The same with columns that are known.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use lake_engine_connectors::export::Found;
 use lake_engine_warehouse::{self as warehouse, Creation, Matching, TableWrite};
-use lake_proto::Fault;
+use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::write_operation::save_table::TableSaveMethod;
 use lake_spark_proto::write_operation::{SaveMode, SaveTable, SaveType};
@@ -58,13 +58,9 @@ pub(super) enum Target {
 /// # Errors
 /// `invalid-job` (code `spark-unsupported`) for what SQL cannot say; those of the data frame.
 pub(super) fn saved(writer: Writer<'_>, write: &WriteOperation, depth: Depth) -> Result<Save, Fault> {
-    let is_delta = write.source.as_ref().is_some_and(|format| format.eq_ignore_ascii_case("delta"));
-    let is_arranged = !write.sort_column_names.is_empty() || (!write.clustering_columns.is_empty() && !is_delta);
-    if is_arranged || write.bucket_by.is_some() {
-        return Err(bucket_refusal());
-    }
     let format = write.source.as_deref();
     let chosen = writer.format(format);
+    check_layout(write)?;
     if chosen == "jdbc" {
         let target = Target::Database(Box::new(DatabaseWrite::new(write)?), found(write));
         return save(writer, write.input.as_ref(), String::new(), target, depth);
@@ -104,14 +100,31 @@ pub(super) fn saved(writer: Writer<'_>, write: &WriteOperation, depth: Depth) ->
         matching,
         merge_schema,
         partition_by,
+        file_format: format
+            .map(str::to_lowercase)
+            .filter(|format| creation == Creation::InCatalog && !["", "delta"].contains(&format.as_str())),
+        file_options: write.options.clone().into_iter().collect(),
         cluster_by: write.clustering_columns.clone(),
         ..options
     };
     save(writer, write.input.as_ref(), table, Target::Table(Box::new(wanted)), depth)
 }
 
-pub(super) fn bucket_refusal() -> Fault {
-    unsupported("bucketBy(), sortBy(), and clusterBy() without the format delta,", "use partitionBy()")
+/// Refuses buckets and clustering where Spark or Delta Lake does. Buckets only lay out files, and change no row.
+fn check_layout(write: &WriteOperation) -> Result<(), Fault> {
+    let is_delta = write.source.as_ref().is_some_and(|format| format.eq_ignore_ascii_case("delta"));
+    let saves_table = matches!(&write.save_type, Some(SaveType::Table(table)) if table.save_method != i32::from(TableSaveMethod::InsertInto));
+    let message = match &write.bucket_by {
+        Some(_) if is_delta || !saves_table => {
+            "bucketBy() is for saveAsTable() in other formats than delta: use partitionBy()"
+        }
+        None if !write.sort_column_names.is_empty() => "sortBy() must be used together with bucketBy(): use orderBy()",
+        _ if !write.clustering_columns.is_empty() && !is_delta => {
+            return Err(unsupported("clusterBy() without the format delta", "use partitionBy()"));
+        }
+        _ => return Ok(()),
+    };
+    Err(Fault::new(ErrorClass::InvalidJob, "sql-unsupported", message))
 }
 
 /// `df.writeTo(…)`

@@ -17,7 +17,9 @@ use lake_spark_proto::config_request::{Set, Unset};
 pub(crate) use self::commands::{SettingCommand, Variables};
 pub use self::table::SETTINGS;
 pub use self::verdict::{EVERY_STATEMENT, OLD_DATES, PATH_WITHOUT_SCHEME, SPELLING, Setting, SettingRow, Verdict};
-pub(crate) use self::verdict::{PATH_WITHOUT_FORMAT, Triggers, refusal, triggers};
+pub(crate) use self::verdict::{
+    PATH_WITHOUT_FORMAT, RANDOM_AGGREGATE, READS_PARTITION_ID, REPARTITION, Triggers, refusal, triggers,
+};
 pub(crate) use crate::record::is_secret;
 
 /// The setting for whether invalid values are errors.

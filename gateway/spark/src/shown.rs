@@ -18,11 +18,11 @@ use lake_proto::Fault;
 
 use super::client::Client;
 use super::columns::{plain, tree};
-use super::known;
 use super::problem::{no_schema, unsupported};
 use super::rows::Rows;
 use super::statement::{DEFAULT, Shown, Within, fits, root_schema, table};
 use super::words::{joined, literal, name};
+use super::{known, partitions};
 
 /// The only catalogue.
 pub(super) const CATALOG: &str = "spark_catalog";
@@ -43,11 +43,14 @@ pub(super) async fn answer(client: &Client, shown: &Shown) -> Result<Rows, Fault
             rows([("namespace", texts(names.map(Some)))])
         }
         Shown::Definition(parts) => definition(client, parts).await,
+        Shown::Partitions(parts, wanted) => Box::pin(partitions::list(client, parts, wanted)).await,
         Shown::Known(asked) => Box::pin(known::answer(client, asked)).await,
         Shown::Tables(within) => of_tables(&visible(client, within).await?, "tableName"),
         Shown::Views(within) => {
             let mut found = visible(client, within).await?;
-            found.retain(|table| table.entry.as_ref().is_none_or(|entry| entry.kind == EntryKind::View));
+            found.retain(|table| {
+                table.entry.as_ref().is_none_or(|entry| entry.kind == EntryKind::View && entry.file_storage().is_none())
+            });
             of_tables(&found, "viewName")
         }
         Shown::TablesAtLength(within) => {
@@ -111,7 +114,9 @@ pub(super) fn schema_location(client: &Client, catalog: &Objects, schema: &str) 
 /// What Spark calls the kind of a table or view.
 pub(super) fn table_type(entry: &Entry, catalog: &Objects) -> &'static str {
     match entry.kind {
-        EntryKind::View => "VIEW",
+        EntryKind::View => {
+            entry.file_storage().map_or("VIEW", |files| if files.is_managed { "MANAGED" } else { "EXTERNAL" })
+        }
         EntryKind::Table if catalog.is_external(&entry.name) || Outside::location(&entry.name).is_some() => "EXTERNAL",
         EntryKind::Table => "MANAGED",
     }
@@ -216,6 +221,14 @@ pub(super) async fn opened(client: &Client, entry: Option<&Entry>) -> Result<Opt
     Ok(apart::table(&client.warehouse, entry.name.clone(), client.user()).await?)
 }
 
+/// None for a view.
+pub(super) async fn partition_columns(client: &Client, entry: Option<&Entry>) -> Result<Vec<String>, Fault> {
+    if let Some(files) = entry.and_then(Entry::file_storage) {
+        return Ok(files.partition_by);
+    }
+    Ok(opened(client, entry).await?.map(|table| table.partition_columns().to_vec()).unwrap_or_default())
+}
+
 pub(super) fn comment(field: &Field) -> Option<String> {
     field.metadata().get("comment").cloned()
 }
@@ -237,6 +250,9 @@ fn facts(entry: &Entry, catalog: &Objects) -> Vec<(&'static str, String)> {
     if entry.kind == EntryKind::Table {
         facts.extend([("Provider", "delta".to_owned()), ("Location", entry.location.clone())]);
     }
+    if let Some(files) = entry.file_storage() {
+        facts.extend([("Provider", files.format.name().to_owned()), ("Location", files.location)]);
+    }
     // A line of its own would be taken for another fact.
     facts.extend(entry.comment.as_ref().map(|comment| ("Comment", comment.replace('\n', " "))));
     facts
@@ -249,8 +265,7 @@ async fn described(client: &Client, parts: &[String], is_extended: bool) -> Resu
     let mut found: Vec<(String, String, Option<String>)> = columns.fields().iter().map(of_column).collect();
     let none = || Some(String::new());
     let entry = entry(client, parts).await?;
-    let table = opened(client, entry.as_ref()).await?;
-    let partitions = table.as_ref().map(Snapshot::partition_columns).unwrap_or_default();
+    let partitions = partition_columns(client, entry.as_ref()).await?;
     if !partitions.is_empty() {
         found.push(row("# Partition Information", "", none()));
         found.push(row("# col_name", "data_type", Some("comment".to_owned())));
@@ -275,7 +290,7 @@ async fn definition(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
     let columns = columns(client, parts).await?;
     let entry = entry(client, parts).await?;
     let Some(table) = opened(client, entry.as_ref()).await? else {
-        return Err(unsupported("SHOW CREATE TABLE of a view", "DESCRIBE has its columns"));
+        return Err(unsupported("SHOW CREATE TABLE of a view or of plain files", "DESCRIBE has its columns"));
     };
     let of_column = |field: &Arc<Field>| {
         let comment = comment(field).map(|text| format!(" COMMENT {}", literal(&text))).unwrap_or_default();

@@ -49,6 +49,8 @@ pub(super) enum Shown {
     TablesAtLength(Within),
     Views(Within),
     Columns(Vec<String>),
+    /// With the columns of a PARTITION clause, and their values in SQL.
+    Partitions(Vec<String>, Vec<(String, String)>),
     Properties {
         table: Vec<String>,
         key: Option<String>,
@@ -231,12 +233,28 @@ fn show(statement: &mut Reader<'_>) -> Option<Shown> {
     if statement.take("create") {
         return statement.take("table").then(|| statement.name()).flatten().map(Shown::Definition);
     }
+    if statement.take("partitions") {
+        return Some(Shown::Partitions(statement.name()?, partition_values(statement)?));
+    }
     if statement.take("tblproperties") {
         let table = statement.name()?;
         let key = if statement.take("(") { Some(property(statement)?) } else { None };
         return Some(Shown::Properties { table, key });
     }
     None
+}
+
+fn partition_values(statement: &mut Reader<'_>) -> Option<Vec<(String, String)>> {
+    let (has_clause, mut values) = (statement.take_all(&["partition", "("]), Vec::new());
+    while has_clause && !statement.take(")") {
+        let (column, mut value) = (statement.part().filter(|_| statement.take("="))?, String::new());
+        while let Some(word) = statement.take_if(|word| !word.is(",") && !word.is(")")) {
+            value.push_str(word.text);
+        }
+        values.push((column, value));
+        statement.take(",");
+    }
+    Some(values)
 }
 
 fn within(statement: &mut Reader<'_>) -> Within {

@@ -11,12 +11,12 @@ use super::relations::{Writer, chosen};
 impl Writer<'_> {
     pub(super) fn covariance(&mut self, asked: &StatCov, depth: Depth) -> Result<Part, Fault> {
         let input = self.known_part(asked.input.as_ref(), depth)?;
-        of_two(&input, "covar_samp", "cov", [&asked.col1, &asked.col2])
+        of_two(&input, "covar_samp", "cov", "0", [&asked.col1, &asked.col2])
     }
 
     pub(super) fn correlation(&mut self, asked: &StatCorr, depth: Depth) -> Result<Part, Fault> {
         let input = self.known_part(asked.input.as_ref(), depth)?;
-        of_two(&input, "corr", "corr", [&asked.col1, &asked.col2])
+        of_two(&input, "corr", "corr", "'NaN'", [&asked.col1, &asked.col2])
     }
 
     /// An array for each column, with a value for each share of the rows.
@@ -48,10 +48,12 @@ impl Writer<'_> {
     }
 }
 
-fn of_two(input: &Part, function: &str, called: &str, columns: [&String; 2]) -> Result<Part, Fault> {
+/// Unlike the functions of SQL, these count NULL as 0, and give `undefined` in the place of NULL.
+fn of_two(input: &Part, function: &str, called: &str, undefined: &str, columns: [&String; 2]) -> Result<Part, Fault> {
     let columns = chosen(&columns.map(String::clone), input)?;
-    let columns: Vec<String> = columns.iter().map(|column| format!("CAST({} AS DOUBLE)", column.sql)).collect();
-    one_row(input, &format!("{function}({})", columns.join(", ")), called)
+    let columns: Vec<String> =
+        columns.iter().map(|column| format!("coalesce(CAST({} AS DOUBLE), 0)", column.sql)).collect();
+    one_row(input, &format!("coalesce({function}({}), CAST({undefined} AS DOUBLE))", columns.join(", ")), called)
 }
 
 fn one_row(input: &Part, value: &str, called: &str) -> Result<Part, Fault> {

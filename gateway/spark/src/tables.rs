@@ -4,6 +4,7 @@
 use std::ops::Range;
 use std::path::Path;
 
+use chrono::NaiveDateTime;
 use lake_engine_warehouse::{Entry, Outside, table_url};
 use lake_gateway_base::schemas::PUBLIC;
 use lake_job::TableName;
@@ -68,6 +69,30 @@ pub(super) fn foreign(text: &str) -> Vec<Foreign> {
         }
     }
     found
+}
+
+/// A read of a path that ends in `@v3` or `@yyyyMMddHHmmssSSS`.
+pub(super) struct VersionedPath {
+    pub(super) place: Range<usize>,
+    pub(super) path: String,
+    /// The same with `AS OF`.
+    pub(super) sql: String,
+}
+
+/// Those of a text, from the last to the first.
+pub(super) fn versioned_paths(text: &str) -> Vec<VersionedPath> {
+    let versioned = |Foreign { place, path }: Foreign| {
+        let path = path?;
+        let (table, suffix) = path.rsplit_once('@')?;
+        let clause = match suffix.strip_prefix(['v', 'V']) {
+            Some(version) => format!("VERSION AS OF {}", version.parse::<u64>().ok()?),
+            None => format!("TIMESTAMP AS OF '{}'", NaiveDateTime::parse_from_str(suffix, "%Y%m%d%H%M%S%3f").ok()?),
+        };
+        let before = words(text.get(..place.start)?).pop()?;
+        let sql = format!("{} {clause}", by_path(table));
+        ["from", "join", "using"].iter().any(|word| before.is(word)).then_some(VersionedPath { place, path, sql })
+    };
+    if text.contains('@') { foreign(text).into_iter().rev().filter_map(versioned).collect() } else { Vec::new() }
 }
 
 /// Whether what follows `delta.` is a path. After other words than these, delta.`km/h` is a column of a relation called `delta`.

@@ -1,7 +1,7 @@
 //! Writes the rows of data frames into tables and folders. Edge.
 
 use datafusion::physical_plan::SendableRecordBatchStream;
-use lake_engine_warehouse::{Answer, Creation, Matching, TableWrite};
+use lake_engine_warehouse::{Answer, Matching, TableWrite};
 use lake_proto::{ErrorClass, Fault};
 
 use super::answers::{lend, run};
@@ -40,12 +40,8 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
 async fn write_table(client: &Client, table: &str, query: &str, mut write: TableWrite) -> Result<(), Fault> {
     let is_delta =
         client.settings().own().get(DEFAULT_FORMAT).is_some_and(|format| format.eq_ignore_ascii_case("delta"));
-    if is_delta && write.matching == Matching::LikeParquet {
+    if is_delta && write.file_format.is_none() && write.matching == Matching::LikeParquet {
         write.matching = Matching::ByName;
-    }
-    if write.location.is_some() && write.creation == Creation::InCatalog && write.matching == Matching::LikeParquet {
-        let instead = "write format(\"delta\"), or save the files by their path without a table";
-        return Err(unsupported("saveAsTable() of plain files with the option path", instead));
     }
     let condition = write.replace_where.clone();
     client.write(table, query, write).await.map_err(|fault| match condition {

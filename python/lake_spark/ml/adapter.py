@@ -15,7 +15,7 @@ from pyspark.ml.param import Params
 from pyspark.sql.connect.session import SparkSession as ConnectSession
 
 from lake_spark.errors import unsupported
-from lake_spark.ml import engine, metrics, persistence, stages, support
+from lake_spark.ml import attributes, engine, metrics, persistence, stages, support
 from lake_spark.py4j_names import publish
 from lake_spark.session import SparkSession
 
@@ -24,6 +24,7 @@ COMPOSITES = {pipeline: ("Pipeline", "PipelineModel"),
 
 
 def install() -> None:
+    attributes.install()
     serve_stages()
     serve_persistence()
     for name in support.REMEDIES:

@@ -22,7 +22,7 @@ reader = spark.read.option("skipRows", 2)  # set comment
 reader.option("locale", chosen).csv("s3a://bucket/in")
 df.write.orc("out")  # 'orc'
 df.write.format(chosen).option("anything", 1).save(path)
-df.write.bucketBy(4, "id").saveAsTable("t")  # partitionBy()
+df.write.bucketBy(4, "id").saveAsTable("t")
 spark.read.jdbc("jdbc:mysql://host/db", "t")  # MySQL
 spark.readStream.format("kafka").option("subscribe", "t").load()  # 'kafka'
 df.writeStream.foreachBatch(print).start()  # foreachBatch()

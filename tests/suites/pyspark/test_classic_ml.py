@@ -139,9 +139,14 @@ def test_what_cannot_be_honoured_is_refused(spark):
             call()
 
 
-def test_a_forest_warns_of_an_index_that_has_lost_its_categories(spark):
+def test_an_index_keeps_its_categories_or_a_forest_warns(spark):
     rows = spark.sql("SELECT string(id % 3) AS shade, double(id % 2) AS label FROM range(12)")
-    StringIndexer(inputCol="shade", outputCol="shade_index").fit(rows).transform(rows).createTempView("indexed")
-    vectors = VectorAssembler(inputCols=["shade_index"], outputCol="features").transform(spark.sql("SELECT * FROM indexed"))
+    indexed = StringIndexer(inputCol="shade", outputCol="shade_index").fit(rows).transform(rows)
+    indexed.createTempView("indexed")
+    for frame in (spark.sql("SELECT shade_index AS x FROM indexed"), indexed.selectExpr("label + 1", "shade_index AS x"),
+                  indexed.toDF("a", "b", "x"), indexed.localCheckpoint()):
+        assert frame.schema[-1].metadata["ml_attr"]["vals"] == ["0", "1", "2"]
+    indexed.write.parquet("indexed")
+    vectors = VectorAssembler(inputCols=["shade_index"], outputCol="features").transform(spark.read.parquet("indexed"))
     with pytest.warns(UserWarning, match="shade_index has lost"):
         RandomForestClassifier(numTrees=1).fit(vectors)

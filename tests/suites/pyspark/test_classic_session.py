@@ -124,8 +124,11 @@ def test_statistics_count_null_as_zero(spark):
     assert (frame.stat.cov("a", "b"), frame.stat.corr("a", "b")) == pytest.approx((-1, -0.5))
 
 
-def test_a_table_is_not_read_as_parquet(spark):
-    spark.range(3).write.format("parquet").saveAsTable("pq")
-    for path in ("spark-warehouse/pq", "spark-warehouse/pq/*.parquet"):
+def test_a_delta_table_is_not_read_as_parquet(spark):
+    spark.sql("SELECT 1 AS id, 2 AS k").write.format("delta").partitionBy("k").save("lake/t")
+    for path in ("lake/t", "lake/t/k=2", "lake/*/*/*.parquet"):
         with pytest.raises(Exception, match="Delta table"):
             spark.read.parquet(path)
+    with pytest.raises(Exception, match="Delta table"):
+        spark.sql("SELECT * FROM parquet.`lake/t`")
+    assert spark.read.parquet(*spark.read.format("delta").load("lake/t").inputFiles()).count() == 1

@@ -73,7 +73,7 @@ def test_a_definition_must_fit_its_location(spark: SparkSession, tmp_path: Path)
         (f"LOCATION '{table}' AS SELECT 1 AS n", "not empty"),
         (f"(n INT) LOCATION '{tmp_path}'", "not empty"),
         (f"LOCATION '{tmp_path}/none'", "no Delta table"),
-        (f"USING parquet LOCATION '{table}'", "spark.read"),
+        (f"USING parquet LOCATION '{table}'", "USING delta"),
         ("(n INT) LOCATION 'dbfs:/mnt/t'", "s3a://"),
     ]:
         with pytest.raises(AnalysisException, match=words):

@@ -80,3 +80,12 @@ def test_a_sort_holds_for_the_steps_that_depend_on_order(spark):
     assert spark.sql("SELECT array_agg(string(id) ORDER BY id DESC) FROM range(3)").first()[0] == ["2", "1", "0"]
     for made in (frame, spark.createDataFrame([(1,)], "a int")):
         assert made.select(F.input_file_name()).first()[0] == ""
+
+
+def test_two_collects_of_a_small_join_or_aggregation_have_one_order(spark):
+    for name, key in (("a", "id"), ("b", "id * 7 % 20000")):
+        spark.sql(f"SELECT {key} AS k, string({key}) AS {name} FROM range(20000)").repartition(4).write.saveAsTable(name)
+    joined = spark.table("a").join(spark.table("b"), "k")
+    joined.createTempView("v")
+    for frame in (joined, spark.table("v"), joined.groupBy("a").agg(F.max("b").alias("b"))):
+        assert frame.select("a").toArrow()[0].equals(frame.select("b").toArrow()[0])

@@ -26,6 +26,36 @@ def test_structs_are_cast_and_compared_by_position(spark, ansi):
     assert frame.to(swapped.schema).first().s.asDict() == {"b": 2, "a": "1"}
     assert rows(spark, "SELECT try_cast(array(s) AS array<struct<b:int,c:int>>), CAST(map(1, s) AS map<int,struct<b:int,a:int>>), "
                        "s = named_struct('b', 2, 'a', 1), s IN (struct(1, 2)) FROM v") == [([(1, 2)], {1: (1, 2)}, False, True)]
+    other = "named_struct('b', 1, 'a', 2)"
+    for condition in (f"s BETWEEN {other} AND {other}", f"s IN (SELECT {other})", f"nullif(s, {other}) IS NULL", f"equal_null(s, {other})"):
+        assert rows(spark, f"SELECT 1 FROM v WHERE {condition}") == [(1,)], condition
+
+
+def test_only_a_shared_gateway_unifies_structs_whose_fields_are_in_other_orders(spark, shared_spark):
+    one, other = "named_struct('a', 1, 'b', 2)", "named_struct('b', 2, 'a', 1)"
+    for query in (f"{one} INTERSECT SELECT {other}", f"{one} EXCEPT ALL SELECT {other}", f"array({one}, {other})",
+                  f"if(id = 1, {one}, {other}) FROM range(1)", f"* FROM VALUES (1, {one}), (2, {other})"):
+        with pytest.raises(AnalysisException, match="different orders"):
+            spark.sql(f"SELECT {query}")
+    assert rows(shared_spark, f"SELECT array({one}, {other})") == [([(1, 2), (1, 2)],)]
+    with pytest.warns(UserWarning, match="by name"):
+        shared_spark.conf.set("any.key", "1")
+
+
+def test_what_depends_on_partitions_or_chance_is_refused_or_warned_of(spark, shared_spark):
+    for words, step in [("spark_partition_id", lambda frame: frame.repartition(2).groupBy(F.spark_partition_id()).count()),
+                        ("random value", lambda frame: frame.agg(F.sum(F.rand())))]:
+        with pytest.raises(Exception, match=words):
+            step(spark.range(4)).collect()
+        assert len(step(shared_spark.range(4)).collect()) == 1
+        with pytest.warns(UserWarning, match=words):
+            shared_spark.conf.set("any.key", "1")
+
+
+def test_statistics_of_a_shared_gateway_count_null_as_zero(shared_spark):
+    frame = shared_spark.sql("SELECT * FROM VALUES (1, 1), (2, NULL), (3, 7) AS t(a, b)")
+    found = [value for part in (frame, frame.limit(1)) for value in (part.corr("a", "b"), part.cov("a", "b"))]
+    assert found == pytest.approx([0.7924058156930615, 3, float("nan"), 0], nan_ok=True)
 
 
 def test_a_union_pairs_fields_by_position_unless_it_goes_by_name(spark):
@@ -37,6 +67,7 @@ def test_a_union_pairs_fields_by_position_unless_it_goes_by_name(spark):
 
     assert pairs(left.unionByName(right)) == pairs(spark.sql(f"{first} UNION ALL BY NAME {second}")) == [(0, 1), (3, 2)]
     assert pairs(left.union(right)) == pairs(spark.sql(f"{first} UNION {second}")) == [(0, 1), (2, 3)]
+    assert pairs(spark.sql(f"{first} UNION ALL SELECT s FROM ({second}) AS t")) == [(0, 1), (2, 3)]
     assert pairs(left.unionByName(right).union(right).where("s.a > 0")) == [(2, 3), (3, 2)]
 
 

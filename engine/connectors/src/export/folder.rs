@@ -28,6 +28,9 @@ use super::files::{Layout, NO_VALUE};
 /// The option that switches the file `_SUCCESS` off.
 pub const SUCCESS_OPTION: &str = "mapreduce.fileoutputcommitter.marksuccessfuljobs";
 
+/// The folder by which a Delta table is known.
+const LOG: &str = "_delta_log";
+
 /// A folder that a program writes.
 #[derive(Debug, Clone)]
 pub struct FolderTarget {
@@ -126,6 +129,38 @@ pub async fn save(stores: &Stores, to: &FolderTarget, found: Found, rows: Sendab
     Ok(count)
 }
 
+/// Whether a folder is a Delta table or within one. Where all that is in it goes, a table below it counts, too.
+///
+/// # Errors
+/// Those of the store.
+pub async fn has_delta_table(stores: &Stores, url: &str, found: Found) -> Result<bool> {
+    let folder = url.trim_end_matches('/');
+    let mut next = Some(folder);
+    while let Some(above) = next {
+        match has_log(stores, &format!("{above}/{LOG}")).await {
+            Ok(false) => {}
+            // Programs may use the folder, and nothing above it.
+            Err(error) if error.class() == ErrorClass::Denied && above != folder => break,
+            known => return known,
+        }
+        // It ends at the slashes of the scheme.
+        next = above.rsplit_once('/').map(|(higher, _)| higher).filter(|higher| !higher.ends_with('/'));
+    }
+    if found == Found::Replace { has_log(stores, folder).await } else { Ok(false) }
+}
+
+/// Whether a folder has files that are in the log of a Delta table.
+async fn has_log(stores: &Stores, folder: &str) -> Result<bool> {
+    let url = parse_url(folder)?;
+    let mut files = stores.store(&url)?.list(Some(&Stores::path(&url)?));
+    while let Some(file) = files.try_next().await? {
+        if file.location.as_ref().split('/').any(|part| part == LOG) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 async fn write_parts(
     files: &mut PartFiles<'_>,
     to: &FolderTarget,
@@ -162,13 +197,17 @@ fn divide(batch: &RecordBatch, layout: &Layout, root: &str, zone: Zone) -> Resul
         let mut folder = root.to_owned();
         for ((_, name), key) in layout.folders.iter().zip(&keys) {
             let values = cast_strings(&key.slice(range.start, 1), zone)?;
-            let value = values.iter().flatten().find(|value| !value.is_empty()).unwrap_or(NO_VALUE);
             let slash = if folder.is_empty() { "" } else { "/" };
-            folder = format!("{folder}{slash}{}={}", escape(name), escape(value));
+            folder = format!("{folder}{slash}{}", partition_folder(name, values.iter().flatten().next()));
         }
         parts.push((folder, rows.slice(range.start, range.len())));
     }
     Ok(parts)
+}
+
+/// The name of the folder for one value of a partition column.
+pub fn partition_folder(column: &str, value: Option<&str>) -> String {
+    format!("{}={}", escape(column), escape(value.filter(|value| !value.is_empty()).unwrap_or(NO_VALUE)))
 }
 
 /// A name or value as Hive has it in the name of a folder.

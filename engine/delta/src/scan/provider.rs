@@ -129,6 +129,21 @@ impl DeltaTableProvider {
         }
     }
 
+    /// The URLs of the files that a scan with these conditions reads.
+    ///
+    /// # Errors
+    /// Those of a condition, and of the log.
+    pub async fn input_files(
+        &self,
+        session: &dyn Session,
+        conditions: &[Expr],
+    ) -> lake_engine_base::Result<Vec<String>> {
+        let (schema, all) = (DFSchema::try_from(self.columns.scan.as_ref().clone())?, self.files().await?);
+        let filters = conditions.iter().map(|filter| session.create_physical_expr(filter.clone(), &schema));
+        let files = self.pruned(&all, &filters.collect::<Result<Vec<_>>>()?)?;
+        files.iter().map(|file| crate::paths::absolute(&self.location, &file.path)).collect()
+    }
+
     async fn files(&self) -> lake_engine_base::Result<Arc<[LiveFile]>> {
         match &self.files {
             Files::OfTable(snapshot) => snapshot.live_files().await,

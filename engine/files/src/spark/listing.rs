@@ -1,6 +1,9 @@
 //! The files at the paths of a read, with Hadoop's wildcards and Spark's filters. Edge.
 
+use std::collections::BTreeMap;
+
 use futures::TryStreamExt;
+use futures::future::join_all;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::{Stores, parse_url};
 use object_store::path::Path;
@@ -16,6 +19,8 @@ use crate::listing::{self, SourceFile, display_name, percent_decoded};
 use crate::values;
 
 const WILDCARDS: [char; 5] = ['*', '?', '[', '{', '\\'];
+/// Folders in which a log is looked for at once.
+const MAX_CONCURRENT_PROBES: usize = 16;
 
 /// A file below one of the paths.
 #[derive(Debug, Clone)]
@@ -64,6 +69,47 @@ pub(super) async fn list(
             && before.is_none_or(|before| file.modified_ms < before)
     });
     Ok(files)
+}
+
+/// Refuses the data files of a Delta table, unless the program has named each. A lenient read gets a warning.
+pub(super) async fn check_delta_tables(
+    files: &[ListedFile],
+    options: &Options,
+    warnings: &mut Vec<String>,
+) -> Result<()> {
+    let mut tables = BTreeMap::new();
+    for file in files.iter().filter(|file| file.open.file.key.ends_with(".parquet")) {
+        let mut folder = file.folder();
+        while split_name(folder).1.contains('=') {
+            folder = split_name(folder).0;
+        }
+        if String::from(Stores::path(&file.base)?) != file.open.file.key {
+            tables.insert(display_name(&file.base, folder), (folder, file));
+        }
+    }
+    let tables: Vec<_> = tables.into_iter().collect();
+    for tables in tables.chunks(MAX_CONCURRENT_PROBES) {
+        let probes: Vec<_> =
+            tables.iter().map(|(_, (folder, file))| has_log(file.open.store.as_ref(), folder)).collect();
+        let answers = join_all(probes).await;
+        let Some(((table, _), _)) = tables.iter().zip(answers).find(|(_, has_log)| *has_log) else { continue };
+        if !options.is_lenient() {
+            return Err(delta_refusal(table));
+        }
+        warnings.push(delta_refusal(table).to_string());
+    }
+    Ok(())
+}
+
+/// An error counts as none, because rights may begin below the folder.
+async fn has_log(store: &dyn ObjectStore, folder: &str) -> bool {
+    let Ok(log) = Path::parse(format!("{folder}/_delta_log")) else { return false };
+    store.list(Some(&log)).try_next().await.is_ok_and(|first| first.is_some())
+}
+
+fn delta_refusal(table: &str) -> EngineError {
+    let message = format!("'{table}' is a Delta table, whose files hold deleted rows too: use format(\"delta\")");
+    EngineError::invalid("source-format", message)
 }
 
 async fn list_one(
@@ -132,9 +178,7 @@ fn keep_visible(
     };
     let log = files.iter().find(|file| has_name(file, &|name: &str| name == "_delta_log"));
     if let Some(log) = log.filter(|_| options.is_lenient()) {
-        let table = log.open.name.split("/_delta_log").next().unwrap_or_default();
-        let message = format!("'{table}' is a Delta table, whose files hold deleted rows too: use format(\"delta\")");
-        return Err(EngineError::invalid("source-format", message));
+        return Err(delta_refusal(log.open.name.split("/_delta_log").next().unwrap_or_default()));
     }
     files.retain(|file| !has_name(file, &|name: &str| is_hidden(name) || name.ends_with("._COPYING_")));
     let count = files.len();

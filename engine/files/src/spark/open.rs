@@ -58,6 +58,7 @@ pub async fn open(mut request: ReadRequest) -> Result<(FileTable, Vec<String>)> 
     let mut warnings = Vec::new();
     let mut files = listing::list(&request.locations, &request.options, &mut warnings).await?;
     let partitions = Schema::new(partitions::discover(&mut files, &request, &mut warnings)?);
+    Box::pin(listing::check_delta_tables(&files, &request.options, &mut warnings)).await?;
     let has_files = files.iter().any(|file| file.open.file.size > 0 || request.format != Format::Parquet);
     files.retain(|file| file.open.file.size > 0);
     let footers = if request.format == Format::Parquet { footers(&files).await? } else { Vec::new() };

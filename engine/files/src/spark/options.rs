@@ -74,7 +74,7 @@ pub enum Strictness {
     Lenient,
 }
 
-/// Options by their names, in any case of letters. They travel in plans, so none may hold a secret.
+/// Options by their names, in any case of letters. They travel in plans and are stored with tables, so none may hold a secret.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Options {
     values: BTreeMap<String, String>,
@@ -83,6 +83,11 @@ pub struct Options {
 }
 
 impl Options {
+    /// Gives an option this value.
+    pub fn set(&mut self, name: &str, value: &str) {
+        self.values.insert(name.to_lowercase(), value.to_owned());
+    }
+
     /// Gives an option this value, unless it has one.
     pub fn set_default(&mut self, name: &str, value: &str) {
         self.values.entry(name.to_lowercase()).or_insert_with(|| value.to_owned());

@@ -48,6 +48,31 @@ impl FileTable {
         self.files.iter().map(|file| file_url(&file.base, &file.open.file.key))
     }
 
+    /// Those in the partitions that the filters leave.
+    ///
+    /// # Errors
+    /// Those of a filter.
+    pub fn input_files(&self, state: &dyn Session, filters: &[Expr]) -> Result<Vec<String>> {
+        let wanted = self.wanted_files(state, filters)?;
+        Ok(self.urls().zip(wanted).filter_map(|(url, is_wanted)| is_wanted.then_some(url)).collect())
+    }
+
+    /// The paths that it was opened with.
+    pub fn locations(&self) -> &[Location] {
+        &self.locations
+    }
+
+    /// The columns that folders name, from the outermost.
+    pub fn partition_columns(&self) -> Vec<String> {
+        let mut columns = BTreeMap::new();
+        for (field, source) in self.schema.fields().iter().zip(&self.scan.sources) {
+            if let ColumnSource::Partition(depth) = source {
+                columns.insert(*depth, field.name().clone());
+            }
+        }
+        columns.into_values().collect()
+    }
+
     /// The same with a last column about each row's file: `_metadata` if it is a struct, or else the URL.
     pub(crate) fn with_file_column(&self, field: Field) -> Self {
         let mut table = self.clone();

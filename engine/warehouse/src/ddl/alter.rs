@@ -49,6 +49,9 @@ impl Cursor<'_> {
             }
             return Ok(Asked::Rename { from: name, to, otherwise });
         }
+        if self.take("RECOVER PARTITIONS") {
+            return Ok(Asked::Refresh(name));
+        }
         if self.take("OWNER TO") {
             if ["CURRENT_USER", "CURRENT_ROLE", "SESSION_USER"].iter().any(|word| self.is_next(word)) {
                 return Err(self.unsupported("OWNER TO takes the name of a user"));

@@ -40,7 +40,7 @@ const LAYOUT_CLAUSES: [&str; 10] = [
     "WITH SERDEPROPERTIES",
 ];
 const QUERY_STARTS: [&str; 3] = ["AS", "SELECT", "VALUES"];
-/// Formats of tables that are made as Delta tables, which give the same rows by their names.
+/// Without a `LOCATION`, tables in these formats are made as Delta tables.
 const FILE_FORMATS: [&str; 11] =
     ["parquet", "csv", "json", "orc", "text", "avro", "hive", "textfile", "sequencefile", "rcfile", "jsonfile"];
 /// Options that change no row of a new table.
@@ -63,7 +63,9 @@ pub(crate) struct TableClauses {
     /// Clauses that have no effect, for a warning.
     pub(crate) ignored: Vec<&'static str>,
     /// One of [`FILE_FORMATS`].
-    file_format: Option<String>,
+    pub(crate) file_format: Option<String>,
+    /// Those of its files.
+    pub(crate) options: BTreeMap<String, String>,
 }
 
 /// What is said of a new column.
@@ -256,6 +258,11 @@ impl ColumnClauses {
 }
 
 impl TableClauses {
+    /// Whether it is a table of plain files.
+    pub(crate) fn is_over_files(&self) -> bool {
+        self.file_format.is_some() && self.location.is_some()
+    }
+
     fn set_format(&mut self, format: &str) -> Result<()> {
         if FILE_FORMATS.contains(&format) {
             self.file_format = Some(format.to_owned());
@@ -282,20 +289,18 @@ impl TableClauses {
                 self.set_location(value)?;
             } else if lower.starts_with("delta.") {
                 self.properties.insert(key, value);
-            } else if !NEUTRAL_OPTIONS.contains(&lower.as_str()) {
-                let remedy = "OPTIONS takes 'path' and 'delta.…', and TBLPROPERTIES keys of your own";
-                return Err(refused(&format!("the option '{key}' of a table is not supported: {remedy}")));
+            } else {
+                self.options.insert(key, value);
             }
         }
         Ok(())
     }
 
     fn check(&self) -> Result<()> {
-        if let (Some(format), Some(_)) = (&self.file_format, &self.location) {
-            return Err(refused(&format!(
-                "a table over {format} files at a LOCATION is not supported: write USING delta, or read the files with \
-                 spark.read and name them with createOrReplaceTempView"
-            )));
+        let unknown = self.options.keys().find(|key| !NEUTRAL_OPTIONS.contains(&key.to_ascii_lowercase().as_str()));
+        if let Some(key) = unknown.filter(|_| !self.is_over_files()) {
+            let remedy = "OPTIONS takes 'path' and 'delta.…', and TBLPROPERTIES keys of your own";
+            return Err(refused(&format!("the option '{key}' of a table is not supported: {remedy}")));
         }
         if !self.partition_by.is_empty() && !self.cluster_by.is_empty() {
             return Err(refused("a table is either partitioned or clustered: leave out PARTITIONED BY or CLUSTER BY"));

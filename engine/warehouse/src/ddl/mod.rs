@@ -40,7 +40,7 @@ impl Reading<'_> {
     /// `invalid-job`: code `sql-syntax` with the place, code `sql-unsupported` for a clause that would not be followed.
     pub(super) fn parse_ddl(self, text: &str) -> Result<Option<Asked>> {
         let verb = first_word(text).to_ascii_uppercase();
-        if !["CREATE", "REPLACE", "ALTER", "DROP", "REFRESH", "ANALYZE"].contains(&verb.as_str()) {
+        if !["CREATE", "REPLACE", "ALTER", "DROP", "REFRESH", "ANALYZE", "MSCK", "REPAIR"].contains(&verb.as_str()) {
             return Ok(None);
         }
         let mut cursor = Cursor::new(self, text)?;
@@ -59,6 +59,12 @@ impl Reading<'_> {
                 Asked::NoSchema { name, otherwise, is_cascade: !cursor.take("RESTRICT") && cursor.take("CASCADE") }
             }
             "REFRESH" if cursor.take("TABLE") => Asked::Refresh(self.table(&cursor.object_name()?)?),
+            // Each statement lists the partitions of plain files anyway.
+            "MSCK" | "REPAIR" if cursor.take_any(&["REPAIR TABLE", "TABLE"]) => {
+                let name = self.table(&cursor.object_name()?)?;
+                cursor.take_any(&["ADD PARTITIONS", "SYNC PARTITIONS"]);
+                Asked::Refresh(name)
+            }
             // Each commit has the statistics of its files.
             "ANALYZE" if cursor.take("TABLE") => {
                 let name = self.table(&cursor.object_name()?)?;

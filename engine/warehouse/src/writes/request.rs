@@ -20,6 +20,10 @@ pub struct TableWrite {
     pub cluster_by: Vec<String>,
     /// The option `path` beside the name of a table, which is its `LOCATION`.
     pub location: Option<String>,
+    /// The format that `saveAsTable` names, in lower case, unless it is Delta.
+    pub file_format: Option<String>,
+    /// The options for a table of plain files.
+    pub file_options: BTreeMap<String, String>,
     /// The properties of a new or replaced table.
     pub properties: BTreeMap<String, String>,
     /// A JSON object for each column of the query that has metadata, by position.

@@ -62,6 +62,11 @@ impl Session {
         if write.creation == Creation::Never {
             self.check_not_own(name)?;
         }
+        if write.creation != Creation::AtPath
+            && let Some(answer) = Box::pin(self.save_file_table(asked, name, query, write)).await?
+        {
+            return Ok(answer);
+        }
         let write = &TableWrite { properties: properties::normalize(&write.properties)?, ..write.clone() };
         let otherwise = match write.mode {
             SaveMode::ErrorIfExists => Otherwise::Fail,
@@ -261,7 +266,9 @@ impl Writing<'_> {
     ) -> Result<(Snapshot, Input)> {
         let input = self.input(plan, write, Some(&table))?;
         if let Matching::ByPosition(names) = &write.matching {
-            let fixed = partition.map(|partition| partition.values(&table, &self.context.state())).transpose()?;
+            let fixed = partition
+                .map(|partition| partition.values(table.schema(), table.partition_columns(), &self.context.state()))
+                .transpose()?;
             return self.match_by_position(table, input, write, names, &fixed.unwrap_or_default());
         }
         if *overwritten != Overwritten::Everything {

@@ -46,7 +46,7 @@ impl Session {
         self.has_setting(AUTO_MERGE, "true")
     }
 
-    pub(super) fn overwrites_dynamically(&self) -> bool {
+    pub(crate) fn overwrites_dynamically(&self) -> bool {
         self.has_setting(OVERWRITE_MODE, "dynamic")
     }
 

@@ -279,8 +279,9 @@ async fn data_frames_are_the_same_only_with_the_same_rows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn input_files_are_refused_unless_the_client_has_sent_the_rows() {
+async fn a_table_has_input_files_and_rows_of_the_client_have_none() {
     use lake_spark_proto::analyze_plan_request::{Analyze, InputFiles};
+    use lake_spark_proto::analyze_plan_response::Result as Analysis;
 
     use crate::analysis;
 
@@ -289,7 +290,9 @@ async fn input_files_are_refused_unless_the_client_has_sent_the_rows() {
         let plan = Some(closed(&Plan { op_type: Some(OpType::Root(relation)) }));
         Some(Analyze::InputFiles(InputFiles { plan }))
     };
-    Box::pin(analysis::answer(&client, asked(sent(&[1])))).await.unwrap();
-    let fault = Box::pin(analysis::answer(&client, asked(rows("SELECT * FROM gold.sales")))).await.unwrap_err();
-    assert!(fault.message.starts_with("inputFiles() is not supported"), "{}", fault.message);
+    Box::pin(run(&client, "CREATE TABLE sales AS SELECT 1 AS n")).await.unwrap();
+    for (relation, expected) in [(sent(&[1]), 0), (rows("SELECT * FROM sales"), 1)] {
+        let answer = Box::pin(analysis::answer(&client, asked(relation))).await.unwrap();
+        assert!(matches!(answer, Analysis::InputFiles(found) if found.files.len() == expected));
+    }
 }

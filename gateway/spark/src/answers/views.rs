@@ -115,6 +115,7 @@ pub(super) async fn create_view(
     let lent = lend(client, query.lent).await?;
     let replace = if replaces { "OR REPLACE " } else { "" };
     run(client, &format!("CREATE {replace}TEMPORARY VIEW {called} AS {}", query.text)).await?;
+    client.session.annotate_view(view, &query.metadata);
     client.add_view(view, lent);
     Ok(())
 }

@@ -12,10 +12,11 @@ use lake_spark_proto::config_request::Set;
 use lake_spark_proto::config_request::operation::OpType;
 
 use super::Client;
+use crate::problem::unsupported;
 use crate::rows::Rows;
 use crate::settings::{
-    OLD_DATES, PATH_WITHOUT_FORMAT, Setting, SettingCommand, TIME_ZONE, Triggers, Variables, Verdict, is_secret,
-    triggers,
+    OLD_DATES, PATH_WITHOUT_FORMAT, RANDOM_AGGREGATE, READS_PARTITION_ID, REPARTITION, Setting, SettingCommand,
+    TIME_ZONE, Triggers, Variables, Verdict, is_secret, triggers,
 };
 use crate::shown::{rows, texts};
 use crate::words::name;
@@ -79,6 +80,16 @@ impl Client {
             self.warehouse.is_private() || self.settings().own().contains_key("spark.sql.sources.default");
         if !has_default && triggers.contains(PATH_WITHOUT_FORMAT) {
             self.warn("a path without a format is a Delta table here, and Parquet in Spark: call format()".to_owned());
+        }
+        if triggers.contains(RANDOM_AGGREGATE) {
+            self.tolerate(unsupported("a random value in agg()", "add it with withColumn(), before or after"))?;
+        }
+        if triggers.contains(READS_PARTITION_ID) {
+            let remedy = "divide rows by F.pmod(F.hash(column), n)";
+            if triggers.contains(REPARTITION) {
+                self.tolerate(unsupported("spark_partition_id() with several partitions", remedy))?;
+            }
+            self.warn(format!("spark_partition_id() is 0 for all rows: {remedy}"));
         }
         self.check_settings(&|trigger: &str| triggers.contains(trigger))
     }

@@ -17,7 +17,7 @@ use lake_proto::Fault;
 use super::Client;
 use crate::delta::with_table_names;
 use crate::statement::begins_query;
-use crate::tables::{DATABASE_FOLDER, foreign, private_name, renamed, shared_name};
+use crate::tables::{DATABASE_FOLDER, foreign, private_name, renamed, shared_name, versioned_paths};
 
 /// The last query whose columns were asked for.
 pub(super) struct Checked {
@@ -48,7 +48,13 @@ impl Client {
     /// # Errors
     /// `invalid-job` for a path where no table can be; those of the store.
     pub(crate) async fn named<'a>(&self, text: &'a str) -> Result<Cow<'a, str>, Fault> {
-        let text = self.settings().with_plain_strings(with_table_names(text));
+        let mut text = self.settings().with_plain_strings(with_table_names(text));
+        for read in versioned_paths(&text) {
+            // A table may have such a name.
+            if Box::pin(self.files.has_delta_log(&read.path)).await != Some(true) {
+                text.to_mut().replace_range(read.place, &read.sql);
+            }
+        }
         let foreign = foreign(&text);
         if foreign.is_empty() {
             return Ok(text);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use lake_engine_base::EngineError;
 use lake_engine_connectors::export::SUCCESS_OPTION;
 use lake_engine_files::spark::{Format, Options, Strictness};
 use lake_job::resolve_location;
@@ -67,20 +68,51 @@ pub(super) fn engine_options(
         options.set_default(name, value);
     }
     options.set_default("timeZone", &client.time_zone());
-    let settings = client.settings();
-    for (name, key) in DEFAULTS {
-        if let Some(value) = settings.own().get(key) {
+    add_defaults(&mut options, client.settings().own());
+    Ok(options)
+}
+
+/// The same for a table of plain files, which is read and written with them; and warnings.
+///
+/// # Errors
+/// As [`check`].
+pub(crate) fn table_options(
+    format: Format,
+    given: &BTreeMap<String, String>,
+    settings: &BTreeMap<String, String>,
+) -> Result<(Options, Vec<String>), EngineError> {
+    let (mut options, mut warnings) = (Options::default(), Vec::new());
+    for direction in [Direction::Write, Direction::Read] {
+        warnings = check(format.name(), direction, given)
+            .map_err(|fault| EngineError::invalid("sql-unsupported", fault.message))?;
+        for (name, value) in
+            given.iter().filter(|(name, _)| verdict(format.name(), direction, name) == Verdict::Honoured)
+        {
             options.set_default(name, value);
         }
     }
-    if settings
-        .own()
-        .get("spark.sql.legacy.timeParserPolicy")
-        .is_some_and(|policy| policy.eq_ignore_ascii_case("legacy"))
-    {
+    if options.get("basePath").is_some() {
+        return Err(EngineError::invalid(
+            "sql-unsupported",
+            "a table takes no basePath: make that folder its LOCATION",
+        ));
+    }
+    // Each write asks its own session for this one.
+    let mut settings = settings.clone();
+    settings.remove(OVERWRITE);
+    add_defaults(&mut options, &settings);
+    Ok((options, warnings))
+}
+
+fn add_defaults(options: &mut Options, settings: &BTreeMap<String, String>) {
+    for (name, key) in DEFAULTS {
+        if let Some(value) = settings.get(key) {
+            options.set_default(name, value);
+        }
+    }
+    if settings.get("spark.sql.legacy.timeParserPolicy").is_some_and(|policy| policy.eq_ignore_ascii_case("legacy")) {
         options.use_legacy_patterns(chrono::Utc::now().date_naive());
     }
-    Ok(options)
 }
 
 /// The scheme of a path, if it has one.

@@ -13,6 +13,7 @@ use crate::items::{items, pivoted};
 use crate::part::Part;
 use crate::problem::unsupported;
 use crate::seeds::{self, Hoisted};
+use crate::settings::RANDOM_AGGREGATE;
 
 impl Writer<'_> {
     pub(super) fn grouped(&mut self, group: &Aggregate, depth: Depth) -> Result<Part, Fault> {
@@ -63,8 +64,8 @@ impl Writer<'_> {
         let mut hoisted = Hoisted::default();
         // Spark refuses them within an aggregate function, too.
         let is_random = |value: &Bytes| sql(value, input.scope(depth)).is_ok_and(|text| seeds::is_random(&text));
-        if self.known.session_seed.is_some() && group.aggregate_expressions.iter().any(is_random) {
-            return Err(unsupported("a random value in agg()", "add it with withColumn(), before or after"));
+        if group.aggregate_expressions.iter().any(is_random) {
+            self.known.triggers.insert(RANDOM_AGGREGATE.to_owned());
         }
         for key in &mut group.grouping_expressions {
             if !self.keeps_seeds() || !seeds::is_random(&keys(std::slice::from_ref(key), input.scope(depth))?) {

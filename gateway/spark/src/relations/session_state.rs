@@ -12,10 +12,10 @@ use super::Writer;
 use super::chance::is_sorted;
 use crate::client::FrameKey;
 use crate::depth::Depth;
-use crate::expressions::{ROW_ID, ROW_ID_COLUMN};
+use crate::expressions::{PARTITION_ID, ROW_ID, ROW_ID_COLUMN};
 use crate::names::{Column, same};
 use crate::part::{Lendable, Part, Query};
-use crate::settings::{PATH_WITHOUT_FORMAT, PATH_WITHOUT_SCHEME, SPELLING};
+use crate::settings::{PATH_WITHOUT_FORMAT, PATH_WITHOUT_SCHEME, READS_PARTITION_ID, REPARTITION, SPELLING};
 use crate::statement::parts;
 
 /// How the names of cached queries begin.
@@ -89,6 +89,21 @@ impl Writer<'_> {
         }
         self.known.paths.extend(source.options.get("path").cloned());
         self.known.paths.extend(source.paths.iter().cloned());
+    }
+
+    /// Notes a `spark_partition_id()`, and whether the program has asked for several partitions before it.
+    pub(super) fn note_partitions(&mut self, kind: &RelType, part: &Part) {
+        let has_several = match kind {
+            RelType::Repartition(rows) => rows.shuffle == Some(true) && rows.num_partitions > 1,
+            RelType::RepartitionByExpression(rows) => rows.num_partitions != Some(1),
+            RelType::Range(range) => range.num_partitions > Some(1),
+            _ => false,
+        };
+        if part.text.contains(PARTITION_ID) {
+            self.known.triggers.insert(READS_PARTITION_ID.to_owned());
+        } else if has_several {
+            self.known.triggers.insert(REPARTITION.to_owned());
+        }
     }
 
     /// `direction` is `read` or `write`.

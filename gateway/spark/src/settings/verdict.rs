@@ -21,6 +21,10 @@ pub const OLD_DATES: &str = "parquet:old-dates";
 pub const PATH_WITHOUT_SCHEME: &str = "path:no-scheme";
 /// The trigger of a reader or writer of a path that names no format.
 pub(crate) const PATH_WITHOUT_FORMAT: &str = "path:no-format";
+/// What data frames do that no setting changes, and whose rows may differ from Spark's.
+pub(crate) const RANDOM_AGGREGATE: &str = "frame:random-aggregate";
+pub(crate) const REPARTITION: &str = "frame:repartition";
+pub(crate) const READS_PARTITION_ID: &str = "frame:partition-id";
 const CATALOGS: &str = "spark.sql.catalog.";
 
 /// What a statement uses: its words in lower case, and features such as `read:csv` and `option:dateformat`.

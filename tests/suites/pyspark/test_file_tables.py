@@ -1,0 +1,97 @@
+"""Tables of plain files, and what programs ask about the partitions and files of any table."""
+from pathlib import Path
+
+import pytest
+from pyspark.errors import AnalysisException
+
+
+def rows(frame):
+    return sorted(tuple(row) for row in frame.collect())
+
+
+def test_a_table_names_files_that_outlive_it(spark):
+    Path("in").mkdir()
+    Path("in/a.csv").write_text("id;name\n1;x\n")
+    spark.sql("CREATE TABLE t USING csv OPTIONS (header true, inferSchema true, sep ';') LOCATION 'in'")
+    assert spark.table("t").dtypes == [("id", "int"), ("name", "string")]
+    cached = spark.table("t").where("id > 0").cache()
+    assert cached.count() == 1
+    spark.sql("INSERT INTO t VALUES (2, 'y')")
+    assert rows(cached) == rows(spark.newSession().table("t")) == [(1, "x"), (2, "y")]
+    assert spark.catalog.getTable("t").tableType == "EXTERNAL"
+    for statement, words in [
+        ("DELETE FROM t", "plain files"),
+        ("TRUNCATE TABLE t", "LOCATION"),
+        ("INSERT INTO t VALUES (3)", "do not fit"),
+        ("CREATE TABLE t USING csv LOCATION 'in'", "already exists"),
+        ("CREATE TABLE u USING csv LOCATION 'in' AS SELECT 1 AS id", "not empty"),
+        ("CREATE TABLE u USING csv OPTIONS (a.b 'c') LOCATION 'in'", "a.b"),
+        ("CREATE TABLE u USING parquet LOCATION 'none'", "UNABLE_TO_INFER_SCHEMA"),
+    ]:
+        with pytest.raises(AnalysisException, match=words):
+            spark.sql(statement)
+    spark.sql("DROP TABLE t")
+    assert rows(spark.read.csv("in", header=True, sep=";")) == [("1", "x"), ("2", "y")]
+
+
+def test_partitions_of_plain_files_are_written_and_found(spark):
+    spark.sql("CREATE TABLE t (day STRING, n INT) USING parquet PARTITIONED BY (day) LOCATION 'p'")
+    assert rows(spark.table("t")) == []
+    spark.sql("INSERT INTO t VALUES (1, '01'), (2, '02')")
+    spark.sql("INSERT OVERWRITE t PARTITION (day = '01') SELECT 3")
+    assert rows(spark.table("t")) == [(2, "02"), (3, "01")]
+    spark.conf.set("spark.sql.sources.partitionOverwriteMode", "dynamic")
+    spark.sql("SELECT 4, '02'").write.insertInto("t", overwrite=True)
+    spark.sql("CREATE TABLE u USING parquet LOCATION 'p'")
+    spark.sql("MSCK REPAIR TABLE u")
+    assert rows(spark.table("u")) == [(3, 1), (4, 2)]
+
+
+def test_save_as_table_writes_the_format_that_it_names(spark):
+    spark.sql("CREATE DATABASE shop")
+    frame, folder = spark.sql("SELECT 1 AS id, '' AS k UNION ALL SELECT 2, ' x '"), Path("spark-warehouse/shop.db/t")
+    frame.write.format("csv").saveAsTable("shop.t")
+    spark.sql("SELECT 'y' AS k, 3 AS id").write.format("csv").mode("append").saveAsTable("shop.t")
+    assert rows(spark.table("shop.t")) == rows(spark.read.csv(str(folder), "id int, k string")) == [(1, None), (2, "x"), (3, "y")]
+    with pytest.raises(AnalysisException, match="csv files"):
+        frame.write.format("json").mode("append").saveAsTable("shop.t")
+    spark.range(2).write.format("parquet").bucketBy(2, "id").sortBy("id").mode("overwrite").saveAsTable("shop.t")
+    assert rows(spark.table("shop.t")) == rows(spark.read.parquet(str(folder))) == [(0,), (1,)]
+    frame.write.option("path", "kept").saveAsTable("shop.u")
+    spark.sql("DROP DATABASE shop CASCADE")
+    assert not folder.exists() and spark.read.parquet("kept").count() == 2
+    with pytest.raises(AnalysisException, match="bucketBy"):
+        frame.write.bucketBy(2, "id").parquet("buckets")
+
+
+def test_a_shared_gateway_makes_only_delta_tables(shared_spark, shared_warehouse):
+    shared_spark.range(2).write.format("parquet").saveAsTable("t")
+    assert (shared_warehouse / "t/_delta_log").is_dir()
+    with pytest.warns(UserWarning, match="t is a Delta table"):
+        shared_spark.conf.set("any.key", "1")
+    with pytest.raises(AnalysisException, match="spark-submit"):
+        shared_spark.sql(f"CREATE TABLE u USING parquet LOCATION '{shared_warehouse}/t'")
+
+
+@pytest.mark.parametrize("kind", ["delta", "parquet"])
+def test_partitions_and_input_files_are_listed(spark, kind):
+    frame = spark.sql("SELECT * FROM VALUES (1, 'a/b', DATE'2026-01-01'), (2, NULL, DATE'2026-01-02') AS t(id, k, d)")
+    frame.write.format(kind).partitionBy("k", "d").saveAsTable("p")
+    expected = [("k=__HIVE_DEFAULT_PARTITION__/d=2026-01-02",), ("k=a%2Fb/d=2026-01-01",)]
+    assert rows(spark.sql("SHOW PARTITIONS p")) == expected
+    assert rows(spark.sql("SHOW PARTITIONS p PARTITION (d = '2026-01-02')")) == expected[:1]
+    with pytest.raises(AnalysisException, match="no partition column"):
+        spark.sql("SHOW PARTITIONS p PARTITION (id = 1)")
+    files = [row[0] for row in spark.sql("SELECT input_file_name(), id FROM p ORDER BY id").collect()]
+    spark.table("p").createTempView("v")
+    assert sorted(spark.table("p").inputFiles()) == sorted(files)
+    assert spark.table("v").where("k IS NULL").inputFiles() == files[1:]
+
+
+def test_a_path_may_end_in_a_version(spark):
+    for count, path in enumerate(["t", "t", "t@v1"], 1):
+        spark.range(count).write.format("delta").mode("overwrite").save(path)
+    assert [spark.read.format("delta").load(path).count() for path in ("t@v0", "t", "t@v1")] == [1, 2, 3]
+    assert rows(spark.sql("SELECT old.id FROM delta.`./t@v0` AS old")) == [(0,)]
+    written = spark.sql("DESCRIBE HISTORY './t'").where("version = 0").first().timestamp
+    assert spark.read.format("delta").load(f"t@{written:%Y%m%d%H%M%S%f}"[:-3]).count() == 1
