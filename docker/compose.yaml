@@ -131,7 +131,7 @@ services:
       <<: *store
       LAKE_MASTER: lake://master-1:7077,master-2:7077,master-3:7077
       LAKE_TOKEN_FILE: &submitting /run/secrets/lake-submit
-      LAKE_CONF: warehouse.root=s3://lakehouse
+      LAKE_DEFAULT_WAREHOUSE: &warehouse ${LAKE_DEFAULT_WAREHOUSE:-s3://lakehouse}
       CRM_URL: *crm-url
       SHOP_URL: *crm-url
     secrets: [lake-submit]
@@ -240,7 +240,7 @@ services:
       # Spark's operator asks one master after the other about a driver that outlived a crash, with what this file has for it.
       NETRC: /run/secrets/lake-netrc
       AIRFLOW_CONN_SPARK_DEFAULT: '{"conn_type": "spark", "host": "spark://master-1:7077,master-2:7077,master-3", "port": 7077, "extra": {"deploy-mode": "cluster"}}'
-      LAKE_CONF: warehouse.root=s3://lakehouse
+      LAKE_DEFAULT_WAREHOUSE: *warehouse
       CRM_URL: *crm-url
       LAKE_ALERT_WEBHOOK: ${LAKE_ALERT_WEBHOOK:-}
       # Of the profile gateway, for the DAG that reads tables.

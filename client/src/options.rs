@@ -14,6 +14,7 @@ use tracing_subscriber::EnvFilter;
 
 /// Where a master on this host listens without options.
 pub(crate) const DEFAULT_MASTER: &str = "lake://127.0.0.1:7077";
+const DEFAULT_WAREHOUSE: &str = "LAKE_DEFAULT_WAREHOUSE";
 
 /// Submits a job to a lake cluster and follows it to its end, or runs it in this process.
 ///
@@ -118,6 +119,10 @@ pub struct Options {
         env = "LAKE_CONF"
     )]
     pub overrides: Vec<(String, String)>,
+
+    /// Warehouse of a job whose `warehouse.root` is missing or a relative path.
+    #[arg(long, value_name = "PLACE", env = DEFAULT_WAREHOUSE)]
+    pub default_warehouse: Option<String>,
 
     /// Run only these tables.
     #[arg(long, value_name = "TABLE,...", value_delimiter = ',', env = "LAKE_ONLY")]
@@ -277,12 +282,32 @@ impl Options {
         self.log_level.as_deref().unwrap_or(if self.verbose { LOG_FILTER } else { QUIET_LOG_FILTER })
     }
 
+    /// The keys of the job that the environment sets, each behind its variable. A flag hides the whole variable.
+    pub(crate) fn keys_from_environment(&self) -> Vec<(&'static str, String)> {
+        let mut keys = Vec::new();
+        for (variable, prefix, given) in [("LAKE_CONF", "", &self.overrides), ("LAKE_PARAM", "params.", &self.params)] {
+            let text = std::env::var(variable).unwrap_or_default();
+            let pairs = text.split('\n').filter_map(|line| parse_pair(line).ok()).filter(|pair| given.contains(pair));
+            keys.extend(pairs.map(|(key, _)| (variable, format!("{prefix}{key}"))));
+        }
+        if self.trigger.is_some() && self.trigger == std::env::var("LAKE_TRIGGER").ok() {
+            keys.push(("LAKE_TRIGGER", "job.trigger".to_owned()));
+        }
+        keys
+    }
+
     /// Whether this process may plan queries or read rows itself.
     pub(crate) fn runs_engine(&self) -> bool {
         let looks_at_job = self.dry_run || self.upgrade || self.verify || self.repair || self.test;
         let looks_at_tables = self.backfill.is_some() || !self.show.is_empty();
         self.job.is_some() && (self.deploy_mode != DeployMode::Cluster || looks_at_job || looks_at_tables)
     }
+}
+
+/// For commands that look at the tables of a job, which must find them where its runs write.
+#[cfg(feature = "local")]
+pub(crate) fn default_warehouse() -> Option<String> {
+    std::env::var(DEFAULT_WAREHOUSE).ok().filter(|place| !place.is_empty())
 }
 
 /// What standard error can show.

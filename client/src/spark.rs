@@ -37,7 +37,8 @@ const DROPPED: [&str; 24] = [
 ];
 
 /// Options that take a value and keep it.
-const KEPT: [&str; 17] = [
+const KEPT: [&str; 18] = [
+    "--default-warehouse",
     "--master",
     "--deploy-mode",
     "--name",

@@ -24,6 +24,9 @@ pub struct Written {
     pub files: BTreeMap<String, String>,
     /// `--conf`, in order.
     pub overrides: Vec<(String, String)>,
+    /// `--default-warehouse`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub default_warehouse: Option<String>,
     /// `--only`.
     pub only: Vec<String>,
     /// `--from`.

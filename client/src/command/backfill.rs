@@ -160,6 +160,7 @@ impl<'a> Backfill<'a> {
             ))
             .into());
         }
+        super::destinations::announce(self.options, first);
         let other = pipelines.get(1);
         let tables = first.tables.iter().enumerate().filter_map(|(at, table)| {
             let problem = problem(table, other.and_then(|other| other.tables.get(at)), self.parameter)?;

@@ -168,6 +168,7 @@ impl Controller {
             self.end_schedule(&object.status.schedule).await?;
         }
         if scheduled.is_empty() {
+            super::destinations::announce(&options, &pipeline);
             let answer = self.masters.submit(request(&options, &pipeline, id)?).await?;
             return Ok(object.submitted(answer.app_id));
         }

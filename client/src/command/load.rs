@@ -55,9 +55,9 @@ pub(super) fn written(options: &Options, pipeline: &Pipeline) -> Option<Written>
     if again != *pipeline {
         return None;
     }
-    let LoadOptions { overrides, only, from, full_refresh, working_directory, .. } = load;
+    let LoadOptions { overrides, default_warehouse, only, from, full_refresh, working_directory, .. } = load;
     let directory = working_directory.to_str()?.to_owned();
-    Some(Written { file, directory, text, files: files.take(), overrides, only, from, full_refresh })
+    Some(Written { file, directory, text, files: files.take(), overrides, default_warehouse, only, from, full_refresh })
 }
 
 /// A pipe cannot be read a second time.
@@ -78,7 +78,8 @@ fn path(options: &Options) -> &Path {
 #[cfg(feature = "local")]
 pub(super) fn of_tables(job: &Path, params: &[(String, String)]) -> Result<Pipeline, Failed> {
     let options = LoadOptions::new(chrono::Utc::now().date_naive(), working_directory()?);
-    lake_job::load(job, &LoadOptions { params: params.to_vec(), ..options }).map_err(failed)
+    let default_warehouse = crate::options::default_warehouse();
+    lake_job::load(job, &LoadOptions { params: params.to_vec(), default_warehouse, ..options }).map_err(failed)
 }
 
 /// What the paths of a command line are relative to.
@@ -93,6 +94,7 @@ fn load_options(options: &Options) -> Result<LoadOptions, Fault> {
     Ok(LoadOptions {
         params: options.params.clone(),
         overrides: options.overrides.iter().cloned().chain(trigger).collect(),
+        default_warehouse: options.default_warehouse.clone().filter(|place| !place.is_empty()),
         only: options.only.clone(),
         from: options.from.clone(),
         full_refresh: options.full_refresh,

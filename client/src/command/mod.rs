@@ -4,6 +4,7 @@
 mod backfill;
 #[cfg(feature = "local")]
 mod controller;
+mod destinations;
 #[cfg(feature = "local")]
 mod init;
 mod list;

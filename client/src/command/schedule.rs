@@ -70,6 +70,7 @@ pub(super) async fn put(options: &Options) -> Result<ScheduleStatus, Failed> {
                        fresh_by = \"07:00\", when = \"table changed\" or after = [\"other_job\"]";
         return Err(Fault::new(ErrorClass::InvalidJob, "no-schedule", message).into());
     };
+    super::destinations::announce(options, &pipeline);
     let changed = if on_change { tables_of_others(&pipeline)? } else { Vec::new() };
     let job = SubmitRequest {
         pipeline: with_marks(options)?.into(),

@@ -23,7 +23,7 @@ use uuid::Uuid;
 
 use self::connecting::{Connecting, SILENCE};
 use self::last_word::LastWord;
-use super::{load, print, print_either, say};
+use super::{destinations, load, print, print_either, say};
 use crate::client::Client;
 use crate::engine;
 use crate::options::{DEFAULT_MASTER, DeployMode, Options, Output, Terminal};
@@ -207,6 +207,7 @@ impl Run<'_> {
                  --upgrade shows what that changes"
             ));
         }
+        destinations::announce(options, &pipeline);
         if options.dry_run {
             return Ok(self.dry_run(pipeline).await?);
         }

@@ -75,6 +75,8 @@ pub struct LoadOptions {
     pub params: Vec<(String, String)>,
     /// `--conf a.b=value`: values that take the place of those in the file, in this order.
     pub overrides: Vec<(String, String)>,
+    /// `--default-warehouse`: takes the place of a `warehouse.root` that the file lacks, or has as a relative path.
+    pub default_warehouse: Option<String>,
     /// `--only`: just these tables. Empty = all.
     pub only: Vec<String>,
     /// `--from`: this table and everything that reads from it, directly or through others.
@@ -99,6 +101,7 @@ impl LoadOptions {
         Self {
             params: Vec::new(),
             overrides: Vec::new(),
+            default_warehouse: None,
             only: Vec::new(),
             from: None,
             full_refresh: false,
@@ -319,6 +322,9 @@ fn understand<T>(
     check::check_section(&mut root, "params", schema, &mut report);
     let params = params::resolve(root.get("params"), &declared_params, &options.params, options.today, &mut report);
     params::substitute(&mut root, "", &params, &mut report);
+    if let Some(warehouse) = &options.default_warehouse {
+        overrides::apply_default_warehouse(&mut root, warehouse, &mut report);
+    }
     let declared = Declared::of(&root);
     if !check::check(&mut root, schema, &mut report) {
         return report.finish(None);

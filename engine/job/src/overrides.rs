@@ -18,6 +18,19 @@ pub(crate) fn apply(root: &mut Node, overrides: &[(String, String)], report: &mu
     }
 }
 
+/// Sets `warehouse.root` where the file has none, or a relative one. Parameters must be filled in by then, because one may
+/// make it absolute.
+pub(crate) fn apply_default_warehouse(root: &mut Node, warehouse: &str, report: &mut Report) {
+    let is_relative = |path: &str| !path.trim().is_empty() && !path.starts_with('/') && !path.contains("://");
+    let written = root.get("warehouse").and_then(|section| section.get("root"));
+    let applies = written.is_none_or(|node| {
+        matches!(node.place, Place::File(..)) && node.text().is_some_and(|text| is_relative(&text.text))
+    });
+    if applies && let Err(error) = set(root, "warehouse.root", warehouse, &Place::flag("--default-warehouse")) {
+        report.push(error);
+    }
+}
+
 fn set(root: &mut Node, path: &str, value: &str, place: &Place) -> Result<(), Error> {
     let invalid = |message: &str| place.error(Code::Override, "", message);
     let keys = Key::parse(path).map_err(|_| invalid("expected a dotted key, for example warehouse.root"))?;

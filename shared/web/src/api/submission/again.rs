@@ -76,6 +76,7 @@ pub fn with_params(
     let options = LoadOptions {
         params: before.params.clone().into_iter().chain(params).collect(),
         overrides: written.overrides.clone(),
+        default_warehouse: written.default_warehouse.clone(),
         only: written.only.clone(),
         from: written.from.clone(),
         full_refresh: written.full_refresh,
