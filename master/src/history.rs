@@ -5,18 +5,23 @@
 //! cannot be written wait here, and files that cannot be read are listed by name.
 //!
 //! Rooms: [`directory`](self::directory) (a disk or a store), `files` (how they are written, listed, read and deleted),
+//! `logs` (copies of drivers' logs), `replication` (what masters give each other),
 //! `waiting` (what is not written yet), `cache` (what was read a moment ago). What files are and which are kept is decided
 //! in `lake_record::history`. Never here: the tasks that do all this (`crate::keeper`).
 
 mod cache;
 mod directory;
 mod files;
+mod logs;
+mod replication;
 mod waiting;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use lake_proto::{AppId, ApplicationState, Fault};
+use lake_record::history::logs::LogName;
 use lake_record::history::{Index, IndexedApplication, Retention};
 use lake_record::{ApplicationRecord, ApplicationSummary, Origin, StepRecord, file};
 use parking_lot::Mutex;
@@ -35,6 +40,11 @@ pub(crate) struct History {
     cache: Mutex<Cache>,
     waiting: Mutex<Waiting>,
     bell: Notify,
+    logs: Mutex<BTreeSet<LogName>>,
+    /// Whether the directory has been read since the start.
+    is_listed: AtomicBool,
+    /// Rings when there may be files that other masters lack.
+    new_files: Notify,
 }
 
 /// An application that has ended, as lists show it.
@@ -53,6 +63,9 @@ impl History {
             cache: Mutex::default(),
             waiting: Mutex::default(),
             bell: Notify::new(),
+            logs: Mutex::default(),
+            is_listed: AtomicBool::new(false),
+            new_files: Notify::new(),
         })
     }
 

@@ -67,8 +67,8 @@ pub(crate) async fn write(master: Arc<Master>) {
     let _ = tokio::time::timeout(LAST_WRITES, last).await;
 }
 
-/// Lists the directory, now and then, until the master stops. As the leader also writes what no leader has written, and
-/// deletes what was kept long enough.
+/// Lists the directory, now and then, until the master stops. Deletes what was kept long enough, and as the leader
+/// writes what no leader has written.
 pub(crate) async fn refresh(master: Arc<Master>) {
     master.stop.run_until_cancelled(list_again_and_again(&master)).await;
 }
@@ -96,7 +96,11 @@ async fn list_again_and_again(master: &Master) {
         is_logged = false;
         if has_led {
             add_missing(master);
-            history.expire(now_ms()).await;
+        }
+        history.expire(now_ms()).await;
+        // A master without a leader may not know yet which applications there are.
+        if master.raft.status().role != Role::NoQuorum {
+            history.expire_logs(|app| awaits_record(master, app)).await;
         }
     }
 }
@@ -124,6 +128,12 @@ fn add_missing(master: &Master) {
             master.history.add(app, record);
         }
     }
+}
+
+/// Whether the application has not ended, or a record of it would be kept.
+fn awaits_record(master: &Master, app: &AppId) -> bool {
+    let known = master.raft.read(|state| state.application(app).map(|app| app.phase.ended().map(|ended| ended.at_ms)));
+    known.is_some_and(|ended_at_ms| ended_at_ms.is_none_or(|at_ms| master.history.would_keep(at_ms, now_ms())))
 }
 
 /// Whether the process of its last driver has ended, or there is none on a worker.

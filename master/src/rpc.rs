@@ -1,9 +1,12 @@
 //! The gRPC services. Edge: decode, propose or read, encode. One file per service.
 
 mod drivers;
+mod forwarding;
+mod history;
 mod members;
 mod pages;
 mod programs;
+mod results;
 mod schedules;
 mod security;
 mod submissions;
@@ -21,6 +24,7 @@ use futures::{Stream, StreamExt};
 use lake_proto::channel::MAX_MESSAGE_BYTES;
 use lake_proto::masters::LEADER_HEADER;
 use lake_proto::v1::drivers_server::DriversServer;
+use lake_proto::v1::history_files_server::HistoryFilesServer;
 use lake_proto::v1::members_server::MembersServer;
 use lake_proto::v1::pages_server::PagesServer;
 use lake_proto::v1::raft_peers_server::RaftPeersServer;
@@ -53,7 +57,7 @@ const TRACED: [&str; 8] = [
 ];
 
 /// What masters say to each other has no protection yet, and is not counted.
-const OF_MASTERS: [&str; 2] = ["/lake.v1.RaftPeers/", "/lake.v1.Pages/"];
+const OF_MASTERS: [&str; 3] = ["/lake.v1.RaftPeers/", "/lake.v1.HistoryFiles/", "/lake.v1.Pages/"];
 
 /// What services answer streams with.
 pub(crate) type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -86,12 +90,21 @@ pub(crate) fn services(master: &Arc<Master>, peers: PeersService, pages: Router)
     let pages = PagesServer::new(pages::Service::new(pages));
     routes
         .add_service(peers.max_decoding_message_size(MAX_MESSAGE_BYTES).max_encoding_message_size(MAX_MESSAGE_BYTES))
+        .add_service(HistoryFilesServer::new(service()).max_decoding_message_size(MAX_MESSAGE_BYTES))
         .add_service(MembersServer::new(service()))
         .add_service(SecurityServer::new(service()))
         .add_service(pages.max_encoding_message_size(MAX_MESSAGE_BYTES));
     let redirecting = map_response_with_state(Arc::clone(master), name_leader);
     let admitting = from_fn_with_state(Arc::clone(master), admit);
-    routes.routes().into_axum_router().layer(admitting).layer(redirecting).layer(from_fn(in_span)).into()
+    let forwarding = from_fn_with_state(Arc::clone(master), forwarding::forward);
+    routes
+        .routes()
+        .into_axum_router()
+        .layer(admitting)
+        .layer(redirecting)
+        .layer(forwarding)
+        .layer(from_fn(in_span))
+        .into()
 }
 
 /// Lets a call through to its service when its sender may make it; where that depends on the message, the service decides.

@@ -61,11 +61,17 @@ impl Way {
     /// # Errors
     /// `unavailable` when nobody answers there within three seconds; `denied` when it is not the expected cluster.
     pub async fn connect(&self, address: &str) -> Result<Channel, Fault> {
+        self.connect_as(address, "lake").await
+    }
+
+    /// As [`Self::connect`], with this in the header `user-agent` of each call.
+    pub(crate) async fn connect_as(&self, address: &str, user_agent: &str) -> Result<Channel, Fault> {
         let unavailable = |error: &dyn std::error::Error| {
             let cause = error.source().map_or_else(|| error.to_string(), ToString::to_string);
             Fault::new(ErrorClass::Unavailable, "connect", format!("cannot connect to {address}: {cause}"))
         };
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
+            .and_then(|endpoint| endpoint.user_agent(user_agent))
             .map_err(|error| unavailable(&error))?
             .connect_timeout(CONNECT_TIMEOUT)
             .tcp_nodelay(true)

@@ -1,9 +1,9 @@
 //! The masters of a cluster: the addresses in their URL, and the search for the one that leads. Edge.
 //!
-//! Every call that may be repeated goes through [`Masters`]: any address may answer, a follower names the leader, and
-//! silence is retried.
+//! Every call that may be repeated goes through [`Masters`]: any address may answer, and silence is retried. A follower
+//! names the leader to a caller that can go there, and forwards the calls of others.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,6 +19,10 @@ use crate::quantity::duration;
 
 /// The header in which a master that does not lead names the one that does, as `host:port`.
 pub const LEADER_HEADER: &str = "lake-leader";
+
+/// Begins the word of a caller's `user-agent` that lists the masters to which it can connect. A channel adds no other header
+/// to all its calls.
+const DIRECT: &str = "lake-direct/";
 
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_millis(500);
@@ -50,6 +54,12 @@ pub fn master_addresses(url: &str) -> Result<Vec<String>, Fault> {
     Ok(addresses)
 }
 
+/// Whether the caller with this `user-agent` connects to `leader` itself when a follower names it.
+pub fn connects_directly(user_agent: &str, leader: &str) -> bool {
+    let mut lists = user_agent.split(' ').filter_map(|word| word.strip_prefix(DIRECT));
+    lists.any(|list| list.split(',').any(|address| address == leader))
+}
+
 /// The masters of one cluster, with a channel to the one that was asked last. Cheap to clone; clones share what they learn.
 #[derive(Clone)]
 pub struct Masters {
@@ -63,6 +73,35 @@ struct Shared {
     /// To the first address.
     open: Option<Channel>,
     turn: Turn,
+    /// The addresses of the URL. Those that followers name may be of a network that this process is not in.
+    listed: Vec<String>,
+    /// Addresses that were tried since a channel was last opened.
+    tried: BTreeSet<String>,
+    /// Leaders to which calls were forwarded.
+    forwarded_to: BTreeSet<String>,
+}
+
+impl Shared {
+    fn user_agent(&self) -> String {
+        let direct = self.listed.iter().filter(|address| !self.tried.contains(*address));
+        format!("{DIRECT}{}", direct.map(String::as_str).collect::<Vec<_>>().join(","))
+    }
+
+    /// An address that is not in the URL is dropped, or each later search would wait for it.
+    fn skip_unreachable(&mut self) {
+        if self.listed.iter().any(|address| address == self.addresses.first()) {
+            self.addresses.pass_on();
+        } else {
+            self.addresses.0.pop_front();
+        }
+    }
+
+    /// The leader behind a follower gets one try when that follower is lost.
+    fn add_fallback(&mut self, leader: String) {
+        if self.forwarded_to.insert(leader.clone()) && !self.addresses.0.contains(&leader) {
+            self.addresses.0.push_back(leader);
+        }
+    }
 }
 
 /// Which choice of a master a call was made with. A failure with an older choice than the present one changes nothing:
@@ -77,8 +116,10 @@ impl Masters {
     /// # Errors
     /// `invalid-job` when the URL is not one.
     pub fn new(url: &str, time_limit: Duration) -> Result<Self, Fault> {
-        let addresses = Addresses(master_addresses(url)?.into());
-        let shared = Shared { addresses, open: None, turn: Turn::default() };
+        let listed = master_addresses(url)?;
+        let addresses = Addresses(listed.clone().into());
+        let (tried, forwarded_to) = (BTreeSet::new(), BTreeSet::new());
+        let shared = Shared { addresses, open: None, turn: Turn::default(), listed, tried, forwarded_to };
         Ok(Self { shared: Arc::new(Mutex::new(shared)), time_limit, way: Way::default() })
     }
 
@@ -112,7 +153,16 @@ impl Masters {
         loop {
             let (channel, turn) = self.open(&mut search).await?;
             match timeout(limit, call(channel)).await {
-                Ok(Ok(answer)) => return Ok(answer.into_inner()),
+                Ok(Ok(answer)) => {
+                    let leader = answer.metadata().get(LEADER_HEADER).and_then(|value| value.to_str().ok());
+                    // An answer does not wait for the search of another call.
+                    if let Some(leader) = leader
+                        && let Ok(mut shared) = self.shared.try_lock()
+                    {
+                        shared.add_fallback(leader.to_owned());
+                    }
+                    return Ok(answer.into_inner());
+                }
                 Ok(Err(status)) if is_transport(&status) => {
                     search.silent(deepest_cause(&status));
                     self.forget(turn).await;
@@ -145,13 +195,20 @@ impl Masters {
             if let Some(channel) = &shared.open {
                 return Ok((channel.clone(), shared.turn));
             }
-            match self.way.connect(shared.addresses.first()).await {
-                Ok(channel) => shared.open = Some(channel),
+            let address = shared.addresses.first().to_owned();
+            // Before the attempt, because its caller may not wait for the end.
+            shared.tried.insert(address.clone());
+            let user_agent = shared.user_agent();
+            match self.way.connect_as(&address, &user_agent).await {
+                Ok(channel) => {
+                    shared.open = Some(channel);
+                    shared.tried.clear();
+                }
                 // Another address of the same cluster would say the same.
                 Err(fault) if fault.class == ErrorClass::Denied => return Err(fault),
                 Err(fault) => {
                     search.silent(fault.message);
-                    shared.addresses.pass_on();
+                    shared.skip_unreachable();
                     search.go_on().await?;
                 }
             }

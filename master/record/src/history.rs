@@ -4,6 +4,7 @@
 //! Summaries of all files are kept, and steps of the newest up to a bound; queries never.
 
 mod filter;
+pub mod logs;
 mod retention;
 
 use std::cmp::Reverse;

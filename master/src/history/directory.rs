@@ -14,6 +14,7 @@ use lake_proto::host::unix_ms;
 use lake_proto::{ErrorClass, Fault};
 use lake_record::history::Listed;
 use object_store::path::Path as ObjectPath;
+use object_store::prefix::PrefixStore;
 use object_store::{GetOptions, GetRange, ObjectStore, ObjectStoreExt, PutMode, PutOptions};
 use tokio::sync::Semaphore;
 use url::Url;
@@ -63,6 +64,24 @@ impl Directory {
         let path = std::path::absolute(path).map_err(|error| error.to_string())?;
         fs::create_dir_all(&path).map_err(|error| format!("it cannot be made: {error}"))?;
         Ok(Self::Local(path))
+    }
+
+    /// A folder in it, which need not exist.
+    pub(super) fn child(&self, name: &str) -> Self {
+        match self {
+            Self::Local(path) => Self::Local(path.join(name)),
+            Self::Store(store) => Self::Store(Arc::new(PrefixStore::new(Arc::clone(store), name))),
+        }
+    }
+
+    /// Makes it, unless it is there.
+    pub(super) async fn make(&self) -> Result<(), Fault> {
+        let Self::Local(path) = self.clone() else { return Ok(()) };
+        on_disk(move || match fs::create_dir(path) {
+            Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
+            Ok(()) | Err(_) => Ok(()),
+        })
+        .await
     }
 
     /// The files in it, finished ones only; on a disk also folders, links and pipes.

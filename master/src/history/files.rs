@@ -1,6 +1,7 @@
 //! The files of the history: written, listed, read and deleted. Edge; `crate::keeper` decides when.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures::StreamExt;
 use lake_proto::host::now_ms;
@@ -43,6 +44,7 @@ impl History {
                     self.index
                         .lock()
                         .found(Listed { name, bytes: size, modified_ms: now_ms(), is_regular: true }, Ok(start));
+                    self.new_files.notify_one();
                 }
                 Err(fault) => tracing::error!(app_id = %app, error.code = fault.code, "no history is written: {fault}"),
             }
@@ -61,11 +63,16 @@ impl History {
         let unread = self.index.lock().listed(began, files);
         let reads = futures::stream::iter(unread).map(|file| self.read_start(file));
         reads.buffer_unordered(CONCURRENT_READS).for_each(|()| std::future::ready(())).await;
+        if let Err(fault) = self.list_logs().await {
+            tracing::debug!("the copies of logs are not listed now: {fault}");
+        }
+        self.is_listed.store(true, Ordering::Release);
+        self.new_files.notify_one();
         Ok(())
     }
 
     /// One that cannot be read now is read at the next look.
-    async fn read_start(&self, listed: Listed) {
+    pub(super) async fn read_start(&self, listed: Listed) {
         let bytes = listed.bytes;
         if bytes > MOST_FILE_BYTES {
             return self.index.lock().found(listed, Err(Unreadable::TooLarge { bytes }));

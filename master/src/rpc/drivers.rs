@@ -116,6 +116,7 @@ impl Service {
 #[tonic::async_trait]
 impl Drivers for Service {
     type RunQueryStream = Answers<v1::QueryEvent>;
+    type FetchResultStream = Answers<v1::ResultChunk>;
     type AttachQueryStream = Answers<v1::QueryEvent>;
 
     async fn start(
@@ -235,6 +236,17 @@ impl Drivers for Service {
         // Planning is a large future; it lives on the heap.
         let events = Box::pin(leadership.scheduler.run_query(caller.app, caller.cap, request)).await?;
         Ok(Response::new(relayed(&leadership, events)))
+    }
+
+    async fn fetch_result(
+        &self,
+        request: Request<v1::FetchResultRequest>,
+    ) -> Result<Response<Self::FetchResultStream>, Status> {
+        let (_, extensions, request) = request.into_parts();
+        let (driver, epoch) = self.caller(&extensions, request.driver.as_ref())?;
+        self.admitted(&driver, epoch, |_| ())?;
+        let location = request.location.ok_or_else(|| invalid(format!("{driver} names no result")))?;
+        Ok(Response::new(self.relay_result(&driver, epoch, location).await?))
     }
 
     async fn attach_query(

@@ -121,7 +121,7 @@ fn right_named(name: &str) -> Result<Right, Fault> {
 }
 
 /// A secret leaves this host only encrypted.
-fn check_private(extensions: &Extensions) -> Result<(), Fault> {
+pub(super) fn check_private(extensions: &Extensions) -> Result<(), Fault> {
     let is_private = extensions.get::<Peer>().is_some_and(|peer| {
         let local = peer.local.map(|local| local.ip());
         let is_here = peer.remote.is_some_and(|remote| is_same_host(remote.ip(), local));

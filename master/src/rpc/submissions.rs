@@ -115,37 +115,29 @@ impl Service {
         Ok(drain_timeout_ms)
     }
 
-    async fn read_log(&self, request: v1::LogsRequest) -> Result<tonic::Streaming<v1::LogChunk>, Status> {
+    async fn read_log(&self, request: v1::LogsRequest) -> Result<worker_logs::Chunks, Status> {
         if !matches!(request.stream.as_str(), "stdout" | "stderr") {
             return Err(
                 invalid(format!("log stream '{}' is not known: expected stdout or stderr", request.stream)).into()
             );
         }
-        let app = self.app_id(&request.id)?;
+        self.master.raft.check_leader()?;
         if request.follow {
             // A driver that waits for a worker has no log yet.
-            self.wait_until(|state| state.application(&app).is_none_or(|app| !app.is_waiting())).await;
+            self.wait_until(|state| state.find(&request.id).is_none_or(|app| !app.is_waiting())).await;
         }
-        let found = self.find(app.as_str())?.summary;
-        if found.worker_address.is_empty() {
-            let why = if found.deploy_mode == DeployMode::Client.name() {
-                "it runs in its client's process, which has its output".to_owned()
-            } else {
-                format!("it is {} and no worker has it", found.state)
-            };
-            let message = format!("{} has no log: {why}", found.driver_id);
-            return Err(Fault::new(ErrorClass::NotFound, "no-log", message).into());
-        }
-        let client = worker_logs::client(&self.master.security.keys.to_workers, &found.worker_address).await;
-        let mut client = client.map_err(|fault| worker_logs::gone(&found, fault))?;
+        let found = match self.find(&request.id) {
+            Ok(view) => view.summary,
+            Err(fault) => self.master.history.record(&request.id).await.ok_or(fault)?.summary.clone(),
+        };
         let read = v1::ReadLogRequest {
-            driver_id: found.driver_id,
+            driver_id: found.driver_id.clone(),
             stream: request.stream,
             offset: request.offset,
             follow: request.follow,
             tail_bytes: 0,
         };
-        Ok(client.read_log(read).await?.into_inner())
+        Ok(worker_logs::open(&self.master, &found, read).await?)
     }
 }
 

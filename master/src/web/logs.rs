@@ -1,4 +1,4 @@
-//! What drivers printed, from their workers: as a page, and as text. Edge. Ids and names of streams come in, never paths.
+//! What drivers printed: as a page, and as text. Edge. Ids and names of streams come in, never paths.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,16 +9,14 @@ use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use futures::TryStreamExt;
 use lake_http::status_of;
-use lake_proto::channel::Way;
 use lake_proto::{ErrorClass, Fault, v1};
 use lake_record::ApplicationSummary;
 use lake_web::pages::{self, Asked, TAIL_BYTES, Tail};
 use tokio::time::timeout;
-use tonic::Streaming;
 
 use super::pages::{Pairs, Relay, bad, drawn, page_header, unknown_application};
 use crate::master::Master;
-use crate::worker_logs;
+use crate::worker_logs::{self, Chunks};
 
 /// A worker that does not answer for longer is not waited for.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
@@ -38,7 +36,7 @@ pub(super) async fn page(
         Err(why) => return bad(&page_header, &why),
     };
     let Some(record) = master.record(&id).await else { return unknown_application(&page_header, &id) };
-    let tail = tail(&master.security.keys.to_workers, &record.summary, stream).await;
+    let tail = tail(&master, &record.summary, stream).await;
     drawn(page_header, move |_| Ok(pages::logs(&pages::Logs { summary: &record.summary, stream, tail: tail.as_ref() })))
         .await
 }
@@ -57,10 +55,10 @@ pub(super) async fn text(
         (Err(why), _) | (_, Err(why)) => return bad(&page_header, &why),
     };
     let Some(record) = master.record(&id).await else { return unknown_application(&page_header, &id) };
-    let (way, summary) = (&master.security.keys.to_workers, &record.summary);
+    let (master, summary) = (master.as_ref(), &record.summary);
     let answer = match asked.has("download") {
-        true => open(way, summary, stream, 0, 0).await.map(|chunks| download(summary, stream, chunks)),
-        false => part(way, summary, stream, offset).await.map(IntoResponse::into_response),
+        true => open(master, summary, stream, 0, 0).await.map(|chunks| download(summary, stream, chunks)),
+        false => part(master, summary, stream, offset).await.map(IntoResponse::into_response),
     };
     let mut response = answer.unwrap_or_else(|fault| (status_of(fault.class), format!("{fault}\n")).into_response());
     response.headers_mut().insert(header::CONTENT_TYPE, TEXT);
@@ -68,7 +66,7 @@ pub(super) async fn text(
 }
 
 /// The whole log as a file, passed on as it comes.
-fn download(summary: &ApplicationSummary, stream: &str, chunks: Streaming<v1::LogChunk>) -> Response {
+fn download(summary: &ApplicationSummary, stream: &str, chunks: Chunks) -> Response {
     let mut response = Body::from_stream(chunks.map_ok(|chunk| chunk.data)).into_response();
     let name = format!("attachment; filename=\"{}.{stream}.log\"", summary.driver_id);
     if let Ok(name) = HeaderValue::from_str(&name) {
@@ -78,8 +76,8 @@ fn download(summary: &ApplicationSummary, stream: &str, chunks: Streaming<v1::Lo
 }
 
 /// The end of a log.
-async fn tail(way: &Way, summary: &ApplicationSummary, stream: &str) -> Result<Tail, Fault> {
-    let mut chunks = open(way, summary, stream, 0, TAIL_BYTES).await?;
+async fn tail(master: &Master, summary: &ApplicationSummary, stream: &str) -> Result<Tail, Fault> {
+    let mut chunks = open(master, summary, stream, 0, TAIL_BYTES).await?;
     let mut bytes = Vec::new();
     let mut begins = None;
     while let Some(chunk) = next(&mut chunks).await? {
@@ -95,8 +93,8 @@ async fn tail(way: &Way, summary: &ApplicationSummary, stream: &str) -> Result<T
     Ok(Tail { content: String::from_utf8_lossy(&bytes).into_owned(), offset, end })
 }
 
-async fn part(way: &Way, summary: &ApplicationSummary, stream: &str, offset: u64) -> Result<Vec<u8>, Fault> {
-    let mut chunks = open(way, summary, stream, offset, 0).await?;
+async fn part(master: &Master, summary: &ApplicationSummary, stream: &str, offset: u64) -> Result<Vec<u8>, Fault> {
+    let mut chunks = open(master, summary, stream, offset, 0).await?;
     let mut bytes = Vec::new();
     while let Some(chunk) = next(&mut chunks).await? {
         bytes.extend_from_slice(&chunk.data);
@@ -107,31 +105,22 @@ async fn part(way: &Way, summary: &ApplicationSummary, stream: &str, offset: u64
     Ok(bytes)
 }
 
-async fn next(chunks: &mut Streaming<v1::LogChunk>) -> Result<Option<v1::LogChunk>, Fault> {
-    match timeout(TIME_LIMIT, chunks.message()).await {
+async fn next(chunks: &mut Chunks) -> Result<Option<v1::LogChunk>, Fault> {
+    match timeout(TIME_LIMIT, chunks.try_next()).await {
         Ok(chunk) => Ok(chunk?),
-        Err(_) => Err(silent("it did not go on")),
+        Err(_) => Err(silent()),
     }
 }
 
 /// Begins to read a log where the last attempt of the driver ran: at `offset`, and of its end no more than `tail_bytes`
 /// unless that is 0.
 async fn open(
-    way: &Way,
+    master: &Master,
     summary: &ApplicationSummary,
     stream: &str,
     offset: u64,
     tail_bytes: u64,
-) -> Result<Streaming<v1::LogChunk>, Fault> {
-    if summary.worker_address.is_empty() {
-        let why = match (summary.deploy_mode.as_str(), summary.is_over()) {
-            ("client", _) => "it runs in its client's process, which has its output",
-            (_, true) => "the worker it ran on is not known any more",
-            (_, false) => "no worker has it yet",
-        };
-        let message = format!("{} has no log here: {why}", summary.driver_id);
-        return Err(Fault::new(ErrorClass::NotFound, "no-log", message));
-    }
+) -> Result<Chunks, Fault> {
     let request = v1::ReadLogRequest {
         driver_id: summary.driver_id.clone(),
         stream: stream.to_owned(),
@@ -139,15 +128,10 @@ async fn open(
         follow: false,
         tail_bytes,
     };
-    let answer = async {
-        let client = worker_logs::client(way, &summary.worker_address).await;
-        let mut client = client.map_err(|fault| worker_logs::gone(summary, fault))?;
-        Ok(client.read_log(request).await?.into_inner())
-    };
-    timeout(TIME_LIMIT, answer).await.unwrap_or_else(|_| Err(silent("it does not answer")))
+    worker_logs::open(master, summary, request).await
 }
 
-fn silent(what: &str) -> Fault {
-    let message = format!("the driver's worker sends no log: {what} within {} s", TIME_LIMIT.as_secs());
+fn silent() -> Fault {
+    let message = format!("the driver's worker sends no log: it did not go on within {} s", TIME_LIMIT.as_secs());
     Fault::new(ErrorClass::Unavailable, "no-log", message)
 }

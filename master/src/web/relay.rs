@@ -38,7 +38,7 @@ pub(super) async fn relay(State(master): State<Arc<Master>>, request: Request, n
     let is_own = is_own(request.method(), request.uri().path()) || master.raft.status().role == Role::Leader;
     let Some(leader) = master.raft.leader_address().filter(|_| !is_own) else { return next.run(request).await };
     let path = request.uri().path_and_query().map_or("/", |path| path.as_str()).to_owned();
-    let time_limit = if request.uri().path().ends_with("/logs") { TIME_LIMIT_WITH_LOGS } else { TIME_LIMIT };
+    let time_limit = if request.uri().path().contains("/logs") { TIME_LIMIT_WITH_LOGS } else { TIME_LIMIT };
     match tokio::time::timeout(time_limit, fetch(&master.security.keys.to_masters, &leader, path, master.id)).await {
         Ok(Ok(page)) => answer(page, &leader),
         Ok(Err(fault)) => {

@@ -127,3 +127,24 @@ fn master_urls_list_addresses_under_both_schemes() {
         assert_eq!(master_addresses(url).unwrap_err().class, ErrorClass::InvalidJob, "{url}");
     }
 }
+
+#[tokio::test]
+async fn a_caller_goes_to_a_leader_of_its_url_unless_that_has_just_failed() {
+    let masters = Masters::new("lake://a:1,b:22", TIME_LIMIT).unwrap();
+    let mut shared = masters.shared.lock().await;
+    shared.tried.insert("a:1".to_owned());
+    let user_agent = format!("{} tonic/1", shared.user_agent());
+    assert_eq!(["a:1", "b:22", "b:2"].map(|leader| connects_directly(&user_agent, leader)), [false, true, false]);
+}
+
+#[tokio::test]
+async fn an_unreachable_leader_behind_a_follower_is_tried_once() {
+    let masters = Masters::new("lake://a:1", TIME_LIMIT).unwrap();
+    let mut shared = masters.shared.lock().await;
+    shared.add_fallback("b:2".to_owned());
+    shared.skip_unreachable();
+    assert_eq!(shared.addresses.0, ["b:2", "a:1"]);
+    shared.skip_unreachable();
+    shared.add_fallback("b:2".to_owned());
+    assert_eq!(shared.addresses.0, ["a:1"]);
+}

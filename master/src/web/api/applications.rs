@@ -174,8 +174,7 @@ async fn logs(call: Call) -> Result<Download, Fault> {
     let mut reads = Vec::new();
     for source in logs::sources(&record, &workers) {
         for stream in STREAMS {
-            let way = call.master.security.keys.to_workers.clone();
-            reads.push(worker_logs::end_of(way, source.clone(), record.summary.driver_id.clone(), stream));
+            reads.push(worker_logs::end_of(&call.master, &record.summary, source.clone(), stream));
         }
     }
     let logs = join_all(reads).await;

@@ -36,7 +36,7 @@ pub fn sources(record: &ApplicationRecord, workers: &[WorkerView]) -> Vec<Source
         let address = match worker {
             _ if sources.len() >= MOST_WORKERS => gone("the drivers ran on more workers than are asked"),
             Some(worker) => Ok(format!("{}:{}", worker.host, worker.grpc_port)),
-            None => gone("the worker is gone, and its logs with it"),
+            None => gone("the worker is gone, and the history has no copy of its logs"),
         };
         sources.push(Source { worker_id: worker_id.to_owned(), address });
     }
