@@ -1,4 +1,4 @@
-//! Our physical operators. Those of [`python`] travel in plans. The others replace DataFusion's where a plan runs:
+//! Our physical operators. Those of [`python`] and [`ranges`] travel in plans. The others replace DataFusion's where a plan runs:
 //!
 //! ```text
 //! physical plan ─► latest_rows ─► quick_aggregates ─► spilling_joins ─► execution
@@ -9,4 +9,5 @@
 pub mod latest_rows;
 pub mod python;
 pub mod quick_aggregates;
+pub mod ranges;
 pub mod spilling_joins;

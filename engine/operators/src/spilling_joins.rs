@@ -5,6 +5,7 @@
 //!
 //! The node is put in where a plan runs. It never travels, so masters and the codec do not know it.
 
+mod broadcast;
 mod buckets;
 mod joining;
 mod kept;
@@ -23,7 +24,10 @@ use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties};
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use futures::{TryStreamExt, stream};
 
+pub use self::broadcast::BroadcastTable;
 use self::joining::Joining;
 pub(crate) use self::joining::holding;
 use self::kept::Kept;
@@ -38,12 +42,37 @@ pub const MAX_BUILD_BYTES: usize = 1 << 30;
 /// Those of nodes that are made anew with other inputs.
 pub fn put(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let changed = plan.transform_up(|node| match node.downcast_ref::<HashJoinExec>() {
-        Some(join) if can_spill(join) => Ok(Transformed::yes(SpillingJoinExec::of(join.builder().build()?))),
+        Some(join) if can_spill(join) => Ok(Transformed::yes(SpillingJoinExec::of(join.builder().build()?, None))),
         Some(join) => {
             let sides = vec![Kept::of(Arc::clone(join.left())), Arc::clone(join.right())];
             Ok(Transformed::yes(join.builder().with_new_children(sides)?.build_exec()?))
         }
         None => Ok(Transformed::no(node)),
+    });
+    changed.data()
+}
+
+/// Gives the table for the left side of a join, if other tasks have the same side.
+pub type TableOf<'a> = dyn FnMut(&Arc<dyn ExecutionPlan>) -> Option<Arc<BroadcastTable>> + 'a;
+
+/// The plan of a task after [`put`], whose joins share their hash tables with other tasks. `table_of` is asked once for each
+/// hash join, in the same order for all tasks of a stage.
+///
+/// # Errors
+/// As [`put`].
+pub fn share(plan: Arc<dyn ExecutionPlan>, table_of: &mut TableOf<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+    let changed = plan.transform_up(|node| {
+        let ours = node.downcast_ref::<SpillingJoinExec>().map(|ours| ours.join.as_ref());
+        let Some(join) = ours.or_else(|| node.downcast_ref::<HashJoinExec>()) else { return Ok(Transformed::no(node)) };
+        // The other kinds mark rows of the table.
+        let only_reads = matches!(
+            join.join_type(),
+            JoinType::Inner | JoinType::Right | JoinType::RightSemi | JoinType::RightAnti | JoinType::RightMark
+        );
+        match table_of(join.left()).filter(|_| only_reads && *join.partition_mode() == PartitionMode::CollectLeft) {
+            Some(table) => Ok(Transformed::yes(SpillingJoinExec::of(join.builder().build()?, Some(table)))),
+            None => Ok(Transformed::no(node)),
+        }
     });
     changed.data()
 }
@@ -72,12 +101,13 @@ pub fn keeps_order(join: &HashJoinExec) -> bool {
 struct SpillingJoinExec {
     /// It never runs itself.
     join: Arc<HashJoinExec>,
+    table: Option<Arc<BroadcastTable>>,
     metrics: ExecutionPlanMetricsSet,
 }
 
 impl SpillingJoinExec {
-    fn of(join: HashJoinExec) -> Arc<dyn ExecutionPlan> {
-        Arc::new(Self { join: Arc::new(join), metrics: ExecutionPlanMetricsSet::new() })
+    fn of(join: HashJoinExec, table: Option<Arc<BroadcastTable>>) -> Arc<dyn ExecutionPlan> {
+        Arc::new(Self { join: Arc::new(join), table, metrics: ExecutionPlanMetricsSet::new() })
     }
 }
 
@@ -109,13 +139,17 @@ impl ExecutionPlan for SpillingJoinExec {
     }
 
     fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> Result<Arc<dyn ExecutionPlan>> {
-        Ok(Self::of(self.join.builder().with_new_children(children)?.build()?))
+        Ok(Self::of(self.join.builder().with_new_children(children)?.build()?, self.table.clone()))
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let left = self.join.left().execute(partition, Arc::clone(&context))?;
-        let right = self.join.right().execute(partition, Arc::clone(&context))?;
-        Ok(Joining::new(Arc::clone(&self.join), partition, context, self.metrics.clone()).rows(left, right))
+        let joining = Joining::new(Arc::clone(&self.join), partition, Arc::clone(&context), self.metrics.clone());
+        let Some(table) = self.table.clone() else {
+            let left = self.join.left().execute(partition, Arc::clone(&context))?;
+            return Ok(joining.rows(left, self.join.right().execute(partition, context)?));
+        };
+        let rows = Box::pin(table.join(joining, self.join.right().execute(partition, context)?));
+        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), stream::once(rows).try_flatten())))
     }
 
     fn metrics(&self) -> Option<MetricsSet> {

@@ -21,10 +21,11 @@ use lake_engine_delta::{DeltaFilesScanExec, DeltaWriteExec};
 use lake_engine_files::FilesScanExec;
 use lake_engine_kafka::KafkaScanExec;
 use lake_engine_operators::python::{Called, PythonMapExec, Task};
+use lake_engine_operators::ranges::RangeExec;
 use lake_engine_postgres::PostgresScanExec;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 11;
+pub const VERSION: u32 = 12;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 
@@ -57,7 +58,8 @@ wire_nodes!(
     KafkaScanExec,
     MergeExec,
     PostgresScanExec,
-    PythonMapExec
+    PythonMapExec,
+    RangeExec
 );
 
 /// The codec that drivers, masters and workers share.

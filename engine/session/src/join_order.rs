@@ -7,12 +7,16 @@
 //! - `graph`: the rows of any part of a region, and the search for the best order.
 //! - `estimate` and `conditions`: the rows and values of any node.
 //! - `sides`: which side is kept in memory, and whether all tasks share it.
+//! - `not_in`, `exchanges` and `sizes`: what else follows from the estimates.
 
 mod conditions;
 mod estimate;
+mod exchanges;
 mod graph;
+mod not_in;
 mod region;
 mod sides;
+pub(crate) mod sizes;
 #[cfg(test)]
 mod tests;
 
@@ -30,6 +34,8 @@ use lake_engine_base::origins::is_scan;
 use lake_engine_base::switches::Switches;
 
 use self::estimate::{Estimates, rows_of_scan};
+use self::exchanges::Exchanges;
+use self::not_in::NotIn;
 use self::region::Region;
 
 /// A query whose tables all have fewer rows stays as it is.
@@ -47,7 +53,11 @@ pub(crate) fn rules() -> Vec<Rule> {
 fn rules_with(rule: JoinOrder) -> Vec<Rule> {
     let (mut rules, selection) = (PhysicalOptimizer::new().rules, JoinSelection::new());
     if let Some(position) = rules.iter().position(|rule| rule.name() == selection.name()) {
-        rules.insert(position + 1, Arc::new(rule));
+        rules.insert(position + 1, Arc::new(NotIn));
+        rules.insert(position + 2, Arc::new(rule));
+    }
+    if let Some(rule) = rules.iter_mut().find(|rule| rule.name() == Exchanges.name()) {
+        *rule = Arc::new(Exchanges);
     }
     rules
 }

@@ -1,10 +1,11 @@
-//! Puts our physical operators into a plan, in the process that runs it. They never travel. Pure.
+//! Puts our physical operators into a plan, in the process that runs it. Only those of ranges travel. Pure.
 
 use std::sync::Arc;
 
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_delta::DeltaWriteExec;
+pub use lake_engine_operators::ranges::{ROUTE_COLUMN, RangeExec, RangeStep};
 use lake_engine_operators::{quick_aggregates, spilling_joins};
 
 /// Replaces DataFusion's aggregations, windows and hash joins wherever ours can do their work.

@@ -13,6 +13,7 @@ use datafusion::prelude::SessionContext;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_operators::spilling_joins::{MAX_BUILD_BYTES, can_spill, passes_order};
 
+pub use crate::join_order::sizes::{estimated_join_pairs, estimated_scan_bytes, estimated_sort_bytes, row_bytes};
 use crate::session::is_for_cluster;
 
 /// The physical plan: hash joins, unless a build side that cannot spill is expected not to fit a task's memory.
@@ -61,20 +62,6 @@ pub fn columns(session: &SessionContext, query: &LogicalPlan) -> Result<SchemaRe
     let config = session.copied_config();
     let analyzed = analyzer.execute_and_check(query.clone(), config.options(), |_, _| {})?;
     Ok(Arc::new(analyzed.schema().as_arrow().clone()))
-}
-
-/// Bytes the plan's scans are expected to read. Unknown sizes count as large, so that they are not run as one task.
-pub fn estimated_scan_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
-    const UNKNOWN: u64 = 4 << 30;
-    let children = plan.children();
-    // Our scans stand on a work list leaf whose own size says nothing.
-    let is_scan = children.iter().all(|child| child.children().is_empty());
-    if !is_scan && !children.is_empty() {
-        return children.into_iter().map(estimated_scan_bytes).fold(0, u64::saturating_add);
-    }
-    let statistics = StatisticsContext::new().compute(plan.as_ref(), &StatisticsArgs::new()).ok();
-    let bytes = statistics.and_then(|statistics| statistics.total_byte_size.get_value().copied());
-    bytes.and_then(|bytes| u64::try_from(bytes).ok()).unwrap_or(UNKNOWN)
 }
 
 /// Whether a hash join hands on rows that have stayed sorted through a shuffle. The task that runs it could not see this order,

@@ -44,6 +44,7 @@ use datafusion::physical_plan::unnest::UnnestExec;
 use lake_engine_base::volatile::{calls_volatile, window_aggregate, window_function, windows};
 use lake_engine_delta::DeltaFilesScanExec;
 use lake_engine_files::FilesScanExec;
+use lake_engine_operators::ranges::RangeExec;
 use lake_engine_operators::spilling_joins;
 use lake_engine_optimizer::rules::whole_batches;
 use lake_engine_postgres::PostgresScanExec;
@@ -143,7 +144,7 @@ fn order(node: &Arc<dyn ExecutionPlan>) -> Option<Order> {
         input
     } else if node.is::<CoalescePartitionsExec>() {
         merged(node, input)
-    } else if is_join(node) || node.is::<InterleaveExec>() {
+    } else if is_join(node) || node.is::<InterleaveExec>() || node.is::<RangeExec>() {
         Order::Any
     } else {
         return None;

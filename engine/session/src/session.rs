@@ -18,7 +18,6 @@ use lake_engine_base::dialect::{EvalMode, ExpressionPlanner};
 use lake_engine_base::moment::Moment;
 use lake_engine_models as models;
 use lake_engine_optimizer::rules::early_keys::EarlyKeys;
-use lake_engine_optimizer::rules::plain_not_in::PlainNotIn;
 use lake_engine_optimizer::rules::plain_text::PlainText;
 use lake_engine_optimizer::rules::short_decimals::ShortDecimals;
 use lake_engine_optimizer::rules::text_decimal::TextDecimals;
@@ -154,7 +153,6 @@ pub fn builder(
         .with_runtime_env(runtime)
         .with_default_features()
         .with_optimizer_rule(Arc::new(TextDecimals))
-        .with_optimizer_rule(Arc::new(PlainNotIn))
         .with_optimizer_rule(Arc::new(ShortDecimals))
         .with_optimizer_rule(Arc::new(FloatExtremes))
         .with_optimizer_rule(Arc::new(WindowFrames))

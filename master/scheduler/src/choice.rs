@@ -37,6 +37,18 @@ pub(crate) fn choose(scan_bytes: u64, cap: Option<u32>, cluster: Cluster, settin
     if u64::from(alone) * 2 > u64::from(together) { Choice::Whole { cores: alone } } else { Choice::Cut }
 }
 
+/// The scan that is as much work as comparing so many pairs of rows.
+pub(crate) const fn join_bytes(pairs: u64) -> u64 {
+    pairs.saturating_mul(8)
+}
+
+/// Whether a join that one worker could run without a shuffle is divided among all. In a small query, the shuffle of its large
+/// side costs more than twice the cores gain.
+pub(crate) fn divides_joins(scan_bytes: u64, cap: Option<u32>, cluster: Cluster, settings: &SchedulerSettings) -> bool {
+    let times = if scan_bytes < settings.small_query_bytes { 2 } else { 1 };
+    cluster.total == 0 || cluster.total.min(self::cap(cap)) > cluster.largest.saturating_mul(times)
+}
+
 /// The cores an application may use; none and zero mean all.
 pub(crate) fn cap(cap: Option<u32>) -> u32 {
     cap.filter(|cap| *cap > 0).unwrap_or(u32::MAX)

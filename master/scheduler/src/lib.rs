@@ -47,6 +47,7 @@ mod owner;
 mod pace;
 mod plan;
 mod progress;
+mod range_sorts;
 mod sealed;
 mod services;
 mod settings;

@@ -22,12 +22,12 @@ use lake_engine_session::session::{task_context, with_settings};
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, v1};
 use lake_scheduler_core::{QueryDefinition, StageDefinition, StageId};
 
-use crate::choice::{Choice, Cluster, cap, choose};
+use crate::choice::{Choice, Cluster, cap, choose, divides_joins, join_bytes};
 use crate::join_filters::{self, Filters};
 use crate::operators::operators;
 use crate::settings::SchedulerSettings;
 use crate::uncuttable::{divided, gathered, is_uncuttable};
-use crate::{fused_stages, kept_joins, sealed, shared_stages, stated_orders};
+use crate::{fused_stages, kept_joins, range_sorts, sealed, shared_stages, stated_orders};
 
 /// What planning needs and can be shared by all queries.
 pub(crate) struct Planner {
@@ -94,10 +94,16 @@ impl Planner {
         let within = |error: EngineError| Fault::from(error.within(format!("planning query {id} ({})", request.label)));
         let context = self.context(id, &request.settings);
         let mut plan = codec::decode_plan(&request.plan, &context, self.codec.as_ref()).map_err(within)?;
-        let mut choice = choose(request.estimated_scan_bytes, cores_cap, cluster, settings);
-        let switches = Switches::of(context.session_config().options());
-        if choice == Choice::Cut && switches.divided_joins {
-            plan = divided(plan).map_err(|error| within(error.into()))?;
+        let (scan_bytes, join_bytes) = (request.estimated_scan_bytes, join_bytes(request.estimated_join_pairs));
+        let mut choice = choose(scan_bytes.saturating_add(join_bytes), cores_cap, cluster, settings);
+        let mut switches = Switches::of(context.session_config().options());
+        if join_bytes > scan_bytes && scan_bytes < settings.small_query_bytes {
+            // Fusing and coalescing take few bytes for little work.
+            switches = Switches { adapted_stages: false, fused_stages: false, divided_joins: true, ..switches };
+        }
+        let config = context.session_config().clone().with_option_extension(switches);
+        if choice == Choice::Cut && (switches.divided_joins || divides_joins(scan_bytes, cores_cap, cluster, settings)) {
+            plan = divided(plan, config.target_partitions()).map_err(|error| within(error.into()))?;
         }
         if choice == Choice::Cut && switches.fused_stages && is_uncuttable(&plan) {
             let sealed = sealed::seal(&plan, request.estimated_scan_bytes, settings.small_query_bytes);
@@ -110,8 +116,7 @@ impl Planner {
         let (stages, cores) = match choice {
             Choice::Whole { cores } => (vec![whole(plan)], cores),
             Choice::Cut => {
-                let (config, has_filters) = (context.session_config(), has_join_filters(request));
-                (cut(id, plan, config, has_filters, settings, self.codec.as_ref()).map_err(within)?, 1)
+                (cut(id, plan, &config, request, settings, self.codec.as_ref()).map_err(within)?, 1)
             }
         };
         let definitions = stages.iter().map(|stage| StageDefinition {
@@ -168,11 +173,13 @@ fn cut(
     id: &QueryId,
     plan: Arc<dyn ExecutionPlan>,
     config: &SessionConfig,
-    has_filters: bool,
+    request: &v1::RunQueryRequest,
     settings: &SchedulerSettings,
     codec: &dyn PhysicalExtensionCodec,
 ) -> lake_engine_base::Result<Vec<StagePlan>> {
     let job = JobId::new(id.as_str());
+    let has_large_sort = request.estimated_sort_bytes > settings.bytes_per_core;
+    let plan = if has_large_sort { range_sorts::sort_in_writers(plan)? } else { plan };
     let plan = stated_orders::state(gathered(plan)?)?;
     let (plan, config) = kept_joins::keep(plan, config)?;
     let writers =
@@ -182,7 +189,7 @@ fn cut(
         plans.insert(writer.stage_id(), sealed::open(kept_joins::open(writer.clone())?)?);
     }
     let switches = Switches::of(config.options());
-    let mut filters = match has_filters {
+    let mut filters = match has_join_filters(request) {
         true => join_filters::put(&mut plans, switches.chained_join_filters)?,
         false => BTreeMap::new(),
     };
@@ -192,13 +199,13 @@ fn cut(
     if switches.fused_stages {
         plans = fused_stages::fuse(&plans, settings.bytes_per_core)?;
     }
-    let last = writers.len().saturating_sub(1);
+    if has_large_sort {
+        range_sorts::put(&mut plans, &job, &config, settings.bytes_per_core)?;
+    }
+    let last = plans.len().saturating_sub(1);
     let mut tasks: BTreeMap<StageId, u32> = BTreeMap::new();
     let mut stages = Vec::with_capacity(writers.len());
-    for (position, writer) in writers.into_iter().enumerate() {
-        let number = writer.stage_id();
-        // Another stage does the same, or has this one inside.
-        let Some(plan) = plans.remove(&number) else { continue };
+    for (position, (number, plan)) in plans.into_iter().enumerate() {
         let id = stage_id(number)?;
         let mut inputs: BTreeMap<StageId, Read> = BTreeMap::new();
         for read in find_unresolved_shuffles(&plan).map_err(EngineError::from)? {

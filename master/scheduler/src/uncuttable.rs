@@ -4,6 +4,8 @@
 //! match, and gives out the others once, at the end. Cut into tasks each of them would keep its own record and give out
 //! every row that its own slice did not match: `NOT IN` would let excluded rows through, an outer join double them.
 
+mod nested_loops;
+
 use std::sync::Arc;
 
 use datafusion::common::JoinType;
@@ -25,11 +27,15 @@ pub(crate) fn is_uncuttable(plan: &Arc<dyn ExecutionPlan>) -> bool {
 ///
 /// # Errors
 /// Those of nodes that are made anew with other inputs.
-pub(crate) fn divided(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+pub(crate) fn divided(plan: Arc<dyn ExecutionPlan>, min_tasks: usize) -> Result<Arc<dyn ExecutionPlan>> {
     let divided = plan.transform_up(|node| {
-        let join = node.downcast_ref::<HashJoinExec>().filter(|join| is_uncuttable_join(*join) && !join.null_aware);
+        if !is_uncuttable_join(node.as_ref()) {
+            return Ok(Transformed::no(node));
+        }
+        let hashed = nested_loops::as_hash_join(&node)?.unwrap_or_else(|| Arc::clone(&node));
+        let join = hashed.downcast_ref::<HashJoinExec>().filter(|join| !join.null_aware);
         let Some(join) = join else { return Ok(Transformed::no(node)) };
-        let tasks = join.right().output_partitioning().partition_count();
+        let tasks = join.right().output_partitioning().partition_count().max(min_tasks);
         let (left_keys, right_keys): (Vec<PhysicalExprRef>, Vec<PhysicalExprRef>) = join.on().iter().cloned().unzip();
         // It was there for the tasks to share.
         let left = join.left().downcast_ref::<CoalescePartitionsExec>().filter(|whole| whole.fetch().is_none());

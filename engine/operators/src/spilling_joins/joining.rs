@@ -9,6 +9,7 @@ use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryRese
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_expr::expressions::DynamicFilterPhysicalExpr;
+use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricBuilder, SpillMetrics, Time};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
@@ -19,6 +20,7 @@ use futures::{StreamExt, TryStreamExt, future};
 use super::buckets::{Bucket, Division};
 use super::kept::{compact, copy_bytes};
 use super::side::Side;
+use super::{can_spill, passes_order};
 
 /// What the table of keys takes for a row.
 const ROW_BYTES: usize = 32;
@@ -29,7 +31,14 @@ const SPARE_PARTS: usize = 8;
 /// Rows that are still too many after so many divisions have one key, or a few.
 const DEEPEST: u64 = 3;
 
-type Batches = BoxStream<'static, Result<RecordBatch>>;
+pub(super) type Batches = BoxStream<'static, Result<RecordBatch>>;
+
+/// The left side, after as much of it was read as fits.
+pub(super) enum BuildSide {
+    /// All joins that are made from `table` with another right side share one hash table. `copy` is needed until that is built.
+    InMemory { table: Box<HashJoinExec>, memory: MemoryReservation, copy: MemoryReservation },
+    TooLarge(SendableRecordBatchStream),
+}
 
 /// What all buckets of a partition have in common.
 #[derive(Clone)]
@@ -65,7 +74,19 @@ impl Joining {
         Box::pin(RecordBatchStreamAdapter::new(columns, stream::once(Box::pin(self.open(left, right))).try_flatten()))
     }
 
-    async fn open(self, mut left: SendableRecordBatchStream, right: SendableRecordBatchStream) -> Result<Batches> {
+    pub(super) async fn open(self, left: SendableRecordBatchStream, right: SendableRecordBatchStream) -> Result<Batches> {
+        match self.collect(left).await? {
+            BuildSide::InMemory { table, memory, copy } => Ok(holding(self.probe(&table, behind(copy, right))?, memory)),
+            BuildSide::TooLarge(left) => self.divided(left, right).await,
+        }
+    }
+
+    /// Begins to fetch a left side that has one partition.
+    pub(super) fn broadcast_side(&self) -> Result<SendableRecordBatchStream> {
+        self.join.left().execute(0, Arc::clone(&self.context))
+    }
+
+    pub(super) async fn collect(&self, mut left: SendableRecordBatchStream) -> Result<BuildSide> {
         let memory = MemoryConsumer::new("HashJoinInput").register(self.context.memory_pool());
         let (mut batches, mut counter, columns) = (Vec::new(), RecordBatchMemoryCounter::new(), left.schema());
         let mut copied = 0;
@@ -76,18 +97,23 @@ impl Joining {
             batches.push(Ok(batch));
             if !self.reserve(&memory, bytes)? {
                 let left = holding(stream::iter(batches).boxed(), memory).chain(left);
-                return self.divided(Box::pin(RecordBatchStreamAdapter::new(columns, left)), right).await;
+                return Ok(BuildSide::TooLarge(Box::pin(RecordBatchStreamAdapter::new(columns, left))));
             }
         }
         let Some(copy) = self.reserve_copy(copied) else {
             let left = holding(stream::iter(batches).boxed(), memory);
-            return self.divided(Box::pin(RecordBatchStreamAdapter::new(columns, left)), right).await;
+            return Ok(BuildSide::TooLarge(Box::pin(RecordBatchStreamAdapter::new(columns, left))));
         };
         let left = Box::pin(RecordBatchStreamAdapter::new(columns, stream::iter(batches)));
-        // The join reads its right side when it has made the copy and dropped the batches.
-        let (columns, right) = (right.schema(), holding(stream::empty().boxed(), copy).chain(right));
-        let right = Box::pin(RecordBatchStreamAdapter::new(columns, right));
-        Ok(holding(self.in_memory(left, right)?.boxed(), memory))
+        // The table may outlive this task, so it holds nothing of its plan.
+        let empty = |side: &Arc<dyn ExecutionPlan>| Arc::new(EmptyExec::new(side.schema())) as Arc<dyn ExecutionPlan>;
+        let sides = vec![Side::of(&empty(self.join.left()), left), empty(self.join.right())];
+        let table = self.join.builder().reset_state().recompute_properties().with_new_children(sides)?.build()?;
+        Ok(BuildSide::InMemory { table: Box::new(table), memory, copy })
+    }
+
+    fn can_divide(&self) -> bool {
+        self.depth < DEEPEST && can_spill(&self.join)
     }
 
     async fn next(&self, left: &mut SendableRecordBatchStream) -> Result<Option<RecordBatch>> {
@@ -109,7 +135,7 @@ impl Joining {
             memory.grow(bytes);
             return Ok(true);
         }
-        if self.depth == DEEPEST {
+        if !self.can_divide() {
             return memory.try_grow(bytes).map(|()| true);
         }
         let leaves_enough = match pool.memory_limit() {
@@ -132,26 +158,26 @@ impl Joining {
             MemoryLimit::Infinite | MemoryLimit::Unknown => true,
         };
         let is_reserved = leaves_enough && copy.try_grow(bytes).is_ok();
-        (is_reserved || self.depth == DEEPEST).then_some(copy)
+        (is_reserved || !self.can_divide()).then_some(copy)
     }
 
-    fn in_memory(
-        &self,
-        left: SendableRecordBatchStream,
-        right: SendableRecordBatchStream,
-    ) -> Result<SendableRecordBatchStream> {
-        let sides = vec![Side::of(self.join.left(), left), Side::of(self.join.right(), right)];
-        let mut join = self.join.builder().reset_state().recompute_properties().with_new_children(sides)?.build()?;
+    /// Joins `right` with the hash table of `table`. No other call for that table may run meanwhile.
+    pub(super) fn probe(&self, table: &HashJoinExec, right: SendableRecordBatchStream) -> Result<Batches> {
+        let origin = self.join.right();
+        let right = if passes_order(&self.join) { Side::sorted(origin, right) } else { Side::of(origin, right) };
+        let sides = vec![Arc::clone(table.left()), right];
+        let mut join = table.builder().recompute_properties().with_new_children(sides)?.build()?;
+        let metrics_of_others = join.metrics().unwrap_or_default().iter().count();
         if let Some(filter) = self.filter() {
             join = join.with_dynamic_filter_expr(filter)?;
         }
         // Without a limit, because its memory is reserved already.
         let context = TaskContext::default().with_session_config(self.context.session_config().clone());
         let rows = join.execute(0, Arc::new(context))?;
-        for metric in join.metrics().unwrap_or_default().iter() {
+        for metric in join.metrics().unwrap_or_default().iter().skip(metrics_of_others) {
             self.metrics.register(Arc::clone(metric));
         }
-        Ok(rows)
+        Ok(rows.boxed())
     }
 
     /// What the join fills in for the scans below it. Only one that has all keys may do that.
@@ -161,7 +187,7 @@ impl Joining {
         Arc::downcast(filter).ok()
     }
 
-    async fn divided(self, left: SendableRecordBatchStream, right: SendableRecordBatchStream) -> Result<Batches> {
+    pub(super) async fn divided(self, left: SendableRecordBatchStream, right: SendableRecordBatchStream) -> Result<Batches> {
         let (left_keys, right_keys) = self.join.on().iter().cloned().unzip();
         let left = self.write(left, left_keys).await?;
         let right = self.write(right, right_keys).await?;
@@ -178,6 +204,12 @@ impl Joining {
         let files = files.with_compression_type(self.context.session_config().spill_compression());
         Division { keys, nulls: self.join.null_equality(), depth: self.depth }.write(rows, files).await
     }
+}
+
+/// The right side of a join, which reads it when it has made its copy of the left one and dropped the batches.
+pub(super) fn behind(copy: MemoryReservation, right: SendableRecordBatchStream) -> SendableRecordBatchStream {
+    let (columns, right) = (right.schema(), holding(stream::empty().boxed(), copy).chain(right));
+    Box::pin(RecordBatchStreamAdapter::new(columns, right))
 }
 
 /// The rows; the memory is given back behind the last one.

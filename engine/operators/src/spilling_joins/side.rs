@@ -22,7 +22,16 @@ pub(crate) struct Side {
 
 impl Side {
     pub(crate) fn of(origin: &Arc<dyn ExecutionPlan>, rows: SendableRecordBatchStream) -> Arc<dyn ExecutionPlan> {
-        let (columns, one) = (EquivalenceProperties::new(origin.schema()), Partitioning::UnknownPartitioning(1));
+        Self::with_columns(origin, rows, EquivalenceProperties::new(origin.schema()))
+    }
+
+    /// For rows in the order of their origin. An outer join keeps the order of a side only when that states one.
+    pub(super) fn sorted(origin: &Arc<dyn ExecutionPlan>, rows: SendableRecordBatchStream) -> Arc<dyn ExecutionPlan> {
+        Self::with_columns(origin, rows, origin.properties().equivalence_properties().clone())
+    }
+
+    fn with_columns(origin: &Arc<dyn ExecutionPlan>, rows: SendableRecordBatchStream, columns: EquivalenceProperties) -> Arc<dyn ExecutionPlan> {
+        let one = Partitioning::UnknownPartitioning(1);
         let properties = Arc::new(PlanProperties::new(columns, one, EmissionType::Incremental, Boundedness::Bounded));
         Arc::new(Self { origin: Arc::clone(origin), rows: Mutex::new(Some(rows)), properties })
     }

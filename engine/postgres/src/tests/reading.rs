@@ -5,8 +5,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use datafusion::catalog::TableProvider;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::physical_plan::{ExecutionPlanProperties, collect, displayable};
-use lake_engine_base::switches::switched;
-use lake_engine_optimizer::rules::plain_not_in::PlainNotIn;
 use lake_engine_testing::codec;
 
 use super::*;
@@ -166,20 +164,15 @@ async fn projection_filters_and_limits_reach_the_server_and_answers_stay_right()
 }
 
 #[tokio::test]
-async fn a_subquery_is_looked_at_twice_only_where_it_has_the_same_rows_again() {
+async fn a_scan_may_be_read_twice_only_where_it_has_the_same_rows_again() {
     let database = Database::new("CREATE TABLE k (id bigint); INSERT INTO k SELECT i FROM generate_series(1, 10) i");
-    let switches = BTreeMap::from([("plain_not_in".to_owned(), "true".to_owned())]);
     let directory = tempfile::tempdir().unwrap();
-    for (source, is_plain) in [(table("k"), true), (query("SELECT * FROM k TABLESAMPLE BERNOULLI (50)"), false)] {
-        let config = switched(session::local_config(2), &switches).unwrap();
+    for (source, is_repeatable) in [(table("k"), true), (query("SELECT * FROM k TABLESAMPLE BERNOULLI (50)"), false)] {
+        let config = session::local_config(2);
         let runtime = session::runtime(64 << 20, directory.path()).unwrap();
         let context = session::session(config, runtime, Arc::clone(&database.stores));
-        context.add_optimizer_rule(Arc::new(PlainNotIn));
-        context.register_table("t", Arc::new(database.provider(&source).await.unwrap())).unwrap();
-        let sql = "SELECT value FROM generate_series(1, 20) WHERE value NOT IN (SELECT id FROM t)";
-        let frame = context.sql(sql).await.unwrap();
-        let plan = context.state().optimize(frame.logical_plan()).unwrap().display_indent().to_string();
-        assert_eq!(plan.contains("null_aware"), !is_plain, "{plan}");
+        let scan = database.provider(&source).await.unwrap().scan(&context.state(), None, &[], None).await.unwrap();
+        assert_eq!(scan.downcast_ref::<crate::PostgresScanExec>().unwrap().is_repeatable(), is_repeatable);
     }
 }
 

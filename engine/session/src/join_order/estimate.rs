@@ -16,12 +16,14 @@ use datafusion::physical_plan::limit::{GlobalLimitExec, LocalLimitExec};
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use lake_engine_base::origins::is_scan;
 use lake_engine_delta::DeltaFilesScanExec;
 use lake_engine_files::FilesScanExec;
+use lake_engine_optimizer::rules::whole_batches;
 
 use super::Plan;
 use super::conditions::{UNKNOWN_SHARE, Values, position, share};
@@ -84,7 +86,7 @@ impl Estimate {
         Self { columns, ..self }
     }
 
-    fn values(&self, column: Option<usize>) -> Values {
+    pub(super) fn values(&self, column: Option<usize>) -> Values {
         column.and_then(|column| self.columns.get(column)).copied().unwrap_or_else(|| Values::unknown(self.whole))
     }
 
@@ -159,6 +161,7 @@ fn over_one(node: &Plan, input: &Estimate) -> Option<Estimate> {
     let is_limit = node.is::<GlobalLimitExec>() || node.is::<LocalLimitExec>();
     let is_window = node.is::<WindowAggExec>() || node.is::<BoundedWindowAggExec>();
     let is_move = node.is::<SortExec>() || node.is::<RepartitionExec>() || node.is::<CoalescePartitionsExec>();
+    let is_move = is_move || node.is::<SortPreservingMergeExec>() || whole_batches::is_one(node.as_ref());
     (is_limit || is_window || is_move || node.is::<CooperativeExec>()).then(|| input.clone())
 }
 

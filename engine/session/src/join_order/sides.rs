@@ -15,9 +15,9 @@ use lake_engine_operators::spilling_joins::MAX_BUILD_BYTES;
 
 use super::Plan;
 use super::estimate::{Estimate, Estimates};
+use super::sizes::row_bytes;
 
-/// Bytes of a value whose type has no fixed width, and those that a hash table takes for a row.
-const TEXT_BYTES: usize = 32;
+/// Bytes that a hash table takes for a row.
 const ENTRY_BYTES: f64 = 32.0;
 /// The sides of an inner join change when the kept one is so many times larger.
 const INNER_TIMES: f64 = 1.25;
@@ -25,8 +25,8 @@ const INNER_TIMES: f64 = 1.25;
 const OTHER_TIMES: f64 = 4.0;
 /// In one process, a side may pass the setting for shared sides so many times, if the other has so many times its rows.
 const TIMES_SMALLER: f64 = 8.0;
-/// On a cluster each task keeps a shared side for itself. Up to this size, that is taken to cost less than any shuffle.
-const BROADCAST_BYTES: f64 = 4.0 * 1024.0 * 1024.0;
+/// To send so much is taken to cost less than the further stage of any shuffle.
+const STAGE_BYTES: f64 = 8.0 * 1024.0 * 1024.0;
 /// What a shared side may take if its conditions leave all rows, against the estimate.
 const WORST_BYTES: f64 = 256.0 * 1024.0 * 1024.0;
 
@@ -78,9 +78,7 @@ impl Side<'_> {
     }
 
     fn width(&self) -> f64 {
-        let schema = self.plan.schema();
-        let widths = schema.fields().iter().map(|field| field.data_type().primitive_width().unwrap_or(TEXT_BYTES));
-        widths.sum::<usize>().max(1) as f64
+        row_bytes(self.plan) as f64
     }
 
     fn bytes(&self) -> f64 {
@@ -91,7 +89,7 @@ impl Side<'_> {
         let setting = config.optimizer.hash_join_single_partition_threshold as f64;
         let is_smaller = |times: f64| self.estimate.rows * times <= probe.estimate.rows;
         let limit = if is_for_cluster(config) {
-            if is_smaller(config.execution.target_partitions as f64) { setting } else { setting.min(BROADCAST_BYTES) }
+            if is_smaller(workers(config)) { setting } else { setting.min(STAGE_BYTES / 2.0) }
         } else if is_smaller(TIMES_SMALLER) {
             setting * TIMES_SMALLER
         } else {
@@ -114,6 +112,16 @@ impl Side<'_> {
     }
 }
 
-fn is_for_cluster(config: &ConfigOptions) -> bool {
+/// Whether a copy of the build side for each worker is no more than both sides, which a shuffle sends. Of either, the same share
+/// stays on the worker that has made it.
+pub(super) fn is_worth_broadcast(build_bytes: f64, probe_bytes: f64, config: &ConfigOptions) -> bool {
+    build_bytes * workers(config) <= (build_bytes + probe_bytes).max(STAGE_BYTES)
+}
+
+fn workers(config: &ConfigOptions) -> f64 {
+    config.execution.target_partitions as f64
+}
+
+pub(super) fn is_for_cluster(config: &ConfigOptions) -> bool {
     config.extensions.get::<BallistaConfig>().is_some()
 }

@@ -27,6 +27,7 @@ use super::course::{Call, Course, MAX_RESUBMISSIONS, Outlook};
 use super::results::{self, FetchError};
 use super::{Query, QueryRunner, fresh_query_id};
 use crate::codec;
+use crate::planning::{estimated_join_pairs, estimated_sort_bytes};
 use crate::session::cluster_config;
 
 /// Tasks whose rows are on their way at once.
@@ -99,6 +100,8 @@ impl ClusterRunner {
             settings: settings.into_iter().filter_map(setting).collect(),
             profiles: profiles.into(),
             estimated_scan_bytes: query.estimated_scan_bytes,
+            estimated_join_pairs: estimated_join_pairs(&query.plan),
+            estimated_sort_bytes: estimated_sort_bytes(&query.plan),
             task_policy: Some(self.policy),
             replaces: String::new(),
             traceparent: trace::current(),

@@ -2,6 +2,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use datafusion::common::tree_node::TreeNode;
+use datafusion::physical_plan::joins::HashJoinExec;
 use lake_engine_base::switches::switched;
 use lake_engine_stores::{Profiles, Stores};
 
@@ -16,15 +18,17 @@ async fn answer(directory: &Path, is_plain: bool, sql: &str) -> (Vec<String>, bo
     for sql in [
         "CREATE TABLE orders AS SELECT value AS id, nullif(value % 5, 4) AS buyer FROM generate_series(1, 20)",
         "CREATE TABLE blocked AS SELECT nullif(value, 9) AS customer FROM generate_series(1, 9)",
+        "CREATE TABLE many AS SELECT nullif(value, 9) AS customer FROM generate_series(1, 999)",
     ] {
         session.sql(sql).await.unwrap().collect().await.unwrap();
     }
     let frame = session.sql(sql).await.unwrap();
-    let plan = session.state().optimize(frame.logical_plan()).unwrap().display_indent().to_string();
+    let plan = frame.clone().create_physical_plan().await.unwrap();
+    let is_aware = plan.exists(|node| Ok(node.downcast_ref::<HashJoinExec>().is_some_and(|join| join.null_aware)));
     let rows = arrow::util::pretty::pretty_format_batches(&frame.collect().await.unwrap()).unwrap().to_string();
     // The first of these lines has the names of the columns.
     let rows = rows.lines().filter(|line| line.starts_with('|')).skip(1).map(str::to_owned).collect();
-    (rows, plan.contains("null_aware"))
+    (rows, is_aware.unwrap())
 }
 
 #[tokio::test]
@@ -35,8 +39,12 @@ async fn the_rows_are_the_same_with_and_without_null_on_either_side() {
         ("SELECT customer FROM blocked WHERE customer > 99", 20, true),
         ("SELECT customer FROM blocked", 0, true),
         ("SELECT customer FROM blocked WHERE customer IS NULL", 0, true),
-        // Another look may find other rows.
-        ("SELECT customer FROM blocked WHERE customer < 3 LIMIT 2", 8, false),
+        ("SELECT customer FROM many WHERE customer > 2 GROUP BY customer", 12, true),
+        // Another look may find other rows, so only a few keys can do without the join that looks out for NULL.
+        ("SELECT customer FROM blocked WHERE customer < 3 LIMIT 2", 8, true),
+        ("SELECT customer FROM blocked WHERE random() < 2", 0, true),
+        ("SELECT customer FROM blocked WHERE random() > 2", 20, true),
+        ("SELECT customer FROM many WHERE customer < 3 AND random() < 2", 8, false),
     ] {
         let sql = format!("SELECT id, buyer FROM orders WHERE buyer NOT IN ({subquery}) ORDER BY id");
         let (before, is_aware) = answer(folder.path(), false, &sql).await;

@@ -247,6 +247,8 @@ impl Cluster {
             settings: settings.collect(),
             profiles: b"{}".as_slice().into(),
             estimated_scan_bytes: scan_bytes,
+            estimated_join_pairs: 0,
+            estimated_sort_bytes: 0,
             // Tests count attempts, and hold some back.
             task_policy: Some(v1::TaskPolicy { without_speculation: true, ..v1::TaskPolicy::default() }),
             unreachable: Vec::new(),

@@ -142,11 +142,19 @@ async fn a_join_with_a_small_left_side_is_cut_when_both_sides_are_divided() {
     for sql in [
         "SELECT name FROM customers c WHERE NOT EXISTS (SELECT id FROM orders o WHERE o.customer_id = c.id)",
         "SELECT c.name, count(o.id) FROM customers c LEFT JOIN orders o ON c.id = o.customer_id GROUP BY c.name",
+        "SELECT c.name, count(o.id) FROM customers c LEFT JOIN orders o ON c.id > o.id + 9 GROUP BY c.name",
+        "SELECT name FROM customers c WHERE NOT EXISTS (SELECT id FROM orders o WHERE o.id + 9 < c.id)",
+        "SELECT name FROM customers c WHERE EXISTS (SELECT id FROM orders o WHERE o.item > c.country)",
     ] {
-        for is_divided in [false, true] {
-            let mut request = cluster.request(sql, HUGE).await;
-            request.settings.push(v1::Setting { key: "lake.divided_joins".to_owned(), value: is_divided.to_string() });
-            let (id, cores) = (check(&request).unwrap(), Cores { total: 2, largest: 1 });
+        for (scan_bytes, total, is_forced, is_divided) in [
+            (100 << 20, 2, false, false),
+            (100 << 20, 2, true, true),
+            (100 << 20, 3, false, true),
+            (HUGE, 2, false, true),
+        ] {
+            let mut request = cluster.request(sql, scan_bytes).await;
+            request.settings.push(v1::Setting { key: "lake.divided_joins".to_owned(), value: is_forced.to_string() });
+            let (id, cores) = (check(&request).unwrap(), Cores { total, largest: 1 });
             let plan = Planner::new().plan(&id, &app(), None, &request, cores, &SchedulerSettings::default()).unwrap();
             assert_eq!(plan.stages.len() > 1, is_divided, "{sql}");
             let events = cluster.submit(request).await;

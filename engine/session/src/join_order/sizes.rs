@@ -1,0 +1,104 @@
+//! What a plan is expected to read, compare and sort. Masters choose by it how a query is cut. Pure.
+
+use std::sync::Arc;
+
+use datafusion::physical_expr::PhysicalExprRef;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::joins::{CrossJoinExec, HashJoinExec, NestedLoopJoinExec};
+use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
+use lake_engine_base::origins::is_scan;
+
+use super::Plan;
+use super::conditions::position;
+use super::estimate::{Estimate, Estimates, rows_of_scan};
+
+/// Bytes of a value whose type has no fixed width.
+const TEXT_BYTES: usize = 32;
+/// A join explodes when it compares at least so many pairs of rows, and so many for each row that it reads.
+const MIN_PAIRS: f64 = 8e6;
+const MIN_PAIRS_PER_ROW: f64 = 16.0;
+
+/// Bytes the plan's scans are expected to read. Unknown sizes count as large, so that they are not run as one task.
+pub fn estimated_scan_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
+    const UNKNOWN: u64 = 4 << 30;
+    let children = plan.children();
+    // Our scans stand on a work list leaf whose own size says nothing.
+    let is_scan = children.iter().all(|child| child.children().is_empty());
+    if !is_scan && !children.is_empty() {
+        return children.into_iter().map(estimated_scan_bytes).fold(0, u64::saturating_add);
+    }
+    stated_bytes(plan).unwrap_or(UNKNOWN)
+}
+
+/// Pairs of rows that the plan's exploding joins are expected to compare. The work of other joins follows from the scans.
+pub fn estimated_join_pairs(plan: &Arc<dyn ExecutionPlan>) -> u64 {
+    let (mut open, mut estimates, mut pairs) = (vec![plan], Estimates::default(), 0.0);
+    while let Some(node) = open.pop() {
+        pairs += exploding_pairs(node, &mut estimates).unwrap_or(0.0);
+        open.extend(node.children());
+    }
+    whole_number(pairs)
+}
+
+/// Bytes that the plan's last sort is expected to get; 0 without one, or when it has a limit.
+pub fn estimated_sort_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
+    match plan.children().as_slice() {
+        _ if plan.fetch().is_some() => 0,
+        [input] if plan.is::<SortExec>() => whole_number(output_bytes(input, &mut Estimates::default())),
+        inputs => inputs.iter().copied().map(estimated_sort_bytes).fold(0, u64::saturating_add),
+    }
+}
+
+/// Bytes that a row of the node is taken to have in memory.
+pub fn row_bytes(node: &Arc<dyn ExecutionPlan>) -> usize {
+    let schema = node.schema();
+    let widths = schema.fields().iter().map(|field| field.data_type().primitive_width().unwrap_or(TEXT_BYTES));
+    widths.sum::<usize>().max(1)
+}
+
+/// Bytes that the node gives: by our estimate, or else by DataFusion's, or else all that it reads.
+pub(super) fn output_bytes(node: &Plan, estimates: &mut Estimates) -> f64 {
+    match estimates.of(node).map(|estimate| estimate.rows).or_else(|| rows_of_scan(node)) {
+        Some(rows) => rows * row_bytes(node) as f64,
+        None => estimated_scan_bytes(node) as f64,
+    }
+}
+
+/// Pairs of rows that the node compares, if it is a join that explodes.
+pub(super) fn exploding_pairs(node: &Plan, estimates: &mut Estimates) -> Option<f64> {
+    let keys: &[(PhysicalExprRef, PhysicalExprRef)] = match node.downcast_ref::<HashJoinExec>() {
+        Some(join) => join.on(),
+        None if node.is::<NestedLoopJoinExec>() || node.is::<CrossJoinExec>() => &[],
+        None => return None,
+    };
+    // Estimates read sketches, which the query of a few rows is spared.
+    if max_rows(node) < MIN_PAIRS {
+        return None;
+    }
+    let sides = node.children();
+    let (left, right) = (estimates.of(sides.first()?)?, estimates.of(sides.last()?)?);
+    let distinct = |side: &Estimate, key: &PhysicalExprRef| side.values(position(key)).distinct;
+    let left_keys = keys.iter().map(|(key, _)| distinct(&left, key)).product::<f64>().min(left.rows);
+    let right_keys = keys.iter().map(|(_, key)| distinct(&right, key)).product::<f64>().min(right.rows);
+    let pairs = left.rows * right.rows / left_keys.max(right_keys).max(1.0);
+    (pairs >= MIN_PAIRS && pairs >= (left.rows + right.rows) * MIN_PAIRS_PER_ROW).then_some(pairs)
+}
+
+/// The product of the rows of all scans.
+fn max_rows(node: &Plan) -> f64 {
+    if is_scan(node) {
+        return rows_of_scan(node).unwrap_or(1.0).max(1.0);
+    }
+    node.children().into_iter().map(max_rows).product()
+}
+
+fn stated_bytes(node: &Plan) -> Option<u64> {
+    let statistics = StatisticsContext::new().compute(node.as_ref(), &StatisticsArgs::new()).ok()?;
+    u64::try_from(*statistics.total_byte_size.get_value()?).ok()
+}
+
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "an estimate, and the cast saturates")]
+fn whole_number(estimate: f64) -> u64 {
+    estimate as u64
+}
