@@ -6,6 +6,7 @@
 
 mod attempt;
 mod brake;
+mod broadcasts;
 mod build_sides;
 mod clients;
 mod compute;

@@ -1,7 +1,7 @@
 //! The kind of step that sends the rows of a query to where they are used. Edge.
 //!
-//! The rows come through this process: the driver runs the query itself, with its own memory, so that an order in it holds. The
-//! target remembers the run and how far streams were read, and what happens there is in `lake_engine_connectors::export`.
+//! Workers run a large query, and its rows come through this process in their order. The target remembers the run and how far
+//! streams were read, and what happens there is in `lake_engine_connectors::export`.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -10,14 +10,15 @@ use arrow::datatypes::SchemaRef;
 use chrono::DateTime;
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr, ident};
-use datafusion::physical_plan::execute_stream;
+use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream, execute_stream};
 use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::{EngineError, Result, places};
 use lake_engine_connectors::export::{self, Advance, Known, Sent};
 use lake_engine_connectors::source::stream::{self, Reader};
-use lake_engine_session::planning::{self, physical_plan};
+use lake_engine_session::planning::{self, estimated_join_pairs, estimated_scan_bytes, physical_plan};
 use lake_engine_session::runner::local::LocalRunner;
-use lake_engine_session::session::local_config;
+use lake_engine_session::runner::{Query, fresh_query_id};
+use lake_engine_session::session::{is_for_cluster, local_config};
 use lake_engine_stores::Stores;
 use lake_job::{Export, ExportTarget, OnChange, Pipeline, Table, change};
 use lake_proto::v1::StepRecord;
@@ -31,6 +32,8 @@ use super::{freshness, query, record};
 
 /// Cores of the driver that read at once. One stream takes what they give.
 const CORES: usize = 4;
+/// A query that reads no more runs in the driver: on the cluster it would be one task.
+const MAX_DRIVER_BYTES: u64 = 32 << 20;
 /// What a step's record says where no table has got a version.
 const NO_VERSION: i64 = -1;
 /// Attempts of an export whose new rows other runs send first.
@@ -79,7 +82,10 @@ async fn attempt(run: &Run, index: usize, export: &Export) -> Result<StepRecord>
     let plan = Box::pin(physical_plan(&session, frame.logical_plan())).await;
     let plan = plan.map_err(|error| places::in_query(table, error))?;
     run.report(index, StepEvent::Planned { inputs: &inputs, plan: &plan });
-    let rows = execute_stream(plan, session.task_ctx())?;
+    let rows = match Box::pin(rows_from_workers(run, index, table, &frame, &plan)).await? {
+        Some(rows) => rows,
+        None => execute_stream(Arc::clone(&plan), session.task_ctx())?,
+    };
     let permission = Box::pin(permit(run, index, export, inputs.digest()));
     let advance = known.map(|known| Advance::of(export, &known, inputs.table_positions()));
     let sent = export::send(&run.stores, export, &sending, advance.as_ref(), rows, permission).await?;
@@ -97,6 +103,33 @@ async fn attempt(run: &Run, index: usize, export: &Export) -> Result<StepRecord>
         }
     }
     Ok(recorded(table, &sent, started))
+}
+
+/// `None` when the query is to run in the driver, as `here`.
+async fn rows_from_workers(
+    run: &Run,
+    index: usize,
+    table: &Table,
+    frame: &DataFrame,
+    here: &Arc<dyn ExecutionPlan>,
+) -> Result<Option<SendableRecordBatchStream>> {
+    let (config, estimated_scan_bytes) = (run.runner.session_config(), estimated_scan_bytes(here));
+    if !is_for_cluster(&config) || (estimated_scan_bytes <= MAX_DRIVER_BYTES && estimated_join_pairs(here) == 0) {
+        return Ok(None);
+    }
+    let session = run.planning(&Planned::new()).session(config)?;
+    let plan = Box::pin(physical_plan(&session, frame.logical_plan())).await;
+    let plan = plan.map_err(|error| places::in_query(table, error))?;
+    let (id, label, config) = (fresh_query_id()?, table.name.to_string(), session.copied_config());
+    match run.runner.stream(Query { id, label, plan, config, estimated_scan_bytes }).await {
+        // A driver on the submitter's host may reach sources that workers do not, or not reach the workers' results.
+        Err(error) if matches!(error.class(), ErrorClass::NotFound | ErrorClass::Denied | ErrorClass::Unavailable) => {
+            let text = format!("the query runs in the driver, because it has failed on the workers: {error}");
+            run.report(index, StepEvent::Noted { text: &text, is_warning: true });
+            Ok(None)
+        }
+        rows => rows.map(Some),
+    }
 }
 
 /// Registers what the export reads: of streams, what has come after the positions that its target knows.

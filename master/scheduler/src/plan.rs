@@ -102,7 +102,8 @@ impl Planner {
             switches = Switches { adapted_stages: false, fused_stages: false, divided_joins: true, ..switches };
         }
         let config = context.session_config().clone().with_option_extension(switches);
-        if choice == Choice::Cut && (switches.divided_joins || divides_joins(scan_bytes, cores_cap, cluster, settings)) {
+        if choice == Choice::Cut && (switches.divided_joins || divides_joins(scan_bytes, cores_cap, cluster, settings))
+        {
             plan = divided(plan, config.target_partitions()).map_err(|error| within(error.into()))?;
         }
         if choice == Choice::Cut && switches.fused_stages && is_uncuttable(&plan) {
@@ -115,9 +116,7 @@ impl Planner {
         }
         let (stages, cores) = match choice {
             Choice::Whole { cores } => (vec![whole(plan)], cores),
-            Choice::Cut => {
-                (cut(id, plan, &config, request, settings, self.codec.as_ref()).map_err(within)?, 1)
-            }
+            Choice::Cut => (cut(id, plan, &config, request, settings, self.codec.as_ref()).map_err(within)?, 1),
         };
         let definitions = stages.iter().map(|stage| StageDefinition {
             id: stage.id,

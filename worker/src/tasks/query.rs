@@ -17,6 +17,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::broadcasts::Broadcasts;
 use super::held::Outputs;
 
 /// What all tasks of all queries share.
@@ -38,6 +39,7 @@ pub(super) struct Query {
     pub(super) token: CancellationToken,
     /// Its attempts, until each has really ended.
     pub(super) attempts: TaskTracker,
+    pub(super) broadcasts: Broadcasts,
     seen: Mutex<BTreeSet<u64>>,
     /// What its attempts have left here.
     outputs: Mutex<Outputs>,
@@ -59,6 +61,7 @@ impl Query {
             app_id: message.app_id.clone(),
             token: CancellationToken::new(),
             attempts: TaskTracker::new(),
+            broadcasts: Broadcasts::default(),
             seen: Mutex::default(),
             outputs: Mutex::default(),
             session,

@@ -19,7 +19,10 @@ enum State {
     /// Also after a task has failed or was cancelled while it fetched the side. The next one tries for itself.
     #[default]
     Missing,
-    Built { table: Box<HashJoinExec>, _memory: MemoryReservation },
+    Built {
+        table: Box<HashJoinExec>,
+        _memory: MemoryReservation,
+    },
     /// Each task reads the side, and spills it.
     TooLarge,
 }

@@ -36,7 +36,11 @@ pub(super) type Batches = BoxStream<'static, Result<RecordBatch>>;
 /// The left side, after as much of it was read as fits.
 pub(super) enum BuildSide {
     /// All joins that are made from `table` with another right side share one hash table. `copy` is needed until that is built.
-    InMemory { table: Box<HashJoinExec>, memory: MemoryReservation, copy: MemoryReservation },
+    InMemory {
+        table: Box<HashJoinExec>,
+        memory: MemoryReservation,
+        copy: MemoryReservation,
+    },
     TooLarge(SendableRecordBatchStream),
 }
 
@@ -74,9 +78,15 @@ impl Joining {
         Box::pin(RecordBatchStreamAdapter::new(columns, stream::once(Box::pin(self.open(left, right))).try_flatten()))
     }
 
-    pub(super) async fn open(self, left: SendableRecordBatchStream, right: SendableRecordBatchStream) -> Result<Batches> {
+    pub(super) async fn open(
+        self,
+        left: SendableRecordBatchStream,
+        right: SendableRecordBatchStream,
+    ) -> Result<Batches> {
         match self.collect(left).await? {
-            BuildSide::InMemory { table, memory, copy } => Ok(holding(self.probe(&table, behind(copy, right))?, memory)),
+            BuildSide::InMemory { table, memory, copy } => {
+                Ok(holding(self.probe(&table, behind(copy, right))?, memory))
+            }
             BuildSide::TooLarge(left) => self.divided(left, right).await,
         }
     }
@@ -187,7 +197,11 @@ impl Joining {
         Arc::downcast(filter).ok()
     }
 
-    pub(super) async fn divided(self, left: SendableRecordBatchStream, right: SendableRecordBatchStream) -> Result<Batches> {
+    pub(super) async fn divided(
+        self,
+        left: SendableRecordBatchStream,
+        right: SendableRecordBatchStream,
+    ) -> Result<Batches> {
         let (left_keys, right_keys) = self.join.on().iter().cloned().unzip();
         let left = self.write(left, left_keys).await?;
         let right = self.write(right, right_keys).await?;

@@ -30,7 +30,11 @@ impl Side {
         Self::with_columns(origin, rows, origin.properties().equivalence_properties().clone())
     }
 
-    fn with_columns(origin: &Arc<dyn ExecutionPlan>, rows: SendableRecordBatchStream, columns: EquivalenceProperties) -> Arc<dyn ExecutionPlan> {
+    fn with_columns(
+        origin: &Arc<dyn ExecutionPlan>,
+        rows: SendableRecordBatchStream,
+        columns: EquivalenceProperties,
+    ) -> Arc<dyn ExecutionPlan> {
         let one = Partitioning::UnknownPartitioning(1);
         let properties = Arc::new(PlanProperties::new(columns, one, EmissionType::Incremental, Boundedness::Bounded));
         Arc::new(Self { origin: Arc::clone(origin), rows: Mutex::new(Some(rows)), properties })

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::internal_err;
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -20,7 +21,6 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, InputDistributionRequirements,
     PlanProperties, replace_children_if_necessary,
 };
-use datafusion::common::tree_node::TreeNodeRecursion;
 use lake_engine_base::wire_node::{only_input, properties};
 
 use super::Plan;
@@ -63,7 +63,10 @@ fn choose(node: Plan, estimates: &mut Estimates, config: &ConfigOptions) -> Resu
     if join.is_some_and(|join| *join.partition_mode() != PartitionMode::CollectLeft || !is_changeable(join)) {
         return Ok(Transformed::no(node));
     }
-    if probe.output_ordering().is_none() && exploding_pairs(&node, estimates).is_some() && !flat_columns(probe).is_empty() {
+    if probe.output_ordering().is_none()
+        && exploding_pairs(&node, estimates).is_some()
+        && !flat_columns(probe).is_empty()
+    {
         let sides = vec![Arc::clone(build), SpreadExec::over(Arc::clone(probe))];
         return replace_children_if_necessary(node, sides).map(Transformed::yes);
     }

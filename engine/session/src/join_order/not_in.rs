@@ -6,9 +6,9 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{Field, Schema};
+use datafusion::common::JoinType;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
-use datafusion::common::JoinType;
 use datafusion::error::Result;
 use datafusion::functions_aggregate::count::count_udaf;
 use datafusion::logical_expr::Operator;
@@ -61,21 +61,21 @@ impl PhysicalOptimizerRule for NotIn {
 }
 
 fn rewrite(join: &HashJoinExec, config: &ConfigOptions) -> Result<Option<Plan>> {
-        let (rows, keys) = (join.left(), join.right());
-        let is_small = estimated_scan_bytes(rows).saturating_add(estimated_scan_bytes(keys)) < MIN_BYTES;
-        let [(value, key)] = join.on() else { return Ok(None) };
-        let (Some(value), Some(key)) = (value.downcast_ref::<Column>(), key.downcast_ref::<Column>()) else {
-            return Ok(None);
-        };
-        if (is_small && !Switches::of(config).plain_not_in) || join.filter().is_some() || join.projection.is_some() {
-            return Ok(None);
-        }
-        // Only with its exchanges does a plan show where rows come in any order.
-        if is_repeatable(&EnsureRequirements::new().optimize(Arc::clone(keys), config)?) {
-            return check_nulls(anti_join(join, config)?, value, count_keys(keys, key)?).map(Some);
-        }
-        let are_few = Estimates::default().of(keys).is_some_and(|keys| keys.whole <= MAX_COMPARED_KEYS);
-        are_few.then(|| compare_all(join, value, key)).transpose()
+    let (rows, keys) = (join.left(), join.right());
+    let is_small = estimated_scan_bytes(rows).saturating_add(estimated_scan_bytes(keys)) < MIN_BYTES;
+    let [(value, key)] = join.on() else { return Ok(None) };
+    let (Some(value), Some(key)) = (value.downcast_ref::<Column>(), key.downcast_ref::<Column>()) else {
+        return Ok(None);
+    };
+    if (is_small && !Switches::of(config).plain_not_in) || join.filter().is_some() || join.projection.is_some() {
+        return Ok(None);
+    }
+    // Only with its exchanges does a plan show where rows come in any order.
+    if is_repeatable(&EnsureRequirements::new().optimize(Arc::clone(keys), config)?) {
+        return check_nulls(anti_join(join, config)?, value, count_keys(keys, key)?).map(Some);
+    }
+    let are_few = Estimates::default().of(keys).is_some_and(|keys| keys.whole <= MAX_COMPARED_KEYS);
+    are_few.then(|| compare_all(join, value, key)).transpose()
 }
 
 /// The rows without a match, with the smaller side in memory.

@@ -30,7 +30,8 @@ pub(super) fn as_hash_join(node: &Plan) -> Result<Option<Plan>> {
     }
     // A condition can tell 0.0 from -0.0, which are one key.
     let schema = left.schema();
-    let is_exact = keys.iter().map(|key| schema.field(*key).data_type()).all(|key| !key.is_floating() && !key.is_nested());
+    let is_exact =
+        keys.iter().map(|key| schema.field(*key).data_type()).all(|key| !key.is_floating() && !key.is_nested());
     if keys.is_empty() || !is_exact || calls_volatile(node) || !is_repeatable(left) {
         return Ok(None);
     }
@@ -40,7 +41,10 @@ pub(super) fn as_hash_join(node: &Plan) -> Result<Option<Plan>> {
     let all = || (0..node.schema().fields().len()).collect();
     let mut projection: Vec<usize> = join.projection().as_deref().map_or_else(all, <[usize]>::to_vec);
     if kind == JoinType::Left {
-        projection.iter_mut().filter(|column| **column >= schema.fields().len()).for_each(|column| *column += keys.len());
+        projection
+            .iter_mut()
+            .filter(|column| **column >= schema.fields().len())
+            .for_each(|column| *column += keys.len());
     } else {
         matches = distinct(AggregateMode::Partial, &matches, &(0..keys.len()).collect::<Vec<usize>>())?;
     }

@@ -14,8 +14,11 @@ use super::bins::{OWN_TAGS, in_order, is_worn};
 const BY: &str = "lake.clusterBy";
 /// What the files have in common that were clustered together.
 const RUN: &str = "lake.clusterRun";
-/// Full files in one run: what one task sorts. More of them would be narrower, and take longer.
+/// Full files in one run: what is sorted together. More of them would be narrower, and take longer.
 const FULL_FILES: u64 = 32;
+/// Tasks that share a run each write at least this part of a full file, and at least so many bytes.
+const PARTS_OF_A_FILE: u64 = 4;
+const MIN_RANGE_BYTES: u64 = 1 << 20;
 
 /// What the files of a table are clustered by.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,6 +61,14 @@ pub(super) fn is_free(file: &LiveFile) -> bool {
 /// How much is sorted at once, for files of this size.
 pub(super) fn run_bytes(target_bytes: u64) -> u64 {
     target_bytes.saturating_mul(FULL_FILES)
+}
+
+/// Among how many tasks a run of `bytes` is divided by ranges, when runs of `all_bytes` are to be sorted. That takes a shuffle and a
+/// query of its own, so it must at least halve the time.
+pub(super) fn range_count(bytes: u64, all_bytes: u64, target_bytes: u64, cores: usize) -> usize {
+    let ranges = (bytes / (target_bytes / PARTS_OF_A_FILE).max(MIN_RANGE_BYTES)).min(cores as u64);
+    let is_faster = bytes.saturating_mul(ranges) / 2 >= all_bytes.max(1);
+    if is_faster { usize::try_from(ranges).unwrap_or(cores) } else { 1 }
 }
 
 /// Groups of files of one partition with `most_bytes` each, if no file has more. Those that are clustered by these columns and
@@ -160,6 +171,13 @@ mod tests {
         // The order of the columns does not matter, but which ones they are does.
         assert!(found(&[], &by("b a")).is_empty());
         assert_eq!(found(&[], &by("a c")), ["1 2 3 4"]);
+    }
+
+    #[test]
+    fn a_run_is_divided_when_cores_would_be_idle_and_its_files_stay_large() {
+        for (run, all, cores, expected) in [(200, 200, 4, 4), (200, 200, 64, 6), (200, 800, 4, 1), (50, 50, 4, 1)] {
+            assert_eq!(range_count(run << 20, all << 20, 128 << 20, cores), expected, "{run} {all} {cores}");
+        }
     }
 
     #[test]

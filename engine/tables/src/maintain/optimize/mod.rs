@@ -48,7 +48,7 @@ use tokio::sync::watch;
 
 pub use self::answer::{FileSizes, Optimized};
 use self::bins::{bins, in_partitions, is_wanted, without_heavy};
-use self::clusters::{ClusterBy, clusters, is_free, run_bytes, size};
+use self::clusters::{ClusterBy, clusters, is_free, range_count, run_bytes, size};
 pub use self::on_cluster::{Cluster, optimize_on};
 pub use self::unasked::{AUTO_COMPACT, merge_unasked, wants_merge};
 use super::{TRANSACTION, Warehouse, next_number};
@@ -286,7 +286,7 @@ fn parameters(wanted: &Wanted, by: Option<&ClusterBy>) -> Vec<(&'static str, Str
     parameters
 }
 
-/// What one task sorts.
+/// What is sorted together.
 fn sorted_bytes(wanted: &Wanted) -> u64 {
     run_bytes(wanted.target_bytes).min(wanted.most_bytes)
 }
@@ -349,7 +349,8 @@ fn count(bins: &[Vec<LiveFile>]) -> u64 {
     bins.iter().map(|bin| bin.len() as u64).sum()
 }
 
-/// Writes the rows of each bin into files of its own, as many bins at once as there are cores.
+/// Writes the rows of each bin into files of its own, as many bins at once as there are cores. On a cluster, several tasks
+/// share a large bin that is sorted.
 pub(super) async fn write(
     table: &Snapshot,
     group: &[Vec<LiveFile>],
@@ -360,8 +361,18 @@ pub(super) async fn write(
     let names = by.map(|by| by.names.as_slice()).unwrap_or_default();
     let spec = WriteSpec::new(table, target_bytes)?.clustered_by(names)?;
     let mut answers = Vec::new();
-    for bins in group.chunks(place.runner.cores().max(1)) {
-        let plan = Box::pin(plan(table, bins, by, place.session)).await?;
+    let (cores, all_bytes) = (place.runner.cores().max(1), group.iter().map(|bin| size(bin)).sum::<u64>());
+    let has_ranges = by.is_some() && session::is_for_cluster(&place.session.copied_config());
+    let (mut queries, mut undivided) = (Vec::new(), Vec::new());
+    for bin in group {
+        match range_count(size(bin), all_bytes, target_bytes, cores) {
+            ranges @ 2.. if has_ranges => queries.push((std::slice::from_ref(bin), ranges)),
+            _ => undivided.push(bin.clone()),
+        }
+    }
+    queries.extend(undivided.chunks(cores).map(|bins| (bins, 1)));
+    for (bins, ranges) in queries {
+        let plan = Box::pin(plan(table, bins, by, ranges, place.session)).await?;
         let estimated_scan_bytes = estimated_scan_bytes(&plan);
         let plan = plan_write(plan, spec.clone())?;
         let (label, config) = (place.label.clone(), place.session.copied_config());
@@ -388,20 +399,22 @@ pub(super) async fn write(
     Ok(written)
 }
 
-/// A plan that gives the rows of each bin as a partition of its own.
+/// A plan that gives the rows of each bin as a partition of its own. With several `ranges` there is one bin.
 async fn plan(
     table: &Snapshot,
     bins: &[Vec<LiveFile>],
     by: Option<&ClusterBy>,
+    ranges: usize,
     session: &SessionContext,
 ) -> Result<Arc<dyn ExecutionPlan>> {
     let mut state = session.state();
-    state.config_mut().options_mut().execution.target_partitions = 1;
+    state.config_mut().options_mut().execution.target_partitions = ranges;
     if let Some(by) = by {
         let state = Arc::new(state);
         let scan = |files| sorted::scan(table.clone(), files, by.positions.clone(), state.clone());
         let scans = stream::iter(bins.to_vec()).map(scan).buffered(SAMPLES_AT_ONCE);
-        return Ok(UnionExec::try_new(scans.try_collect().await?)?);
+        let rows = UnionExec::try_new(scans.try_collect().await?)?;
+        return if ranges > 1 { sorted::merge(rows) } else { Ok(rows) };
     }
     let mut scans = Vec::with_capacity(bins.len());
     for files in bins {

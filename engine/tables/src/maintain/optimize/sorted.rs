@@ -4,8 +4,11 @@ use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
 use datafusion::execution::session_state::SessionState;
-use datafusion::physical_expr::{LexOrdering, PhysicalSortExpr};
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::{LexOrdering, PhysicalExprRef, PhysicalSortExpr};
+use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use futures::TryStreamExt;
 use lake_engine_base::curve::{Sample, places};
@@ -39,6 +42,25 @@ pub(super) async fn scan(
     // A task of a cluster has the partitions of other files without their rows. A sort that makes one of them, where there is
     // none, would take the place of its own.
     Ok(Arc::new(SortExec::new(order, rows).with_preserve_partitioning(true)))
+}
+
+/// The rows of a [`scan`] with several partitions in one order. A master gives each task a range of it.
+///
+/// # Errors
+/// Never in practice: the columns are those of the scan.
+pub(super) fn merge(scan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    const PLACE: &str = "__lake_place";
+    let Some(sort) = scan.downcast_ref::<SortExec>() else { return Ok(scan) };
+    let mut columns: Vec<(PhysicalExprRef, String)> = Vec::new();
+    for (position, field) in scan.schema().fields().iter().enumerate() {
+        columns.push((Arc::new(Column::new(field.name(), position)), field.name().clone()));
+    }
+    // As a column, the place is not computed again behind the shuffle.
+    let with_place = columns.iter().cloned().chain([(Arc::clone(&sort.expr().first().expr), PLACE.to_owned())]);
+    let rows = Arc::new(ProjectionExec::try_new(with_place, Arc::clone(sort.input()))?);
+    let order = LexOrdering::from([PhysicalSortExpr::new_default(Arc::new(Column::new(PLACE, columns.len())))]);
+    let sorted = Arc::new(SortExec::new(order.clone(), rows).with_preserve_partitioning(true));
+    Ok(Arc::new(ProjectionExec::try_new(columns, Arc::new(SortPreservingMergeExec::new(order, sorted)))?))
 }
 
 async fn sample(table: &Snapshot, files: &[LiveFile], positions: &[usize], state: &SessionState) -> Result<Sample> {
