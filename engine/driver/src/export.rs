@@ -67,6 +67,9 @@ async fn attempt(run: &Run, index: usize, export: &Export) -> Result<StepRecord>
     let session = planning.session(local_config(run.runner.cores().min(CORES)))?;
     let inputs = Box::pin(pinned(planning, table, &session, known.as_ref(), Needed::Rows)).await?;
     run.report(index, StepEvent::Pinned(&inputs));
+    for text in &inputs.warnings() {
+        run.report(index, StepEvent::Noted { text, is_warning: true });
+    }
     let here = LocalRunner::new(1, planning.runtime.clone());
     let looking = freshness::Looking { run, runner: &here, table, target: None, session: &session };
     for text in &Box::pin(looking.check(&inputs)).await?.warnings {

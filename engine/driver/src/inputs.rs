@@ -1,6 +1,7 @@
 //! What a step's SQL can name: its sources and tables, registered in the step's session. `streams` has those of which only
 //! what is new is read, `older` the older versions of tables, `refreshed` the query that changes were applied with. Edge.
 
+mod archive;
 mod changes;
 mod kept;
 mod older;
@@ -40,6 +41,7 @@ use lake_proto::v1::StepRead;
 use sha2::{Digest, Sha256};
 use url::Url;
 
+pub(super) use self::archive::declared_archive;
 pub(super) use self::changes::{followed_source, is_log_lost, slot_name};
 pub(super) use self::older::is_only_older;
 pub(super) use self::recopy::unlike_copy;
@@ -201,6 +203,15 @@ impl Pinned {
             notes.iter().map(|note| format!("source {}: {note}", read.name)).collect()
         };
         self.shown.iter().flat_map(notes).collect()
+    }
+
+    /// Why its sources may not have given all rows, each with its source's name.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let mut all = Vec::new();
+        for Shown { read, warnings, .. } in &self.shown {
+            all.extend(warnings.iter().map(|warning| format!("source {}: {warning}", read.name)));
+        }
+        all
     }
 
     /// What exactly is read of a source: the same text only for the same rows.

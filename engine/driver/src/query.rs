@@ -56,7 +56,7 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     }
     let looking = freshness::Looking { run, runner: &*run.runner, table, target: target.as_ref(), session: &session };
     let ages = Box::pin(looking.check(&inputs)).await?;
-    for text in &ages.warnings {
+    for text in inputs.warnings().iter().chain(&ages.warnings) {
         step.report(StepEvent::Noted { text, is_warning: true });
     }
     let mut made_from = Box::pin(MadeFrom::of(run, table, &inputs, &session)).await;
@@ -119,6 +119,11 @@ async fn finish(
     let run = step.run;
     if let (Some(copy), Some(counts)) = (&inputs.recopied, &rows.changes) {
         copy.check_applied(table, counts.late)?;
+        if let Target::Exists(before) = target
+            && let Some(text) = copy.deletion_warning(table, counts.deleted, before.version())
+        {
+            step.report(StepEvent::Noted { text: &text, is_warning: true });
+        }
     }
     step.report(StepEvent::Violating(&violating(step, inputs, target, &rows.written)));
     rows.states.extend(Box::pin(inputs.states(&run.stores, &step.location, run.identity.run_number)).await?);

@@ -2,14 +2,16 @@
 //!
 //! Settings hold for the transaction alone (`SET LOCAL`): behind a pooler the next client gets the same connection.
 
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use datafusion::common::runtime::SpawnedTask;
 use lake_engine_base::{EngineError, Result};
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio_postgres::{Client, Connection, CopyOutStream, Error, SimpleQueryMessage, SimpleQueryRow};
+use tokio_postgres::{Client, Connection, CopyOutStream, Error, SimpleQueryMessage, SimpleQueryRow, Statement};
 
 use super::connect::Server;
 use super::options::Role;
@@ -51,6 +53,7 @@ pub struct Session {
     client: Client,
     socket: SpawnedTask<()>,
     fault: Arc<OnceLock<EngineError>>,
+    statements: Mutex<BTreeMap<String, Statement>>,
     /// Major version of the server; 0 when it does not say.
     pub(super) server_version: u32,
     /// Where it is.
@@ -74,7 +77,7 @@ impl Session {
                 let _ = slot.set(errors::of_statement(&error, None));
             }
         });
-        Self { client, socket, fault, server_version, server }
+        Self { client, socket, fault, statements: Mutex::default(), server_version, server }
     }
 
     /// Whether the server is of the kind that a connection wants.
@@ -158,6 +161,20 @@ impl Session {
     /// The client, for queries whose errors go through [`Self::explain`].
     pub fn client(&self) -> &Client {
         &self.client
+    }
+
+    /// A query that each round repeats. Planning one over the catalogue takes longer than running it.
+    ///
+    /// # Errors
+    /// The statement's class.
+    pub(super) async fn prepared(&self, query: &str) -> Result<Statement> {
+        let known = self.statements.lock().get(query).cloned();
+        if let Some(statement) = known {
+            return Ok(statement);
+        }
+        let statement = self.client.prepare(query).await.map_err(|error| self.explain(&error, None))?;
+        self.statements.lock().insert(query.to_owned(), statement.clone());
+        Ok(statement)
     }
 
     /// Runs statements without an answer.

@@ -76,6 +76,8 @@ pub struct Shown {
     pub read: StepRead,
     /// What was found out about files, in words.
     pub notes: Vec<String>,
+    /// Why these may not be all the rows that the job means.
+    pub warnings: Vec<String>,
     /// The Delta table that it is, or has the new rows of. Its files are counted when it is planned.
     pub table: Option<Snapshot>,
     /// It is not the newest version of the table.

@@ -14,6 +14,7 @@ use lake_engine_stores::parse_url;
 use lake_engine_tables::write::Staged;
 use lake_job::{OnChange, Pipeline, PostgresSource, Read, Source, SourceInput, Start, Table, TableInput, WriteMode};
 
+use super::archive::archive;
 use super::streams::Opening;
 use super::usage::identity;
 use super::{Needed, Pinned};
@@ -98,30 +99,29 @@ impl Opening<'_> {
                 Err(error) => return Err(error),
             };
             if !Box::pin(logged.log.is_outdated()).await? {
-                let shown = logged.log.drift(followed.usage.are_applied);
-                logged.drift = shown.into_iter().chain(logged.drift.take()).max_by_key(|drift| drift.kind);
-                if !is_partial || self.must_copy() {
-                    let lacking = Box::pin(self.shortfall(&mut logged.log, &source.name, &logged.fingerprint)).await?;
-                    logged.drift = lacking.into_iter().chain(logged.drift.take()).max_by_key(|drift| drift.kind);
+                Box::pin(self.find_drift(&mut logged, &followed)).await?;
+                // Inserts replace no rows, so that a query over them lacks no deletes.
+                if logged.log.has_updates() || logged.log.has_deletes() {
+                    pinned.identities.insert(source.name.to_lowercase(), identity);
                 }
-                pinned.identities.insert(source.name.to_lowercase(), identity);
                 break (logged, staged, None);
             }
             tracing::info!(source = %source.name, "the table was altered: its changes are read again");
             Box::pin(logged.log.close()).await;
         };
         let Some(drift) = logged.drift.clone() else {
-            return Ok(Box::pin(self.go_on(logged, staged, &followed.slot, pinned)).await);
+            return Ok(Box::pin(self.go_on(logged, staged, &followed.slot, "", pinned)).await);
         };
         let hindrance = match logged.stored.is_partial && !self.must_copy() {
             true => Some("it was begun with --start-at, and is not meant to have the rows of its source".to_owned()),
             false => Box::pin(self.hindrance(&source.name, &logged.fingerprint)).await?,
         };
         let (start, is_readable) = (self.reader.streams.start, drift.kind != DriftKind::Unreadable);
-        // Changes that were only collected stay true when their rows go.
-        let is_harmless = drift.kind == DriftKind::Removed && !followed.usage.are_applied;
-        if hindrance.is_some() && (is_harmless || (is_readable && start == Start::Now)) {
-            return Ok(Box::pin(self.go_on(logged, staged, &followed.slot, pinned)).await);
+        // A table that is not meant to equal its source loses nothing by keeping rows.
+        let is_accepted = drift.kind <= DriftKind::Rewritten || (is_readable && start == Start::Now);
+        let archive = self.archive(&logged).filter(|_| drift.kind == DriftKind::Removed);
+        if let Some(why) = hindrance.as_deref().filter(|_| is_accepted).or(archive) {
+            return Ok(Box::pin(self.go_on(logged, staged, &followed.slot, why, pinned)).await);
         }
         drop((logged, staged));
         pinned.identities.remove(&source.name.to_lowercase());
@@ -135,8 +135,31 @@ impl Opening<'_> {
         }
     }
 
-    /// Gives the step what was `staged` of a log that was read to its end.
-    async fn go_on(&self, logged: Box<Logged>, staged: Option<Staged>, slot: &str, pinned: &mut Pinned) -> Opened {
+    /// Raises the drift to the worst that the changes show, once they are read.
+    async fn find_drift(&self, logged: &mut Logged, followed: &Followed<'_>) -> Result<()> {
+        let mut found = Vec::from_iter(Box::pin(logged.log.truncated_load()).await?);
+        // Only a copy that deletes rows could help.
+        if self.must_copy() || !(logged.stored.is_partial || self.archive(logged).is_some()) {
+            found.extend(Box::pin(self.shortfall(&mut logged.log, followed.name, &logged.fingerprint)).await?);
+        }
+        found.extend(logged.log.drift(followed.usage.are_applied));
+        logged.drift = found.into_iter().chain(logged.drift.take()).max_by_key(|drift| drift.kind);
+        Ok(())
+    }
+
+    fn archive(&self, logged: &Logged) -> Option<&'static str> {
+        archive(self.pipeline, self.table, &logged.stored, &logged.fingerprint)
+    }
+
+    /// Gives the step what was `staged` of a log that was read to its end. `why` its drift, if any, is not healed.
+    async fn go_on(
+        &self,
+        logged: Box<Logged>,
+        staged: Option<Staged>,
+        slot: &str,
+        why: &str,
+        pinned: &mut Pinned,
+    ) -> Opened {
         let Logged { schema, log, stored, fingerprint, drift, warning } = *logged;
         let lacking = log.notes();
         let end = match self.logs {
@@ -157,9 +180,12 @@ impl Opening<'_> {
             None => no_rows(schema),
         };
         pinned.staged.extend(staged);
-        let passed =
-            drift.map(|drift| format!("{}, and table {} gets no changes for that", drift.cause, self.table.name));
-        let shown = Shown { notes: warning.into_iter().chain(passed).chain(lacking).collect(), ..Shown::default() };
+        let passed = drift.map(|drift| {
+            format!("{}, and table {} gets no changes for that, because {why}", drift.cause, self.table.name)
+        });
+        let mut shown = Shown { notes: warning.into_iter().chain(lacking).collect(), ..Shown::default() };
+        let messages = if self.table.streams.archive == Some(true) { &mut shown.notes } else { &mut shown.warnings };
+        messages.extend(passed);
         Opened { shown, ..opened(rows, position) }
     }
 

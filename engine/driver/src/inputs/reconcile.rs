@@ -18,6 +18,7 @@ use lake_engine_delta::{DeltaTableProvider, Snapshot};
 use lake_engine_postgres::wal::{Clock, Fingerprint};
 use lake_job::{AUDIT, Table, WriteMode, change};
 use lake_proto::ErrorClass;
+use lake_proto::quantity::counted;
 
 /// From 1970-01-01 to 2000-01-01.
 const EPOCH_MICROS: i64 = 946_684_800_000_000;
@@ -33,6 +34,8 @@ pub(crate) struct Recopied {
     has_old_rows: bool,
     /// Rows without a `_sequence` stay. No change has made them, so the source never had them.
     pub(super) keeps_foreign_rows: bool,
+    /// All rows stay that the copy lacks.
+    pub(super) is_archive: bool,
 }
 
 impl Recopied {
@@ -44,6 +47,7 @@ impl Recopied {
             keys,
             has_old_rows: fingerprint.has_old_rows(),
             keeps_foreign_rows: true,
+            is_archive: false,
         }
     }
 
@@ -68,9 +72,31 @@ impl Recopied {
         Err(EngineError::new(ErrorClass::DataQuality, "source-drift", message))
     }
 
+    /// For a merge that has deleted rows of the table's `version`. The other modes still have them.
+    pub(crate) fn deletion_warning(&self, table: &Table, deleted: u64, version: i64) -> Option<String> {
+        let is_unasked = table.streams.archive.is_none() && !self.is_archive;
+        (is_unasked && deleted > 0 && matches!(table.mode, WriteMode::Merge(_))).then(|| {
+            format!(
+                "the copy deletes {} that the source no longer gives: to keep such rows, set archive = true and restore version \
+                 {version}; archive = false ends this warning",
+                counted(deleted, "row")
+            )
+        })
+    }
+
     pub(super) fn changed_at(&self) -> Expr {
-        let micros = self.clock.changed_us.saturating_add(EPOCH_MICROS);
-        lit(ScalarValue::TimestampMicrosecond(Some(micros), Some("UTC".into())))
+        timestamp(self.clock.changed_us)
+    }
+
+    /// The `logged` changes without those of migrations, which are known by their `_changed_at`. No reader of the source may have
+    /// seen the rows that these wrote, and the copy has their outcome.
+    ///
+    /// # Errors
+    /// Those of planning.
+    pub(super) fn without_migrations(&self, logged: DataFrame, migrations: &[i64]) -> Result<DataFrame> {
+        let is_other = ident(change::CHANGED_AT).in_list(migrations.iter().copied().map(timestamp).collect(), true);
+        let is_needed = lit(self.is_archive).and(ident(change::OP).eq(lit("delete")));
+        Ok(logged.filter(is_other.or(is_needed))?)
     }
 
     /// What the step writes into `target` in the place of `rows`.
@@ -84,6 +110,9 @@ impl Recopied {
         target: &Snapshot,
         session: &SessionContext,
     ) -> Result<DataFrame> {
+        if self.is_archive && table.mode.keyed().is_some() {
+            return Ok(rows);
+        }
         let fields: Vec<Field> = rows.schema().fields().iter().map(|field| field.as_ref().clone()).collect();
         let keys = self.keys.iter().map(|key| spelled(&fields, key)).collect::<Result<Vec<_>>>()?;
         let (op, sequence) = (spelled(&fields, change::OP)?, spelled(&fields, change::SEQUENCE)?);
@@ -104,6 +133,7 @@ impl Recopied {
         let is_unmatched = ident(other(&layout.sequence)).is_null();
         let differs = is_unmatched.clone().or(layout.differs(table, target));
         let is_gone = if self.has_old_rows { differs.clone() } else { is_unmatched.clone() };
+        let is_gone = if self.is_archive { is_gone.and(!is_unmatched.clone()) } else { is_gone };
         let gone = layout.join(known.clone(), copy.clone(), JoinType::Left)?.filter(is_gone)?;
         let op = when(is_unmatched, lit("insert")).otherwise(lit("update"))?;
         let new = layout.join(copy, known, JoinType::Left)?.filter(differs)?;
@@ -198,6 +228,11 @@ impl Layout {
         }
         differences.pop().unwrap_or_else(|| lit(false))
     }
+}
+
+/// Of microseconds since 2000.
+fn timestamp(changed_us: i64) -> Expr {
+    lit(ScalarValue::TimestampMicrosecond(Some(changed_us.saturating_add(EPOCH_MICROS)), Some("UTC".into())))
 }
 
 fn other(name: &str) -> String {

@@ -12,16 +12,29 @@ use lake_engine_postgres::wal::{self, Clock, Copied, Drift, DriftKind, Fingerpri
 use lake_engine_tables::write::Staged;
 use lake_job::{OnChange, Pipeline, PostgresSource, Source, Table, TableInput, WriteMode, change, tokens};
 use lake_proto::ErrorClass;
+use lake_proto::quantity::counted;
 
 use super::Pinned;
+use super::archive::archive;
 use super::reconcile::Recopied;
 use super::streams::Opening;
 use super::usage::identity;
 use crate::retract::applies_deletes;
 use crate::run::transaction;
 
+/// What the log has between a table's position and its copy.
+#[derive(Default)]
+struct UnreadChanges {
+    staged: Option<Staged>,
+    /// The values that the last one got.
+    last: Clock,
+    /// As [`wal::Log::migrations`].
+    migrations: Vec<i64>,
+    notes: Vec<String>,
+}
+
 impl Opening<'_> {
-    /// All rows at a new position. A history and a table of changes first get what the log has up to there, if that can be read.
+    /// All rows at a new position. Histories, archives and tables of changes first get what the log has up to there, if it can be read.
     ///
     /// # Errors
     /// `data-quality` (code `source-drift`) when a copy cannot make the step's table right; as copying.
@@ -39,17 +52,21 @@ impl Opening<'_> {
             return Err(self.drifted(drift, &hindrance));
         }
         let mut note = format!("{}: the table is copied again", drift.cause);
-        let mut notes = Vec::new();
-        let keeps_changes = !matches!(self.table.mode, WriteMode::Merge(_));
+        let archive = archive(self.pipeline, self.table, &stored, &copied.fingerprint).filter(|_| !self.must_copy());
+        let keeps_changes = archive.is_some() || !matches!(self.table.mode, WriteMode::Merge(_));
         let logged = match stored.position.filter(|_| keeps_changes && drift.kind != DriftKind::Unreadable) {
-            Some(position) => Box::pin(self.logged_before(&followed, position, &copied, &mut notes)).await?,
+            Some(position) => Box::pin(self.logged_before(&followed, position, &copied)).await?,
             None => None,
         };
         if keeps_changes && logged.is_none() {
             note.push_str(", and of the changes since the last run only their outcome is kept");
         }
         tracing::warn!(source = %source.name, table = %self.table.name, "{note}");
-        let (staged, last) = logged.unwrap_or((None, stored.clock));
+        let also = if logged.is_none() { ", also those that were deleted since the last run" } else { "" };
+        let warning = archive
+            .map(|why| format!("table {} keeps the rows that the copy lacks{also}, because {why}", self.table.name));
+        let UnreadChanges { staged, last, migrations, mut notes } =
+            logged.unwrap_or_else(|| UnreadChanges { last: stored.clock, ..UnreadChanges::default() });
         // The number before that of the copy is for the rows that are deleted.
         let clock = Clock {
             sequence: copied.clock.sequence.max(last.sequence.saturating_add(2)),
@@ -57,18 +74,26 @@ impl Opening<'_> {
         };
         let mut recopied = Recopied::new(self.table, &copied.fingerprint, clock, &drift.cause);
         recopied.keeps_foreign_rows = !self.must_copy();
+        recopied.is_archive = archive.is_some();
         let rows = self.session.read_table(copied.rows)?.with_column(change::SEQUENCE, lit(clock.sequence))?;
         let mut rows = rows.with_column(change::CHANGED_AT, recopied.changed_at())?;
         if let Some(staged) = &staged {
             pinned.identities.insert(source.name.to_lowercase(), identity(&copied.fingerprint));
-            rows = rows.union(self.session.read_table(Arc::new(staged.provider()))?)?;
+            let mut changes = self.session.read_table(Arc::new(staged.provider()))?;
+            if matches!(self.table.mode, WriteMode::Scd2(_)) && !migrations.is_empty() {
+                changes = recopied.without_migrations(changes, &migrations)?;
+                let count = counted(migrations.len(), "transaction");
+                notes.push(format!("of {count} that may also have altered the table, only the outcome is kept"));
+            }
+            rows = rows.union(changes)?;
         }
         stored.is_partial = false;
+        stored.is_inherited &= archive.is_some();
         pinned.cursors.push(stored.begun_at(copied.position, clock, copied.fingerprint));
         pinned.staged.extend(staged);
         pinned.recopied = Some(recopied);
         notes.insert(0, note);
-        let shown = Shown { notes, ..Shown::default() };
+        let shown = Shown { notes, warnings: Vec::from_iter(warning), ..Shown::default() };
         Ok(Opened { provider: rows.into_view(), position: copied.pinned, shown })
     }
 
@@ -104,14 +129,13 @@ impl Opening<'_> {
         EngineError::new(ErrorClass::DataQuality, "source-drift", message)
     }
 
-    /// The changes from `position` to the copy, and the values that the last one got; `None` when they cannot be applied.
+    /// The changes from `position` to the copy; `None` when they cannot be applied.
     async fn logged_before(
         &self,
         followed: &Followed<'_>,
         position: u64,
         copied: &Copied,
-        notes: &mut Vec<String>,
-    ) -> Result<Option<(Option<Staged>, Clock)>> {
+    ) -> Result<Option<UnreadChanges>> {
         let (following, stored) = followed.open().await?;
         let are_applied = followed.usage.are_applied;
         let mut log = Box::pin(following.log_until(position, copied.position, stored.clock, are_applied)).await?;
@@ -120,11 +144,11 @@ impl Opening<'_> {
             Err(error) if wal::NOT_APPLIED.contains(&error.code()) => return Ok(None),
             staged => staged?,
         };
-        notes.extend(log.notes());
+        let (notes, migrations) = (log.notes(), log.migrations().to_vec());
         // Later steps apply what this one only collects.
         let is_readable = log.drift(true).is_none_or(|drift| drift.kind != DriftKind::Unreadable);
         let end = Box::pin(log.close()).await;
-        Ok(is_readable.then_some((staged, end.clock)))
+        Ok(is_readable.then_some(UnreadChanges { staged, last: end.clock, migrations, notes }))
     }
 }
 

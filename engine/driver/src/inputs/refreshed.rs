@@ -41,8 +41,8 @@ pub(crate) async fn same_query(
     Ok(Some((id, number)))
 }
 
-/// For the other steps that read only what is new: the transaction that remembers a query which `target` does not know yet, and a
-/// warning when another one has made its rows.
+/// For the other steps that read only what is new: the transaction that remembers the query, and a warning when another one has
+/// made the rows of `target`. Each commit repeats it, so that it is found without reading older ones.
 ///
 /// # Errors
 /// The store's class.
@@ -65,12 +65,9 @@ pub(crate) async fn changed_query(
         Some(target) => target.txn_version(&id).await?,
         None => None,
     };
-    if known == Some(number) {
-        return Ok((None, None));
-    }
     let name = &table.name;
     let keeps_rows = table.streams.start != Start::Anew && table.mode != WriteMode::Overwrite;
-    let warning = (known.is_some() && keeps_rows).then(|| {
+    let warning = (known.is_some_and(|known| known != number) && keeps_rows).then(|| {
         format!("the query has changed, and rows that are in the table keep their values: --full-refresh --only {name} makes them anew")
     });
     Ok((Some((id, number)), warning))

@@ -38,11 +38,17 @@ pub(crate) fn with_retractions(
     let Some(keyed) = table.mode.keyed().filter(|_| !branches.is_empty()) else { return Ok(query) };
     let rewrite = Rewrite { keyed, session, schema: planning::columns(session, query.logical_plan())? };
     let mut rows = rewrite.select(query, |name| Some(ident(name)))?;
+    if let [(branch, identity, Strategy::ByKeys)] = branches
+        && let Some(filter) = only_filter(branch)
+    {
+        // Each change gives its row or a delete, so that none has to be dropped.
+        return Ok(rows.union(rewrite.by_keys(branch, identity, filter.clone().is_not_true())?)?);
+    }
     let mut deletes = Vec::new();
     for (branch, identity, strategy) in branches {
         match strategy {
             Strategy::Complete | Strategy::Unknown => {}
-            Strategy::ByKeys => deletes.push(rewrite.by_keys(branch, identity)?),
+            Strategy::ByKeys => deletes.push(rewrite.by_keys(branch, identity, lit(true))?),
             Strategy::Lookup(anchors) => {
                 // Its own deletes lack keys.
                 rows = rows.filter(rewrite.column(change::OP).eq(lit("delete")).is_not_true())?;
@@ -82,15 +88,16 @@ struct Rewrite<'a> {
 }
 
 impl Rewrite<'_> {
-    /// A delete for each change that replaces a row.
-    fn by_keys(&self, branch: &Branch, identity: &Identity) -> Result<DataFrame> {
+    /// A delete for each change that replaces a row and fulfils `condition`.
+    fn by_keys(&self, branch: &Branch, identity: &Identity, condition: Expr) -> Result<DataFrame> {
         let mut replaces = ident(change::OP).eq(lit("update")).and(lit(!identity.is_full));
         if branch.has_window {
             // A row that only loses against another one of its key does not take that key away.
             let own = branch.filters.iter().filter(|filter| !columns_of(filter).contains(OPAQUE));
             replaces = replaces.and(own.cloned().fold(lit(true), Expr::and).is_not_true());
         }
-        let changes = self.changes(branch, identity)?.filter(ident(change::OP).eq(lit("delete")).or(replaces))?;
+        let changes =
+            self.changes(branch, identity)?.filter(ident(change::OP).eq(lit("delete")).or(replaces).and(condition))?;
         self.select(changes, |name| match name.to_lowercase().as_str() {
             change::OP => Some(lit("delete")),
             _ => branch.output(name).filter(|_| self.is_needed(name)).cloned(),
@@ -172,6 +179,13 @@ impl Rewrite<'_> {
         let field = self.schema.fields().iter().find(|field| field.name().eq_ignore_ascii_case(name));
         ident(field.map_or(name, |field| field.name().as_str()))
     }
+}
+
+/// The condition that alone decides whether a change gives a row. Of several, one may fail for rows that another keeps from it.
+fn only_filter(branch: &Branch) -> Option<&Expr> {
+    let [filter] = branch.filters.as_slice() else { return None };
+    let is_alone = !(branch.is_joined || branch.has_window || branch.has_siblings);
+    (is_alone && !columns_of(filter).contains(OPAQUE)).then_some(filter)
 }
 
 /// A condition over `known` columns that follows from this one.

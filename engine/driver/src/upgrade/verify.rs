@@ -160,6 +160,9 @@ async fn beside_source(trial: &Run, real: Option<Run>, index: usize, table: &Tab
     if target.txn_version(&follower.position_id()).await?.is_none() {
         return Ok(not_compared("it was never filled from its source".to_owned()));
     }
+    if let Some(reason) = inputs::declared_archive(&trial.pipeline, table) {
+        return Ok(not_compared(reason.to_owned()));
+    }
     if let Some(reason) = Box::pin(inputs::unlike_copy(&trial.pipeline, table, target, source_name)).await? {
         return Ok(not_compared(reason));
     }

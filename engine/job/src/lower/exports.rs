@@ -99,7 +99,7 @@ fn written_streams(
         lowering.error(node.place_of("on_change"), Code::KeyCombination, "export.on_change", message);
     }
     let start = if lowering.options.full_refresh { Start::Anew } else { lowering.options.start_at };
-    Streams { reads: Vec::new(), on_change, start }
+    Streams { reads: Vec::new(), on_change, start, archive: None }
 }
 
 /// Why the target cannot get each new row once.

@@ -31,17 +31,21 @@ pub(super) fn written(
         let message = "'on_change' goes with stream(…), which reads the new rows of a table";
         lowering.refuse("on_change", node, "table", message);
     }
+    if !follows {
+        lowering.refuse("archive", node, "table", "'archive' goes with a source that has changes = true");
+    }
     let on_change = match written.on_change {
         // A table that only grows keeps them as rows.
         None if follows && mode.keyed().is_some() => OnChange::Apply,
         on_change => on_change.unwrap_or_default(),
     };
-    Streams { reads: Vec::new(), on_change, start: start(lowering) }
+    Streams { reads: Vec::new(), on_change, start: start(lowering), archive: written.archive }
 }
 
 /// The same for `refresh = "incremental"`: what the query reads becomes a stream, whose changes are applied.
 pub(super) fn refreshed(node: &Node, references: &mut [Reference], lowering: &mut Lowering<'_>) -> Streams {
     lowering.refuse("on_change", node, "table", "refresh = \"incremental\" applies all changes: leave 'on_change' out");
+    lowering.refuse("archive", node, "table", "refresh = \"incremental\" keeps no other rows: leave 'archive' out");
     // Changes of a second table would be missed, and the rows would not be those of a run over everything.
     let [reference] = references else {
         let message = format!(
@@ -53,7 +57,7 @@ pub(super) fn refreshed(node: &Node, references: &mut [Reference], lowering: &mu
         return Streams::default();
     };
     reference.is_stream = true;
-    Streams { reads: Vec::new(), on_change: OnChange::Apply, start: start(lowering) }
+    Streams { reads: Vec::new(), on_change: OnChange::Apply, start: start(lowering), archive: None }
 }
 
 fn start(lowering: &Lowering<'_>) -> Start {

@@ -32,6 +32,9 @@ pub struct Streams {
     /// Where the step begins to read.
     #[serde(default, skip_serializing_if = "is_default")]
     pub start: Start,
+    /// Whether rows stay that a new copy of a followed table lacks; `None` = the job does not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive: Option<bool>,
 }
 
 /// An input of which only what is new is read.

@@ -50,6 +50,8 @@ pub struct Table {
     /// What happens when a table that is read by `stream(…)` has changed or deleted rows.
     #[schemars(extend("default" = "fail"))]
     pub on_change: Option<OnChange>,
+    /// A new copy of a followed table deletes no rows, so that those of dropped partitions stay.
+    pub archive: Option<bool>,
     /// mode merge: `incremental` keeps the table equal to its query by the changes of the one table that this reads.
     pub refresh: Option<Refresh>,
     /// What happens when the query gives other columns than the table has.

@@ -1,7 +1,6 @@
 //! Reads what the system catalogue says about a followed table. Edge: `fingerprint` compares it.
 
 use lake_engine_base::{EngineError, Result};
-use tokio_postgres::types::Type;
 
 use super::fingerprint::{Additions, Catalog};
 use crate::describe::{FAMILY, get};
@@ -24,8 +23,8 @@ const FILLED: &str = "SELECT c.oid FROM pg_class c WHERE c.oid = ANY($1::oid[]) 
 /// # Errors
 /// The server's class.
 pub(super) async fn read(session: &Session, table: u32, publication: &str) -> Result<Option<Catalog>> {
-    let query = include_str!("catalog.sql");
-    let rows = session.client().query_typed(query, &[(&table, Type::OID), (&publication, Type::TEXT)]).await;
+    let query = session.prepared(include_str!("catalog.sql")).await?;
+    let rows = session.client().query(&query, &[&table, &publication]).await;
     let rows = rows.map_err(|error| session.explain(&error, None))?;
     let Some(row) = rows.first() else { return Ok(None) };
     let text: String = get(row, 0)?;
@@ -58,4 +57,15 @@ pub(super) async fn additions(session: &Session, before: &Catalog, now: &Catalog
     let rows = session.client().query(FILLED, &[&new]).await.map_err(|error| session.explain(&error, None))?;
     let filled = rows.iter().map(|row| get(row, 0)).collect::<Result<Vec<u32>>>()?;
     Ok(Additions { with_default, filled })
+}
+
+/// How many rows of transaction `xid` a partition of the table `from` has. It is read through its root, which has the grants.
+///
+/// # Errors
+/// The server's class.
+pub(super) async fn rows_written_by(session: &Session, from: &str, partition: u32, xid: u32) -> Result<u64> {
+    let bounds =
+        session.value(&format!("SELECT coalesce(pg_get_partition_constraintdef({partition}), 'true')")).await?;
+    let query = format!("SELECT count(*) FROM {from} WHERE ({bounds}) AND tableoid = {partition} AND xmin = '{xid}'");
+    Ok(session.value(&query).await?.parse().unwrap_or_default())
 }

@@ -158,7 +158,8 @@ impl Live<'_> {
                 _ => return Ok(None),
             }
         }
-        let row = self.session.client().query_one(IS_UNIQUE, &[&table.id, &names, &requirements.matches_null]).await;
+        let query = self.session.prepared(IS_UNIQUE).await?;
+        let row = self.session.client().query_one(&query, &[&table.id, &names, &requirements.matches_null]).await;
         let is_unique: bool = get(&row.map_err(|error| self.session.explain(&error, None))?, 0)?;
         Ok((!is_unique).then_some(positions))
     }

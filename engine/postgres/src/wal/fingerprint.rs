@@ -26,6 +26,17 @@ pub struct Fingerprint {
     pub(super) timeline: Timeline,
 }
 
+/// The document that a table keeps with its position. It is stored: new fields need a default.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Baseline {
+    pub fingerprint: Fingerprint,
+    /// `--start-at` has left rows of the source out, or has kept others.
+    pub is_partial: bool,
+    /// The table has rows from before its first fingerprint.
+    #[serde(default)]
+    pub is_inherited: bool,
+}
+
 /// Why the log alone does not keep a table equal to its source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Drift {
@@ -38,6 +49,8 @@ pub struct Drift {
 pub enum DriftKind {
     /// Rows are gone.
     Removed,
+    /// A partition has another file. Unless it was UNLOGGED for a while, its rows are gone or the same.
+    Rewritten,
     /// Rows have come or got other values.
     Changed,
     /// The changes in the log cannot be applied either.
@@ -85,7 +98,7 @@ pub(super) struct Member {
     name: String,
     /// Equal to `id` until it is emptied or rewritten; 0 = it has partitions in the place of rows.
     file: u32,
-    attached_by: u32,
+    pub(super) attached_by: u32,
 }
 
 /// A value of an enum in a column.
@@ -158,6 +171,10 @@ impl Fingerprint {
     pub fn key(&self) -> Vec<String> {
         let columns = self.catalog.identity.key.iter().filter_map(|number| self.catalog.column(*number));
         columns.map(|column| column.name.clone()).collect()
+    }
+
+    pub fn is_partitioned(&self) -> bool {
+        self.catalog.is_partitioned
     }
 
     /// Whether each update in the log comes with the row that it replaces.
@@ -255,16 +272,20 @@ fn storage(before: &Catalog, now: &Catalog, additions: &Additions) -> Option<Dri
     if !now.is_partitioned && now.publication.as_ref().is_some_and(|publication| publication.entry.is_some()) {
         return None;
     }
-    for new in &now.members {
-        let old = before.member(new.id);
-        let what = if additions.filled.contains(&new.id) || old.is_some_and(|old| old.attached_by != new.attached_by) {
-            "was attached as a partition"
-        } else if new.file != 0 && new.file != old.map_or(new.id, |old| old.file) {
-            "was truncated or rewritten"
-        } else {
-            continue;
-        };
-        return Some(Drift::changed(format!("table '{}' {what}", new.name)));
+    let is_attached = |new: &&Member| {
+        additions.filled.contains(&new.id)
+            || before.member(new.id).is_some_and(|old| old.attached_by != new.attached_by)
+    };
+    if let Some(new) = now.members.iter().find(is_attached) {
+        return Some(Drift::changed(format!("table '{}' was attached as a partition", new.name)));
+    }
+    let is_rewritten =
+        |new: &&Member| new.file != 0 && new.file != before.member(new.id).map_or(new.id, |old| old.file);
+    if let Some(new) = now.members.iter().find(is_rewritten) {
+        return Some(Drift {
+            cause: format!("table '{}' was truncated or rewritten", new.name),
+            kind: DriftKind::Rewritten,
+        });
     }
     let gone = before.members.iter().find(|old| now.member(old.id).is_none())?;
     Some(Drift { cause: format!("partition '{}' was dropped or detached", gone.name), kind: DriftKind::Removed })

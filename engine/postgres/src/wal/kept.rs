@@ -11,6 +11,7 @@ use lake_engine_base::Result;
 use parking_lot::Mutex;
 use pgwire_replication::{Lsn, ReplicationClient};
 
+use super::fingerprint::Baseline;
 use super::rows::Changes;
 use super::shared::Place;
 use super::tunnel::Tunnel;
@@ -24,6 +25,8 @@ pub struct Kept {
     shared: Mutex<BTreeMap<String, Place>>,
     /// The sessions that those steps have left.
     sessions: Mutex<BTreeMap<String, Vec<Session>>>,
+    /// The last document that each reader has read, with its number.
+    baselines: Mutex<BTreeMap<String, (i64, Arc<Baseline>)>>,
     /// How many rounds have begun.
     round: AtomicU64,
     is_for_one_run: bool,
@@ -65,6 +68,15 @@ impl Kept {
 
     pub(super) fn round(&self) -> u64 {
         self.round.load(Ordering::SeqCst)
+    }
+
+    /// The document with this number, if an earlier round has read it.
+    pub fn baseline(&self, reader: &str, number: i64) -> Option<Arc<Baseline>> {
+        self.baselines.lock().get(reader).filter(|(known, _)| *known == number).map(|(_, baseline)| baseline.clone())
+    }
+
+    pub fn put_baseline(&self, reader: &str, number: i64, baseline: Arc<Baseline>) {
+        self.baselines.lock().insert(reader.to_owned(), (number, baseline));
     }
 
     /// Closes all connections. Whether there were any.

@@ -29,7 +29,7 @@ impl Following<'_> {
             return Ok(());
         }
         let keys: Vec<String> = keys.iter().map(|key| key.to_lowercase()).collect();
-        let query = format!("{FAMILY}{FAULTS}");
+        let query = self.session.prepared(&format!("{FAMILY}{FAULTS}")).await?;
         let row = self.session.client().query_one(&query, &[&self.table.id, &keys]).await;
         let row = row.map_err(|error| self.session.explain(&error, None))?;
         let (left_out, is_deferrable): (Option<String>, bool) = (get(&row, 0)?, get(&row, 1)?);

@@ -12,7 +12,7 @@ use tokio_postgres::SimpleQueryMessage;
 
 use super::client::{Route, explain, is_taken, position};
 use super::completion::{Completion, Live, Requirements};
-use super::fingerprint::{Catalog, Drift, Fingerprint};
+use super::fingerprint::{Catalog, Drift, DriftKind, Fingerprint};
 use super::kept::{Kept, Stream, passes_for_standby};
 use super::pgoutput::Value;
 use super::rows::{Changes, Clock, Holes, Lookup};
@@ -52,6 +52,7 @@ pub struct Log {
     /// Enums have labels that the reader's fingerprint lacks.
     has_new_labels: bool,
     renamed_label: Option<Drift>,
+    migrations: Vec<i64>,
     changes: Changes,
     completion: Box<Completion>,
     began: u64,
@@ -136,6 +137,7 @@ impl Log {
             trace: Trace::default(),
             has_new_labels: false,
             renamed_label: None,
+            migrations: Vec::new(),
             completion: Box::default(),
             changes,
             began,
@@ -264,6 +266,32 @@ impl Log {
         described.into_iter().chain(self.renamed_label.clone()).max_by_key(|drift| drift.kind)
     }
 
+    /// The drift of a new partition that lacks rows which the transaction that made it has inserted.
+    ///
+    /// # Errors
+    /// The server's class.
+    pub async fn truncated_load(&mut self) -> Result<Option<Drift>> {
+        let loads = self.trace().loads(&self.catalog, self.began);
+        for load in loads {
+            slot::wait_until_visible(&self.session, std::iter::once(load.xid)).await?;
+            let mut rows = 0;
+            for partition in load.partitions {
+                rows += catalog::rows_written_by(&self.session, &self.from, partition, load.xid).await?;
+            }
+            if rows != load.inserts {
+                let cause = "a partition may have been truncated by the transaction that made it".to_owned();
+                return Ok(Some(Drift { cause, kind: DriftKind::Removed }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// In a log that ends at a copy, the `_changed_at` of the transactions that may have altered the table after changing its rows,
+    /// in microseconds since 2000.
+    pub fn migrations(&self) -> &[i64] {
+        &self.migrations
+    }
+
     /// Ends the sessions, after the last changes.
     pub async fn close(self) -> End {
         let end = self.end();
@@ -321,6 +349,12 @@ impl Log {
         {
             self.reached = self.until;
             return Ok(());
+        }
+        if self.is_end_exact
+            && let ReplicationEvent::Commit { end_lsn, .. } = &event
+            && let Some(commit) = self.trace().commit.filter(|commit| commit.may_be_migration(end_lsn.as_u64()))
+        {
+            self.migrations.extend(self.changes.changed_us(commit.lsn));
         }
         if let Some(turn) = &mut self.turn {
             turn.take(event)?;

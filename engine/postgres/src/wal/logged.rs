@@ -38,6 +38,7 @@ pub(super) async fn check(session: &Session, table: &Table, name: &str) -> Resul
                       AND (SELECT relreplident FROM pg_class WHERE oid = $1) = 'f' THEN c.oid::regclass::text END) \
          FROM family f JOIN pg_class c ON c.oid = f.oid"
     );
+    let query = session.prepared(&query).await?;
     let row = session.client().query_one(&query, &[&table.oid]).await.map_err(|error| session.explain(&error, None))?;
     let kind: String = get(&row, 0)?;
     let (unlogged, keyless): (Option<String>, Option<String>) = (get(&row, 1)?, get(&row, 2)?);
@@ -80,7 +81,7 @@ pub(super) async fn check(session: &Session, table: &Table, name: &str) -> Resul
 }
 
 async fn check_generated(session: &Session, table: u32, name: &str) -> Result<()> {
-    let query = format!("{FAMILY} {GENERATED_KEY}");
+    let query = session.prepared(&format!("{FAMILY} {GENERATED_KEY}")).await?;
     let row = session.client().query_one(&query, &[&table]).await.map_err(|error| session.explain(&error, None))?;
     let generated: Option<String> = get(&row, 0)?;
     let Some(column) = generated else { return Ok(()) };

@@ -44,7 +44,7 @@ use self::client::Route;
 pub use self::completion::Requirements;
 use self::copy::CopyProvider;
 use self::fingerprint::Catalog;
-pub use self::fingerprint::{Drift, DriftKind, Fingerprint, Usage};
+pub use self::fingerprint::{Baseline, Drift, DriftKind, Fingerprint, Usage};
 pub use self::kept::Kept;
 use self::kept::Stream;
 use self::log::Entry;

@@ -208,6 +208,12 @@ impl Changes {
         self.transaction = Some(Transaction { final_lsn, changed_us, xid });
     }
 
+    /// The `_changed_at` of the transaction at hand, if its commit has this position and it has changed the table.
+    pub(super) fn changed_us(&self, final_lsn: u64) -> Option<i64> {
+        let own = self.transaction.filter(|transaction| transaction.final_lsn == final_lsn)?;
+        (own.changed_us == self.clock.changed_us).then_some(own.changed_us)
+    }
+
     /// Ends the transaction.
     pub(super) fn commit(&mut self) {
         self.transaction = None;

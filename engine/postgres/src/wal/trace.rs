@@ -11,12 +11,35 @@ use arrow::array::{Array, AsArray, RecordBatch};
 use super::fingerprint::{Catalog, Drift, DriftKind};
 use super::pgoutput::Message;
 
+/// A commit record has 48 bytes, and 4 more for each savepoint. It also lists what its transaction has changed in the catalogue,
+/// which takes 104 bytes or more for any migration.
+const MAX_PLAIN_COMMIT_BYTES: u64 = 96;
+/// How far the number of a savepoint may be above that of its transaction.
+const MAX_SAVEPOINT_DISTANCE: u32 = 1 << 24;
+
 /// A transaction in the log. No other history has the same position and time.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Commit {
     pub lsn: u64,
     /// In microseconds since 2000.
     pub time_us: i64,
+}
+
+impl Commit {
+    /// Whether the transaction, whose commit record ends at `end`, may have altered a table. Nothing else shows which one has
+    /// dropped a partition.
+    pub(super) fn may_be_migration(self, end: u64) -> bool {
+        end.saturating_sub(self.lsn) > MAX_PLAIN_COMMIT_BYTES
+    }
+}
+
+/// Partitions that one transaction may have both made and filled. Its TRUNCATE would keep their files, and is not sent.
+#[derive(Debug, Default)]
+pub(super) struct Load {
+    pub(super) xid: u32,
+    pub(super) partitions: Vec<u32>,
+    /// Rows that it has inserted into their root, from the first of them on.
+    pub(super) inserts: u64,
 }
 
 /// The descriptions that a connection has sent.
@@ -29,6 +52,8 @@ pub(super) struct Trace {
     described: Option<u32>,
     /// By table, each with position and number of the last transaction that had it.
     seen: BTreeMap<u32, BTreeMap<Description, (u64, u32)>>,
+    /// By root and position, the transactions in which a partition had its first change.
+    loads: BTreeMap<(u32, u64), Load>,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,8 +77,18 @@ impl Trace {
                 self.described = Some(relation.id);
             }
             Message::Insert { relation, .. } | Message::Update { relation, .. } | Message::Delete { relation, .. } => {
+                let key = (*relation, self.commit.map_or(0, |commit| commit.lsn));
                 if let Some(partition) = self.described.take().filter(|described| described != relation) {
-                    self.add(*relation, Description::Partition(partition));
+                    let description = Description::Partition(partition);
+                    if self.seen.get(relation).is_none_or(|seen| !seen.contains_key(&description)) {
+                        let load = self.loads.entry(key).or_default();
+                        load.xid = self.xid;
+                        load.partitions.push(partition);
+                    }
+                    self.add(*relation, description);
+                }
+                if let Some(load) = self.loads.get_mut(&key) {
+                    load.inserts += u64::from(matches!(message, Message::Insert { .. }));
                 }
             }
             Message::Truncate(tables) => {
@@ -69,6 +104,23 @@ impl Trace {
     /// The transactions behind `position` in which the table was described.
     pub(super) fn transactions(&self, table: u32, position: u64) -> Vec<u32> {
         self.since(table, position).map(|(_, xid)| xid).collect()
+    }
+
+    /// Those behind `position`.
+    pub(super) fn loads(&self, catalog: &Catalog, position: u64) -> Vec<Load> {
+        let mut found = Vec::new();
+        for (_, load) in self.loads.range((catalog.table, position)..=(catalog.table, u64::MAX)) {
+            let is_new = |id: &u32| {
+                catalog
+                    .member(*id)
+                    .is_some_and(|member| member.attached_by.wrapping_sub(load.xid) < MAX_SAVEPOINT_DISTANCE)
+            };
+            let partitions: Vec<u32> = load.partitions.iter().copied().filter(is_new).collect();
+            if !partitions.is_empty() {
+                found.push(Load { partitions, ..*load });
+            }
+        }
+        found
     }
 
     /// The worst of what was described behind `position` and does not go with the catalogue.

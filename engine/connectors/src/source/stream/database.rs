@@ -70,7 +70,8 @@ impl Followed<'_> {
     /// As [`wal::follow`]; the store's class.
     pub async fn open(&self) -> Result<(wal::Following<'_>, LogPosition)> {
         let following = Box::pin(wal::follow(self.source, self.name, self.stores, &self.slot, self.kept));
-        let (following, stored) = tokio::join!(following, Box::pin(LogPosition::read(self.reader, self.name)));
+        let (following, stored) =
+            tokio::join!(following, Box::pin(LogPosition::read(self.reader, self.name, self.kept)));
         Ok((following?, stored?))
     }
 

@@ -3,13 +3,14 @@
 //! Transactions have the position, and the values that the last change got, so that later ones are greater. The fingerprint is a
 //! document, which is written again only when it differs.
 
+use std::sync::Arc;
+
 use lake_engine_base::Result;
 use lake_engine_delta::Memory;
-use lake_engine_postgres::wal::{Clock, Commit, End, Fingerprint};
+use lake_engine_postgres::wal::{Baseline, Clock, Commit, End, Fingerprint, Kept};
 use lake_engine_stores::Stores;
 use lake_job::Start;
 use lake_proto::ErrorClass;
-use serde::{Deserialize, Serialize};
 use url::Url;
 
 use super::{Cursor, Reader};
@@ -32,9 +33,11 @@ pub struct LogPosition {
     pub clock: Clock,
     /// `--start-at` has left rows of the source out, or has kept others.
     pub is_partial: bool,
+    /// The table has rows from before its first fingerprint.
+    pub is_inherited: bool,
     /// Of the document. Release 0.1.0 has stored none.
     number: Option<i64>,
-    document: Option<Document>,
+    document: Option<Arc<Baseline>>,
 }
 
 /// What a commit has to remember.
@@ -43,13 +46,7 @@ pub struct LogRead {
     id: String,
     transactions: Vec<(String, i64)>,
     /// `None` = `transactions` name the stored one.
-    document: Option<(Memory, Document)>,
-}
-
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Document {
-    fingerprint: Fingerprint,
-    is_partial: bool,
+    document: Option<(Memory, Baseline)>,
 }
 
 /// The transaction that has a table's position in the log that `source` is read from. `reader` is the application id of its
@@ -64,26 +61,41 @@ pub fn started_id(position_id: &str) -> String {
 }
 
 impl LogPosition {
-    pub(super) async fn read(reader: &Reader<'_>, source: &str) -> Result<Self> {
+    pub(super) async fn read(reader: &Reader<'_>, source: &str, kept: Option<&Kept>) -> Result<Self> {
         let id = position_id(&reader.id, source);
         let memory = Memory::of_reader(&reader.id, &format!("fingerprint.{source}"));
         let clock = Clock {
             sequence: reader.position(&format!("{id}/{SEQUENCE}")).await?.unwrap_or_default(),
             changed_us: reader.position(&format!("{id}/{CHANGED_US}")).await?.unwrap_or_default(),
         };
-        let mut stored = Self { id, memory, position: None, clock, is_partial: false, number: None, document: None };
+        let mut stored = Self {
+            id,
+            memory,
+            position: None,
+            clock,
+            is_partial: false,
+            is_inherited: false,
+            number: None,
+            document: None,
+        };
         if reader.streams.start == Start::Anew {
             return Ok(stored);
         }
         stored.position = reader.position(&stored.id).await?.and_then(|position| u64::try_from(position).ok());
         stored.number = reader.position(stored.memory.id()).await?;
-        if let Some((table, number)) = reader.table.zip(stored.number) {
-            stored.document = match stored.memory.read::<Document>(table, number).await {
-                Ok(document) => Some(document),
+        stored.document = kept.zip(stored.number).and_then(|(kept, number)| kept.baseline(&stored.id, number));
+        if let Some((table, number)) = reader.table.zip(stored.number).filter(|_| stored.document.is_none()) {
+            stored.document = match stored.memory.read::<Baseline>(table, number).await {
+                Ok(document) => Some(Arc::new(document)),
                 Err(error) if error.class() == ErrorClass::NotFound => None,
                 Err(error) => return Err(error),
             };
+            if let Some((kept, document)) = kept.zip(stored.document.clone()) {
+                kept.put_baseline(&stored.id, number, document);
+            }
         }
+        stored.is_inherited =
+            stored.document.as_ref().map_or(stored.position.is_some(), |document| document.is_inherited);
         // Without the document it is not known whether a copy may remove rows.
         stored.is_partial = stored.document.as_ref().map_or(stored.number.is_some(), |document| document.is_partial);
         Ok(stored)
@@ -106,8 +118,12 @@ impl LogPosition {
         if let Some(commit) = end.commit {
             transactions.extend([(self.of(COMMIT_LSN), signed(commit.lsn)), (self.of(COMMIT_US), commit.time_us)]);
         }
-        let document = Document { fingerprint: fingerprint.after(self.fingerprint()), is_partial: self.is_partial };
-        let number = self.number.filter(|_| self.document.as_ref() == Some(&document));
+        let document = Baseline {
+            fingerprint: fingerprint.after(self.fingerprint()),
+            is_partial: self.is_partial,
+            is_inherited: self.is_inherited,
+        };
+        let number = self.number.filter(|_| self.document.as_deref() == Some(&document));
         // Each commit repeats it, so that it is found without reading older ones.
         transactions.extend(number.map(|number| (self.memory.id().to_owned(), number)));
         let document = number.is_none().then(|| (self.memory.clone(), document));

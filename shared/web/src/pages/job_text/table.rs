@@ -33,11 +33,7 @@ pub(super) fn write(text: &mut String, table: &Table, pipeline: &Pipeline) {
         // Modes without keys of their own.
         _ => {}
     }
-    if is_refreshed(table, pipeline) {
-        pair(text, "refresh", "\"incremental\"");
-    } else if table.streams.on_change != OnChange::default() {
-        pair(text, "on_change", &quoted(&word(&table.streams.on_change)));
-    }
+    write_streams(text, table, pipeline);
     write_columns(text, table);
     // Without the key it is beside the table, wherever that is.
     if let Some(quarantine) =
@@ -87,6 +83,17 @@ pub(super) fn write(text: &mut String, table: &Table, pipeline: &Pipeline) {
             }
             None => {}
         }
+    }
+}
+
+fn write_streams(text: &mut String, table: &Table, pipeline: &Pipeline) {
+    if is_refreshed(table, pipeline) {
+        pair(text, "refresh", "\"incremental\"");
+    } else if table.streams.on_change != OnChange::default() {
+        pair(text, "on_change", &quoted(&word(&table.streams.on_change)));
+    }
+    if let Some(archive) = table.streams.archive {
+        pair(text, "archive", &archive.to_string());
     }
 }
 
