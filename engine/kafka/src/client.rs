@@ -3,15 +3,17 @@
 //! Nothing is kept at the brokers: no group, no committed offset. What was read is remembered by the tables that have it.
 
 mod admin;
-mod append_times;
+mod batches;
+mod legacy;
+mod reader;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use krafka::auth::{AuthConfig, TlsConfig};
-use krafka::consumer::{AutoOffsetReset, Consumer, ConsumerRecord, IsolationLevel, TopicPartition};
+use krafka::consumer::{Consumer, IsolationLevel};
 use krafka::error::ErrorCode;
-use krafka::{Kafka, KrafkaError, ProtocolErrorKind, TimestampType};
+use krafka::{Kafka, KrafkaError};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::{Brokers, Trusted};
 use lake_job::Mechanism;
@@ -19,6 +21,7 @@ use lake_proto::ErrorClass;
 use tokio::time::sleep;
 use uuid::Uuid;
 
+pub(super) use self::reader::Reader;
 use super::ranges::Range;
 use super::record::Record;
 
@@ -31,13 +34,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const METADATA_AGE: Duration = Duration::from_secs(30);
 /// How long brokers are asked again that do not answer: leaders change within seconds.
 const TIME_LIMIT: Duration = Duration::from_secs(30);
-/// After so long without a record, the brokers are asked whether the user may read.
-const STALL: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(250);
-/// The client waits this long at the end of a partition, which it reaches only when the last offsets have no records.
-const POLL: Duration = Duration::from_millis(25);
-/// Records that are held at once, but for those of the last answer.
-const RECORDS: i32 = 4096;
 /// Of one partition in one answer.
 const ANSWER_BYTES: i32 = 8 << 20;
 const SAMPLE_BYTES: i32 = 256 << 10;
@@ -75,8 +72,7 @@ impl Client {
     pub(super) async fn open(brokers: &Brokers, connection: &str) -> Result<Self> {
         let kafka = Box::pin(connect(brokers)).await;
         let kafka = kafka.map_err(|error| explained(&error, connection))?;
-        let asking =
-            Box::pin(consumer(&kafka, None, SAMPLE_BYTES)).await.map_err(|error| explained(&error, connection))?;
+        let asking = Box::pin(consumer(&kafka)).await.map_err(|error| explained(&error, connection))?;
         Ok(Self { kafka, asking, connection: connection.to_owned() })
     }
 
@@ -123,19 +119,13 @@ impl Client {
     }
 
     /// The records of a part of a topic.
-    ///
-    /// # Errors
-    /// As [`Self::topic`].
-    pub(super) async fn read(&self, topic: &str, range: Range) -> Result<Reader> {
-        self.open_range(topic, range, ANSWER_BYTES).await
+    pub(super) fn read(&self, topic: &str, range: Range) -> Reader {
+        Reader::new(self, topic, range, ANSWER_BYTES)
     }
 
     /// The same for a look at a few records.
-    ///
-    /// # Errors
-    /// As [`Self::topic`].
-    pub(super) async fn sample(&self, topic: &str, range: Range) -> Result<Reader> {
-        self.open_range(topic, range, SAMPLE_BYTES).await
+    pub(super) fn sample(&self, topic: &str, range: Range) -> Reader {
+        Reader::new(self, topic, range, SAMPLE_BYTES)
     }
 
     /// The latest leader epoch in which one of these records was written; `None` when none is there any more.
@@ -143,7 +133,7 @@ impl Client {
     /// # Errors
     /// As [`Self::topic`].
     pub(super) async fn epoch_of(&self, topic: &str, range: Range) -> Result<Option<i32>> {
-        let mut reader = Box::pin(self.sample(topic, range)).await?;
+        let mut reader = self.sample(topic, range);
         loop {
             match Box::pin(reader.next()).await {
                 Ok(Some(_)) => {}
@@ -158,7 +148,7 @@ impl Client {
     /// # Errors
     /// As [`Self::topic`].
     pub(super) async fn records(&self, topic: &str, range: Range) -> Result<Vec<Record>> {
-        let mut reader = Box::pin(self.sample(topic, range)).await?;
+        let mut reader = self.sample(topic, range);
         let mut all = Vec::new();
         loop {
             match Box::pin(reader.next()).await {
@@ -167,28 +157,6 @@ impl Client {
                 Ok(None) | Err(_) => return Ok(all),
             }
         }
-    }
-
-    async fn open_range(&self, topic: &str, range: Range, answer_bytes: i32) -> Result<Reader> {
-        let Range { partition, from, until } = range;
-        let start = (TopicPartition::new(topic, partition), from);
-        let consumer = Box::pin(consumer(&self.kafka, Some(start), answer_bytes)).await;
-        let consumer = consumer.map_err(|error| explained(&error, &self.connection))?;
-        let tries = self.tries();
-        while let Err(error) = Box::pin(consumer.assign(topic, vec![partition])).await {
-            tries.wait(&error).await?;
-        }
-        Ok(Reader {
-            kafka: self.kafka.clone(),
-            needs_timestamps: false,
-            consumer,
-            topic: topic.to_owned(),
-            partition,
-            next: from,
-            until,
-            epoch: None,
-            tries,
-        })
     }
 
     async fn describe(&self, name: &str) -> Result<Topic, KrafkaError> {
@@ -291,140 +259,15 @@ async fn connect(brokers: &Brokers) -> Result<Kafka, KrafkaError> {
     Box::pin(builder.connect()).await
 }
 
-/// A consumer that is in no group, so that it can end without a word. `answer_bytes`: what one answer has of a partition at
-/// most, unless a batch of records is larger.
-async fn consumer(
-    kafka: &Kafka,
-    start: Option<(TopicPartition, i64)>,
-    answer_bytes: i32,
-) -> Result<Box<Consumer>, KrafkaError> {
+/// A consumer that is in no group, so that it can end without a word.
+async fn consumer(kafka: &Kafka) -> Result<Box<Consumer>, KrafkaError> {
     let builder = kafka
         .consumer_without_group()
         .isolation_level(IsolationLevel::ReadCommitted)
-        // Records that were removed are missed aloud.
-        .auto_offset_reset(AutoOffsetReset::None)
         .enable_auto_commit(false)
-        .max_poll_records(RECORDS)
-        .max_buffered_records(RECORDS)
-        .max_partition_fetch_bytes(answer_bytes)
         // Otherwise it sends figures about this process to brokers that ask for them.
-        .metrics_push(false)
-        .initial_offsets(start);
+        .metrics_push(false);
     Ok(Box::new(Box::pin(builder.build()).await?))
-}
-
-/// Reads one partition.
-pub(super) struct Reader {
-    kafka: Kafka,
-    /// Otherwise records have the time of their producer, whatever the topic is set to.
-    pub(super) needs_timestamps: bool,
-    consumer: Box<Consumer>,
-    topic: String,
-    partition: i32,
-    next: i64,
-    until: i64,
-    /// The latest leader epoch of the records that were read.
-    epoch: Option<i32>,
-    tries: Tries,
-}
-
-impl Reader {
-    /// The next records, in their order; `None` when there is none before the last offset. Offsets have holes, also at the end:
-    /// records that were compacted, those of transactions that were taken back, and the marks of transactions.
-    ///
-    /// # Errors
-    /// `not-found` (code `source-gap`) when the records were removed meanwhile; as [`Client::open`].
-    pub(super) async fn next(&mut self) -> Result<Option<Vec<Record>>> {
-        // The time since the last records was needed to make rows of them.
-        self.tries.since = Instant::now();
-        let mut is_right_checked = false;
-        while self.next < self.until {
-            let records = match Box::pin(self.consumer.poll(POLL)).await {
-                Ok(records) => records,
-                Err(error) if is_undecodable(&error) => return Err(self.located(undecodable(self.next))),
-                Err(error) => {
-                    self.tries.wait(&error).await.map_err(|error| self.located(error))?;
-                    continue;
-                }
-            };
-            // A leader that has lost records begins before what was read.
-            let wanted = self.next..self.until;
-            let epochs = records.iter().filter(|found| wanted.contains(&found.offset)).map(|found| found.leader_epoch);
-            self.epoch = self.epoch.max(epochs.max().flatten());
-            let appended: Vec<i64> = records
-                .iter()
-                .filter(|found| self.needs_timestamps && found.timestamp_type == TimestampType::LogAppendTime)
-                .map(|found| found.offset)
-                .collect();
-            let mut records: Vec<Record> =
-                records.into_iter().filter(|found| wanted.contains(&found.offset)).map(record).collect();
-            if !appended.is_empty() {
-                Box::pin(self.set_append_times(&mut records, &appended)).await.map_err(|error| self.located(error))?;
-            }
-            let behind = records.last().map(|last| last.offset + 1);
-            let position = Box::pin(self.consumer.position(&self.topic, self.partition)).await;
-            match behind.max(position).filter(|position| *position > self.next) {
-                Some(position) => {
-                    self.next = position;
-                    self.tries.since = Instant::now();
-                }
-                None if !is_right_checked && self.tries.since.elapsed() > STALL => {
-                    is_right_checked = true;
-                    Box::pin(self.check_right()).await.map_err(|error| self.located(error))?;
-                }
-                // Each look has waited for an answer.
-                None if self.tries.since.elapsed() < TIME_LIMIT => {}
-                None => {
-                    let message = format!(
-                        "the brokers of connection '{}' give no records: they are away, or its user may not read the topic",
-                        self.tries.connection
-                    );
-                    let error = EngineError::unavailable("source-unavailable", message);
-                    return Err(self.located(error));
-                }
-            }
-            if !records.is_empty() {
-                return Ok(Some(records));
-            }
-        }
-        self.close().await;
-        Ok(None)
-    }
-
-    /// Ends the reading before the last offset. Brokers keep a little for each reader, and only for so many.
-    pub(super) async fn close(&self) {
-        if let Err(error) = Box::pin(self.consumer.close()).await {
-            tracing::debug!(topic = self.topic, "a partition was not closed well: {error}");
-        }
-    }
-
-    fn located(&self, error: EngineError) -> EngineError {
-        error.within(format!("partition {} of topic '{}'", self.partition, self.topic))
-    }
-}
-
-fn record(found: ConsumerRecord) -> Record {
-    Record {
-        partition: found.partition,
-        offset: found.offset,
-        timestamp_ms: found.timestamp,
-        key: found.key,
-        value: found.value,
-        headers: found.headers,
-    }
-}
-
-/// A short message of an old format is taken for a batch with a wrong length.
-fn is_undecodable(error: &KrafkaError) -> bool {
-    matches!(error.protocol_error_kind(), Some(ProtocolErrorKind::UnsupportedMagic | ProtocolErrorKind::InvalidValue))
-}
-
-fn undecodable(offset: i64) -> EngineError {
-    let message = format!(
-        "the records at offset {offset} have a format from before Kafka 0.11, or are damaged: copy the topic into a new one \
-         with MirrorMaker, or let the table begin behind them with a time in 'start'"
-    );
-    EngineError::invalid("source-batch", message)
 }
 
 /// Whether it may be over soon. That there is no topic is said at once.
@@ -453,12 +296,14 @@ fn explained(error: &KrafkaError, connection: &str) -> EngineError {
         error if error.is_retriable() => {
             (ErrorClass::Unavailable, "source-unavailable", format!("the brokers do not answer: {error}"))
         }
+        KrafkaError::Broker { code: ErrorCode::TopicAuthorizationFailed, .. } => (
+            ErrorClass::Denied,
+            "source-denied",
+            format!("its user may not read the topic: {error}; grant the operations Describe and Read"),
+        ),
         KrafkaError::Auth { .. }
         | KrafkaError::Broker {
-            code:
-                ErrorCode::SaslAuthenticationFailed
-                | ErrorCode::TopicAuthorizationFailed
-                | ErrorCode::ClusterAuthorizationFailed,
+            code: ErrorCode::SaslAuthenticationFailed | ErrorCode::ClusterAuthorizationFailed,
             ..
         } => (
             ErrorClass::Denied,

@@ -146,6 +146,12 @@ impl Opened<'_> {
     pub async fn rows(self, ranges: Vec<Range>, are_applied: bool) -> Result<KafkaProvider> {
         let samples = if Rows::need_samples(self.source) { Box::pin(self.samples()).await? } else { Vec::new() };
         let mut rows = Rows::new(self.source, &samples)?;
+        if let Rows::Values(values) = &mut rows
+            && values.has_unknown_binaries()
+            && ranges.iter().any(|range| range.from < range.until)
+        {
+            values.infer_binaries(&Box::pin(self.samples()).await?);
+        }
         let registry = Registry::new(self.stores, &self.source.connection);
         Box::pin(registry.teach(&mut rows, &samples)).await?;
         let spec = ScanSpec {
@@ -198,14 +204,13 @@ impl Opened<'_> {
     async fn samples(&self) -> Result<Vec<Record>> {
         let mut samples = Vec::new();
         for range in ranges::samples(&self.topic) {
-            let mut reader = Box::pin(self.client.sample(&self.source.topic, range)).await?;
+            let mut reader = self.client.sample(&self.source.topic, range);
             let mut room = SAMPLED_BYTES;
             while let Some(records) = Box::pin(reader.next()).await? {
                 let values = records.iter().filter_map(|record| record.value.as_ref());
                 room = room.saturating_sub(values.map(bytes::Bytes::len).sum());
                 samples.extend(records);
                 if room == 0 {
-                    reader.close().await;
                     break;
                 }
             }

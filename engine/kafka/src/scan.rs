@@ -298,8 +298,7 @@ impl Reader {
         }
         let lead_in = if self.spec.is_ordered_by_position { changes::LEAD_IN } else { 0 };
         let from = self.spec.first_offset(range.partition).max(range.from - lead_in).min(range.from);
-        let mut reader = Box::pin(client.read(topic, Range { from, ..range })).await?;
-        reader.needs_timestamps = matches!(self.rows, Rows::Plain(_)) && self.spec.projects("timestamp");
+        let reader = client.read(topic, Range { from, ..range });
         (self.range, self.order, self.horizon_us) = (range, ChangeOrder::default(), i64::MAX);
         let reading = self.tally.of_piece(format!("{} {}", range.partition, range.from));
         self.open = Some((reader, reading));

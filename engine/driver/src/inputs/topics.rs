@@ -27,7 +27,7 @@ impl Opening<'_> {
         pinned.cursors.extend(cursor);
         let rows = if is_ordered_by_position(self.table, topic) { rows.ordered_by_position() } else { rows };
         let mut opened = self.fitted(rows, position);
-        opened.shown.notes.extend(binaries_warning(topic));
+        opened.shown.warnings.extend(binaries_warning(topic));
         Ok(opened)
     }
 
@@ -55,7 +55,7 @@ fn binaries_warning(topic: &KafkaSource) -> Option<String> {
     }
     let column = topic.schema.as_ref()?.iter().find(|column| column.data_type == ColumnType::Binary)?;
     Some(format!(
-        "column '{}' is read as Base64 where records have no schema, which is wrong if the connector writes hex: set \
+        "column '{}' is read as Base64 where records have no schema, or as hex if all samples look so: set \
          'binaries' to \"base64\" or \"hex\"",
         column.name
     ))

@@ -17,7 +17,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_files::schema::{check_names, column_of, declared, readable, with_rescued};
 use lake_engine_files::text::TextPlan;
 use lake_engine_files::union::union;
-use lake_job::{KafkaFormat, KafkaSource, ParseMode, RESCUED};
+use lake_job::{BinariesIn, KafkaFormat, KafkaSource, ParseMode, RESCUED};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::debezium::offset_of;
@@ -66,6 +66,22 @@ impl Values {
         let values = Self { source: source.clone(), columns, sampled, schemas: BTreeMap::new(), first_snapshot: None };
         values.check()?;
         Ok(values)
+    }
+
+    /// Whether the job declares bytes from Debezium, and not how they are written.
+    pub(super) fn has_unknown_binaries(&self) -> bool {
+        let KafkaSource { format, binaries, schema, .. } = &self.source;
+        *format == KafkaFormat::Debezium && binaries.is_none() && schema.is_some() && !self.binary_columns().is_empty()
+    }
+
+    /// Goes by samples of the whole topic: one of the few values of a round may look like hex by chance.
+    pub(super) fn infer_binaries(&mut self, samples: &[Record]) {
+        self.source.binaries = debezium::are_hex(&self.binary_columns(), samples).then_some(BinariesIn::Hex);
+    }
+
+    fn binary_columns(&self) -> Vec<&str> {
+        let is_binary = |field: &&FieldRef| matches!(field.data_type(), DataType::Binary | DataType::BinaryView);
+        self.columns.fields().iter().filter(is_binary).map(|field| field.name().as_str()).collect()
     }
 
     /// The columns of [`Self::read`].

@@ -7,7 +7,7 @@ mod envelope;
 mod schema;
 mod structured;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arrow::array::{
@@ -32,6 +32,8 @@ use crate::record::Record;
 const UTC: &str = "UTC";
 /// One of 2^64 values in Base64 of this length looks like hex, but one of 256 with four characters.
 const CERTAIN_HEX_DIGITS: usize = 32;
+/// One of 65,536 does at this length.
+const LIKELY_HEX_DIGITS: usize = 8;
 
 /// The columns about changes, as [`lake_job::change`] has them.
 pub(super) fn about_changes() -> [FieldRef; 4] {
@@ -122,6 +124,21 @@ pub(super) fn read(
     let raws: BTreeMap<usize, String> = faults.iter().filter_map(text).collect();
     let raw = |row: usize| raws.get(&row).map(String::as_str).unwrap_or_default();
     plan.assemble(changes.len(), &decoded, &faults, raw, |row| values.place(record(row)))
+}
+
+/// Whether all values that records without a schema have in these columns look like hex, and are enough to tell.
+pub(super) fn are_hex(columns: &[&str], samples: &[Record]) -> bool {
+    let in_avro = BTreeMap::new();
+    let mut seen: BTreeSet<String> = BTreeSet::new();
+    for record in samples.iter().filter_map(Valued::of) {
+        for change in changes_of(0, &record, &in_avro).unwrap_or_default() {
+            for column in columns.iter().filter(|_| change.schema.is_none()) {
+                seen.extend(serde_json::from_str::<String>(change.value(column)).ok());
+            }
+        }
+    }
+    seen.iter().all(|text| cell::hex(text).is_some())
+        && seen.iter().map(String::len).sum::<usize>() >= LIKELY_HEX_DIGITS
 }
 
 /// The stamps of these records, without their rows.
