@@ -1,4 +1,6 @@
-//! Whether the answers of a source had all of its records. In doubt they had not, unless the source allows that. Pure.
+//! Whether the answers of a source had all of its records. Pure.
+//!
+//! In doubt the step fails. It only warns where the job may mean just these records.
 
 use lake_engine_base::{EngineError, Result};
 use lake_job::{HttpFormat, HttpSource, Paging};
@@ -8,11 +10,14 @@ use super::hints::Hints;
 use super::records::Page;
 
 const OPT_OUT: &str = "allow_partial = true takes the records that have come";
+/// Parts of the names of parameters and headers that ask for some of the records.
+const BOUNDS: [&str; 6] = ["limit", "page", "range", "size", "top", "max"];
 
 /// What the answers so far say.
 pub(super) struct Completeness {
     paging: Option<Paging>,
     allow_partial: bool,
+    asks_for_part: bool,
     /// Records of CSV are not counted.
     is_counted: bool,
     pages: u64,
@@ -20,6 +25,8 @@ pub(super) struct Completeness {
     largest_page: u64,
     /// The least that an answer has named: records come and go during the paging.
     total: Option<u64>,
+    /// The same of a field that may count something else.
+    count: Option<u64>,
     last: Hints,
     last_records: u64,
     is_last_empty: bool,
@@ -30,11 +37,13 @@ impl Completeness {
         Self {
             paging: source.paging.clone(),
             allow_partial: source.allow_partial,
+            asks_for_part: asks_for_part(source),
             is_counted: source.format != HttpFormat::Csv,
             pages: 0,
             records: 0,
             largest_page: 0,
             total: None,
+            count: None,
             last: Hints::default(),
             last_records: 0,
             is_last_empty: false,
@@ -63,26 +72,38 @@ impl Completeness {
         if !self.is_last_empty || self.total.is_none() {
             self.total = self.total.into_iter().chain(hints.total).min();
         }
+        if !self.is_last_empty || self.count.is_none() {
+            self.count = self.count.into_iter().chain(hints.count).min();
+        }
         self.last = hints.clone();
         Ok(())
     }
 
+    /// After the last answer. Returns a warning when there may be more records.
+    ///
     /// # Errors
-    /// `data-quality` (code `http-incomplete`) when the paging has ended although there seem to be more records.
-    pub(super) fn check_end(&self) -> Result<()> {
-        let remedy = if self.paging.is_some() { "check 'paging', and run the job again" } else { "add 'paging'" };
-        if let Some(total) = self.total.filter(|total| self.is_counted && *total > self.records) {
-            return self.refuse(&format!("the server has {total} records, and {} have come: {remedy}", self.records));
-        }
+    /// `data-quality` (code `http-incomplete`) when the paging has ended before them, or no record has come.
+    pub(super) fn check_end(&self) -> Result<Option<String>> {
+        let is_paged = self.paging.is_some();
+        let is_greater = |total: &u64| self.is_counted && *total > self.records;
+        let fewer = |total: u64| format!("the answer has a total of {total}, and {} records have come", self.records);
         // Some servers name a next page behind every one.
         let has_more = self.last.has_more.unwrap_or(self.last.has_next && !self.is_last_empty);
-        let is_one_of_several = self.last.is_part
-            || self.last.pages > Some(1)
-            || (self.last.is_page && self.last.count > Some(self.records));
-        if has_more || (is_one_of_several && self.paging.is_none()) {
-            return self.refuse(&format!("the answer says that there are more records: {remedy}"));
+        let (problem, is_certain) = match (self.total.filter(is_greater), self.count.filter(is_greater)) {
+            _ if self.allow_partial => return Ok(None),
+            (Some(total), _) => (fewer(total), true),
+            _ if has_more || (!is_paged && (self.last.is_part || self.last.pages > Some(1))) => {
+                ("the answer says that there are more records".to_owned(), true)
+            }
+            (None, Some(count)) => (fewer(count), self.last.is_page),
+            (None, None) => return Ok(None),
+        };
+        let remedy = if is_paged { "check 'paging', and run the job again" } else { "add 'paging'" };
+        let is_cut = if is_paged { is_certain } else { self.last.is_part && !self.asks_for_part };
+        if is_cut || (self.records == 0 && self.is_last_empty) {
+            self.refuse(&format!("{problem}: {remedy}"))?;
         }
-        Ok(())
+        Ok(Some(format!("{problem}: {remedy}; allow_partial = true ends this warning")))
     }
 
     /// # Errors
@@ -123,4 +144,10 @@ impl Completeness {
         }
         Err(EngineError::new(ErrorClass::DataQuality, "http-incomplete", format!("{problem}; {OPT_OUT}")))
     }
+}
+
+fn asks_for_part(source: &HttpSource) -> bool {
+    let parameters = source.url.split(['?', '&']).skip(1).filter_map(|pair| pair.split('=').next());
+    let mut names = parameters.chain(source.headers.keys().map(String::as_str)).map(str::to_lowercase);
+    names.any(|name| BOUNDS.iter().any(|bound| name.contains(*bound)))
 }

@@ -45,10 +45,11 @@ impl Hints {
                 continue;
             }
             if let Some((_, below)) = records.split_once('.').filter(|(parent, _)| *parent == name) {
-                // GraphQL has its paging beside the records. A status or a count there may be content.
+                // GraphQL has its paging beside the records. A status there may be content.
                 let inner = Self::from_envelope(raw, below);
                 hints.has_more = inner.has_more.or(hints.has_more);
                 hints.has_next |= inner.has_next;
+                hints.count = hints.count.max(inner.count);
                 continue;
             }
             let (key, value) = (normalize(&name), serde_json::from_str::<Value>(raw.get()).unwrap_or_default());
@@ -84,7 +85,11 @@ impl Hints {
                 self.has_null_next |= value.is_null();
             }
             "totalcount" | "odatacount" => self.total = value.as_u64(),
-            "total" | "count" => self.count = self.count.max(value.as_u64()),
+            "total" | "count" | "totalresults" | "totalitems" | "totalelements" | "totalrecords" | "totalsize" => {
+                // Elasticsearch has an object there.
+                let value = value.get("value").unwrap_or(value);
+                self.count = self.count.max(value.as_u64().or_else(|| value.as_str()?.parse().ok()));
+            }
             "totalpages" | "pagecount" | "lastpage" => self.pages = value.as_u64(),
             "page" | "currentpage" | "perpage" | "pagesize" | "offset" | "limit" | "startat" => {
                 self.is_page |= value.is_u64()

@@ -77,6 +77,7 @@ async fn read(source: &HttpSource, name: &str, stores: &Arc<Stores>, table: &Url
     let rows = provider_of(files.listing(), usize::MAX, name, &source.rows, None).await?;
     let mut opened = opened(rows.holding(files));
     opened.shown.notes.push(note);
+    opened.shown.warnings.extend(answers.warning);
     // It was written now, whatever is in it.
     opened.shown.newest_file_ms = None;
     Ok(opened)
@@ -117,6 +118,7 @@ struct Answers {
     requests: Requests,
     way: Way,
     completeness: Completeness,
+    warning: Option<String>,
     next: Option<Url>,
     /// How many there were.
     read: u32,
@@ -132,6 +134,7 @@ impl Answers {
             requests,
             way,
             completeness: Completeness::new(source),
+            warning: None,
             next: Some(first),
             read: 0,
         })
@@ -169,7 +172,7 @@ impl Answers {
         self.completeness.add(&page).map_err(|error| error.within(trust::shown(&url)))?;
         self.next = self.way.next(&url, &links, &page)?;
         if self.next.is_none() {
-            self.completeness.check_end().map_err(|error| error.within(trust::shown(&url)))?;
+            self.warning = self.completeness.check_end().map_err(|error| error.within(trust::shown(&url)))?;
         }
         Ok(Some(page))
     }
