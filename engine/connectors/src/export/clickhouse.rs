@@ -3,12 +3,13 @@
 //! The rows go into a new table beside the target, and then both change places in one step. So readers see all rows of one
 //! run. The comment of the table says which run has filled it (`marks`).
 //!
-//! Rooms: `columns`, `engines`, `marks` and `ranges` (pure).
+//! Rooms: `columns`, `engines`, `marks` and `ranges` (pure); `replicated` (tables that cannot change places).
 
 mod columns;
 mod engines;
 mod marks;
 mod ranges;
+mod replicated;
 
 use std::sync::Arc;
 
@@ -255,27 +256,31 @@ impl<'a> Transfer<'a> {
         permission: Permission<'_>,
     ) -> Result<Sent> {
         let names = self.names(&rows.schema(), target)?;
-        self.make(aside, &rows.schema(), target.is_some()).await?;
-        if target.is_none() {
+        let can_exchange = if target.is_some() {
+            Box::pin(self.make_copy(aside)).await?
+        } else {
+            let definition = format!("({}) ENGINE = MergeTree ORDER BY tuple()", definitions(&rows.schema())?);
+            self.make(aside, &definition).await?;
             self.check_engine(aside).await?;
-        }
+            true
+        };
         let known = self.columns(aside).await?;
-        let sent = Box::pin(self.fill(aside, names, &known, rows)).await?;
+        let mut sent = Box::pin(self.fill(aside, names, &known, rows)).await?;
         permission.await?;
         point::reached("export-before-commit");
-        Box::pin(self.show(aside, target.is_some())).await?;
+        if can_exchange {
+            Box::pin(self.show(aside, target.is_some())).await?;
+        } else {
+            sent.warnings.extend(Box::pin(self.replace_partitions(aside)).await?);
+        }
         point::reached("export-after-commit");
         Ok(sent)
     }
 
-    /// Makes the table for the rows: as the target is, or with their types.
-    async fn make(&self, aside: &str, rows: &Schema, is_like_target: bool) -> Result<()> {
-        let (name, comment) = (self.name(aside), literal(&self.mark.comment()));
-        let what = match is_like_target {
-            true => format!("AS {}", self.name(&self.to.table)),
-            false => format!("({}) ENGINE = MergeTree ORDER BY tuple()", definitions(rows)?),
-        };
-        self.run(&format!("CREATE TABLE {name} {what} COMMENT {comment}")).await
+    /// Makes the table for the rows.
+    async fn make(&self, aside: &str, definition: &str) -> Result<()> {
+        self.run(&format!("CREATE TABLE {} {definition} COMMENT {}", self.name(aside), literal(&self.mark.comment())))
+            .await
     }
 
     /// Sends the rows. A request that fails is not repeated, because the server may have taken a part of it: the next attempt of

@@ -18,9 +18,6 @@ pub(super) fn refusal(engine: &str, cluster: Option<Cluster>) -> Option<&'static
         _ if !engine.ends_with("MergeTree") && !SELF_CONTAINED.contains(&engine) => Some(
             "its rows are kept elsewhere, and would not be replaced: name a table with an engine such as MergeTree",
         ),
-        None if is_replicated => {
-            Some("only one of its servers would get the rows: put it into a database with the engine Replicated")
-        }
         Some(Cluster { shards: 2.., .. }) => {
             Some("only one shard of its database would get the rows: put it into a database with one shard")
         }
@@ -31,16 +28,31 @@ pub(super) fn refusal(engine: &str, cluster: Option<Cluster>) -> Option<&'static
     }
 }
 
+/// The `engine_full` of a replicated table without its path in Keeper and the name of its replica.
+pub(super) fn unreplicated(definition: &str) -> Option<String> {
+    let (engine, arguments) = definition.strip_prefix("Replicated")?.split_once("('")?;
+    let (_, replica) = arguments.split_once("', '")?;
+    let (_, rest) = replica.split_once('\'')?;
+    Some(format!("{engine}({}", rest.trim_start_matches([',', ' '])))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_copy_keeps_all_but_the_replication() {
+        let copy = unreplicated("ReplicatedReplacingMergeTree('/t/{shard}', '{replica}', v) ORDER BY (a, 'b')");
+        assert_eq!(copy.as_deref(), Some("ReplacingMergeTree(v) ORDER BY (a, 'b')"));
+        assert_eq!(unreplicated("MergeTree ORDER BY a"), None);
+    }
 
     #[test]
     fn a_table_is_refused_unless_all_of_its_servers_get_the_rows() {
         for (engine, cluster, is_refused) in [
             ("ReplacingMergeTree", None, false),
             ("Distributed", None, true),
-            ("ReplicatedMergeTree", None, true),
+            ("ReplicatedMergeTree", None, false),
             ("ReplicatedMergeTree", Some((3, 1)), false),
             ("ReplicatedMergeTree", Some((4, 2)), true),
             ("MergeTree", Some((1, 1)), false),
