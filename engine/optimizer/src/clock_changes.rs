@@ -2,11 +2,14 @@
 //!
 //! Arrow's cast fails for both. PostgreSQL takes the offset before a gap, and the one after an overlap. A function takes the place
 //! of the cast once types are coerced, with its name, type and nullability.
+//! It also has the daylight saving time after 2099, which Arrow lacks.
+
+mod local_fields;
 
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, Int64Array};
-use arrow::compute::{CastOptions, cast, cast_with_options};
+use arrow::compute::{CastOptions, cast, cast_with_options, max};
 use arrow::datatypes::{DataType, Field, FieldRef, Int64Type, TimeUnit};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::Transformed;
@@ -22,16 +25,21 @@ use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone};
 
 const NAME: &str = "local_to_moment";
+/// A day before the year 2100, in seconds since 1970.
+const FAR_SECONDS: i64 = 4_102_358_400;
 
 /// The session with casts that take every local time.
 pub fn resolved(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     if let Some(analyzer) = builder.analyzer() {
-        analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(Casts)])));
+        analyzer
+            .rules
+            .push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(Casts), Arc::new(local_fields::LocalFields)])));
     }
     builder
 }
 
-/// It takes texts or times without a zone, and a NULL of the type that it gives. Every process that decodes plans must know it.
+/// It takes texts or times without a zone, and a NULL of the type that it gives; or the other way round. Every process that
+/// decodes plans must know it.
 pub fn function() -> Arc<ScalarUDF> {
     Arc::new(ScalarUDF::from(ToMoment(Signature::any(2, Volatility::Immutable))))
 }
@@ -47,9 +55,7 @@ impl FunctionRewrite for Casts {
     fn rewrite(&self, expression: Expr, schema: &DFSchema, _: &ConfigOptions) -> Result<Transformed<Expr>> {
         let is_local = |kind: DataType| kind.is_string() || matches!(kind, DataType::Timestamp(_, None));
         if let Expr::Cast(Cast { expr, field }) = &expression
-            && let DataType::Timestamp(_, Some(zone)) = field.data_type()
-            && &**zone != "UTC"
-            && !zone.starts_with(['+', '-'])
+            && has_clock_changes(field.data_type())
             && expr.get_type(schema).is_ok_and(is_local)
         {
             let kind = lit(ScalarValue::try_from(field.data_type())?);
@@ -93,31 +99,60 @@ impl ScalarUDFImpl for ToMoment {
     }
 }
 
+fn has_clock_changes(kind: &DataType) -> bool {
+    matches!(kind, DataType::Timestamp(_, Some(zone)) if &**zone != "UTC" && !zone.starts_with(['+', '-']))
+}
+
 fn moments(values: &dyn Array, to: &DataType) -> Result<ArrayRef> {
-    let DataType::Timestamp(unit, Some(zone)) = to else { return internal_err!("{NAME} gives times with a zone") };
+    let DataType::Timestamp(unit, Some(zone)) = to else { return local_times(values, to) };
+    let per_second = per_second(*unit);
+    let is_listed = |moment: i64| moment / per_second < FAR_SECONDS;
     // What this cast cannot read becomes NULL.
-    let plain = cast(values, to)?;
-    if plain.null_count() == values.null_count() {
-        return Ok(plain);
+    let plain = numbers(cast(values, to)?.as_ref())?;
+    if plain.null_count() == values.null_count() && max(&plain).is_none_or(is_listed) {
+        return Ok(cast(&plain, to)?);
     }
     let strict = CastOptions { safe: false, ..CastOptions::default() };
-    let local = cast_with_options(values, &DataType::Timestamp(*unit, None), &strict)?;
-    let (plain, local) = (cast(&plain, &DataType::Int64)?, cast(&local, &DataType::Int64)?);
+    let local = numbers(cast_with_options(values, &DataType::Timestamp(*unit, None), &strict)?.as_ref())?;
+    // A text that names its zone means the same in any other.
+    let elsewhere = numbers(cast(values, &DataType::Timestamp(*unit, Some("+01:00".into())))?.as_ref())?;
     let zone = Zone::named(zone)?;
-    let per_second: i64 = match unit {
+    let resolve = |local: i64| {
+        let near = local.div_euclid(per_second).saturating_mul(MICROS_PER_SECOND);
+        let after = zone.offset(near.saturating_add(MICROS_PER_DAY));
+        let is_after = zone.offset(near.saturating_sub(i64::from(after) * MICROS_PER_SECOND)) == after;
+        let offset = if is_after { after } else { zone.offset(near.saturating_sub(MICROS_PER_DAY)) };
+        local.saturating_sub(i64::from(offset) * per_second)
+    };
+    let found: Int64Array = (plain.iter().zip(&local).zip(&elsewhere))
+        .map(|((plain, local), elsewhere)| {
+            plain.filter(|plain| is_listed(*plain) || local == elsewhere).or_else(|| local.map(resolve))
+        })
+        .collect();
+    Ok(cast(&found, to)?)
+}
+
+fn local_times(moments: &dyn Array, to: &DataType) -> Result<ArrayRef> {
+    let DataType::Timestamp(unit, Some(zone)) = moments.data_type() else {
+        return internal_err!("{NAME} needs a zone");
+    };
+    let (zone, per_second) = (Zone::named(zone)?, per_second(*unit));
+    let local: Int64Array = numbers(moments)?.unary(|moment| {
+        let offset = zone.offset(moment.div_euclid(per_second).saturating_mul(MICROS_PER_SECOND));
+        moment.saturating_add(i64::from(offset) * per_second)
+    });
+    Ok(cast(&local, to)?)
+}
+
+fn numbers(times: &dyn Array) -> Result<Int64Array> {
+    Ok(cast(times, &DataType::Int64)?.as_primitive::<Int64Type>().clone())
+}
+
+fn per_second(unit: TimeUnit) -> i64 {
+    match unit {
         TimeUnit::Second => 1,
         TimeUnit::Millisecond => 1_000,
         TimeUnit::Microsecond => 1_000_000,
         TimeUnit::Nanosecond => 1_000_000_000,
-    };
-    let at_change = |local: i64| {
-        let near = (local / per_second).saturating_mul(MICROS_PER_SECOND);
-        // The offset before a gap and the one after an overlap are both the smaller one.
-        let before = zone.offset(near.saturating_sub(MICROS_PER_DAY));
-        let offset = before.min(zone.offset(near.saturating_add(MICROS_PER_DAY)));
-        local.saturating_sub(i64::from(offset) * per_second)
-    };
-    let both = plain.as_primitive::<Int64Type>().iter().zip(local.as_primitive::<Int64Type>());
-    let found: Int64Array = both.map(|(plain, local)| plain.or_else(|| local.map(at_change))).collect();
-    Ok(cast(&found, to)?)
+    }
 }

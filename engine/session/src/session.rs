@@ -17,6 +17,7 @@ pub use lake_engine_base::config::{cluster_config, for_cluster, is_for_cluster, 
 use lake_engine_base::dialect::{EvalMode, ExpressionPlanner};
 use lake_engine_base::moment::Moment;
 use lake_engine_models as models;
+use lake_engine_optimizer::clock_changes;
 use lake_engine_optimizer::rules::early_keys::EarlyKeys;
 use lake_engine_optimizer::rules::plain_text::PlainText;
 use lake_engine_optimizer::rules::short_decimals::ShortDecimals;
@@ -111,7 +112,9 @@ pub fn session_in(
     moment: DateTime<Utc>,
 ) -> lake_engine_base::Result<SessionContext> {
     match language {
-        Language::DataFusion => Ok(session_at(config, runtime, stores, moment)),
+        Language::DataFusion => Ok(SessionContext::new_with_state(
+            clock_changes::resolved(builder(config, runtime, stores, moment)).build(),
+        )),
         Language::Spark => spark_at(config, runtime, stores, moment, time_zone),
     }
 }
