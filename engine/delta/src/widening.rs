@@ -42,6 +42,9 @@ pub(super) fn remedy(from: &DataType, to: &DataType) -> &'static str {
         true => {
             "; evolve = \"add_columns\" gives the column this type when the table has delta.enableTypeWidening = \"true\""
         }
+        false if matches!((from, to), (DataType::Float64, DataType::Int64)) => {
+            "; evolve = \"add_columns\" can widen a type that was guessed from files"
+        }
         false => "",
     }
 }

@@ -297,7 +297,7 @@ pub(super) fn reader<'a>(pipeline: &Pipeline, table: &'a Table, target: Option<&
     let (id, _) = transaction(pipeline, table, 0);
     let is_whole = matches!(table.input, TableInput::From(_));
     let keeps_values = is_whole && table.mode.keyed().is_some() && table.evolve == Evolution::AddColumns;
-    Reader { id, table: target, elsewhere: None, streams: &table.streams, keeps_values }
+    Reader { id, table: target, elsewhere: None, streams: &table.streams, keeps_values, takes_all: is_whole }
 }
 
 fn reference(name: &TableName) -> TableReference {

@@ -33,7 +33,7 @@ impl TableChecks {
         Ok(())
     }
 
-    fn warn(&self, index: usize, warning: String) {
+    pub(super) fn warn(&self, index: usize, warning: String) {
         self.warnings.lock().entry(index).or_default().push(warning);
     }
 

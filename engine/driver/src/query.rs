@@ -5,6 +5,7 @@
 
 mod absent;
 pub(super) mod changes;
+mod widen;
 
 use std::sync::Arc;
 
@@ -76,6 +77,7 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     let query = frame.logical_plan();
     let plan = physical_plan(&session, query).await.map_err(|error| places::in_query(table, error))?;
     let columns = planning::columns(&session, query)?;
+    Box::pin(widen::apply(step, target.as_ref(), &columns, &session)).await?;
     let query_state = Box::pin(warn(step, target.as_ref(), query, &columns)).await?;
     let mut destination = target::plan(table, &step.location, target, &columns, &session, moment)?;
     for difference in &destination.differences {
@@ -245,7 +247,8 @@ pub(super) async fn plan(planning: Planning<'_>, table: &Table, session: &Sessio
     let frame = watermark::once(table, frame, found.as_ref(), session)?;
     let frame = script::planned(table, session, frame)?;
     let given = planning::columns(session, frame.logical_plan()).map_err(|error| places::in_query(table, error))?;
-    let mut destination = target::plan(table, &at, found, &given, session, moment)?;
+    let wider = found.as_ref().map(|found| widen::planned(planning.pipeline, table, found, &given)).transpose()?;
+    let mut destination = target::plan(table, &at, wider.flatten().or(found), &given, session, moment)?;
     Box::pin(with_quarantine(&mut destination, table, stores, &given, "", moment)).await?;
     let columns = destination.spec.schema().clone();
     Ok(PlannedStep { frame, columns, destination })

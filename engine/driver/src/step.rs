@@ -76,7 +76,10 @@ async fn attempt(run: &Run, index: usize, table: &Table, is_new: &mut bool) -> R
     step.report(StepEvent::Needed);
     let version = target.as_ref().map_or(0, Snapshot::version);
     let work = query::execute(&step, target).await;
-    report_warnings(run, index);
+    // A repeat would replace them.
+    if !work.as_ref().is_err_and(is_lost_race) {
+        report_warnings(run, index);
+    }
     let Some(work) = work? else {
         return Ok(record::ended(table, StepState::Unchanged, version, step.started));
     };
@@ -119,7 +122,7 @@ pub(super) struct Work {
 /// A step under way.
 pub(super) struct Step<'a> {
     pub(super) run: &'a Run,
-    index: usize,
+    pub(super) index: usize,
     pub(super) table: &'a Table,
     /// Of its table.
     pub(super) location: Url,

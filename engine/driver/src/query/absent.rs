@@ -71,8 +71,9 @@ fn file_sources(step: &Step<'_>) -> Vec<(String, bool)> {
         if streamed(table, read).is_some() {
             names.insert(0, (name.clone(), true));
         } else {
-            // A history compares all files with the versions that they have made, and an extract in JSON leaves out its NULLs.
-            let keeps_values = matches!(table.mode, WriteMode::Merge(_)) && files.format != FileFormat::Json;
+            // An ordered history compares old files with the versions that they have made, and an extract in JSON leaves out its NULLs.
+            let is_replayed = matches!(&table.mode, WriteMode::Scd2(scd2) if !scd2.keyed.sequence_by.is_empty());
+            let keeps_values = !is_replayed && files.format != FileFormat::Json;
             names.push((name.clone(), keeps_values));
         }
     }

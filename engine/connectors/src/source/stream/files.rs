@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use arrow::datatypes::{Field, Fields, Schema};
+use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema};
 use chrono::Utc;
 use datafusion::datasource::empty::EmptyTable;
 use lake_engine_base::{EngineError, Result};
@@ -253,6 +253,9 @@ async fn learned(
     let Some(columns) = known.columns.as_ref().filter(|_| has_files) else { return Ok(None) };
     let mut learned =
         SourceMemory { columns: columns.fields().clone(), csv: known.spellings.clone().unwrap_or_default() };
+    if let Some(table) = reader.table.filter(|_| reader.takes_all && source.schema.is_none()) {
+        learned.columns = learned.columns.iter().map(|field| as_widened(field, table.schema())).collect();
+    }
     let Some(table) = reader.table.filter(|_| reader.keeps_values && known.spellings.is_none()) else {
         return Ok(Some(learned));
     };
@@ -267,6 +270,15 @@ async fn learned(
         }
     }
     Ok(Some(learned))
+}
+
+/// A table stays widened when the run fails or is undone whose files had fractions.
+fn as_widened(field: &FieldRef, table: &Schema) -> FieldRef {
+    let is_double = column_of(table, field.name()).is_some_and(|at| *table.field(at).data_type() == DataType::Float64);
+    match field.data_type() {
+        DataType::Int64 if is_double => Arc::new(Field::new(field.name(), DataType::Float64, true)),
+        _ => field.clone(),
+    }
 }
 
 /// The columns that a table has got from files, and those of `files` that it does not have.
@@ -416,7 +428,6 @@ impl FilesRead {
 
 #[cfg(test)]
 mod tests {
-    use arrow::datatypes::DataType;
     use lake_engine_delta::{Change, CommitRequest, DeltaTable, NewTable, Snapshot, commit};
     use lake_engine_stores::Profiles;
     use lake_job::Streams;
@@ -437,6 +448,7 @@ mod tests {
             elsewhere: None,
             streams: &streams,
             keeps_values: false,
+            takes_all: false,
         };
         let memory = memory(&reader, "landing");
         let known = Known::recall(&memory, &reader).await.unwrap().unwrap_or_default();
@@ -480,6 +492,7 @@ mod tests {
             elsewhere: None,
             streams: &streams,
             keeps_values: false,
+            takes_all: false,
         };
         let known = Known::recall(&memory(&reader, "landing"), &reader).await.unwrap().unwrap();
         assert_eq!((known.old.len(), known.recent.len()), (20_000, 10));

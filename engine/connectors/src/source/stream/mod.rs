@@ -44,6 +44,8 @@ pub struct Reader<'a> {
     pub streams: &'a Streams,
     /// Rows that are updated keep their values in columns that the new input lacks, so it must not get them from earlier input.
     pub keeps_values: bool,
+    /// The table gets the columns of its input as they are, without a query.
+    pub takes_all: bool,
 }
 
 /// What a target outside the warehouse says of the tables that were read for it.
