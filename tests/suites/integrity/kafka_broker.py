@@ -5,8 +5,8 @@ import threading
 import zlib
 from struct import pack, unpack_from
 
-FETCH, LIST_OFFSETS, METADATA, API_VERSIONS, END_OF_EPOCH, DESCRIBE = 1, 2, 3, 18, 23, 75
-VERSIONS = {FETCH: 4, LIST_OFFSETS: 2, METADATA: 7, API_VERSIONS: 0, END_OF_EPOCH: 2, DESCRIBE: 0}
+FETCH, LIST_OFFSETS, METADATA, API_VERSIONS, END_OF_EPOCH = 1, 2, 3, 18, 23
+VERSIONS = {FETCH: 4, LIST_OFFSETS: 2, METADATA: 7, API_VERSIONS: 0, END_OF_EPOCH: 2}
 # No throttling, one topic, one partition.
 PREFIX = pack(">iih1si", 0, 1, 1, b"t", 1)
 PRODUCED_MS = 1_000_000_000_000
@@ -31,7 +31,8 @@ class Broker(socketserver.ThreadingTCPServer):
         # -1: the broker has no leader epochs.
         self.epoch = 0
         self.may_read = True
-        self.has_time_index = True
+        # Where an answer is cut, unless that is within its first batch.
+        self.max_bytes = 2**30
         threading.Thread(target=self.serve_forever, args=[0.01], daemon=True).start()
 
     def __exit__(self, *_: object) -> None:
@@ -51,9 +52,9 @@ class Broker(socketserver.ThreadingTCPServer):
         content = pack(">ibI", self.epoch, 2, castagnoli(checked)) + checked
         self.batches.append(Batch(self.end, self.end + count, self.epoch, time_ms, content))
 
-    def append_in_format_1(self, value: bytes) -> None:
-        checked = b"\1\0" + pack(">qii", PRODUCED_MS, -1, len(value)) + value
-        self.batches.append(Batch(self.end, self.end + 1, self.epoch, PRODUCED_MS, pack(">I", zlib.crc32(checked)) + checked))
+    def append_legacy(self, message: bytes, count: int = 1) -> None:
+        """A compressed message has the offset of the last of its `count` records."""
+        self.batches.append(Batch(self.end + count - 1, self.end + count, self.epoch, PRODUCED_MS, message))
 
     def respond(self, api: int, version: int, request: bytes) -> bytes:
         if api == API_VERSIONS:
@@ -61,17 +62,16 @@ class Broker(socketserver.ThreadingTCPServer):
         if api == METADATA:
             brokers = pack(">iiih9sihhi", 0, 1, 1, 9, b"127.0.0.1", self.port, -1, -1, 1)
             return brokers + pack(">ihh1s?ih8i", 1, 0, 1, b"t", False, 1, 0, 0, 1, self.epoch, 1, 1, 1, 1, 0)
-        if api == DESCRIBE:
-            return bytes(5) + b"\2\0\0\2t" + bytes(17) + b"\1" + pack(">i", 256 + 8 * self.may_read) + b"\0\xff\0"
         if api == END_OF_EPOCH:
             [epoch] = unpack_from(">i", request, -4)
             return PREFIX + pack(">hiiq", 0, 0, epoch, next((b.offset for b in self.batches if b.epoch > epoch), self.end))
         if api == LIST_OFFSETS:
             [time_ms] = unpack_from(">q", request, -8)
-            found = next(((b.time_ms, b.offset) for b in self.batches if self.has_time_index and b.time_ms >= time_ms), (-1, -1))
+            found = next(((b.time_ms, b.offset) for b in self.batches if b.time_ms >= time_ms), (-1, -1))
             return PREFIX + pack(">ihqq", 0, 0, *{-1: (-1, self.end), -2: (-1, 0)}.get(time_ms, found))
         [offset] = unpack_from(">q", request, -12)
         log = b"".join(pack(">qi", b.offset, len(b.content)) + b.content for b in self.batches if b.end > offset and self.may_read)
+        log = log[:max(self.max_bytes, 12 + int.from_bytes(log[8:12], "big"))]
         return PREFIX + pack(">ihqqii", 0, 0 if self.may_read else 29, self.end, self.end, 0, len(log)) + log
 
 
@@ -83,6 +83,12 @@ class Connection(socketserver.StreamRequestHandler):
             api, version = unpack_from(">hh", request)
             response = request[4:8] + self.server.respond(api, version, request)
             self.wfile.write(pack(">i", len(response)) + response)
+
+
+def legacy(magic: int, value: bytes, codec: int = 0) -> bytes:
+    """A message of format 0 or 1."""
+    checked = bytes([magic, codec]) + pack(">q", PRODUCED_MS) * magic + pack(">ii", -1, len(value)) + value
+    return pack(">I", zlib.crc32(checked)) + checked
 
 
 def zigzag(number: int) -> bytes:

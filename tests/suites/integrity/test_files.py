@@ -53,6 +53,31 @@ def test_new_files_are_read_as_the_archived_ones_were(project):
     assert [project.rows(f"t.c{n}", "id, v")[1][1] for n in range(len(cases))] == [case[3] for case in cases]
 
 
+def test_a_fraction_widens_a_guessed_column_and_those_behind_it(project):
+    behind = '[[table]]\nname = "t.{}"\nfrom = "stream(t.a)"\n{}\n'
+    project.job(step("a") + behind.format("merged", EVOLVE) + behind.format("late", APPEND))
+    for day, value in enumerate(["10", "11", "10.5"]):
+        project.write(f"a/{day}.csv", f"id,v\n{day},{value}\n")
+        output = project.run(*(["--only", "t.a,t.merged"] if day == 1 else []))
+    assert "double in the place of bigint for v" in output
+    for table in ["t.a", "t.merged", "t.late"]:
+        assert project.rows(table, "id, v") == [(0, 10.0), (1, 11.0), (2, 10.5)], table
+
+
+def test_widening_rounds_nothing_and_outlives_a_failed_step(project):
+    project.job(step("a") + step("b", table=EVOLVE))
+    paths = [project.write("a/1.csv", f"id,v\n1,{2**53 + 1}\n"), project.write("b/1.csv", "id,v\n1,1\n")]
+    project.run()
+    for path in paths:
+        path.unlink()
+        path.with_name("2.csv").write_text("id,v\n2,0.5\n2,1.5\n")
+    assert "would round" in project.fails("write-types", "--only", "t.a")
+    project.fails("merge-ambiguous", "--only", "t.b")
+    project.write("b/2.csv", "id,v\n2,2\n")
+    project.run("--only", "t.b")
+    assert project.rows("t.b", "v") == [(1.0,), (2.0,)]
+
+
 def test_a_table_without_stored_spellings_learns_them_from_its_files_and_columns(project):
     project.job(step("a", table=EVOLVE))
     project.write("a/1.csv", "id;day;code\n1;31/01/2026;A7\n")
@@ -107,8 +132,8 @@ def test_values_that_a_later_file_loses_are_named(project):
         project.write(f"d/{day}.csv", f"id,v\n{day},{code}\n")
         output = project.run()
     assert project.rows("t.a", "n, e") == [("c", "b")]
-    for words in ["computes x, y from NULL", "all.json' has no column e: the query reads NULL",
-                  "all.csv' has no column e: the query reads NULL", "007.0 is read as a number"]:
+    assert project.rows("t.c", "id, n, e") == [(1, "a", "b"), (1, "c", "b"), (2, "a", "b")]
+    for words in ["computes x, y from NULL", "all.json' has no column e: the query reads NULL", "007.0 is read as a number"]:
         assert words in output
 
 

@@ -28,18 +28,27 @@ WHOLE = {
     "null_behind_a_short_page": (DATA + PAGES, [ok({"data": [ONE, TWO]}), ok({"data": [THREE]}), ok({"data": None})]),
     "first_page_on_purpose": ("allow_partial = true", [ok([ONE, TWO, THREE], {"Link": "<?p=2>; rel=next"})]),
 }
+# The job may mean just these records.
+WARNED = {
+    "link_without_paging": ("", [ok([ONE], {"Link": "<?p=2>; rel=next"})]),
+    "next_records_url": (DATA, [ok({"data": [ONE], "nextRecordsUrl": "/x"})]),
+    "next_page_url": (DATA, [ok({"data": [ONE], "next_page_url": "/x"})]),
+    "total_pages": (DATA, [ok({"data": [ONE], "total_pages": 3})]),
+    "total_beside_offset": (DATA, [ok({"data": [ONE], "total": 9, "offset": 0})]),
+    "bare_total": (DATA, [ok({"data": [ONE], "total": 9})]),
+    "nested_total": ('records = "hits.hits"', [ok({"hits": {"hits": [ONE], "total": {"value": 9}}})]),
+    "bare_total_of_pages": (DATA + PAGES, [ok({"data": [ONE], "total": 9}), ok({"data": [], "total": 0})]),
+    "range_on_purpose": ('headers = { Range = "0-0" }', [(206, {"Content-Range": "0-0/9"}, [ONE])]),
+}
 IN_DOUBT = {
+    "none_of_the_total": (DATA, [ok({"data": [], "total": 9})], "http-incomplete"),
+    "total_of_pages": (DATA + PAGES, [ok({"data": [ONE], "total": 9, "page": 1}), ok({"data": [], "page": 2})], "http-incomplete"),
     "never_ready": ("", [(202, AT_ONCE, b"")] * 100, "http-unavailable"),
     "part": ("", [(206, {}, [ONE])], "http-incomplete"),
     "part_of_the_bytes": (PAGES, [(206, {"Content-Range": "bytes 0-10/99"}, [ONE])], "http-incomplete"),
-    "link_without_paging": ("", [ok([ONE], {"Link": "<?p=2>; rel=next"})], "http-incomplete"),
     "null": (CURSOR, [ok({"data": [ONE], "next": 2}), ok({"data": None})], "http-incomplete"),
     "errors": (DATA, [ok({"data": [], "errors": [{"message": "slow"}]})], "http-incomplete"),
     "other_cursor": (CURSOR, [ok({"data": [ONE], "meta": {"next_cursor": "a"}})], "http-incomplete"),
-    "next_records_url": (DATA, [ok({"data": [ONE], "nextRecordsUrl": "/x"})], "http-incomplete"),
-    "next_page_url": (DATA, [ok({"data": [ONE], "next_page_url": "/x"})], "http-incomplete"),
-    "total_pages": (DATA, [ok({"data": [ONE], "total_pages": 3})], "http-incomplete"),
-    "total_beside_offset": (DATA, [ok({"data": [ONE], "total": 9, "offset": 0})], "http-incomplete"),
     "fewer_than_the_total": (PAGES, [ok([ONE, TWO], {"X-Total-Count": 3}), ok([])], "http-incomplete"),
     "refused_behind_a_full_page": (PAGES, [ok([ONE, TWO]), (404, {}, b"")], "http-not-found"),
     "csv_without_a_header": ('format = "csv"', [ok(b"")], "http-incomplete"),
@@ -60,8 +69,16 @@ def step(server, name, keys):
 def test_the_usual_ends_of_paging_and_rate_limits_give_all_records(project):
     with scripted({name: replies for name, (_, replies) in WHOLE.items()}) as server:
         project.job("".join(step(server, name, keys) for name, (keys, _) in WHOLE.items()))
-        project.run()
+        assert "allow_partial" not in project.run()
     assert {name: project.rows(f"b.{name}", "id") for name in WHOLE} == dict.fromkeys(WHOLE, [(1,), (2,), (3,)])
+
+
+def test_a_single_page_and_a_bare_total_get_a_warning(project):
+    with scripted({name: replies for name, (_, replies) in WARNED.items()}) as server:
+        project.job("".join(step(server, name, keys) for name, (keys, _) in WARNED.items()))
+        output = project.run()
+    for name in WARNED:
+        assert project.rows(f"b.{name}", "id") == [(1,)] and f"source s_{name}: the answer" in output, name
 
 
 def test_answers_that_may_be_incomplete_leave_the_table_alone(project):

@@ -42,11 +42,15 @@ DRIFTS = {
     "unlogged": (PARTITIONED, f"ALTER TABLE @_1 SET UNLOGGED; {UPDATE}; ALTER TABLE @_1 SET LOGGED"),
     "leaf_identity": (PARTITIONED, "CREATE UNIQUE INDEX @_a ON @_1 (a); ALTER TABLE @_1 REPLICA IDENTITY USING INDEX @_a; "
                                    "DELETE FROM @ WHERE id = 1; ALTER TABLE @_1 REPLICA IDENTITY DEFAULT"),
+    "born_empty": (PARTITIONED, f"BEGIN; {NEW_PARTITION}; TRUNCATE @_4; COMMIT"),
+    "born_again": (PARTITIONED, "BEGIN; SAVEPOINT s; CREATE TABLE @_4 PARTITION OF @ DEFAULT; INSERT INTO @ VALUES (4, 'd'); "
+                                "TRUNCATE @_4; INSERT INTO @ VALUES (5, 'e'); COMMIT"),
     "fleeting": (PARTITIONED, f"{NEW_PARTITION}; DROP TABLE @_4"),
 }
 HARMLESS = {
     "grown": (PLAIN, "ALTER TABLE @ ADD d text; ALTER TYPE @_mood ADD VALUE 'x'; UPDATE @ SET d = 'd', m = 'x' WHERE id = 1"),
     "tidied": (PLAIN, f"VACUUM FULL @; ANALYZE @; REINDEX TABLE CONCURRENTLY @; {UPDATE}"),
+    "loaded": (PARTITIONED, f"BEGIN; {NEW_PARTITION}; COMMIT"),
     "extended": (PARTITIONED, f"{NEW_PARTITION}; CREATE TABLE @_5 (LIKE @); ALTER TABLE @ ATTACH PARTITION @_5 DEFAULT"),
 }
 
@@ -79,6 +83,15 @@ def assert_equal(project, database, name, table="by_merge"):
     columns = ", ".join(column.name for column in expected.description)
     rows = project.rows(f"{table}.{name}", f"{columns}, {'valid_to IS NULL' if table == 'by_scd2' else 'true'}")
     assert [row[:-1] for row in rows if row[-1]] == expected.fetchall(), f"{table}.{name}"
+
+
+def remove_fingerprint(project, table):
+    """Leaves the table as release 0.1.0 stores it."""
+    shutil.rmtree(project.path(table) / "_lake/fingerprint.t")
+    later = ("/fingerprint.t", "/started_us", "/commit_lsn", "/commit_us", "/run")
+    for entry in project.path(table).glob("_delta_log/*.json"):
+        lines = entry.read_text().splitlines(keepends=True)
+        entry.write_text("".join(line for line in lines if not json.loads(line).get("txn", {}).get("appId", "").endswith(later)))
 
 
 def test_what_changes_rows_without_the_log_is_healed_and_nothing_else_is_copied(project, database):
@@ -151,11 +164,7 @@ def test_a_table_without_a_fingerprint_gets_one_without_a_copy(project, database
     execute(database, "t", PLAIN)
     project.job(CONNECTION + source("t") + step("t", "merge"))
     project.run()
-    shutil.rmtree(project.path("by_merge.t") / "_lake/fingerprint.t")
-    later = ("/fingerprint.t", "/started_us", "/commit_lsn", "/commit_us", "/run")
-    for entry in project.path("by_merge.t").glob("_delta_log/*.json"):
-        lines = entry.read_text().splitlines(keepends=True)
-        entry.write_text("".join(line for line in lines if not json.loads(line).get("txn", {}).get("appId", "").endswith(later)))
+    remove_fingerprint(project, "by_merge.t")
     files = DeltaTable(project.path("by_merge.t")).file_uris()
     project.run()
     assert DeltaTable(project.path("by_merge.t")).file_uris() == files
@@ -239,3 +248,43 @@ def test_computed_keys_get_a_note(project, database):
     project.run()
     execute(database, "t", UPDATE)
     assert "not checked for uniqueness" in project.run()
+
+
+def test_a_history_has_no_row_that_its_own_transaction_hid(project, database):
+    execute(database, "t", PARTITIONED)
+    project.job(CONNECTION + source("t") + step("t", "scd2"))
+    project.run()
+    execute(database, "t", "UPDATE t SET n = 7 WHERE id = 3; BEGIN; UPDATE t SET n = 8 WHERE id > 1; DROP TABLE t_3; COMMIT")
+    assert "of 1 transaction that may" in project.run()
+    assert project.rows("by_scd2.t", "id, n, valid_to IS NULL") == [(1, 1, True), (2, 2, False), (2, 8, True), (3, 3, False), (3, 7, False)]
+
+
+def test_archives_keep_dropped_partitions_and_other_tables_say_what_they_lose(project, database):
+    execute(database, "t", PARTITIONED)
+    recent = """sql = "SELECT * FROM t WHERE n < year(current_date())" """
+    project.job(CONNECTION + source("t") + step("t", "merge") + step("t", "merge", table="declared") + "archive = true\n"
+                + step("t", "merge", table="old") + step("t", "merge", recent, "moving")
+                + step("t", "append") + "archive = true\n" + behind("t"))
+    project.run()
+    remove_fingerprint(project, "old.t")
+    project.run("--only", "old.t")
+    execute(database, "t", "DROP TABLE t_3")
+    output = project.run()
+    for words in ["the copy deletes 1 row", "restore version 1", "an earlier release", "moves with time"]:
+        assert words in output
+    execute(database, "t", "DELETE FROM t WHERE id = 2; ALTER TABLE t ADD d int DEFAULT 5")
+    project.run()
+    assert "archive = true" in project.run("--repair", "--only", "declared.t,by_merge.t")
+    assert_equal(project, database, "t")
+    for table in ["declared", "old", "moving", "behind"]:
+        assert project.rows(f"{table}.t", "id, d") == [(1, 5), (3, None)], table
+
+
+def test_a_table_that_keeps_deleted_rows_goes_on_without_a_partition(project, database):
+    execute(database, "t", PARTITIONED)
+    project.job(CONNECTION + source("t") + step("t", "merge", "sql = \"SELECT id, n, _op, _sequence FROM t WHERE _op <> 'delete'\""))
+    project.run()
+    for statement in ["DROP TABLE t_3", "TRUNCATE t_1"]:
+        execute(database, "t", f"{UPDATE}; {statement}")
+        assert "gets no changes for that" in project.run()
+    assert project.rows("by_merge.t", "id, n") == [(1, 9), (2, 2), (3, 3)]

@@ -12,7 +12,7 @@ import psycopg
 import pytest
 from followed import CONNECTION, current, source, step
 
-SEEDS = [*range(12), 460, 770, 805]
+SEEDS = [*range(12), 460, 770, 805, 961]
 SEEDS_PER_JOB = 20
 CHANCE_OF_ANOTHER_RUN = 0.25
 ONE_CORE = ["--total-executor-cores", 1]
@@ -106,7 +106,6 @@ class History:
         rows = rows.format(t=self.table)
         self.query = rows if " " in rows else f"SELECT * FROM {rows}"
         self.job = source(self.table) + step(self.target, rows, self.keys, self.mode, 'evolve = "add_columns"')
-        self.before_rewrites = set()
         self.has_all_versions = self.shape not in SHARED_KEYS
         self.execute("CREATE TYPE {t}_mood AS ENUM ('new', 'old');" + SHAPES[self.shape].replace("{columns}", COLUMNS)
                      + "; ALTER TABLE {t} ALTER doc SET STORAGE EXTERNAL")
@@ -119,9 +118,6 @@ class History:
         doc = self.random.choice(["NULL", "'short'", *[f"repeat('{new:03}', 1000)"] * 4])
         statement = template.format(t=self.table, keys=self.keys, new=new, id=pick(12), other=pick(12), n=pick(10), doc=doc)
         self.statements.append(statement)
-        # The log has the rows that a transaction has written before it rewrites the table, and not the rewrite.
-        if " USING 9 - n" in statement:
-            self.before_rewrites.update(self.state())
         return self.database.execute(statement).rowcount
 
     def state(self):
@@ -156,7 +152,7 @@ class History:
         assert current(self.project, self.target, columns, self.mode) == expected, story
         if self.mode == "scd2":
             versions = set(self.project.rows(self.target, "id, n, md5(doc)"))
-            assert not versions - self.states - self.before_rewrites, f"versions that never were\n{story}"
+            assert not versions - self.states, f"versions that never were\n{story}"
             assert not (self.has_all_versions and self.states - versions), f"versions are missing\n{story}"
 
 

@@ -24,3 +24,26 @@ def test_clocks_change_in_far_years(project, zone):
     project.run()
     instants = [time.replace(tzinfo=ZoneInfo(zone)).astimezone(UTC) for time in times]
     assert project.rows("t") == [(instant, instant, instant.astimezone(ZoneInfo(zone)).hour) for instant in instants]
+
+
+def test_clocks_change_in_far_years_in_version_1(project):
+    zone = ZoneInfo("Europe/Berlin")
+    times = [datetime(year, 1, 1, hour, 30) + timedelta(days) for year in [2099, 2150] for days in range(365) for hour in (0, 3)]
+    project.write("in.csv", "text\n" + "".join(f"{time}\n" for time in times))
+    project.job(f"""
+        [[source]]
+        name = "s"
+        format = "csv"
+        path = "in.csv"
+        schema = {{ text = "string" }}
+        [[table]]
+        name = "t"
+        mode = "overwrite"
+        sql = '''SELECT m, date_part('hour', m) AS h, CAST(m AS date) AS d, date_trunc('day', m) AS midnight, to_local_time(m) AS l,
+                        (text || 'Z') AT TIME ZONE '{zone}' AS named
+                 FROM (SELECT text, CAST(text AS timestamp) AT TIME ZONE '{zone}' AS m FROM s)'''
+    """)
+    project.write("job.toml", (project.folder / "job.toml").read_text().replace("version = 2", "version = 1"))
+    project.run()
+    assert project.rows("t") == [(time.replace(tzinfo=zone), time.hour, time.date(), time.replace(hour=0, minute=0, tzinfo=zone), time,
+                                  time.replace(tzinfo=UTC)) for time in times]

@@ -1,10 +1,13 @@
 """Brokers, registries and connectors of Debezium that do what their documentation allows."""
+import gzip
 import json
 import uuid
 from datetime import UTC, date, datetime
+from struct import pack
 
+import pyarrow
 import pytest
-from kafka_broker import Broker, zigzag
+from kafka_broker import Broker, legacy, zigzag
 from web_server import WebServer
 
 NOON = 1_750_000_000_000
@@ -68,20 +71,28 @@ def test_records_have_the_time_at_which_the_broker_stored_them(project, broker, 
     assert [round(time.timestamp() * 1000) for _, time in project.rows("b.t", '"offset", "timestamp"')] == sorted(times * 2)
 
 
-def test_a_broker_without_an_index_of_times_stops_only_jobs_that_read_the_timestamp(project, broker, job):
-    broker.has_time_index = False
-    broker.append(b"a", stored_ms=NOON)
-    path = project.folder / "job.toml"
+def test_old_formats_are_read_also_from_answers_that_are_cut(project, broker, job):
+    def snappy(plain):
+        return pyarrow.compress(plain, "snappy", asbytes=True)
+
+    def in_blocks(plain):
+        return b"\x82SNAPPY\0" + pack(">ii", 1, 1) + b"".join(pack(">i", len(b)) + b for b in map(snappy, [plain[:9], plain[9:]]))
+
+    for magic in (0, 1):
+        broker.append_legacy(legacy(magic, b"%d" % broker.end))
+        for codec, compress in [(1, gzip.compress), (2, snappy), (2, in_blocks)]:
+            messages = enumerate([legacy(magic, b"%d" % (broker.end + at)) for at in range(2)], 0 if magic else broker.end)
+            plain = b"".join(pack(">qi", offset, len(message)) + message for offset, message in messages)
+            broker.append_legacy(legacy(magic, compress(plain), codec), 2)
+        broker.append(b"%d" % broker.end)
+    broker.max_bytes = 150
     job(TEXT)
-    project.fails("source-batch")
-    path.write_text(path.read_text().replace('from = "s"', 'sql = "SELECT value FROM s"'))
     project.run()
-    assert project.rows("b.t") == [("a",)]
+    assert project.rows("b.t", '"offset", value') == [(offset, str(offset)) for offset in range(16)]
 
 
-@pytest.mark.parametrize("length", [1, 100])
-def test_an_old_format_is_refused_with_a_remedy_that_works(project, broker, job, length):
-    broker.append_in_format_1(b"x" * length)
+def test_a_damaged_message_is_refused_with_a_remedy_that_works(project, broker, job):
+    broker.append_legacy(legacy(1, b"x")[:-1] + b"y")
     broker.append(b"new", stored_ms=NOON)
     job(TEXT)
     assert "'start'" in project.fails("source-batch")
@@ -170,15 +181,25 @@ def test_a_large_value_stays_when_the_older_row_lacks_it_too(project, broker, jo
 
 def test_bytes_that_may_be_hex_need_the_job_to_say_so(project, broker, job):
     source = CHANGES.replace("string", "binary") + 'mode = "fail_fast"\n'
-    broker.append(update("c0ffee00" * 4))
+    broker.append(update("AQM="))
     job(source)
+    project.run()
+    broker.append(update("c0ffee00" * 4))
     assert "'binaries'" in project.fails("bad-record")
     job(source + 'binaries = "hex"')
     project.run()
     broker.append(update("abcd"), update("AQI="))
     job(source)
     project.run()
-    assert project.rows("b.t", "v") == [(b"\1\2",), (b"i\xb7\x1d",), (b"\xc0\xff\xee\0" * 4,)]
+    assert project.rows("b.t", "v") == [(b"\1\2",), (b"\1\3",), (b"i\xb7\x1d",), (b"\xc0\xff\xee\0" * 4,)]
+
+
+def test_a_topic_whose_bytes_all_look_like_hex_is_read_so(project, broker, job):
+    job(CHANGES.replace("string", "binary"))
+    for digits in ["deadbeef", "abcd"]:
+        broker.append(update(digits))
+        assert "'binaries'" in project.run()
+    assert [value.hex() for [value] in project.rows("b.t", "v")] == ["abcd", "deadbeef"]
 
 
 def test_short_base64_that_looks_like_hex_is_read_with_a_warning(project, broker, job):
