@@ -12,7 +12,7 @@ use lake_proto::v1::{
     ApplicationStatus, ChangeScheduleRequest, KillRequest, ListRequest, ListResponse, LogsRequest, PauseRequest,
     PutScheduleRequest, ScheduleStatus, StatusRequest, SubmitRequest, SubmitResponse, WatchUpdate,
 };
-use lake_proto::{ApplicationState, ErrorClass, Fault};
+use lake_proto::{ApplicationState, DEFAULT_WORKER_TIMEOUT, ErrorClass, Fault, MASTER_SEARCH};
 use lake_telemetry::trace::traced;
 use tokio::time::{Instant, sleep};
 use tonic::transport::Channel;
@@ -20,21 +20,26 @@ use tonic::{Response, Status, Streaming};
 
 /// Before a broken stream is opened again.
 const PAUSE: Duration = Duration::from_millis(100);
+/// A submitter outwaits the outages that its run survives.
+const FOLLOW_LIMIT: Duration = DEFAULT_WORKER_TIMEOUT.saturating_add(MASTER_SEARCH);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A handle on the masters of one cluster.
 pub struct Client {
     masters: Masters,
-    time_limit: Duration,
+    /// The time limit once the stream of a run has broken.
+    follow_limit: Duration,
 }
 
 impl Client {
-    /// A client of the masters in `url` (`lake://host:port[,host:port…]`). Nothing is opened yet.
+    /// A client of the masters in `url` (`lake://host:port[,host:port…]`). Nothing is opened yet. `time_limit` is how
+    /// long they may be silent; by default that is longer once a run is followed.
     ///
     /// # Errors
     /// `invalid-job` when the URL is not one.
-    pub fn new(url: &str, time_limit: Duration) -> Result<Self, Fault> {
-        Ok(Self { masters: Masters::new(url, time_limit)?, time_limit })
+    pub fn new(url: &str, time_limit: Option<Duration>) -> Result<Self, Fault> {
+        let masters = Masters::new(url, time_limit.unwrap_or(MASTER_SEARCH))?;
+        Ok(Self { masters, follow_limit: time_limit.unwrap_or(FOLLOW_LIMIT) })
     }
 
     /// The same client, whose channels are opened in this way.
@@ -209,9 +214,10 @@ impl Client {
 
     /// A stream has broken; it may be opened again unless all have broken at once for too long.
     async fn lost_stream(&self, silent_since: &mut Option<Instant>, id: &str) -> Result<(), Fault> {
+        self.masters.extend_time_limit(self.follow_limit);
         self.masters.forget(self.masters.turn().await).await;
-        if silent_since.get_or_insert_with(Instant::now).elapsed() > self.time_limit {
-            let time = duration(self.time_limit);
+        if silent_since.get_or_insert_with(Instant::now).elapsed() > self.follow_limit {
+            let time = duration(self.follow_limit);
             let message = format!("the masters have sent nothing about {id} for {time}; it may still be running");
             return Err(Fault::new(ErrorClass::Unavailable, "silent-master", message));
         }

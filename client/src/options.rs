@@ -246,15 +246,9 @@ pub struct Options {
     #[arg(long, value_name = "RUN", env = "OPENLINEAGE_PARENT_ID")]
     pub parent_run: Option<String>,
 
-    /// How long the masters may be silent before giving up.
-    #[arg(
-        long,
-        value_name = "SECONDS",
-        value_parser = parse_seconds,
-        default_value = "30",
-        env = "LAKE_CONNECT_TIMEOUT"
-    )]
-    pub connect_timeout: Duration,
+    /// How long the masters may be silent before giving up [default: 30; 90 while a run is followed]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds, env = "LAKE_CONNECT_TIMEOUT")]
+    pub connect_timeout: Option<Duration>,
 
     /// After success, print the first 20 rows of this table of the job, and how many it has; may be repeated.
     #[arg(long, value_name = "TABLE", env = "LAKE_SHOW", conflicts_with_all = ["no_wait", "dry_run"])]
@@ -516,7 +510,7 @@ mod tests {
         assert_eq!(options.replay.as_deref(), Some("e.f"));
         assert_eq!((options.driver_memory, options.total_executor_cores), (Some(2 << 30), Some(3)));
         assert!(options.no_supervise && options.full_refresh && options.verbose && !options.no_wait);
-        assert_eq!(options.connect_timeout, Duration::from_secs(30));
+        assert_eq!(options.connect_timeout, None);
     }
 
     #[test]

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use lake_master_core::admission::DEFAULT_MAX_QUEUED;
 use lake_proto::v1::EffectiveSetting;
-use lake_proto::{AlertSettings, Fault};
+use lake_proto::{AlertSettings, DEFAULT_WORKER_TIMEOUT, Fault};
 use lake_raft::Directory;
 use lake_record::history::Retention;
 pub use lake_settings::Protection;
@@ -67,6 +67,8 @@ pub struct Config {
     pub max_queued_applications: u64,
     /// Cores of each worker that jobs leave to queries of people, where the worker has more. Default 0.
     pub interactive_cores: u32,
+    /// How long a silent worker keeps its outputs, tasks and drivers. 4 s to 1 h. Default 60 s.
+    pub worker_timeout: Duration,
     /// Whether calls and requests need a token or certificate. Default `permissive`.
     pub security: Protection,
     /// Whether the operator has chosen that. Default false.
@@ -102,6 +104,7 @@ impl Default for Config {
             secrets_file: None,
             max_queued_applications: DEFAULT_MAX_QUEUED,
             interactive_cores: 0,
+            worker_timeout: DEFAULT_WORKER_TIMEOUT,
             security: Protection::Permissive,
             is_security_chosen: false,
             log_format: LogFormat::Text,

@@ -1,19 +1,14 @@
 //! Carries out effects at workers. Edge. Idempotent, never edits state: an effect that gets lost is derived again.
 
-use std::io::ErrorKind;
 use std::sync::Arc;
-use std::time::Duration;
 
 use lake_master_core::Effect;
 use lake_proto::v1::master_message::Message;
-use lake_proto::{DriverId, ErrorClass, Fault, WorkerId, v1};
-use tokio::net::TcpStream;
+use lake_proto::{DriverId, ErrorClass, Fault, WorkerId, channel, v1};
 
 use crate::leadership::Leadership;
 use crate::liveness::Link;
 use crate::master::Master;
-
-const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sends one effect to its worker.
 pub(crate) fn execute(master: &Master, leadership: &Leadership, effect: Effect) {
@@ -89,7 +84,7 @@ pub(crate) fn probe_absent(master: &Arc<Master>, leadership: &Arc<Leadership>) {
     }
 }
 
-/// Probes a worker's address. Only a refused connection shows that the worker is gone.
+/// Probes a worker's address.
 pub(crate) fn probe(master: &Master, leadership: &Arc<Leadership>, worker: WorkerId) {
     let address = master.raft.read(|state| {
         let registration = &state.worker(&worker)?.registration;
@@ -98,15 +93,8 @@ pub(crate) fn probe(master: &Master, leadership: &Arc<Leadership>, worker: Worke
     let Some(address) = address else { return };
     let seer = Arc::clone(leadership);
     master.tasks.spawn(async move {
-        let stop = seer.stop.clone();
-        let connected = tokio::time::timeout(PROBE_TIMEOUT, TcpStream::connect(address));
-        let connected = tokio::select! {
-            () = stop.cancelled() => return,
-            connected = connected => connected,
-        };
-        let is_refused = matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused);
-        if is_refused && !seer.fleet.is_attached(&worker) {
-            seer.fleet.unreachable(&worker);
+        if let Some(probe) = seer.stop.run_until_cancelled(channel::probe(address)).await {
+            seer.fleet.probed(&worker, probe);
         }
     });
 }

@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lake_master_core::{Observed, decide, drained, reconcile};
+use lake_master_core::{Observed, decide, drained, reconcile, silent_workers};
 use lake_proto::AppId;
 use lake_proto::host::now_ms;
 use lake_raft::Role;
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::effects;
 use crate::leadership::Leadership;
@@ -20,6 +20,8 @@ use crate::records;
 
 /// Silence is noticed this often even when nothing happens.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Silent workers are probed this often, because their processes may end while nothing gets through.
+const PROBE_EVERY: Duration = Duration::from_secs(1);
 /// Rounds of decisions that follow from each other before effects are carried out.
 const MAX_ROUNDS: usize = 16;
 
@@ -63,6 +65,7 @@ pub(crate) async fn lead(master: Arc<Master>) {
 struct Term {
     number: u64,
     since_ms: u64,
+    probed_at: Instant,
     /// Applications that had a driver at the last look.
     running: BTreeSet<AppId>,
     /// The application that had ended last at the last look.
@@ -78,7 +81,7 @@ fn begin(master: &Master, leadership: &Leadership, number: u64) -> Term {
         (begun.collect::<BTreeSet<AppId>>(), last)
     });
     leadership.inherit(inherited);
-    Term { number, since_ms: now_ms(), running: BTreeSet::new(), last_ended }
+    Term { number, since_ms: now_ms(), probed_at: Instant::now(), running: BTreeSet::new(), last_ended }
 }
 
 async fn look(master: &Arc<Master>, leadership: &Arc<Leadership>, term: &mut Term) {
@@ -97,11 +100,32 @@ async fn look(master: &Arc<Master>, leadership: &Arc<Leadership>, term: &mut Ter
         }
     }
     let observed = leadership.fleet.observed(term.since_ms);
+    track_silence(master, leadership, term, &observed).await;
     let effects = master.raft.read(|state| reconcile(state, &observed));
     for effect in effects {
         effects::execute(master, leadership, effect);
     }
     release_drained(master, leadership, &observed).await;
+}
+
+/// Tells the scheduler which workers have fallen silent or answer again, and probes the silent ones.
+async fn track_silence(master: &Master, leadership: &Arc<Leadership>, term: &mut Term, observed: &Observed) {
+    let silent = master.raft.read(|state| silent_workers(state, observed));
+    let before = leadership.fleet.replace_silent(silent.clone());
+    for worker in silent.difference(&before) {
+        tracing::warn!(worker_id = %worker, "worker silent: it gets no new work, and keeps what it has");
+        leadership.scheduler.worker_silent(worker.clone()).await;
+    }
+    for worker in before.difference(&silent) {
+        tracing::info!(worker_id = %worker, "worker answers again");
+        leadership.scheduler.worker_answered(worker.clone()).await;
+    }
+    if term.probed_at.elapsed() >= PROBE_EVERY {
+        term.probed_at = Instant::now();
+        for worker in silent {
+            effects::probe(master, leadership, worker);
+        }
+    }
 }
 
 /// Lets draining workers go on which no driver is left, and of which the scheduler needs nothing. Assignments are
@@ -117,9 +141,10 @@ async fn release_drained(master: &Master, leadership: &Leadership, observed: &Ob
 
 /// Tells the scheduler and the streams what the state has given up.
 async fn follow_up(master: &Master, leadership: &Leadership, term: &mut Term) {
+    master.raft.read(|state| leadership.query_streams.cancel_orphans(state));
     let lost = master.raft.read(|state| leadership.fleet.take_lost(state));
-    for (worker, link) in lost {
-        leadership.scheduler.worker_lost(worker.clone(), lake_scheduler::LossCause::Died).await;
+    for (worker, cause, link) in lost {
+        leadership.scheduler.worker_lost(worker.clone(), cause).await;
         if let Some(link) = link {
             effects::reject(&link, &worker);
         }

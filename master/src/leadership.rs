@@ -5,22 +5,28 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use lake_master_core::Timeouts;
 use lake_metrics::Tally;
 use lake_proto::AppId;
 use lake_scheduler::{Scheduler, SchedulerSettings};
+use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use crate::liveness::Fleet;
 use crate::pipelines::Pipelines;
 use crate::program_store::ProgramStore;
 use crate::progress::Progress;
+use crate::query_streams::QueryStreams;
 
 /// Shared by reference; every part guards itself.
 pub(crate) struct Leadership {
     pub(crate) scheduler: Scheduler,
     pub(crate) fleet: Fleet,
+    /// Held while a worker's stream goes to the scheduler and the fleet, so that both end up with the same one.
+    pub(crate) attaching: Mutex<()>,
+    pub(crate) query_streams: QueryStreams,
     pub(crate) progress: Progress,
     pub(crate) pipelines: Pipelines,
     pub(crate) programs: ProgramStore,
@@ -32,10 +38,15 @@ pub(crate) struct Leadership {
 
 impl Leadership {
     /// `kept_cores` of each worker are for queries of people.
-    pub(crate) fn new(stop: CancellationToken, tally: Arc<Tally>, kept_cores: u32) -> Self {
+    pub(crate) fn new(stop: CancellationToken, tally: Arc<Tally>, kept_cores: u32, timeouts: Timeouts) -> Self {
+        let usual = SchedulerSettings::default();
+        // What workers have of a query is kept for as long as its driver may come.
+        let attach_grace = usual.attach_grace.max(Duration::from_millis(timeouts.silence_ms));
         Self {
-            scheduler: Scheduler::start(SchedulerSettings { tally, kept_cores, ..SchedulerSettings::default() }),
-            fleet: Fleet::new(Timeouts::default()),
+            scheduler: Scheduler::start(SchedulerSettings { tally, kept_cores, attach_grace, ..usual }),
+            fleet: Fleet::new(timeouts),
+            attaching: Mutex::new(()),
+            query_streams: QueryStreams::new(Duration::from_millis(timeouts.silence_ms)),
             progress: Progress::new(),
             pipelines: Pipelines::default(),
             programs: ProgramStore::default(),

@@ -27,6 +27,7 @@ mod pipelines;
 pub mod program;
 mod program_store;
 mod progress;
+mod query_streams;
 mod records;
 mod replicator;
 mod rest;

@@ -2,13 +2,16 @@
 //!
 //! Never here: what silence means (`lake_master_core::decide`). Only what follows from it goes into the log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use lake_master_core::observed::Seen;
 use lake_master_core::view::{Live, LiveWorker};
 use lake_master_core::{Observed, ObservedWorker, State, Timeouts};
+use lake_proto::channel::Probe;
 use lake_proto::host::now_ms;
 use lake_proto::{DriverId, WorkerId, v1};
+use lake_scheduler::LossCause;
+use lake_security::listener::Hangup;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
 
@@ -47,7 +50,11 @@ struct Entry {
 struct Seeing {
     workers: BTreeMap<WorkerId, Entry>,
     unreachable: Vec<WorkerId>,
+    /// As of the leader's last look.
+    silent: BTreeSet<WorkerId>,
     calls: BTreeMap<DriverId, u64>,
+    /// Of the connection of each driver's last call.
+    hangups: BTreeMap<DriverId, Hangup>,
     streams: u64,
 }
 
@@ -112,6 +119,8 @@ impl Fleet {
         let mut seeing = self.seeing.lock();
         let Some(entry) = seeing.workers.get_mut(worker).filter(|entry| entry.stream == stream) else { return false };
         entry.seen.is_attached = false;
+        entry.seen.detached_at_ms = now_ms();
+        entry.seen.has_unanswered_probe = false;
         true
     }
 
@@ -122,11 +131,10 @@ impl Fleet {
         attached.map(|(id, entry)| (id.clone(), entry.environment.0.clone(), entry.environment.1.clone())).collect()
     }
 
-    /// Whether workers are attached, and each of them has a Python. A task may go to any of them.
+    /// Whether there are workers, and each of them has a Python. A task may go to any of them, also to one that is silent now.
     pub(crate) fn has_python(&self) -> bool {
         let seeing = self.seeing.lock();
-        let mut attached = seeing.workers.values().filter(|entry| entry.seen.is_attached).peekable();
-        attached.peek().is_some() && attached.all(|entry| entry.seen.has_python)
+        !seeing.workers.is_empty() && seeing.workers.values().all(|entry| entry.seen.has_python)
     }
 
     /// Whether there are workers, and each is known to have no Python. A new leader has not seen all of them yet.
@@ -137,14 +145,21 @@ impl Fleet {
             && alive.all(|worker| seeing.workers.get(&worker.id).is_some_and(|entry| !entry.seen.has_python))
     }
 
-    /// A probe found nobody at the worker's address.
-    pub(crate) fn unreachable(&self, worker: &WorkerId) {
+    /// A probe of the worker's address has ended.
+    pub(crate) fn probed(&self, worker: &WorkerId, probe: Probe) {
         let mut seeing = self.seeing.lock();
-        if !seeing.unreachable.contains(worker) {
-            seeing.unreachable.push(worker.clone());
+        if let Some(entry) = seeing.workers.get_mut(worker) {
+            entry.seen.has_unanswered_probe = probe == Probe::Unanswered;
         }
-        drop(seeing);
-        self.changed.notify_one();
+        if probe == Probe::Refused && !seeing.unreachable.contains(worker) {
+            seeing.unreachable.push(worker.clone());
+            self.changed.notify_one();
+        }
+    }
+
+    /// These workers are silent now. Returns those that were.
+    pub(crate) fn replace_silent(&self, silent: BTreeSet<WorkerId>) -> BTreeSet<WorkerId> {
+        std::mem::replace(&mut self.seeing.lock().silent, silent)
     }
 
     /// A worker has reported what it holds of queries.
@@ -174,11 +189,16 @@ impl Fleet {
         self.seeing.lock().workers.get(worker).is_some_and(|entry| entry.seen.is_draining)
     }
 
-    /// Any message but a heartbeat.
-    pub(crate) fn heard(&self, worker: &WorkerId) {
-        if let Some(entry) = self.seeing.lock().workers.get_mut(worker) {
-            entry.seen.heard_at_ms = now_ms();
+    /// A message has come on this stream; `false` when another stream has taken its place, or the worker is lost.
+    pub(crate) fn heard(&self, worker: &WorkerId, stream: u64) -> bool {
+        let mut seeing = self.seeing.lock();
+        let Some(entry) = seeing.workers.get_mut(worker).filter(|entry| entry.stream == stream) else { return false };
+        entry.seen.heard_at_ms = now_ms();
+        seeing.unreachable.retain(|other| other != worker);
+        if seeing.silent.contains(worker) {
+            self.changed.notify_one();
         }
+        true
     }
 
     /// A heartbeat. Wakes the leader when the list of drivers changed, or the worker begins to drain.
@@ -187,7 +207,10 @@ impl Fleet {
         let mut seeing = self.seeing.lock();
         let Some(entry) = seeing.workers.get_mut(worker) else { return };
         let before = (entry.seen.drivers.clone(), entry.seen.is_draining);
-        report(&mut entry.seen, &heartbeat.drivers, now_ms);
+        // Drivers whose launch went with an earlier stream wait for the first heartbeat, which may come in the same millisecond.
+        let attached_at_ms = entry.seen.attached_at_ms;
+        let is_first = entry.seen.reported_at_ms == attached_at_ms;
+        report(&mut entry.seen, &heartbeat.drivers, now_ms.max(attached_at_ms + 1));
         entry.seen.is_draining = heartbeat.is_draining;
         entry.generation = heartbeat.authority_generation;
         entry.figures = LiveWorker {
@@ -199,7 +222,7 @@ impl Fleet {
             http_is_encrypted: entry.figures.http_is_encrypted,
             ..LiveWorker::default()
         };
-        let has_changed = before.0 != entry.seen.drivers || before.1 != entry.seen.is_draining;
+        let has_changed = is_first || before.0 != entry.seen.drivers || before.1 != entry.seen.is_draining;
         drop(seeing);
         if has_changed {
             self.changed.notify_one();
@@ -239,6 +262,11 @@ impl Fleet {
         self.seeing.lock().calls.insert(driver.clone(), now_ms());
     }
 
+    /// A driver calls over this connection.
+    pub(crate) fn driver_connected(&self, driver: &DriverId, hangup: Hangup) {
+        self.seeing.lock().hangups.insert(driver.clone(), hangup);
+    }
+
     /// The open stream of a worker.
     pub(crate) fn link(&self, worker: &WorkerId) -> Option<Link> {
         let seeing = self.seeing.lock();
@@ -251,18 +279,29 @@ impl Fleet {
     }
 
     /// Takes out the workers that are not alive in the state, with their streams if these are open.
-    pub(crate) fn take_lost(&self, state: &State) -> Vec<(WorkerId, Option<Link>)> {
+    pub(crate) fn take_lost(&self, state: &State) -> Vec<(WorkerId, LossCause, Option<Link>)> {
         let mut seeing = self.seeing.lock();
         let is_lost = |id: &WorkerId| !state.worker(id).is_some_and(lake_master_core::Worker::is_alive);
         let lost: Vec<WorkerId> = seeing.workers.keys().filter(|id| is_lost(id)).cloned().collect();
         seeing.unreachable.retain(|id| !is_lost(id));
+        seeing.silent.retain(|id| !is_lost(id));
         let mut taken = Vec::new();
         for worker in lost {
             if let Some(entry) = seeing.workers.remove(&worker) {
-                taken.push((worker, entry.seen.is_attached.then_some(entry.link)));
+                taken.push((worker, self.loss_cause(&entry.seen), entry.seen.is_attached.then_some(entry.link)));
             }
         }
         taken
+    }
+
+    fn loss_cause(&self, seen: &ObservedWorker) -> LossCause {
+        if seen.is_draining {
+            LossCause::Drained
+        } else if now_ms().saturating_sub(seen.heard_at_ms) > self.timeouts.worker_ms {
+            LossCause::GraceOver
+        } else {
+            LossCause::Died
+        }
     }
 
     /// Drops what is remembered of drivers that no longer run.
@@ -270,6 +309,7 @@ impl Fleet {
         let mut seeing = self.seeing.lock();
         let runs = |driver: &DriverId| state.application_of(driver).is_some_and(|app| app.running().is_some());
         seeing.calls.retain(|driver, _| runs(driver));
+        seeing.hangups.retain(|driver, _| runs(driver));
         for entry in seeing.workers.values_mut() {
             entry.seen.seen.retain(|driver, _| runs(driver));
         }
@@ -284,6 +324,7 @@ impl Fleet {
             workers: seeing.workers.iter().map(|(id, entry)| (id.clone(), entry.seen.clone())).collect(),
             unreachable: seeing.unreachable.clone(),
             calls: seeing.calls.clone(),
+            hangups: seeing.hangups.iter().filter_map(|(id, hangup)| Some((id.clone(), hangup.at_ms()?))).collect(),
             timeouts: self.timeouts,
         }
     }
@@ -291,7 +332,12 @@ impl Fleet {
     /// Momentary figures for people; cores come from the scheduler.
     pub(crate) fn live(&self) -> Live {
         let live = |entry: &Entry| LiveWorker { is_draining: entry.seen.is_draining, ..entry.figures.clone() };
-        self.seeing.lock().workers.iter().map(|(id, entry)| (id.clone(), live(entry))).collect()
+        let seeing = self.seeing.lock();
+        let mut workers: Live = seeing.workers.iter().map(|(id, entry)| (id.clone(), live(entry))).collect();
+        for worker in &seeing.silent {
+            workers.entry(worker.clone()).or_default().is_silent = true;
+        }
+        workers
     }
 }
 

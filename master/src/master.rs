@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use lake_engine_stores::ClusterProfiles;
 use lake_master_core::view::{self, ApplicationView, Before, Live};
-use lake_master_core::{Application, QueueBound};
+use lake_master_core::{Application, QueueBound, Timeouts};
 use lake_metrics::Tally;
 use lake_proto::v1::EffectiveSetting;
 use lake_proto::{AppId, Fault};
@@ -68,6 +68,7 @@ pub(crate) struct Master {
     pub(crate) listeners: Arc<Semaphore>,
     /// Of each worker, for queries of people.
     interactive_cores: u32,
+    pub(crate) timeouts: Timeouts,
     /// What was counted while it led, since the start.
     pub(crate) tally: Arc<Tally>,
     /// When it started.
@@ -85,6 +86,7 @@ impl Master {
         config: &Config,
     ) -> Arc<Self> {
         let interactive_cores = config.interactive_cores;
+        let timeouts = Timeouts::new(config.worker_timeout);
         let stop = CancellationToken::new();
         let tally: Arc<Tally> = Arc::default();
         Arc::new(Self {
@@ -96,7 +98,9 @@ impl Master {
                 stop.child_token(),
                 Arc::clone(&tally),
                 interactive_cores,
+                timeouts,
             ))),
+            timeouts,
             interactive_cores,
             stop,
             tasks: TaskTracker::new(),
@@ -130,7 +134,12 @@ impl Master {
 
     /// Puts an empty leadership in the place of the one that is over, and ends that.
     pub(crate) async fn end_leadership(&self) {
-        let next = Arc::new(Leadership::new(self.stop.child_token(), self.tally.clone(), self.interactive_cores));
+        let next = Arc::new(Leadership::new(
+            self.stop.child_token(),
+            self.tally.clone(),
+            self.interactive_cores,
+            self.timeouts,
+        ));
         let over = self.leadership.send_replace(next);
         over.end().await;
     }

@@ -24,7 +24,6 @@ use crate::security::{Keys, Security};
 use crate::{alerts, keeper, leader, log_collector, replicator, rest, rotation, rpc, utilisation, web};
 
 const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(10);
-const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 const LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Connections that wait for the server, which takes them at once.
 const ACCEPTED: usize = 64;
@@ -275,7 +274,8 @@ async fn serve_grpc(master: Arc<Master>, peers: PeersService, listener: TcpListe
     let accepting = master.security.keys.acceptor()?.serve(listener, accepted);
     let serving = tonic::transport::Server::builder()
         .http2_keepalive_interval(Some(KEEP_ALIVE_EVERY))
-        .http2_keepalive_timeout(Some(KEEP_ALIVE_TIMEOUT))
+        // A connection outlasts every silence that is borne, so that its end shows that the other host has closed it.
+        .http2_keepalive_timeout(Some(Duration::from_millis(master.timeouts.silence_ms)))
         .add_routes(rpc::services(&master, peers, pages))
         .serve_with_incoming_shutdown(ReceiverStream::new(connections), stop.cancelled_owned());
     // Accepting ends with the receiver, which the server drops when it has ended.

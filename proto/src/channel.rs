@@ -1,10 +1,12 @@
 //! The one way to open a connection between our processes. Edge.
 
 use std::fmt;
+use std::io::ErrorKind;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::net::{TcpStream, ToSocketAddrs};
 use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};
 
@@ -13,7 +15,10 @@ use crate::error::{ErrorClass, Fault};
 /// The largest message any of our services sends or accepts.
 pub const MAX_MESSAGE_BYTES: usize = 256 * 1024 * 1024;
 
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Short, because TCP doubles its pause with each lost retransmission: after an outage a new connection works many seconds
+/// before the old one would. Callers must therefore outlive their connections.
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
 
 /// Opens a channel to `address` (`host:port`), in clear.
@@ -22,6 +27,26 @@ const KEEP_ALIVE: Duration = Duration::from_secs(2);
 /// `unavailable` when nobody answers there within three seconds.
 pub async fn connect(address: &str) -> Result<Channel, Fault> {
     Way::default().connect(address).await
+}
+
+/// What came of a TCP connection to a port.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Probe {
+    /// A process listens there.
+    Accepted,
+    /// The host answers, and no process listens there.
+    Refused,
+    /// The host is gone, or the way to it.
+    Unanswered,
+}
+
+/// Tells a process that has ended from one that cannot be reached.
+pub async fn probe(address: impl ToSocketAddrs) -> Probe {
+    match timeout(PROBE_TIMEOUT, TcpStream::connect(address)).await {
+        Ok(Ok(_)) => Probe::Accepted,
+        Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => Probe::Refused,
+        Ok(Err(_)) | Err(_) => Probe::Unanswered,
+    }
 }
 
 /// How channels are opened: in clear by default, or as a token or certificate wants it. Cheap to clone.

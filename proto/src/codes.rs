@@ -9,6 +9,9 @@ pub const WORKER_LOSSES: &str = "worker-losses";
 /// `resource`: a run passed `job.timeout`. Another launch of its driver has no time left, so there is none.
 pub const TIMEOUT: &str = "timeout";
 
+/// `unavailable`: a job that keeps running has left its draining worker. That uses up none of its attempts.
+pub const WORKER_DRAINING: &str = "worker-draining";
+
 /// `unavailable`: the master that ran a query stopped or leads no more. The driver goes on with it at the next leader.
 pub const SCHEDULER_STOPPED: &str = "scheduler-stopped";
 

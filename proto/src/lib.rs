@@ -49,14 +49,15 @@ pub use state::{ApplicationState, AttemptState, QueryState, Role, StepState, Wor
 
 use std::time::Duration;
 
-/// A driver that no confirmed leader has heard for so long ends itself, measured on a clock that counts suspended time.
-pub const DRIVER_LEASE: Duration = Duration::from_secs(15);
+/// How long a silent worker keeps its work, unless the masters have another `--worker-timeout`. Spark's
+/// `spark.worker.timeout`.
+pub const DEFAULT_WORKER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A driver that the leader has not heard for so long is given up. Longer than [`DRIVER_LEASE`] by more than clocks and
-/// messages can be late, so that a driver that lives has ended itself before its successor starts.
-pub const DRIVER_SILENCE: Duration = Duration::from_secs(30);
+/// A driver ends itself when no confirmed leader has heard it for the worker timeout, but not sooner than this: the lease
+/// must outlast an election.
+pub const MIN_DRIVER_LEASE: Duration = Duration::from_secs(15);
 
-/// A driver whose query has lost its master looks so long for one that takes it; then the query counts as lost.
+/// How long a process looks for a leader while it has no work on the cluster to lose.
 pub const MASTER_SEARCH: Duration = Duration::from_secs(30);
 
 /// Memory of a driver whose submission names none.
@@ -72,13 +73,3 @@ pub const ERROR_LOG_FILTER: &str = "error,buoyant_kernel=off,krafka=off,pgwire_r
 
 /// Launches of a driver, the first one included, when the job says nothing.
 pub const DEFAULT_MAX_ATTEMPTS: u32 = 3;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_driver_has_ended_itself_long_before_it_is_given_up() {
-        assert!(DRIVER_LEASE + Duration::from_secs(10) <= DRIVER_SILENCE);
-    }
-}

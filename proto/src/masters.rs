@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
@@ -64,7 +64,7 @@ pub fn connects_directly(user_agent: &str, leader: &str) -> bool {
 #[derive(Clone)]
 pub struct Masters {
     shared: Arc<Mutex<Shared>>,
-    time_limit: Duration,
+    time_limit: Arc<watch::Sender<Duration>>,
     way: Way,
 }
 
@@ -120,6 +120,7 @@ impl Masters {
         let addresses = Addresses(listed.clone().into());
         let (tried, forwarded_to) = (BTreeSet::new(), BTreeSet::new());
         let shared = Shared { addresses, open: None, turn: Turn::default(), listed, tried, forwarded_to };
+        let time_limit = Arc::new(watch::Sender::new(time_limit));
         Ok(Self { shared: Arc::new(Mutex::new(shared)), time_limit, way: Way::default() })
     }
 
@@ -127,6 +128,16 @@ impl Masters {
     #[must_use]
     pub fn by(self, way: Way) -> Self {
         Self { way, ..self }
+    }
+
+    /// How long a call looks for a leader.
+    pub fn time_limit(&self) -> Duration {
+        *self.time_limit.borrow()
+    }
+
+    /// Lets later calls, also those of clones, look for a leader for at least this long.
+    pub fn extend_time_limit(&self, time_limit: Duration) {
+        self.time_limit.send_modify(|current| *current = time_limit.max(*current));
     }
 
     /// Makes a call that may be repeated, until a master has answered it.
@@ -149,7 +160,7 @@ impl Masters {
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        let mut search = Search::new(self.time_limit);
+        let mut search = Search::new(self.time_limit());
         loop {
             let (channel, turn) = self.open(&mut search).await?;
             match timeout(limit, call(channel)).await {
@@ -185,7 +196,7 @@ impl Masters {
     /// # Errors
     /// `unavailable` when no master answers in time.
     pub async fn reach(&self) -> Result<(Channel, Turn), Fault> {
-        self.open(&mut Search::new(self.time_limit)).await
+        self.open(&mut Search::new(self.time_limit())).await
     }
 
     async fn open(&self, search: &mut Search) -> Result<(Channel, Turn), Fault> {

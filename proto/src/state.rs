@@ -123,6 +123,8 @@ states!(
     WorkerState {
         /// It takes work.
         Alive = "ALIVE",
+        /// The leader does not hear from it. It gets nothing new, and keeps its work until the worker timeout.
+        Silent = "SILENT",
         /// It takes nothing new and leaves when nothing of it is needed.
         Draining = "DRAINING",
         /// It drained and has left.

@@ -60,7 +60,7 @@ pub async fn run(command: &Command, out: &mut impl Write) -> Result<(), Fault> {
     let answer = masters.call(drain).await?;
     let timeout = Duration::from_millis(answer.drain_timeout_ms);
 
-    let has_begun = |state: &WorkerState| *state != WorkerState::Alive;
+    let has_begun = |state: &WorkerState| *state == WorkerState::Draining || is_gone(state);
     let state = wait_until(command, &masters, TIME_LIMIT, "begin to drain", has_begun).await?;
     if state == WorkerState::Draining {
         say(out, &format!("{} drains and leaves within {}", command.worker, duration(timeout)))?;
@@ -96,7 +96,7 @@ async fn wait_until(
 
 /// Whether a worker in this state will not come back: it has left, was lost, or is forgotten.
 fn is_gone(state: &WorkerState) -> bool {
-    !matches!(state, WorkerState::Alive | WorkerState::Draining)
+    !matches!(state, WorkerState::Alive | WorkerState::Silent | WorkerState::Draining)
 }
 
 /// The worker's state as the leader shows it; masters forget workers that are gone after a while.
@@ -146,6 +146,7 @@ mod tests {
         for state in ["DECOMMISSIONED", "LOST", "forgotten"] {
             assert!(is_gone(&WorkerState::named(state)), "{state}");
         }
+        assert!(!is_gone(&WorkerState::Silent));
         assert!(!is_gone(&WorkerState::Alive) && !is_gone(&WorkerState::Draining));
     }
 }

@@ -18,7 +18,7 @@ use lake_proto::v1::{
 };
 use lake_proto::{ErrorClass, Fault};
 use tokio::sync::{mpsc, watch};
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 use uuid::Uuid;
@@ -98,6 +98,7 @@ impl Registration {
         let mut pause = FIRST_PAUSE;
         let mut refusals = Refusals::default();
         loop {
+            let began = Instant::now();
             for address in &self.masters {
                 let end = self.attach(address, &mut identity).await;
                 was_registered |= !identity.worker_id.is_empty();
@@ -126,7 +127,8 @@ impl Registration {
                 let message = format!("the masters refuse the token of this worker: {}", fault.message);
                 return Fault::new(fault.class, fault.code.as_str(), message);
             }
-            sleep(pause).await;
+            // The time in which connections went unanswered was pause enough.
+            sleep_until(began + pause).await;
             pause = refusals.pause_after(pause);
         }
     }

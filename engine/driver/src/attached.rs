@@ -19,7 +19,7 @@ use lake_proto::places::Places;
 use lake_proto::pyspark::{self, DriverFile};
 use lake_proto::v1::drivers_client::DriversClient;
 use lake_proto::v1::{self, DriverIdentity, StepProgress, StepRecord};
-use lake_proto::{DriverId, ErrorClass, Fault, MASTER_SEARCH};
+use lake_proto::{DEFAULT_WORKER_TIMEOUT, DriverId, ErrorClass, Fault, MIN_DRIVER_LEASE};
 use lake_telemetry::lineage::Catalogue;
 use lake_telemetry::trace::traced;
 use tokio::sync::{Notify, watch};
@@ -71,7 +71,7 @@ pub struct DriverArgs {
 
 /// Runs a submission to its end and reports the end to the master. The caller exits with the fault's class.
 ///
-/// When no confirmed leader has answered for [`lake_proto::DRIVER_LEASE`] while it runs, `lease_ended` is called with the
+/// When no confirmed leader has answered for the length of its lease while it runs, `lease_ended` is called with the
 /// reason, on a thread of its own, which also runs when this runtime hangs. It is to end the process: another driver may
 /// have the run by then.
 ///
@@ -83,7 +83,7 @@ pub async fn run_attached(args: DriverArgs, lease_ended: impl FnOnce(Fault) + Se
 }
 
 async fn attached(args: DriverArgs, lease_ended: impl FnOnce(Fault) + Send + 'static) -> Result<(), Fault> {
-    let masters = Masters::new(&args.master_url, MASTER_SEARCH)?.by(args.way.clone());
+    let masters = Masters::new(&args.master_url, DEFAULT_WORKER_TIMEOUT)?.by(args.way.clone());
     let driver = DriverIdentity { driver_id: args.driver_id.to_string(), epoch: args.epoch };
     let catalogue = Catalogue::of_environment();
     let outcome = run(&args, &masters, &driver, &catalogue, lease_ended).await;
@@ -133,6 +133,9 @@ async fn run(
             }
         })
         .await?;
+    let lease_length = Duration::from_millis(start.lease_ms).max(MIN_DRIVER_LEASE);
+    lease.set_length(lease_length);
+    masters.extend_time_limit(lease_length);
     Span::current().record("app_id", start.app_id.as_str());
     tracing::info!(attempt = start.attempt, run_number = start.run_number, "this driver has the application");
     if start.options.as_ref().is_some_and(|options| options.kind == pyspark::KIND) {
@@ -339,7 +342,7 @@ impl Commits for AtMaster {
 }
 
 /// Sends the steps that changed, and a sign of life when none did: each answer renews the lease, and a driver that says
-/// nothing for [`lake_proto::DRIVER_SILENCE`] counts as lost. All steps are sent again to a leader that has not had them.
+/// nothing for longer than its lease counts as lost. All steps are sent again to a leader that has not had them.
 /// Returns only when the master says that this driver is to end: killed, replaced by a newer one, or given up as lost.
 async fn report_progress(
     masters: &Masters,
@@ -422,12 +425,10 @@ async fn send_last_picture(masters: &Masters, driver: &DriverIdentity, steps: Ve
 
 #[cfg(test)]
 mod tests {
-    use lake_proto::DRIVER_LEASE;
-
     use super::*;
 
     #[test]
     fn the_lease_outlasts_two_masters_in_turn_that_do_not_answer() {
-        assert!((SIGN_OF_LIFE + REPORT_INTERVAL + REPORT_TIMEOUT) * 2 < DRIVER_LEASE);
+        assert!((SIGN_OF_LIFE + REPORT_INTERVAL + REPORT_TIMEOUT) * 2 < MIN_DRIVER_LEASE);
     }
 }

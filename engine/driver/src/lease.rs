@@ -1,4 +1,4 @@
-//! How long this process may take itself for its run's driver: until [`DRIVER_LEASE`] after it last asked a leader that
+//! How long this process may take itself for its run's driver: for the lease's length after it last asked a leader that
 //! a majority has confirmed. Edge: a clock and a thread.
 //!
 //! The clock counts time in which the host was suspended, and a thread of its own watches it, so that a runtime that is
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use lake_engine_base::{EngineError, Result};
 use lake_proto::host::BootClock;
-use lake_proto::{DRIVER_LEASE, ErrorClass, Fault};
+use lake_proto::{DEFAULT_WORKER_TIMEOUT, ErrorClass, Fault};
 
 /// How often the clock is looked at: a thread's own waiting stands still in a suspended host.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -22,7 +22,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 #[derive(Debug)]
 pub(super) struct Lease {
     clock: BootClock,
-    length: Duration,
+    length_ms: AtomicU64,
     /// When the renewal was asked for: on the boot clock, in milliseconds.
     renewed_ms: AtomicU64,
     /// The run has ended, and nobody watches any more.
@@ -46,7 +46,7 @@ impl Lease {
     /// # Errors
     /// `resource` when the clock or a thread is not to be had.
     pub(super) fn hold(ended: impl FnOnce(Fault) + Send + 'static) -> Result<Held> {
-        Self::begin(DRIVER_LEASE, ended)
+        Self::begin(DEFAULT_WORKER_TIMEOUT, ended)
     }
 
     fn begin(length: Duration, ended: impl FnOnce(Fault) + Send + 'static) -> Result<Held> {
@@ -55,10 +55,20 @@ impl Lease {
         };
         let clock = BootClock::open().map_err(failed)?;
         let renewed_ms = AtomicU64::new(millis(clock.now().map_err(failed)?));
-        let lease = Arc::new(Self { clock, length, renewed_ms, is_over: AtomicBool::new(false) });
+        let length_ms = AtomicU64::new(millis(length));
+        let lease = Arc::new(Self { clock, length_ms, renewed_ms, is_over: AtomicBool::new(false) });
         let watched = lease.clone();
         let watcher = Builder::new().name("lease".to_owned()).spawn(move || watch(&watched, ended)).map_err(failed)?;
         Ok(Held { lease, watcher: watcher.thread().clone() })
+    }
+
+    /// The leader has said how long it is.
+    pub(super) fn set_length(&self, length: Duration) {
+        self.length_ms.store(millis(length), Ordering::Release);
+    }
+
+    fn length(&self) -> Duration {
+        Duration::from_millis(self.length_ms.load(Ordering::Acquire))
     }
 
     /// To be called before a leader is asked.
@@ -75,13 +85,13 @@ impl Lease {
     /// # Errors
     /// `unavailable` (code `lease-expired`) when it is over.
     pub(super) fn check(&self) -> Result<()> {
-        if self.left().is_zero() { Err(expired(self.length)) } else { Ok(()) }
+        if self.left().is_zero() { Err(expired(self.length())) } else { Ok(()) }
     }
 
     fn left(&self) -> Duration {
         let renewed = Duration::from_millis(self.renewed_ms.load(Ordering::Acquire));
         // A clock that cannot be read any more has run out.
-        self.clock.now().map_or(Duration::ZERO, |now| (renewed + self.length).saturating_sub(now))
+        self.clock.now().map_or(Duration::ZERO, |now| (renewed + self.length()).saturating_sub(now))
     }
 }
 
@@ -99,7 +109,7 @@ fn watch(lease: &Lease, ended: impl FnOnce(Fault)) {
             return;
         }
         if left.is_zero() {
-            return ended(expired(lease.length).into());
+            return ended(expired(lease.length()).into());
         }
         park_timeout(left.min(LOOK_EVERY));
     }

@@ -83,7 +83,7 @@ impl Stop {
     pub(super) fn reason(&self) -> EngineError {
         match self.0.why.get() {
             Some(Why::Draining) => EngineError::unavailable(
-                "worker-draining",
+                lake_proto::codes::WORKER_DRAINING,
                 "the worker of this driver is being drained: the job goes on elsewhere",
             ),
             Some(Why::Killed) => {

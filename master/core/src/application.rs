@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use lake_proto::{
     AppId, ApplicationState, DEFAULT_DRIVER_MEMORY_BYTES, DEFAULT_MAX_ATTEMPTS, DriverId, ErrorClass, Fault,
-    SubmissionId, WorkerId,
+    SubmissionId, WorkerId, codes,
 };
 use serde::{Deserialize, Serialize};
 
@@ -12,6 +12,14 @@ use crate::step::Step;
 
 /// Launches beyond [`Application::max_attempts`] of drivers that only settle what earlier ones may have committed.
 pub const SETTLING_LAUNCHES: u32 = 3;
+
+/// Workers that may be lost without notice under the drivers of a run before that uses up attempts. The driver may be
+/// what takes them down. Replicas replay the log with these limits, so other values need a field in the command.
+const MAX_EXCUSED_LOSSES: usize = 3;
+/// The same for workers that leave with notice. It bounds [`Application::launches`].
+const MAX_EXCUSED_DRAINS: usize = 1_000;
+/// The code of a launch whose worker was lost without notice.
+pub(crate) const WORKER_LOST: &str = "worker-lost";
 
 /// Where the driver runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -202,12 +210,16 @@ pub struct Attempt {
     pub is_started: bool,
     /// It was asked to end; the application is killed as soon as the process is gone.
     pub is_killing: bool,
+    /// When it ends, only [`Application::counted_attempts`] count against the limit. False in the log entries of earlier
+    /// releases, which count every launch.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub excuses_worker_loss: bool,
     /// Why the attempt before it ended; `None` in the first one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub relaunch_reason: Option<Fault>,
 }
 
-/// One launch of the driver, for people: nothing is decided by it.
+/// One launch of the driver.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Launch {
     /// From 1.
@@ -268,7 +280,15 @@ impl Application {
         }
     }
 
-    /// Driver launches at most.
+    /// Its launches, without those that ended because their worker left or was lost.
+    pub fn counted_attempts(&self) -> u32 {
+        let faults = || self.launches.iter().filter_map(|launch| launch.fault.as_ref());
+        let drains = faults().filter(|fault| is_drain(fault)).count().min(MAX_EXCUSED_DRAINS);
+        let losses = faults().filter(|fault| fault.code == WORKER_LOST).count().min(MAX_EXCUSED_LOSSES);
+        self.attempt.saturating_sub(u32::try_from(drains + losses).unwrap_or(0))
+    }
+
+    /// The limit of [`Self::counted_attempts`].
     pub const fn max_attempts(&self) -> u32 {
         match self.options.max_attempts {
             0 => DEFAULT_MAX_ATTEMPTS,
@@ -416,6 +436,11 @@ impl Phase {
             Self::Killed(_) => Some(killed()),
         }
     }
+}
+
+/// Whether a driver ended with this fault because its worker left with notice.
+pub(crate) fn is_drain(fault: &Fault) -> bool {
+    [codes::WORKER_STOPPING, codes::WORKER_DRAINING].contains(&fault.code.as_str())
 }
 
 /// Why a killed application, and its driver, ended.

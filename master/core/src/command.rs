@@ -41,6 +41,9 @@ pub enum Command {
         driver: DriverId,
         /// Where to.
         worker: WorkerId,
+        /// As [`crate::Attempt::excuses_worker_loss`].
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        excuses_worker_loss: bool,
     },
     /// The worker has started the process.
     DriverStarted {

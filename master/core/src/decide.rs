@@ -4,6 +4,7 @@ use lake_proto::{ErrorClass, Fault};
 
 use crate::application::{Application, Attempt, Phase};
 use crate::command::Command;
+use crate::liveness::{is_silent, lost_workers};
 use crate::observed::{Observed, ObservedWorker};
 use crate::placement::{self, Place, Waiting};
 use crate::schedule::unknown;
@@ -12,9 +13,6 @@ use crate::worker::Worker;
 
 /// So that what was decided is carried out before more is, however many wait.
 const ASSIGNMENTS_AT_ONCE: usize = 64;
-
-/// Why a worker is lost whose process has ended: it was stopped, or it crashed.
-pub(crate) const PROCESS_ENDED: &str = "nobody listens at its address";
 
 /// Losses first, since they free drivers; then assignments for those that wait, and ticks of schedules.
 pub fn decide(state: &State, observed: &Observed) -> Vec<Command> {
@@ -63,54 +61,11 @@ fn ticks<'a>(state: &'a State, observed: &'a Observed) -> impl Iterator<Item = C
     idle.filter_map(move |schedule| schedule.due(observed.now_ms))
 }
 
-fn lost_workers(state: &State, observed: &Observed) -> Vec<Command> {
-    let mut commands = Vec::new();
-    for worker in state.workers().filter(|worker| worker.is_alive()) {
-        let id = || worker.id.clone();
-        if has_left(worker, observed) {
-            commands.push(Command::WorkerLeft { worker: id() });
-        } else if let Some(reason) = worker_loss(worker, observed) {
-            commands.push(Command::WorkerLost { worker: id(), reason });
-        }
-    }
-    commands
-}
-
-/// Whether its process is gone. An open stream says more than a probe.
-fn is_gone(worker: &Worker, observed: &Observed) -> bool {
-    let is_attached = observed.workers.get(&worker.id).is_some_and(|seen| seen.is_attached);
-    !is_attached && observed.unreachable.contains(&worker.id)
-}
-
-/// Whether it is gone as somebody wanted.
-fn has_left(worker: &Worker, observed: &Observed) -> bool {
-    is_gone(worker, observed) && observed.workers.get(&worker.id).is_some_and(|seen| seen.is_draining)
-}
-
-fn worker_loss(worker: &Worker, observed: &Observed) -> Option<String> {
-    let timeouts = &observed.timeouts;
-    let seen = observed.workers.get(&worker.id);
-    if is_gone(worker, observed) {
-        return Some(PROCESS_ENDED.to_owned());
-    }
-    let silent_ms = |since_ms: u64| observed.now_ms.saturating_sub(since_ms);
-    match seen {
-        None => {
-            // It registered with a leader before this one, or just now and has not attached yet.
-            let since_ms = observed.leading_since_ms.max(worker.registered_at_ms);
-            (silent_ms(since_ms) > timeouts.recovery_ms)
-                .then(|| format!("it did not come back within {} ms", timeouts.recovery_ms))
-        }
-        Some(seen) => (silent_ms(seen.heard_at_ms) > timeouts.worker_ms)
-            .then(|| format!("no heartbeat for {} ms", timeouts.worker_ms)),
-    }
-}
-
 fn lost_drivers(state: &State, observed: &Observed) -> Vec<Command> {
     let mut commands = Vec::new();
     for application in state.running() {
         let Some(attempt) = application.running() else { continue };
-        if let Some(reason) = driver_loss(application, attempt, observed) {
+        if let Some(reason) = driver_loss(state, application, attempt, observed) {
             let (driver, epoch) = (application.driver.clone(), attempt.epoch);
             commands.push(Command::DriverLost { driver, epoch, reason });
         }
@@ -118,11 +73,15 @@ fn lost_drivers(state: &State, observed: &Observed) -> Vec<Command> {
     commands
 }
 
-fn driver_loss(application: &Application, attempt: &Attempt, observed: &Observed) -> Option<String> {
+fn driver_loss(state: &State, application: &Application, attempt: &Attempt, observed: &Observed) -> Option<String> {
     let Some(worker) = &attempt.worker else {
-        return silence(application, attempt, observed);
+        return silence(application, attempt, observed).or_else(|| hangup(application, observed));
     };
-    // A worker that is not attached is judged as a whole.
+    // A worker that is silent or not attached is judged as a whole. A kill does not wait for that: the driver gets no further
+    // permission, and what it was permitted is settled.
+    if state.worker(worker).is_some_and(|worker| is_silent(worker, observed)) {
+        return attempt.is_killing.then(|| format!("it was killed while {worker} was silent"));
+    }
     let seen = observed.workers.get(worker).filter(|seen| seen.is_attached)?;
     if seen.lists(&application.driver, attempt.epoch) {
         // A process that is there and does nothing, for example because it was stopped. One that is to end is ended by
@@ -152,6 +111,12 @@ fn silence(application: &Application, attempt: &Attempt, observed: &Observed) ->
     is_silent.then(|| format!("it did not call for {} ms", observed.timeouts.silence_ms))
 }
 
+fn hangup(application: &Application, observed: &Observed) -> Option<String> {
+    let limit_ms = observed.timeouts.hangup_ms;
+    let closed_ms = observed.now_ms.saturating_sub(*observed.hangups.get(&application.driver)?);
+    (closed_ms > limit_ms).then(|| format!("its connection ended, and it did not call for {limit_ms} ms"))
+}
+
 /// Whether the assignment was made while this stream was open, so that no launch of it can be under way unseen.
 pub(crate) const fn was_assigned_here(attempt: &Attempt, seen: &ObservedWorker) -> bool {
     attempt.assigned_at_ms >= seen.attached_at_ms
@@ -168,13 +133,17 @@ fn assignments(state: &State, observed: &Observed) -> Vec<Command> {
         return Vec::new();
     }
     let assignments = placement::place(places(state, observed), waiting);
-    assignments.into_iter().map(|(driver, worker)| Command::AssignDriver { driver, worker }).collect()
+    assignments
+        .into_iter()
+        .map(|(driver, worker)| Command::AssignDriver { driver, worker, excuses_worker_loss: true })
+        .collect()
 }
 
 /// Workers that take drivers.
 fn taking<'a>(state: &'a State, observed: &'a Observed) -> impl Iterator<Item = &'a Worker> {
     let attached = observed.workers.iter().filter(|(_, seen)| seen.is_attached && !seen.is_draining);
-    attached.filter_map(|(id, _)| state.worker(id)).filter(|worker| worker.is_alive())
+    let heard = attached.filter(|(_, seen)| !seen.is_silent(observed.now_ms));
+    heard.filter_map(|(id, _)| state.worker(id)).filter(|worker| worker.is_alive())
 }
 
 fn has_python(worker: &Worker, observed: &Observed) -> bool {

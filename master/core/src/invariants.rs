@@ -45,7 +45,7 @@ fn check_application(state: &State, application: &Application) -> Result<(), Str
     if application.run_number > last {
         return Err(format!("{id} has run number {} above the last one {last}", application.run_number));
     }
-    if application.attempt > application.max_attempts().saturating_add(SETTLING_LAUNCHES) {
+    if application.counted_attempts() > application.max_attempts().saturating_add(SETTLING_LAUNCHES) {
         return Err(format!("{id} was launched {} times", application.attempt));
     }
     check_launches(application)?;

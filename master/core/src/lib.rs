@@ -23,6 +23,7 @@ pub mod drain;
 pub mod event;
 mod index;
 pub mod invariants;
+mod liveness;
 pub mod observed;
 mod placement;
 pub mod reconcile;
@@ -42,6 +43,7 @@ pub use command::{Command, Exit, Plan, QueueBound, Registration, Stamped, Submis
 pub use decide::decide;
 pub use drain::drained;
 pub use event::{Event, ScheduleChange};
+pub use liveness::silent_workers;
 pub use observed::{Observed, ObservedWorker, Timeouts};
 pub use reconcile::{Effect, reconcile};
 pub use schedule::Schedule;

@@ -1,16 +1,28 @@
 //! What the leader sees but never replicates: streams, heartbeats, drivers that workers report. Pure values.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use lake_proto::{DRIVER_SILENCE, DriverId, WorkerId};
+use lake_proto::{DEFAULT_WORKER_TIMEOUT, DriverId, MIN_DRIVER_LEASE, WorkerId};
+
+/// The time that workers need to find a new leader. They get it however short the worker timeout is.
+pub const RECOVERY_MS: u64 = 10_000;
+/// Two heartbeats. Also more than a living worker needs to open its stream again.
+pub(crate) const SILENT_AFTER_MS: u64 = 4_000;
+/// A stream that is opened again within this time is no silence.
+const REOPENED_WITHIN_MS: u64 = 1_000;
+/// More than clocks and messages can be late.
+const LEASE_MARGIN_MS: u64 = 15_000;
 
 /// How long silence is borne.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timeouts {
-    /// A worker without heartbeat or stream.
+    /// A worker that is not heard from keeps its work for this long.
     pub worker_ms: u64,
-    /// A worker that has not come back to a new leader.
-    pub recovery_ms: u64,
+    /// A driver goes on for this long without a leader.
+    pub lease_ms: u64,
+    /// A driver in client mode whose host has closed its connection. No worker reports the end of such a process.
+    pub hangup_ms: u64,
     /// A driver that its attached worker does not report.
     pub driver_ms: u64,
     /// A driver that does not call: longer than its lease, so that it has ended itself by then if it lives.
@@ -20,19 +32,24 @@ pub struct Timeouts {
 }
 
 impl Timeouts {
-    /// What leaders use.
-    pub const DEFAULT: Self = Self {
-        worker_ms: 4_000,
-        recovery_ms: 10_000,
-        driver_ms: 6_000,
-        silence_ms: DRIVER_SILENCE.as_secs() * 1_000,
-        linger_ms: 5_000,
-    };
+    /// All that follow from `--worker-timeout`.
+    pub fn new(worker_timeout: Duration) -> Self {
+        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        let lease_ms = millis(worker_timeout.max(MIN_DRIVER_LEASE));
+        Self {
+            worker_ms: millis(worker_timeout),
+            lease_ms,
+            hangup_ms: 30_000,
+            driver_ms: 6_000,
+            silence_ms: lease_ms.saturating_add(LEASE_MARGIN_MS),
+            linger_ms: 5_000,
+        }
+    }
 }
 
 impl Default for Timeouts {
     fn default() -> Self {
-        Self::DEFAULT
+        Self::new(DEFAULT_WORKER_TIMEOUT)
     }
 }
 
@@ -49,6 +66,8 @@ pub struct Observed {
     pub unreachable: Vec<WorkerId>,
     /// Last call of each driver.
     pub calls: BTreeMap<DriverId, u64>,
+    /// When the connection of a driver's last call ended.
+    pub hangups: BTreeMap<DriverId, u64>,
     /// How long silence is borne.
     pub timeouts: Timeouts,
 }
@@ -64,6 +83,10 @@ pub struct ObservedWorker {
     pub has_python: bool,
     /// When the stream was opened last.
     pub attached_at_ms: u64,
+    /// When the stream ended, unless it is open.
+    pub detached_at_ms: u64,
+    /// The last probe since then got no answer from its host.
+    pub has_unanswered_probe: bool,
     /// Last message of any kind.
     pub heard_at_ms: u64,
     /// Last message that listed its drivers: registration or heartbeat.
@@ -84,6 +107,12 @@ pub struct Seen {
 }
 
 impl ObservedWorker {
+    /// Whether it gets no new work because the leader does not hear from it.
+    pub const fn is_silent(&self, now_ms: u64) -> bool {
+        now_ms.saturating_sub(self.heard_at_ms) > SILENT_AFTER_MS
+            || (!self.is_attached && now_ms.saturating_sub(self.detached_at_ms) > REOPENED_WITHIN_MS)
+    }
+
     /// Whether it lists this attempt.
     pub fn lists(&self, driver: &DriverId, epoch: u64) -> bool {
         self.drivers.get(driver) == Some(&epoch)

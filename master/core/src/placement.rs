@@ -3,7 +3,8 @@
 //! First come, first served. A driver that would fit a worker if others ended keeps its turn: nobody behind it is
 //! placed before it, so that large drivers are not starved by small ones. A driver that fits no worker even when all
 //! are empty is passed over. Drivers are spread: the worker with the most memory left takes it; ties go to the
-//! smaller number of drivers, then to the id. A relaunched driver prefers another worker than its last.
+//! smaller number of drivers, then to the id. A relaunched driver prefers another worker than its last, and of
+//! equal ones the newest, which a rolling restart reaches last.
 //! A PySpark program keeps its turn only on the workers that have a Python.
 
 use std::cmp::Reverse;
@@ -62,9 +63,14 @@ pub(crate) fn place(mut places: Vec<Place>, waiting: impl IntoIterator<Item = Wa
 }
 
 /// The smallest is taken.
-fn preference<'a>(driver: &Waiting, place: &'a Place) -> (bool, Reverse<u64>, usize, &'a WorkerId) {
+fn preference<'a>(
+    driver: &Waiting,
+    place: &'a Place,
+) -> (bool, Reverse<u64>, usize, Reverse<Option<&'a WorkerId>>, &'a WorkerId) {
     let is_avoided = driver.avoid.as_ref() == Some(&place.worker);
-    (is_avoided, Reverse(place.memory_free_bytes()), place.drivers, &place.worker)
+    // Ids begin with the time of the registration.
+    let newest = Reverse(driver.avoid.as_ref().map(|_| &place.worker));
+    (is_avoided, Reverse(place.memory_free_bytes()), place.drivers, newest, &place.worker)
 }
 
 #[cfg(test)]
@@ -119,6 +125,7 @@ mod tests {
         let mut queue = waiting(&[1]);
         queue[0].avoid = Some("worker-0".parse().unwrap());
         assert_eq!(named(&place(places(&[(9, 0), (2, 0)]), queue.clone())), [("driver-0000", "worker-1")]);
+        assert_eq!(named(&place(places(&[(2, 0); 3]), queue.clone())), [("driver-0000", "worker-2")]);
         assert_eq!(named(&place(places(&[(9, 0)]), queue)), [("driver-0000", "worker-0")]);
     }
 

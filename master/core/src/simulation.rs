@@ -115,7 +115,7 @@ fn command(random: &mut Random, world: &World) -> Option<Command> {
     let (driver, epoch) = random.pick(&world.drivers)?.clone();
     let worker = random.pick(&world.workers)?.clone();
     Some(match kind {
-        5..=7 => Command::AssignDriver { driver, worker },
+        5..=7 => Command::AssignDriver { driver, worker, excuses_worker_loss: random.below(2) == 0 },
         8 => Command::DriverStarted { driver, epoch },
         9 => {
             let step = Step { table: format!("t-{}", random.below(3)), ..Step::default() };

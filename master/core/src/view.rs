@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::application::{Application, ApplicationKind, DeployMode, Launch, Phase};
 use crate::date;
-use crate::decide::PROCESS_ENDED;
+use crate::liveness::PROCESS_ENDED;
 use crate::state::State;
 use crate::step::Step;
 use crate::worker::{Worker, WorkerState};
@@ -41,6 +41,8 @@ pub struct LiveWorker {
     pub shuffle_bytes: u64,
     /// It takes nothing new and leaves when nothing of it is needed.
     pub is_draining: bool,
+    /// The leader does not hear from it.
+    pub is_silent: bool,
 }
 
 /// One application as lists show it. History files have it: fields are added with a default, never renamed.
@@ -138,7 +140,7 @@ pub struct WorkerView {
     pub running_tasks: usize,
     /// Bytes of shuffle files that it holds for running queries, as it says.
     pub shuffle_bytes: u64,
-    /// `ALIVE`, `DRAINING`, `DECOMMISSIONED` (it drained and has left) or `LOST`.
+    /// `ALIVE`, `SILENT`, `DRAINING`, `DECOMMISSIONED` (it drained and has left) or `LOST`.
     #[schemars(with = "String")]
     pub state: lake_proto::WorkerState,
     /// Why it is lost.
@@ -171,6 +173,12 @@ impl ApplicationSummary {
     /// Whether it is a PySpark program, in either deploy mode. The name of no job.toml can have this suffix.
     pub fn is_program(&self) -> bool {
         self.job_name.contains(" (PySpark")
+    }
+
+    /// `2 of 3`. Launches that settle, or follow the loss of a worker, may go beyond the limit, which is then left out.
+    pub fn attempt_label(&self) -> String {
+        let Self { attempt, max_attempts, .. } = self;
+        if attempt > max_attempts { attempt.to_string() } else { format!("{attempt} of {max_attempts}") }
     }
 
     /// When its driver ran first, or when it was submitted if none has run.
@@ -388,6 +396,7 @@ fn worker_view(state: &State, worker: &Worker, live: &Live) -> WorkerView {
         shuffle_bytes: figures.shuffle_bytes,
         state: match &worker.state {
             WorkerState::Alive if figures.is_draining => lake_proto::WorkerState::Draining,
+            WorkerState::Alive if figures.is_silent => lake_proto::WorkerState::Silent,
             known => known.shown(),
         },
         lost_reason: match &worker.state {

@@ -75,7 +75,7 @@ impl Scheduler {
     }
 
     /// A worker can take tasks, unless it drains; what is meant for it goes to `outbound`. For an id that is attached
-    /// already the stream is replaced, and nothing else changes but that it may drain now.
+    /// already the stream is replaced, launches that it has not confirmed are sent again, and it may drain now.
     pub async fn worker_attached(&self, worker: WorkerInfo, outbound: mpsc::Sender<v1::MasterMessage>) {
         self.tell(Message::WorkerAttached { worker, outbound }).await;
     }

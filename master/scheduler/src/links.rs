@@ -47,6 +47,8 @@ pub(crate) struct Link {
 struct Watch {
     sent: Instant,
     missed: u32,
+    /// Kept until the worker lists the attempt, because it may be lost with its stream.
+    launch: Option<v1::LaunchTask>,
 }
 
 impl Link {
@@ -91,7 +93,18 @@ impl Link {
     }
 
     pub(crate) fn watch(&mut self, query: QueryId, attempt: Attempt, now: Instant) {
-        self.watched.insert((query, attempt), Watch { sent: now, missed: 0 });
+        self.watched.insert((query, attempt), Watch { sent: now, missed: 0, launch: None });
+    }
+
+    /// Sends a launch, and watches its attempt.
+    pub(crate) fn launch(&mut self, query: QueryId, attempt: Attempt, launch: v1::LaunchTask, now: Instant) {
+        self.send(v1::master_message::Message::LaunchTask(launch.clone()));
+        self.watched.insert((query, attempt), Watch { sent: now, missed: 0, launch: Some(launch) });
+    }
+
+    /// The launches that may not have arrived.
+    pub(crate) fn unconfirmed(&self) -> Vec<((QueryId, Attempt), v1::LaunchTask)> {
+        self.watched.iter().filter_map(|(key, watch)| Some((key.clone(), watch.launch.clone()?))).collect()
     }
 
     pub(crate) fn unwatch(&mut self, query: &QueryId, attempt: Attempt) {
@@ -108,7 +121,11 @@ impl Link {
     ) -> Vec<(QueryId, Attempt)> {
         let mut missing = Vec::new();
         for (attempt, watch) in &mut self.watched {
-            watch.missed = if running.contains(attempt) { 0 } else { watch.missed + 1 };
+            if running.contains(attempt) {
+                (watch.missed, watch.launch) = (0, None);
+            } else {
+                watch.missed += 1;
+            }
             if watch.missed >= MISSED_HEARTBEATS && now.saturating_duration_since(watch.sent) >= time_limit {
                 missing.push(attempt.clone());
             }

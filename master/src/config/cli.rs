@@ -88,6 +88,9 @@ struct Flags {
     /// these is for all [default: 0]
     #[arg(long, env = "LAKE_MASTER_INTERACTIVE_CORES", value_name = "N")]
     interactive_cores: Option<u32>,
+    /// How long a worker that is not heard from keeps its outputs, tasks and drivers: 4s to 1h [default: 60s]
+    #[arg(long, env = "LAKE_MASTER_WORKER_TIMEOUT", value_name = "TIME")]
+    worker_timeout: Option<String>,
     /// Which calls are taken: all, or only those with TLS and a token or certificate [default: permissive; of 'lake master':
     /// required]
     #[arg(long, env = "LAKE_MASTER_SECURITY", value_enum, value_name = "MODE")]
@@ -223,6 +226,8 @@ fn picked(settings: &mut Settings<Flags>, usual: Protection) -> Result<Config, F
     let alert_url_file = settings.pick("alert_url_file", |keys| &keys.alert_url_file, PathBuf::new());
     let profiles_file = settings.pick("profiles_file", |keys| &keys.profiles_file, PathBuf::new());
     let history_max_age = settings.pick("history_max_age", |keys| &keys.history_max_age, "30d".to_owned());
+    let usual_timeout = format!("{}s", default.worker_timeout.as_secs());
+    let worker_timeout = settings.pick("worker_timeout", |keys| &keys.worker_timeout, usual_timeout);
     let config = Config {
         host: settings.pick("host", |keys| &keys.host, default.host),
         port: settings.pick("port", |keys| &keys.port, default.port),
@@ -257,6 +262,7 @@ fn picked(settings: &mut Settings<Flags>, usual: Protection) -> Result<Config, F
             |keys| &keys.interactive_cores,
             default.interactive_cores,
         ),
+        worker_timeout: parse_duration(&worker_timeout).map_err(|why| invalid(format!("--worker-timeout: {why}")))?,
         security,
         is_security_chosen: settings.is_given("security", |keys| &keys.security),
         log_format: settings.pick("log_format", |keys| &keys.log_format, default.log_format),
@@ -296,6 +302,10 @@ fn check(config: &Config) -> Result<(), Fault> {
     let queued = config.max_queued_applications;
     if !(1..=MOST_QUEUED).contains(&queued) {
         return Err(invalid(format!("--max-queued-applications is {queued}: expected 1 to {MOST_QUEUED}")));
+    }
+    let seconds = config.worker_timeout.as_secs();
+    if !(4..=3_600).contains(&seconds) {
+        return Err(invalid(format!("--worker-timeout is {seconds}s: expected 4s to 1h")));
     }
     let kept = config.history_max_count;
     if !(1..=MOST_KEPT).contains(&kept) {

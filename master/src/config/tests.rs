@@ -91,6 +91,7 @@ fn unknown_keys_and_later_features_are_refused_by_name() {
         (&["--id", "0"], "numbered from 1"),
         (&["--max-queued-applications", "0"], "expected 1 to 1000000"),
         (&["--history-dir", " "], "--history-dir is empty"),
+        (&["--worker-timeout", "3s"], "--worker-timeout is 3s: expected 4s to 1h"),
         (&["--history-max-age", "soon"], "--history-max-age: expected a number with s, m, h or d"),
         (&["--history-max-count", "0"], "expected 1 to 1000000"),
         (&["--host", ""], "--host is empty"),

@@ -3,13 +3,14 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use lake_master_core::{Application, ApplicationKind, Attempt, Command, Event, State, Step, Timeouts};
+use lake_master_core::observed::RECOVERY_MS;
+use lake_master_core::{Application, ApplicationKind, Attempt, Command, Event, State, Step};
 use lake_proto::host::now_ms;
 use lake_proto::places::Places;
 use lake_proto::v1::drivers_server::Drivers;
 use lake_proto::{AppId, DriverId, ErrorClass, Fault, v1};
 use lake_scheduler::CODEC_VERSION;
-use lake_security::listener::Peer;
+use lake_security::listener::{Hangup, Peer};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::StreamExt;
@@ -18,19 +19,11 @@ use tonic::{Extensions, Request, Response, Status};
 
 use super::{Answers, Service, invalid, stopping, until_stopped};
 use crate::leadership::Leadership;
+use crate::query_streams::Subscription;
 use crate::security::Admitted;
 
 /// How long a query that is attached waits for what workers have of it.
-const REPORTS_WITHIN: Duration = Duration::from_secs(15);
-/// From the moment at which a worker counts as lost until the masters have agreed on it: the leader's next look, and a
-/// write on the disks of a majority.
-const AGREED_WITHIN: Duration = Duration::from_secs(2);
-// Shorter, a query would go on before it is decided whether a worker comes back to a new leader, and what one that is
-// merely late holds and runs of it would be done again.
-const _: () = {
-    let recovery = Duration::from_millis(Timeouts::DEFAULT.recovery_ms);
-    assert!(REPORTS_WITHIN.as_millis() >= recovery.as_millis() + AGREED_WITHIN.as_millis());
-};
+const REPORTS_WITHIN: Duration = Duration::from_millis(RECOVERY_MS);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 impl Service {
@@ -40,6 +33,7 @@ impl Service {
         let identity = identity.ok_or_else(|| invalid("the call names no driver".to_owned()))?;
         let driver = identity.driver_id.parse().map_err(|error| invalid(format!("{error}")))?;
         self.master.security.check_driver(extensions, &driver, identity.epoch)?;
+        self.master.leadership().fleet.driver_connected(&driver, hangup(extensions));
         Ok((driver, identity.epoch))
     }
 
@@ -62,7 +56,15 @@ impl Service {
             query.map_or(Ok(()), |query| check_release(application, query))?;
             let cap = application.options.total_executor_cores;
             let is_session = application.options.kind == ApplicationKind::Session;
-            Ok(Runner { app: application.id.clone(), cap: (cap > 0).then_some(cap), is_session })
+            let subscription = Subscription {
+                query: query.map(|query| query.query_id.clone()).unwrap_or_default(),
+                driver: driver.clone(),
+                epoch,
+                deploy_mode: application.options.deploy_mode,
+                attachment: 0,
+                hangup: hangup(extensions),
+            };
+            Ok(Runner { app: application.id.clone(), cap: (cap > 0).then_some(cap), is_session, subscription })
         })?
     }
 
@@ -137,6 +139,7 @@ impl Drivers for Service {
         if is_on_worker && is_certified && !is_program {
             answer.cluster_profiles = self.master.profiles.with_secrets(&places).into();
         }
+        answer.lease_ms = self.master.timeouts.lease_ms;
         answer.places = places.to_message();
         answer.workers_have_python = self.master.leadership().fleet.has_python();
         answer.credentials = if is_program && is_certified {
@@ -232,9 +235,12 @@ impl Drivers for Service {
         self.equip(&caller.app, &mut request);
         let leadership = self.master.leadership();
         self.master.tally.query_accepted();
+        leadership.query_streams.cancel(caller.subscription.epoch, &request.replaces);
         caller.take_place(&leadership).await;
         // Planning is a large future; it lives on the heap.
         let events = Box::pin(leadership.scheduler.run_query(caller.app, caller.cap, request)).await?;
+        let (events, relay) = leadership.query_streams.open(caller.subscription, events);
+        self.master.tasks.spawn(leadership.stop.clone().run_until_cancelled_owned(relay.run()));
         Ok(Response::new(relayed(&leadership, events)))
     }
 
@@ -254,14 +260,21 @@ impl Drivers for Service {
         request: Request<v1::AttachQueryRequest>,
     ) -> Result<Response<Self::AttachQueryStream>, Status> {
         let (_, extensions, mut request) = request.into_parts();
-        let caller = self.runner(&extensions, request.query.as_ref())?;
+        let mut caller = self.runner(&extensions, request.query.as_ref())?;
+        caller.subscription.attachment = request.attachment;
         if let Some(query) = &mut request.query {
             self.equip(&caller.app, query);
         }
         let leadership = self.master.leadership();
+        if let Some(events) = leadership.query_streams.resume(&caller.subscription) {
+            tracing::info!(query_id = caller.subscription.query, app_id = %caller.app, "query resumed on a new connection");
+            return Ok(Response::new(relayed(&leadership, events)));
+        }
         self.wait_for_reports(&leadership).await?;
         caller.take_place(&leadership).await;
         let events = Box::pin(leadership.scheduler.attach_query(caller.app, caller.cap, request)).await?;
+        let (events, relay) = leadership.query_streams.open(caller.subscription, events);
+        self.master.tasks.spawn(leadership.stop.clone().run_until_cancelled_owned(relay.run()));
         Ok(Response::new(relayed(&leadership, events)))
     }
 }
@@ -272,6 +285,7 @@ struct Runner {
     cap: Option<u32>,
     /// People wait for its queries.
     is_session: bool,
+    subscription: Subscription,
 }
 
 impl Runner {
@@ -280,6 +294,10 @@ impl Runner {
             leadership.scheduler.prefer(self.app.clone()).await;
         }
     }
+}
+
+fn hangup(extensions: &Extensions) -> Hangup {
+    extensions.get::<Peer>().map(|peer| peer.hangup.clone()).unwrap_or_default()
 }
 
 /// The query's events until this master does not lead any more.
@@ -319,6 +337,7 @@ fn answer(application: &Application, total_cores: u32) -> v1::DriverStartRespons
         credentials: Vec::new().into(),
         workers_have_python: false,
         ui_url: String::new(),
+        lease_ms: 0,
         places: None,
         cluster_profiles: Vec::new().into(),
         is_paused: application.is_paused,

@@ -18,7 +18,7 @@ use lake_proto::masters::{LEADER_HEADER, connects_directly};
 use lake_proto::{ErrorClass, Fault};
 use lake_raft::Role;
 use lake_security::dial::Dialer;
-use lake_security::listener::{Link, Peer};
+use lake_security::listener::{Hangup, Link, Peer};
 use lake_security::token::Token;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::Status;
@@ -45,7 +45,13 @@ const CLIENT_CALLS: [&str; 8] = [
 ];
 
 /// Answers with the leader's response, or leaves the call to this master's own services.
-pub(super) async fn forward(State(master): State<Arc<Master>>, request: Request, next: Next) -> Response {
+pub(super) async fn forward(State(master): State<Arc<Master>>, mut request: Request, next: Next) -> Response {
+    if request.headers().contains_key(FORWARDED_HEADER)
+        && let Some(peer) = request.extensions_mut().get_mut::<Peer>()
+    {
+        // The end of a follower's connection says nothing about the caller's.
+        peer.hangup = Hangup::default();
+    }
     let Some((leader, way)) = route(&master, &request) else { return next.run(request).await };
     let path = request.uri().path().to_owned();
     // The leader's audit log has this master as the origin, so the caller's address is recorded here.

@@ -105,8 +105,10 @@ impl Workers for Service {
         let is_certified = admitted.as_ref().is_some_and(Admitted::is_worker);
         let link = Link { sender: sender.clone(), master_url, is_certified };
         let leadership = self.master.leadership();
+        let attaching = leadership.attaching.lock().await;
         leadership.scheduler.worker_attached(info, sender.clone()).await;
         let stream = leadership.fleet.attach(&worker, link, &register);
+        drop(attaching);
         if !register.reports_held {
             // Nothing that it runs can be taken over: the scheduler tells it to end what is not known here.
             let running = v1::Heartbeat {
@@ -148,6 +150,10 @@ impl Reader {
                 self.shut_out(fault);
                 break;
             }
+            // A registration that the network has held back can replace the stream that the worker uses. It then opens another.
+            if !self.leadership.fleet.heard(&self.worker, self.stream) {
+                break;
+            }
             // One that this version does not know.
             let Some(message) = message else { continue };
             if let Err(fault) = self.handle(message).await {
@@ -178,7 +184,6 @@ impl Reader {
                 Err(invalid(format!("{} registered twice on one stream", self.worker)))
             }
             worker_message::Message::Held(held) => {
-                self.leadership.fleet.heard(&self.worker);
                 // In this order: when `is_complete` says that all have reported, the scheduler has the reports.
                 self.leadership.scheduler.worker_holds(self.worker.clone(), held).await;
                 self.leadership.fleet.reported(&self.worker);
@@ -199,13 +204,11 @@ impl Reader {
                 Ok(())
             }
             worker_message::Message::TaskStatus(status) => {
-                self.leadership.fleet.heard(&self.worker);
                 let seq = status.seq;
                 self.leadership.scheduler.task_status(self.worker.clone(), status).await;
                 self.acknowledge(seq).await
             }
             worker_message::Message::DriverStatus(status) => {
-                self.leadership.fleet.heard(&self.worker);
                 let seq = status.seq;
                 if let Some(command) = driver_command(status) {
                     match self.master.raft.propose(command).await {

@@ -7,11 +7,12 @@
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use lake_proto::Fault;
+use lake_proto::host::now_ms;
 use rustls::ServerConfig;
 use rustls::version::TLS13;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
@@ -57,6 +58,32 @@ pub struct Peer {
     pub remote: Option<SocketAddr>,
     /// How it is protected.
     pub link: Link,
+    /// Whether the connection has ended.
+    pub hangup: Hangup,
+}
+
+/// The end of a connection by its client or by an error. It is recorded before the server learns of it, so a handler whose
+/// stream is dropped can tell a lost connection from a cancelled call.
+#[derive(Debug, Clone, Default)]
+pub struct Hangup(Arc<OnceLock<u64>>);
+
+impl Hangup {
+    /// When it happened; `None` until then.
+    pub fn at_ms(&self) -> Option<u64> {
+        self.0.get().copied()
+    }
+
+    /// It happens now. The first call counts.
+    pub fn record(&self) {
+        self.0.get_or_init(now_ms);
+    }
+
+    fn record_if_failed<T>(&self, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+        if matches!(polled, Poll::Ready(Err(_))) {
+            self.record();
+        }
+        polled
+    }
 }
 
 /// How a connection is protected, and what its client has shown.
@@ -125,7 +152,7 @@ impl Acceptor {
             },
             None => (Box::pin(stream), Link::Plain),
         };
-        Ok(Connection { stream, peer: Peer { local, remote, link } })
+        Ok(Connection { stream, peer: Peer { local, remote, link, hangup: Hangup::default() } })
     }
 
     /// Accepts connections until the receiver of `accepted` is gone. Failed handshakes are log lines.
@@ -205,13 +232,21 @@ impl Connected for Connection {
 
 impl AsyncRead for Connection {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        self.get_mut().stream.as_mut().poll_read(context, buffer)
+        let Self { stream, peer } = self.get_mut();
+        let room = buffer.remaining();
+        let polled = stream.as_mut().poll_read(context, buffer);
+        // Both an error and the end of the stream leave the buffer as it was.
+        if polled.is_ready() && room > 0 && buffer.remaining() == room {
+            peer.hangup.record();
+        }
+        polled
     }
 }
 
 impl AsyncWrite for Connection {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.get_mut().stream.as_mut().poll_write(context, bytes)
+        let Self { stream, peer } = self.get_mut();
+        peer.hangup.record_if_failed(stream.as_mut().poll_write(context, bytes))
     }
 
     fn poll_write_vectored(
@@ -219,7 +254,8 @@ impl AsyncWrite for Connection {
         context: &mut Context<'_>,
         parts: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.get_mut().stream.as_mut().poll_write_vectored(context, parts)
+        let Self { stream, peer } = self.get_mut();
+        peer.hangup.record_if_failed(stream.as_mut().poll_write_vectored(context, parts))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -227,7 +263,8 @@ impl AsyncWrite for Connection {
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.get_mut().stream.as_mut().poll_flush(context)
+        let Self { stream, peer } = self.get_mut();
+        peer.hangup.record_if_failed(stream.as_mut().poll_flush(context))
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -21,7 +21,7 @@ use lake_proto::{MASTER_SEARCH, v1};
 use tokio::sync::{oneshot, watch};
 use url::Url;
 
-/// Several of them fit into [`lake_proto::DRIVER_SILENCE`].
+/// Several of them fit into [`lake_proto::MIN_DRIVER_LEASE`].
 const SIGN_OF_LIFE: Duration = Duration::from_secs(5);
 
 /// A driver of this process.

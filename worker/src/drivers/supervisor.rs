@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use lake_engine_driver::program_directory;
 use lake_proto::v1::{DriverExited, DriverStarted, DriverStatus, LaunchDriver, driver_status::Outcome};
-use lake_proto::{AppId, DriverId, ErrorClass, Fault};
+use lake_proto::{AppId, DriverId, ErrorClass, Fault, codes};
 use tokio_util::sync::CancellationToken;
 
 use super::process::Process;
@@ -115,7 +115,7 @@ pub(super) fn failed(fault: Fault) -> DriverExited {
 
 /// What a driver of a worker that was stopped ends with.
 pub(super) fn stopping() -> Fault {
-    Fault::new(ErrorClass::Unavailable, "worker-stopping", "the worker of this driver was stopped")
+    Fault::new(ErrorClass::Unavailable, codes::WORKER_STOPPING, "the worker of this driver was stopped")
 }
 
 fn describe(exited: &DriverExited) -> String {

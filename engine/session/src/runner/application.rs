@@ -26,10 +26,10 @@ use tokio::time::{sleep, timeout};
 
 use super::cluster::ClusterRunner;
 
-/// The masters give up a driver that says nothing for [`lake_proto::DRIVER_SILENCE`].
+/// The masters give up a driver that says nothing for longer than its lease.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(4);
-/// How long a query waits for masters, behind others that wait, too. One call looks for a leader for 30 seconds.
-const TIME_LIMIT: Duration = Duration::from_secs(35);
+/// A query waits for masters this much longer than one call does, however many others wait before it.
+const QUEUE_TIME: Duration = Duration::from_secs(5);
 /// How long the masters may take to hear of the end.
 const LAST_WORD: Duration = Duration::from_secs(5);
 /// Programs of one name that run at once.
@@ -127,9 +127,10 @@ impl Application {
     /// # Errors
     /// `unavailable` when no master leads; `denied` when this process may not run queries there.
     pub async fn runner(&self) -> Result<ClusterRunner> {
-        let found = timeout(TIME_LIMIT, Box::pin(self.find())).await;
+        let time_limit = self.masters.time_limit() + QUEUE_TIME;
+        let found = timeout(time_limit, Box::pin(self.find())).await;
         let (driver, started) = found.unwrap_or_else(|_| {
-            let message = format!("no master has answered within {} s", TIME_LIMIT.as_secs());
+            let message = format!("no master has answered within {} s", time_limit.as_secs());
             Err(EngineError::unavailable("no-master", message))
         })?;
         let to_workers = match started.credentials.is_empty() {
@@ -275,7 +276,9 @@ async fn start(masters: &Masters, driver: &DriverIdentity) -> Result<v1::DriverS
         let request = request.clone();
         async move { DriversClient::new(channel).start(traced(request)).await }
     });
-    Ok(started.await?)
+    let started = started.await?;
+    masters.extend_time_limit(Duration::from_millis(started.lease_ms));
+    Ok(started)
 }
 
 async fn report(masters: &Masters, driver: &DriverIdentity, steps: Vec<v1::StepProgress>) -> Result<()> {
@@ -326,7 +329,7 @@ pub const fn is_over(class: ErrorClass) -> bool {
 #[cfg(test)]
 mod tests {
     use lake_job::Pipeline;
-    use lake_proto::DRIVER_SILENCE;
+    use lake_proto::MIN_DRIVER_LEASE;
 
     use super::*;
 
@@ -339,6 +342,6 @@ mod tests {
 
     #[test]
     fn a_lost_sign_of_life_ends_nothing() {
-        assert!(SIGN_OF_LIFE * 3 < DRIVER_SILENCE);
+        assert!(SIGN_OF_LIFE * 3 < MIN_DRIVER_LEASE);
     }
 }

@@ -18,7 +18,7 @@ use lake_proto::channel::{MAX_MESSAGE_BYTES, Way};
 use lake_proto::masters::{Masters, Turn};
 use lake_proto::v1::query_event::Event;
 use lake_proto::v1::{self, QueryEvent, StageProgress, TaskResult};
-use lake_proto::{ErrorClass, Fault, MASTER_SEARCH, codes};
+use lake_proto::{ErrorClass, Fault, codes};
 use lake_telemetry::trace::{self, traced};
 use tokio::sync::watch;
 use tonic::{Code, Streaming};
@@ -160,7 +160,7 @@ impl ClusterRunner {
     ) -> Result<Answered> {
         let request = self.request(query, unreachable)?;
         let mut course = Course::new(query.id.clone());
-        let mut give_up = Instant::now() + MASTER_SEARCH;
+        let mut give_up = Instant::now() + self.masters.time_limit();
         loop {
             let call = course.next_call();
             let (lost, outlook) = match self.call(request.clone(), call.clone()).await {
@@ -169,7 +169,7 @@ impl ClusterRunner {
                     Err(lost) if lost.class() != ErrorClass::Unavailable => return Err(lost),
                     Err(lost) => {
                         // A master had it, however long ago it took it: the search begins anew.
-                        give_up = Instant::now() + MASTER_SEARCH;
+                        give_up = Instant::now() + self.masters.time_limit();
                         self.masters.forget(turn).await;
                         (lost, course.lost(fresh_query_id()?))
                     }

@@ -14,7 +14,7 @@ use lake_job::{LoadOptions, Pipeline, Read, SourceInput, Table, TableName};
 use lake_proto::masters::is_passing;
 use lake_proto::v1::submissions_client::SubmissionsClient;
 use lake_proto::v1::{ApplicationStatus, StatusRequest, StepProgress, SubmitOptions, SubmitRequest, SubmitResponse};
-use lake_proto::{ApplicationState, DEFAULT_DRIVER_MEMORY_BYTES, ErrorClass, Fault, MASTER_SEARCH, StepState};
+use lake_proto::{ApplicationState, DEFAULT_DRIVER_MEMORY_BYTES, DEFAULT_WORKER_TIMEOUT, ErrorClass, Fault, StepState};
 use lake_security::source;
 use lake_settings::invalid;
 use lake_spark_proto::execute_plan_response::ResponseType;
@@ -62,7 +62,7 @@ impl Place {
     /// `invalid-job` when the URL of the masters is none, or a folder is not named by its path.
     pub(crate) fn new(config: &Config) -> Result<Self, Fault> {
         let masters = match &config.master {
-            Some(url) => Some(Masters::new(url, MASTER_SEARCH)?.by(source::way(None, url)?)),
+            Some(url) => Some(Masters::new(url, DEFAULT_WORKER_TIMEOUT)?.by(source::way(None, url)?)),
             None => None,
         };
         // Besides the memory of queries, which do not know of it.

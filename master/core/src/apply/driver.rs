@@ -4,12 +4,14 @@ use lake_proto::{AppId, DriverId, ErrorClass, Fault, StepState, WorkerId, codes}
 
 use super::{Followed, Stamp, rejected};
 use crate::application::{
-    Application, ApplicationKind, Attempt, DeployMode, Ended, Phase, ProcessEnd, SETTLING_LAUNCHES, killed,
+    Application, ApplicationKind, Attempt, DeployMode, Ended, Phase, ProcessEnd, SETTLING_LAUNCHES, WORKER_LOST,
+    is_drain, killed,
 };
 use crate::command::Exit;
 use crate::event::{Event, ScheduleChange};
 use crate::state::State;
 use crate::step::Step;
+use crate::worker::WorkerState;
 
 /// Wait before a driver that failed (not: was lost) is started again; doubled with each attempt.
 const RELAUNCH_DELAY_MS: u64 = 1_000;
@@ -31,7 +33,13 @@ enum Cause {
     NotStarted(Fault),
 }
 
-pub(super) fn assign(state: &mut State, stamp: Stamp, driver: &DriverId, worker: &WorkerId) -> Followed {
+pub(super) fn assign(
+    state: &mut State,
+    stamp: Stamp,
+    driver: &DriverId,
+    worker: &WorkerId,
+    excuses_worker_loss: bool,
+) -> Followed {
     let refused = |message: String| rejected(ErrorClass::Conflict, "not-assignable", message);
     let app = of_driver(state, driver)?.id.clone();
     let key = state.applications.get(&app).map(Application::queue_key);
@@ -59,6 +67,7 @@ pub(super) fn assign(state: &mut State, stamp: Stamp, driver: &DriverId, worker:
         assigned_at_ms: stamp.at_ms,
         is_started: false,
         is_killing: false,
+        excuses_worker_loss,
         relaunch_reason: application.phase.relaunch_reason().cloned(),
     };
     state.enter(&app, Phase::Running(attempt));
@@ -149,7 +158,8 @@ pub(super) fn kill(state: &mut State, stamp: Stamp, app: &AppId) -> Followed {
                 worker: application.phase.worker().cloned(),
                 epoch: application.phase.epoch(),
             };
-            settle_and_end(state, app, Phase::Killed(ended), &mut events);
+            let used = application.counted_attempts();
+            settle_and_end(state, app, Phase::Killed(ended), used, &mut events);
         }
         Phase::Running(attempt) => {
             if attempt.is_killing {
@@ -190,9 +200,11 @@ pub(super) fn worker_lost(state: &mut State, stamp: Stamp, worker: &WorkerId, re
             lost.push((application.id.clone(), application.driver.clone(), attempt.clone()));
         }
     }
+    let has_left = state.worker(worker).is_some_and(|gone| matches!(gone.state, WorkerState::Decommissioned { .. }));
     for (app, driver, attempt) in lost {
         let message = format!("{driver} was lost with {worker}: {reason}");
-        let fault = Fault::new(ErrorClass::Unavailable, "worker-lost", message);
+        let code = if has_left && attempt.excuses_worker_loss { codes::WORKER_STOPPING } else { WORKER_LOST };
+        let fault = Fault::new(ErrorClass::Unavailable, code, message);
         attempt_over(state, stamp, &app, attempt, Cause::Lost(fault), events);
     }
 }
@@ -217,8 +229,9 @@ fn attempt_over(state: &mut State, stamp: Stamp, app: &AppId, attempt: Attempt, 
     }
     let why = if attempt.is_killing { killed() } else { cause.fault().clone() };
     application.launch_ended(attempt.epoch, stamp.at_ms, Some(why));
+    let used = if attempt.excuses_worker_loss { application.counted_attempts() } else { application.attempt };
     if attempt.is_killing {
-        settle_and_end(state, app, Phase::Killed(ended), events);
+        settle_and_end(state, app, Phase::Killed(ended), used, events);
         return;
     }
     let may_retry = match &cause {
@@ -228,13 +241,14 @@ fn attempt_over(state: &mut State, stamp: Stamp, app: &AppId, attempt: Attempt, 
         }
     };
     let has_attempts = match &application.ending {
-        None => may_relaunch(application),
-        Some(_) => application.unsettled().next().is_some() && may_settle(application),
+        None => may_relaunch(application, used),
+        Some(_) => application.unsettled().next().is_some() && may_settle(application, used),
     };
     if may_retry && has_attempts {
         let delay_ms = match &cause {
             Cause::Lost(_) => 0,
-            Cause::Failed(fault) | Cause::NotStarted(fault) => relaunch_delay_ms(fault.class, application.attempt),
+            Cause::Failed(fault) if attempt.excuses_worker_loss && is_drain(fault) => 0,
+            Cause::Failed(fault) | Cause::NotStarted(fault) => relaunch_delay_ms(fault.class, used),
         };
         let (Cause::Lost(fault) | Cause::Failed(fault) | Cause::NotStarted(fault)) = cause;
         let phase = Phase::Relaunching {
@@ -258,14 +272,14 @@ fn attempt_over(state: &mut State, stamp: Stamp, app: &AppId, attempt: Attempt, 
         Cause::Failed(fault) | Cause::Lost(fault) => Phase::Failed { ended, fault },
         Cause::NotStarted(fault) => Phase::Error { ended, fault },
     };
-    settle_and_end(state, app, phase, events);
+    settle_and_end(state, app, phase, used, events);
 }
 
 /// Ends an application in `phase`. When an attempt of it was permitted to commit a step that is not on record, another
-/// driver first finds out what came of it, and sees to it that no attempt commits it later.
-fn settle_and_end(state: &mut State, app: &AppId, phase: Phase, events: &mut Vec<Event>) {
+/// driver first finds out what came of it, and sees to it that no attempt commits it later. `used` attempts count so far.
+fn settle_and_end(state: &mut State, app: &AppId, phase: Phase, used: u32, events: &mut Vec<Event>) {
     let Some(application) = state.applications.get_mut(app) else { return };
-    let must_settle = application.unsettled().next().is_some() && may_settle(application);
+    let must_settle = application.unsettled().next().is_some() && may_settle(application, used);
     let (Some(ended), Some(fault), true) = (phase.ended().cloned(), phase.fault(), must_settle) else {
         return end(state, app, phase, events);
     };
@@ -286,12 +300,12 @@ fn ended_with(ended: Ended, verdict: Fault) -> Phase {
     if verdict.class == ErrorClass::Cancelled { Phase::Killed(ended) } else { Phase::Failed { ended, fault: verdict } }
 }
 
-fn may_relaunch(application: &Application) -> bool {
-    has_place(application) && application.options.supervise && application.attempt < application.max_attempts()
+fn may_relaunch(application: &Application, used: u32) -> bool {
+    has_place(application) && application.options.supervise && used < application.max_attempts()
 }
 
-fn may_settle(application: &Application) -> bool {
-    has_place(application) && application.attempt < application.max_attempts().saturating_add(SETTLING_LAUNCHES)
+fn may_settle(application: &Application, used: u32) -> bool {
+    has_place(application) && used < application.max_attempts().saturating_add(SETTLING_LAUNCHES)
 }
 
 const fn has_place(application: &Application) -> bool {

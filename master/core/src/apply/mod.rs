@@ -35,7 +35,9 @@ pub fn apply(state: &mut State, stamped: Stamped) -> Vec<Event> {
     let stamp = Stamp { at_ms: state.clock_ms, index };
     let followed = match command {
         Command::Submit(submission) => submission::submit(state, stamp, submission),
-        Command::AssignDriver { driver, worker } => driver::assign(state, stamp, &driver, &worker),
+        Command::AssignDriver { driver, worker, excuses_worker_loss } => {
+            driver::assign(state, stamp, &driver, &worker, excuses_worker_loss)
+        }
         Command::DriverStarted { driver, epoch } => driver::started(state, stamp, &driver, epoch),
         Command::PermitCommit { driver, epoch, table, run_number, inputs } => {
             step::permit(state, stamp, &driver, epoch, table, run_number, inputs)

@@ -138,7 +138,11 @@ fn scene(from: At) -> Scene {
     let (app, driver) = cluster.submit(1);
     let mut epoch = 0;
     let mut assign = |cluster: &mut Cluster| {
-        cluster.apply(Command::AssignDriver { driver: driver.clone(), worker: worker.clone() });
+        cluster.apply(Command::AssignDriver {
+            driver: driver.clone(),
+            worker: worker.clone(),
+            excuses_worker_loss: false,
+        });
         epoch = cluster.index;
         epoch
     };
@@ -189,7 +193,7 @@ fn command(scene: &Scene, then: Then) -> Command {
     let finished = |failure| Command::DriverFinished { driver: driver.clone(), epoch, failure };
     let exited = |exit| Command::DriverExited { driver: driver.clone(), epoch, exit };
     match then {
-        Then::Assign => Command::AssignDriver { driver, worker },
+        Then::Assign => Command::AssignDriver { driver, worker, excuses_worker_loss: false },
         Then::Start => Command::DriverStarted { driver, epoch },
         Then::Step => {
             let (table, outcome) = ("bronze.a".to_owned(), StepState::Committed);
@@ -726,7 +730,7 @@ fn supervise_off_means_one_attempt() {
     let Event::Submitted { app, driver, .. } = cluster.apply(Command::Submit(submission)).remove(0) else {
         panic!("refused");
     };
-    cluster.apply(Command::AssignDriver { driver, worker: worker.clone() });
+    cluster.apply(Command::AssignDriver { driver, worker: worker.clone(), excuses_worker_loss: false });
     cluster.apply(Command::WorkerLost { worker, reason: "silent".to_owned() });
     assert_eq!(cluster.phase(&app), "FAILED");
     assert_eq!(cluster.state.application(&app).unwrap().phase.fault().unwrap().code, "worker-lost");
@@ -774,9 +778,9 @@ fn a_driver_that_is_placed_leaves_the_queue_and_one_that_waits_again_comes_back_
     let worker = cluster.worker(1);
     let (_, driver) = cluster.send(bounded(1, bound));
     assert_eq!(code(&cluster.apply(Command::Submit(bounded(2, bound)))), "queue-full");
-    cluster.apply(Command::AssignDriver { driver, worker: worker.clone() });
+    cluster.apply(Command::AssignDriver { driver, worker: worker.clone(), excuses_worker_loss: false });
     let (_, second) = cluster.send(bounded(2, bound));
-    cluster.apply(Command::AssignDriver { driver: second, worker: worker.clone() });
+    cluster.apply(Command::AssignDriver { driver: second, worker: worker.clone(), excuses_worker_loss: false });
     cluster.apply(Command::WorkerLost { worker, reason: "silent".to_owned() });
     assert_eq!(cluster.state.waiting_count(), 2);
     assert_eq!(code(&cluster.apply(Command::Submit(bounded(3, bound)))), "queue-full");
@@ -836,7 +840,11 @@ fn a_run_waits_for_the_earlier_runs_of_its_job_and_a_client_is_refused_meanwhile
     let worker = cluster.worker(1);
     let (first_app, first) = cluster.submit(1);
     let (_, second) = cluster.submit(2);
-    let assign = |driver: &DriverId| Command::AssignDriver { driver: driver.clone(), worker: worker.clone() };
+    let assign = |driver: &DriverId| Command::AssignDriver {
+        driver: driver.clone(),
+        worker: worker.clone(),
+        excuses_worker_loss: false,
+    };
     assert_eq!(code(&cluster.apply(assign(&second))), "not-assignable");
     assert_eq!(names(&cluster.apply(assign(&first))), "DriverAssigned");
     assert_eq!(code(&cluster.apply(assign(&second))), "not-assignable");
@@ -868,7 +876,10 @@ fn sessions_of_one_name_run_at_once_hold_up_no_job_and_end_without_a_failure() {
     let (lost, killed, open) = (session(1), session(2), session(3));
     // Of the same name.
     let (app, job) = cluster.submit(4);
-    assert_eq!(names(&cluster.apply(Command::AssignDriver { driver: job, worker })), "DriverAssigned");
+    assert_eq!(
+        names(&cluster.apply(Command::AssignDriver { driver: job, worker, excuses_worker_loss: false })),
+        "DriverAssigned"
+    );
     // What is recorded of a job does not name its kind.
     let kinds = [&app, &open.0].map(|app| view::application(&cluster.state, app).unwrap().summary.kind);
     assert_eq!(kinds, ["", "session"]);
@@ -890,10 +901,12 @@ fn memory_of_a_worker_is_not_given_twice() {
     let worker = cluster.worker(1);
     let drivers: Vec<DriverId> = (1..=3).map(|number| cluster.submit_job(number, &format!("job-{number}")).1).collect();
     for driver in &drivers[..2] {
-        let assign = Command::AssignDriver { driver: driver.clone(), worker: worker.clone() };
+        let assign =
+            Command::AssignDriver { driver: driver.clone(), worker: worker.clone(), excuses_worker_loss: false };
         assert_eq!(names(&cluster.apply(assign)), "DriverAssigned");
     }
-    let assign = Command::AssignDriver { driver: drivers[2].clone(), worker: worker.clone() };
+    let assign =
+        Command::AssignDriver { driver: drivers[2].clone(), worker: worker.clone(), excuses_worker_loss: false };
     assert_eq!(code(&cluster.apply(assign)), "not-assignable");
     assert_eq!(cluster.state.memory_used_bytes(&worker), 200);
 }

@@ -101,7 +101,7 @@ fn commands() -> [Command; 35] {
             submitter: None,
             alert: None,
         }),
-        Command::AssignDriver { driver: driver(), worker: worker() },
+        Command::AssignDriver { driver: driver(), worker: worker(), excuses_worker_loss: false },
         Command::DriverStarted { driver: driver(), epoch: 9 },
         Command::RecordStep { driver: driver(), epoch: 9, step },
         Command::DriverFinished {

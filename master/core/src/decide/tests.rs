@@ -127,7 +127,10 @@ impl Leader {
         let worker = self.attach(1);
         let driver = self.submit(DeployMode::Cluster);
         let commands = self.decide();
-        assert_eq!(commands, [Command::AssignDriver { driver: driver.clone(), worker: worker.clone() }]);
+        assert_eq!(
+            commands,
+            [Command::AssignDriver { driver: driver.clone(), worker: worker.clone(), excuses_worker_loss: true }]
+        );
         self.apply(commands[0].clone());
         let epoch = self.index;
         assert!(matches!(self.execute().as_slice(), [Effect::LaunchDriver { .. }]));
@@ -460,7 +463,7 @@ fn long_lists_come_in_pieces_and_none_is_left_out_or_shown_twice() {
     let mut drivers: Vec<String> = (0..7).map(|_| leader.submit(DeployMode::Cluster).to_string()).collect();
     let worker = leader.attach(1);
     let first: DriverId = drivers[0].parse().unwrap();
-    leader.apply(Command::AssignDriver { driver: first, worker });
+    leader.apply(Command::AssignDriver { driver: first, worker, excuses_worker_loss: true });
     let killed = leader.state.find(&drivers[3]).unwrap().id.clone();
     leader.apply(Command::Kill { app: killed });
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use lake_proto::v1::master_message::Message as ToWorker;
 use lake_proto::{ErrorClass, Fault, QueryId, WorkerId, v1};
 use lake_scheduler_core::{Event, Launch, Outcome, Queries, StageId};
 use tokio::time::Instant;
@@ -101,10 +100,9 @@ impl Owner {
                 );
             }
         }
-        link.send(ToWorker::LaunchTask(message));
         let (query, stage) = (&launch.attempt.query, launch.attempt.stage.0);
         self.account.launched(query, stage, account::launched(&launch, &link.worker.host));
-        link.watch(launch.attempt.query, launch.attempt.attempt, now);
+        link.launch(launch.attempt.query, launch.attempt.attempt, message, now);
     }
 }
 

@@ -6,6 +6,7 @@ use lake_proto::host::now_ms;
 use lake_proto::{WorkerId, v1};
 use lake_scheduler_core::{Event, LossCause};
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use super::Owner;
 use crate::links::{self, Link, WorkerInfo};
@@ -19,6 +20,15 @@ impl Owner {
             link.reopen(outbox);
             for entry in self.entries.values_mut().filter(|entry| entry.prepared.contains(&worker.id)) {
                 entry.doubtful.insert(worker.id.clone());
+            }
+            // A worker ignores a launch that it has had.
+            for ((query, attempt), launch) in link.unconfirmed() {
+                if self.machine.awaits(&query, attempt)
+                    && let Some(entry) = self.entries.get_mut(&query)
+                {
+                    entry.announce(link);
+                    link.launch(query, attempt, launch, Instant::now());
+                }
             }
             if worker.is_draining {
                 self.event(Event::WorkerDraining { worker: worker.id });

@@ -281,7 +281,7 @@ impl Application<'_> {
             ("Run number", text(summary.run_number.to_string())),
             ("Deploy mode", text(&summary.deploy_mode)),
             ("Worker of the driver", place),
-            ("Attempt", text(format!("{} of {}", summary.attempt, summary.max_attempts))),
+            ("Attempt", text(summary.attempt_label())),
             ("Driver memory", nowrap(bytes(summary.driver_memory_bytes))),
             ("Core limit", text(cores)),
             ("Submitted", moment(summary.submitted_at_ms)),

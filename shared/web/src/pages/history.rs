@@ -188,7 +188,7 @@ fn row(summary: &ApplicationSummary, now_ms: u64) -> Vec<Cell> {
         (Text("State"), state(summary)),
         (Instant("Submitted"), instant(summary.submitted_at_ms)),
         (Number("Duration"), [elapsed(took_ms(summary, now_ms)), spent::before(summary, now_ms)].into_iter().collect()),
-        (Text("Attempt"), text(format!("{} of {}", summary.attempt, summary.max_attempts))),
+        (Text("Attempt"), text(summary.attempt_label())),
         (Text("Reason"), why),
     ]
 }

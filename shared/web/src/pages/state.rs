@@ -53,7 +53,7 @@ impl Marked for WorkerState {
     fn mark(&self) -> Mark {
         match self {
             Self::Alive => GOOD,
-            Self::Draining => WARN,
+            Self::Silent | Self::Draining => WARN,
             Self::Lost => BAD,
             Self::Decommissioned | Self::Other(_) => STOPPED,
         }

@@ -148,7 +148,7 @@ impl Worker<'_> {
             rows.push(vec![
                 (Text("Application"), name),
                 (Text("State"), state(summary)),
-                (Text("Attempt"), text(format!("{} of {}", summary.attempt, summary.max_attempts))),
+                (Text("Attempt"), text(summary.attempt_label())),
                 (Number("Memory"), quantity_of_bytes(summary.driver_memory_bytes)),
                 (Instant("Started"), instant(summary.started_at_ms)),
                 (Number("Duration"), nowrap(duration(summary.elapsed_ms(self.now_ms)))),

@@ -94,6 +94,7 @@ fn state() -> State {
         assigned_at_ms: FIRST_RUN + 30_000,
         is_started: true,
         is_killing: true,
+        excuses_worker_loss: false,
         relaunch_reason: Some(fault(ErrorClass::Unavailable, "worker-lost")),
     });
     let relaunching = Phase::Relaunching {

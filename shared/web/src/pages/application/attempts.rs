@@ -33,7 +33,7 @@ pub(super) fn attempts(application: &Application<'_>) -> Html {
         ]);
     }
     let summary = &record.summary;
-    let remark = format!("attempt {} of {}", summary.attempt, summary.max_attempts);
+    let remark = format!("attempt {}", summary.attempt_label());
     let body = table("Launches of the driver", rows, "No driver has been launched.");
     section("attempts", "Driver", remark, &[body])
 }

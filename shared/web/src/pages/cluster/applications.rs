@@ -24,7 +24,7 @@ impl Cluster<'_> {
                 (Text("Application"), named(application)),
                 (Text("State"), state(application)),
                 (Text("Progress"), active.progress()),
-                (Text("Attempt"), text(format!("{} of {}", application.attempt, application.max_attempts))),
+                (Text("Attempt"), text(application.attempt_label())),
                 (Number("Since submission"), self.timed(application, since_ms)),
                 (Text("Driver"), place(&active.application)),
             ]);
