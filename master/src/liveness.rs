@@ -262,9 +262,12 @@ impl Fleet {
         self.seeing.lock().calls.insert(driver.clone(), now_ms());
     }
 
-    /// A driver calls over this connection.
+    /// A driver calls over this connection. Ignored for ids that were never admitted.
     pub(crate) fn driver_connected(&self, driver: &DriverId, hangup: Hangup) {
-        self.seeing.lock().hangups.insert(driver.clone(), hangup);
+        let mut seeing = self.seeing.lock();
+        if seeing.calls.contains_key(driver) {
+            seeing.hangups.insert(driver.clone(), hangup);
+        }
     }
 
     /// The open stream of a worker.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::{Context, Result};
 use serde_json::Value;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Builder, Cluster};
 use crate::fixture::Workspace;
 use crate::oracle::{Commit, Oracle};
 use crate::postgres::Postgres;
@@ -49,8 +49,16 @@ pub struct Gated {
 /// # Errors
 /// When the server or the cluster does not start.
 pub fn gated(name: &str, tables: &str) -> Result<Gated> {
+    gated_on(Cluster::builder(), name, tables)
+}
+
+/// As [`gated`], on a cluster with these settings.
+///
+/// # Errors
+/// As [`gated`].
+pub fn gated_on(builder: Builder, name: &str, tables: &str) -> Result<Gated> {
     let server = Postgres::start()?;
-    let cluster = Cluster::builder().env("CRM_URL", &server.url()).start(2)?;
+    let cluster = builder.env("CRM_URL", &server.url()).start(2)?;
     let workspace = Workspace::new()?;
     let job = workspace.job(name, &format!("{GATED}{tables}"))?;
     Ok(Gated { server, cluster, workspace, job })

@@ -1,6 +1,8 @@
 //! Seeded simulation: random commands, also late, doubled and senseless ones, applied by two replicas of which one
 //! restarts from snapshots. After each command every invariant holds; at the end the replicas are equal.
 
+mod network;
+
 use std::collections::BTreeSet;
 
 use lake_proto::{AppId, DriverId, ErrorClass, Fault, WorkerId};

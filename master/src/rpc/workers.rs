@@ -147,7 +147,7 @@ impl Reader {
             };
             let Ok(Some(v1::WorkerMessage { message })) = message else { break };
             if let Err(fault) = self.master.security.check_member(self.admitted.as_ref()) {
-                self.shut_out(fault);
+                self.shut_out(fault).await;
                 break;
             }
             // A registration that the network has held back can replace the stream that the worker uses. It then opens another.
@@ -169,12 +169,15 @@ impl Reader {
 
     /// The worker ends its work, and finds out that its token does not count any more. A master that does not lead cannot
     /// know that for certain.
-    fn shut_out(&self, fault: Fault) {
+    async fn shut_out(&self, fault: Fault) {
         tracing::warn!(worker_id = %self.worker, error.code = fault.code, "the stream of a worker is closed: {fault}");
         if fault.class == ErrorClass::Denied {
+            let lost = Command::WorkerLost { worker: self.worker.clone(), reason: fault.message.clone() };
             let rejected = v1::Rejected { failure: Some(fault.into()) };
             // A full stream is that of a worker that does not read.
             let _ = self.sender.try_send(to_worker(master_message::Message::Rejected(rejected)));
+            // Nothing of it is worth the grace time. When this fails, the worker timeout loses it.
+            let _ = self.master.raft.propose(lost).await;
         }
     }
 

@@ -113,7 +113,7 @@ def worker_cut_off(arguments, scratch):
     _, expected = clean(arguments, scratch)
     wrong, rejoined = 0, 0
     for turn in range(runs):
-        with Cluster(scratch / f"cluster-{turn}", workers=1) as cluster, \
+        with Cluster(scratch / f"cluster-{turn}", workers=1, master_options=["--worker-timeout", "4s"]) as cluster, \
                 Proxy(cluster.addresses[0], scratch / "proxy.log") as proxy:
             behind = cluster.start_worker(f"lake://{proxy.address}")
             behind.listening("grpc", "flight", "http")

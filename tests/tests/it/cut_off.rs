@@ -18,7 +18,8 @@ use crate::drain::retries;
 
 /// A master, a proxy before it, and `workers` workers that know only the proxy.
 fn behind_a_proxy(server: &Postgres, workers: usize) -> Result<(Cluster, Proxy)> {
-    let mut cluster = Cluster::builder().env("CRM_URL", &server.url()).start(0)?;
+    let builder = Cluster::builder().env("LAKE_MASTER_WORKER_TIMEOUT", "4s");
+    let mut cluster = builder.env("CRM_URL", &server.url()).start(0)?;
     let proxy = Proxy::start("127.0.0.1:0", cluster.masters.address(0)?, 1)?;
     for _ in 0..workers {
         cluster.add_worker_through(&format!("lake://{}", proxy.address()))?;

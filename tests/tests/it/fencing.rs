@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use lake_proto::DRIVER_LEASE;
+use lake_proto::MIN_DRIVER_LEASE;
 use lake_tests::cluster::Cluster;
 use lake_tests::fixture::{Workspace, files_below};
-use lake_tests::gated::{Gated, assert_numbers_once, gated};
+use lake_tests::gated::{Gated, assert_numbers_once, gated_on};
 use lake_tests::oracle::Oracle;
 use lake_tests::process::signal;
 use lake_tests::s3::S3;
@@ -33,15 +33,19 @@ fn is_gone(pid: u32) -> bool {
     !Path::new("/proc").join(pid.to_string()).exists()
 }
 
+fn with_short_lease(name: &str) -> Result<Gated> {
+    gated_on(Cluster::builder().env("LAKE_MASTER_WORKER_TIMEOUT", "4s"), name, "")
+}
+
 /// Waits until more time than a lease has passed since `since`.
 fn outlast_lease(since: Instant) -> Result<()> {
     let margin = Duration::from_secs(2);
-    wait_for("the end of the lease", DEADLINE, || (since.elapsed() > DRIVER_LEASE + margin).then_some(()))
+    wait_for("the end of the lease", DEADLINE, || (since.elapsed() > MIN_DRIVER_LEASE + margin).then_some(()))
 }
 
 #[test]
 fn a_driver_that_was_stopped_for_longer_than_its_lease_ends_without_a_commit() -> Result<()> {
-    let Gated { server, cluster, workspace, job } = gated("stopped", "")?;
+    let Gated { server, cluster, workspace, job } = with_short_lease("stopped")?;
     let gate = server.close_gate()?;
     let id = cluster.submit_detached(|submit| submit.arg(&job))?;
     gate.wait_for_visitors(1)?;
@@ -64,7 +68,7 @@ fn a_driver_that_was_stopped_for_longer_than_its_lease_ends_without_a_commit() -
 
 #[test]
 fn a_client_whose_lease_ended_while_it_was_stopped_prints_its_document_and_ends_with_its_class() -> Result<()> {
-    let Gated { server, cluster, workspace, job } = gated("stopped-client", "")?;
+    let Gated { server, cluster, workspace, job } = with_short_lease("stopped-client")?;
     let gate = server.close_gate()?;
     let submit = cluster.submit().args(["--deploy-mode", "client", "--output", "json"]).arg(&job);
     let mut client = submit.start(workspace.path())?;
@@ -90,7 +94,7 @@ fn a_client_whose_lease_ended_while_it_was_stopped_prints_its_document_and_ends_
 
 #[test]
 fn a_driver_that_was_cut_off_and_comes_back_after_its_successor_has_finished_changes_nothing() -> Result<()> {
-    let Gated { server, mut cluster, workspace, job } = gated("cut-off", "")?;
+    let Gated { server, mut cluster, workspace, job } = with_short_lease("cut-off")?;
     let gate = server.close_gate()?;
     let id = cluster.submit_detached(|submit| submit.arg(&job))?;
     gate.wait_for_visitors(1)?;

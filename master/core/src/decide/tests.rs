@@ -4,6 +4,7 @@ use super::*;
 use crate::application::{ApplicationKind, DeployMode, Options};
 use crate::command::{Exit, Registration, Stamped, Submission};
 use crate::drain::drained;
+use crate::liveness::silent_workers;
 use crate::observed::{Seen, Timeouts};
 use crate::reconcile::{Effect, reconcile};
 use crate::view::{self, Live, LiveWorker};
@@ -175,6 +176,88 @@ fn a_silent_worker_is_lost_and_an_unreachable_one_at_once() {
 }
 
 #[test]
+fn a_silent_worker_gets_no_driver_and_keeps_its_own_unless_that_is_killed() {
+    let mut leader = Leader::new();
+    let (driver, worker, epoch) = leader.launched();
+    leader.after(30_000);
+    leader.submit(DeployMode::Cluster);
+    assert!(silent_workers(&leader.state, &leader.observed).contains(&worker));
+    assert_eq!(leader.decide(), []);
+    leader.heartbeat(&worker, &[(&driver, epoch)]);
+    assert!(matches!(leader.decide().as_slice(), [Command::AssignDriver { .. }]));
+    leader.after(4_001);
+    let app = leader.state.application_of(&driver).unwrap().id.clone();
+    leader.apply(Command::Kill { app });
+    assert!(matches!(leader.decide().as_slice(), [Command::DriverLost { .. }]));
+}
+
+#[test]
+fn a_worker_whose_address_has_gone_with_its_stream_is_lost_without_the_grace_time() {
+    for (is_attached, has_unanswered_probe, is_lost) in
+        [(false, true, true), (false, false, false), (true, true, false)]
+    {
+        let mut leader = Leader::new();
+        let worker = leader.attach(1);
+        let seen = leader.observed.workers.get_mut(&worker).unwrap();
+        *seen = ObservedWorker { is_attached, has_unanswered_probe, detached_at_ms: START_MS, ..seen.clone() };
+        leader.after(4_000);
+        assert_eq!(leader.decide(), []);
+        leader.after(1);
+        assert_eq!(matches!(leader.decide().as_slice(), [Command::WorkerLost { .. }]), is_lost);
+    }
+}
+
+#[test]
+fn a_client_whose_connection_has_ended_is_lost_sooner_than_a_silent_one() {
+    let mut leader = Leader::new();
+    let driver = leader.submit(DeployMode::Client);
+    leader.observed.hangups.insert(driver, START_MS);
+    leader.after(30_000);
+    assert_eq!(leader.decide(), []);
+    leader.after(1);
+    assert!(matches!(leader.decide().as_slice(), [Command::DriverLost { .. }]));
+}
+
+#[test]
+fn a_driver_has_ended_itself_long_before_it_is_given_up() {
+    for seconds in [4, 60, 3_600] {
+        let timeouts = Timeouts::new(std::time::Duration::from_secs(seconds));
+        assert!(timeouts.worker_ms <= timeouts.lease_ms && timeouts.lease_ms + 10_000 <= timeouts.silence_ms);
+    }
+}
+
+#[test]
+fn drains_use_up_no_attempt_and_a_driver_that_kills_each_worker_is_stopped() {
+    // Without the flag, as in the log of an earlier release, each launch counts.
+    for (end, excuses_worker_loss, launches) in [
+        ("left", true, 20),
+        ("worker-stopping", true, 20),
+        ("worker-draining", true, 20),
+        ("lost", true, 6),
+        ("store", true, 3),
+        ("left", false, 3),
+        ("worker-stopping", false, 3),
+        ("lost", false, 3),
+    ] {
+        let mut leader = Leader::new();
+        let id = leader.submit(DeployMode::Cluster);
+        for port in 10..30 {
+            let (driver, worker) = (id.clone(), leader.attach(port));
+            leader.apply(Command::AssignDriver { driver: id.clone(), worker: worker.clone(), excuses_worker_loss });
+            let (epoch, failure) = (leader.index, Some(Fault::new(ErrorClass::Unavailable, end, "m")));
+            leader.apply(match end {
+                "left" => Command::WorkerLeft { worker },
+                "lost" => Command::WorkerLost { worker, reason: "r".to_owned() },
+                _ => Command::DriverFinished { driver, epoch, failure },
+            });
+            crate::invariants::check(&leader.state).unwrap();
+        }
+        let application = leader.state.application_of(&id).unwrap();
+        assert_eq!((application.attempt, application.is_waiting()), (launches, launches == 20), "{end}");
+    }
+}
+
+#[test]
 fn after_a_restart_workers_get_time_to_come_back() {
     let mut leader = Leader::new();
     leader.attach(1);
@@ -182,7 +265,9 @@ fn after_a_restart_workers_get_time_to_come_back() {
     leader.after(60_000);
     leader.observed.leading_since_ms = leader.observed.now_ms;
     assert_eq!(leader.decide(), []);
-    leader.after(Timeouts::default().recovery_ms + 1);
+    leader.after(Timeouts::default().worker_ms);
+    assert_eq!((leader.decide(), silent_workers(&leader.state, &leader.observed).len()), (vec![], 1));
+    leader.after(1);
     assert!(matches!(leader.decide().as_slice(), [Command::WorkerLost { .. }]));
 }
 
@@ -288,10 +373,10 @@ fn strange_and_outdated_drivers_are_ended_but_one_that_finished_may_linger() {
 fn a_client_that_does_not_call_is_lost() {
     let mut leader = Leader::new();
     let driver = leader.submit(DeployMode::Client);
-    leader.after(30_000);
+    leader.after(75_000);
     assert_eq!(leader.decide(), []);
     leader.observed.calls.insert(driver.clone(), leader.observed.now_ms);
-    leader.after(30_000);
+    leader.after(75_000);
     assert_eq!(leader.decide(), []);
     leader.after(1);
     let commands = leader.decide();
@@ -311,10 +396,10 @@ fn a_driver_that_its_worker_lists_and_that_does_not_call_is_lost_unless_it_is_to
         leader.after(ms);
         leader.heartbeat(&worker, &[(&driver, epoch)]);
     };
-    pass(&mut leader, 30_000);
+    pass(&mut leader, 75_000);
     assert_eq!(leader.decide(), []);
     pass(&mut leader, 1);
-    let reason = "it did not call for 30000 ms".to_owned();
+    let reason = "it did not call for 75000 ms".to_owned();
     assert_eq!(leader.decide(), [Command::DriverLost { driver: driver.clone(), epoch, reason }]);
     leader.apply(Command::Kill { app });
     assert_eq!(leader.decide(), [], "its worker is ending it");

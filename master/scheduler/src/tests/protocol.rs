@@ -156,6 +156,18 @@ async fn a_reported_attempt_that_nobody_knows_is_cancelled_and_a_known_one_feeds
 }
 
 #[tokio::test]
+async fn a_launch_that_was_lost_with_its_stream_is_sent_again() {
+    let mut cluster = Cluster::with(SchedulerSettings::default()).await;
+    let worker = cluster.join(1, |_| Reaction::Ignore).await;
+    let request = cluster.request(COUNT, HUGE).await;
+    let events = cluster.submit(request).await;
+    cluster.until("the first task", |log| launches(log).len() == 1).await;
+    cluster.reattach(&worker, 1).await;
+    assert_eq!(read_answer(events).await.unwrap(), cluster.expected(COUNT).await);
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn a_worker_whose_stream_is_opened_again_goes_on_with_the_query() {
     let mut cluster = Cluster::with(SchedulerSettings::default()).await;
     let worker = cluster.join(1, |_| Reaction::Ignore).await;
@@ -163,6 +175,8 @@ async fn a_worker_whose_stream_is_opened_again_goes_on_with_the_query() {
     let query_id = request.query_id.clone();
     let events = cluster.submit(request).await;
     cluster.until("the first task", |log| launches(log).len() == 1).await;
+    let running = vec![v1::TaskRef { query_id: query_id.clone(), stage_id: 1, task_index: 0, attempt: 1 }];
+    cluster.scheduler.heartbeat(worker.clone(), v1::Heartbeat { running, ..v1::Heartbeat::default() }).await;
     cluster.reattach(&worker, 1).await;
     assert_eq!(cluster.scheduler.total_cores(), 1);
     // The first task fails on the new stream; everything after it comes there, after a new announcement.
