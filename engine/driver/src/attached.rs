@@ -182,6 +182,7 @@ async fn run(
         false => (args.certified)(&start.credentials)?,
     };
     let runner = ClusterRunner::new(masters.clone(), driver.clone(), cores, stores.clone()).with_policy(policy);
+    let runner = runner.with_worker_cores(start.worker_cores);
     let runner = Arc::new(runner.reading_by(to_workers));
     let keeps_running = pipeline.trigger.keeps_running();
     stop.pause(start.is_paused);

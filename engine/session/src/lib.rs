@@ -16,5 +16,6 @@ pub mod planning;
 pub mod repeatable;
 pub mod runner;
 pub mod session;
+mod worker_cores;
 #[cfg(test)]
 mod tests;

@@ -40,6 +40,8 @@ use lake_engine_stores::Stores;
 use lake_job::Language;
 use lake_proto::{QueryId, v1};
 
+pub use crate::worker_cores::for_workers;
+
 /// `config` with the settings of a query as they travelled.
 pub fn with_settings(config: SessionConfig, settings: &[v1::Setting]) -> SessionConfig {
     let pair = |setting: &v1::Setting| KeyValuePair { key: setting.key.clone(), value: Some(setting.value.clone()) };

@@ -16,7 +16,7 @@ use lake_engine_session::codec;
 use lake_engine_session::functions::functions;
 use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
 use lake_engine_session::runner::{Application, Query, QueryRunner, fresh_query_id};
-use lake_engine_session::session::{for_cluster, task_context};
+use lake_engine_session::session::{for_cluster, for_workers, task_context};
 use lake_engine_stores::Stores;
 use lake_proto::{ErrorClass, quantity};
 
@@ -75,7 +75,7 @@ impl Cluster {
                 return Err(error.within(why));
             }
         };
-        let session = for_cluster(session, runner.cores());
+        let session = for_workers(session, runner.session_config().options());
         let plan = opened(Box::pin(physical_plan(&session, query)).await?)?;
         // Only a plan for several cores has shuffles.
         if needed == Need::Python && need(&plan)? == Need::Gateway {

@@ -23,7 +23,7 @@ use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
 use lake_engine_session::runner::cluster::ClusterRunner;
 use lake_engine_session::runner::local::LocalRunner;
 use lake_engine_session::runner::{Query, QueryRunner, fresh_query_id};
-use lake_engine_session::session::for_cluster;
+use lake_engine_session::session::{for_cluster, for_workers};
 use lake_engine_stores::{Stores, if_there};
 use lake_proto::ErrorClass;
 use lake_proto::v1::StageProgress;
@@ -74,7 +74,9 @@ impl Warehouse {
             workers = Box::pin(self.workers_for(context, query, &here)).await?;
         }
         Ok(Placement {
-            context: workers.as_ref().map_or_else(|| context.clone(), |runner| for_cluster(context, runner.cores())),
+            context: workers
+                .as_ref()
+                .map_or_else(|| context.clone(), |runner| for_workers(context, runner.session_config().options())),
             local: LocalRunner::new(self.cores, self.share()),
             workers,
             stores: self.stores.clone(),
@@ -96,7 +98,7 @@ impl Warehouse {
     ) -> Result<Option<SendableRecordBatchStream>> {
         self.program.record_query(text, &opened(here.clone())?);
         let Some(workers) = Box::pin(self.workers_for(context, query, here)).await? else { return Ok(None) };
-        let context = for_cluster(context, workers.cores());
+        let context = for_workers(context, workers.session_config().options());
         let plan = Box::pin(physical_plan(&context, query)).await?;
         let (config, estimated_scan_bytes) = (context.copied_config(), estimated_scan_bytes(&plan));
         let query = Query { id: fresh_query_id()?, label: label(text), plan, config, estimated_scan_bytes };

@@ -24,7 +24,7 @@ use lake_engine_base::moment::{Moment, asks_for_time};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_models::scores;
 use lake_engine_session::planning;
-use lake_engine_session::session::{for_cluster, is_for_cluster};
+use lake_engine_session::session::{for_workers, is_for_cluster};
 use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::View;
 use lake_job::{Language, TableName};
@@ -257,7 +257,7 @@ impl TableProvider for Behind {
             return Ok(Box::pin(planning::physical_plan(&serial(&self.context), &plan)).await?);
         }
         if is_for_cluster(session.config()) {
-            let context = for_cluster(&self.context, session.config().target_partitions());
+            let context = for_workers(&self.context, session.config().options());
             return Ok(Box::pin(planning::physical_plan(&context, &plan)).await?);
         }
         Ok(Box::pin(planning::physical_plan(&self.context, &plan)).await?)

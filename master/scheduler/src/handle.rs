@@ -239,6 +239,11 @@ impl Scheduler {
         answer.await.unwrap_or_default()
     }
 
+    /// Cores of the largest worker that takes tasks.
+    pub fn largest_cores(&self) -> u32 {
+        self.cluster.borrow().largest
+    }
+
     /// Cores of all workers that take tasks, without those that are kept for queries of people.
     pub fn total_cores(&self) -> u32 {
         self.cluster.borrow().total

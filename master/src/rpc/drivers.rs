@@ -128,9 +128,10 @@ impl Drivers for Service {
         let (driver, epoch) = self.caller(request.extensions(), request.get_ref().driver.as_ref())?;
         self.master.confirm().await?;
         let total = self.master.leadership().scheduler.total_cores();
+        let largest = self.master.leadership().scheduler.largest_cores();
         let (app, is_on_worker, is_program, mut answer) = self.admitted(&driver, epoch, |application| {
             let is_on_worker = application.running().is_some_and(|attempt| attempt.worker.is_some());
-            (application.id.clone(), is_on_worker, application.is_program(), answer(application, total))
+            (application.id.clone(), is_on_worker, application.is_program(), answer(application, total, largest))
         })?;
         let places = self.places(&app);
         // A driver in the process of a person gets no secret of the cluster, also when it calls with the certificate that it has
@@ -305,7 +306,7 @@ fn relayed(leadership: &Leadership, events: mpsc::Receiver<v1::QueryEvent>) -> A
     until_stopped(ReceiverStream::new(events).map(Ok), leadership.stop.clone())
 }
 
-fn answer(application: &Application, total_cores: u32) -> v1::DriverStartResponse {
+fn answer(application: &Application, total_cores: u32, worker_cores: u32) -> v1::DriverStartResponse {
     let options = &application.options;
     let cores = match options.total_executor_cores {
         0 => total_cores,
@@ -328,6 +329,7 @@ fn answer(application: &Application, total_cores: u32) -> v1::DriverStartRespons
         }),
         steps: application.steps.values().cloned().map(Into::into).collect(),
         cores: cores.max(1),
+        worker_cores,
         submitted_at_ms: application.submitted_at_ms,
         settle: match &application.ending {
             Some(_) => application.unsettled().cloned().collect(),

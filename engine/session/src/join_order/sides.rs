@@ -16,6 +16,7 @@ use lake_engine_operators::spilling_joins::MAX_BUILD_BYTES;
 use super::Plan;
 use super::estimate::{Estimate, Estimates};
 use super::sizes::row_bytes;
+use crate::worker_cores::worker_count;
 
 /// Bytes that a hash table takes for a row.
 const ENTRY_BYTES: f64 = 32.0;
@@ -89,7 +90,7 @@ impl Side<'_> {
         let setting = config.optimizer.hash_join_single_partition_threshold as f64;
         let is_smaller = |times: f64| self.estimate.rows * times <= probe.estimate.rows;
         let limit = if is_for_cluster(config) {
-            if is_smaller(workers(config)) { setting } else { setting.min(STAGE_BYTES / 2.0) }
+            if is_smaller(worker_count(config).max(2) as f64) { setting } else { setting.min(STAGE_BYTES / 2.0) }
         } else if is_smaller(TIMES_SMALLER) {
             setting * TIMES_SMALLER
         } else {
@@ -115,11 +116,7 @@ impl Side<'_> {
 /// Whether a copy of the build side for each worker is no more than both sides, which a shuffle sends. Of either, the same share
 /// stays on the worker that has made it.
 pub(super) fn is_worth_broadcast(build_bytes: f64, probe_bytes: f64, config: &ConfigOptions) -> bool {
-    build_bytes * workers(config) <= (build_bytes + probe_bytes).max(STAGE_BYTES)
-}
-
-fn workers(config: &ConfigOptions) -> f64 {
-    config.execution.target_partitions as f64
+    build_bytes * (worker_count(config) as f64) <= (build_bytes + probe_bytes).max(STAGE_BYTES)
 }
 
 pub(super) fn is_for_cluster(config: &ConfigOptions) -> bool {

@@ -145,7 +145,8 @@ impl Application {
             }
             Some(_) => Arc::new(Stores::new(self.stores.program_profiles().with_key_references())),
         };
-        let runner = ClusterRunner::new(self.masters.clone(), driver, cores, stores);
+        let runner =
+            ClusterRunner::new(self.masters.clone(), driver, cores, stores).with_worker_cores(started.worker_cores);
         Ok(runner.reading_by(to_workers).with_python(started.workers_have_python))
     }
 

@@ -29,6 +29,7 @@ use super::{Query, QueryRunner, fresh_query_id};
 use crate::codec;
 use crate::planning::{estimated_join_pairs, estimated_sort_bytes};
 use crate::session::cluster_config;
+use crate::worker_cores::WorkerCores;
 
 /// Tasks whose rows are on their way at once.
 const PARALLEL_FETCHES: usize = 4;
@@ -54,19 +55,35 @@ pub struct ClusterRunner {
     policy: v1::TaskPolicy,
     to_workers: Way,
     has_python: bool,
+    worker_cores: WorkerCores,
 }
 
 impl ClusterRunner {
     /// A runner for `driver`, which may use `cores` cores of the cluster.
     pub fn new(masters: Masters, driver: v1::DriverIdentity, cores: usize, stores: Arc<Stores>) -> Self {
         let (policy, to_workers) = (v1::TaskPolicy::default(), Way::default());
-        Self { masters, driver, cores: cores.max(1), stores, policy, to_workers, has_python: false }
+        Self {
+            masters,
+            driver,
+            cores: cores.max(1),
+            stores,
+            policy,
+            to_workers,
+            has_python: false,
+            worker_cores: WorkerCores::default(),
+        }
     }
 
     /// The same, with what its application has set about the attempts of its tasks.
     #[must_use]
     pub fn with_policy(self, policy: v1::TaskPolicy) -> Self {
         Self { policy, ..self }
+    }
+
+    /// The same, for a cluster whose largest worker has so many cores.
+    #[must_use]
+    pub fn with_worker_cores(self, cores: u32) -> Self {
+        Self { worker_cores: WorkerCores(cores), ..self }
     }
 
     /// The same, which fetches large results from workers in this way.
@@ -241,7 +258,7 @@ impl QueryRunner for ClusterRunner {
     }
 
     fn session_config(&self) -> SessionConfig {
-        cluster_config(self.cores)
+        cluster_config(self.cores).with_option_extension(self.worker_cores)
     }
 
     async fn run(&self, mut query: Query, progress: watch::Sender<Vec<StageProgress>>) -> Result<Vec<RecordBatch>> {
