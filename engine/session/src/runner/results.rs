@@ -4,16 +4,15 @@ use std::time::{Duration, Instant};
 
 use arrow::array::RecordBatch;
 use arrow::ipc::reader::StreamReader;
-use arrow_flight::Ticket;
 use arrow_flight::decode::FlightRecordBatchStream;
 use arrow_flight::error::FlightError;
-use arrow_flight::flight_service_client::FlightServiceClient;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::EngineError;
-use lake_proto::channel::{MAX_MESSAGE_BYTES, Way};
+use lake_proto::ErrorClass;
 use lake_proto::v1::{ResultLocation, TaskResult};
-use lake_proto::{ErrorClass, Fault};
+
+use super::route::Route;
 
 /// Tries of one fetch without a new row. A dead worker refuses them at once, while each waits for a silent one.
 const MAX_TRIES: u32 = 12;
@@ -30,12 +29,12 @@ pub(super) struct FetchError {
 }
 
 /// Opens the rows of a task. A fetch that fails is continued, unless it has failed for longer than `patience`.
-pub(super) async fn rows(result: TaskResult, way: Way, patience: Duration) -> Result<Rows, FetchError> {
+pub(super) async fn rows(result: TaskResult, route: Route, patience: Duration) -> Result<Rows, FetchError> {
     let Some(location) = result.location else {
         let batches = decode(&result.inline_ipc).map_err(|error| FetchError { error, holder: None })?;
         return Ok(stream::iter(batches).map(Ok).boxed());
     };
-    let mut fetch = Box::new(Fetch { location, way, patience, batches: None, received: 0, delivered: 0 });
+    let mut fetch = Box::new(Fetch { location, route, patience, batches: None, received: 0, delivered: 0 });
     let Some(first) = fetch.next_batch().await? else { return Ok(stream::empty().boxed()) };
     let rest = stream::try_unfold(fetch, |mut fetch| async move {
         let batch = fetch.next_batch().await?;
@@ -44,8 +43,12 @@ pub(super) async fn rows(result: TaskResult, way: Way, patience: Duration) -> Re
     Ok(stream::iter([Ok(first)]).chain(rest).boxed())
 }
 
-pub(super) async fn collect(result: TaskResult, way: Way, patience: Duration) -> Result<Vec<RecordBatch>, FetchError> {
-    rows(result, way, patience).await?.try_collect().await
+pub(super) async fn collect(
+    result: TaskResult,
+    route: Route,
+    patience: Duration,
+) -> Result<Vec<RecordBatch>, FetchError> {
+    rows(result, route, patience).await?.try_collect().await
 }
 
 pub(super) fn address(location: &ResultLocation) -> String {
@@ -54,7 +57,7 @@ pub(super) fn address(location: &ResultLocation) -> String {
 
 struct Fetch {
     location: ResultLocation,
-    way: Way,
+    route: Route,
     patience: Duration,
     batches: Option<FlightRecordBatchStream>,
     /// Rows of the current stream. Each stream begins at the start of the same file.
@@ -92,7 +95,7 @@ impl Fetch {
             Some(batches) => batches,
             None => {
                 self.received = 0;
-                open(&self.location, &self.way).await?
+                self.route.open(&address(&self.location), &self.location).await?
             }
         };
         let broken = |error: FlightError| EngineError::unavailable("result-fetch", error.to_string());
@@ -107,15 +110,6 @@ impl Fetch {
         }
         Ok(None)
     }
-}
-
-async fn open(location: &ResultLocation, way: &Way) -> Result<FlightRecordBatchStream, EngineError> {
-    let mut client = FlightServiceClient::new(way.connect(&address(location)).await?)
-        .max_decoding_message_size(MAX_MESSAGE_BYTES)
-        .max_encoding_message_size(MAX_MESSAGE_BYTES);
-    let answer = client.do_get(Ticket { ticket: location.ticket.clone() }).await.map_err(Fault::from)?;
-    let data = answer.into_inner().map_err(|status| FlightError::Tonic(Box::new(status)));
-    Ok(FlightRecordBatchStream::new_from_flight_data(data.boxed()))
 }
 
 fn decode(ipc: &[u8]) -> Result<Vec<RecordBatch>, EngineError> {
