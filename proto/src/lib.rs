@@ -14,6 +14,7 @@ pub mod folders;
 pub mod host;
 pub mod ids;
 pub mod last_word;
+pub mod map_status;
 pub mod masters;
 pub mod places;
 pub mod point;

@@ -12,7 +12,7 @@ MACHINE = {"workers": ("workers", ","), "tasks": ("tasks", ","), "seconds": ("se
            "actions a task": ("actions_per_task", ".2f"), "slowest event, ms": ("slowest_event_ms", ".1f")}
 SHUFFLES = {"workers": ("workers", ","), "map tasks, and reduce tasks": ("maps", ","), "seconds": ("seconds", ".2f"),
             "microseconds a task": ("us_per_task", ",.0f"), "messages a task": ("messages_per_task", ".2f"),
-            "plan of a reduce task, bytes": ("reduce_plan_bytes", ",")}
+            "plan of a reduce task, bytes": ("reduce_plan_bytes", ","), "peak memory, MiB": ("peak_mb", ",.0f")}
 
 
 def scale() -> dict[str, Any]:

@@ -4,10 +4,12 @@
 //! whole by every task, silently duplicating rows. So every scan is an interior node over an in-memory table whose
 //! rows describe pieces of work, and that table is what gets sliced.
 
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 use std::sync::Arc;
 
-use arrow::array::{Array, AsArray, RecordBatch, StringArray};
-use arrow::datatypes::{DataType, Field, Schema};
+use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringArray, UInt64Array};
+use arrow::datatypes::{DataType, Field, Schema, UInt64Type};
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_plan::ExecutionPlan;
@@ -17,28 +19,48 @@ use serde::de::DeserializeOwned;
 
 use crate::{EngineError, Result};
 
-/// The only column of a work list.
+/// The columns of a work list. Bytes are NULL where pieces must stay in their partitions.
 const PIECE: &str = "piece";
+const BYTES: &str = "piece_bytes";
 
 /// A leaf with one partition per inner list and one row per piece.
 ///
 /// # Errors
 /// `internal` when a piece does not serialize.
 pub fn leaf<P: Serialize>(partitions: &[Vec<P>]) -> Result<Arc<dyn ExecutionPlan>> {
-    let schema = Arc::new(Schema::new(vec![Field::new(PIECE, DataType::Utf8, false)]));
-    let mut batches = Vec::with_capacity(partitions.len().max(1));
-    for pieces in partitions {
-        let mut rows = Vec::with_capacity(pieces.len());
-        for piece in pieces {
-            rows.push(serde_json::to_string(piece).map_err(|error| EngineError::internal(error.to_string()))?);
+    build(partitions, to_json, |_| None)
+}
+
+/// As [`leaf`], of pieces that the scheduler may spread over more tasks by their bytes.
+///
+/// # Errors
+/// As [`leaf`].
+pub fn sized_leaf<P: Serialize>(partitions: &[Vec<P>], bytes: impl Fn(&P) -> u64) -> Result<Arc<dyn ExecutionPlan>> {
+    build(partitions, to_json, |piece| Some(bytes(piece)))
+}
+
+/// The pieces of a [`sized_leaf`] as they travel, each with its bytes. `None` for any other node.
+pub fn sized_pieces(node: &Arc<dyn ExecutionPlan>) -> Option<Vec<(&str, u64)>> {
+    let source = node.downcast_ref::<DataSourceExec>().filter(|_| is_list(node))?;
+    let mut pieces = Vec::new();
+    for batch in source.data_source().downcast_ref::<MemorySourceConfig>()?.partitions().iter().flatten() {
+        let texts = batch.columns().first()?.as_string_opt::<i32>()?;
+        let sizes = batch.columns().get(1)?.as_primitive_opt::<UInt64Type>()?;
+        for (text, bytes) in texts.iter().zip(sizes.iter()) {
+            pieces.push((text?, bytes?));
         }
-        batches.push(vec![RecordBatch::try_new(schema.clone(), vec![Arc::new(StringArray::from(rows))])?]);
     }
-    if batches.is_empty() {
-        batches.push(vec![RecordBatch::new_empty(schema.clone())]);
-    }
-    let source = MemorySourceConfig::try_new(&batches, schema, None)?;
-    Ok(DataSourceExec::from_data_source(source))
+    Some(pieces)
+}
+
+/// A leaf with [`sized_pieces`] in at most so many partitions. The largest come first, so that tasks end together.
+///
+/// # Errors
+/// `internal` when the leaf cannot be built.
+pub fn repack(pieces: Vec<(&str, u64)>, partitions: usize) -> Result<Arc<dyn ExecutionPlan>> {
+    let mut lists = pack(pieces, partitions, |piece| piece.1);
+    lists.sort_by_cached_key(|list| Reverse(list.iter().map(|piece| piece.1).sum::<u64>()));
+    build(&lists, |piece| Ok(piece.0.to_owned()), |piece| Some(piece.1))
 }
 
 /// The pieces in one batch of a work list.
@@ -63,8 +85,8 @@ pub fn count(plan: &Arc<dyn ExecutionPlan>) -> usize {
     if !children.is_empty() {
         return children.into_iter().map(count).sum();
     }
-    let is_list = plan.schema().fields().len() == 1 && plan.schema().field(0).name() == PIECE;
-    let statistics = is_list.then(|| StatisticsContext::new().compute(plan.as_ref(), &StatisticsArgs::new()).ok());
+    let statistics =
+        is_list(plan).then(|| StatisticsContext::new().compute(plan.as_ref(), &StatisticsArgs::new()).ok());
     statistics.flatten().and_then(|statistics| statistics.num_rows.get_value().copied()).unwrap_or(0)
 }
 
@@ -75,20 +97,52 @@ pub fn pack<P>(pieces: Vec<P>, partitions: usize, weight: impl Fn(&P) -> u64) ->
     let mut weighed: Vec<(u64, usize, P)> =
         pieces.into_iter().enumerate().map(|(index, piece)| (weight(&piece).max(1), index, piece)).collect();
     weighed.sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
-    let mut packed: Vec<(u64, Vec<(usize, P)>)> = (0..lists).map(|_| (0, Vec::new())).collect();
+    let mut packed: Vec<Vec<(usize, P)>> = (0..lists).map(|_| Vec::new()).collect();
+    let mut loads: BinaryHeap<Reverse<(u64, usize)>> = (0..lists).map(|list| Reverse((0, list))).collect();
     for (weight, index, piece) in weighed {
-        if let Some(lightest) = packed.iter_mut().min_by_key(|list| list.0) {
-            lightest.0 += weight;
-            lightest.1.push((index, piece));
+        if let Some(Reverse((load, lightest))) = loads.pop()
+            && let Some(list) = packed.get_mut(lightest)
+        {
+            list.push((index, piece));
+            loads.push(Reverse((load.saturating_add(weight), lightest)));
         }
     }
     packed
         .into_iter()
-        .map(|(_, mut list)| {
+        .map(|mut list| {
             list.sort_by_key(|(index, _)| *index);
             list.into_iter().map(|(_, piece)| piece).collect()
         })
         .collect()
+}
+
+fn build<P>(
+    partitions: &[Vec<P>],
+    text: impl Fn(&P) -> Result<String>,
+    bytes: impl Fn(&P) -> Option<u64>,
+) -> Result<Arc<dyn ExecutionPlan>> {
+    let fields = vec![Field::new(PIECE, DataType::Utf8, false), Field::new(BYTES, DataType::UInt64, true)];
+    let schema = Arc::new(Schema::new(fields));
+    let mut batches = Vec::with_capacity(partitions.len().max(1));
+    for pieces in partitions {
+        let texts = StringArray::from(pieces.iter().map(&text).collect::<Result<Vec<String>>>()?);
+        let sizes: UInt64Array = pieces.iter().map(&bytes).collect();
+        let columns: Vec<ArrayRef> = vec![Arc::new(texts), Arc::new(sizes)];
+        batches.push(vec![RecordBatch::try_new(schema.clone(), columns)?]);
+    }
+    if batches.is_empty() {
+        batches.push(vec![RecordBatch::new_empty(schema.clone())]);
+    }
+    let source = MemorySourceConfig::try_new(&batches, schema, None)?;
+    Ok(DataSourceExec::from_data_source(source))
+}
+
+fn to_json<P: Serialize>(piece: &P) -> Result<String> {
+    serde_json::to_string(piece).map_err(|error| EngineError::internal(error.to_string()))
+}
+
+fn is_list(node: &Arc<dyn ExecutionPlan>) -> bool {
+    node.schema().fields().iter().map(|field| field.name().as_str()).eq([PIECE, BYTES])
 }
 
 #[cfg(test)]
@@ -102,6 +156,16 @@ mod tests {
         assert_eq!(sums, [7, 6, 5]);
         assert_eq!(pack(Vec::<u64>::new(), 4, |w| *w), vec![Vec::<u64>::new()]);
         assert_eq!(pack(vec![1_u64], 4, |w| *w), vec![vec![1]]);
+    }
+
+    #[test]
+    fn only_sized_pieces_are_packed_anew() {
+        let lists = [vec![1_u64, 6], vec![2, 5]];
+        assert!(sized_pieces(&leaf(&lists).unwrap()).is_none());
+        let planned = sized_leaf(&lists, |bytes| *bytes).unwrap();
+        let packed = repack(sized_pieces(&planned).unwrap(), 3).unwrap();
+        assert_eq!(packed.properties().partitioning.partition_count(), 3);
+        assert_eq!(sized_pieces(&packed).unwrap(), [("6", 6), ("5", 5), ("1", 1), ("2", 2)]);
     }
 
     #[test]

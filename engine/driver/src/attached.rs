@@ -163,7 +163,7 @@ async fn run(
         let settled = settle::execute(&pipeline, &identity, &stores, &*commits, &start.settle);
         let outcome = tokio::select! {
             outcome = settled => outcome,
-            ended = report_progress(masters, driver, watched, lease, stop, None) => Err(ended),
+            ended = report_progress(masters, driver, watched, lease, stop, |_| ()) => Err(ended),
         };
         drop(progress);
         return outcome;
@@ -187,7 +187,7 @@ async fn run(
     let keeps_running = pipeline.trigger.keeps_running();
     stop.pause(start.is_paused);
     let mut run =
-        Run::new(pipeline, identity, stores.clone(), runtime, runner, commits, progress).reported_to(catalogue);
+        Run::new(pipeline, identity, stores.clone(), runtime, runner.clone(), commits, progress).reported_to(catalogue);
     run.python = args.python.clone();
 
     let recorded = start.steps;
@@ -201,7 +201,7 @@ async fn run(
     });
     let outcome = tokio::select! {
         outcome = &mut steps => outcome,
-        ended = report_progress(masters, driver, watched.clone(), lease, stop, None) => {
+        ended = report_progress(masters, driver, watched.clone(), lease, stop, |answer| runner.set_cores(answer.cores)) => {
             if ended.class() == ErrorClass::Cancelled && stop.ask(Why::Killed) {
                 // The commit that is under way gets its end, and the masters get the steps.
                 let _ = steps.await;
@@ -244,9 +244,14 @@ async fn run_program(
     });
     // A drain waits for the program, so it is no reason to stop.
     let ((_progress, watched), ignored) = (watch::channel(Vec::new()), Stop::default());
+    let on_answer = |answer: &v1::DriverProgressResponse| {
+        if answer.wants_program {
+            wanted.notify_one();
+        }
+    };
     let ended = tokio::select! {
         outcome = &mut running => return outcome,
-        ended = report_progress(masters, driver, watched, lease, &ignored, Some(&wanted)) => ended,
+        ended = report_progress(masters, driver, watched, lease, &ignored, on_answer) => ended,
     };
     if ended.class() == ErrorClass::Cancelled {
         // The worker's signals are on their way.
@@ -351,7 +356,7 @@ async fn report_progress(
     mut watched: watch::Receiver<Vec<StepProgress>>,
     lease: &Lease,
     stop: &Stop,
-    wants_program: Option<&Notify>,
+    on_answer: impl Fn(&v1::DriverProgressResponse),
 ) -> EngineError {
     let mut sent: Vec<StepProgress> = Vec::new();
     loop {
@@ -365,9 +370,7 @@ async fn report_progress(
         tokio::time::sleep(REPORT_INTERVAL).await;
         if let Ok(Ok(answer)) = &answer {
             stop.pause(answer.is_paused);
-            if let Some(wanted) = wants_program.filter(|_| answer.wants_program) {
-                wanted.notify_one();
-            }
+            on_answer(answer);
             if answer.is_draining {
                 stop.ask(Why::Draining);
             }

@@ -386,6 +386,6 @@ impl TableProvider for FilesProvider {
         let is_wanted = |file| chosen.as_ref().is_none_or(|chosen| chosen.is_valid(file) && chosen.value(file));
         let packed = worklist::pack(self.pieces(partitions, is_wanted), partitions, Piece::bytes);
         let scan = Scan { spec, table: self.table.clone(), predicate, stores: self.stores.clone() };
-        Ok(Arc::new(FilesScanExec::try_new(Arc::new(scan), worklist::leaf(&packed)?)?))
+        Ok(Arc::new(FilesScanExec::try_new(Arc::new(scan), worklist::sized_leaf(&packed, Piece::bytes)?)?))
     }
 }

@@ -51,6 +51,13 @@ impl Account {
         }
     }
 
+    /// A stage has so many tasks in the place of those that were planned.
+    pub fn stage_sized(&mut self, query: &QueryId, stage: u32, tasks: u32) {
+        if let Some(entry) = self.entry(query) {
+            entry.stage_sized(stage, tasks);
+        }
+    }
+
     /// An attempt of a task of `stage` was sent to its worker. Whether it is a second one beside another is found out here.
     pub fn launched(&mut self, query: &QueryId, stage: u32, attempt: AttemptRecord) {
         if let Some(entry) = self.entry(query) {

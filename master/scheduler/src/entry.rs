@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use lake_engine_base::switches::Switches;
 use lake_metrics::Tally;
 use lake_proto::{AppId, Fault, QueryId, WorkerId, v1};
 use lake_scheduler_core::{Attempt, QueryEnd, ResultPiece, StageId, StageView, TaskIndex};
@@ -12,14 +11,14 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::adapted::Adaptation;
 use crate::launch::Inputs;
+use crate::layout::{AdaptiveStage, Layout};
 use crate::links::Link;
 use crate::message::Submission;
 use crate::pace::{Pace, TaskPolicy};
-use crate::plan::StagePlan;
 use crate::progress::Progress;
 use crate::spans::StageSpans;
+use crate::stage_plan::StagePlan;
 use crate::status::TaskOutput;
 
 /// One query.
@@ -28,11 +27,14 @@ pub(crate) struct Entry {
     pub(crate) app: AppId,
     pub(crate) label: String,
     pub(crate) stages: BTreeMap<StageId, Arc<StagePlan>>,
-    pub(crate) switches: Switches,
+    pub(crate) adaptive: BTreeMap<StageId, AdaptiveStage>,
+    pub(crate) cores_cap: Option<u32>,
     /// What the stages read that have begun and have tasks that wait.
     pub(crate) inputs: BTreeMap<StageId, Arc<Inputs>>,
-    /// Of the stages that have begun. None is ever replaced, so a retry reads what the first attempt has read.
-    pub(crate) adaptations: BTreeMap<StageId, Arc<Adaptation>>,
+    /// Of the adaptive stages that have begun. None is ever replaced, so a retry reads what the first attempt has read.
+    pub(crate) layouts: BTreeMap<StageId, Arc<Layout>>,
+    /// Those for which the driver's channel has had no room yet.
+    pub(crate) unsent_layouts: Vec<v1::StageLayout>,
     pub(crate) prepare: v1::PrepareQuery,
     /// Workers that know the query and must get a request to drop it.
     pub(crate) prepared: BTreeSet<WorkerId>,
@@ -65,9 +67,11 @@ impl Entry {
             app: submission.plan.definition.app,
             label: submission.label,
             stages: submission.plan.stages,
-            switches: submission.plan.switches,
+            adaptive: submission.plan.adaptive,
+            cores_cap: submission.plan.definition.cores_cap,
             inputs: BTreeMap::new(),
-            adaptations: BTreeMap::new(),
+            layouts: BTreeMap::new(),
+            unsent_layouts: Vec::new(),
             prepare: submission.prepare,
             prepared: BTreeSet::new(),
             doubtful: BTreeSet::new(),
@@ -83,6 +87,18 @@ impl Entry {
             reported: BTreeMap::new(),
             unfetched: BTreeSet::new(),
         }
+    }
+
+    /// Of a stage that has begun.
+    pub(crate) fn layout(&self, stage: &StagePlan) -> Arc<Layout> {
+        self.layouts.get(&stage.id).cloned().unwrap_or_else(|| Arc::new(Layout::planned(stage.tasks())))
+    }
+
+    /// Gives the driver the layouts that it does not have, for the next leader.
+    pub(crate) fn send_layouts(&mut self) {
+        let Some(driver) = &self.events else { return };
+        self.unsent_layouts
+            .retain(|layout| driver.try_send(event(v1::query_event::Event::Layout(layout.clone()))).is_err());
     }
 
     /// Announces the query to the worker unless it knows it.
@@ -111,9 +127,9 @@ impl Entry {
     pub(crate) fn finished_stages(&self) -> Vec<v1::StageProgress> {
         let views = self.stages.values().map(|stage| StageView {
             stage: stage.id,
-            tasks: stage.tasks(),
+            tasks: self.layout(stage).tasks,
             running: 0,
-            done: stage.tasks(),
+            done: self.layout(stage).tasks,
             retries: self.progress.retries(stage.id),
         });
         self.progress.stages(&views.collect::<Vec<_>>())

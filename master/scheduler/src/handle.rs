@@ -6,7 +6,7 @@ use lake_proto::{AppId, ErrorClass, Fault, WorkerId, v1};
 use lake_record::QueryRecord;
 use lake_scheduler_core::LossCause;
 use lake_telemetry::trace;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -19,7 +19,7 @@ use crate::overview::Overview;
 use crate::owner::{Owner, account, stopped};
 use crate::pace::TaskPolicy;
 use crate::plan::{self, Planner, QueryPlan};
-use crate::services::Services;
+use crate::services::{MAX_UNSENT_BYTES, Services};
 use crate::settings::SchedulerSettings;
 use crate::spent;
 
@@ -51,6 +51,7 @@ impl Scheduler {
         let stop = CancellationToken::new();
         let tasks = TaskTracker::new();
         let services = Services {
+            unsent: Arc::new(Semaphore::new(MAX_UNSENT_BYTES as usize)),
             settings: Arc::clone(&settings),
             stop: stop.clone(),
             tasks: tasks.clone(),
@@ -154,14 +155,14 @@ impl Scheduler {
         cores_cap: Option<u32>,
         request: v1::AttachQueryRequest,
     ) -> Result<mpsc::Receiver<v1::QueryEvent>, Fault> {
-        let v1::AttachQueryRequest { query, accepted, attachment: number, spent } = request;
+        let v1::AttachQueryRequest { query, accepted, attachment: number, spent, layouts } = request;
         let (Some(query), Some(accepted), 1..) = (query, accepted, number) else {
             let message = "a query is attached without its request, its cut or its number of attachments";
             return Err(Fault::new(ErrorClass::InvalidJob, "request", message));
         };
         // A driver of an earlier release does not report it.
         let spent = spent.map(spent::from_message).unwrap_or_default();
-        let start = Start::Attached(Attachment { number, spent });
+        let start = Start::Attached(Attachment { number, spent, layouts });
         Box::pin(self.start_query(app, cores_cap, query, Some(accepted), start)).await
     }
 

@@ -21,11 +21,12 @@ use datafusion::physical_plan::{ExecutionPlan, replace_children_if_necessary};
 use lake_engine_base::origins::{is_filtered_scan, origins};
 
 use self::size::Size;
+use crate::map_output::ShuffleSize;
 
 /// Each task of a filtered stage has the keys in memory, with what was written beside them, and cannot spill them.
 const MOST_BYTES: u64 = 32 << 20;
 /// Each task of a filtered stage opens all parts of the stage that has the keys.
-const MOST_PARTS: u32 = 1_024;
+pub(crate) const MOST_PARTS: u32 = 1_024;
 
 /// The plans of a query's stages by their numbers.
 pub(crate) type Stages = BTreeMap<usize, Arc<dyn ExecutionPlan>>;
@@ -55,20 +56,9 @@ pub(crate) fn put(stages: &mut Stages, are_chained: bool) -> Result<BTreeMap<usi
     Ok(work.filters)
 }
 
-/// What a stage has written that has the keys of a filter.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Written {
-    /// Partitions of its tasks.
-    pub(crate) parts: u32,
-    pub(crate) rows: u64,
-    pub(crate) bytes: u64,
-}
-
-impl Written {
-    /// Whether a filter saves more than its keys cost, of which `most` are worth it.
-    pub(crate) const fn is_worth_reading(self, most: u64) -> bool {
-        self.rows <= most && self.bytes <= MOST_BYTES && self.parts <= MOST_PARTS
-    }
+/// Whether a filter saves more than its keys cost, of which `most` are worth it.
+pub(crate) fn is_worth_reading(keys: ShuffleSize, most: u64) -> bool {
+    keys.rows <= most && keys.bytes <= MOST_BYTES && keys.blocks <= u64::from(MOST_PARTS)
 }
 
 /// The plan of a task, in which the filters with keys of these stages let all rows pass. It keeps its operators, because

@@ -10,30 +10,36 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use ballista_core::JobId;
-use ballista_core::execution_plans::{ShuffleReaderExec, compute_global_output_partition_ids};
+use ballista_core::execution_plans::{ShuffleReaderExec, UnresolvedShuffleExec, compute_global_output_partition_ids};
 use ballista_core::serde::scheduler::{PartitionId, PartitionLocation, PartitionStats};
 use ballista_scheduler::planner::remove_unresolved_shuffles;
 use ballista_scheduler::state::task_builder::restrict_plan_to_partitions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 use datafusion_proto::physical_plan::PhysicalExtensionCodec;
 use lake_engine_base::EngineError;
 use lake_engine_session::codec;
 use lake_proto::{QueryId, v1};
-use lake_scheduler_core::{AttemptRef, Launch, StageId, TaskIndex};
+use lake_scheduler_core::{AttemptRef, Launch, StageId};
 use parking_lot::Mutex;
 
-use crate::adapted::{Adaptation, Work};
-use crate::join_filters::{self, Written};
-use crate::map_output::MapOutput;
-use crate::plan::{Read, Shape, StagePlan, partitions};
+use crate::fused_stages::reads;
+use crate::join_filters;
+use crate::layout::{Layout, TaskBlocks};
+use crate::map_output::{Shuffle, WrittenBlock};
+use crate::stage_plan::{Shape, StagePlan, partitions};
+
+/// What a message takes for each block that its task reads, and for each partition that it writes.
+const LOCATION_BYTES: u64 = 128;
+const PARTITION_BYTES: u64 = 8;
 
 /// Tasks of one stage that are launched together, and what they read.
+#[derive(Clone)]
 pub(crate) struct LaunchBatch {
     pub(crate) query: QueryId,
     pub(crate) stage: Arc<StagePlan>,
     pub(crate) inputs: Arc<Inputs>,
-    pub(crate) adaptation: Arc<Adaptation>,
+    pub(crate) layout: Arc<Layout>,
     /// What the inputs derive from, where it matters.
     pub(crate) lineage: u64,
     pub(crate) launches: Vec<Launch>,
@@ -43,33 +49,22 @@ pub(crate) struct LaunchBatch {
 pub(crate) struct Inputs {
     /// As [`lake_scheduler_core::Queries::input_revision`].
     pub(crate) revision: usize,
-    outputs: BTreeMap<StageId, Vec<MapOutput>>,
-    /// Made by the first batch.
-    resolved: Mutex<Option<Arc<Resolved>>>,
+    pub(crate) shuffles: BTreeMap<StageId, Shuffle>,
+    /// The stage with readers that have the first file of each partition. Made by the first batch.
+    resolved: Mutex<Option<Arc<dyn ExecutionPlan>>>,
 }
 
 impl Inputs {
-    pub(crate) fn new(revision: usize, outputs: BTreeMap<StageId, Vec<MapOutput>>) -> Self {
-        Self { revision, outputs, resolved: Mutex::new(None) }
+    pub(crate) fn new(revision: usize, shuffles: BTreeMap<StageId, Shuffle>) -> Self {
+        Self { revision, shuffles, resolved: Mutex::new(None) }
     }
 
-    fn of(&self, stage: StageId) -> &[MapOutput] {
-        self.outputs.get(&stage).map(Vec::as_slice).unwrap_or_default()
+    fn find(&self, stage: usize) -> datafusion::error::Result<(StageId, &Shuffle)> {
+        match u32::try_from(stage).ok().and_then(|id| self.shuffles.get_key_value(&StageId(id))) {
+            Some((id, shuffle)) => Ok((*id, shuffle)),
+            None => datafusion::common::internal_err!("stage {stage} is read and is no input"),
+        }
     }
-}
-
-/// A stage with readers that have the first file of each partition.
-struct Resolved {
-    plan: Arc<dyn ExecutionPlan>,
-    /// By the number of the input stage.
-    files: BTreeMap<usize, Files>,
-}
-
-/// The files of one input.
-struct Files {
-    stage: StageId,
-    /// For each partition: positions of map outputs, each with a position among the files of that output.
-    by_partition: Vec<Vec<(usize, usize)>>,
 }
 
 /// Locations of one input: output partition → files.
@@ -89,31 +84,40 @@ impl LaunchBatch {
         tasks.collect()
     }
 
-    fn resolved(&self) -> lake_engine_base::Result<Arc<Resolved>> {
+    /// About how much of a message grows with the shuffles of its stage.
+    pub(crate) fn message_bytes(&self) -> u64 {
+        let mut bytes = partitions(&self.stage.plan) as u64 * PARTITION_BYTES;
+        for read in reads(&self.stage.plan) {
+            let blocks = self.inputs.find(read.stage_id).map_or(0, |(_, input)| input.total.blocks);
+            let readers = if read.broadcast { 1 } else { self.layout.tasks.max(1) };
+            bytes += blocks / u64::from(readers) * LOCATION_BYTES;
+        }
+        bytes
+    }
+
+    fn resolved(&self) -> lake_engine_base::Result<Arc<dyn ExecutionPlan>> {
         let mut known = self.inputs.resolved.lock();
         if let Some(resolved) = known.as_ref() {
             return Ok(Arc::clone(resolved));
         }
-        let mut files = BTreeMap::new();
-        for (stage, read) in &self.stage.inputs {
-            files.insert(number(stage.0), Files::new(*stage, *read, self.inputs.of(*stage))?);
-        }
-        let resolved = Arc::new(Resolved { plan: self.resolve(&files)?, files });
-        *known = Some(Arc::clone(&resolved));
-        Ok(resolved)
+        Ok(Arc::clone(known.insert(self.resolve()?)))
     }
 
-    fn resolve(&self, files: &BTreeMap<usize, Files>) -> lake_engine_base::Result<Arc<dyn ExecutionPlan>> {
-        if files.is_empty() {
-            return Ok(self.stage.plan.clone());
+    fn resolve(&self) -> lake_engine_base::Result<Arc<dyn ExecutionPlan>> {
+        let plan = self.layout.with_scans(&self.stage.plan)?;
+        if self.inputs.shuffles.is_empty() {
+            return Ok(plan);
         }
         let mut locations: HashMap<usize, Locations> = HashMap::new();
-        for (stage, input) in files {
-            let firsts = (0..input.by_partition.len())
-                .filter_map(|partition| Some((partition, vec![self.locations(input, partition).next()?])));
-            locations.insert(*stage, firsts.collect());
+        for (stage, input) in &self.inputs.shuffles {
+            let firsts = (0..input.partitions()).filter_map(|partition| {
+                let block = input.blocks(partition).next()?;
+                Some((partition, vec![self.location(*stage, partition, &block)]))
+            });
+            locations.insert(number(stage.0), firsts.collect());
         }
-        let resolved = remove_unresolved_shuffles(self.stage.plan.clone(), &locations).map_err(EngineError::from)?;
+        let plan = self.with_written_partitions(plan)?;
+        let resolved = remove_unresolved_shuffles(plan, &locations).map_err(EngineError::from)?;
         conserve(&resolved, &locations)?;
         let too_large = self.too_large_filters();
         if too_large.is_empty() {
@@ -122,28 +126,55 @@ impl LaunchBatch {
         join_filters::open(resolved, &too_large).map_err(EngineError::from)
     }
 
-    /// The plan with all files of a partition where it has the first one. In an adapted stage, with those of its `work`.
+    /// The plan with reads of as many partitions as their inputs have, where these are not those of the driver's plan.
+    fn with_written_partitions(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+    ) -> lake_engine_base::Result<Arc<dyn ExecutionPlan>> {
+        let changed = plan.transform_up(|node| {
+            let Some(read) = node.downcast_ref::<UnresolvedShuffleExec>() else { return Ok(Transformed::no(node)) };
+            let (id, input) = self.inputs.find(read.stage_id)?;
+            let (stage, schema, written) = (read.stage_id, Arc::clone(&read.schema), input.partitions());
+            if self.stage.inputs.get(&id).is_some_and(|planned| planned.partitions == written) {
+                return Ok(Transformed::no(node));
+            }
+            let read = match &node.properties().partitioning {
+                _ if read.broadcast => UnresolvedShuffleExec::new_broadcast(stage, schema, written),
+                Partitioning::Hash(keys, _) => {
+                    UnresolvedShuffleExec::new(stage, schema, Partitioning::Hash(keys.clone(), written))
+                }
+                _ => UnresolvedShuffleExec::new(stage, schema, Partitioning::UnknownPartitioning(written)),
+            };
+            Ok(Transformed::yes(Arc::new(read) as Arc<dyn ExecutionPlan>))
+        })?;
+        Ok(changed.data)
+    }
+
+    /// The plan with all files of a partition where it has the first one, or else with the task's `own` blocks.
     fn with_all_files(
         &self,
         plan: Arc<dyn ExecutionPlan>,
-        files: &BTreeMap<usize, Files>,
-        work: Option<Work<'_>>,
+        own: Option<&TaskBlocks>,
     ) -> lake_engine_base::Result<Arc<dyn ExecutionPlan>> {
         let changed = plan.transform_up(|node| {
             let Some(reader) = node.downcast_ref::<ShuffleReaderExec>() else { return Ok(Transformed::no(node)) };
             let (stage, schema) = (reader.stage_id, reader.schema());
-            let Some(input) = files.get(&stage) else {
-                return datafusion::common::internal_err!("stage {stage} is read and is no input");
-            };
+            let (id, input) = self.inputs.find(stage)?;
+            let own = own.filter(|_| !reader.broadcast);
             let mut all: Vec<Vec<PartitionLocation>> = Vec::new();
-            match work {
-                Some(work) if work.is_idle() || !reader.broadcast => all.push(self.share(input, work)),
-                _ => {
-                    for firsts in &reader.partition {
-                        let partitions = firsts.iter().map(|first| first.partition_id.partition_id);
-                        all.push(partitions.flat_map(|partition| self.locations(input, partition)).collect());
-                    }
+            for firsts in &reader.partition {
+                let wanted: Vec<usize> = match own {
+                    Some(own) => own.partitions(input.partitions()).collect(),
+                    None => firsts.iter().map(|first| first.partition_id.partition_id).collect(),
+                };
+                let mut files = Vec::new();
+                for partition in wanted {
+                    let blocks = input.blocks(partition);
+                    let blocks =
+                        blocks.filter(|block| own.is_none_or(|own| own.reads(id, partition, block.map.task.0)));
+                    files.extend(blocks.map(|block| self.location(id, partition, &block)));
                 }
+                all.push(files);
             }
             let reader = if reader.broadcast {
                 let all = all.into_iter().flatten().collect();
@@ -156,42 +187,23 @@ impl LaunchBatch {
         Ok(changed.data)
     }
 
-    /// The files of an input that a task of an adapted stage reads.
-    fn share(&self, input: &Files, work: Work<'_>) -> Vec<PartitionLocation> {
-        let files = work.partitions().flat_map(|partition| self.locations(input, partition));
-        files.filter(|file| work.reads(input.stage, file.partition_id.partition_id, file.map_partition_id)).collect()
-    }
-
-    /// The files of one partition of an input, in the order of the map tasks.
-    fn locations(&self, input: &Files, partition: usize) -> impl Iterator<Item = PartitionLocation> {
-        let (job, outputs) = (JobId::new(self.query.as_str()), self.inputs.of(input.stage));
-        input.by_partition.get(partition).into_iter().flatten().filter_map(move |(map, file)| {
-            let map = outputs.get(*map)?;
-            let file = map.outputs.get(*file)?;
-            Some(PartitionLocation {
-                map_partition_id: number(map.task.0),
-                partition_id: PartitionId::new(&job, number(input.stage.0), partition),
-                executor_meta: (*map.holder).clone(),
-                partition_stats: PartitionStats::new(Some(file.num_rows), Some(file.num_batches), Some(file.num_bytes)),
-                file_id: file.file_id,
-                is_sort_shuffle: file.is_sort_shuffle,
-            })
-        })
+    fn location(&self, stage: StageId, partition: usize, block: &WrittenBlock<'_>) -> PartitionLocation {
+        PartitionLocation {
+            map_partition_id: number(block.map.task.0),
+            partition_id: PartitionId::new(&JobId::new(self.query.as_str()), number(stage.0), partition),
+            executor_meta: (*block.map.holder).clone(),
+            partition_stats: PartitionStats::new(Some(block.rows), Some(block.batches), Some(block.bytes)),
+            file_id: block.file.file_id,
+            is_sort_shuffle: block.file.is_sort_shuffle,
+        }
     }
 
     /// The stages that were to filter the rows of this one and have written too much for that.
     fn too_large_filters(&self) -> BTreeSet<usize> {
         let mut too_large = BTreeSet::new();
-        for (stage, outputs) in &self.inputs.outputs {
+        for (stage, input) in &self.inputs.shuffles {
             let stage = number(stage.0);
-            let Some(most) = self.stage.filters.get(&stage) else { continue };
-            let mut written = Written::default();
-            for part in outputs.iter().flat_map(|output| output.outputs.iter()) {
-                written.parts += 1;
-                written.rows = written.rows.saturating_add(part.num_rows);
-                written.bytes = written.bytes.saturating_add(part.num_bytes);
-            }
-            if !written.is_worth_reading(*most) {
+            if self.stage.filters.get(&stage).is_some_and(|most| !join_filters::is_worth_reading(input.total, *most)) {
                 too_large.insert(stage);
             }
         }
@@ -200,18 +212,20 @@ impl LaunchBatch {
 
     fn task(
         &self,
-        resolved: &Resolved,
+        resolved: &Arc<dyn ExecutionPlan>,
         launch: &Launch,
         codec: &dyn PhysicalExtensionCodec,
     ) -> lake_engine_base::Result<v1::LaunchTask> {
-        let work = self.adaptation.work(number(launch.attempt.task.0), &self.inputs.outputs);
         let (plan, outputs) = match self.stage.shape {
-            Shape::Whole => (resolved.plan.clone(), (0..partitions(&resolved.plan)).collect()),
+            Shape::Whole => (Arc::clone(resolved), (0..partitions(resolved)).collect()),
             Shape::Shuffle | Shape::Result => {
-                let slice = [number(launch.attempt.task.0)];
-                let outputs = compute_global_output_partition_ids(&resolved.plan, &slice);
-                let restricted = restrict_plan_to_partitions(resolved.plan.clone(), &slice)?;
-                (self.with_all_files(restricted, &resolved.files, work)?, outputs)
+                let task = number(launch.attempt.task.0);
+                let own = self.layout.blocks(task);
+                let outputs = compute_global_output_partition_ids(resolved, &[task]);
+                // With blocks of its own, it takes only the shape of a slice, and there may be more tasks than slices.
+                let slice = if own.is_some() { 0 } else { task };
+                let restricted = restrict_plan_to_partitions(Arc::clone(resolved), &[slice])?;
+                (self.with_all_files(restricted, own.as_ref())?, outputs)
             }
         };
         let is_result = self.stage.shape != Shape::Shuffle;
@@ -225,8 +239,7 @@ impl LaunchBatch {
             // The owner knows whose query it is, and says so when it sends the message.
             app_id: String::new(),
             epoch: 0,
-            // Another leader might give the task other files. It takes over no task with such a lineage.
-            lineage: if work.is_some() { !self.lineage } else { self.lineage },
+            lineage: self.lineage,
             traceparent: String::new(),
         })
     }
@@ -250,33 +263,6 @@ fn under_writer(plan: &Arc<dyn ExecutionPlan>) -> lake_engine_base::Result<Arc<d
             plan.name(),
             children.len()
         ))),
-    }
-}
-
-impl Files {
-    fn new(stage: StageId, read: Read, outputs: &[MapOutput]) -> lake_engine_base::Result<Self> {
-        let expected = (0..read.tasks).map(TaskIndex);
-        if !outputs.iter().map(|output| output.task).eq(expected) {
-            return Err(EngineError::internal(format!(
-                "input stage {stage} has outputs of {} tasks; expected exactly one of each of {}",
-                outputs.len(),
-                read.tasks
-            )));
-        }
-        let mut by_partition: Vec<Vec<(usize, usize)>> = vec![Vec::new(); read.partitions];
-        for (position, map) in outputs.iter().enumerate() {
-            for (file, output) in map.outputs.iter().enumerate() {
-                let partition = usize::try_from(output.partition_id).unwrap_or(usize::MAX);
-                let Some(files) = by_partition.get_mut(partition) else {
-                    return Err(EngineError::internal(format!(
-                        "task {} of input stage {stage} wrote partition {}; its readers look at {} partitions",
-                        map.task, output.partition_id, read.partitions
-                    )));
-                };
-                files.push((position, file));
-            }
-        }
-        Ok(Self { stage, by_partition })
     }
 }
 

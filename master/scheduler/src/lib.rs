@@ -27,7 +27,6 @@
 //! A fetch failure must name the worker id found in the `executor_meta.id` of the location, and the map stage.
 #![warn(missing_docs)]
 
-mod adapted;
 mod choice;
 mod compute;
 mod cut;
@@ -37,6 +36,7 @@ mod handle;
 mod join_filters;
 mod kept_joins;
 mod launch;
+mod layout;
 mod leftovers;
 mod links;
 mod map_output;
@@ -54,6 +54,7 @@ mod settings;
 mod shared_stages;
 mod spans;
 mod spent;
+mod stage_plan;
 mod stated_orders;
 mod status;
 mod uncuttable;

@@ -116,6 +116,7 @@ pub(crate) struct Attachment {
     pub(crate) number: u32,
     /// As an earlier leader reported it to the driver.
     pub(crate) spent: Spent,
+    pub(crate) layouts: Vec<v1::StageLayout>,
 }
 
 impl Start {

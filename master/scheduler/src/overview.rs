@@ -11,6 +11,8 @@ pub struct Overview {
     pub workers: Vec<WorkerView>,
     /// Every running query, in the order in which they get cores.
     pub queries: Vec<QueryOverview>,
+    /// As [`lake_scheduler_core::Queries::wanted_cores`].
+    pub wanted_cores: u64,
 }
 
 /// One query.

@@ -5,6 +5,7 @@
 pub(crate) mod account;
 mod attach;
 mod batches;
+mod layouts;
 mod queries;
 mod readout;
 mod reports;

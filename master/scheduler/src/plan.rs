@@ -17,15 +17,16 @@ use lake_engine_base::EngineError;
 use lake_engine_base::switches::Switches;
 use lake_engine_session::codec;
 use lake_engine_session::functions::functions;
-use lake_engine_session::repeatable::is_repeatable;
 use lake_engine_session::session::{task_context, with_settings};
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, v1};
-use lake_scheduler_core::{QueryDefinition, StageDefinition, StageId};
+use lake_scheduler_core::{QueryDefinition, Sizing, StageDefinition, StageId};
 
 use crate::choice::{Choice, Cluster, cap, choose, divides_joins, join_bytes};
 use crate::join_filters::{self, Filters};
+use crate::layout::{AdaptiveStage, adaptive_stages};
 use crate::operators::operators;
 use crate::settings::SchedulerSettings;
+use crate::stage_plan::{Read, Shape, StagePlan};
 use crate::uncuttable::{divided, gathered, is_uncuttable};
 use crate::{fused_stages, kept_joins, range_sorts, sealed, shared_stages, stated_orders};
 
@@ -40,39 +41,7 @@ pub(crate) struct Planner {
 pub(crate) struct QueryPlan {
     pub(crate) definition: QueryDefinition,
     pub(crate) stages: BTreeMap<StageId, Arc<StagePlan>>,
-    pub(crate) switches: Switches,
-}
-
-/// One stage as a plan whose shuffle reads are not yet resolved.
-pub(crate) struct StagePlan {
-    pub(crate) id: StageId,
-    /// With the shuffle writer at the root, unless the query is uncut.
-    pub(crate) plan: Arc<dyn ExecutionPlan>,
-    pub(crate) shape: Shape,
-    /// What it reads.
-    pub(crate) inputs: BTreeMap<StageId, Read>,
-    /// Of its inputs, those that only filter its rows.
-    pub(crate) filters: Filters,
-}
-
-/// What the tasks of a stage do.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Shape {
-    /// Each writes its slice to shuffle files.
-    Shuffle,
-    /// Each answers with the rows of its slice.
-    Result,
-    /// The only task answers with the rows of the uncut plan.
-    Whole,
-}
-
-/// What is known about an input before it exists.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Read {
-    /// Tasks of the producing stage.
-    pub(crate) tasks: u32,
-    /// Partitions of its output that a reader looks at: anything beyond would be dropped silently.
-    pub(crate) partitions: usize,
+    pub(crate) adaptive: BTreeMap<StageId, AdaptiveStage>,
 }
 
 impl Planner {
@@ -114,53 +83,32 @@ impl Planner {
         if choice == Choice::Cut && is_uncuttable(&plan) {
             choice = Choice::Whole { cores: most_cores };
         }
-        let (stages, cores) = match choice {
+        let (mut stages, cores) = match choice {
             Choice::Whole { cores } => (vec![whole(plan)], cores),
             Choice::Cut => (cut(id, plan, &config, request, settings, self.codec.as_ref()).map_err(within)?, 1),
+        };
+        let adaptive = match switches.adapted_stages && choice == Choice::Cut {
+            true => adaptive_stages(&mut stages, settings.sizes).map_err(|error| within(error.into()))?,
+            false => BTreeMap::new(),
         };
         let definitions = stages.iter().map(|stage| StageDefinition {
             id: stage.id,
             inputs: stage.inputs.keys().copied().collect::<BTreeSet<StageId>>(),
             tasks: stage.tasks(),
+            sizing: if adaptive.contains_key(&stage.id) { Sizing::Undecided } else { Sizing::PLANNED },
             cores: if stage.has_sealed_join() { most_cores } else { cores },
             is_repeatable: stage.is_repeatable(),
             operators: operators(&stage.plan),
         });
         let definition = QueryDefinition { id: id.clone(), app: app.clone(), cores_cap, stages: definitions.collect() };
         let stages = stages.into_iter().map(|stage| (stage.id, Arc::new(stage))).collect();
-        Ok(QueryPlan { definition, stages, switches })
+        Ok(QueryPlan { definition, stages, adaptive })
     }
 
     fn context(&self, id: &QueryId, settings: &[v1::Setting]) -> TaskContext {
         let config = SessionConfig::new_with_ballista().with_option_extension(Switches::default());
         let config = with_settings(config, settings);
         task_context(None, id, config, &self.functions, self.runtime.clone())
-    }
-}
-
-impl StagePlan {
-    /// Slices of one input partition each; the uncut plan is one slice.
-    pub(crate) fn tasks(&self) -> u32 {
-        match self.shape {
-            Shape::Whole => 1,
-            Shape::Shuffle | Shape::Result => {
-                let child = self.plan.children().first().map(|child| partitions(child));
-                u32::try_from(child.unwrap_or(1).max(1)).unwrap_or(u32::MAX)
-            }
-        }
-    }
-
-    /// Whether its only task runs all partitions of a join that cannot be cut, in a query that is cut.
-    fn has_sealed_join(&self) -> bool {
-        self.shape != Shape::Whole && self.tasks() == 1 && is_uncuttable(&self.plan)
-    }
-
-    /// Of the last stage nothing is read before all of it is done, so a rerun of it endangers nobody.
-    fn is_repeatable(&self) -> bool {
-        match self.shape {
-            Shape::Whole | Shape::Result => true,
-            Shape::Shuffle => is_repeatable(&self.plan),
-        }
     }
 }
 
@@ -230,10 +178,6 @@ fn read_partitions(read: &UnresolvedShuffleExec) -> usize {
 fn stage_id(number: usize) -> lake_engine_base::Result<StageId> {
     let number = u32::try_from(number).map_err(|_| EngineError::internal(format!("stage number {number}")))?;
     Ok(StageId(number))
-}
-
-pub(crate) fn partitions(plan: &Arc<dyn ExecutionPlan>) -> usize {
-    plan.properties().partitioning.partition_count()
 }
 
 /// Whether the application wants them: by default.

@@ -6,8 +6,9 @@
 use std::future::Future;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use lake_proto::{Fault, QueryId, v1};
-use tokio::sync::mpsc;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument;
@@ -20,7 +21,14 @@ use crate::message::Message;
 use crate::plan::Planner;
 use crate::settings::SchedulerSettings;
 
+/// Bytes of large launch messages that are made and not yet sent. All of a wide shuffle would not fit into memory at once.
+pub(crate) const MAX_UNSENT_BYTES: u32 = 128 << 20;
+/// Smaller messages never wait for that.
+const LARGE_MESSAGE_BYTES: u32 = 32 << 10;
+
 pub(crate) struct Services {
+    /// A permit for each of [`MAX_UNSENT_BYTES`].
+    pub(crate) unsent: Arc<Semaphore>,
     pub(crate) settings: Arc<SchedulerSettings>,
     pub(crate) stop: CancellationToken,
     pub(crate) tasks: TaskTracker,
@@ -53,13 +61,22 @@ impl Services {
     }
 
     /// Makes the messages of a batch.
-    pub(crate) fn encode(&self, batch: LaunchBatch) {
+    pub(crate) fn encode(&self, mut batch: LaunchBatch) {
         let (owner, compute, planner) = (self.owner.clone(), self.compute.clone(), self.planner.clone());
+        let unsent = Arc::clone(&self.unsent);
         self.spawn("encode", async move {
-            let launches = batch.launches.clone();
-            let encoded = compute.run(move || batch.encode(planner.codec.as_ref())).await;
-            let messages = encoded.and_then(|messages| messages.map_err(Fault::from));
-            tell(&owner, Message::Encoded { launches, messages }).await;
+            let bytes = u32::try_from(batch.message_bytes()).unwrap_or(u32::MAX).min(MAX_UNSENT_BYTES);
+            let (all, is_large) = (std::mem::take(&mut batch.launches), bytes >= LARGE_MESSAGE_BYTES);
+            for launches in all.chunks(if is_large { 1 } else { usize::MAX }) {
+                let permit = if is_large { Arc::clone(&unsent).acquire_many_owned(bytes).await.ok() } else { None };
+                let (part, planner) = (LaunchBatch { launches: launches.to_vec(), ..batch.clone() }, planner.clone());
+                let encoded = compute.run(move || part.encode(planner.codec.as_ref())).await;
+                let mut messages = encoded.and_then(|messages| messages.map_err(Fault::from));
+                if let (Ok([message]), Some(permit)) = (messages.as_deref_mut(), permit) {
+                    message.plan = Bytes::from_owner(UnsentPlan { plan: message.plan.clone(), _permit: permit });
+                }
+                tell(&owner, Message::Encoded { launches: launches.to_vec(), messages }).await;
+            }
         });
     }
 
@@ -81,6 +98,18 @@ impl Services {
             }
         };
         self.tasks.spawn(task.instrument(tracing::debug_span!("scheduler", task = name)));
+    }
+}
+
+/// Gives its permit back wherever its message is dropped: written to the wire, not wanted any more, or lost with a stream.
+struct UnsentPlan {
+    plan: Bytes,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for UnsentPlan {
+    fn as_ref(&self) -> &[u8] {
+        &self.plan
     }
 }
 

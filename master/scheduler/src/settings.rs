@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lake_metrics::Tally;
-use lake_scheduler_core::{ShareLimits, Speculation, TASK_PAUSE};
+use lake_scheduler_core::{SizeLimits, Speculation, TASK_PAUSE};
 
 /// Settings of the scheduler; the defaults are meant for production.
 #[derive(Debug, Clone)]
@@ -31,8 +31,8 @@ pub struct SchedulerSettings {
     pub small_query_bytes: u64,
     /// Bytes of scan that are worth one core.
     pub bytes_per_core: u64,
-    /// When tasks read other parts of their input than their own partitions.
-    pub shares: ShareLimits,
+    /// The sizes that tasks and partitions follow.
+    pub sizes: SizeLimits,
     /// Cores of each worker with more that only queries of people may use.
     pub kept_cores: u32,
     /// Threads that plan and encode.
@@ -54,7 +54,7 @@ impl Default for SchedulerSettings {
             max_inline_bytes: 256 << 20,
             small_query_bytes: 1 << 30,
             bytes_per_core: 32 << 20,
-            shares: ShareLimits::default(),
+            sizes: SizeLimits::default(),
             kept_cores: 0,
             planning_threads: 2,
             tally: Arc::default(),

@@ -7,7 +7,7 @@ use lake_metrics::Ending;
 use lake_proto::{ErrorClass, Fault, QueryId, v1};
 use lake_scheduler_core::{Attempt, Kept, Outcome, StageId};
 
-use crate::plan::Shape;
+use crate::stage_plan::Shape;
 
 /// What a done task left behind.
 #[derive(Debug, Clone)]

@@ -160,13 +160,15 @@ impl Drivers for Service {
         let (_, extensions, request) = request.into_parts();
         let (driver, epoch) = self.caller(&extensions, request.driver.as_ref())?;
         self.master.confirm().await?;
-        let (app, worker, is_paused, program) = self.admitted(&driver, epoch, |application| {
+        let total = self.master.leadership().scheduler.total_cores();
+        let (app, worker, is_paused, cores, program) = self.admitted(&driver, epoch, |application| {
             let worker = application.running().and_then(|attempt| attempt.worker.clone());
             let may_relaunch = application.is_program() && application.options.supervise;
             (
                 application.id.clone(),
                 worker,
                 application.is_paused,
+                usable_cores(application, total),
                 may_relaunch.then(|| application.submission.clone()),
             )
         })?;
@@ -174,7 +176,9 @@ impl Drivers for Service {
         let wants_all = leadership.progress.report(&app, request.steps, request.is_complete);
         let is_draining = worker.is_some_and(|worker| leadership.fleet.is_draining(&worker));
         let wants_program = program.is_some_and(|id| !leadership.programs.contains(&id));
-        Ok(Response::new(v1::DriverProgressResponse { wants_all, is_draining, is_paused, wants_program }))
+        // The workers come to a new leader one by one.
+        let cores = if self.master.raft.read(|state| leadership.fleet.is_complete(state)) { cores } else { 0 };
+        Ok(Response::new(v1::DriverProgressResponse { wants_all, is_draining, is_paused, cores, wants_program }))
     }
 
     async fn fetch_program(&self, request: Request<v1::DriverIdentity>) -> Result<Response<v1::Program>, Status> {
@@ -308,10 +312,7 @@ fn relayed(leadership: &Leadership, events: mpsc::Receiver<v1::QueryEvent>) -> A
 
 fn answer(application: &Application, total_cores: u32, worker_cores: u32) -> v1::DriverStartResponse {
     let options = &application.options;
-    let cores = match options.total_executor_cores {
-        0 => total_cores,
-        cap => total_cores.min(cap),
-    };
+    let cores = usable_cores(application, total_cores);
     v1::DriverStartResponse {
         app_id: application.id.to_string(),
         run_number: application.run_number,
@@ -343,6 +344,13 @@ fn answer(application: &Application, total_cores: u32, worker_cores: u32) -> v1:
         places: None,
         cluster_profiles: Vec::new().into(),
         is_paused: application.is_paused,
+    }
+}
+
+fn usable_cores(application: &Application, total_cores: u32) -> u32 {
+    match application.options.total_executor_cores {
+        0 => total_cores,
+        cap => total_cores.min(cap),
     }
 }
 

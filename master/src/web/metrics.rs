@@ -42,6 +42,8 @@ fn answer(text: String) -> Response {
 async fn figures(master: &Master) -> metrics::Figures {
     let status = master.raft.status();
     let group = timeout(GROUP_TIMEOUT, master.raft.group()).await.ok().and_then(Result::ok).unwrap_or_default();
+    let leadership = master.leadership();
+    let cores_wanted = leadership.scheduler.overview().await.wanted_cores;
     let (live, queries) = master.live().await;
     let (applications, workers) = master.raft.read(|state| (view::in_states(state), view::workers(state, &live)));
     let queries: Vec<&QueryOverview> = queries.values().flatten().collect();
@@ -70,6 +72,7 @@ async fn figures(master: &Master) -> metrics::Figures {
         queries: queries.len(),
         tasks_running,
         tasks_waiting,
+        cores_wanted,
         lags: lags(master),
     }
 }

@@ -55,6 +55,7 @@ metrics! {
     QUERY_SECONDS = Histogram "lake_query_duration_seconds" ["outcome"] "From the arrival of a query to its end";
     TASKS_RUNNING = Gauge "lake_master_tasks_running" [] "Task attempts that run now";
     TASKS_WAITING = Gauge "lake_master_tasks_waiting" [] "Tasks of running queries that are neither done nor running";
+    CORES_WANTED = Gauge "lake_master_cores_wanted" [] "Cores that tasks hold, or would take at once if they were free";
     TASK_SECONDS = Histogram "lake_task_duration_seconds" ["outcome"] "Time of task attempts by how they ended: done, failed, cancelled, or lost with their worker";
     TASK_FAILURES = Counter "lake_task_failures_total" ["class"] "Task attempts that failed, by class of error";
 
@@ -122,6 +123,8 @@ pub struct Figures {
     pub tasks_running: u64,
     /// Tasks of them that are neither done nor running.
     pub tasks_waiting: u64,
+    /// Cores that tasks hold, or would take at once if they were free.
+    pub cores_wanted: u64,
     /// Jobs that keep running, each with its name and how far its tables are behind its inputs. Names may repeat.
     pub lags: Vec<(String, Duration)>,
 }
@@ -201,6 +204,7 @@ fn write_queries(page: &mut Page, figures: &Figures, tally: &Tally) {
     }
     page.value(&TASKS_RUNNING, figures.tasks_running);
     page.value(&TASKS_WAITING, figures.tasks_waiting);
+    page.value(&CORES_WANTED, figures.cores_wanted);
     let mut tasks = page.family(&TASK_SECONDS);
     for (outcome, distribution) in tally.tasks.get() {
         tasks.distribution(&[outcome], &distribution);

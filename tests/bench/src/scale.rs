@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
 use anyhow::{bail, ensure};
-use lake_scheduler_core::{Action, Event, Kept, Outcome, Queries, QueryDefinition, StageDefinition, StageId};
+use lake_scheduler_core::{Action, Event, Kept, Outcome, Queries, QueryDefinition, Sizing, StageDefinition, StageId};
 use serde_json::{Value, json};
 
 /// Of the query that the stage machine runs. Each reads the one before it.
@@ -39,6 +39,7 @@ fn stage_machine(workers: u32, cores: u32, tasks_per_stage: u32) -> anyhow::Resu
         id: StageId(id),
         inputs: if id == 1 { BTreeSet::new() } else { BTreeSet::from([StageId(id - 1)]) },
         tasks: tasks_per_stage,
+        sizing: Sizing::PLANNED,
         cores: 1,
         // Readers of such a stage cost more, because they have a lineage.
         is_repeatable: id != 2,
@@ -67,7 +68,7 @@ fn stage_machine(workers: u32, cores: u32, tasks_per_stage: u32) -> anyhow::Resu
                 Action::Ended { end: Err(fault), .. } | Action::Refused { fault, .. } => {
                     bail!("the query failed: {fault}")
                 }
-                Action::Cancel { .. } | Action::Adopted { .. } | Action::Retired { .. } => {}
+                Action::Cancel { .. } | Action::Adopted { .. } | Action::SizeStage { .. } | Action::Retired { .. } => {}
             }
         }
     }

@@ -4,7 +4,7 @@
 //! `scripts/test chaos` calls it. The submissions ask for more driver memory than any worker has, so they stay queued.
 
 mod fleet;
-mod usage;
+pub(crate) mod usage;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

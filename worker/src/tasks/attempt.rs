@@ -166,8 +166,10 @@ async fn write_shuffle(
             num_bytes: partition.num_bytes,
             file_id: partition.file_id,
             is_sort_shuffle: partition.is_sort_shuffle,
+            ..ShuffleOutput::default()
         });
     }
+    let outputs = lake_proto::map_status::compress(outputs);
     lake_proto::point::reached("task-after-shuffle");
     Ok(Output { done: TaskDone { outputs, ..TaskDone::default() }, metrics })
 }

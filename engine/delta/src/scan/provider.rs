@@ -256,7 +256,7 @@ impl TableProvider for DeltaTableProvider {
             cache: session.runtime_env().cache_manager.get_file_metadata_cache(),
         };
         let pieces = plan(&files, columns, session.config().target_partitions(), &footers).await?;
-        let work = worklist::leaf(&pieces)?;
+        let work = worklist::sized_leaf(&pieces, |piece| piece.bytes)?;
         let files = ScannedFiles { read: files.len(), total: all.len() };
         let scan = DeltaFilesScanExec::new(Arc::new(layout), predicate, statistics, files, work);
         Ok(Arc::new(scan.leaving_few(leaves_few).of_table(self.table().cloned())))

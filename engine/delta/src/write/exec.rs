@@ -48,6 +48,11 @@ impl DeltaWriteExec {
         self.spec.location()
     }
 
+    /// Whether the table has partition columns.
+    pub fn is_partitioned(&self) -> bool {
+        !self.spec.target.partition_by.is_empty()
+    }
+
     /// # Errors
     /// `invalid-job` when the columns of `input` do not fit the table, or those of the table its quarantine.
     pub(super) fn new(mut spec: WriteSpec, input: Arc<dyn ExecutionPlan>) -> lake_engine_base::Result<Self> {

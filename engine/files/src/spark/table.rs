@@ -206,7 +206,8 @@ impl TableProvider for FileTable {
             let stores = self.is_confined.then(|| location.stores.clone());
             let packed = worklist::pack(pieces, partitions, |piece: &FilePiece| piece.piece.bytes());
             let scan = Scan { spec: spec.clone(), table: self.schema.clone(), predicate: predicate.clone(), stores };
-            scans.push(Arc::new(FilesScanExec::try_new(Arc::new(scan), worklist::leaf(&packed)?)?));
+            let work = worklist::sized_leaf(&packed, |piece| piece.piece.bytes())?;
+            scans.push(Arc::new(FilesScanExec::try_new(Arc::new(scan), work)?));
         }
         if scans.is_empty() {
             scans.push(Arc::new(EmptyExec::new(Arc::new(self.schema.project(&spec.projection)?))));

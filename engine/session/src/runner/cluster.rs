@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use arrow::array::RecordBatch;
@@ -50,7 +51,7 @@ pub struct ClusterRunner {
     masters: Masters,
     /// Masters drop its queries when it is gone, or a newer one has its application.
     driver: v1::DriverIdentity,
-    cores: usize,
+    cores: AtomicUsize,
     stores: Arc<Stores>,
     policy: v1::TaskPolicy,
     to_workers: Way,
@@ -65,7 +66,7 @@ impl ClusterRunner {
         Self {
             masters,
             driver,
-            cores: cores.max(1),
+            cores: AtomicUsize::new(cores.max(1)),
             stores,
             policy,
             to_workers,
@@ -96,6 +97,13 @@ impl ClusterRunner {
     #[must_use]
     pub(crate) fn with_python(self, has_python: bool) -> Self {
         Self { has_python, ..self }
+    }
+
+    /// Queries are planned for so many cores from now on. Zero says nothing.
+    pub fn set_cores(&self, cores: u32) {
+        if cores > 0 {
+            self.cores.store(cores as usize, Ordering::Relaxed);
+        }
     }
 
     /// Whether there are workers, and each of them has a Python.
@@ -132,7 +140,12 @@ impl ClusterRunner {
     ///
     /// # Errors
     /// `unavailable` when no master took it; any other class is about the query.
-    async fn call(&self, mut request: v1::RunQueryRequest, call: Call) -> Result<(Streaming<QueryEvent>, Turn)> {
+    async fn call(
+        &self,
+        mut request: v1::RunQueryRequest,
+        call: Call,
+        layouts: Vec<v1::StageLayout>,
+    ) -> Result<(Streaming<QueryEvent>, Turn)> {
         let (channel, turn) = self.masters.reach().await?;
         let mut client = v1::drivers_client::DriversClient::new(channel)
             .max_decoding_message_size(MAX_MESSAGE_BYTES)
@@ -146,7 +159,9 @@ impl ClusterRunner {
             Call::Attach { id, accepted, attachment, spent } => {
                 request.query_id = id.to_string();
                 let (query, accepted) = (Some(request), Some(accepted));
-                client.attach_query(traced(v1::AttachQueryRequest { query, accepted, attachment, spent })).await
+                client
+                    .attach_query(traced(v1::AttachQueryRequest { query, accepted, attachment, spent, layouts }))
+                    .await
             }
         };
         let status = match answer {
@@ -180,7 +195,7 @@ impl ClusterRunner {
         let mut give_up = Instant::now() + self.masters.time_limit();
         loop {
             let call = course.next_call();
-            let (lost, outlook) = match self.call(request.clone(), call.clone()).await {
+            let (lost, outlook) = match self.call(request.clone(), call.clone(), course.layouts()).await {
                 Ok((events, turn)) => match follow(events, &mut course, progress).await {
                     Ok(outcome) => return outcome,
                     Err(lost) if lost.class() != ErrorClass::Unavailable => return Err(lost),
@@ -216,6 +231,7 @@ async fn follow(
     while let Some(event) = events.message().await.map_err(Fault::from)? {
         match event.event {
             Some(Event::Accepted(accepted)) => course.taken(accepted),
+            Some(Event::Layout(layout)) => course.record_layout(layout),
             Some(Event::Progress(v1::QueryProgress { stages, spent })) => {
                 course.spent(spent);
                 progress.send_replace(stages);
@@ -254,11 +270,11 @@ fn whole(tasks: u32, results: &BTreeMap<u32, TaskResult>) -> Result<()> {
 #[async_trait]
 impl QueryRunner for ClusterRunner {
     fn cores(&self) -> usize {
-        self.cores
+        self.cores.load(Ordering::Relaxed)
     }
 
     fn session_config(&self) -> SessionConfig {
-        cluster_config(self.cores).with_option_extension(self.worker_cores)
+        cluster_config(self.cores()).with_option_extension(self.worker_cores)
     }
 
     async fn run(&self, mut query: Query, progress: watch::Sender<Vec<StageProgress>>) -> Result<Vec<RecordBatch>> {

@@ -3,10 +3,11 @@
 //! Nothing of a query is visible before the driver's commit, so sending it afresh is always right, and attaching it saves
 //! what was done.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lake_proto::QueryId;
-use lake_proto::v1::{QueryAccepted, RetriesSpent};
+use lake_proto::v1::{QueryAccepted, RetriesSpent, StageLayout};
 
 /// Masters that may be lost one after the other while they run a query under one id.
 const MAX_LOSSES: u32 = 16;
@@ -23,6 +24,8 @@ pub(super) struct Course {
     accepted: Option<QueryAccepted>,
     /// What it has used up of its budgets, as a master reported it last.
     spent: Option<RetriesSpent>,
+    /// By stage. Without them, the next leader could take over no task that has followed the data.
+    layouts: BTreeMap<u32, StageLayout>,
     losses: u32,
     /// Calls to attach this id, answered or not: a master that took one and was lost may have started attempts.
     attachments: u32,
@@ -49,7 +52,16 @@ pub(super) enum Outlook {
 
 impl Course {
     pub(super) const fn new(id: QueryId) -> Self {
-        Self { id, replaces: None, accepted: None, spent: None, losses: 0, attachments: 0, resubmissions: 0 }
+        Self {
+            id,
+            replaces: None,
+            accepted: None,
+            spent: None,
+            layouts: BTreeMap::new(),
+            losses: 0,
+            attachments: 0,
+            resubmissions: 0,
+        }
     }
 
     pub(super) const fn id(&self) -> &QueryId {
@@ -78,6 +90,15 @@ impl Course {
         self.spent = spent.or_else(|| self.spent.take());
     }
 
+    /// The master that runs the query has divided a stage into tasks.
+    pub(super) fn record_layout(&mut self, layout: StageLayout) {
+        self.layouts.insert(layout.stage_id, layout);
+    }
+
+    pub(super) fn layouts(&self) -> Vec<StageLayout> {
+        self.layouts.values().cloned().collect()
+    }
+
     /// A master that ran the query, or was about to, is lost.
     pub(super) fn lost(&mut self, fresh: QueryId) -> Outlook {
         self.losses += 1;
@@ -95,6 +116,7 @@ impl Course {
 
     /// The leading master cannot go on with the query, so it is sent afresh.
     pub(super) fn refused(&mut self, fresh: QueryId) -> Outlook {
+        self.layouts.clear();
         self.resubmissions += 1;
         if self.resubmissions > MAX_RESUBMISSIONS {
             return Outlook::Hopeless;

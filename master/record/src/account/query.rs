@@ -42,6 +42,12 @@ impl Entry {
         Arc::clone(&self.record)
     }
 
+    pub(super) fn stage_sized(&mut self, stage: u32, tasks: u32) {
+        if let Some(record) = self.stage(stage) {
+            record.tasks = tasks;
+        }
+    }
+
     pub(super) fn launched(&mut self, stage: u32, mut attempt: AttemptRecord) {
         let mut beside = self.by_task.range((stage, attempt.task, 0)..=(stage, attempt.task, u64::MAX));
         attempt.is_speculative =

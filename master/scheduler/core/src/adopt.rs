@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use lake_proto::WorkerId;
 
-use crate::event::{Action, HeldAttempt, HeldOutput, Origin, QueryDefinition, Remains};
+use crate::event::{Action, HeldAttempt, HeldOutput, Origin, QueryDefinition, Remains, Sizing};
 use crate::ids::{AttemptRef, StageId};
 use crate::queries::Queries;
 use crate::query::{Graph, Phase};
@@ -103,10 +103,16 @@ impl<O> Graph<O> {
     }
 
     /// What the input of a stage derives from, of all that could have come out differently: zero when there is nothing
-    /// of the kind. `None` while an attempt that it would derive from is not decided.
+    /// of the kind. `None` while its tasks, or an attempt that it would derive from, are not decided.
     pub(crate) fn input_lineage(&self, id: StageId) -> Option<u64> {
         let mut lineage = Lineage::default();
-        for input in &self.stages.get(&id)?.inputs {
+        let stage = self.stages.get(&id)?;
+        match stage.sizing {
+            Sizing::Undecided => return None,
+            Sizing::Decided { digest: 0 } => {}
+            Sizing::Decided { digest } => lineage.add([u64::from(id.0), digest]),
+        }
+        for input in &stage.inputs {
             let producer = self.stages.get(input)?;
             if producer.is_repeatable {
                 // With the same input it gives the same rows, whether they are there now or not.

@@ -65,6 +65,17 @@ pub enum Event<O> {
         /// What workers still hold and run of it.
         left: Remains<O>,
     },
+    /// The answer to [`Action::SizeStage`]. Ignored unless the stage is [`Sizing::Undecided`].
+    StageSized {
+        /// Its query.
+        query: QueryId,
+        /// Which stage.
+        stage: StageId,
+        /// Its tasks from now on; at least one is assumed.
+        tasks: u32,
+        /// As in [`Sizing::Decided`].
+        digest: u64,
+    },
     /// Nobody wants the query any more.
     QueryCancelled {
         /// Which one; unknown ones are ignored.
@@ -253,6 +264,8 @@ pub struct StageDefinition {
     pub inputs: BTreeSet<StageId>,
     /// Number of slices, at least one.
     pub tasks: u32,
+    /// Whether that number is final.
+    pub sizing: Sizing,
     /// Cores each attempt wants; it gets less when no worker is that large or the application's cap is lower.
     pub cores: u32,
     /// A further attempt of a task gives the same rows, in whatever order. Where it may not, what has read an output
@@ -262,11 +275,36 @@ pub struct StageDefinition {
     pub operators: String,
 }
 
+/// Whether it is known what each task of a stage reads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sizing {
+    /// It follows the input and the cores that are there when the first task could start.
+    Undecided,
+    /// For the rest of the query.
+    Decided {
+        /// Stands for the decision in the lineage, so that tasks of two decisions never mix. Zero for that of the plan.
+        digest: u64,
+    },
+}
+
+impl Sizing {
+    /// The stage runs as it was planned.
+    pub const PLANNED: Self = Self::Decided { digest: 0 };
+}
+
 /// Something that must be done now.
 #[derive(Debug, Clone)]
 pub enum Action<O> {
     /// Start an attempt; it reads what [`crate::Queries::inputs`] shows at this moment.
     Launch(Launch),
+    /// Divide a stage whose inputs are complete into tasks, and answer with [`Event::StageSized`] at once: the free cores wait
+    /// for that. Other events before the answer repeat the request.
+    SizeStage {
+        /// Its query.
+        query: QueryId,
+        /// Which stage.
+        stage: StageId,
+    },
     /// Tell a worker to end an attempt, of a query that has ended, of a task that another attempt has done or that will be
     /// run again; its cores stay booked until the end is reported.
     Cancel {

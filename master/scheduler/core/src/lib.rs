@@ -31,13 +31,13 @@ mod queries;
 mod query;
 mod readout;
 mod retry;
-mod shares;
+mod sizing;
 mod stage;
 mod stragglers;
 
 pub use event::{
     Action, Event, HeldAttempt, HeldOutput, Kept, Launch, LossCause, Origin, Outcome, QueryDefinition, QueryEnd,
-    Remains, ResultPiece, StageDefinition,
+    Remains, ResultPiece, Sizing, StageDefinition,
 };
 pub use exclusion::{EXCLUSION_TIME, Exclusion};
 pub use ids::{Attempt, AttemptRef, StageId, TaskIndex};
@@ -45,7 +45,7 @@ pub use losses::{Loss, MAX_LOSSES_IN_A_ROW, MAX_TASK_LOSSES};
 pub use queries::Queries;
 pub use readout::{Input, QueryView, StageView, WorkerView};
 pub use retry::{MAX_FETCH_FAILURES, MAX_OUTPUT_LOSSES, MAX_TASK_FAILURES, Spent, TASK_PAUSE, overdue};
-pub use shares::{PartitionSize, ShareLimits, TaskShare, task_shares};
+pub use sizing::{Block, Destination, PartitionSize, SizeLimits, StageLoad, first_blocks};
 pub use stragglers::{Running, Speculation, stragglers};
 
 #[cfg(test)]

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, WorkerId};
 
+use self::demand::Offer;
 use self::health::Health;
-use crate::event::{Action, Event, Launch, LossCause, QueryDefinition};
+use crate::event::{Action, Event, Launch, LossCause, QueryDefinition, Sizing};
 use crate::fleet::Fleet;
 use crate::ids::AttemptRef;
 use crate::ledger::Ledger;
@@ -16,6 +17,7 @@ use crate::placement::{Round, for_batch};
 use crate::query::{Phase, Query};
 use crate::retry::{Clock, TASK_PAUSE};
 
+mod demand;
 mod health;
 mod reports;
 mod slow;
@@ -115,6 +117,7 @@ impl<O> Queries<O> {
                 }
             }
             Event::QueryAttached { definition, left } => self.attach(definition, left, &mut actions),
+            Event::StageSized { query, stage, tasks, digest } => self.resize(&query, stage, tasks, digest),
             Event::QueryCancelled { query } => self.cancel(&query, &mut actions),
             Event::ApplicationPreferred { app } => {
                 self.ledger.reconsider(&app);
@@ -298,7 +301,8 @@ impl<O> Queries<O> {
         round.follow(&mut self.fleet, &mut self.ledger, self.kept_cores, is_for_people);
         let mut largest = round.largest();
         let mut keeps = self.kept_cores > 0;
-        for (turn, query) in &mut self.queries {
+        for (turn, offer) in self.offers() {
+            let Some(query) = self.queries.get_mut(&turn) else { continue };
             if turn.is_batch && keeps {
                 round.follow(&mut self.fleet, &mut self.ledger, self.kept_cores, is_for_people);
                 round.keep();
@@ -325,8 +329,13 @@ impl<O> Queries<O> {
                     continue;
                 }
                 let cores = stage.cores.min(largest).min(cap);
-                if self.ledger.used_by(&query.app).saturating_add(cores) > cap {
+                let used = self.ledger.used_by(&query.app);
+                if used.saturating_add(cores) > cap || (offer == Offer::FirstCore && used > 0) {
                     break;
+                }
+                if stage.sizing == Sizing::Undecided {
+                    actions.push(Action::SizeStage { query: query.id.clone(), stage: id });
+                    return;
                 }
                 let Some(avoid) = stage.avoid(task) else { continue };
                 // Where hosts are replaced in turn, the newest goes last. Where the task kills, it has least to lose.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use lake_proto::WorkerId;
 
-use crate::event::{Kept, StageDefinition};
+use crate::event::{Kept, Sizing, StageDefinition};
 use crate::ids::{Attempt, StageId, TaskIndex};
 use crate::retry::MAX_TASK_FAILURES;
 
@@ -51,6 +51,7 @@ pub(crate) struct Task<O> {
 #[derive(Debug)]
 pub(crate) struct Stage<O> {
     pub(crate) inputs: BTreeSet<StageId>,
+    pub(crate) sizing: Sizing,
     pub(crate) cores: u32,
     /// A further attempt of a task gives the same rows.
     pub(crate) is_repeatable: bool,
@@ -74,18 +75,11 @@ pub(crate) struct Stage<O> {
 impl<O> Stage<O> {
     pub(crate) fn new(definition: StageDefinition) -> Self {
         let indexes = || (0..definition.tasks).map(TaskIndex);
-        let task = || Task {
-            state: TaskState::Pending,
-            failures: 0,
-            fetch_failures: BTreeMap::new(),
-            output_losses: 0,
-            not_before: Duration::ZERO,
-            avoid: BTreeSet::new(),
-        };
         Self {
-            tasks: indexes().map(|index| (index, task())).collect(),
+            tasks: indexes().map(|index| (index, Task::pending())).collect(),
             pending: indexes().collect(),
             inputs: definition.inputs,
+            sizing: definition.sizing,
             cores: definition.cores.max(1),
             is_repeatable: definition.is_repeatable,
             operators: definition.operators,
@@ -96,6 +90,24 @@ impl<O> Stage<O> {
             retries: 0,
             suspect: None,
         }
+    }
+
+    /// Undecided → decided, with so many tasks. Those that it had keep what they have used up under earlier leaders.
+    pub(crate) fn resize(&mut self, tasks: u32, digest: u64) {
+        if self.sizing != Sizing::Undecided {
+            return;
+        }
+        self.sizing = Sizing::Decided { digest };
+        self.pending = (0..tasks.max(1)).map(TaskIndex).collect();
+        self.tasks.retain(|index, _| self.pending.contains(index));
+        for index in &self.pending {
+            self.tasks.entry(*index).or_insert_with(Task::pending);
+        }
+    }
+
+    /// How many tasks neither run nor are done.
+    pub(crate) fn waiting(&self) -> usize {
+        self.pending.len()
     }
 
     pub(crate) fn is_complete(&self) -> bool {
@@ -377,6 +389,19 @@ impl<O> Stage<O> {
             }
         }
         task.state = state;
+    }
+}
+
+impl<O> Task<O> {
+    fn pending() -> Self {
+        Self {
+            state: TaskState::Pending,
+            failures: 0,
+            fetch_failures: BTreeMap::new(),
+            output_losses: 0,
+            not_before: Duration::ZERO,
+            avoid: BTreeSet::new(),
+        }
     }
 }
 

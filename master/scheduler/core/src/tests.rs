@@ -8,6 +8,7 @@ use crate::*;
 
 mod adoption;
 mod attempts;
+mod demand;
 mod hosts;
 mod scale;
 
@@ -37,6 +38,7 @@ fn stage(id: u32, inputs: &[u32], tasks: u32) -> StageDefinition {
         id: StageId(id),
         inputs: inputs.iter().copied().map(StageId).collect(),
         tasks,
+        sizing: crate::Sizing::PLANNED,
         cores: 1,
         is_repeatable: true,
         operators: String::new(),
@@ -137,6 +139,7 @@ fn describe(action: &Action<Output>) -> String {
         }
         Action::Ended { query, end: Ok(pieces) } => format!("finished {query} {}", pieces.len()),
         Action::Ended { query, end: Err(fault) } => format!("failed {query} {}", fault.code),
+        Action::SizeStage { query, stage } => format!("size {query}/{stage}"),
         Action::Retired { query } => format!("retired {query}"),
         Action::Refused { query, fault } => format!("refused {query} {}", fault.code),
     }

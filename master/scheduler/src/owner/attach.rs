@@ -34,12 +34,13 @@ impl Owner {
     }
 
     /// Goes on with a query whose entry was just made.
-    pub(super) fn attach(&mut self, definition: QueryDefinition, attachment: Attachment) {
+    pub(super) fn attach(&mut self, mut definition: QueryDefinition, attachment: Attachment) {
+        self.restore_layouts(&mut definition, &attachment.layouts);
         let query = definition.id.clone();
         let shares = self.leftovers.take(&query, &definition.app);
         let Some(entry) = self.entries.get_mut(&query) else { return };
         entry.prepared.extend(shares.keys().cloned());
-        let Attachment { number: attachment, spent } = attachment;
+        let Attachment { number: attachment, spent, .. } = attachment;
         let mut left = Remains { attachment, outputs: Vec::new(), attempts: Vec::new(), spent };
         let mut running: Vec<(WorkerId, v1::TaskRef)> = Vec::new();
         for (worker, Share { done, running: attempts }) in shares {
@@ -81,10 +82,6 @@ impl Owner {
             query_id = %query, app_id = %entry.app, adopted_outputs = outputs.len(),
             adopted_attempts = attempts.len(), "query re-attached"
         );
-        // These tasks have read their own partitions, so the other tasks of their stages must do so, too.
-        for taken in outputs.iter().chain(&attempts) {
-            entry.adaptations.entry(taken.stage).or_default();
-        }
         let mut reported = std::mem::take(&mut entry.reported);
         for output in outputs {
             let Some(Reported { metrics, inline_bytes }) = reported.remove(&output.attempt) else { continue };

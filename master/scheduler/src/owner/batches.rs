@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ballista_core::execution_plans::SortShuffleWriterExec;
 use lake_proto::{ErrorClass, Fault, QueryId, WorkerId, v1};
 use lake_scheduler_core::{Event, Launch, Outcome, Queries, StageId};
 use tokio::time::Instant;
 
 use super::{Owner, account};
-use crate::adapted::Adaptation;
 use crate::launch::{Inputs, LaunchBatch};
 use crate::links::Link;
-use crate::map_output::MapOutput;
+use crate::map_output::{MapOutput, Shuffle};
+use crate::stage_plan::partitions;
 use crate::status::TaskOutput;
 
 impl Owner {
@@ -22,43 +23,58 @@ impl Owner {
         stage: StageId,
         launches: Vec<Launch>,
     ) -> Result<(), (Vec<Launch>, Fault)> {
-        let broken = |what: String| Fault::new(ErrorClass::Internal, "stage-input", what);
+        let inputs = match self.inputs(query, stage) {
+            Ok(inputs) => inputs,
+            Err(fault) => return Err((launches, fault)),
+        };
         let Some(entry) = self.entries.get_mut(query) else {
             return Err((launches, broken(format!("query {query} has tasks but is not known"))));
         };
         let Some(plan) = entry.stages.get(&stage).cloned() else {
             return Err((launches, broken(format!("stage {stage} of query {query} has no plan"))));
         };
-        let revision = self.machine.input_revision(query, stage);
-        let inputs = match entry.inputs.remove(&stage).filter(|inputs| inputs.revision == revision) {
-            Some(inputs) => inputs,
-            None => {
-                let mut outputs = BTreeMap::new();
-                for producer in plan.inputs.keys() {
-                    let Some(found) = map_outputs(&self.machine, &self.links, query, *producer) else {
-                        let what = format!("stage {stage} of query {query} starts before stage {producer} is complete");
-                        return Err((launches, broken(what)));
-                    };
-                    outputs.insert(*producer, found);
-                }
-                Arc::new(Inputs::new(revision, outputs))
-            }
-        };
         let views = self.machine.stages(query).unwrap_or_default();
-        if views.iter().any(|view| view.stage == stage && view.running + view.done < view.tasks) {
-            entry.inputs.insert(stage, Arc::clone(&inputs));
+        if !views.iter().any(|view| view.stage == stage && view.running + view.done < view.tasks) {
+            entry.inputs.remove(&stage);
         }
+        let layout = entry.layout(&plan);
         for launch in &launches {
             entry.encoding.insert(launch.attempt.attempt);
             entry.progress.task_starts(stage, launch.attempt.task);
-            entry.spans.launches(&entry.prepare.app_id, query, stage, plan.tasks(), launch.attempt.task);
+            entry.spans.launches(&entry.prepare.app_id, query, stage, layout.tasks, launch.attempt.task);
         }
-        let limits = self.services.settings.shares;
-        let undecided = || Arc::new(Adaptation::new(&plan, &entry.stages, entry.switches, limits));
-        let adaptation = Arc::clone(entry.adaptations.entry(stage).or_insert_with(undecided));
         let lineage = self.machine.lineage(query, stage);
-        self.services.encode(LaunchBatch { query: query.clone(), stage: plan, inputs, adaptation, lineage, launches });
+        self.services.encode(LaunchBatch { query: query.clone(), stage: plan, inputs, layout, lineage, launches });
         Ok(())
+    }
+
+    /// What a stage reads at this moment.
+    ///
+    /// # Errors
+    /// `internal` when an input is not complete.
+    pub(super) fn inputs(&mut self, query: &QueryId, stage: StageId) -> Result<Arc<Inputs>, Fault> {
+        let unknown = || broken(format!("stage {stage} of query {query} has no plan"));
+        let entry = self.entries.get_mut(query).ok_or_else(unknown)?;
+        let revision = self.machine.input_revision(query, stage);
+        if let Some(inputs) = entry.inputs.get(&stage).filter(|inputs| inputs.revision == revision) {
+            return Ok(Arc::clone(inputs));
+        }
+        let mut shuffles = BTreeMap::new();
+        for (id, read) in &entry.stages.get(&stage).ok_or_else(unknown)?.inputs {
+            let found = entry.stages.get(id).zip(map_outputs(&self.machine, &self.links, query, *id));
+            let Some((producer, outputs)) = found else {
+                return Err(broken(format!("stage {stage} of query {query} starts before stage {id} is complete")));
+            };
+            let sized = entry.layouts.get(id).map(|layout| layout.tasks);
+            let written = match producer.plan.is::<SortShuffleWriterExec>() {
+                true => partitions(&producer.plan),
+                false => sized.map_or(read.partitions, |tasks| tasks as usize),
+            };
+            shuffles.insert(*id, Shuffle::new(*id, sized.unwrap_or(read.tasks), written, outputs)?);
+        }
+        let inputs = Arc::new(Inputs::new(revision, shuffles));
+        entry.inputs.insert(stage, Arc::clone(&inputs));
+        Ok(inputs)
     }
 
     pub(super) fn encoded(&mut self, launches: Vec<Launch>, messages: Result<Vec<v1::LaunchTask>, Fault>) {
@@ -130,4 +146,8 @@ pub(super) fn failures(launches: &[Launch], fault: &Fault) -> Vec<Event<TaskOutp
         outcome: Outcome::Failed(fault.clone()),
     });
     ended.collect()
+}
+
+fn broken(what: String) -> Fault {
+    Fault::new(ErrorClass::Internal, "stage-input", what)
 }

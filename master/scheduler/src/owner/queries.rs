@@ -99,6 +99,7 @@ impl Owner {
                             link.send(ToWorker::CancelTask(v1::CancelTask { task: Some(task_ref(&attempt)) }));
                         }
                     }
+                    Action::SizeStage { query, stage } => events.push_front(self.size_stage(query, stage)),
                     Action::Adopted { query, outputs, attempts } => self.adopted(&query, outputs, attempts),
                     Action::Ended { query, end } => self.ended(&query, end),
                     Action::Retired { query } => {

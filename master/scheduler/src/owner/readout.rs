@@ -31,6 +31,10 @@ impl Owner {
             let stages = entry.progress.stages(&view.stages);
             Some(QueryOverview { query: view.query, app: view.app, label: entry.label.clone(), stages })
         });
-        Overview { workers: self.machine.workers().collect(), queries: queries.collect() }
+        Overview {
+            workers: self.machine.workers().collect(),
+            queries: queries.collect(),
+            wanted_cores: self.machine.wanted_cores(),
+        }
     }
 }

@@ -10,6 +10,7 @@ use crate::spent;
 impl Owner {
     pub(super) fn tick(&mut self) {
         for (query, entry) in &mut self.entries {
+            entry.send_layouts();
             let Some(driver) = &entry.events else { continue };
             let Some(stages) = self.machine.stages(query).and_then(|views| entry.progress.news(&views)) else {
                 continue;

@@ -1,10 +1,10 @@
 //! Tasks that read other parts of their input than their own partitions give the same answers, whatever is lost.
 
 use lake_proto::v1;
-use lake_scheduler_core::ShareLimits;
+use lake_scheduler_core::SizeLimits;
 
 use super::cluster::{Cluster, HUGE, Reaction, app, launches, read_answer};
-use super::leaders::accepted;
+use super::leaders::{accepted, layouts};
 use crate::SchedulerSettings;
 
 /// Nine of ten orders have one customer, and some have none that exists.
@@ -14,8 +14,8 @@ const JOIN: &str = "SELECT o.*, c.id AS found FROM o JOIN customers c ON o.buyer
 
 /// The tables of tests are large enough to be divided.
 fn dividing() -> SchedulerSettings {
-    let shares = ShareLimits { skewed_bytes: 0, file_bytes: 0, ..ShareLimits::default() };
-    SchedulerSettings { shares, ..SchedulerSettings::default() }
+    let sizes = SizeLimits { skewed_bytes: 0, block_bytes: 0, ..SizeLimits::default() };
+    SchedulerSettings { sizes, ..SchedulerSettings::default() }
 }
 
 async fn without_workers(settings: SchedulerSettings) -> Cluster {
@@ -91,10 +91,14 @@ async fn a_worker_that_is_lost_in_an_adapted_stage_changes_no_answer() {
 
 #[tokio::test]
 async fn leaders_that_would_decide_differently_never_mix_their_tasks() {
-    // The settings of both leaders, and how many tasks of the join the second one runs.
-    for (first, second, expected) in
-        [(dividing(), SchedulerSettings::default(), 2), (SchedulerSettings::default(), dividing(), 1)]
-    {
+    // The settings of both leaders, whether the driver has the layout, and how many tasks of the join the second leader runs.
+    let usual = SchedulerSettings::default;
+    for (first, second, has_layout, expected) in [
+        (dividing(), usual(), true, 1),
+        (usual(), dividing(), true, 1),
+        (dividing(), usual(), false, 2),
+        (usual(), dividing(), false, 2),
+    ] {
         let mut cluster = without_workers(first).await;
         let mut results = 0;
         let stops = move |launch: &v1::LaunchTask| {
@@ -109,14 +113,42 @@ async fn leaders_that_would_decide_differently_never_mix_their_tasks() {
         until_both_results_are_launched(&cluster).await;
         cluster.change_leader(second, 1).await;
         let before = launches(&cluster.sent()).len();
-        let request = v1::AttachQueryRequest { query: Some(request), accepted, attachment: 1, spent: None };
+        let layouts = if has_layout { layouts(&mut events) } else { Vec::new() };
+        let request = v1::AttachQueryRequest { query: Some(request), accepted, attachment: 1, spent: None, layouts };
         let answer = cluster.scheduler.attach_query(app(), None, request).await.unwrap();
         assert_eq!(read_answer(answer).await.unwrap(), cluster.expected(&sql).await);
         let again = launches(&cluster.sent()).split_off(before);
         assert_eq!(again.len(), expected);
-        assert!(again.iter().all(|(_, launch)| launch.is_result && launch.lineage == 0));
+        let earlier = launches(&cluster.sent())[before - 1].1.lineage;
+        assert!(again.iter().all(|(_, launch)| launch.is_result && (launch.lineage == earlier) == has_layout));
         cluster.stop().await;
     }
+}
+
+/// To these, the tables of tests are so large that map tasks report most of their blocks in one entry.
+fn fine_grained() -> SchedulerSettings {
+    let sizes = SizeLimits { advisory_bytes: 200, min_task_bytes: 1, skewed_bytes: 0, block_bytes: 0 };
+    SchedulerSettings { sizes, ..SchedulerSettings::default() }
+}
+
+#[tokio::test]
+async fn large_shuffles_get_more_partitions_and_tasks_than_cores() {
+    let mut cluster = without_workers(fine_grained()).await;
+    cluster.join(2, |_| Reaction::Work).await;
+    for query in [
+        JOIN,
+        "SELECT id, max(item), sum(amount) FROM o GROUP BY id",
+        "SELECT count(*), sum(a.id), max(b.item) FROM o a FULL JOIN o b ON a.id = b.id + 7",
+        "SELECT id, item, rank() OVER (PARTITION BY id % 300 ORDER BY id) AS n FROM o ORDER BY n DESC, id LIMIT 50",
+        "SELECT o.* FROM o JOIN customers c ON o.id = c.id WHERE c.country = 'DE'",
+    ] {
+        let before = launches(&cluster.sent()).len();
+        is_adapted(&cluster, query, true).await;
+        let sent = launches(&cluster.sent()).split_off(before);
+        assert!(sent.iter().any(|(_, launch)| launch.output_partitions.len() > 64), "{query}");
+        assert!(sent.iter().any(|(_, launch)| launch.task.as_ref().unwrap().task_index >= 2), "{query}");
+    }
+    cluster.stop().await;
 }
 
 async fn until_both_results_are_launched(cluster: &Cluster) {

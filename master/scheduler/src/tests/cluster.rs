@@ -297,7 +297,7 @@ pub(crate) async fn read_answer(mut events: mpsc::Receiver<v1::QueryEvent>) -> R
     loop {
         let event = tokio::time::timeout(DEADLINE, events.recv()).await.expect("the query does not end");
         match event.and_then(|event| event.event) {
-            Some(Event::Accepted(_)) => {}
+            Some(Event::Accepted(_) | Event::Layout(_)) => {}
             Some(Event::Progress(progress)) => stages = progress.stages,
             Some(Event::Result(result)) => {
                 assert!(tasks.insert(result.task_index), "task {} answers twice", result.task_index);
@@ -508,8 +508,13 @@ async fn execute(
         num_bytes: partition.num_bytes,
         file_id: partition.file_id,
         is_sort_shuffle: partition.is_sort_shuffle,
+        ..v1::ShuffleOutput::default()
     });
-    Ok(v1::TaskDone { outputs: outputs.collect(), inline_ipc: Bytes::new(), ticket: Bytes::new() })
+    Ok(v1::TaskDone {
+        outputs: lake_proto::map_status::compress(outputs.collect()),
+        inline_ipc: Bytes::new(),
+        ticket: Bytes::new(),
+    })
 }
 
 /// With our aggregate functions, as a real worker has them.

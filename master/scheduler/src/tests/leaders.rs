@@ -23,6 +23,17 @@ pub(super) async fn accepted(events: &mut mpsc::Receiver<v1::QueryEvent>) -> v1:
     }
 }
 
+/// Those that the driver has got so far.
+pub(super) fn layouts(events: &mut mpsc::Receiver<v1::QueryEvent>) -> Vec<v1::StageLayout> {
+    let mut layouts = Vec::new();
+    while let Ok(event) = events.try_recv() {
+        if let Some(Event::Layout(layout)) = event.event {
+            layouts.push(layout);
+        }
+    }
+    layouts
+}
+
 /// A cluster of two workers whose query has all but its two result tasks, and another leader that has none of it.
 async fn interrupted(sql: &str) -> (Cluster, v1::AttachQueryRequest) {
     let mut cluster = Cluster::with(SchedulerSettings::default()).await;
@@ -35,7 +46,16 @@ async fn interrupted(sql: &str) -> (Cluster, v1::AttachQueryRequest) {
     let results = |launches: Vec<(_, v1::LaunchTask)>| launches.iter().filter(|(_, launch)| launch.is_result).count();
     cluster.until("both result tasks", |log| results(launches(log)) == 2).await;
     cluster.change_leader(SchedulerSettings::default(), 1).await;
-    (cluster, v1::AttachQueryRequest { query: Some(request), accepted, attachment: 1, spent: None })
+    (
+        cluster,
+        v1::AttachQueryRequest {
+            query: Some(request),
+            accepted,
+            attachment: 1,
+            spent: None,
+            layouts: layouts(&mut events),
+        },
+    )
 }
 
 #[tokio::test]

@@ -6,7 +6,8 @@ use super::cluster::{Cluster, HUGE, app, read_answer};
 use crate::SchedulerSettings;
 use crate::choice::Cluster as Cores;
 use crate::cut;
-use crate::plan::{Planner, QueryPlan, Shape, check};
+use crate::plan::{Planner, QueryPlan, check};
+use crate::stage_plan::Shape;
 
 async fn plan(sql: &str, scan_bytes: u64) -> QueryPlan {
     let cluster = Cluster::start(&[]).await;
@@ -21,7 +22,7 @@ async fn plan(sql: &str, scan_bytes: u64) -> QueryPlan {
 /// `1: 2 tasks`, `2: 4 tasks reads 1 (2 tasks, 4 partitions)` and so on.
 async fn graph(sql: &str) -> Vec<String> {
     let plan = plan(sql, HUGE).await;
-    let describe = |stage: &crate::plan::StagePlan| {
+    let describe = |stage: &crate::stage_plan::StagePlan| {
         let reads = stage.inputs.iter().map(|(id, read)| format!("{id} ({}x{})", read.tasks, read.partitions));
         let reads: Vec<String> = reads.collect();
         let reads = if reads.is_empty() { String::new() } else { format!(" reads {}", reads.join(", ")) };

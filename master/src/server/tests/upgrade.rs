@@ -17,7 +17,7 @@ async fn refusals(cluster: &Cluster, driver_id: &str, epoch: u64) -> [(ErrorClas
     let mut drivers = cluster.drivers().await;
     let sent = drivers.run_query(query.clone()).await.err().unwrap();
     let accepted = Some(v1::QueryAccepted::default());
-    let attach = v1::AttachQueryRequest { query: Some(query), accepted, attachment: 1, spent: None };
+    let attach = v1::AttachQueryRequest { query: Some(query), accepted, attachment: 1, ..Default::default() };
     let attached = drivers.attach_query(attach).await.err().unwrap();
     [sent, attached].map(Fault::from).map(|fault| (fault.class, fault.code.as_str().to_owned()))
 }

@@ -11,11 +11,13 @@ use lake_engine_session::session::{cluster_config, runtime, session};
 use lake_engine_stores::{Profiles, Stores};
 use lake_proto::v1::master_message::Message;
 use lake_proto::v1::query_event::Event;
-use lake_proto::{WorkerId, v1};
+use lake_proto::{WorkerId, map_status, v1};
 use lake_scheduler::{Scheduler, SchedulerSettings, WorkerInfo};
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
+
+use crate::swarm::usage::memory_mb;
 
 const WAITING_MESSAGES: usize = 16;
 
@@ -59,7 +61,10 @@ pub(super) async fn run(maps: u32) -> anyhow::Result<Value> {
     let messages: u32 = seen.iter().map(|seen| seen.messages).sum();
     ensure!(tasks == maps * 2, "{tasks} tasks ran; expected {maps} map tasks and as many reduce tasks");
     let plan_bytes = seen.iter().map(|seen| seen.largest_reduce_plan_bytes).max();
+    // Of this process so far, with the workers and the driver's plan.
+    let (_, peak_mb) = memory_mb(std::process::id())?;
     Ok(json!({
+        "peak_mb": peak_mb,
         "workers": seen.len(),
         "maps": maps,
         "seconds": seconds,
@@ -112,8 +117,9 @@ async fn work(scheduler: Scheduler, id: WorkerId, mut inbox: mpsc::Receiver<v1::
                 num_bytes: 1 << 20,
                 file_id,
                 is_sort_shuffle: true,
+                ..v1::ShuffleOutput::default()
             };
-            done.outputs = launch.output_partitions.iter().copied().map(file).collect();
+            done.outputs = map_status::compress(launch.output_partitions.iter().copied().map(file).collect());
         }
         seen.tasks += 1;
         seen.messages += 1;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, WorkerId, codes};
 
 use crate::{
-    Action, Attempt, AttemptRef, Event, Kept, Launch, Outcome, Queries, QueryDefinition, QueryEnd, StageDefinition,
-    StageId, TaskIndex,
+    Action, Attempt, AttemptRef, Event, Kept, Launch, Outcome, Queries, QueryDefinition, QueryEnd, Sizing,
+    StageDefinition, StageId, TaskIndex,
 };
 
 use super::oracle::{Contents, Output, ROWS_PER_TASK, Rows, derive, expected_rows, row_id};
@@ -294,7 +294,8 @@ impl World {
             let tasks = 1 + u32::try_from(self.random.below(4)).unwrap();
             let id = StageId(u32::try_from(number).unwrap() + 1);
             let is_repeatable = self.random.percent(65);
-            stages.push(StageDefinition { id, inputs, tasks, cores, is_repeatable, operators: String::new() });
+            let sizing = if self.random.percent(30) { Sizing::Undecided } else { Sizing::PLANNED };
+            stages.push(StageDefinition { id, inputs, tasks, sizing, cores, is_repeatable, operators: String::new() });
         }
         let definition = QueryDefinition { id: id.clone(), cores_cap: Some(self.caps[&app]), app, stages };
         let submitted = Submitted { definition: definition.clone(), cancelled: false, user_error: false };
@@ -423,6 +424,7 @@ impl World {
                 self.tally.reused += outputs.len() as u64;
                 self.adopted.extend(attempts.into_iter().map(|attempt| (attempt.query, attempt.attempt)));
             }
+            Action::SizeStage { query, stage } => self.size_stage(query, stage),
             Action::Ended { query, end } => self.ended(query, end),
             Action::Retired { query } => {
                 assert!(self.ended.contains(&query));
@@ -430,6 +432,18 @@ impl World {
             }
             Action::Refused { query, fault } => panic!("query {query} was refused: {fault}"),
         }
+    }
+
+    /// The driver mostly learns the decision. Where it does not, the next leader makes another one.
+    fn size_stage(&mut self, query: QueryId, id: StageId) {
+        let stages = &mut self.queries.get_mut(&query).unwrap().definition.stages;
+        let stage = stages.iter_mut().find(|candidate| candidate.id == id).unwrap();
+        stage.tasks += u32::try_from(self.random.below(3)).unwrap();
+        let (tasks, digest) = (stage.tasks, u64::from(self.leaders) + 1);
+        if self.random.percent(70) {
+            stage.sizing = Sizing::Decided { digest };
+        }
+        self.event(Event::StageSized { query, stage: id, tasks, digest });
     }
 
     fn ended(&mut self, query: QueryId, end: QueryEnd<Output>) {

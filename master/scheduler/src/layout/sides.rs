@@ -4,20 +4,18 @@
 //! input may also be divided among tasks that each read all of the other inputs. Then every operator above it must treat each
 //! of its rows by itself. What is not known here permits neither.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ballista_core::execution_plans::{SortShuffleWriterExec, UnresolvedShuffleExec};
+use ballista_core::execution_plans::UnresolvedShuffleExec;
 use datafusion::common::JoinType;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::buffer::BufferExec;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::coop::CooperativeExec;
 use datafusion::physical_plan::filter::FilterExec;
-use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode, SortMergeJoinExec};
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
-use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::unnest::UnnestExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{ExecutionPlan, Partitioning};
@@ -25,7 +23,10 @@ use lake_engine_delta::DeltaWriteExec;
 use lake_scheduler_core::StageId;
 
 use crate::fused_stages::reads;
-use crate::plan::{Shape, StagePlan};
+use crate::stage_plan::StagePlan;
+
+/// Operators of write modes that decide about each key by its sorted rows.
+const KEYED_WRITES: [&str; 2] = ["MergeExec", "HistoryExec"];
 
 /// An input of which each task reads a partition.
 pub(super) struct Side {
@@ -34,20 +35,10 @@ pub(super) struct Side {
     pub(super) is_divisible: bool,
 }
 
-/// Those of `stage`, one of `stages`. `None` when each task must read its own partition.
-pub(super) fn of(stage: &StagePlan, stages: &BTreeMap<StageId, Arc<StagePlan>>) -> Option<Vec<Side>> {
-    if stage.tasks() < 2 {
-        return None;
-    }
-    // Without a hash, the number of a task is that of the partition that it writes.
-    let is_free = stage.shape == Shape::Result
-        || stage.plan.is::<SortShuffleWriterExec>()
-        || stages.values().all(|reader| reads_all_or_nothing(&reader.plan, stage.id.0 as usize));
-    if !is_free {
-        return None;
-    }
+/// Those of `stage`. `None` when each task must read its own partition.
+pub(super) fn of(stage: &StagePlan) -> Option<Vec<Side>> {
     let mut sides = Vec::new();
-    let above = Above { is_row_by_row: true, has_join: false, may_need_order: true };
+    let above = Above { is_row_by_row: true, has_join: false, needs_keys: false, may_need_order: true };
     find(stage, stage.plan.children().first().copied()?, above, &mut sides)?;
     // An input that is read twice gets the same files both times.
     let inputs: Vec<StageId> = sides.iter().map(|side| side.stage).collect();
@@ -64,6 +55,8 @@ struct Above {
     is_row_by_row: bool,
     /// Without a join, rows were brought together for their own sake, such as for the files of a partitioned table.
     has_join: bool,
+    /// One of them is the reason for the shuffle. Otherwise it is the number of partitions, as in `repartition(n).write`.
+    needs_keys: bool,
     may_need_order: bool,
 }
 
@@ -73,7 +66,13 @@ fn find(stage: &StagePlan, node: &Arc<dyn ExecutionPlan>, above: Above, found: &
         let is_hashed = matches!(node.properties().partitioning, Partitioning::Hash(..));
         // The rows of a single map task keep their order through a shuffle, and the plan may rely on it.
         let may_be_sorted = above.may_need_order && stage.inputs.get(&input)?.tasks == 1;
-        if read.broadcast || !is_hashed || may_be_sorted || read.output_partition_count != stage.tasks() as usize {
+        let is_explicit = !above.needs_keys && !above.has_join;
+        if read.broadcast
+            || !is_hashed
+            || is_explicit
+            || may_be_sorted
+            || read.output_partition_count != stage.tasks() as usize
+        {
             return None;
         }
         found.push(Side { stage: input, is_divisible: above.is_row_by_row && above.has_join });
@@ -83,7 +82,12 @@ fn find(stage: &StagePlan, node: &Arc<dyn ExecutionPlan>, above: Above, found: &
         return find_in_join(stage, join, above, found);
     }
     let is_row_by_row = is_row_by_row(node)? && above.is_row_by_row;
-    find(stage, node.children().first().copied()?, Above { is_row_by_row, ..above }, found)
+    let is_partitioned_write = node.downcast_ref::<DeltaWriteExec>().is_some_and(DeltaWriteExec::is_partitioned);
+    let needs_keys = above.needs_keys || !is_row_by_row || is_partitioned_write;
+    let may_need_order =
+        node.required_input_ordering().iter().any(Option::is_some) || (above.may_need_order && !node.is::<SortExec>());
+    let above = Above { is_row_by_row, needs_keys, may_need_order, ..above };
+    node.children().into_iter().try_for_each(|child| find(stage, child, above, found))
 }
 
 fn find_in_join(stage: &StagePlan, join: &HashJoinExec, above: Above, found: &mut Vec<Side>) -> Option<()> {
@@ -99,7 +103,12 @@ fn find_in_join(stage: &StagePlan, join: &HashJoinExec, above: Above, found: &mu
         JoinType::Full => (false, false),
     };
     if *join.partition_mode() == PartitionMode::Partitioned {
-        let left = Above { is_row_by_row: above.is_row_by_row && divides_left, has_join: true, may_need_order: false };
+        let left = Above {
+            is_row_by_row: above.is_row_by_row && divides_left,
+            has_join: true,
+            may_need_order: false,
+            ..above
+        };
         find(stage, join.left(), left, found)?;
     } else if !(divides_right && is_broadcast(join.left())) {
         return None;
@@ -108,8 +117,8 @@ fn find_in_join(stage: &StagePlan, join: &HashJoinExec, above: Above, found: &mu
     find(stage, join.right(), right, found)
 }
 
-/// Of an operator with one input: whether rows with equal keys may be in different tasks. `None` when it is not known.
-fn is_row_by_row(node: &Arc<dyn ExecutionPlan>) -> Option<bool> {
+/// Of an operator that is no hash join: whether rows with equal keys may be in different tasks. `None` when it is not known.
+pub(super) fn is_row_by_row(node: &Arc<dyn ExecutionPlan>) -> Option<bool> {
     if let Some(aggregate) = node.downcast_ref::<AggregateExec>() {
         return match aggregate.mode() {
             AggregateMode::Partial => Some(true),
@@ -120,7 +129,8 @@ fn is_row_by_row(node: &Arc<dyn ExecutionPlan>) -> Option<bool> {
     if let Some(sort) = node.downcast_ref::<SortExec>() {
         return sort.preserve_partitioning().then_some(true);
     }
-    if node.is::<WindowAggExec>() || node.is::<BoundedWindowAggExec>() {
+    let is_window = node.is::<WindowAggExec>() || node.is::<BoundedWindowAggExec>();
+    if is_window || node.is::<SortMergeJoinExec>() || KEYED_WRITES.contains(&node.name()) {
         return Some(false);
     }
     let is_plain = node.is::<FilterExec>() || node.is::<ProjectionExec>() || node.is::<UnnestExec>();
@@ -135,13 +145,4 @@ fn is_broadcast(side: &Arc<dyn ExecutionPlan>) -> bool {
     }
     let read = side.downcast_ref::<ProjectionExec>().map_or(side, ProjectionExec::input);
     read.downcast_ref::<UnresolvedShuffleExec>().is_some_and(|read| read.broadcast)
-}
-
-/// Whether the plan reads the partitions of the stage only all together.
-fn reads_all_or_nothing(node: &Arc<dyn ExecutionPlan>, stage: usize) -> bool {
-    let gathers = node.is::<CoalescePartitionsExec>() || node.is::<SortPreservingMergeExec>();
-    node.children().into_iter().all(|child| match child.downcast_ref::<UnresolvedShuffleExec>() {
-        Some(read) => read.stage_id != stage || read.broadcast || gathers,
-        None => reads_all_or_nothing(child, stage),
-    })
 }
