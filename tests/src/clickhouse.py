@@ -19,6 +19,9 @@ engine.query("CREATE DATABASE IF NOT EXISTS shop")
 
 def answer(statement: str, body: bytes) -> bytes:
     """The rows of a statement. Those that come with it are in a file for the engine."""
+    if statement.startswith("SELECT engine_full") and engine.query("EXISTS shop.as_replicated").bytes().strip() == b"1":
+        # Replicated tables are read-only without a server, so a plain one passes for one.
+        return engine.query(statement).bytes().replace(b'"MergeTree ', b"\"ReplicatedMergeTree('/t', 'a') ")
     if not body:
         return engine.query(statement).bytes()
     with tempfile.NamedTemporaryFile(dir=folder, suffix=".parquet") as file:

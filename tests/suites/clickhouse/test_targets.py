@@ -68,3 +68,17 @@ def test_a_table_without_rows_of_its_own_is_refused(url, export, engine):
 def test_null_that_has_no_place_is_refused_or_named(export):
     export("SELECT array(1, NULL) AS v", f"(v Array(Int32)) {PLAIN}").fails("export-value")
     assert "empty list" in export("SELECT CAST(NULL AS array<int>) AS v", None).run()
+
+
+def test_a_replicated_table_stays_and_gets_the_partitions_of_each_run(url, export):
+    project = export("SELECT int(id) AS v FROM range(0, 3)", f"(v Int32) {PLAIN} PARTITION BY v")
+    identity = "SELECT uuid FROM system.tables WHERE database = 'shop' AND startsWith(name, 't')"
+    before = ask(url, identity)
+    ask(url, "CREATE VIEW shop.as_replicated AS SELECT 1")
+    try:
+        project.run()
+        project.write("job.toml", (project.folder / "job.toml").read_text().replace("0, 3", "2, 4"))
+        assert "partition by partition" in project.run()
+    finally:
+        ask(url, "DROP VIEW shop.as_replicated")
+    assert (ask(url, "SELECT v FROM shop.t ORDER BY v").split(), ask(url, identity)) == (["2", "3"], before)

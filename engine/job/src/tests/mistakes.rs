@@ -69,7 +69,11 @@ fn keys_and_types() {
             "job.toml:13:1: error[unknown-key]: table.expct: unknown key 'expct'",
             "; did you mean 'expect'?",
         ),
-        (table(&format!("{good}zzz = 1\n")), "job.toml:13:1: error[unknown-key]: table.zzz", "expected one of: audit"),
+        (
+            table(&format!("{good}zzz = 1\n")),
+            "job.toml:13:1: error[unknown-key]: table.zzz",
+            "expected one of: archive, audit",
+        ),
         (job("[sorce]\n"), "job.toml:5:2: error[unknown-key]: sorce", "did you mean 'source'?"),
         (
             source("format = \"csv\"\npath = \"x\"\ndelimiter = \";\""),
