@@ -101,7 +101,7 @@ services:
       LAKE_WORKER_MEMORY: ${LAKE_WORKER_MEMORY:-2g}
       LAKE_WORKER_DRAIN_TIMEOUT: ${LAKE_WORKER_DRAIN_TIMEOUT:-60s}
       LAKE_WORKER_PYTHON: ${LAKE_WORKER_PYTHON:-}
-      LAKE_WORKER_ALLOW_LOCAL: ${LAKE_WORKER_ALLOW_LOCAL:-/jobs}
+      LAKE_WORKER_ALLOW_LOCAL: ${LAKE_WORKER_ALLOW_LOCAL:-/jobs,/data}
       LAKE_WORKER_ALLOW_SECRET: ${LAKE_WORKER_ALLOW_SECRET:-AWS_*,CRM_URL,SHOP_URL}
       LAKE_LOG_FORMAT: ${LAKE_LOG_FORMAT:-text}
       LAKE_WORKER_WEBUI_ALLOWED_HOSTS: worker,${LAKE_UI_HOSTS:-}
@@ -114,7 +114,8 @@ services:
       - work:/var/lib/lake/work
       # Sources that are files are read by the workers, under the path that the submitter sees.
       - ../examples:/jobs:ro,z
-    ports: ["${LAKE_BIND:-127.0.0.1}:${LAKE_WORKER_UI_PORTS:-8081-8089}:8081"]
+      - &data ${LAKE_DATA:-../data}:/data:ro,z
+    ports: ["${LAKE_BIND:-127.0.0.1}:${LAKE_WORKER_UI_PORTS:-8101-8119}:8081"]
     depends_on:
       master-1: {condition: service_healthy}
       master-2: {condition: service_healthy}
@@ -135,7 +136,7 @@ services:
       CRM_URL: *crm-url
       SHOP_URL: *crm-url
     secrets: [lake-submit]
-    volumes: ["../examples:/jobs:ro,z"]
+    volumes: ["../examples:/jobs:ro,z", *data]
     depends_on:
       worker: {condition: service_healthy}
 
@@ -261,6 +262,7 @@ services:
     volumes:
       - ./airflow/dags:/opt/airflow/dags:ro,z
       - ../examples:/jobs:ro,z
+      - *data
       - airflow:/opt/airflow/logs
     ports: ["${LAKE_BIND:-127.0.0.1}:${AIRFLOW_PORT:-8085}:8080"]
     healthcheck:

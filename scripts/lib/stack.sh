@@ -63,11 +63,23 @@ need_part_of_url() {
     fi
 }
 
+# path_setting <name>: from the root of the checkout; Compose takes a relative one from docker/.
+path_setting() {
+    local path
+    path=$(setting "$1")
+    case "$path" in
+        /*) echo "$path" ;;
+        \~/*) echo "$HOME/${path#*/}" ;;
+        *) echo "docker/${path#./}" ;;
+    esac
+}
+
 # The folder with the tokens of the cluster.
-secrets() {
-    local folder
-    folder=$(setting LAKE_SECRETS)
-    if [[ $folder == /* ]]; then echo "$folder"; else echo "docker/${folder#./}"; fi
+secrets() { path_setting LAKE_SECRETS; }
+
+# The folder that containers have at /data.
+data_folder() {
+    if [ -n "$(setting LAKE_DATA)" ]; then realpath -m "$(path_setting LAKE_DATA)"; else realpath -m data; fi
 }
 
 need_engine() {
@@ -145,15 +157,67 @@ bytes() {
     echo $((10#${BASH_REMATCH[1]} * factor))
 }
 
-# The addresses of what runs, for people.
-urls() {
-    local host
+# Fills `containers`: for each service one of its containers.
+find_containers() {
+    local id
+    declare -gA containers=()
+    for id in $(compose_all ps -q 2>/dev/null); do
+        containers[$(docker inspect --format '{{index .Config.Labels "com.docker.compose.service"}}' "$id")]=$id
+    done
+}
+
+# published <service> [port in its container]: host:port on this host, after find_containers.
+published() {
+    local address host
+    address=$(docker port "${containers[$1]}" ${2:+"$2/tcp"} | sed -n 1p)
     host=$(setting LAKE_BIND)
-    say "  web page     http://$host:$(setting LAKE_UI_PORT)        sign in with $(secrets)/admin.token"
-    say "  masters      lake://$host:$(setting LAKE_PORT)        lake submit --token-file $(secrets)/submit.token"
-    say "  S3           http://$host:$(setting S3_PORT)        PostgreSQL $host:$(setting CRM_PUBLISHED_PORT)"
-    if runs gateway; then say "  gateway      postgresql://$(setting GATEWAY_USER)@$host:$(setting GATEWAY_PORT)/lake"; fi
-    if runs airflow; then say "  Airflow      http://$host:$(setting AIRFLOW_PORT)"; fi
-    if runs prometheus; then say "  Prometheus   http://$host:$(setting PROMETHEUS_PORT)"; fi
-    if runs grafana; then say "  Grafana      http://$host:$(setting GRAFANA_PORT)"; fi
+    if [ "${host:-0.0.0.0}" = 0.0.0.0 ]; then host=127.0.0.1; fi
+    echo "$host:${address##*:}"
+}
+
+# health <service>: healthy, starting, unhealthy or stopped, after find_containers.
+health() {
+    local state address
+    state=$(docker inspect --format '{{.State.Running}} {{if .State.Health}}{{.State.Health.Status}}{{end}}' \
+        "${containers[$1]:-}" 2>/dev/null) || true
+    case "$state" in
+        'true ')
+            # Services without a check speak HTTP. The engine accepts connections before they listen, so it takes an answer.
+            address=$(published "$1")
+            if (exec 3<>"/dev/tcp/${address%:*}/${address##*:}" && printf 'GET / HTTP/1.0\r\n\r\n' >&3 && read -r -t 2 <&3) 2>/dev/null; then
+                echo healthy
+            else
+                echo starting
+            fi
+            ;;
+        true*) echo "${state#true }" ;;
+        *) echo stopped ;;
+    esac
+}
+
+answers() { [ "$(health "$1")" = healthy ]; }
+
+# The addresses of what answers, for people.
+urls() {
+    local master spark
+    find_containers
+    for master in master-1 master-2 master-3; do
+        answers "$master" || continue
+        say "  web page     http://$(published "$master" 8080)        sign in with $(secrets)/admin.token"
+        break
+    done
+    if answers master-1; then
+        say "  masters      lake://$(published master-1 7077)        lake submit --token-file $(secrets)/submit.token"
+    fi
+    if answers s3; then say "  S3           http://$(published s3 9000)"; fi
+    if answers postgres; then say "  PostgreSQL   $(published postgres 5432)"; fi
+    if answers gateway; then
+        say "  gateway      postgresql://$(setting GATEWAY_USER)@$(published gateway 5432)/lake"
+        spark=$(published gateway 15002)
+        say "  PySpark      sc://${spark/#127.0.0.1:/localhost:}/;token=$(setting GATEWAY_USER):PASSWORD        under any name but localhost, PySpark needs TLS"
+    fi
+    if answers airflow; then say "  Airflow      http://$(published airflow 8080)"; fi
+    if answers prometheus; then say "  Prometheus   http://$(published prometheus 9090)"; fi
+    if answers grafana; then say "  Grafana      http://$(published grafana 3000)"; fi
+    say "  your files   $(data_folder)        /data for jobs"
 }

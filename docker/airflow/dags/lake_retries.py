@@ -1,9 +1,10 @@
 """What Airflow does when a lake job has failed, for all DAGs here: the class of the error decides.
 
 lake-submit ends with the exit code of the error's class (docs/errors.md). Spark's operator only learns that a driver has
-FAILED; the class is then asked of the masters, with `lake-submit --status`.
+FAILED; class and message are then asked of the masters, with `lake-submit --status`.
 """
 import datetime
+import functools
 import json
 import logging
 import os
@@ -27,8 +28,9 @@ DELAYS = {
 }
 
 
+@functools.cache
 def failure_of_driver(driver):
-    """The class of the error that ended a driver; None when the masters do not say."""
+    """The class of the error that ended a driver, whose message goes into the task's log; None when the masters do not say."""
     try:
         answer = subprocess.run(["lake-submit", "--output", "json", "--status", driver], capture_output=True, text=True,
                                 check=True, timeout=60)
@@ -36,8 +38,9 @@ def failure_of_driver(driver):
     except (OSError, subprocess.SubprocessError, ValueError) as error:
         log.warning("the masters do not say why %s has ended: %s", driver, error)
         return None
-    if status["failure"]:
-        return status["failure"]["class"]
+    if failure := status["failure"]:
+        log.error("%s ended with error[%s/%s]: %s", driver, failure["class"], failure["code"], failure["message"])
+        return failure["class"]
     return "cancelled" if status["state"] == "KILLED" else "internal"
 
 

@@ -22,7 +22,7 @@ SALES = f"""
 
 def days_rows(platform):
     """Rows of the day in the gold table, as texts, after they were compared with PostgreSQL's; and the table's version."""
-    rows, version = platform.table("s3://gold/daily_sales")
+    rows, version = platform.table("s3://lakehouse/gold/daily_sales")
     rows = [row for row in rows.to_pylist() if str(row["ordered_on"]) == DAY]
     found = [sum(row[column] for row in rows) for column in ("orders", "pieces", "revenue")]
     expect("orders, pieces and revenue of the day", found, [decimal.Decimal(value) for value in platform.sql(SALES)])

@@ -28,6 +28,8 @@ def by_exit_code(platform):
                 expect(f"tries of {operator}_{job}", task["try_number"], 1)
                 wait_for(f"the alert of {operator}_{job}", lambda task=f"{operator}_{job}", name=name: any(
                     f".{task} " in text and text.endswith(f": {name}") for text in platform.alerts.texts), 30)
+            wait_for(f"the expectation in the log of {operator}_quality",
+                     lambda task=f"{operator}_quality": "number_is_two" in airflow.log("ends", RUN, task, 1), 30)
             airflow.wait_for_state("ends", RUN, f"{operator}_too_slow", 1, "up_for_retry", seconds=300)
             wait_for("the alert for lack of resources", lambda operator=operator: any(
                 f".{operator}_too_slow " in text and text.endswith(": resource") for text in platform.alerts.texts), 30)

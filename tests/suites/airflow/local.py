@@ -104,7 +104,7 @@ class Platform:
             "AIRFLOW__SCHEDULER__TASK_INSTANCE_HEARTBEAT_TIMEOUT": 40,
             "AIRFLOW__SCHEDULER__TASK_INSTANCE_HEARTBEAT_TIMEOUT_DETECTION_INTERVAL": 2,
             "PATH": f"{self.python.parent}:{programs}:{os.environ['PATH']}", "LAKE_JOBS": ROOT / "examples",
-            "LAKE_PROOF_JOBS": ROOT / "tests/suites/airflow/jobs", "LAKE_CONF": "warehouse.root=s3://lakehouse",
+            "LAKE_PROOF_JOBS": ROOT / "tests/suites/airflow/jobs", "LAKE_DEFAULT_WAREHOUSE": "s3://lakehouse",
             "LAKE_MASTER": self.cluster.url, "LAKE_CONNECT_TIMEOUT": "3s", "LAKE_ALERT_WEBHOOK": self.alerts.url,
         }
         log = open(self.scratch / "airflow.log", "w")

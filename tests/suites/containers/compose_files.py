@@ -2,6 +2,7 @@
 that is here, if one is."""
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -13,6 +14,7 @@ FILES = [["compose.yaml"], ["compose.yaml", "compose.local.yaml"]]
 
 
 def check(folder):
+    check_ports(folder)
     checker = pathlib.Path(sys.prefix) / "bin" / "check-jsonschema"
     files = sorted({folder / name for names in FILES for name in names})
     answer = against_schema(checker, *files)
@@ -28,6 +30,21 @@ def check(folder):
     for command in commands():
         services = [read_by(command, folder, names) for names in FILES]
         print(f"== {' '.join(command)} reads them: {' and '.join(map(str, services))} services", flush=True)
+
+
+def check_ports(folder):
+    """No two published ports are the same by default, and .env has the defaults of compose.yaml."""
+    published = re.findall(r"LAKE_BIND[^}]*}:\${(\w+):-([\d-]+)}", (folder / "compose.yaml").read_text())
+    settings, taken = (folder / ".env").read_text().splitlines(), {}
+    for name, ports in published:
+        if f"{name}={ports}" not in settings:
+            sys.exit(f".env has another {name} than {ports}")
+        first, _, last = ports.partition("-")
+        for port in range(int(first), int(last or first) + 1):
+            if taken.setdefault(port, name) != name:
+                sys.exit(f"{name} and {taken[port]} both have port {port}")
+    if len(published) < 15:
+        sys.exit(f"only {len(published)} published ports were found")
 
 
 def against_schema(checker, *files):

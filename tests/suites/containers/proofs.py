@@ -104,8 +104,10 @@ def megabytes(image):
 def come_up(stack):
     """One command brings up the core, and the customers job runs from the submitter to FINISHED"""
     begun = time.monotonic()
-    stack.script("up", "--workers", "2")
+    printed = stack.script("up", "--workers", "2").stderr
     up = time.monotonic() - begun
+    expect("warnings of secrets", [line for line in printed.splitlines() if "secret file" in line], [])
+    expect(f"the masters' address in {printed}", f"lake://{stack.address('master-1', 7077)} " in printed, True)
     idle = memory(stack)
     stack.submit(CUSTOMERS)
     yield f"cold `up` {up:.1f} s, first job FINISHED after {time.monotonic() - begun:.1f} s"
@@ -151,7 +153,8 @@ def check_customers(stack):
 
 def ask_the_gateway(stack):
     """psql reads a gold table through the gateway, and nothing without the password"""
-    stack.script("up", "--workers", "2", "--with", "gateway")
+    printed = stack.script("up", "--workers", "2", "--with", "gateway").stderr
+    expect(f"PySpark's address in {printed}", f"sc://localhost:{stack.address('gateway', 15002).partition(':')[2]}/" in printed, True)
     client = ["psql", "--host", "gateway", "--username", "lake", "--dbname", "lake", "--no-password", "-AtF", "|",
               "-c", "SELECT country, customers, credit_limit FROM gold.customers_by_country"]
     refused = run("docker", "exec", stack.container("postgres"), *client, check=False)
@@ -165,17 +168,21 @@ def ask_the_gateway(stack):
 
 
 def run_the_shop(stack):
-    """A day that is run again gives the same table again, in its own bucket"""
+    """A day that is run again gives the same table again, and the gateway has it"""
     tables = []
     for _ in range(2):
         stack.submit("--param", "ds=2026-09-01", "/jobs/shop/job.toml")
-        tables.append(stack.table("s3://gold/daily_sales"))
+        tables.append(stack.table("s3://lakehouse/gold/daily_sales"))
     stack.submit("--param", "ds=2026-09-02", "/jobs/shop/job.toml")
-    both, _ = stack.table("s3://gold/daily_sales")
+    both, _ = stack.table("s3://lakehouse/gold/daily_sales")
     (first, version), (again, later) = [(sorted(map(str, rows.to_pylist())), version) for rows, version in tables]
     expect("the day's rows after it was run again", again, first)
     days = {str(row["ordered_on"]) for row in both.to_pylist()}
     expect("days after another one was run", days, {"2026-09-01", "2026-09-02"})
+    stack.script("up", "--with", "gateway")
+    counted = run("docker", "exec", stack.container("postgres"), "psql", "postgresql://lake:lake-local-password@gateway/lake",
+                  "-Atc", "SELECT count(*) FROM gold.daily_sales")
+    expect("rows in the gateway", int(counted.stdout), both.num_rows)
     return [f"{len(first)} rows, versions {version} and {later}"]
 
 
@@ -194,7 +201,7 @@ def write_long_job(stack):
 
 def start_long_job(stack):
     write_long_job(stack)
-    job = stack.start_job("/tmp/pairs.toml", "--conf", "warehouse.root=s3://lakehouse/pairs")
+    job = stack.start_job("/tmp/pairs.toml")
     job.wait_until_in_the_middle()
     return job
 

@@ -36,6 +36,7 @@ class Stack:
             **dict.fromkeys(PORTS, "0"), "LAKE_WORKER_CORES": "1", "LAKE_WORKER_MEMORY": "1g",
             "LAKE_WORKER_MEMORY_LIMIT": "2g", "LAKE_WORKER_DRAIN_TIMEOUT": "80s", "LAKE_WORKER_PYTHON": "/opt/python/bin/python",
             "GATEWAY_USERS_FILE": str(scratch / "secrets/gateway-users"), "LAKE_SECRETS": str(scratch / "secrets/lake"),
+            "LAKE_DATA": str(scratch / "data"),
         }
 
     def script(self, name, *arguments, check=True, **environment):
