@@ -39,7 +39,8 @@ pub(crate) async fn open(
     if summary.worker_id.is_empty() {
         let why = match summary.deploy_mode.as_str() {
             "client" => "it runs in its client's process, which has its output".to_owned(),
-            _ => format!("it is {} and no worker has it", summary.state),
+            _ if summary.is_over() => format!("it is {} and no worker has it", summary.state),
+            _ => format!("it is {} and no worker has it yet", summary.state),
         };
         return Err(Fault::new(ErrorClass::NotFound, "no-log", format!("{driver} has no log: {why}")));
     }

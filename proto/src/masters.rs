@@ -199,6 +199,16 @@ impl Masters {
         self.open(&mut Search::new(self.time_limit())).await
     }
 
+    /// Another connection to the present master, for a large stream: unread, it would fill the window of the shared one, and
+    /// stop all other answers.
+    ///
+    /// # Errors
+    /// `unavailable` when that master does not answer.
+    pub async fn connect_apart(&self) -> Result<Channel, Fault> {
+        let address = self.shared.lock().await.addresses.first().to_owned();
+        self.way.connect(&address).await
+    }
+
     async fn open(&self, search: &mut Search) -> Result<(Channel, Turn), Fault> {
         let mut shared = self.shared.lock().await;
         loop {

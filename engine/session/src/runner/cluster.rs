@@ -26,6 +26,7 @@ use tonic::{Code, Streaming};
 
 use super::course::{Call, Course, MAX_RESUBMISSIONS, Outlook};
 use super::results::{self, FetchError};
+use super::route::Route;
 use super::{Query, QueryRunner, fresh_query_id};
 use crate::codec;
 use crate::planning::{estimated_join_pairs, estimated_sort_bytes};
@@ -54,7 +55,7 @@ pub struct ClusterRunner {
     cores: AtomicUsize,
     stores: Arc<Stores>,
     policy: v1::TaskPolicy,
-    to_workers: Way,
+    route: Route,
     has_python: bool,
     worker_cores: WorkerCores,
 }
@@ -62,14 +63,14 @@ pub struct ClusterRunner {
 impl ClusterRunner {
     /// A runner for `driver`, which may use `cores` cores of the cluster.
     pub fn new(masters: Masters, driver: v1::DriverIdentity, cores: usize, stores: Arc<Stores>) -> Self {
-        let (policy, to_workers) = (v1::TaskPolicy::default(), Way::default());
+        let (policy, route) = (v1::TaskPolicy::default(), Route::new(masters.clone(), driver.clone()));
         Self {
             masters,
             driver,
             cores: AtomicUsize::new(cores.max(1)),
             stores,
             policy,
-            to_workers,
+            route,
             has_python: false,
             worker_cores: WorkerCores::default(),
         }
@@ -90,7 +91,7 @@ impl ClusterRunner {
     /// The same, which fetches large results from workers in this way.
     #[must_use]
     pub fn reading_by(self, to_workers: Way) -> Self {
-        Self { to_workers, ..self }
+        Self { route: self.route.by(to_workers), ..self }
     }
 
     /// The same, with what the masters have said about the Python of their workers.
@@ -284,10 +285,8 @@ impl QueryRunner for ClusterRunner {
             let Answered { results, events: _open } = Box::pin(self.answered(&query, &unreachable, &progress)).await?;
             // Waiting for a worker is worth as much time as another run would take.
             let patience = began.elapsed();
-            let reads: Vec<_> = results
-                .into_values()
-                .map(|result| results::collect(result, self.to_workers.clone(), patience))
-                .collect();
+            let reads: Vec<_> =
+                results.into_values().map(|result| results::collect(result, self.route.clone(), patience)).collect();
             let outputs: Result<Vec<Vec<RecordBatch>>, FetchError> =
                 stream::iter(reads).buffered(PARALLEL_FETCHES).try_collect().await;
             match outputs {
@@ -304,7 +303,7 @@ impl QueryRunner for ClusterRunner {
         let Answered { results, events } = loop {
             let began = Instant::now();
             let answered = Box::pin(self.answered(&query, &unreachable, &progress)).await?;
-            let probed = probe_holders(&answered.results, &self.to_workers, began.elapsed()).await;
+            let probed = probe_holders(&answered.results, &self.route, began.elapsed()).await;
             match probed {
                 Ok(()) => break answered,
                 Err(failed) => prepare_rerun(&mut query, &mut unreachable, failed)?,
@@ -312,7 +311,7 @@ impl QueryRunner for ClusterRunner {
         };
         // Workers send no more than a window of rows that nobody reads, so a few tasks may begin at once.
         let reads: Vec<_> =
-            results.into_values().map(|result| results::rows(result, self.to_workers.clone(), Duration::MAX)).collect();
+            results.into_values().map(|result| results::rows(result, self.route.clone(), Duration::MAX)).collect();
         let batches = stream::iter(reads).buffered(PARALLEL_FETCHES).try_flatten().map(move |batch| {
             let _open = &events;
             batch.map_err(|failed| DataFusionError::from(failed.error))
@@ -339,11 +338,11 @@ fn setting(pair: ballista_core::serde::protobuf::KeyValuePair) -> Option<v1::Set
 }
 
 /// Fails unless each worker that has a part of the result serves it.
-async fn probe_holders(tasks: &BTreeMap<u32, TaskResult>, way: &Way, patience: Duration) -> Result<(), FetchError> {
+async fn probe_holders(tasks: &BTreeMap<u32, TaskResult>, route: &Route, patience: Duration) -> Result<(), FetchError> {
     let mut probes = BTreeMap::new();
     for result in tasks.values() {
         if let Some(location) = &result.location {
-            probes.insert(results::address(location), results::rows(result.clone(), way.clone(), patience));
+            probes.insert(results::address(location), results::rows(result.clone(), route.clone(), patience));
         }
     }
     let probes: Vec<_> = probes.into_values().collect();

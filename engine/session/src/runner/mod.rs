@@ -6,6 +6,7 @@ pub mod cluster;
 mod course;
 pub mod local;
 mod results;
+mod route;
 
 use std::sync::Arc;
 

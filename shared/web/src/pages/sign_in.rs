@@ -29,7 +29,9 @@ pub fn sign_in(problem: &str, back: &str) -> String {
     let form = [("method", "post"), ("action", route::SIGN_IN)];
     let form = element("form", &form, &[label, void("input", &token), text(" "), button, way_back(back)]);
     let hint = "If you started the master, open the link that it printed, or paste the token from security/admin.token \
-                in its data directory. An administrator makes tokens for others with \
+                in its data directory. A cluster that began with 'lake master init' has admin.token in that command's \
+                folder: docker/secrets/lake with Compose, the secret lake-masters in Kubernetes. An administrator makes \
+                tokens for others with \
                 'lake submit token create --role view'.";
     let body = [
         element("h1", &[], &[text("Sign in")]),

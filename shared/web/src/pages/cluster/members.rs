@@ -7,7 +7,8 @@ use lake_record::WorkerView;
 use super::{Cluster, memory_used};
 use crate::pages::html::Column::{Number, Text};
 use crate::pages::html::{
-    Cell, Html, ago, badge, dash, link, meter, nowrap, number, optional, quantity_of_bytes, section, table, text, under,
+    Cell, Html, ago, badge, dash, folded, link, meter, nowrap, number, optional, quantity_of_bytes, section, table,
+    text, under,
 };
 use crate::pages::link as to;
 use crate::pages::state::{GOOD, Mark, Marked, STOPPED, WAITS, WARN};
@@ -22,8 +23,7 @@ const EXCLUDED_NAME: &str = "EXCLUDED";
 impl Cluster<'_> {
     pub(super) fn workers(&self) -> Html {
         let (here, gone): (Vec<_>, Vec<_>) = self.workers.iter().partition(|worker| is_here(worker));
-        let shown = here.into_iter().chain(gone.iter().copied().take(GONE_SHOWN));
-        let rows = shown.map(|worker| self.worker(worker)).collect();
+        let rows = here.into_iter().map(|worker| self.worker(worker)).collect();
         let mut remarks = Vec::new();
         for name in WorkerState::ALL.iter().map(WorkerState::name).chain([EXCLUDED_NAME, STOPPED_NAME]) {
             match self.workers.iter().filter(|worker| standing(worker).0 == name).count() {
@@ -35,7 +35,12 @@ impl Cluster<'_> {
             remarks.push(format!("the last {GONE_SHOWN} that are gone are shown, all at /api/v1/workers"));
         }
         let sentence = "No worker is registered. Start one with lake-worker and this master's URL.";
-        section("workers", "Workers", remarks.join(" · "), &[table("Workers", rows, sentence)])
+        let mut body = vec![table("Workers", rows, sentence)];
+        if !gone.is_empty() {
+            let rows = gone.iter().take(GONE_SHOWN).map(|worker| self.worker(worker)).collect();
+            body.push(folded("Workers that have left", table("Workers that have left", rows, "None.")));
+        }
+        section("workers", "Workers", remarks.join(" · "), &body)
     }
 
     fn worker(&self, worker: &WorkerView) -> Vec<Cell> {

@@ -140,6 +140,7 @@ fn of_many_workers_that_are_gone_the_page_shows_the_last_and_counts_all() {
     workers.extend(std::iter::repeat_n(lost_worker(), 30));
     let page = drawn(&workers, &[], &[]);
     assert_eq!(page.matches(">LOST<").count(), 10);
+    assert!(!page.split_once("<details><summary>Workers that have left").unwrap().0.contains(">LOST<"), "{page}");
     assert!(page.contains("1 alive · 30 lost · the last 10 that are gone are shown"), "{page}");
 }
 
