@@ -3,6 +3,7 @@ import json
 import pathlib
 import shutil
 import subprocess
+import uuid
 from collections.abc import Callable
 
 import pytest
@@ -80,3 +81,32 @@ def test_a_log_without_a_copy_is_read_at_the_next_worker_of_its_directory(projec
     assert "not-found/no-log" in project.lake("submit", "--master", cluster.url, "--logs", app).stderr
     cluster.start_worker()
     wait_for("the log", lambda: "committed" in project.lake("submit", "--master", cluster.url, "--logs", app).stdout)
+
+
+def test_a_forwarded_stream_outlives_the_leader(project: Project, start_cluster: Start) -> None:
+    cluster = start_cluster(masters=3, workers=1)
+    leader = cluster.leader()
+    project.environment["LAKE_MASTER"] = f"lake://{cluster.addresses[(leader + 1) % 3]}"
+    project.job('trigger = "1h"\n' + STEP)
+    submission, output = uuid.uuid4(), project.folder / "output"
+    with output.open("w") as file:
+        client = subprocess.Popen([cluster.programs / "lake-submit", "--submission-id", str(submission), project.folder / "job.toml"],
+                                  env=project.environment, stderr=file)
+    try:
+        wait_for("the stream", lambda: "RUNNING" in output.read_text())
+        cluster.masters[leader].kill()
+        assert project.lake("submit", "--kill", submission).returncode == 0
+        assert client.wait(60) == 7, output.read_text()
+    finally:
+        client.kill()
+
+
+def test_the_log_of_a_driver_outlives_the_worker_that_is_lost_under_it(project: Project, start_cluster: Start) -> None:
+    cluster = start_cluster(workers=1)
+    project.job('trigger = "1s"\n' + STEP.replace("sum(id)", "max(rand())"))
+    driver = cluster.detached(project.folder / "job.toml", "--no-supervise")
+    first = wait_for("the log", lambda: project.lake("submit", "--master", cluster.url, "--logs", driver).stdout).splitlines()[0]
+    wait_for("some rounds", lambda: any(step["rounds"] > 2 for step in cluster.status(driver).get("rounds", [])))
+    cluster.workers[0].kill()
+    cluster.ended(driver)
+    wait_for("the copy", lambda: project.lake("submit", "--master", cluster.url, "--logs", driver).stdout.startswith(first))
