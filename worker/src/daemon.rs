@@ -18,7 +18,7 @@ use lake_proto::channel::MAX_MESSAGE_BYTES;
 use lake_proto::masters::master_addresses;
 use lake_proto::v1::EffectiveSetting;
 use lake_proto::v1::worker_logs_server::WorkerLogsServer;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, Fault, QueryId};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
@@ -133,7 +133,7 @@ impl Worker {
         let (breaks, broken) = mpsc::channel(4);
         let servers = Parts::new(breaks.clone());
         servers.start("the grpc server", serve_logs(sockets.grpc, logs.clone(), membership.clone()));
-        let shuffle = ShuffleFlight::new(work.shuffle(), tasks.fence.clone(), tasks.tally.clone());
+        let shuffle = shuffle_flight(&work, tasks.clone());
         servers.start("the flight server", serve_flight(sockets.flight, shuffle, membership.clone()));
         servers.start("the http server", serve_http(sockets.web, http::router(view, hosts, gate), certificate));
         servers.start("the sweep", sweep(work, config.work_dir_ttl, tasks.clone(), drivers.clone()));
@@ -353,6 +353,12 @@ fn port_of(listener: &TcpListener) -> Result<u16, Fault> {
 async fn serve_logs(listener: TcpListener, logs: Logs, membership: Membership) -> Result<(), Fault> {
     let service = InterceptedService::new(WorkerLogsServer::new(logs), admitting(membership.clone(), READ_LOG));
     serve(listener, &membership, Server::builder().add_service(service)).await
+}
+
+fn shuffle_flight(work: &WorkDir, tasks: Arc<Tasks>) -> ShuffleFlight {
+    let (fence, tally) = (tasks.fence.clone(), tasks.tally.clone());
+    let reports = Arc::new(move |query: &QueryId, attempt: u64| tasks.held_output(query, attempt));
+    ShuffleFlight::new(work.shuffle(), fence, tally, reports)
 }
 
 async fn serve_flight(listener: TcpListener, service: ShuffleFlight, membership: Membership) -> Result<(), Fault> {

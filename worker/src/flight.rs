@@ -1,13 +1,13 @@
 //! The Arrow Flight service: shuffle files to the readers of other workers, results to drivers. Edge.
 //!
-//! Ballista's own service does the reading, because it and the readers must agree about bytes; it builds paths from
+//! Workers ask for lists of blocks. Ballista's tickets go to Ballista's service, which builds paths from
 //! whatever text a ticket holds, so it gets to see only tickets that [`ticket`] has checked. A ticket is bound to the epoch
 //! of the driver that its query was announced with, see [`crate::fence`].
 
 pub mod ticket;
 
 use std::fs::File;
-use std::io::BufReader;
+use std::io::{BufReader, ErrorKind};
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -23,16 +23,22 @@ use arrow_flight::{
 };
 use ballista_executor::flight_service::BallistaFlightService;
 use datafusion::common::runtime::SpawnedTask;
-use futures::{Stream, TryStreamExt};
+use futures::{Stream, StreamExt, TryStreamExt};
 use lake_metrics::worker::Tally;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::v1::shuffle_block::Kind;
+use lake_proto::v1::{FetchBlocks, HeldOutput};
+use lake_proto::{ErrorClass, Fault, QueryId};
+use prost::Message;
 use tonic::{Request, Response, Status, Streaming};
 
 use self::ticket::ResultTicket;
 use crate::fence::Fence;
+use crate::shuffle::blocks::{self, Chunk, Chunks, FETCH_BLOCKS, StageFiles};
 
 const BLOCK_TRANSPORT: &str = "IO_BLOCK_TRANSPORT";
 
+/// Finds the report of an attempt whose output is held here.
+pub type Reports = Arc<dyn Fn(&QueryId, u64) -> Option<HeldOutput> + Send + Sync>;
 type ResultReader = StreamReader<BufReader<File>>;
 type Answer<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
@@ -42,14 +48,15 @@ pub struct ShuffleFlight {
     shuffle: PathBuf,
     fence: Arc<Fence>,
     tally: Arc<Tally>,
+    reports: Reports,
     inner: BallistaFlightService,
 }
 
 impl ShuffleFlight {
     /// `shuffle` must be canonical.
-    pub fn new(shuffle: PathBuf, fence: Arc<Fence>, tally: Arc<Tally>) -> Self {
+    pub fn new(shuffle: PathBuf, fence: Arc<Fence>, tally: Arc<Tally>, reports: Reports) -> Self {
         let inner = BallistaFlightService::new(shuffle.to_string_lossy().into_owned());
-        Self { shuffle, fence, tally, inner }
+        Self { shuffle, fence, tally, reports, inner }
     }
 
     /// The answer, of which is counted what its reader takes.
@@ -64,6 +71,22 @@ impl ShuffleFlight {
             tally.shuffle_served_bytes.add(u64::try_from(bytes(item)).unwrap_or(u64::MAX));
         });
         Box::pin(counted)
+    }
+
+    fn blocks(&self, body: &[u8]) -> Result<Chunks, Status> {
+        let invalid = || Fault::new(ErrorClass::InvalidJob, "request", "the request for blocks is not valid");
+        let request = FetchBlocks::decode(body).map_err(|_| invalid())?;
+        let query: QueryId = request.query_id.parse().map_err(|_| invalid())?;
+        self.fence.check_query(&query)?;
+        if let [block] = request.blocks.as_slice()
+            && block.kind() == Kind::Report
+        {
+            let report =
+                (self.reports)(&query, block.attempt).ok_or_else(|| blocks::unreadable(ErrorKind::NotFound))?;
+            return Ok(futures::stream::iter([Ok(Chunk::encode(report.encode_to_vec(), true))]).boxed());
+        }
+        let files = StageFiles { shuffle: self.shuffle.clone(), query, stage: request.stage_id };
+        Ok(files.read(request.blocks, request.offset))
     }
 
     async fn result(&self, ticket: &ResultTicket) -> Result<Response<Answer<FlightData>>, Status> {
@@ -101,6 +124,10 @@ impl FlightService for ShuffleFlight {
 
     async fn do_action(&self, request: Request<Action>) -> Result<Response<Self::DoActionStream>, Status> {
         let action = request.get_ref();
+        if action.r#type == FETCH_BLOCKS {
+            let parts = self.blocks(&action.body)?.map_ok(|body| arrow_flight::Result { body });
+            return Ok(Response::new(self.counted(parts, part_bytes)));
+        }
         if action.r#type != BLOCK_TRANSPORT {
             return Err(Status::unimplemented("only block transport of shuffle files is served"));
         }

@@ -8,6 +8,7 @@
 //! and when it goes), [`http`] (page, health, metrics), [`drain`] (leaving when nothing here is needed),
 //! [`driver_mode`] (`lake-worker driver …`, the child's side), `spare_mode` (a child that waits to become a driver),
 //! [`drain_command`] (`lake-worker drain …`, the operator's side), [`program`] (which of them is run).
+//! `shuffle` gets the blocks that tasks read, from the disk and from other workers.
 //! Never here: planning, commits, decisions about placement.
 
 pub mod config;
@@ -25,6 +26,7 @@ pub mod membership;
 pub mod outbox;
 pub mod program;
 pub mod registration;
+mod shuffle;
 mod spare_mode;
 pub mod tasks;
 pub mod workdir;

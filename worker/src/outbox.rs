@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use lake_proto::v1::{DriverStatus, TaskStatus, WorkerMessage, worker_message::Message};
+use lake_proto::v1::{CopyStatus, DriverStatus, TaskStatus, WorkerMessage, worker_message::Message};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -38,6 +38,11 @@ impl Outbox {
             status.seq = seq;
             Message::DriverStatus(status)
         });
+    }
+
+    /// Adds the end of a copy; its `seq` is set here.
+    pub fn copy(&self, status: CopyStatus) {
+        self.push(|seq| Message::CopyStatus(CopyStatus { seq, ..status }));
     }
 
     /// The first status after number `cursor`.

@@ -258,6 +258,8 @@ impl Registration {
                 master_message::Message::LaunchTask(launch) => self.tasks.launch(launch),
                 master_message::Message::CancelTask(cancel) => self.tasks.cancel(&cancel.task.unwrap_or_default()),
                 master_message::Message::DropQuery(drop) => self.tasks.drop_query(&drop.query_id),
+                master_message::Message::CopyOutput(copy) => self.tasks.copy_output(copy),
+                master_message::Message::OutputsMoved(moved) => self.tasks.outputs_moved(moved),
                 master_message::Message::LaunchDriver(launch) => self.drivers.launch(launch),
                 master_message::Message::KillDriver(kill) => self.drivers.kill(&kill.driver_id, kill.epoch),
                 master_message::Message::Drain(_) => self.drain.begin(),

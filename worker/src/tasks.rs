@@ -8,9 +8,10 @@ mod attempt;
 mod brake;
 mod broadcasts;
 mod build_sides;
-mod clients;
+mod compression;
 mod compute;
 mod failure;
+mod handover;
 mod held;
 mod operators;
 mod probe;
@@ -43,7 +44,6 @@ use tokio_util::task::TaskTracker;
 use tracing::Instrument;
 
 use self::attempt::{Attempt, AttemptId};
-use self::clients::Clients;
 use self::compute::Compute;
 use self::failure::Failed;
 use self::probe::Counters;
@@ -51,6 +51,7 @@ use self::query::{Query, Shared};
 use crate::fence::Fence;
 use crate::membership::Membership;
 use crate::outbox::Outbox;
+use crate::shuffle::peers::Peers;
 use crate::workdir::WorkDir;
 
 /// Rows in the answer to a leader that asks what is held, in bytes: they travel in one message.
@@ -93,7 +94,7 @@ pub struct Tasks {
     work: Arc<WorkDir>,
     outbox: Arc<Outbox>,
     compute: Compute,
-    clients: Arc<Clients>,
+    peers: Arc<Peers>,
     /// Which drivers' tasks and files are still wanted.
     pub fence: Arc<Fence>,
     shared: Mutex<Option<Shared>>,
@@ -131,7 +132,7 @@ impl Tasks {
             work,
             outbox,
             compute: Compute::new(cores),
-            clients: Arc::new(Clients::new(membership)),
+            peers: Arc::new(Peers::new(membership)),
             fence: Arc::default(),
             shared: Mutex::new(None),
             queries: Mutex::default(),
@@ -209,7 +210,7 @@ impl Tasks {
             launch,
             counters,
             stop: token.child_token(),
-            clients: self.clients.clone(),
+            peers: self.peers.clone(),
             work: self.work.clone(),
         };
         let life = self.life.load(Ordering::Acquire);

@@ -21,7 +21,7 @@ const SPILL_MERGE_FAN_IN: usize = 16;
 const ARRAY_KEYS: usize = 2 << 20;
 
 /// Settings for plans that run on the cluster: everything Ballista's stages need, with hash joins (a build side that
-/// fits a task's memory) and no compression of shuffle files.
+/// fits a task's memory) and without Ballista's compression, because workers have their own.
 pub fn cluster_config(cores: usize) -> SessionConfig {
     with_stages(with_defaults(SessionConfig::new_with_ballista(), cores))
 }
@@ -45,9 +45,6 @@ fn with_stages(config: SessionConfig) -> SessionConfig {
         .set_str("ballista.planner.adaptive.enabled", "false")
         .set_str("ballista.shuffle.compression.codec", "none")
         .set_str("ballista.shuffle.sort_based.batch_size", "65536")
-        // Retries inside the reader would hold a core for seconds before a lost worker is noticed.
-        .set_str("ballista.client.io_retries_times", "1")
-        .set_str("ballista.client.io_retry_wait_time_ms", "200")
         .set_bool("datafusion.optimizer.prefer_hash_join", true)
 }
 

@@ -47,6 +47,8 @@ pub struct Switches {
     pub shared_stages: bool,
     /// Sums and products of decimals are computed in 64 bits where these hold all numbers of a batch.
     pub short_decimals: bool,
+    /// Shuffle files are compressed. Without a value, they are when the workers are on several hosts.
+    pub shuffle_compression: Option<bool>,
 }
 
 impl Default for Switches {
@@ -63,6 +65,7 @@ impl Default for Switches {
             plain_not_in: false,
             shared_stages: true,
             short_decimals: true,
+            shuffle_compression: None,
         }
     }
 }
@@ -104,6 +107,7 @@ impl ExtensionOptions for Switches {
             "plain_not_in" => &mut self.plain_not_in,
             "shared_stages" => &mut self.shared_stages,
             "short_decimals" => &mut self.short_decimals,
+            "shuffle_compression" => self.shuffle_compression.get_or_insert(true),
             _ if RETIRED.contains(&key) => return Ok(()),
             _ => return config_err!("there is no setting lake.{key}"),
         };
@@ -118,7 +122,7 @@ impl ExtensionOptions for Switches {
             value: Some(value.to_string()),
             description: "",
         };
-        vec![
+        let mut entries = vec![
             entry("adapted_stages", self.adapted_stages),
             entry("cached_columns", self.cached_columns),
             entry("fused_stages", self.fused_stages),
@@ -130,7 +134,9 @@ impl ExtensionOptions for Switches {
             entry("plain_not_in", self.plain_not_in),
             entry("shared_stages", self.shared_stages),
             entry("short_decimals", self.short_decimals),
-        ]
+        ];
+        entries.extend(self.shuffle_compression.map(|value| entry("shuffle_compression", value)));
+        entries
     }
 }
 
@@ -180,6 +186,7 @@ mod tests {
             ("plain_not_in", "true"),
             ("shared_stages", "false"),
             ("short_decimals", "false"),
+            ("shuffle_compression", "false"),
         ]);
         let config = switched(cluster_config(2), &all).unwrap();
         let there = cluster_config(1).update_from_key_value_pair(&config.to_key_value_pairs());
@@ -197,6 +204,7 @@ mod tests {
             plain_not_in: true,
             shared_stages: false,
             short_decimals: false,
+            shuffle_compression: Some(false),
         };
         assert_eq!(Switches::of(there.options()), set);
         assert_eq!(Switches::of(local_config(1).options()), Switches::default());

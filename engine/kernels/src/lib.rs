@@ -12,6 +12,7 @@ pub mod csv;
 pub mod decimals;
 pub mod distinct;
 pub mod first_rows;
+pub mod frames;
 pub mod numerals;
 pub mod pages;
 

@@ -6,6 +6,7 @@
 //!
 //! Never here: scans and writes, which belong to the crate of their format.
 
+pub mod compressed_shuffle;
 pub mod latest_rows;
 pub mod python;
 pub mod quick_aggregates;

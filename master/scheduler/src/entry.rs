@@ -40,6 +40,8 @@ pub(crate) struct Entry {
     pub(crate) prepared: BTreeSet<WorkerId>,
     /// Workers whose stream was opened anew: the query is announced again before their next task.
     pub(crate) doubtful: BTreeSet<WorkerId>,
+    /// Outputs that were handed over. A task whose message was made before names their old holders.
+    pub(crate) moved: BTreeMap<Attempt, v1::MovedOutput>,
     /// Attempts whose message is being made.
     pub(crate) encoding: BTreeSet<Attempt>,
     pub(crate) progress: Progress,
@@ -75,6 +77,7 @@ impl Entry {
             prepare: submission.prepare,
             prepared: BTreeSet::new(),
             doubtful: BTreeSet::new(),
+            moved: BTreeMap::new(),
             encoding: BTreeSet::new(),
             progress: Progress::default(),
             policy: submission.policy,
@@ -106,6 +109,10 @@ impl Entry {
         let is_new = self.prepared.insert(link.worker.id.clone());
         if self.doubtful.remove(&link.worker.id) || is_new {
             link.send(v1::master_message::Message::PrepareQuery(self.prepare.clone()));
+            if !self.moved.is_empty() {
+                let (query_id, outputs) = (self.prepare.query_id.clone(), self.moved.values().cloned().collect());
+                link.send(v1::master_message::Message::OutputsMoved(v1::OutputsMoved { query_id, outputs }));
+            }
         }
     }
 

@@ -126,6 +126,11 @@ impl Scheduler {
         self.tell(Message::Held { worker, held }).await;
     }
 
+    /// A worker has copied an output of a draining one, or has failed to. Late and repeated reports change nothing.
+    pub async fn copy_status(&self, worker: WorkerId, status: v1::CopyStatus) {
+        self.tell(Message::CopyStatus { worker, status }).await;
+    }
+
     /// Runs a query of `app`, which may use `cores_cap` cores at once (none or zero: all). The first event says how it
     /// was cut. Progress comes at most every 200 ms; at the end come one result per task of the final stage and
     /// `finished`, or `finished` with a failure. Dropping the receiver cancels the query. While results wait on workers

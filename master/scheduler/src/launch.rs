@@ -240,6 +240,7 @@ impl LaunchBatch {
             app_id: String::new(),
             epoch: 0,
             lineage: self.lineage,
+            compresses: false,
             traceparent: String::new(),
         })
     }

@@ -35,6 +35,10 @@ pub(crate) enum Message {
         worker: WorkerId,
         status: v1::TaskStatus,
     },
+    CopyStatus {
+        worker: WorkerId,
+        status: v1::CopyStatus,
+    },
     /// What a worker has of queries, reported when it attaches.
     Held {
         worker: WorkerId,

@@ -5,6 +5,7 @@
 pub(crate) mod account;
 mod attach;
 mod batches;
+mod handovers;
 mod layouts;
 mod queries;
 mod readout;
@@ -101,8 +102,12 @@ impl Owner {
             Message::WorkerSilent { worker } => self.event(Event::WorkerSilent { worker }),
             Message::WorkerAnswered { worker } => self.event(Event::WorkerAnswered { worker }),
             Message::WorkerLost { worker, cause } => self.worker_lost(worker, cause),
-            Message::WorkerDraining { worker } => self.event(Event::WorkerDraining { worker }),
+            Message::WorkerDraining { worker } => {
+                self.event(Event::WorkerDraining { worker });
+                self.start_handovers();
+            }
             Message::TaskStatus { worker, status } => self.task_status(worker, status),
+            Message::CopyStatus { worker, status } => self.copy_status(&worker, status),
             Message::Held { worker, held } => self.held(&worker, held),
             Message::Heartbeat { worker, heartbeat } => self.heartbeat(&worker, heartbeat),
             Message::Submit { submission, reply } => {

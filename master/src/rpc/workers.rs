@@ -211,6 +211,11 @@ impl Reader {
                 self.leadership.scheduler.task_status(self.worker.clone(), status).await;
                 self.acknowledge(seq).await
             }
+            worker_message::Message::CopyStatus(status) => {
+                let seq = status.seq;
+                self.leadership.scheduler.copy_status(self.worker.clone(), status).await;
+                self.acknowledge(seq).await
+            }
             worker_message::Message::DriverStatus(status) => {
                 let seq = status.seq;
                 if let Some(command) = driver_command(status) {

@@ -35,6 +35,7 @@ metrics! {
     SHUFFLE_WRITTEN = Counter "lake_worker_shuffle_written_bytes_total" [] "Bytes of shuffle files of task attempts that are done";
     SHUFFLE_READS = Counter "lake_worker_shuffle_reads_total" [] "Reads of shuffle files and results by other processes that were answered";
     SHUFFLE_SERVED = Counter "lake_worker_shuffle_served_bytes_total" [] "Bytes of shuffle files and results that other processes have read";
+    TAKEN_OVER = Counter "lake_worker_outputs_taken_over_total" [] "Outputs of tasks that it has copied from draining workers";
     DISK_FREE = Gauge "lake_worker_disk_free_bytes" [] "Bytes free below the work directory";
     DISK_SIZE = Gauge "lake_worker_disk_size_bytes" [] "Size of the file system of the work directory";
 }
@@ -91,6 +92,8 @@ pub struct Tally {
     pub shuffle_reads: Counter,
     /// Bytes that they got.
     pub shuffle_served_bytes: Counter,
+    /// Outputs copied from draining workers.
+    pub outputs_taken_over: Counter,
     tasks: Outcomes<3>,
     failures: ByClass,
     rows: Counter,
@@ -103,6 +106,7 @@ impl Default for Tally {
         Self {
             shuffle_reads: Counter::default(),
             shuffle_served_bytes: Counter::default(),
+            outputs_taken_over: Counter::default(),
             tasks: Outcomes::new(OUTCOMES, TASK_SECONDS_BOUNDS),
             failures: ByClass::default(),
             rows: Counter::default(),
@@ -117,13 +121,12 @@ impl Tally {
     pub fn attempt_ended(&self, status: &v1::TaskStatus) {
         let metrics = status.metrics.as_ref();
         let outcome = match &status.outcome {
-            Some(Outcome::Done(done)) => {
+            Some(Outcome::Done(_)) => {
                 if let Some(metrics) = metrics {
                     self.rows.add(metrics.rows);
                     self.spilled_bytes.add(metrics.spilled_bytes);
+                    self.shuffle_written_bytes.add(metrics.shuffle_write_bytes);
                 }
-                let written = done.outputs.iter().fold(0, |sum: u64, file| sum.saturating_add(file.num_bytes));
-                self.shuffle_written_bytes.add(written);
                 "done"
             }
             Some(Outcome::Cancelled(_)) => "cancelled",
@@ -168,6 +171,7 @@ pub fn write(page: &mut Page, figures: &Figures, tally: &Tally) {
     page.value(&SHUFFLE_WRITTEN, tally.shuffle_written_bytes.get());
     page.value(&SHUFFLE_READS, tally.shuffle_reads.get());
     page.value(&SHUFFLE_SERVED, tally.shuffle_served_bytes.get());
+    page.value(&TAKEN_OVER, tally.outputs_taken_over.get());
     page.value(&DISK_FREE, figures.disk_free_bytes);
     page.value(&DISK_SIZE, figures.disk_size_bytes);
 }

@@ -3,12 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use ballista_core::client_pool::BallistaClientPool;
-use ballista_core::execution_plans::{RangeShuffleReaderExec, ShuffleReaderExec};
 use ballista_executor::execution_engine::{DefaultExecutionEngine, ExecutionEngine};
 use bytes::Bytes;
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::DataFusionError;
 use datafusion::execution::TaskContext;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
@@ -25,13 +22,17 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::Span;
 use tracing::field::Empty;
 
-use super::clients::Clients;
+use super::compression::Compression;
 use super::failure::Failed;
 use super::probe::{Counters, ProbeExec, Watch};
 use super::query::Query;
 use super::result::{self, Rows};
 use super::{brake, build_sides, operators, pruning};
 use crate::flight::ticket::ResultTicket;
+use crate::shuffle::blocks::StageFiles;
+use crate::shuffle::fetch::Sources;
+use crate::shuffle::peers::Peers;
+use crate::shuffle::reader;
 use crate::workdir::WorkDir;
 
 /// Everything an attempt needs. Dropped with its future.
@@ -43,7 +44,7 @@ pub(super) struct Attempt {
     pub(super) counters: Arc<Counters>,
     /// Ends the streams of this attempt only.
     pub(super) stop: CancellationToken,
-    pub(super) clients: Arc<Clients>,
+    pub(super) peers: Arc<Peers>,
     pub(super) work: Arc<WorkDir>,
 }
 
@@ -56,6 +57,12 @@ impl Attempt {
             attempt = self.number, error.class = Empty, error.code = Empty);
         trace::follow(&span, &self.launch.traceparent);
         span
+    }
+
+    /// Where it finds the outputs of an earlier stage.
+    fn sources(&self, stage: u32) -> Sources {
+        let files = StageFiles { shuffle: self.work.shuffle(), query: self.query.id.clone(), stage };
+        Sources { files, peers: self.peers.clone(), moves: self.query.moves.clone() }
     }
 }
 
@@ -103,6 +110,7 @@ pub(super) async fn run_plan(
     plan: Arc<dyn ExecutionPlan>,
     context: Arc<TaskContext>,
 ) -> Result<Output, Failed> {
+    let plan = reader::put(plan, |stage| attempt.sources(stage)).map_err(|error| undecodable(error.into()))?;
     if attempt.launch.is_result {
         collect_rows(attempt, watch, plan, context).await
     } else {
@@ -136,29 +144,33 @@ async fn write_shuffle(
     }
     let options = context.session_config().options();
     let probed = put_probe_below(plan, watch, options).map_err(|error| Failed::of_writer(error, &shuffle))?;
-    let pool: Arc<dyn BallistaClientPool> = attempt.clients.clone();
-    let stage = DefaultExecutionEngine::with_client_pool(pool)
+    let compression = if attempt.launch.compresses { Compression::new(&probed) } else { Ok(None) };
+    let compression = compression.map_err(|error| Failed::of_writer(error, &shuffle))?;
+    let stage = DefaultExecutionEngine::new()
         .create_query_stage_exec(
             attempt.query.id.as_str().into(),
             index(u64::from(attempt.stage), "stage")?,
             number,
             outputs,
-            probed,
+            compression.as_ref().map_or(probed, |compression| compression.writer.clone()),
             &directory,
             context.session_config(),
         )
         .map_err(|error| Failed::of_writer(error, &shuffle))?;
-    let written = match stage.execute_query_stage(number, context).await {
+    let mut written = match stage.execute_query_stage(number, context).await {
         Ok(written) => written,
         Err(error) => return Err(blame(watch, error, &shuffle)),
     };
     // With the writer, which is not below the probe.
     let spilled_bytes = stage.collect_plan_metrics().iter().map(operators::spilled_bytes).sum();
     let mut metrics = TaskMetrics { spilled_bytes, ..figures(watch) };
+    metrics.shuffle_write_bytes = match compression {
+        Some(compression) => compression.restore_sizes(&mut written),
+        None => written.iter().map(|partition| partition.num_bytes).sum(),
+    };
     let mut outputs = Vec::with_capacity(written.len());
     for partition in written {
         metrics.shuffle_write_rows = metrics.shuffle_write_rows.saturating_add(partition.num_rows);
-        metrics.shuffle_write_bytes = metrics.shuffle_write_bytes.saturating_add(partition.num_bytes);
         outputs.push(ShuffleOutput {
             partition_id: partition.partition_id,
             num_batches: partition.num_batches,
@@ -181,10 +193,7 @@ async fn collect_rows(
     context: Arc<TaskContext>,
 ) -> Result<Output, Failed> {
     let shuffle = attempt.work.shuffle();
-    let readable = open_readers(plan, &path_text(&shuffle)?, &attempt.clients)
-        .and_then(substitute)
-        .and_then(brake::put)
-        .map_err(|error| Failed::of_writer(error, &shuffle))?;
+    let readable = substitute(plan).and_then(brake::put).map_err(|error| Failed::of_writer(error, &shuffle))?;
     let root: Arc<dyn ExecutionPlan> = Arc::new(ProbeExec::new(readable, watch.clone()));
     let file = attempt.work.result_file(&attempt.query.id, attempt.stage, attempt.number);
     let cores = usize::try_from(attempt.launch.cores).unwrap_or(1);
@@ -229,27 +238,6 @@ fn put_probe_below(
     let pruned = pruning::put(Arc::clone(child), options)?;
     let probe = Arc::new(ProbeExec::new(brake::put(substitute(pruned)?)?, watch.clone()));
     writer.with_new_children(vec![probe])
-}
-
-/// What Ballista's engine does for shuffle stages: readers learn where local files are and how to reach others.
-fn open_readers(
-    plan: Arc<dyn ExecutionPlan>,
-    directory: &str,
-    clients: &Arc<Clients>,
-) -> Result<Arc<dyn ExecutionPlan>, DataFusionError> {
-    let opened = plan.transform(|node| {
-        let pool: Arc<dyn BallistaClientPool> = clients.clone();
-        if let Some(reader) = node.downcast_ref::<ShuffleReaderExec>() {
-            let reader = reader.with_work_dir(directory.to_owned()).with_client_pool(pool);
-            return Ok(Transformed::yes(Arc::new(reader) as Arc<dyn ExecutionPlan>));
-        }
-        if let Some(reader) = node.downcast_ref::<RangeShuffleReaderExec>() {
-            let reader = reader.with_work_dir(directory.to_owned()).with_client_pool(pool);
-            return Ok(Transformed::yes(Arc::new(reader) as Arc<dyn ExecutionPlan>));
-        }
-        Ok(Transformed::no(node))
-    })?;
-    Ok(opened.data)
 }
 
 fn path_text(path: &Path) -> Result<String, Failed> {

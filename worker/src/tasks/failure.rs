@@ -13,6 +13,7 @@ use lake_proto::v1::{FetchFailure, TaskFailed};
 use lake_proto::{ErrorClass, Fault, codes};
 
 use crate::host;
+use crate::shuffle::fetch::FetchError;
 
 /// Less than this free means that a write that failed without saying why failed for want of space.
 const FULL_DISK_BYTES: u64 = 16 << 20;
@@ -86,9 +87,11 @@ impl From<Fault> for Failed {
 
 /// The worker and stage of a failed fetch anywhere in the chain of causes.
 fn find_fetch(error: &(dyn Error + 'static)) -> Option<(String, u32)> {
+    if let Some(error) = error.downcast_ref::<FetchError>() {
+        return Some((error.worker_id.clone(), error.stage));
+    }
     if let Some(error) = error.downcast_ref::<BallistaError>() {
         return match error {
-            BallistaError::FetchFailed(worker, stage, ..) => Some((worker.clone(), u32::try_from(*stage).ok()?)),
             BallistaError::DataFusionError(inner) => find_fetch(inner.as_ref()),
             BallistaError::ArrowError(inner) => find_fetch(inner.as_ref()),
             _ => None,
@@ -120,8 +123,9 @@ mod tests {
 
     use super::*;
 
-    fn fetch_failed() -> BallistaError {
-        BallistaError::FetchFailed("worker-7".to_owned(), 3, 1, "gone".to_owned())
+    fn fetch_failed() -> FetchError {
+        let cause = EngineError::unavailable(codes::SHUFFLE_FETCH, "gone");
+        FetchError { worker_id: "worker-7".to_owned(), stage: 3, cause }
     }
 
     #[test]

@@ -31,6 +31,10 @@ impl Outputs {
         self.outputs.insert(task.attempt, held);
     }
 
+    pub(super) fn get(&self, attempt: u64) -> Option<&HeldOutput> {
+        self.outputs.get(&attempt)
+    }
+
     /// The master does not want this attempt.
     pub(super) fn forget(&mut self, attempt: u64) {
         if let Some(held) = self.outputs.remove(&attempt) {
@@ -57,15 +61,15 @@ impl Outputs {
     }
 }
 
-fn shuffle_bytes(held: &HeldOutput) -> u64 {
-    done(held).map_or(0, |done| done.outputs.iter().map(|output| output.num_bytes).sum())
+pub(super) fn shuffle_bytes(held: &HeldOutput) -> u64 {
+    held.status.as_ref().and_then(|status| status.metrics.as_ref()).map_or(0, |metrics| metrics.shuffle_write_bytes)
 }
 
 fn inline_bytes(held: &HeldOutput) -> usize {
     done(held).map_or(0, |done| done.inline_ipc.len())
 }
 
-fn done(held: &HeldOutput) -> Option<&TaskDone> {
+pub(super) fn done(held: &HeldOutput) -> Option<&TaskDone> {
     match held.status.as_ref()?.outcome.as_ref()? {
         Outcome::Done(done) => Some(done),
         Outcome::Failed(_) | Outcome::Cancelled(_) => None,
@@ -74,7 +78,7 @@ fn done(held: &HeldOutput) -> Option<&TaskDone> {
 
 #[cfg(test)]
 mod tests {
-    use lake_proto::v1::{Ack, ShuffleOutput, TaskRef};
+    use lake_proto::v1::{Ack, TaskMetrics, TaskRef};
 
     use super::*;
 
@@ -94,14 +98,14 @@ mod tests {
 
     #[test]
     fn shuffle_files_are_counted_as_long_as_they_are_held() {
-        let written = |bytes: &[u64]| {
-            let outputs = bytes.iter().map(|bytes| ShuffleOutput { num_bytes: *bytes, ..ShuffleOutput::default() });
-            Outcome::Done(TaskDone { outputs: outputs.collect(), ..TaskDone::default() })
+        let written = |attempt: u64, shuffle_write_bytes: u64| TaskStatus {
+            metrics: Some(TaskMetrics { shuffle_write_bytes, ..TaskMetrics::default() }),
+            ..status(attempt, done(0))
         };
         let mut outputs = Outputs::default();
         assert_eq!(outputs.shuffle_bytes(), 0);
-        outputs.keep(&status(1, written(&[10, 20])), 5);
-        outputs.keep(&status(2, written(&[5])), 5);
+        outputs.keep(&written(1, 30), 5);
+        outputs.keep(&written(2, 5), 5);
         outputs.keep(&status(3, done(7)), 5);
         assert_eq!(outputs.shuffle_bytes(), 35, "rows are in memory and not in files");
         outputs.forget(1);

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use ballista_core::execution_plans::ShuffleReaderExec;
-use ballista_core::serde::protobuf::PartitionStats;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::metrics::MetricsSet;
@@ -13,6 +11,7 @@ use lake_engine_base::flow;
 use lake_proto::v1::{OperatorMetrics, TaskMetrics};
 
 use super::brake;
+use crate::shuffle::reader::FetchExec;
 
 /// Larger plans are reported without their operators, because each task would send all of them.
 const MOST_OPERATORS: usize = 500;
@@ -63,9 +62,9 @@ fn collect(plan: &Arc<dyn ExecutionPlan>, figures: &mut TaskMetrics) -> u64 {
         spilled_bytes: spilled_bytes(&metrics),
         spills: number(metrics.spill_count()),
     };
-    if let Some(reader) = plan.downcast_ref::<ShuffleReaderExec>() {
+    if let Some(reader) = plan.downcast_ref::<FetchExec>() {
         figures.shuffle_read_rows = figures.shuffle_read_rows.saturating_add(operator.output_rows);
-        figures.shuffle_read_bytes = figures.shuffle_read_bytes.saturating_add(file_bytes(reader));
+        figures.shuffle_read_bytes = figures.shuffle_read_bytes.saturating_add(reader.read_bytes());
     }
     cross(plan, figures);
     figures.spilled_bytes = figures.spilled_bytes.saturating_add(operator.spilled_bytes);
@@ -97,18 +96,6 @@ fn runs_its_inputs_elsewhere(plan: &Arc<dyn ExecutionPlan>) -> bool {
     let gathers = plan.is::<CoalescePartitionsExec>() || plan.is::<SortPreservingMergeExec>();
     let is_several = |input: &Arc<dyn ExecutionPlan>| input.properties().partitioning.partition_count() > 1;
     plan.is::<RepartitionExec>() || (gathers && plan.children().into_iter().any(is_several))
-}
-
-/// Bytes of the files that the reader reads, as they were written. What Ballista's reader counts is memory, buffers that
-/// batches share more than once, and of files on this worker nothing.
-fn file_bytes(reader: &ShuffleReaderExec) -> u64 {
-    let read = if reader.broadcast { 1 } else { reader.partition.len() };
-    let files = reader.partition.iter().take(read).flatten();
-    let bytes = files.map(|file| {
-        let written: PartitionStats = file.partition_stats.into();
-        u64::try_from(written.num_bytes).unwrap_or(0)
-    });
-    bytes.fold(0, u64::saturating_add)
 }
 
 /// Bytes that went to local disk for want of memory. Shuffle writers count them under a name of their own.

@@ -19,6 +19,7 @@ use tokio_util::task::TaskTracker;
 
 use super::broadcasts::Broadcasts;
 use super::held::Outputs;
+use crate::shuffle::moves::Moves;
 
 /// What all tasks of all queries share.
 #[derive(Debug, Clone)]
@@ -40,6 +41,7 @@ pub(super) struct Query {
     /// Its attempts, until each has really ended.
     pub(super) attempts: TaskTracker,
     pub(super) broadcasts: Broadcasts,
+    pub(super) moves: Arc<Moves>,
     seen: Mutex<BTreeSet<u64>>,
     /// What its attempts have left here.
     outputs: Mutex<Outputs>,
@@ -62,6 +64,7 @@ impl Query {
             token: CancellationToken::new(),
             attempts: TaskTracker::new(),
             broadcasts: Broadcasts::default(),
+            moves: Arc::default(),
             seen: Mutex::default(),
             outputs: Mutex::default(),
             session,

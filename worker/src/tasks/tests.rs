@@ -4,7 +4,6 @@ use std::fmt;
 
 use arrow::array::{Int64Array, RecordBatch};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
-use ballista_core::error::BallistaError;
 use ballista_core::execution_plans::sort_shuffle::SortShuffleConfig;
 use ballista_core::execution_plans::{ShuffleWriterExec, SortShuffleWriterExec};
 use datafusion::common::tree_node::TreeNodeRecursion;
@@ -23,6 +22,7 @@ use lake_proto::v1::worker_message::Message;
 use super::attempt::Output;
 use super::probe::Watch;
 use super::*;
+use crate::shuffle::fetch::FetchError;
 
 const DEADLINE: Duration = Duration::from_secs(30);
 
@@ -105,7 +105,8 @@ impl ExecutionPlan for Leaf {
                     Behaviour::Silent => std::future::pending().await,
                     Behaviour::Panics => panic!("a bug in an operator"),
                     Behaviour::LosesAWorker => {
-                        let lost = BallistaError::FetchFailed("worker-9".to_owned(), 5, 0, "gone".to_owned());
+                        let cause = EngineError::unavailable("shuffle-fetch", "gone");
+                        let lost = FetchError { worker_id: "worker-9".to_owned(), stage: 5, cause };
                         Err(DataFusionError::External(Box::new(lost)))
                     }
                 }
@@ -166,7 +167,7 @@ async fn run(behaviour: Behaviour, root: Root, token: CancellationToken) -> Ran 
         number: 7,
         counters: counters.clone(),
         stop: token.child_token(),
-        clients: Arc::new(Clients::default()),
+        peers: Arc::default(),
         work,
     };
     let ended = CancellationToken::new();

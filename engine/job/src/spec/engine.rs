@@ -48,6 +48,8 @@ pub struct Engine {
     /// Sums and products of decimals are computed in 64 bits where these hold all numbers of a batch.
     #[schemars(extend("default" = true))]
     pub short_decimals: Option<bool>,
+    /// Shuffle files are compressed. Without a value, they are when the workers are on several hosts.
+    pub shuffle_compression: Option<bool>,
     /// The first rows of each key are found without a sort.
     #[schemars(extend("default" = false))]
     pub enable_window_topn: Option<bool>,
@@ -83,6 +85,7 @@ impl Engine {
             ("plain_not_in", text(self.plain_not_in)),
             ("shared_stages", text(self.shared_stages)),
             ("short_decimals", text(self.short_decimals)),
+            ("shuffle_compression", text(self.shuffle_compression)),
             ("enable_window_topn", text(self.enable_window_topn)),
             ("hash_join_buffering_capacity", self.hash_join_buffering_capacity.map(|bytes| bytes.to_string())),
             ("pushdown_filters", text(self.pushdown_filters)),

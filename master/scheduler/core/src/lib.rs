@@ -23,6 +23,7 @@ mod adopt;
 mod event;
 mod exclusion;
 mod fleet;
+mod handover;
 mod ids;
 mod ledger;
 mod losses;
@@ -40,6 +41,7 @@ pub use event::{
     Remains, ResultPiece, Sizing, StageDefinition,
 };
 pub use exclusion::{EXCLUSION_TIME, Exclusion};
+pub use handover::Handover;
 pub use ids::{Attempt, AttemptRef, StageId, TaskIndex};
 pub use losses::{Loss, MAX_LOSSES_IN_A_ROW, MAX_TASK_LOSSES};
 pub use queries::Queries;

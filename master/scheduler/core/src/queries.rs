@@ -10,6 +10,7 @@ use self::demand::Offer;
 use self::health::Health;
 use crate::event::{Action, Event, Launch, LossCause, QueryDefinition, Sizing};
 use crate::fleet::Fleet;
+use crate::handover::Handovers;
 use crate::ids::AttemptRef;
 use crate::ledger::Ledger;
 use crate::losses::Loss;
@@ -17,6 +18,7 @@ use crate::placement::{Round, for_batch};
 use crate::query::{Phase, Query};
 use crate::retry::{Clock, TASK_PAUSE};
 
+mod decommission;
 mod demand;
 mod health;
 mod reports;
@@ -28,6 +30,7 @@ pub struct Queries<O> {
     pub(crate) fleet: Fleet,
     pub(crate) ledger: Ledger,
     health: Health,
+    handovers: Handovers,
     round: Round,
     applications: BTreeMap<AppId, Application>,
     /// In line: those that people wait for first; by application in the order of their first query, then by query.
@@ -69,6 +72,7 @@ impl<O> Queries<O> {
             fleet: Fleet::default(),
             ledger: Ledger::default(),
             health: Health::default(),
+            handovers: Handovers::default(),
             round: Round::default(),
             applications: BTreeMap::new(),
             queries: BTreeMap::new(),

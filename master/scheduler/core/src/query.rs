@@ -279,7 +279,7 @@ impl<O> Graph<O> {
     }
 
     /// The result stage and, from there, every input of a stage that is not complete.
-    fn demanded(&self) -> BTreeSet<StageId> {
+    pub(crate) fn demanded(&self) -> BTreeSet<StageId> {
         let mut demanded = BTreeSet::from([self.result]);
         // Consumers have greater numbers, so they are decided before their inputs.
         for id in self.stages.keys().rev() {

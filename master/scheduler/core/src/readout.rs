@@ -16,7 +16,7 @@ pub struct Input<'a, O> {
     pub task: TaskIndex,
     /// The attempt that won.
     pub attempt: Attempt,
-    /// The worker that ran it.
+    /// The worker that holds it.
     pub worker: &'a WorkerId,
     /// What it left.
     pub output: &'a O,
@@ -72,7 +72,7 @@ impl<O> Queries<O> {
         Some(inputs.collect())
     }
 
-    /// A number that grows whenever an output that `stage` reads is given up. Launches of the stage with the same number read
+    /// A number that grows whenever an output that `stage` reads is given up or moved. Launches of the stage with the same number read
     /// the same [`Self::inputs`].
     pub fn input_revision(&self, query: &QueryId, stage: StageId) -> usize {
         let Some(Phase::Running(graph)) = self.find(query).map(|query| &query.phase) else { return 0 };

@@ -32,6 +32,7 @@ fn every_row_is_counted_once_whatever_fails() {
     assert!(sum.superseded > 0, "no loss of any seed made a running attempt obsolete");
     assert!(sum.copies > 0, "no attempt of any seed had another one beside it");
     assert!(sum.overtaken > 0, "no second attempt of any seed was faster than the first one");
+    assert!(sum.handovers > 0, "no output of any seed was handed over");
     assert!(sum.overdue > 0, "no attempt of any seed ran too long");
     assert!(sum.waited > 0, "no task of any seed waited for what was away");
 }
@@ -66,6 +67,7 @@ fn run_seeds(world: fn(u64) -> World) -> (Tally, bool) {
                 sum.waited += tally.waited;
                 sum.leaders += tally.leaders;
                 sum.reused += tally.reused;
+                sum.handovers += tally.handovers;
                 sum.silences += tally.silences;
                 sum.exclusions.extend(tally.exclusions);
             }

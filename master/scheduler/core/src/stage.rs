@@ -64,7 +64,7 @@ pub(crate) struct Stage<O> {
     /// Those with transient failures.
     failed: BTreeSet<TaskIndex>,
     done: usize,
-    /// Outputs that counted once and were given up.
+    /// Outputs that counted once and were given up, or have left their holder.
     pub(crate) discarded: usize,
     /// Attempts that ended without success and were tried again.
     pub(crate) retries: u32,
@@ -168,6 +168,26 @@ impl<O> Stage<O> {
             TaskState::Done { attempt, worker, output, .. } => Some((*index, *attempt, worker, output)),
             TaskState::Pending | TaskState::Running { .. } => None,
         })
+    }
+
+    /// The outputs that are on workers.
+    pub(crate) fn files(&self) -> impl Iterator<Item = (TaskIndex, Attempt, &WorkerId)> {
+        self.tasks.iter().filter_map(|(index, task)| match &task.state {
+            TaskState::Done { attempt, worker, kept: Kept::OnWorker, .. } => Some((*index, *attempt, worker)),
+            TaskState::Done { .. } | TaskState::Pending | TaskState::Running { .. } => None,
+        })
+    }
+
+    /// Done → done on another worker. Whether `copied` is the attempt that counts.
+    pub(crate) fn move_output(&mut self, index: TaskIndex, copied: Attempt, holder: WorkerId) -> bool {
+        match self.tasks.get_mut(&index).map(|task| &mut task.state) {
+            Some(TaskState::Done { attempt, worker, .. }) if *attempt == copied => {
+                *worker = holder;
+                self.discarded += 1;
+                true
+            }
+            Some(_) | None => false,
+        }
     }
 
     /// What done tasks left, taken out of the stage.

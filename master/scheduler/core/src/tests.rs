@@ -9,6 +9,7 @@ use crate::*;
 mod adoption;
 mod attempts;
 mod demand;
+mod handover;
 mod hosts;
 mod scale;
 

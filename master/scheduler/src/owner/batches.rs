@@ -101,12 +101,15 @@ impl Owner {
     }
 
     fn send_launch(&mut self, launch: Launch, mut message: v1::LaunchTask) {
+        let mut hosts = self.links.values().map(|link| &link.worker.host);
+        let has_several_hosts = hosts.next().is_some_and(|first| hosts.any(|host| host != first));
         let Some(link) = self.links.get_mut(&launch.worker) else { return };
         let now = Instant::now();
         if let Some(entry) = self.entries.get_mut(&launch.attempt.query) {
             entry.announce(link);
             message.app_id.clone_from(&entry.prepare.app_id);
             message.epoch = entry.prepare.epoch;
+            message.compresses = entry.switches.shuffle_compression.unwrap_or(has_several_hosts);
             message.traceparent = entry.spans.traceparent(launch.attempt.stage);
             if entry.pace.starts(&launch.attempt, now) {
                 tracing::info!(

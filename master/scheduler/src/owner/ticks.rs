@@ -20,6 +20,7 @@ impl Owner {
             let _ = driver.try_send(entry::progress(stages, spent));
         }
         self.pass_time();
+        self.start_handovers();
         self.look_for_slow_attempts();
         self.give_up_waiting();
         self.drop_expired();

@@ -30,6 +30,7 @@ impl Owner {
                     link.launch(query, attempt, launch, Instant::now());
                 }
             }
+            self.repeat_handovers(&worker.id);
             if worker.is_draining {
                 self.event(Event::WorkerDraining { worker: worker.id });
             }

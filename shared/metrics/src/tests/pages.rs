@@ -159,7 +159,13 @@ fn the_jobs_that_are_furthest_behind_have_a_lag_of_their_own() {
 fn a_workers_page_has_every_metric_and_counts_attempts_by_their_statuses() {
     let tally = worker::Tally::default();
     assert_complete(&worker_page(&worker::Figures::default(), &tally), &[worker::ALL, process::ALL]);
-    let metrics = v1::TaskMetrics { rows: 5, elapsed_ms: 700, spilled_bytes: 64, ..v1::TaskMetrics::default() };
+    let metrics = v1::TaskMetrics {
+        rows: 5,
+        elapsed_ms: 700,
+        spilled_bytes: 64,
+        shuffle_write_bytes: 2_000,
+        ..v1::TaskMetrics::default()
+    };
     let ended = |outcome| v1::TaskStatus { outcome, metrics: Some(metrics.clone()), ..v1::TaskStatus::default() };
     let file = v1::ShuffleOutput { num_bytes: 1_000, ..v1::ShuffleOutput::default() };
     let done = v1::TaskDone { outputs: vec![file, file], ..v1::TaskDone::default() };

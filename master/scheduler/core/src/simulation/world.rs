@@ -6,7 +6,7 @@ use std::time::Duration;
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, WorkerId, codes};
 
 use crate::{
-    Action, Attempt, AttemptRef, Event, Kept, Launch, Outcome, Queries, QueryDefinition, QueryEnd, Sizing,
+    Action, Attempt, AttemptRef, Event, Handover, Kept, Launch, Outcome, Queries, QueryDefinition, QueryEnd, Sizing,
     StageDefinition, StageId, TaskIndex,
 };
 
@@ -14,6 +14,7 @@ use super::oracle::{Contents, Output, ROWS_PER_TASK, Rows, derive, expected_rows
 
 mod checks;
 mod faults;
+mod handovers;
 mod hosts;
 
 const MAX_STEPS: u32 = 20_000;
@@ -73,6 +74,8 @@ pub(super) struct Tally {
     pub(super) leaders: u64,
     /// Outputs that a leader has taken over from an earlier one.
     pub(super) reused: u64,
+    /// Outputs that have moved to a peer.
+    pub(super) handovers: u64,
     /// Times the leader noticed a pause.
     pub(super) silences: u64,
     /// Reasons for which workers were excluded.
@@ -126,6 +129,8 @@ pub(super) struct World {
     pub(super) faults: u32,
     pub(super) budget: u32,
     hosts: hosts::Hosts,
+    /// Copies that peers have not reported yet.
+    handovers: Vec<Handover>,
 }
 
 impl World {
@@ -158,6 +163,7 @@ impl World {
             faults: 0,
             budget,
             hosts: hosts::Hosts::default(),
+            handovers: Vec::new(),
         }
     }
 
@@ -252,6 +258,7 @@ impl World {
         if self.has_bad_hosts() {
             self.watch_hosts();
         }
+        self.hand_over();
         if self.random.percent(10) {
             self.release();
         }
