@@ -147,7 +147,7 @@ fn cut(
         plans = fused_stages::fuse(&plans, settings.bytes_per_core)?;
     }
     if has_large_sort {
-        range_sorts::put(&mut plans, &job, &config, settings.bytes_per_core)?;
+        range_sorts::put(&mut plans, &job, &config, request.estimated_sort_bytes, settings.bytes_per_core)?;
     }
     let last = plans.len().saturating_sub(1);
     let mut tasks: BTreeMap<StageId, u32> = BTreeMap::new();

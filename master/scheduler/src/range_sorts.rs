@@ -7,6 +7,7 @@
 //!
 //! A driver reads the answers in the order of their tasks, which is that of the ranges.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ballista_core::JobId;
@@ -16,6 +17,7 @@ use ballista_core::extension::SessionConfigExt;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{LexOrdering, PhysicalExprRef};
 use datafusion::physical_plan::coop::CooperativeExec;
 use datafusion::physical_plan::projection::ProjectionExec;
@@ -33,6 +35,11 @@ use lake_engine_session::planning::row_bytes;
 use crate::fused_stages::reads;
 use crate::join_filters::Stages;
 
+/// A sort gets a task for each so many bytes, if these are more tasks than were planned.
+const MAX_RANGE_BYTES: u64 = 512 << 20;
+/// The bytes are an estimate, and may be far too many.
+const MAX_TIMES_PLANNED: u64 = 16;
+
 type Plan = Arc<dyn ExecutionPlan>;
 
 /// Replaces the last stage, if it merges sorted rows. The sample decides how many of the tasks get rows: one for each
@@ -40,17 +47,40 @@ type Plan = Arc<dyn ExecutionPlan>;
 ///
 /// # Errors
 /// Those of nodes that are made anew with other inputs.
-pub(crate) fn put(stages: &mut Stages, job: &JobId, config: &SessionConfig, bytes_per_range: u64) -> Result<()> {
+pub(crate) fn put(
+    stages: &mut Stages,
+    job: &JobId,
+    config: &SessionConfig,
+    sort_bytes: u64,
+    bytes_per_range: u64,
+) -> Result<()> {
     let Some(FinalSort { last, answer, keys, input, input_writer }) = FinalSort::find(stages) else { return Ok(()) };
     let Some(sorted) = only_input(&input_writer) else { return Ok(()) };
     let mut rows = without_sort(sorted)?;
-    let tasks = rows.output_partitioning().partition_count();
-    let Ok(ranges @ 2..) = u32::try_from(tasks) else { return Ok(()) };
+    let planned = rows.output_partitioning().partition_count() as u64;
+    let ranges = (sort_bytes / MAX_RANGE_BYTES).clamp(planned, planned * MAX_TIMES_PLANNED);
+    let Ok(ranges @ 2..) = u32::try_from(ranges) else { return Ok(()) };
+    let shuffle = |stage: usize, rows: Plan, keys: Vec<PhysicalExprRef>| -> Result<(Plan, Plan)> {
+        let settings = config.ballista_config();
+        let files = SortShuffleConfig::new(true, settings.shuffle_sort_based_batch_size())
+            .with_memory_limit_per_task_bytes(settings.shuffle_sort_based_memory_limit_per_task_bytes());
+        // The read states no hash, so that no task is given the range of another.
+        let read = UnresolvedShuffleExec::new(stage, rows.schema(), Partitioning::UnknownPartitioning(ranges as usize));
+        let hashed = Partitioning::Hash(keys, ranges as usize);
+        let writer: Plan =
+            Arc::new(SortShuffleWriterExec::try_new(job.clone(), stage, rows, String::new(), hashed, files)?);
+        Ok((writer, Arc::new(read) as Plan))
+    };
     if is_table_scan(&rows) {
         stages.remove(&input);
     } else {
-        stages.insert(input, replace_children_if_necessary(input_writer, vec![Arc::clone(&rows)])?);
-        rows = read(input, &rows);
+        // A stage that writes by a hash may have any number of tasks, so its skewed partitions are still split.
+        let columns = keys.iter().flat_map(|key| collect_columns(&key.expr));
+        let columns: BTreeMap<usize, Column> = columns.map(|column| (column.index(), column)).collect();
+        let columns = columns.into_values().map(|column| Arc::new(column) as PhysicalExprRef).collect();
+        let (writer, read) = shuffle(input, rows, columns)?;
+        stages.insert(input, writer);
+        rows = read;
     }
     let mut add_stage = |number: usize, plan: &Plan| -> Result<()> {
         let writer = ShuffleWriterExec::try_new(job.clone(), number, Arc::clone(plan), String::new())?;
@@ -64,16 +94,10 @@ pub(crate) fn put(stages: &mut Stages, job: &JobId, config: &SessionConfig, byte
     add_stage(last + 1, &bounds)?;
     let inputs = vec![broadcast(last + 1, &bounds), Arc::clone(&rows)];
     let routed: Plan = Arc::new(RangeExec::try_new(RangeStep::Route { ranges }, keys.to_vec(), inputs)?);
-    let range = sort(keys, with_columns_of(&rows, read(last + 2, &routed))?);
-    add_stage(last + 3, &replace_merge(answer, &range)?)?;
-
     let route: PhysicalExprRef = Arc::new(Column::new(ROUTE_COLUMN, rows.schema().fields().len()));
-    let settings = config.ballista_config();
-    let files = SortShuffleConfig::new(true, settings.shuffle_sort_based_batch_size())
-        .with_memory_limit_per_task_bytes(settings.shuffle_sort_based_memory_limit_per_task_bytes());
-    let by_range = Partitioning::Hash(vec![route], tasks);
-    let writer = SortShuffleWriterExec::try_new(job.clone(), last + 2, routed, String::new(), by_range, files)?;
-    stages.insert(last + 2, Arc::new(writer));
+    let (writer, read) = shuffle(last + 2, routed, vec![route])?;
+    add_stage(last + 3, &replace_merge(answer, &sort(keys, with_columns_of(&rows, read)?))?)?;
+    stages.insert(last + 2, writer);
     Ok(())
 }
 
@@ -159,12 +183,6 @@ fn with_columns_of(rows: &Plan, routed: Plan) -> Result<Plan> {
 
 fn sort(keys: LexOrdering, rows: Plan) -> Plan {
     Arc::new(SortExec::new(keys, rows).with_preserve_partitioning(true))
-}
-
-/// It states no hash, so that no task is given the range of another.
-fn read(stage: usize, rows: &Plan) -> Plan {
-    let partitions = Partitioning::UnknownPartitioning(rows.output_partitioning().partition_count());
-    Arc::new(UnresolvedShuffleExec::new(stage, rows.schema(), partitions))
 }
 
 fn broadcast(stage: usize, rows: &Plan) -> Plan {

@@ -70,6 +70,11 @@ pub(crate) struct FetchExec {
 }
 
 impl FetchExec {
+    /// The blocks that it reads, if all tasks of its stage read them.
+    pub(crate) fn broadcast_blocks(&self) -> Option<&[PartitionLocation]> {
+        self.planned.partition.first().filter(|_| self.planned.broadcast).map(Vec::as_slice)
+    }
+
     /// The bytes of its blocks, as their writers count them. The plan has only the sizes before compression.
     pub(crate) fn read_bytes(&self) -> u64 {
         if self.compressed_bytes.value() > 0 || self.plain_bytes.value() == 0 {

@@ -99,6 +99,7 @@ async fn execute(attempt: &Attempt, watch: &Arc<Watch>) -> Result<Output, Failed
         build_sides::put(plan, context.session_config().options()).map_err(|error| undecodable(error.into()))?;
     lake_proto::point::reached("task-before-rows");
     let mut output = run_plan(attempt, watch, plan, context).await?;
+    attempt.query.broadcasts.linger(attempt.stage);
     swapped.restore(&mut output.metrics.operators);
     Ok(output)
 }
@@ -143,7 +144,7 @@ async fn write_shuffle(
         outputs.push(index(*partition, "output partition")?);
     }
     let options = context.session_config().options();
-    let probed = put_probe_below(plan, watch, options).map_err(|error| Failed::of_writer(error, &shuffle))?;
+    let probed = put_probe_below(attempt, plan, watch, options).map_err(|error| Failed::of_writer(error, &shuffle))?;
     let compression = if attempt.launch.compresses { Compression::new(&probed) } else { Ok(None) };
     let compression = compression.map_err(|error| Failed::of_writer(error, &shuffle))?;
     let stage = DefaultExecutionEngine::new()
@@ -193,7 +194,7 @@ async fn collect_rows(
     context: Arc<TaskContext>,
 ) -> Result<Output, Failed> {
     let shuffle = attempt.work.shuffle();
-    let readable = substitute(plan).and_then(brake::put).map_err(|error| Failed::of_writer(error, &shuffle))?;
+    let readable = with_own_operators(attempt, plan).map_err(|error| Failed::of_writer(error, &shuffle))?;
     let root: Arc<dyn ExecutionPlan> = Arc::new(ProbeExec::new(readable, watch.clone()));
     let file = attempt.work.result_file(&attempt.query.id, attempt.stage, attempt.number);
     let cores = usize::try_from(attempt.launch.cores).unwrap_or(1);
@@ -212,6 +213,13 @@ async fn collect_rows(
     Ok(Output { done, metrics: figures(watch) })
 }
 
+fn with_own_operators(
+    attempt: &Attempt,
+    plan: Arc<dyn ExecutionPlan>,
+) -> Result<Arc<dyn ExecutionPlan>, DataFusionError> {
+    brake::put(attempt.query.broadcasts.share(substitute(plan)?, attempt.stage)?)
+}
+
 fn figures(watch: &Watch) -> TaskMetrics {
     watch.plan().as_ref().map(operators::figures).unwrap_or_default()
 }
@@ -226,6 +234,7 @@ fn blame(watch: &Watch, error: DataFusionError, directory: &Path) -> Failed {
 
 #[expect(deprecated, reason = "Ballista's writers implement only the older of the two methods")]
 fn put_probe_below(
+    attempt: &Attempt,
     writer: Arc<dyn ExecutionPlan>,
     watch: &Arc<Watch>,
     options: &ConfigOptions,
@@ -236,7 +245,7 @@ fn put_probe_below(
         return Err(DataFusionError::Internal(format!("expected a shuffle writer at the plan's root, found {found}")));
     };
     let pruned = pruning::put(Arc::clone(child), options)?;
-    let probe = Arc::new(ProbeExec::new(brake::put(substitute(pruned)?)?, watch.clone()));
+    let probe = Arc::new(ProbeExec::new(with_own_operators(attempt, pruned)?, watch.clone()));
     writer.with_new_children(vec![probe])
 }
 

@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use ballista_core::execution_plans::ShuffleReaderExec;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
 use lake_engine_operators::spilling_joins::{self, BroadcastTable};
 use parking_lot::Mutex;
+
+use crate::shuffle::reader::FetchExec;
 
 /// How long a table waits for the next task of its stage.
 const LINGER: Duration = Duration::from_secs(2);
@@ -72,7 +73,6 @@ impl Broadcasts {
 /// None unless the side is a broadcast with files, or some columns of one, as in a join filter.
 fn files(side: &Plan) -> Option<Vec<(usize, usize, u64)>> {
     let read = side.downcast_ref::<ProjectionExec>().map_or(side, ProjectionExec::input);
-    let reader = read.downcast_ref::<ShuffleReaderExec>().filter(|reader| reader.broadcast)?;
-    let files = reader.partition.first().filter(|files| !files.is_empty())?;
+    let files = read.downcast_ref::<FetchExec>()?.broadcast_blocks().filter(|files| !files.is_empty())?;
     files.iter().map(|file| Some((file.map_partition_id, file.partition_id.partition_id, file.file_id?))).collect()
 }

@@ -7,12 +7,13 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use datafusion::physical_plan::aggregates::AggregateExec;
-use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, PartitionMode};
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::{ExecutionPlan, replace_children_if_necessary};
 use lake_engine_base::origins::is_scan;
 use lake_engine_base::{EngineError, Result, worklist};
+use lake_engine_session::operators::RangeExec;
 use lake_scheduler_core::SizeLimits;
 
 use super::sides::is_row_by_row;
@@ -96,7 +97,11 @@ fn free_inputs(node: &Plan) -> Range<usize> {
         let shares_left = *join.partition_mode() == PartitionMode::CollectLeft && !join.null_aware;
         return if shares_left && !gives_out_left_rows(*join.join_type()) { 1..2 } else { 0..0 };
     }
-    let is_free = is_scan(node) || node.is::<UnionExec>() || is_row_by_row(node) == Some(true);
+    if let Some(join) = node.downcast_ref::<NestedLoopJoinExec>() {
+        return if gives_out_left_rows(*join.join_type()) { 0..0 } else { 1..2 };
+    }
+    let is_free =
+        is_scan(node) || node.is::<RangeExec>() || node.is::<UnionExec>() || is_row_by_row(node) == Some(true);
     if is_free { 0..node.children().len() } else { 0..0 }
 }
 

@@ -11,5 +11,6 @@ mod join_filters;
 mod leaders;
 mod plans;
 mod protocol;
+mod range_sorts;
 mod shared_stages;
 mod stated_orders;
