@@ -1,4 +1,5 @@
-//! Workers that leave in order while jobs run: nothing is tried again, and none leaves before its data was read.
+//! Workers that leave in order while jobs run: nothing is tried again, and none leaves before its data is read or
+//! handed over.
 
 use anyhow::{Context, Result, ensure};
 use lake_tests::cluster::Cluster;
@@ -95,7 +96,7 @@ fn a_worker_that_gets_sigterm_finishes_its_task_and_the_job_notices_nothing() ->
 }
 
 #[test]
-fn a_worker_with_shuffle_data_stays_until_its_readers_have_it() -> Result<()> {
+fn a_worker_with_shuffle_data_stays_until_a_peer_has_it() -> Result<()> {
     let Gated { server, mut cluster, workspace, job } = gated("served", JOINED)?;
     let gate = server.close_gate()?;
     // The driver is the client: nothing but data holds a worker.
@@ -108,6 +109,10 @@ fn a_worker_with_shuffle_data_stays_until_its_readers_have_it() -> Result<()> {
     let page = cluster.worker_http_address(holder)?;
     wait_for_words(&page, "/metrics", &["lake_worker_tasks_running 0"])?;
 
+    // The only peer drains, too, and so takes nothing over.
+    let peer = port(&mut cluster, reader)?;
+    signal(cluster.worker(reader)?.pid(), Signal::TERM)?;
+    wait_for_state(&cluster, peer, "DRAINING")?;
     let port = port(&mut cluster, holder)?;
     signal(cluster.worker(holder)?.pid(), Signal::TERM)?;
     let heard = |worker: &Value| worker.get("last_heartbeat_ms").and_then(Value::as_u64).unwrap_or(0);
@@ -122,11 +127,12 @@ fn a_worker_with_shuffle_data_stays_until_its_readers_have_it() -> Result<()> {
     assert_eq!(draining.get("state").and_then(Value::as_str), Some("DRAINING"), "{draining}");
     assert!(cluster.worker(holder)?.is_running(), "it left with data that is still to be read");
 
+    cluster.add_worker()?;
+    cluster.worker(holder)?.finish()?;
     gate.open()?;
     client.finish()?;
-    cluster.worker(holder)?.finish()?;
     let figures = ["lake_worker_tasks_total{outcome=\"failed\"} 0", "lake_worker_tasks_total{outcome=\"cancelled\"} 0"];
-    wait_for_words(&cluster.worker_http_address(reader)?, "/metrics", &figures)?;
+    wait_for_words(&cluster.worker_http_address(2)?, "/metrics", &figures)?;
     let rows = Oracle::new().rows(&workspace.table("gold.joined"))?;
     assert_eq!(rows.len(), 100);
     for row in &rows {
