@@ -35,6 +35,7 @@ pub(crate) struct Entry {
     pub(crate) layouts: BTreeMap<StageId, Arc<Layout>>,
     /// Those for which the driver's channel has had no room yet.
     pub(crate) unsent_layouts: Vec<v1::StageLayout>,
+    pub(crate) shuffle_compression: Option<bool>,
     pub(crate) prepare: v1::PrepareQuery,
     /// Workers that know the query and must get a request to drop it.
     pub(crate) prepared: BTreeSet<WorkerId>,
@@ -74,6 +75,7 @@ impl Entry {
             inputs: BTreeMap::new(),
             layouts: BTreeMap::new(),
             unsent_layouts: Vec::new(),
+            shuffle_compression: submission.plan.shuffle_compression,
             prepare: submission.prepare,
             prepared: BTreeSet::new(),
             doubtful: BTreeSet::new(),

@@ -39,6 +39,8 @@ pub(crate) struct Planner {
 
 /// A query, ready to be scheduled.
 pub(crate) struct QueryPlan {
+    /// As the job has set it.
+    pub(crate) shuffle_compression: Option<bool>,
     pub(crate) definition: QueryDefinition,
     pub(crate) stages: BTreeMap<StageId, Arc<StagePlan>>,
     pub(crate) adaptive: BTreeMap<StageId, AdaptiveStage>,
@@ -102,7 +104,7 @@ impl Planner {
         });
         let definition = QueryDefinition { id: id.clone(), app: app.clone(), cores_cap, stages: definitions.collect() };
         let stages = stages.into_iter().map(|stage| (stage.id, Arc::new(stage))).collect();
-        Ok(QueryPlan { definition, stages, adaptive })
+        Ok(QueryPlan { definition, stages, adaptive, shuffle_compression: switches.shuffle_compression })
     }
 
     fn context(&self, id: &QueryId, settings: &[v1::Setting]) -> TaskContext {

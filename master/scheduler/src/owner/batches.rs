@@ -109,7 +109,7 @@ impl Owner {
             entry.announce(link);
             message.app_id.clone_from(&entry.prepare.app_id);
             message.epoch = entry.prepare.epoch;
-            message.compresses = entry.switches.shuffle_compression.unwrap_or(has_several_hosts);
+            message.compresses = entry.shuffle_compression.unwrap_or(has_several_hosts);
             message.traceparent = entry.spans.traceparent(launch.attempt.stage);
             if entry.pace.starts(&launch.attempt, now) {
                 tracing::info!(

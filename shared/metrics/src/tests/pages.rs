@@ -167,8 +167,7 @@ fn a_workers_page_has_every_metric_and_counts_attempts_by_their_statuses() {
         ..v1::TaskMetrics::default()
     };
     let ended = |outcome| v1::TaskStatus { outcome, metrics: Some(metrics.clone()), ..v1::TaskStatus::default() };
-    let file = v1::ShuffleOutput { num_bytes: 1_000, ..v1::ShuffleOutput::default() };
-    let done = v1::TaskDone { outputs: vec![file, file], ..v1::TaskDone::default() };
+    let done = v1::TaskDone::default();
     tally.attempt_ended(&ended(Some(Outcome::Done(done))));
     tally.attempt_ended(&ended(Some(Outcome::Cancelled(v1::Ack {}))));
     let failure = Some(Fault::new(ErrorClass::Unavailable, "shuffle-fetch", "gone").into());
