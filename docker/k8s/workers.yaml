@@ -70,6 +70,11 @@ spec:
   minReplicas: 2
   maxReplicas: 10
   metrics:
+    # Running and waiting tasks, against LAKE_WORKER_CORES. It needs an adapter: see "Autoscaling" in docs/deploy.md.
+    - type: External
+      external:
+        metric: {name: lake_master_cores_wanted}
+        target: {type: AverageValue, averageValue: "4"}
     - type: Resource
       resource:
         name: cpu

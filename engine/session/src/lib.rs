@@ -12,10 +12,11 @@ pub mod effects;
 pub mod functions;
 mod join_order;
 pub mod operators;
+pub mod partition_settings;
 pub mod planning;
 pub mod repeatable;
 pub mod runner;
 pub mod session;
-mod worker_cores;
 #[cfg(test)]
 mod tests;
+mod worker_cores;

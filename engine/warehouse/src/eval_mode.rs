@@ -3,6 +3,7 @@
 use datafusion::execution::FunctionRegistry;
 use lake_engine_base::Result;
 use lake_engine_base::dialect::EvalMode;
+use lake_engine_session::partition_settings::PartitionSettings;
 use lake_job::Language;
 
 use super::session::Session;
@@ -38,6 +39,7 @@ impl Session {
         let options = fresh.config_mut().options_mut();
         options.catalog.default_schema.clone_from(&state.config_options().catalog.default_schema);
         options.spark = state.config_options().spark.clone();
+        fresh.config_mut().set_extension(state.config().get_extension::<PartitionSettings>().unwrap_or_default());
         *state = fresh;
         Ok(())
     }

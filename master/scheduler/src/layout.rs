@@ -44,12 +44,8 @@ pub(crate) struct TaskBlocks {
 
 impl AdaptiveStage {
     /// By its complete `inputs`, and the cores of the cluster that its application may use.
-    pub(crate) fn decide(
-        &self,
-        inputs: &BTreeMap<StageId, Shuffle>,
-        cluster: Cluster,
-        limits: SizeLimits,
-    ) -> v1::StageLayout {
+    pub(crate) fn decide(&self, inputs: &BTreeMap<StageId, Shuffle>, cluster: Cluster) -> v1::StageLayout {
+        let limits = self.limits;
         let broadcasts = self.broadcasts.iter().filter_map(|stage| inputs.get(stage));
         let cost = |input: &Shuffle| input.total.bytes.saturating_add(input.total.blocks * limits.block_bytes);
         let broadcast_bytes = broadcasts.map(cost).fold(0, u64::saturating_add);
@@ -70,6 +66,7 @@ impl AdaptiveStage {
                     layout.scan_tasks = counts;
                 }
             }
+            Source::Shuffles { .. } if self.keeps_partitions && self.plain_layout().tasks <= self.max_tasks => {}
             Source::Shuffles { sides, partitions } => {
                 let (sizes, split) = partition_sizes(sides, *partitions, inputs, limits);
                 let bytes = sizes.iter().map(PartitionSize::bytes).fold(0, u64::saturating_add);

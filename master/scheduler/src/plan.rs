@@ -17,6 +17,7 @@ use lake_engine_base::EngineError;
 use lake_engine_base::switches::Switches;
 use lake_engine_session::codec;
 use lake_engine_session::functions::functions;
+use lake_engine_session::partition_settings::PartitionSettings;
 use lake_engine_session::session::{task_context, with_settings};
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, v1};
 use lake_scheduler_core::{QueryDefinition, Sizing, StageDefinition, StageId};
@@ -89,8 +90,9 @@ impl Planner {
             Choice::Whole { cores } => (vec![whole(plan)], cores),
             Choice::Cut => (cut(id, plan, &config, request, settings, self.codec.as_ref()).map_err(within)?, 1),
         };
+        let explicit = PartitionSettings::new(request.settings.iter().map(|setting| (&setting.key, &setting.value)));
         let adaptive = match switches.adapted_stages && choice == Choice::Cut {
-            true => adaptive_stages(&mut stages, settings.sizes).map_err(|error| within(error.into()))?,
+            true => adaptive_stages(&mut stages, settings.sizes, &explicit).map_err(|error| within(error.into()))?,
             false => BTreeMap::new(),
         };
         let definitions = stages.iter().map(|stage| StageDefinition {

@@ -21,8 +21,8 @@ use crate::message::Message;
 use crate::plan::Planner;
 use crate::settings::SchedulerSettings;
 
-/// Bytes of large launch messages that are made and not yet sent. All of a wide shuffle would not fit into memory at once.
-pub(crate) const MAX_UNSENT_BYTES: u32 = 128 << 20;
+/// Bytes of large launch messages that are made and have not arrived. All of a wide shuffle would not fit into memory at once.
+pub(crate) const MAX_UNSENT_BYTES: u32 = 256 << 20;
 /// Smaller messages never wait for that.
 const LARGE_MESSAGE_BYTES: u32 = 32 << 10;
 
@@ -101,7 +101,7 @@ impl Services {
     }
 }
 
-/// Gives its permit back wherever its message is dropped: written to the wire, not wanted any more, or lost with a stream.
+/// Gives its permit back wherever its message is dropped: confirmed, not wanted any more, or lost with its worker.
 struct UnsentPlan {
     plan: Bytes,
     _permit: OwnedSemaphorePermit,

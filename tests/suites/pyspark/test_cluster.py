@@ -210,6 +210,28 @@ def test_workers_follow_the_layout_that_a_writer_asks_for(cluster, connect, fold
     assert totals(spark, table) == (100, 4950)
 
 
+def test_partitions_that_a_program_sets_decide_about_tasks(connect, tmp_path):
+    def files(rows, name):
+        rows.write.save(str(tmp_path / name), "delta")
+        assert totals(spark, tmp_path / name) == (40_000, sum(range(40_000)))
+        return len(list((tmp_path / name).glob("*.parquet")))
+
+    with processes.Cluster(tmp_path / "two", memory="1g", worker_options=["--allow-local", tmp_path], programs=PROGRAMS) as two:
+        spark = connect(**{"spark.master": two.url.replace("lake:", "spark:")})
+        # Many columns and some noise make a table large enough for stages.
+        padding = [f"s{number}" for number in range(40)]
+        columns = ["id", "sha2(string(id), 512) AS noise", *[f"'' AS {name}" for name in padding]]
+        spark.range(40_000).selectExpr(*columns).repartition(2).write.save(str(tmp_path / "wide"), "delta")
+        rows = spark.read.load(str(tmp_path / "wide"), "delta").selectExpr("id", f"concat({', '.join(padding)}) AS s")
+        assert files(rows.repartition(9), "nine") == 9
+        spark.conf.set("spark.sql.shuffle.partitions", 100)
+        assert files(rows.distinct(), "coalesced") == 2
+        spark.conf.set("spark.sql.shuffle.partitions", 5)
+        spark.conf.set("spark.sql.adaptive.enabled", False)
+        assert files(rows.distinct(), "five") == 5
+        spark.stop()
+
+
 def test_models_are_fitted_and_asked_on_workers(connect, cluster, folders):
     from pyspark.ml import Pipeline
     from pyspark.ml.classification import RandomForestClassifier

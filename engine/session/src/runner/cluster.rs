@@ -29,6 +29,7 @@ use super::results::{self, FetchError};
 use super::route::Route;
 use super::{Query, QueryRunner, fresh_query_id};
 use crate::codec;
+use crate::partition_settings::PartitionSettings;
 use crate::planning::{estimated_join_pairs, estimated_sort_bytes};
 use crate::session::cluster_config;
 use crate::worker_cores::WorkerCores;
@@ -117,13 +118,14 @@ impl ClusterRunner {
         let profiles =
             serde_json::to_vec(self.stores.profiles()).map_err(|error| EngineError::internal(error.to_string()))?;
         let settings = query.config.to_key_value_pairs();
+        let explicit = query.config.get_extension::<PartitionSettings>().unwrap_or_default();
         Ok(v1::RunQueryRequest {
             driver: Some(self.driver.clone()),
             query_id: String::new(),
             label: query.label.clone(),
             plan: codec::encode_plan(&query.plan, codec::codec().as_ref())?.into(),
             codec_version: codec::VERSION,
-            settings: settings.into_iter().filter_map(setting).collect(),
+            settings: settings.into_iter().filter_map(setting).chain(explicit.0.iter().cloned()).collect(),
             profiles: profiles.into(),
             estimated_scan_bytes: query.estimated_scan_bytes,
             estimated_join_pairs: estimated_join_pairs(&query.plan),

@@ -1,10 +1,12 @@
 //! What a client sets for its session. Edge.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use arrow::array::timezone::Tz;
 use datafusion::common::config::MapKeyDedupPolicy;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_session::partition_settings::PartitionSettings;
 use lake_job::{Language, TableName};
 
 use super::{Session, in_names};
@@ -12,6 +14,7 @@ use super::{Session, in_names};
 impl Session {
     /// Replaces the settings of Spark that statements go by.
     pub fn set_spark_settings(&self, settings: BTreeMap<String, String>) {
+        self.context.state_ref().write().config_mut().set_extension(Arc::new(PartitionSettings::new(&settings)));
         *self.spark_settings.lock() = settings;
     }
 

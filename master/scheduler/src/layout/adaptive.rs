@@ -11,6 +11,7 @@ use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 use lake_engine_delta::DeltaWriteExec;
+use lake_engine_session::partition_settings::PartitionSettings;
 use lake_scheduler_core::{Destination, SizeLimits, StageId};
 
 use super::estimate::output_bytes;
@@ -34,6 +35,9 @@ pub(crate) struct AdaptiveStage {
     /// Inputs that each task reads whole.
     pub(super) broadcasts: BTreeSet<StageId>,
     pub(super) destination: Destination,
+    pub(super) limits: SizeLimits,
+    /// Its application wants a task for each partition of a shuffle.
+    pub(super) keeps_partitions: bool,
 }
 
 /// What the tasks divide among them.
@@ -49,8 +53,10 @@ pub(super) enum Source {
 pub(crate) fn adaptive_stages(
     stages: &mut [StagePlan],
     limits: SizeLimits,
+    explicit: &PartitionSettings,
 ) -> Result<BTreeMap<StageId, AdaptiveStage>> {
-    let query = Query::new(stages, limits);
+    let limits = SizeLimits { advisory_bytes: explicit.advisory_bytes().unwrap_or(limits.advisory_bytes), ..limits };
+    let query = Query::new(stages, limits, explicit);
     let found: BTreeMap<StageId, AdaptiveStage> =
         query.stages.iter().filter_map(|stage| Some((stage.id, query.adaptive(stage)?))).collect();
     for reader in found.values() {
@@ -71,12 +77,13 @@ struct Query<'a> {
     reads: Vec<(StageId, UnresolvedShuffleExec)>,
     output_bytes: BTreeMap<StageId, u64>,
     limits: SizeLimits,
+    explicit: &'a PartitionSettings,
 }
 
 impl<'a> Query<'a> {
-    fn new(stages: &'a [StagePlan], limits: SizeLimits) -> Self {
+    fn new(stages: &'a [StagePlan], limits: SizeLimits, explicit: &'a PartitionSettings) -> Self {
         let all = stages.iter().flat_map(|stage| reads(&stage.plan).into_iter().map(move |read| (stage.id, read)));
-        Self { stages, reads: all.collect(), output_bytes: output_bytes(stages), limits }
+        Self { stages, reads: all.collect(), output_bytes: output_bytes(stages), limits, explicit }
     }
 
     fn adaptive(&self, stage: &StagePlan) -> Option<AdaptiveStage> {
@@ -93,6 +100,7 @@ impl<'a> Query<'a> {
         };
         let write = body.downcast_ref::<DeltaWriteExec>();
         let destination = match write {
+            _ if self.explicit.advisory_bytes().is_some() => Destination::Shuffle,
             // Each task may write a file for each partition of the table, and a scan may keep few of its rows.
             Some(write) if write.is_partitioned() || matches!(source, Source::Scans(_)) => Destination::FullFiles,
             None if is_hashed => Destination::Shuffle,
@@ -107,7 +115,17 @@ impl<'a> Query<'a> {
         };
         let is_whole = |input: &StageId| reads_all_or_nothing(&stage.plan, input.0 as usize);
         let broadcasts = stage.inputs.keys().copied().filter(is_whole).collect();
-        Some(AdaptiveStage { id: stage.id, planned, max_tasks, source, broadcasts, destination })
+        let (limits, keeps_partitions) = (self.limits, self.explicit.keeps_partitions());
+        Some(AdaptiveStage {
+            id: stage.id,
+            planned,
+            max_tasks,
+            source,
+            broadcasts,
+            destination,
+            limits,
+            keeps_partitions,
+        })
     }
 
     /// Of all sides alike, so that equal keys meet.
@@ -125,7 +143,7 @@ impl<'a> Query<'a> {
             }
             bytes = bytes.saturating_add(self.bytes(input.id));
         }
-        self.limits.partitions(bytes, reader.tasks(), most)
+        self.explicit.partitions().unwrap_or_else(|| self.limits.partitions(bytes, reader.tasks(), most))
     }
 
     fn is_broadcast(&self, stage: StageId) -> bool {

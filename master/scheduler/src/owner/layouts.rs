@@ -49,7 +49,7 @@ impl Owner {
         }
         let adaptive = entry.adaptive.get(&stage)?;
         let usable = Cluster { total: cluster.total.min(cap(entry.cores_cap)), ..cluster };
-        let message = inputs.map(|inputs| adaptive.decide(&inputs.shuffles, usable, self.services.settings.sizes));
+        let message = inputs.map(|inputs| adaptive.decide(&inputs.shuffles, usable));
         let layout = message.as_ref().and_then(|message| adaptive.layout(message));
         let layout = Arc::new(layout.unwrap_or_else(|| adaptive.plain_layout()));
         entry.layouts.insert(stage, Arc::clone(&layout));

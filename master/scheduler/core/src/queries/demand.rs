@@ -1,6 +1,6 @@
 //! What queries want of the cluster, and in which order they get it. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use lake_proto::{AppId, QueryId};
 
@@ -76,6 +76,6 @@ fn waits_for_several_cores<O>(query: &Query<O>) -> bool {
 /// The stages with tasks that lack nothing but cores.
 fn waiting_stages<O>(query: &Query<O>) -> Vec<&Stage<O>> {
     let Phase::Running(graph) = &query.phase else { return Vec::new() };
-    let stages = graph.launchable().into_iter().filter_map(|id| graph.stages.get(&id));
+    let stages = graph.launchable(&BTreeSet::new()).into_iter().filter_map(|id| graph.stages.get(&id));
     stages.filter(|stage| stage.waiting() > 0).collect()
 }
