@@ -100,8 +100,10 @@ impl<O> Stage<O> {
         self.sizing = Sizing::Decided { digest };
         self.pending = (0..tasks.max(1)).map(TaskIndex).collect();
         self.tasks.retain(|index, _| self.pending.contains(index));
+        // No task has run under this leader, so all of them avoid the same workers.
+        let avoid = self.avoid(TaskIndex(0)).cloned().unwrap_or_default();
         for index in &self.pending {
-            self.tasks.entry(*index).or_insert_with(Task::pending);
+            self.tasks.entry(*index).or_insert_with(|| Task { avoid: avoid.clone(), ..Task::pending() });
         }
     }
 

@@ -196,9 +196,11 @@ fn a_worker_is_slow_when_half_of_its_cores_were_outrun_and_serves_when_it_is_the
 #[test]
 fn only_the_result_keeps_off_a_worker_that_the_driver_does_not_reach() {
     let mut table = Table::new(&[1, 1]);
-    let stages = vec![stage(1, &[], 1), stage(2, &[1], 2)];
+    let stages = vec![stage(1, &[], 1), StageDefinition { sizing: Sizing::Undecided, ..stage(2, &[1], 1) }];
     let definition = QueryDefinition { id: query("q"), app: app("a"), cores_cap: None, stages };
     let again = Event::QueryResubmitted { definition, unreachable: [worker(0)].into() };
     assert_eq!(table.event(again), ["launch q/1.0#1@w0"]);
-    assert_eq!(table.ends(0, "q", 1, done()), ["launch q/2.0#2@w1"]);
+    table.ends(0, "q", 1, done());
+    let sized = Event::StageSized { query: query("q"), stage: StageId(2), tasks: 2, digest: 1 };
+    assert_eq!(table.event(sized), ["launch q/2.0#2@w1"]);
 }

@@ -1,0 +1,168 @@
+"""Workers with a closed port, without a usable disk, with lost files or slow: the first run ends right, and names the worker."""
+
+import pathlib
+import shutil
+import socket
+import urllib.request
+from collections.abc import Callable, Iterator
+
+import duckdb
+import pytest
+from deltalake import write_deltalake
+from project import Project
+
+from processes import Cluster, Point, wait_for
+
+StartCluster = Callable[..., Cluster]
+Wrap = Callable[[int, list[object]], list[object]]
+ROWS, KEYS = 90_000, 100
+# A string counts as 32 bytes, so these short ones make the scan worth several cores.
+NOTES = [f"note{number}" for number in range(24)]
+EVERY_ROW = " AND ".join(f"{note} <> 'B'" for note in NOTES)
+COUNTS = f"""
+[[table]]
+name = "out.counts"
+mode = "append"
+sql = "SELECT id % {KEYS} AS k, count(*) AS n FROM facts WHERE {EVERY_ROW} GROUP BY 1"
+"""
+
+
+@pytest.fixture(scope="module")
+def source(tmp_path_factory: pytest.TempPathFactory) -> str:
+    folder = tmp_path_factory.mktemp("facts")
+    notes = ", ".join(f"if(i % 2 = 0, 'A', 'C') AS {note}" for note in NOTES)
+    for part in range(3):
+        write_deltalake(
+            folder,
+            duckdb.sql(
+                f"SELECT i AS id, {notes} FROM range({part}, {ROWS}, 3) t(i)"
+            ).arrow(),
+            mode="append",
+        )
+    return f'[[source]]\nname = "facts"\nformat = "delta"\npath = "{folder}"\n'
+
+
+@pytest.fixture
+def closed_port() -> Iterator[Wrap]:
+    """The first worker advertises a port at which nobody listens."""
+    with socket.socket() as held:
+        held.bind(("127.0.0.1", 0))
+        yield (
+            lambda number, command: (
+                [*command, "--advertise-flight-port", held.getsockname()[1]]
+                if number == 0
+                else command
+            )
+        )
+
+
+def on_first(point: Point) -> Wrap:
+    settings = [f"{name}={value}" for name, value in point.environment.items()]
+    return lambda number, command: (
+        ["env", *settings, *command] if number == 0 else command
+    )
+
+
+def submit(
+    cluster: Cluster, project: Project, steps: str, keys: str = "speculation = false"
+) -> str:
+    project.job(f"max_attempts = 1\n{keys}\n{steps}")
+    return str(cluster.detached(project.folder / "job.toml"))
+
+
+def assert_counted(cluster: Cluster, project: Project, driver: str) -> None:
+    status = cluster.ended(driver)
+    assert (status["state"], status["attempt"]) == ("FINISHED", 1), status
+    assert project.rows("out.counts") == [(key, ROWS // KEYS) for key in range(KEYS)]
+
+
+def exclusions(cluster: Cluster) -> list[str | None]:
+    """In the order of the cluster's workers."""
+    listed = wait_for("the workers", lambda: cluster.get("/api/v1/workers"))
+    reasons = {
+        f"{worker['host']}:{worker['grpc_port']}": worker["exclusion_reason"]
+        for worker in listed
+    }
+    return [reasons[worker.ports["grpc"]] for worker in cluster.workers]
+
+
+def test_a_worker_with_a_closed_port_is_excluded_and_named(
+    start_cluster: StartCluster, project: Project, source: str, closed_port: Wrap
+) -> None:
+    cluster = start_cluster(workers=3, wrap=closed_port)
+    assert_counted(cluster, project, submit(cluster, project, source + COUNTS))
+    assert exclusions(cluster) == ["unreachable", None, None]
+    address = cluster.workers[0].ports["grpc"]
+    assert (
+        cluster.masters[0].metric(
+            f'lake_master_worker_excluded{{worker="{address}",reason="unreachable"}}'
+        )
+        == 1
+    )
+    with urllib.request.urlopen(f"http://{cluster.http}/", timeout=30) as page:
+        assert (
+            "excluded because its Flight port is not reached by worker-"
+            in page.read().decode()
+        )
+
+
+def test_a_result_that_the_driver_cannot_fetch_is_made_elsewhere(
+    start_cluster: StartCluster, project: Project, source: str, closed_port: Wrap
+) -> None:
+    cluster = start_cluster(wrap=closed_port)
+    path = project.folder / "rows.parquet"
+    sql = f"SELECT id, repeat(note0, 64) AS wide FROM facts WHERE {EVERY_ROW}"
+    status = cluster.ended(
+        submit(
+            cluster,
+            project,
+            f'{source}[[export]]\nname = "rows"\npath = "{path}"\nsql = "{sql}"\n',
+        )
+    )
+    assert status["state"] == "FINISHED", status
+    assert duckdb.sql(
+        f"SELECT count(*), count(DISTINCT id) FROM '{path}'"
+    ).fetchall() == [(ROWS, ROWS)]
+    assert cluster.masters[0].metric("lake_master_queries_total") == 2
+
+
+def test_lost_input_of_the_writing_stage_is_made_again(
+    start_cluster: StartCluster, project: Project, source: str
+) -> None:
+    point = Point(project.folder / "points", "task-after-shuffle", "stop")
+    cluster = start_cluster(wrap=on_first(point))
+    driver = submit(cluster, project, source + COUNTS)
+    (pid,) = wait_for("a map output", point.fired, 120)
+    wait_for(
+        "the stop",
+        lambda: "State:\tT" in pathlib.Path(f"/proc/{pid}/status").read_text(),
+    )
+    for query in (cluster.work_dir(0) / "shuffle").iterdir():
+        shutil.rmtree(query / "1")
+    cluster.workers[0].wake()
+    assert_counted(cluster, project, driver)
+    assert cluster.retries(driver) > 0
+    assert exclusions(cluster) == [None, None]
+
+
+def test_a_worker_that_cannot_write_is_excluded(
+    start_cluster: StartCluster, project: Project, source: str
+) -> None:
+    cluster = start_cluster()
+    shuffle = cluster.work_dir(0) / "shuffle"
+    shuffle.rmdir()
+    shuffle.symlink_to(project.folder / "unmounted")
+    driver = submit(cluster, project, source + COUNTS)
+    assert_counted(cluster, project, driver)
+    assert (exclusions(cluster), cluster.retries(driver)) == (["disk", None], 1)
+
+
+def test_a_slow_task_is_overtaken_without_a_setting(
+    start_cluster: StartCluster, project: Project, source: str
+) -> None:
+    point = Point(project.folder / "points", "task-after-shuffle", "sleep-600000")
+    cluster = start_cluster(wrap=on_first(point))
+    assert_counted(cluster, project, submit(cluster, project, source + COUNTS, keys=""))
+    assert point.fired()
+    # It would wait for its task before it stops.
+    cluster.workers[0].kill()
