@@ -236,7 +236,7 @@ fn gather(columns: &[Vec<ArrayRef>], rows: &[(usize, usize)]) -> Result<RecordBa
 }
 
 /// For each partition, a key that is hashed to it.
-fn routes(partitions: usize) -> Result<Arc<[u64]>> {
+pub(crate) fn routes(partitions: usize) -> Result<Arc<[u64]>> {
     let mut routes: Vec<Option<u64>> = vec![None; partitions];
     let mut first = 0_u64;
     while routes.contains(&None) {

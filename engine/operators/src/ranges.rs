@@ -10,18 +10,15 @@ mod sample;
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, AsArray, BinaryArray, RecordBatch, UInt32Array};
+use arrow::array::{ArrayRef, AsArray, BinaryArray, RecordBatch, UInt64Array};
 use arrow::compute::SortOptions;
-use arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt32Type};
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use datafusion::common::internal_err;
 use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::common::{internal_datafusion_err, internal_err};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_expr::{PhysicalExprRef, PhysicalSortExpr};
 use datafusion::physical_plan::common::collect;
-use datafusion::physical_plan::metrics::Time;
-use datafusion::physical_plan::repartition::BatchPartitioner;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, apply_expression_roots};
 use futures::stream::{self, BoxStream};
@@ -30,11 +27,10 @@ use lake_engine_base::wire_node::{Expressions, WireNode, properties};
 use prost::Message;
 
 use self::sample::{Sample, comparable, key_columns, prefix};
+use crate::compressed_shuffle::routes;
 
 /// The last column of routed rows.
 pub const ROUTE_COLUMN: &str = "__lake_range";
-/// Numbers that are hashed for each partition, to find one that leads there.
-const TRIES: u32 = 64;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -71,7 +67,7 @@ impl RangeExec {
             (RangeStep::Route { .. }, [_, rows]) => {
                 let schema = rows.schema();
                 let mut fields = schema.fields().to_vec();
-                fields.push(Arc::new(Field::new(ROUTE_COLUMN, DataType::UInt32, false)));
+                fields.push(Arc::new(Field::new(ROUTE_COLUMN, DataType::UInt64, false)));
                 properties(Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone())), rows)
             }
             _ => return internal_err!("{step:?} of ranges has {} inputs", inputs.len()),
@@ -167,36 +163,20 @@ async fn route(
         bounds.extend(batch.column(0).as_binary::<i32>().iter().flatten().map(<[u8]>::to_vec));
     }
     bounds.sort_unstable();
-    let routes = routes(ranges)?;
+    let routes = routes(ranges as usize)?;
     let routed = rows.map(move |batch| -> Result<RecordBatch> {
         let batch = batch?;
-        let mut column: Vec<u32> = Vec::with_capacity(batch.num_rows());
+        let mut column: Vec<u64> = Vec::with_capacity(batch.num_rows());
         for key in comparable(&key_columns(&batch, &keys)?, &keys)?.iter() {
             let range = bounds.partition_point(|bound| bound.as_slice() <= prefix(key.data()));
             let Some(route) = routes.get(range) else { return internal_err!("there are more bounds than ranges") };
             column.push(*route);
         }
         let mut columns = batch.columns().to_vec();
-        columns.push(Arc::new(UInt32Array::from(column)));
+        columns.push(Arc::new(UInt64Array::from(column)));
         Ok(RecordBatch::try_new(Arc::clone(&schema), columns)?)
     });
     Ok(routed.boxed())
-}
-
-/// For each partition of a shuffle, a number that its hash sends there.
-fn routes(partitions: u32) -> Result<Vec<u32>> {
-    let numbers: ArrayRef = Arc::new(UInt32Array::from_iter_values(0..partitions.saturating_mul(TRIES)));
-    let key: PhysicalExprRef = Arc::new(Column::new(ROUTE_COLUMN, 0));
-    let mut partitioner = BatchPartitioner::new_hash_partitioner(vec![key], partitions as usize, Time::new())?;
-    let mut found: Vec<Option<u32>> = vec![None; partitions as usize];
-    partitioner.partition(RecordBatch::try_from_iter([(ROUTE_COLUMN, numbers)])?, |partition, batch| {
-        if let Some(route) = found.get_mut(partition) {
-            *route = batch.column(0).as_primitive::<UInt32Type>().values().first().copied();
-        }
-        Ok(())
-    })?;
-    let found: Option<Vec<u32>> = found.into_iter().collect();
-    found.ok_or_else(|| internal_datafusion_err!("no hash leads to one of {partitions} partitions"))
 }
 
 #[derive(Clone, PartialEq, Message)]

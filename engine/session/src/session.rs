@@ -23,6 +23,7 @@ use lake_engine_optimizer::rules::plain_text::PlainText;
 use lake_engine_optimizer::rules::short_decimals::ShortDecimals;
 use lake_engine_optimizer::rules::text_decimal::TextDecimals;
 use lake_engine_optimizer::rules::whole_batches::WholeBatches;
+use lake_engine_optimizer::workarounds::computed_keys::ComputedKeys;
 use lake_engine_optimizer::workarounds::float_extremes::FloatExtremes;
 use lake_engine_optimizer::workarounds::null_xor::NullXor;
 use lake_engine_optimizer::workarounds::padded_constants::PaddedConstants;
@@ -161,6 +162,7 @@ pub fn builder(
         .with_optimizer_rule(Arc::new(ShortDecimals))
         .with_optimizer_rule(Arc::new(FloatExtremes))
         .with_optimizer_rule(Arc::new(WindowFrames))
+        .with_optimizer_rule(Arc::new(ComputedKeys))
         .with_physical_optimizer_rules(physical_rules)
         .with_physical_optimizer_rule(Arc::new(EarlyKeys::default()))
         .with_physical_optimizer_rule(Arc::new(WholeBatches));

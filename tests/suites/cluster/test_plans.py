@@ -1,4 +1,5 @@
 """Large joins, sorts, exports and clustering run in several tasks without a setting, and give DuckDB's rows."""
+
 import dataclasses
 import itertools
 import json
@@ -43,42 +44,89 @@ class Lake:
     cluster: processes.Cluster
     oracle: duckdb.DuckDBPyConnection
 
-    def run(self, kind: str, name: str, sql: str, *options: str, **keys: object) -> list[Stage]:
-        sources = [f'[[source]]\nname = "{table}"\nformat = "delta"\npath = "{self.project.path("raw." + table)}"\n'
-                   for table in TABLES if table in sql]
-        step = [f"{key} = {json.dumps(value)}\n" for key, value in {"name": name, "sql": sql, **keys}.items()]
-        self.project.job("".join([*sources, f"[[{kind}]]\n", *step]), root=str(self.project.folder / "warehouse"), name=name)
-        return self.stages_of("submit", "--master", self.cluster.url, "--deploy-mode", "client", *options, "job.toml")
+    def run(
+        self, kind: str, name: str, sql: str, *options: str, **keys: object
+    ) -> list[Stage]:
+        sources = [
+            f'[[source]]\nname = "{table}"\nformat = "delta"\npath = "{self.project.path("raw." + table)}"\n'
+            for table in TABLES
+            if table in sql
+        ]
+        step = [
+            f"{key} = {json.dumps(value)}\n"
+            for key, value in {"name": name, "sql": sql, **keys}.items()
+        ]
+        self.project.job(
+            "".join([*sources, f"[[{kind}]]\n", *step]),
+            root=str(self.project.folder / "warehouse"),
+            name=name,
+        )
+        return self.stages_of(
+            "submit",
+            "--master",
+            self.cluster.url,
+            "--deploy-mode",
+            "client",
+            *options,
+            "job.toml",
+        )
 
     def stages_of(self, *command: object) -> list[Stage]:
         before = {run["id"] for run in self.cluster.listed()}
         done = self.project.lake(*command)
         assert done.returncode == 0, done.stdout + done.stderr
-        run, = {run["id"] for run in self.cluster.listed()} - before
-        stages: list[Stage] = processes.wait_for("stages", lambda: self.cluster.get(f"/api/v1/applications/{run}/stages"))
+        (run,) = {run["id"] for run in self.cluster.listed()} - before
+        stages: list[Stage] = processes.wait_for(
+            "stages", lambda: self.cluster.get(f"/api/v1/applications/{run}/stages")
+        )
         return sorted(stages, key=lambda stage: stage["stageId"])
 
     def table(self, name: str, sql: str, *options: str, **keys: object) -> list[Stage]:
-        stages = self.run("table", f"out.{name}", sql, *options, mode="overwrite", **keys)
-        assert self.project.rows(f"out.{name}") == self.oracle.sql(f"FROM ({sql}) ORDER BY ALL").fetchall()
+        stages = self.run(
+            "table", f"out.{name}", sql, *options, mode="overwrite", **keys
+        )
+        assert (
+            self.project.rows(f"out.{name}")
+            == self.oracle.sql(f"FROM ({sql}) ORDER BY ALL").fetchall()
+        )
         return stages
 
     def files(self, table: str, column: str) -> list[list[Any]]:
         """The values of each file in their order."""
         paths = DeltaTable(self.project.path(table)).file_uris()
-        return sorted([value for value, in self.oracle.sql(f"SELECT {column} FROM '{path}'").fetchall()] for path in paths)
+        return sorted(
+            [
+                value
+                for (value,) in self.oracle.sql(
+                    f"SELECT {column} FROM '{path}'"
+                ).fetchall()
+            ]
+            for path in paths
+        )
 
 
 @pytest.fixture(scope="module")
 def lake(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lake]:
     project = Project(tmp_path_factory.mktemp("plans"))
-    with (duckdb.connect() as oracle,
-          processes.Cluster(project.folder / "cluster", workers=3, memory="1g", programs=PROGRAMS, shares_work_dir=False) as cluster):
+    with (
+        duckdb.connect() as oracle,
+        processes.Cluster(
+            project.folder / "cluster",
+            workers=3,
+            memory="1g",
+            programs=PROGRAMS,
+            shares_work_dir=False,
+        ) as cluster,
+    ):
         for name, sql in TABLES.items():
             oracle.execute(f"CREATE TABLE {name} AS {sql}")
             files = 6 if name == "facts" else 1
             for file in range(files):
-                write_deltalake(project.path(f"raw.{name}"), oracle.sql(f"FROM {name} WHERE rowid % {files} = {file}"), mode="append")
+                write_deltalake(
+                    project.path(f"raw.{name}"),
+                    oracle.sql(f"FROM {name} WHERE rowid % {files} = {file}"),
+                    mode="append",
+                )
         yield Lake(project, cluster, oracle)
 
 
@@ -92,8 +140,11 @@ def test_a_join_runs_in_several_tasks(lake: Lake, name: str) -> None:
 
 
 def test_sides_of_one_size_are_shuffled_and_not_broadcast(lake: Lake) -> None:
-    stages = lake.table("equal", "SELECT a.id FROM facts a JOIN facts b ON a.id = b.id AND "
-                        + " AND ".join(f"a.{note} <= b.{note}" for note in NOTES[:8]))
+    stages = lake.table(
+        "equal",
+        "SELECT a.id FROM facts a JOIN facts b ON a.id = b.id AND "
+        + " AND ".join(f"a.{note} <= b.{note}" for note in NOTES[:8]),
+    )
     assert sum(stage["shuffleReadRecords"] for stage in stages) == 2 * 70_000
 
 
@@ -106,7 +157,9 @@ def test_a_worker_fetches_a_broadcast_once(lake: Lake) -> None:
 
 
 def test_a_sorted_table_has_files_with_ranges_of_their_own(lake: Lake) -> None:
-    assert lake.table("sorted", "SELECT * FROM facts ORDER BY code")[-1]["numTasks"] >= 3
+    assert (
+        lake.table("sorted", "SELECT * FROM facts ORDER BY code")[-1]["numTasks"] >= 3
+    )
     files = lake.files("out.sorted", "code")
     assert len(files) == 2 and min(map(len, files)) > 25_000
     assert list(itertools.chain(*files)) == sorted(itertools.chain(*files))
@@ -116,14 +169,31 @@ def test_workers_sort_an_export_and_its_order_holds(lake: Lake) -> None:
     sql = "SELECT f.*, d FROM facts f LEFT JOIN keys ON k = d ORDER BY k DESC NULLS FIRST, note0, -id"
     path = lake.project.folder / "export.parquet"
     assert lake.run("export", "export", sql, path=str(path))[-1]["numTasks"] >= 3
-    assert lake.oracle.sql(f"FROM '{path}'").fetchall() == lake.oracle.sql(sql).fetchall()
+    assert (
+        lake.oracle.sql(f"FROM '{path}'").fetchall() == lake.oracle.sql(sql).fetchall()
+    )
 
 
 def test_several_tasks_cluster_one_run(lake: Lake) -> None:
     for file in range(3):
-        write_deltalake(lake.project.path("out.clustered"), lake.oracle.sql(f"FROM facts WHERE id % 3 = {file}"), mode="append")
-    stages = lake.stages_of("table", "optimize", "out.clustered", "--warehouse", lake.project.folder / "warehouse",
-                            "--cluster-by", "id", "--target-size", "4MiB", "--master", lake.cluster.url)
+        write_deltalake(
+            lake.project.path("out.clustered"),
+            lake.oracle.sql(f"FROM facts WHERE id % 3 = {file}"),
+            mode="append",
+        )
+    stages = lake.stages_of(
+        "table",
+        "optimize",
+        "out.clustered",
+        "--warehouse",
+        lake.project.folder / "warehouse",
+        "--cluster-by",
+        "id",
+        "--target-size",
+        "4MiB",
+        "--master",
+        lake.cluster.url,
+    )
     assert stages[-1]["numTasks"] >= 2
     first, second = lake.files("out.clustered", "id")
     assert sorted(first) + sorted(second) == list(range(70_000))

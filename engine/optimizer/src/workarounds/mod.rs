@@ -3,6 +3,7 @@
 //! Each has a row in docs/workarounds.md, and a probe in tests/upstream that shows when it can go.
 
 pub mod chance_rows;
+pub mod computed_keys;
 pub mod dynamic_filters;
 pub mod float_extremes;
 pub mod lossy_casts;
