@@ -9,6 +9,7 @@ use arrow::error::ArrowError;
 use ballista_core::error::BallistaError;
 use datafusion::error::DataFusionError;
 use lake_engine_base::EngineError;
+use lake_engine_base::error::io_below;
 use lake_proto::v1::{FetchFailure, TaskFailed};
 use lake_proto::{ErrorClass, Fault, codes};
 
@@ -41,9 +42,10 @@ impl Failed {
     /// The failure of what stands above the plan: shuffle writers and result files below `directory`. They evaluate
     /// nothing of the user's, so an error without a class of its own is the disk's or ours.
     pub(super) fn of_writer(error: DataFusionError, directory: &Path) -> Self {
+        let is_io = io_below(&error).is_some();
         let classed = EngineError::from(error);
-        if matches!(classed.class(), ErrorClass::Denied | ErrorClass::NotFound) {
-            // A disk that has become read-only, or is gone: another worker can run the task.
+        if (is_io && !classed.is_transient()) || matches!(classed.class(), ErrorClass::Denied | ErrorClass::NotFound) {
+            // A disk that fails, has become read-only or is gone: another worker can run the task.
             let message = format!("cannot write below {}: {}", directory.display(), classed.0.message);
             return Self::from(EngineError::new(ErrorClass::Resource, codes::WORK_DIR, message));
         }
