@@ -11,6 +11,7 @@ from typing import Any
 
 import pyspark
 from pyspark import cloudpickle
+from pyspark.errors.exceptions import base, captured
 from pyspark.serializers import CloudPickleSerializer
 from pyspark.sql.connect import functions
 from pyspark.sql.connect.dataframe import DataFrame
@@ -56,6 +57,8 @@ def publish_classes() -> None:
         publish(module, SQLContext=SQLContext, HiveContext=SQLContext)
     for module in ("pyspark.sql", "pyspark.sql.session", "pyspark.sql.context"):
         publish(module, SparkSession=SparkSession)
+    # Tracebacks of classic PySpark name this module, so programs import from it what they catch.
+    publish(captured.__name__, **{name: getattr(base, name) for name in vars(captured) if name.endswith("Exception") and hasattr(base, name)})
     for module, names in CONNECT_CLASSES.items():
         connect = __import__(f"pyspark.sql.connect.{module}", fromlist=names)
         for name in names:

@@ -8,6 +8,7 @@ import pytest
 from py4j.protocol import Py4JJavaError
 from pyspark import SparkConf, SparkContext, SparkFiles
 from pyspark.errors import AnalysisException, PySparkRuntimeError
+from pyspark.errors.exceptions import captured
 from pyspark.sql import Column, DataFrame, SparkSession, SQLContext
 from pyspark.sql import functions as F
 
@@ -132,3 +133,8 @@ def test_a_delta_table_is_not_read_as_parquet(spark):
     with pytest.raises(Exception, match="Delta table"):
         spark.sql("SELECT * FROM parquet.`lake/t`")
     assert spark.read.parquet(*spark.read.format("delta").load("lake/t").inputFiles()).count() == 1
+
+
+def test_an_error_is_caught_by_the_class_that_classic_tracebacks_name(spark):
+    with pytest.raises(captured.AnalysisException):
+        spark.table("missing")
