@@ -1,5 +1,6 @@
 """A user's own job in the stack: its files, its warehouse, a client on the host, and what is left of its run."""
 import json
+import os
 import urllib.request
 from typing import Any
 
@@ -45,9 +46,18 @@ def submit_from_the_host(stack: Stack) -> None:
         restart_leader(stack)
     job = stack.scratch / "host.toml"
     job.write_text(JOB.format(name="host", root="s3://gold/host", path="/data/mine/data/*.csv"))
-    run(stack.programs / "lake-submit", "--master", f"lake://{stack.address('master-1', 7077)}",
-        "--token-file", stack.scratch / "secrets/lake/submit.token", job)
+    master = ["--master", f"lake://{stack.address('master-1', 7077)}"]
+    environment = {**os.environ, "LAKE_TOKEN": stack.token("submit"), "AWS_ENDPOINT": f"http://{stack.address('s3', 9000)}",
+                   "AWS_ACCESS_KEY_ID": "lake-local", "AWS_SECRET_ACCESS_KEY": "lake-local-secret", "AWS_REGION": "us-east-1",
+                   "AWS_ALLOW_HTTP": "true"}
+    run(stack.programs / "lake", "submit", *master, job, env=environment)
     expect("its table", stack.table("s3://gold/host/gold/refunds")[0]["owner"].to_pylist(), ["mine"])
+    # Too large for a task's status, and this host does not know the names of the workers.
+    answer = run(stack.programs / "lake", "sql", *master, "--cluster-above", "0", "--warehouse", "s3://gold/host", "--output", "csv",
+                 "SELECT md5(concat(owner, id)) FROM gold.refunds, range(100000)", env=environment)
+    expect("different lines of a large result", len(set(answer.stdout.splitlines())), 100_001)
+    session = next(app for app in ask(stack, "applications") if app["name"] == "lake sql")
+    expect("its queries on the workers", len(ask(stack, f"records/{session['app_id']}")["queries"]), 1)
 
 
 def outlive_containers(stack: Stack) -> None:
