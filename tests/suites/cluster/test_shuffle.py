@@ -113,7 +113,7 @@ class Hosts:
         finally:
             client.kill()
         assert client.returncode == 0, output
-        expected = duckdb.sql(f"WITH facts AS (FROM read_parquet({DeltaTable(self.facts).file_uris()})) {QUERY} ORDER BY id")
+        expected = duckdb.execute(f"WITH facts AS (FROM read_parquet({DeltaTable(self.facts).file_uris()})) {QUERY} ORDER BY id")
         assert self.project.rows(table) == expected.fetchall()
         assert self.total('tasks_total{outcome="failed"}') == 0
 
@@ -132,7 +132,8 @@ class Hosts:
 def facts(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
     path = tmp_path_factory.mktemp("facts")
     for ids in ["0, 15000", "15000, 30000"]:
-        write_deltalake(path, duckdb.sql(ROWS.replace("{}", ids)).to_arrow_table(), mode="append")
+        rows: Any = duckdb.execute(ROWS.replace("{}", ids)).to_arrow_table()
+        write_deltalake(path, rows, mode="append")
     return path
 
 
@@ -171,7 +172,7 @@ def test_a_running_reader_follows_its_input_over_two_handovers_and_a_new_leader(
         hosts.add("127.0.0.1")
         hosts.drain(0)
         assert cluster.workers[2].metric("lake_worker_outputs_taken_over_total") == 1
-        cluster.masters[0].kill()
+        cluster.daemons[0].kill()
         cluster.start_master(0)
         processes.wait_for("the new leader", lambda: "query re-attached" in (cluster.folder / "master-0.log").read_text(), SECONDS)
         hosts.drain(2)
