@@ -77,7 +77,7 @@ impl AdaptiveStage {
                 let firsts = first_blocks(&sizes, by_map, tasks(bytes, self.planned), limits);
                 if !firsts.iter().copied().eq((0..*partitions).map(|partition| Block { partition, map_task: 0 })) {
                     let message =
-                        |block: Block| v1::ShuffleBlock { partition: block.partition, map_task: block.map_task };
+                        |block: Block| v1::LayoutBlock { partition: block.partition, map_task: block.map_task };
                     layout.first_blocks = firsts.into_iter().map(message).collect();
                     layout.split_stage_id = split.map(|stage| stage.0);
                 }
@@ -88,7 +88,7 @@ impl AdaptiveStage {
 
     /// What this leader or an earlier one has decided. `None` unless it reads each row of the stage's input once.
     pub(crate) fn layout(&self, message: &v1::StageLayout) -> Option<Layout> {
-        let block = |block: &v1::ShuffleBlock| Block { partition: block.partition, map_task: block.map_task };
+        let block = |block: &v1::LayoutBlock| Block { partition: block.partition, map_task: block.map_task };
         let firsts: Vec<Block> = message.first_blocks.iter().map(block).collect();
         let (split, scan_tasks) = (message.split_stage_id.map(StageId), message.scan_tasks.clone());
         let tasks = match (&self.source, firsts.is_empty(), scan_tasks.is_empty()) {
