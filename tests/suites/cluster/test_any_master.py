@@ -38,7 +38,7 @@ def test_a_follower_forwards_with_the_rights_of_the_caller(project: Project, sta
         assert done.returncode == 0, done.stderr
     driver = json.loads(done.stdout)["driver_id"]
     assert project.rows("t") == [(45,)]
-    assert "committed" in call("view", "--logs", driver, "-f").stdout
+    assert driver in call("view", "--logs", driver, "-f").stdout
     assert "denied/role" in call("view", "job.toml").stderr
     assert "denied/role" in call("submit", "token", "list").stderr
     assert "denied/plain-call" in project.lake("submit", "--list").stderr
@@ -103,10 +103,14 @@ def test_a_forwarded_stream_outlives_the_leader(project: Project, start_cluster:
 
 def test_the_log_of_a_driver_outlives_the_worker_that_is_lost_under_it(project: Project, start_cluster: Start) -> None:
     cluster = start_cluster(workers=1)
-    project.job('trigger = "1s"\n' + STEP.replace("sum(id)", "max(rand())"))
+    project.job('trigger = "1s"\n' + STEP.replace("range(10)", "ids") + '[[source]]\nname = "ids"\nformat = "csv"\npath = "*.csv"')
+    project.write("0.csv", "id\n1\n")
     driver = cluster.detached(project.folder / "job.toml", "--no-supervise")
     first = wait_for("the log", lambda: project.lake("submit", "--master", cluster.url, "--logs", driver).stdout).splitlines()[0]
-    wait_for("some rounds", lambda: any(step["rounds"] > 2 for step in cluster.status(driver).get("rounds", [])))
+    # The leader reads the first line while these rounds pass.
+    for version in 1, 2, 3:
+        wait_for("a round", (project.path("t") / f"_delta_log/{version:020}.json").exists)
+        project.write("next", "id\n1\n").rename(project.folder / f"{version}.csv")
     cluster.workers[0].kill()
     cluster.ended(driver)
     wait_for("the copy", lambda: project.lake("submit", "--master", cluster.url, "--logs", driver).stdout.startswith(first))
