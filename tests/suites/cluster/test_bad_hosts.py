@@ -15,8 +15,8 @@ from processes import Cluster, Point, wait_for
 
 StartCluster = Callable[..., Cluster]
 Wrap = Callable[[int, list[object]], list[object]]
-ROWS, KEYS = 90_000, 100
-# A string counts as 32 bytes, so these short ones make the scan worth several cores.
+ROWS, KEYS = 48_000, 100
+# A string counts as 32 bytes, so these short ones make the scan worth several cores. Being random, they fill several tasks.
 NOTES = [f"note{number}" for number in range(24)]
 EVERY_ROW = " AND ".join(f"{note} <> 'B'" for note in NOTES)
 COUNTS = f"""
@@ -30,7 +30,7 @@ sql = "SELECT id % {KEYS} AS k, count(*) AS n FROM facts WHERE {EVERY_ROW} GROUP
 @pytest.fixture(scope="module")
 def source(tmp_path_factory: pytest.TempPathFactory) -> str:
     folder = tmp_path_factory.mktemp("facts")
-    notes = ", ".join(f"if(i % 2 = 0, 'A', 'C') AS {note}" for note in NOTES)
+    notes = ", ".join(f"left(md5(i || '{note}'), 6) AS {note}" for note in NOTES)
     for part in range(3):
         write_deltalake(
             folder,
@@ -111,7 +111,7 @@ def test_a_result_that_the_driver_cannot_fetch_is_made_elsewhere(
 ) -> None:
     cluster = start_cluster(wrap=closed_port)
     path = project.folder / "rows.parquet"
-    sql = f"SELECT id, repeat(note0, 64) AS wide FROM facts WHERE {EVERY_ROW}"
+    sql = f"SELECT id, repeat(note0, 20) AS wide FROM facts WHERE {EVERY_ROW}"
     status = cluster.ended(
         submit(
             cluster,
