@@ -15,8 +15,8 @@ from processes import Cluster, Point, wait_for
 
 StartCluster = Callable[..., Cluster]
 Wrap = Callable[[int, list[object]], list[object]]
-ROWS, KEYS = 48_000, 100
-# A string counts as 32 bytes, so these short ones make the scan worth several cores. Being random, they fill several tasks.
+ROWS, KEYS = 90_000, 100
+# Enough bytes for a scan with a task on each worker.
 NOTES = [f"note{number}" for number in range(24)]
 EVERY_ROW = " AND ".join(f"{note} <> 'B'" for note in NOTES)
 COUNTS = f"""
@@ -151,7 +151,7 @@ def test_a_worker_that_cannot_write_is_excluded(
     cluster = start_cluster()
     shuffle = cluster.work_dir(0) / "shuffle"
     shuffle.rmdir()
-    shuffle.symlink_to(project.folder / "unmounted")
+    shuffle.touch()
     driver = submit(cluster, project, source + COUNTS)
     assert_counted(cluster, project, driver)
     assert (exclusions(cluster), cluster.retries(driver)) == (["disk", None], 1)

@@ -3,6 +3,7 @@
 //! the look at the disk.
 
 use std::error::Error;
+use std::fs;
 use std::path::Path;
 
 use arrow::error::ArrowError;
@@ -45,9 +46,7 @@ impl Failed {
         let is_io = io_below(&error).is_some();
         let classed = EngineError::from(error);
         if (is_io && !classed.is_transient()) || matches!(classed.class(), ErrorClass::Denied | ErrorClass::NotFound) {
-            // A disk that fails, has become read-only or is gone: another worker can run the task.
-            let message = format!("cannot write below {}: {}", directory.display(), classed.0.message);
-            return Self::from(EngineError::new(ErrorClass::Resource, codes::WORK_DIR, message));
+            return Self::unwritable(directory, &classed.0.message);
         }
         // What cannot be written as IPC looks like what cannot be read.
         let is_unclear = classed.class() == ErrorClass::InvalidJob || classed.code() == codes::SHUFFLE_FETCH;
@@ -62,7 +61,20 @@ impl Failed {
             );
             return Self::from(EngineError::new(ErrorClass::Resource, codes::DISK_FULL, message));
         }
+        // Ballista's writers turn the errors of their files into text.
+        let probe = directory.join(".writable");
+        if let Err(error) = fs::write(&probe, "x") {
+            return Self::unwritable(directory, &error.to_string());
+        }
+        // Another attempt may have removed it.
+        let _ = fs::remove_file(probe);
         Self::from(EngineError::new(ErrorClass::Internal, "shuffle-write", classed.0.message))
+    }
+
+    /// A disk that fails, has become read-only or is gone: another worker can run the task.
+    fn unwritable(directory: &Path, reason: &str) -> Self {
+        let message = format!("cannot write below {}: {reason}", directory.display());
+        Self::from(EngineError::new(ErrorClass::Resource, codes::WORK_DIR, message))
     }
 
     /// The wire message.
@@ -199,10 +211,11 @@ mod tests {
         let failed = Failed::of_writer(read_only, Path::new("/"));
         assert_eq!((failed.fault.code.as_str(), failed.transient), ("work-dir", true));
         let unclear = || DataFusionError::Execution("shuffle writer drain panicked".to_owned());
-        let failed = Failed::of_writer(unclear(), Path::new("/"));
+        let directory = tempfile::tempdir().unwrap();
+        let failed = Failed::of_writer(unclear(), directory.path());
         assert_eq!((failed.fault.class, failed.transient), (ErrorClass::Internal, false));
         let unwritten = DataFusionError::from(ArrowError::IpcError("a writer that is closed".to_owned()));
-        assert_eq!(Failed::of_writer(unwritten, Path::new("/")).fault.code, "shuffle-write");
+        assert_eq!(Failed::of_writer(unwritten, directory.path()).fault.code, "shuffle-write");
         // A directory that cannot be asked counts as full: it may be gone with its disk.
         let failed = Failed::of_writer(unclear(), Path::new("/no/such/directory"));
         assert_eq!(failed.fault.code, "disk-full");

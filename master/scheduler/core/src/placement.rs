@@ -83,6 +83,10 @@ impl Round {
         self.freest(0, |_| true).is_none_or(|(free, _)| free == 0)
     }
 
+    pub(crate) fn has_reservations(&self) -> bool {
+        !self.reserved.is_empty()
+    }
+
     /// Cores of the largest worker; zero when there is none.
     pub(crate) fn largest(&self) -> u32 {
         self.slots().by_size.last_key_value().map_or(0, |(cores, _)| *cores)

@@ -141,7 +141,15 @@ impl<O> Queries<O> {
         }
         self.review_exclusions(&mut actions);
         let mut round = mem::take(&mut self.round);
-        self.launch(&mut round, &mut actions);
+        loop {
+            let before = actions.len();
+            self.launch(&mut round, &mut actions);
+            // A launch may cost an application its place in line, and with it the worker that it has reserved.
+            let has_launched = actions.len() > before && matches!(actions.last(), Some(Action::Launch(_)));
+            if !has_launched || !round.has_reservations() {
+                break;
+            }
+        }
         // In the same round, so that they get what waiting tasks leave, and nothing that is reserved for one.
         if let Some((query, attempts)) = stragglers {
             self.speculate(&query, &attempts, &mut round, &mut actions);
