@@ -79,8 +79,8 @@ impl World {
             // Its end may come after the report, which then says that it runs.
             let number = held.attempt.attempt;
             let is_end = |event: &Event<_>| {
-                matches!(event, Event::AttemptEnded { query, attempt, outcome: Outcome::Done { .. }, .. }
-                    if *query == held.attempt.query && *attempt == number)
+                matches!(event, Event::AttemptEnded { worker, query, attempt, outcome: Outcome::Done { .. } }
+                    if *query == held.attempt.query && *attempt == number && *worker == held.worker)
             };
             if self.in_flight.iter().any(is_end) && self.random.percent(50) {
                 left.attempts.push(HeldAttempt { origin, cores: 1 });
