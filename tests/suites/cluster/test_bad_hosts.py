@@ -5,6 +5,7 @@ import shutil
 import socket
 import urllib.request
 from collections.abc import Callable, Iterator
+from typing import Any
 
 import duckdb
 import pytest
@@ -32,13 +33,10 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> str:
     folder = tmp_path_factory.mktemp("facts")
     notes = ", ".join(f"left(md5(i || '{note}'), 6) AS {note}" for note in NOTES)
     for part in range(3):
-        write_deltalake(
-            folder,
-            duckdb.sql(
-                f"SELECT i AS id, {notes} FROM range({part}, {ROWS}, 3) t(i)"
-            ).arrow(),
-            mode="append",
-        )
+        rows: Any = duckdb.execute(
+            f"SELECT i AS id, {notes} FROM range({part}, {ROWS}, 3) t(i)"
+        ).arrow()
+        write_deltalake(folder, rows, mode="append")
     return f'[[source]]\nname = "facts"\nformat = "delta"\npath = "{folder}"\n'
 
 
@@ -94,7 +92,7 @@ def test_a_worker_with_a_closed_port_is_excluded_and_named(
     assert exclusions(cluster) == ["unreachable", None, None]
     address = cluster.workers[0].ports["grpc"]
     assert (
-        cluster.masters[0].metric(
+        cluster.daemons[0].metric(
             f'lake_master_worker_excluded{{worker="{address}",reason="unreachable"}}'
         )
         == 1
@@ -120,10 +118,10 @@ def test_a_result_that_the_driver_cannot_fetch_is_made_elsewhere(
         )
     )
     assert status["state"] == "FINISHED", status
-    assert duckdb.sql(
+    assert duckdb.execute(
         f"SELECT count(*), count(DISTINCT id) FROM '{path}'"
     ).fetchall() == [(ROWS, ROWS)]
-    assert cluster.masters[0].metric("lake_master_queries_total") == 2
+    assert cluster.daemons[0].metric("lake_master_queries_total") == 2
 
 
 def test_lost_input_of_the_writing_stage_is_made_again(
