@@ -33,10 +33,10 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> str:
     folder = tmp_path_factory.mktemp("facts")
     notes = ", ".join(f"left(md5(i || '{note}'), 6) AS {note}" for note in NOTES)
     for part in range(3):
-        rows: Any = duckdb.execute(
+        rows: Any = duckdb.sql(
             f"SELECT i AS id, {notes} FROM range({part}, {ROWS}, 3) t(i)"
-        ).arrow()
-        write_deltalake(folder, rows, mode="append")
+        )
+        write_deltalake(folder, rows.arrow(), mode="append")
     return f'[[source]]\nname = "facts"\nformat = "delta"\npath = "{folder}"\n'
 
 
