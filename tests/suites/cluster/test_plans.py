@@ -13,16 +13,16 @@ from project import PROGRAMS, Project
 
 import processes
 
-# A string counts as 32 bytes, so these short ones make `facts` worth two cores.
-NOTES = [f"note{number}" for number in range(16)]
+# A string counts as 24 bytes, so these short ones make `facts` worth two cores.
+NOTES = [f"note{number}" for number in range(21)]
 TABLES = {
-    "facts": f"""SELECT i AS id, nullif(i * 7919 % 1000, 7) AS k, md5(i::text) AS code,
+    "facts": f"""SELECT i AS id, nullif(i * 7919 % 1000, 7) AS k, sha1(i::text) AS code,
                  {", ".join(f"chr(65 + (i % 26)::int) AS {note}" for note in NOTES)} FROM range(70000) t(i)""",
     "keys": "SELECT nullif(i * 30, 60) AS d FROM range(50) t(i)",
     "peers": "SELECT i AS id, i % 2 AS team FROM range(4200) t(i)",
 }
 # Reads all notes, and leaves few rows.
-FACTS = f"(SELECT id, k FROM facts WHERE {' AND '.join(f'{note} < chr(68)' for note in NOTES)})"
+FACTS = f"(SELECT id, k FROM facts WHERE concat({', '.join(NOTES)}) < 'D')"
 JOINS = {
     "left": f"SELECT d, id FROM keys LEFT JOIN {FACTS} f ON k = d",
     "full": f"SELECT d, id FROM {FACTS} f FULL JOIN keys ON k = d",
@@ -143,7 +143,7 @@ def test_sides_of_one_size_are_shuffled_and_not_broadcast(lake: Lake) -> None:
     stages = lake.table(
         "equal",
         "SELECT a.id FROM facts a JOIN facts b ON a.id = b.id AND "
-        + " AND ".join(f"a.{note} <= b.{note}" for note in NOTES[:8]),
+        + " AND ".join(f"a.{note} <= b.{note}" for note in NOTES[:11]),
     )
     assert sum(stage["shuffleReadRecords"] for stage in stages) == 2 * 70_000
 
