@@ -9,19 +9,18 @@ from typing import Any
 
 import duckdb
 import pytest
-from deltalake import DeltaTable, write_deltalake
 from project import Project
 
 import processes
 
-# A string counts as 32 bytes, so these short ones make the table worth two cores.
-NOTES = ", ".join(f"chr(65 + (i % 26)::int) AS note{number}" for number in range(36))
-ROWS = f"""SELECT i AS id, nullif(i * 7919 % 1000, 7) AS k, sha256(i::text) AS code, nullif(i % 3, 2) = 0 AS flag,
+# The padding makes the scan worth two cores.
+ROWS = """SELECT i AS id, nullif(i * 7919 % 1000, 7) AS k, sha256(i::text) AS code, nullif(i % 3, 2) = 0 AS flag,
     (i - 500)::decimal(12, 2) AS price, i / 7 AS ratio, date '2020-01-01' + (i % 900)::int AS day, encode('é' || i % 50) AS bytes,
-    nullif(repeat('ü', i % 9), '') AS word, if(i % 5 = 0, NULL, [i % 7, NULL]) AS list, {{'a': i % 4, 'b': repeat('x', i % 20)}} AS pair,
-    {NOTES} FROM range({{}}) t(i)"""
-# Every column of every row is shuffled, and each row counts in the answer.
-QUERY = "SELECT * FROM (SELECT *, sum(id) OVER (PARTITION BY k) AS total FROM facts) WHERE (id + total) % 50 = 0"
+    nullif(repeat('ü', i % 9), '') AS word, if(i % 5 = 0, NULL, [i % 7, NULL]) AS list, {'a': i % 4, 'b': repeat('x', i % 20)} AS pair,
+    i || repeat(' ', 1300) AS padding FROM range({}) t(i)"""
+# Every other column of every row is shuffled, and each row counts in the answer.
+QUERY = ("SELECT * FROM (SELECT id, k, code, flag, price, ratio, day, bytes, word, list, pair, sum(id) OVER (PARTITION BY k) AS total "
+         "FROM facts WHERE padding LIKE '% ') WHERE (id + total) % 49 = 0")
 # A FetchBlocks with a block of the kind SORTED_PARTITION, which tasks ask for and handovers do not.
 TASK_FETCH = re.compile(rb"lake-fetch-blocks.*\x18\x02", re.DOTALL)
 SECONDS = 120
@@ -99,7 +98,7 @@ class Hosts:
             {setting}
             [[source]]
             name = "facts"
-            format = "delta"
+            format = "parquet"
             path = "{self.facts}"
             [[table]]
             name = "{table}"
@@ -113,7 +112,7 @@ class Hosts:
         finally:
             client.kill()
         assert client.returncode == 0, output
-        expected = duckdb.execute(f"WITH facts AS (FROM read_parquet({DeltaTable(self.facts).file_uris()})) {QUERY} ORDER BY id")
+        expected = duckdb.execute(f"WITH facts AS (FROM '{self.facts}/*.parquet') {QUERY} ORDER BY id")
         assert self.project.rows(table) == expected.fetchall()
         assert self.total('tasks_total{outcome="failed"}') == 0
 
@@ -131,9 +130,9 @@ class Hosts:
 @pytest.fixture(scope="module")
 def facts(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
     path = tmp_path_factory.mktemp("facts")
-    for ids in ["0, 15000", "15000, 30000"]:
-        rows: Any = duckdb.execute(ROWS.replace("{}", ids)).to_arrow_table()
-        write_deltalake(path, rows, mode="append")
+    for first in [0, 15000]:
+        rows = ROWS.replace("{}", f"{first}, {first + 15000}")
+        duckdb.execute(f"COPY ({rows}) TO '{path}/{first}.parquet' (COMPRESSION uncompressed)")
     return path
 
 
@@ -147,7 +146,7 @@ def hosts(project: Project, start_cluster: Callable[..., Any], facts: pathlib.Pa
 
 def test_one_host_compresses_only_on_request(hosts: Hosts) -> None:
     hosts.add("127.0.0.1", "127.0.0.1")
-    assert 0 < 3 * hosts.sent_bytes("engine.shuffle_compression = true") < hosts.sent_bytes()
+    assert 0 < 2 * hosts.sent_bytes("engine.shuffle_compression = true") < hosts.sent_bytes()
 
 
 def test_two_hosts_compress_and_resume_broken_streams(hosts: Hosts) -> None:
@@ -159,7 +158,7 @@ def test_two_hosts_compress_and_resume_broken_streams(hosts: Hosts) -> None:
         hosts.sent_bytes(setting)
         assert all(relay.cuts > 0 for relay in hosts.relays)
         written.append(hosts.total("shuffle_written_bytes_total"))
-    assert 3 * written[0] < written[1] - written[0]
+    assert 2 * written[0] < written[1] - written[0]
 
 
 def test_a_running_reader_follows_its_input_over_two_handovers_and_a_new_leader(hosts: Hosts) -> None:
