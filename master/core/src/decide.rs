@@ -99,8 +99,8 @@ fn driver_loss(state: &State, application: &Application, attempt: &Attempt, obse
         // Never sent in this attachment: reconcile sends it.
         (None, false) => return None,
     };
-    let is_absent =
-        seen.reported_at_ms > since_ms && observed.now_ms.saturating_sub(since_ms) > observed.timeouts.driver_ms;
+    // By the time of the report: a worker that cannot hear the leader still sends a few heartbeats without the launch.
+    let is_absent = seen.reported_at_ms.saturating_sub(since_ms) > observed.timeouts.driver_ms;
     is_absent.then(|| format!("{worker} does not run it"))
 }
 
