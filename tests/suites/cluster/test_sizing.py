@@ -28,6 +28,7 @@ def write_events(project: Project) -> None:
 def test_later_stages_and_steps_use_a_worker_that_has_joined(start_cluster: Callable[..., Cluster], project: Project) -> None:
     write_events(project)
     project.job(f"""
+        engine.fused_stages = false
         [[source]]
         name = "events"
         format = "delta"
