@@ -38,7 +38,6 @@ WARNED = {
     "bare_total": (DATA, [ok({"data": [ONE], "total": 9})]),
     "nested_total": ('records = "hits.hits"', [ok({"hits": {"hits": [ONE], "total": {"value": 9}}})]),
     "bare_total_of_pages": (DATA + PAGES, [ok({"data": [ONE], "total": 9}), ok({"data": [], "total": 0})]),
-    "range_on_purpose": ('headers = { Range = "0-0" }', [(206, {"Content-Range": "0-0/9"}, [ONE])]),
 }
 IN_DOUBT = {
     "none_of_the_total": (DATA, [ok({"data": [], "total": 9})], "http-incomplete"),
@@ -79,6 +78,12 @@ def test_a_single_page_and_a_bare_total_get_a_warning(project):
         output = project.run()
     for name in WARNED:
         assert project.rows(f"b.{name}", "id") == [(1,)] and f"source s_{name}: the answer" in output, name
+
+
+def test_a_part_that_the_address_asks_for_gets_a_warning(project):
+    with scripted({"t": [(206, {"Content-Range": "0-0/9"}, [ONE])]}) as server:
+        project.job(step(server, "t", "").replace('/t"', '/t?limit=1"'))
+        assert "a total of 9" in project.run()
 
 
 def test_answers_that_may_be_incomplete_leave_the_table_alone(project):

@@ -10,7 +10,7 @@ use super::hints::Hints;
 use super::records::Page;
 
 const OPT_OUT: &str = "allow_partial = true takes the records that have come";
-/// Parts of the names of parameters and headers that ask for some of the records.
+/// Parts of the names of parameters that ask for some of the records.
 const BOUNDS: [&str; 6] = ["limit", "page", "range", "size", "top", "max"];
 
 /// What the answers so far say.
@@ -148,6 +148,5 @@ impl Completeness {
 
 fn asks_for_part(source: &HttpSource) -> bool {
     let parameters = source.url.split(['?', '&']).skip(1).filter_map(|pair| pair.split('=').next());
-    let mut names = parameters.chain(source.headers.keys().map(String::as_str)).map(str::to_lowercase);
-    names.any(|name| BOUNDS.iter().any(|bound| name.contains(*bound)))
+    parameters.map(str::to_lowercase).any(|name| BOUNDS.iter().any(|bound| name.contains(*bound)))
 }
