@@ -15,6 +15,7 @@ use datafusion::physical_plan::{
 };
 use datafusion::prelude::{SessionConfig, SessionContext};
 use futures::{StreamExt as _, stream};
+use lake_engine_base::switches::Switches;
 use lake_engine_session::planning::estimated_scan_bytes;
 
 use super::program::scan_location;
@@ -45,14 +46,18 @@ fn mixes_rows(plan: &Arc<dyn ExecutionPlan>) -> bool {
         || plan.children().into_iter().any(mixes_rows)
 }
 
-/// The session with one partition, and with joins as they are written: their best sides depend on the selected columns.
+/// The session with one partition, and without the choices of joins and aggregations that depend on the selected columns.
 pub(super) fn serial(context: &SessionContext) -> SessionContext {
     let mut state = context.state();
     state.config_mut().set_extension(Arc::new(Serial));
     let options = state.config_mut().options_mut();
     options.execution.target_partitions = 1;
     options.optimizer.join_reordering = false;
-    SessionContext::new_with_state(state)
+    let switches = Switches { early_keys: false, quick_aggregates: false, ..Switches::of(options) };
+    options.extensions.insert(switches);
+    let context = SessionContext::new_with_state(state);
+    context.remove_optimizer_rule("eliminate_join");
+    context
 }
 
 pub(super) fn is_serial(config: &SessionConfig) -> bool {

@@ -65,7 +65,8 @@ impl Session {
             Some(rows) => rows,
             None => {
                 let is_serial = self.warehouse.is_private() && query.max_rows() != Some(1) && needs_serial_plan(&plan);
-                let plan = if is_serial { Box::pin(physical_plan(&serial(context), query)).await? } else { plan };
+                let context = &if is_serial { serial(context) } else { context.clone() };
+                let plan = if is_serial { Box::pin(physical_plan(context, query)).await? } else { plan };
                 let plan = operators::substitute(plan)?;
                 // Joins, aggregations and what is above them are other nodes now, with figures of their own.
                 watch.follow(&plan);

@@ -29,6 +29,9 @@ def test_structs_are_cast_and_compared_by_position(spark, ansi):
     other = "named_struct('b', 1, 'a', 2)"
     for condition in (f"s BETWEEN {other} AND {other}", f"s IN (SELECT {other})", f"nullif(s, {other}) IS NULL", f"equal_null(s, {other})"):
         assert rows(spark, f"SELECT 1 FROM v WHERE {condition}") == [(1,)], condition
+    capital = "named_struct('a', 1, 'B', 2)"
+    assert rows(spark, f"SELECT s FROM v INTERSECT SELECT {capital}") == [((1, 2),)]
+    assert rows(spark, f"SELECT if(s.a = 1, s, {capital}), if(s.a = 0, s, {capital}) FROM v") == [((1, 2), (1, 2))]
 
 
 def test_only_a_shared_gateway_unifies_structs_whose_fields_are_in_other_orders(spark, shared_spark):
@@ -37,7 +40,7 @@ def test_only_a_shared_gateway_unifies_structs_whose_fields_are_in_other_orders(
                   f"if(id = 1, {one}, {other}) FROM range(1)", f"* FROM VALUES (1, {one}), (2, {other})"):
         with pytest.raises(AnalysisException, match="different orders"):
             spark.sql(f"SELECT {query}")
-    assert rows(shared_spark, f"SELECT array({one}, {other})") == [([(1, 2), (1, 2)],)]
+    assert [item.asDict() for item in shared_spark.sql(f"SELECT array({one}, {other})").first()[0]] == [{"a": 1, "b": 2}] * 2
     with pytest.warns(UserWarning, match="by name"):
         shared_spark.conf.set("any.key", "1")
 

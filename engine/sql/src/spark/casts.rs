@@ -24,6 +24,7 @@ use lake_engine_optimizer::comparisons::compares;
 
 use super::expressions;
 use super::known::Known;
+use super::reordered_structs::is_reordered;
 
 pub(super) const BY_POSITION: &str = "fields_by_position";
 const BY_NAME: &str = "fields_by_name";
@@ -84,6 +85,9 @@ impl FunctionRewrite for Casts {
                 if let ("spark_equal_null", [left, right]) = (func.name(), args.as_mut_slice()) {
                     *right = self.by_position(std::mem::take(right), left, schema)?;
                 }
+                if func.name() == "spark_case" {
+                    self.rename_results(&mut args, schema)?;
+                }
                 let values = self.aligned(&func, args, schema)?;
                 Ok(Transformed::yes(if func.name() == "spark_case" { case(values)? } else { func.call(values) }))
             }
@@ -92,9 +96,13 @@ impl FunctionRewrite for Casts {
             }
             Expr::InSubquery(mut found) => {
                 let key = found.subquery.subquery.schema().fields().first().map(|field| field.data_type().clone());
-                if let Some(key) = key.filter(DataType::is_nested) {
+                if let (Ok(kind), Some(key)) = (found.expr.get_type(schema), key)
+                    && with_field_names(&kind, &key) != kind
+                {
+                    // The key of a join needs a name of its own, which `fields_by_position` does not give.
+                    let named = lit(ScalarValue::try_from(&with_field_names(&kind, &key))?);
                     let value = std::mem::take(&mut *found.expr);
-                    *found.expr = self.by_position(value, &lit(ScalarValue::try_from(&key)?), schema)?;
+                    *found.expr = self.functions.call("converted", vec![value, named])?;
                 }
                 with_one_type(found, schema).map(Transformed::yes)
             }
@@ -160,6 +168,21 @@ impl Casts {
             }
             _ => Ok(value),
         }
+    }
+
+    /// Gives the structs that a CASE returns the field names of the first. The engine would make NULL of a field with another name.
+    fn rename_results(&self, arguments: &mut [Expr], schema: &DFSchema) -> Result<()> {
+        let (count, mut first) = (arguments.len(), None::<DataType>);
+        for (_, value) in
+            arguments.iter_mut().enumerate().skip(2).filter(|(at, _)| at.is_multiple_of(2) || at + 1 == count)
+        {
+            let Some(kind) = value.get_type(schema).ok().filter(DataType::is_nested) else { continue };
+            let named: &DataType = first.get_or_insert_with(|| kind.clone());
+            if *named != kind && !is_reordered(named, &kind) {
+                *value = self.by_position(std::mem::take(value), &lit(ScalarValue::try_from(named)?), schema)?;
+            }
+        }
+        Ok(())
     }
 
     /// The values with the types that the function takes.

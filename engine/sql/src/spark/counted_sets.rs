@@ -17,6 +17,8 @@ use lake_job::Language;
 use lake_job::walk::{Tree, walk_mut};
 
 use super::pivots::query;
+use super::reordered_structs::is_reordered;
+use super::union_fields::with_names_of;
 use super::unions::with_common_types;
 
 /// The column with the numbers of equal rows.
@@ -88,6 +90,7 @@ impl RelationPlanner for CountedSets {
         };
         let (mut left, mut right) = (planned(left, context)?, planned(right, context)?);
         if self.0 == Language::Spark {
+            right = with_names_of(right, &left, |own, named| !is_reordered(own.data_type(), named.data_type()))?;
             (left, right) = with_common_types(left, right, self.1)?;
         }
         let is_counted = set_quantifier == SetQuantifier::All;

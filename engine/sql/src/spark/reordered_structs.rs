@@ -56,7 +56,7 @@ fn differ<'a>(values: impl IntoIterator<Item = &'a Expr>, schema: &DFSchema) -> 
     kinds.next().is_some_and(|first| kinds.any(|kind| is_reordered(&first, &kind)))
 }
 
-fn is_reordered(one: &DataType, other: &DataType) -> bool {
+pub(super) fn is_reordered(one: &DataType, other: &DataType) -> bool {
     match (one, other) {
         (DataType::List(item) | DataType::Map(item, _), other)
         | (other, DataType::List(item) | DataType::Map(item, _)) => is_reordered(item.data_type(), other),

@@ -54,7 +54,7 @@ impl UnionTree {
         for (side, input) in self.sides.iter().zip(std::mem::take(&mut union.inputs)) {
             let mut input = side.rename_fields(Arc::unwrap_or_clone(input))?;
             if let Some(left) = union.inputs.first().filter(|_| self.is_positional) {
-                input = with_names_of(input, left)?;
+                input = with_names_of(input, left, have_same_shape)?;
             }
             union.inputs.push(Arc::new(input));
         }
@@ -78,12 +78,19 @@ fn lists_subquery_columns(side: &SetExpr) -> bool {
         && matches!(select.from.as_slice(), [from] if from.joins.is_empty() && is_named(&from.relation))
 }
 
-fn with_names_of(right: LogicalPlan, left: &LogicalPlan) -> Result<LogicalPlan> {
+/// The right side of a set operation with the field names of the left, in the columns that go by position.
+pub(super) fn with_names_of(
+    right: LogicalPlan,
+    left: &LogicalPlan,
+    is_positional: fn(&FieldRef, &FieldRef) -> bool,
+) -> Result<LogicalPlan> {
     let needs_names = |own: &FieldRef, named: &FieldRef| {
-        have_same_shape(own, named) && with_field_names(own.data_type(), named.data_type()) != *own.data_type()
+        is_positional(own, named) && with_field_names(own.data_type(), named.data_type()) != *own.data_type()
     };
     let wanted = left.schema().fields();
-    if !right.schema().fields().iter().zip(wanted.iter()).any(|(own, named)| needs_names(own, named)) {
+    if right.schema().fields().len() != wanted.len()
+        || !right.schema().fields().iter().zip(wanted.iter()).any(|(own, named)| needs_names(own, named))
+    {
         return Ok(right);
     }
     let functions = Known::new(&lake_engine_functions::all().scalar);
