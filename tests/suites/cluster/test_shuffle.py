@@ -1,5 +1,6 @@
 """Shuffles are compressed between hosts, outlive broken connections, and move to a peer when their worker leaves."""
 import contextlib
+import os
 import pathlib
 import re
 import socket
@@ -90,8 +91,8 @@ class Hosts:
         return float(sum(worker.metric(f"lake_worker_{metric}") for worker in self.cluster.workers if worker.runs()))
 
     @contextlib.contextmanager
-    def running(self, setting: str = "") -> Iterator[None]:
-        """The run must give DuckDB's rows, without a failed task."""
+    def running(self, setting: str = "", failure: str = "") -> Iterator[None]:
+        """The run must give DuckDB's rows. A task fails only if `failure` has a part of its message."""
         table = f"out.t{len(self.cluster.listed())}"
         self.project.job(f"""
             speculation = false
@@ -114,7 +115,8 @@ class Hosts:
         assert client.returncode == 0, output
         expected = duckdb.execute(f"WITH facts AS (FROM '{self.facts}/*.parquet') {QUERY} ORDER BY id")
         assert self.project.rows(table) == expected.fetchall()
-        assert self.total('tasks_total{outcome="failed"}') == 0
+        assert (self.total('tasks_total{outcome="failed"}') > 0) == bool(failure)
+        assert failure in (self.cluster.folder / "master-0.log").read_text()
 
     def sent_bytes(self, setting: str = "") -> float:
         before = self.total("shuffle_served_bytes_total")
@@ -159,6 +161,29 @@ def test_two_hosts_compress_and_resume_broken_streams(hosts: Hosts) -> None:
         assert all(relay.cuts > 0 for relay in hosts.relays)
         written.append(hosts.total("shuffle_written_bytes_total"))
     assert 2 * written[0] < written[1] - written[0]
+
+
+def test_a_port_that_drops_connections_is_named_as_unreachable(hosts: Hosts) -> None:
+    hosts.add("127.0.0.1")
+    # With a full backlog, the kernel answers no further connection.
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as full, socket.create_connection(full.getsockname()):
+        port = full.getsockname()[1]
+        hosts.cluster.worker_options = ["--advertise-flight-port", port]
+        hosts.cluster.start_worker()
+        hosts.cluster.wait_for_workers(2)
+        with hosts.running(failure=f"127.0.0.1:{port}: the port cannot be reached"):
+            pass
+
+
+def test_a_file_that_is_cut_short_during_a_fetch_is_made_again(hosts: Hosts) -> None:
+    hosts.add("127.0.0.1", "127.0.0.1")
+    slow = hosts.relays[0]
+    slow.slows_tasks = True
+    with hosts.running(failure="cannot fetch the output of stage"):
+        processes.wait_for("a reader in the middle of a block", lambda: slow.slowed_bytes > 100_000, SECONDS)
+        file, = hosts.cluster.work_dir(0).rglob("data.arrow")
+        os.truncate(file, 1000)
+        slow.cut_after_bytes, slow.slows_tasks = 400_000, False
 
 
 def test_a_running_reader_follows_its_input_over_two_handovers_and_a_new_leader(hosts: Hosts) -> None:
