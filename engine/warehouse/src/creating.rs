@@ -17,6 +17,7 @@ use super::altering::{set_clustering, set_properties};
 use super::column_metadata::annotated;
 use super::commands::{done, made};
 use super::ddl::TableClauses;
+use super::file_tables::FileStorage;
 use super::locations::{Placement, not_empty};
 use super::session::Session;
 use super::statement::refused;
@@ -34,16 +35,15 @@ impl Session {
         otherwise: Otherwise,
         command: &str,
     ) -> Result<Answer> {
-        match (&clauses.file_format, &clauses.location) {
-            (Some(_), Some(_)) => {
-                return Box::pin(self.create_file_table(name, Some(planned), clauses, otherwise)).await;
-            }
-            (Some(format), None) if clauses.ignored.is_empty() => self.warn_of_delta(name, format),
-            _ => {}
+        if clauses.is_over_files() {
+            return Box::pin(self.create_file_table(name, Some(planned), clauses, otherwise)).await;
         }
         let Some((mut placement, found)) = Box::pin(self.claim_name(name, clauses, otherwise)).await? else {
             return Ok(done("CREATE TABLE"));
         };
+        if let Some(format) = clauses.file_format.as_ref().filter(|_| clauses.ignored.is_empty()) {
+            self.warn_of_delta(name, format);
+        }
         let given: Vec<Option<String>> = clauses.columns.iter().map(|column| column.annotations.clone()).collect();
         let columns = annotated(planning::columns(&planned.context, &planned.plan)?.as_ref(), &planned.plan, &given);
         let (tables, has_query) = (&self.warehouse.tables, clauses.columns.is_empty());
@@ -116,6 +116,9 @@ impl Session {
         otherwise: Otherwise,
     ) -> Result<Option<(Placement, Option<Snapshot>)>> {
         writes::check_name(name)?;
+        if FileStorage::find(&self.sight().await?.objects, name).is_some() {
+            return if otherwise == Otherwise::Leave { Ok(None) } else { Err(name_taken("table", name)) };
+        }
         let placement = Box::pin(self.placement(name, clauses.location.as_deref(), otherwise)).await?;
         let found = placement.sight.open(&self.warehouse.tables, name).await?;
         // Another client may have made it a moment ago.

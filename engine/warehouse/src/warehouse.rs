@@ -27,6 +27,7 @@ use url::Url;
 use super::beside::Beside;
 use super::cluster::Cluster;
 use super::delta_lake::scan_with_file;
+use super::file_tables::FileStorage;
 use super::journal::Journal;
 use super::program::ProgramState;
 use super::queue::Queue;
@@ -361,6 +362,11 @@ impl Warehouse {
         // First: it says where tables are.
         let objects = self.stored.objects().await?;
         let (found, mut schemas) = self.tables.list().await?;
+        // The folder of a table of plain files has no log, and so looks like a schema.
+        for files in objects.views.values().filter_map(|view| FileStorage::parse(&view.definition)) {
+            let is_its_folder = |schema: &str| self.tables.at(schema).is_some_and(|url| url.as_str() == files.location);
+            schemas.retain(|schema| !is_its_folder(schema) || found.iter().any(|table| table.name.schema == *schema));
+        }
         let mut entries = Vec::with_capacity(found.len() + objects.views.len());
         entries.extend(found.into_iter().map(|found| self.table_entry(&objects, found)));
         for name in objects.views.keys() {

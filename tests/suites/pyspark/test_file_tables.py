@@ -77,6 +77,8 @@ def test_a_shared_gateway_makes_only_delta_tables(shared_spark, shared_warehouse
 def test_partitions_and_input_files_are_listed(spark, kind):
     frame = spark.sql("SELECT * FROM VALUES (1, 'a/b', DATE'2026-01-01'), (2, NULL, DATE'2026-01-02') AS t(id, k, d)")
     frame.write.format(kind).partitionBy("k", "d").saveAsTable("p")
+    spark.sql("CREATE TABLE IF NOT EXISTS p (other INT)")
+    assert rows(spark.sql("SHOW DATABASES")) == [("default",)]
     expected = [("k=__HIVE_DEFAULT_PARTITION__/d=2026-01-02",), ("k=a%2Fb/d=2026-01-01",)]
     assert rows(spark.sql("SHOW PARTITIONS p")) == expected
     assert rows(spark.sql("SHOW PARTITIONS p PARTITION (d = '2026-01-02')")) == expected[:1]
