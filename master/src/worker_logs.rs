@@ -37,6 +37,13 @@ pub(crate) async fn open(
 ) -> Result<Chunks, Fault> {
     let driver = &summary.driver_id;
     if summary.worker_id.is_empty() {
+        // While it waits for its next launch, the last one says why.
+        let last = master.raft.read(|state| state.find(&summary.app_id)?.launches.last()?.worker.clone());
+        if let Some(worker) = last.filter(|_| !request.follow || summary.is_over())
+            && let Some(chunk) = read_copy(master, &summary.app_id, worker.as_str(), &request).await
+        {
+            return Ok(stream::iter([Ok(chunk)]).boxed());
+        }
         let why = match summary.deploy_mode.as_str() {
             "client" => "it runs in its client's process, which has its output".to_owned(),
             _ if summary.is_over() => format!("it is {} and no worker has it", summary.state),

@@ -105,12 +105,12 @@ def test_the_log_of_a_driver_outlives_the_worker_that_is_lost_under_it(project: 
     cluster = start_cluster(workers=1)
     project.job('trigger = "1s"\n' + STEP.replace("range(10)", "ids") + '[[source]]\nname = "ids"\nformat = "csv"\npath = "*.csv"')
     project.write("0.csv", "id\n1\n")
-    driver = cluster.detached(project.folder / "job.toml", "--no-supervise")
+    driver = cluster.detached(project.folder / "job.toml")
     first = wait_for("the log", lambda: project.lake("submit", "--master", cluster.url, "--logs", driver).stdout).splitlines()[0]
     # The leader reads the first line while these rounds pass.
     for version in 1, 2, 3:
         wait_for("a round", (project.path("t") / f"_delta_log/{version:020}.json").exists)
         project.write("next", "id\n1\n").rename(project.folder / f"{version}.csv")
     cluster.workers[0].kill()
-    cluster.ended(driver)
+    wait_for("the loss", lambda: cluster.status(driver)["state"] == "RELAUNCHING")
     wait_for("the copy", lambda: project.lake("submit", "--master", cluster.url, "--logs", driver).stdout.startswith(first))
