@@ -125,15 +125,10 @@ async fn leaders_that_would_decide_differently_never_mix_their_tasks() {
     }
 }
 
-/// To these, the tables of tests are so large that map tasks report most of their blocks in one entry.
-fn fine_grained() -> SchedulerSettings {
-    let sizes = SizeLimits { advisory_bytes: 200, min_task_bytes: 1, skewed_bytes: 0, block_bytes: 0 };
-    SchedulerSettings { sizes, ..SchedulerSettings::default() }
-}
-
+/// Map tasks report some of their blocks in one entry.
 #[tokio::test]
 async fn large_shuffles_get_more_partitions_and_tasks_than_cores() {
-    let mut cluster = without_workers(fine_grained()).await;
+    let mut cluster = without_workers(dividing()).await;
     cluster.join(2, |_| Reaction::Work).await;
     for query in [
         JOIN,
@@ -143,9 +138,14 @@ async fn large_shuffles_get_more_partitions_and_tasks_than_cores() {
         "SELECT o.* FROM o JOIN customers c ON o.id = c.id WHERE c.country = 'DE'",
     ] {
         let before = launches(&cluster.sent()).len();
-        is_adapted(&cluster, query, true).await;
+        let sql = format!("{ORDERS} {query}");
+        let mut request = cluster.request(&sql, HUGE).await;
+        for (key, value) in [("shuffle.partitions", "100"), ("adaptive.advisoryPartitionSizeInBytes", "4k")] {
+            request.settings.push(v1::Setting { key: format!("spark.sql.{key}"), value: value.to_owned() });
+        }
+        assert_eq!(read_answer(cluster.submit(request).await).await.unwrap(), cluster.expected(&sql).await, "{query}");
         let sent = launches(&cluster.sent()).split_off(before);
-        assert!(sent.iter().any(|(_, launch)| launch.output_partitions.len() > 64), "{query}");
+        assert!(sent.iter().any(|(_, launch)| launch.output_partitions.len() == 100), "{query}");
         assert!(sent.iter().any(|(_, launch)| launch.task.as_ref().unwrap().task_index >= 2), "{query}");
     }
     cluster.stop().await;
