@@ -13,9 +13,9 @@ const SORTED_GROUPS: &str = "SELECT item, count(*) FROM orders GROUP BY item ORD
 /// Many customers have the same country.
 const NUMBERED: &str = "SELECT c.id, c.n, o.amount FROM \
                         (SELECT id, row_number() OVER (ORDER BY country) AS n FROM customers) c CROSS JOIN orders o";
-/// Its `NOT IN` cannot be cut.
+/// Its `NOT IN` cannot be cut, because the keys cannot be read twice.
 const EXCLUDED: &str = "SELECT country, count(*) FROM customers WHERE country NOT IN \
-                        (SELECT item FROM orders WHERE item IS NOT NULL) GROUP BY country";
+                        (SELECT item FROM orders WHERE item IS NOT NULL AND random() < 2) GROUP BY country";
 const MORE_QUERIES: [&str; 9] = [
     JOINED,
     SORTED_GROUPS,
