@@ -43,6 +43,8 @@ def case(seed: int, number: int, count: Callable[[str], int]) -> Case:
     rows = made.any(chance.choice([1, 2, 2, 2, 3, 3]))
     columns = made.some(1, 7 if way == "local" else 4)
     options = [f"--conf=job.{switch}" for switch, percent in SWITCHES.items() if made.happens(percent)]
+    # Workers on one host do not compress by themselves.
+    options += ["--conf=job.engine.shuffle_compression=true"] if number % 2 else []
     is_large = made.rows(rows) > MOST_ANSWERED
     if way == "sql" and made.happens(70):
         limit = made.limit() if is_large or made.happens(40) else ""
