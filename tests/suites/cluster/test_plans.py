@@ -197,3 +197,11 @@ def test_several_tasks_cluster_one_run(lake: Lake) -> None:
     assert stages[-1]["numTasks"] >= 2
     first, second = lake.files("out.clustered", "id")
     assert sorted(first) + sorted(second) == list(range(70_000))
+
+
+def test_the_writers_of_a_partitioned_table_sort_its_rows(lake: Lake) -> None:
+    sql = "SELECT *, id % 5 AS part FROM facts ORDER BY code"
+    stages = lake.table("parts", sql, partition_by=["part"])
+    assert min(stage["numTasks"] for stage in stages) >= 2
+    files = lake.files("out.parts", "code")
+    assert len(files) == 5 and all(codes == sorted(codes) for codes in files)
