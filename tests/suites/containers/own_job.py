@@ -62,11 +62,13 @@ def submit_from_the_host(stack: Stack) -> None:
 
 def outlive_containers(stack: Stack) -> None:
     """Tables and queries on the pages outlive the leader, and a driver's log outlives `down` and `up`"""
+    # An unchanged step runs no query.
+    (stack.scratch / "data/mine/data/b.csv").write_text("owner,n\nmine,2\n")
     outcome = json.loads(stack.submit("--output", "json", "/data/mine/job.toml").stdout)
     paths = [f"records/{outcome['app_id']}", "tables"]
     wait_for("the run's record", lambda: ask(stack, paths[0])["origin"] == "history")
     log, before = stack.submit("--logs", outcome["driver_id"]).stdout, [ask(stack, path) for path in paths]
-    expect("a log and queries", bool(log and before[0]["queries"]), True)
+    expect("a log and queries", (bool(log), bool(before[0]["queries"])), (True, True))
     restart_leader(stack)
     wait_for("the same pages under another leader", lambda: [ask(stack, path) for path in paths] == before)
     stack.script("down")
