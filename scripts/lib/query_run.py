@@ -80,5 +80,5 @@ def verify_files(parquet: pathlib.Path, sql: str, files: list[str]) -> None:
         expected = database.sql(sql)
         columns = ", ".join(f"CAST({name} AS {kind})" for name, kind in zip(expected.columns, expected.types))
         checksum = f"count(*), sum(hash({columns}))"
-        found, wanted = (rows.aggregate(checksum).fetchone() for rows in (database.read_parquet(files), expected))
+        found, wanted = (rows.aggregate(checksum).fetchall() for rows in (database.read_parquet(files), expected))
     assert found == wanted, f"rows and checksum: expected {wanted}, found {found}"
