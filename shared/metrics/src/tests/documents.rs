@@ -102,6 +102,11 @@ fn no_metric_is_declared_twice_and_none_has_an_unbounded_label() {
     // Job and table are bounded by `Steps`, members by the size of a group; the others are closed lists.
     let bounded = ["state", "role", "member", "class", "outcome", "version", "job_name", "table", "change"];
     for metric in all.iter().flat_map(|metrics| metrics.iter()) {
+        // Its series end with their exclusions, so there are no more of them than living workers.
+        if metric.name == "lake_master_worker_excluded" {
+            assert!(metric.kind == Kind::Gauge && metric.labels.to_vec() == ["worker", "reason"], "{metric:?}");
+            continue;
+        }
         assert!(metric.labels.iter().all(|label| bounded.contains(label)), "{metric:?}");
     }
 }

@@ -156,6 +156,16 @@ fn the_jobs_that_are_furthest_behind_have_a_lag_of_their_own() {
 }
 
 #[test]
+fn a_worker_has_a_series_only_while_it_is_excluded() {
+    let (moves, tally) = (Moves::default(), Tally::default());
+    let figures = master::Figures { excluded: vec![("a:7078".to_owned(), "disk".to_owned())], ..leader() };
+    let during = master_page(&figures, &moves, &tally);
+    assert_eq!(during.samples.get("lake_master_worker_excluded{worker=\"a:7078\",reason=\"disk\"}"), Some(&1.0));
+    let after = master_page(&leader(), &moves, &tally);
+    assert!(!after.samples.keys().any(|series| series.starts_with("lake_master_worker_excluded")));
+}
+
+#[test]
 fn a_workers_page_has_every_metric_and_counts_attempts_by_their_statuses() {
     let tally = worker::Tally::default();
     assert_complete(&worker_page(&worker::Figures::default(), &tally), &[worker::ALL, process::ALL]);
