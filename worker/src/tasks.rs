@@ -36,7 +36,7 @@ use lake_engine_stores::{Guard, guard_files};
 use lake_metrics::worker::Tally;
 use lake_proto::v1::task_status::Outcome;
 use lake_proto::v1::{Held, HeldAttempt, HeldQuery, LaunchTask, PrepareQuery, TaskMetrics, TaskRef, TaskStatus};
-use lake_proto::{ErrorClass, Fault, QueryId};
+use lake_proto::{ErrorClass, Fault, QueryId, codes};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
@@ -178,7 +178,7 @@ impl Tasks {
             return refused(EngineError::internal(format!("query id '{}' is not valid", task.query_id)));
         };
         if self.stopping.load(Ordering::Acquire) {
-            return refused(EngineError::unavailable("worker-stopping", "this worker is stopping"));
+            return refused(EngineError::unavailable(codes::WORKER_STOPPING, "this worker is stopping"));
         }
         let Some(query) = self.queries.lock().get(&query_id).cloned() else {
             let message = format!("query {query_id} was not prepared on this worker");

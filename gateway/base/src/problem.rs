@@ -1,7 +1,7 @@
 //! Why a statement or a connection is refused, as PostgreSQL's clients read it: SQLSTATE, message, hint, place. Pure.
 
 use lake_engine_base::EngineError;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, Fault, codes};
 use pgwire::error::{ErrorInfo, PgWireError, SEVERITY_ERROR, SEVERITY_FATAL};
 
 /// What stands between the problem and the remedy in the engine's messages.
@@ -117,7 +117,7 @@ fn state(fault: &Fault) -> &'static str {
         (ErrorClass::Conflict, "columns-changed") => "0A000",
         (ErrorClass::Conflict, _) => "40001",
         (ErrorClass::Resource, "memory") => "53200",
-        (ErrorClass::Resource, "disk-full") => "53100",
+        (ErrorClass::Resource, codes::DISK_FULL) => "53100",
         // Of PostgreSQL's states the one by which drivers know that a server is full.
         (ErrorClass::Resource, "query-queue") => "53300",
         (ErrorClass::Resource, "answer-rows") => "54000",

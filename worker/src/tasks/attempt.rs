@@ -252,7 +252,7 @@ fn put_probe_below(
 fn path_text(path: &Path) -> Result<String, Failed> {
     path.to_str().map(str::to_owned).ok_or_else(|| {
         let message = format!("work directory {} is not UTF-8: choose another --work-dir", path.display());
-        Failed::from(EngineError::new(ErrorClass::Internal, "work-dir", message))
+        Failed::from(EngineError::new(ErrorClass::Internal, codes::WORK_DIR, message))
     })
 }
 

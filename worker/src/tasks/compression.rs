@@ -22,7 +22,7 @@ pub(super) struct Compression {
 
 impl Compression {
     /// The replacement of `writer`. `None` for rows without columns, and for a writer that passes several partitions
-    /// through, whose sizes could not be told apart.
+    /// through, whose sizes could not be distinguished.
     pub(super) fn new(writer: &Arc<dyn ExecutionPlan>) -> Result<Option<Self>> {
         let input = writer.children().pop().filter(|input| !input.schema().fields().is_empty());
         let Some(input) = input.cloned() else { return Ok(None) };

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use lake_engine_base::EngineError;
+use lake_proto::codes;
 use lake_proto::v1::Ack;
 use lake_proto::v1::task_status::Outcome;
 use tokio_util::sync::CancellationToken;
@@ -34,7 +35,7 @@ impl Tasks {
             Ok(running) => running.await.unwrap_or_else(|error| {
                 Err(Failed::from(match error.try_into_panic() {
                     Ok(panic) => probe::panic_fault(panic.as_ref()),
-                    Err(_) => EngineError::unavailable("worker-stopping", "this worker is stopping"),
+                    Err(_) => EngineError::unavailable(codes::WORKER_STOPPING, "this worker is stopping"),
                 }))
             }),
         };
@@ -73,7 +74,7 @@ impl Tasks {
         let failed = match outcome {
             Ok(output) => return Outcome::Done(output.done),
             Err(_) if self.stopping.load(Ordering::Acquire) => {
-                Failed::from(EngineError::unavailable("worker-stopping", "this worker was stopped"))
+                Failed::from(EngineError::unavailable(codes::WORKER_STOPPING, "this worker was stopped"))
             }
             Err(_) if token.is_cancelled() => return Outcome::Cancelled(Ack {}),
             Err(failed) => failed,

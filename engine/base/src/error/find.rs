@@ -256,7 +256,7 @@ pub(super) fn classify_io(error: &io::Error) -> Option<EngineError> {
     let class = class_of_io(error.kind())?;
     let code = match class {
         ErrorClass::Resource if error.kind() == io::ErrorKind::OutOfMemory => "memory",
-        ErrorClass::Resource => "disk-full",
+        ErrorClass::Resource => codes::DISK_FULL,
         ErrorClass::NotFound => "file-not-found",
         ErrorClass::Denied => "file-denied",
         _ => "io",

@@ -32,7 +32,7 @@ impl<O> Queries<O> {
         self.handovers.running()
     }
 
-    /// `target` has a whole copy. Returns whether it has become the holder: then readers are to be told, and
+    /// `target` has a whole copy. Returns whether it has become the holder: then readers are to be notified, and
     /// [`crate::Event::TimePassed`] launches those that have waited for the old holder.
     pub fn handover_done(&mut self, target: &WorkerId, query: &QueryId, attempt: Attempt) -> bool {
         let Some(copy) = self.handovers.end(target, query, attempt) else { return false };
