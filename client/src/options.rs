@@ -246,7 +246,7 @@ pub struct Options {
     #[arg(long, value_name = "RUN", env = "OPENLINEAGE_PARENT_ID")]
     pub parent_run: Option<String>,
 
-    /// How long the masters may be silent before giving up [default: 30; 90 while a run is followed]
+    /// How long the masters may be silent before giving up [default: 30] (90 while a run is followed)
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds, env = "LAKE_CONNECT_TIMEOUT")]
     pub connect_timeout: Option<Duration>,
 
