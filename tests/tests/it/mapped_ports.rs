@@ -51,10 +51,12 @@ fn a_worker_behind_mapped_ports_is_reached_at_the_ports_that_it_advertises() -> 
     // The master reads a log where the worker says that it is reached.
     let workspace = Workspace::new()?;
     let job = example("retail")?;
+    assert_eq!(grpc.counts().connections, 0);
     let id = cluster.submit_detached(|submit| submit.warehouse(&workspace.url("lake")).arg(&job))?;
     cluster.wait_finished(&id)?;
-    assert_eq!(grpc.counts().connections, 0);
+    // The leader has read it already, for the copy in the history.
+    let before = grpc.counts().connections;
     cluster.submit().args(["--logs", &id]).run()?.succeeded()?;
-    assert!(grpc.counts().connections > 0, "the log did not come through the mapped port");
+    assert!(grpc.counts().connections > before, "the log did not come through the mapped port");
     Ok(())
 }
