@@ -40,9 +40,11 @@ fn input_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
     plan.children().into_iter().map(input_bytes).fold(0, u64::saturating_add)
 }
 
+/// A window, as that of `randomSplit`, sorts its partitions, and so has a repeatable order on any number of cores.
 fn mixes_rows(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    let is_shuffled = |input: &Arc<dyn ExecutionPlan>| matches!(input.output_partitioning(), Partitioning::Hash(..));
     plan.name().contains("Join")
-        || matches!(plan.output_partitioning(), Partitioning::Hash(..))
+        || (plan.name().contains("Aggregate") && plan.children().into_iter().any(is_shuffled))
         || plan.children().into_iter().any(mixes_rows)
 }
 
