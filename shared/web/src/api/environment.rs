@@ -91,7 +91,8 @@ impl Properties {
         for (key, value) in durations {
             value.iter().for_each(|value| self.add(key, value.to_string()));
         }
-        self.add("lake.job.speculation", pipeline.speculation.unwrap_or(true).to_string());
+        // Whether the job asks for it: a stored run without the key may have had none.
+        self.add("lake.job.speculation", pipeline.speculation.unwrap_or_default().to_string());
         if !pipeline.ansi {
             self.add("lake.job.ansi", "false".to_owned());
         }
