@@ -17,7 +17,7 @@ from query_run import TABLES, QueryRun
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--seeds", metavar="FIRST:END", default="0:4", help="the seeds of the random faults")
-    parser.addoption("--scale", type=float, default=0.07, help="TPC-H scale factor")
+    parser.addoption("--scale", type=float, default=0.25, help="TPC-H scale factor")
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:

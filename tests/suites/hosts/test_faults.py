@@ -5,7 +5,7 @@ import pytest
 from deltalake import DeltaTable
 
 from hosts import FLIGHT_PORT
-from query_run import SELF_JOIN, TIMEOUT_SECONDS, WINDOW
+from query_run import TIMEOUT_SECONDS, WINDOW
 
 
 def failed_tasks(query):
@@ -59,7 +59,7 @@ def test_a_query_outlives_all_hosts_twice(start_hosts, submit, stop):
 
 def test_a_drained_host_costs_no_task(start_hosts, submit):
     cluster = start_hosts(4)
-    query = submit(cluster, SELF_JOIN, deploy_mode="client")
+    query = submit(cluster, WINDOW, deploy_mode="client")
     query.wait_for_stage(0)
     cluster.hosts[0].process.terminate()
     query.verify()
@@ -72,7 +72,7 @@ def test_a_drained_host_costs_no_task(start_hosts, submit):
 def test_a_query_goes_around_a_closed_port(start_hosts, submit, match):
     cluster = start_hosts(4)
     cluster.hosts[0].link.drop(match.format(peer=cluster.hosts[1].link.address, port=FLIGHT_PORT))
-    query = submit(cluster, SELF_JOIN)
+    query = submit(cluster, WINDOW)
     query.verify()
     assert cluster.sent_bytes() > 1e6
 
@@ -92,7 +92,7 @@ def test_hosts_that_all_are_cut_off_are_named_or_work_alone(start_hosts, submit)
     cluster = start_hosts(2, share=1)
     for host in cluster.hosts:
         host.link.drop(f"tcp dport {FLIGHT_PORT}")
-    query = submit(cluster, SELF_JOIN, deploy_mode="client")
+    query = submit(cluster, WINDOW, deploy_mode="client")
     if query.process.wait(TIMEOUT_SECONDS) == 0:
         query.verify()
         return
