@@ -59,6 +59,8 @@ class QueryRun:
             stages = self.stages()
             return bool(stages) and stages[index]["status"] != "PENDING"
         wait_for(f"stage {index}", has_begun)
+        stages = self.stages()
+        assert len(stages) > 1, f"a query without a shuffle shows nothing about the network: raise --scale\n{stages}"
 
     def verify(self) -> float:
         """Waits for a good end with the right table, and returns the seconds since the submission."""

@@ -16,8 +16,9 @@ def test_random_faults_leave_the_right_table(start_hosts, submit, seed):
     query = submit(cluster, dice.choice([JOIN, SELF_JOIN, WINDOW]), deploy_mode=dice.choice(["cluster", "client"]))
     query.wait_for_stage(0)
     paused = []
-    for _ in range(dice.randint(2, 7)):
+    for number in range(dice.randint(2, 7)):
         if not query.is_running():
+            assert number, f"the run ended before the first fault:\n{query.output()}"
             break
         fault, host = dice.choice(FAULTS), dice.choice([host for host in cluster.hosts if host is not good])
         print(time.strftime("%T"), fault, host.link.address)
