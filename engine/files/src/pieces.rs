@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::input;
 use super::listing::SourceFile;
 
-/// A piece is not larger, so that a lost task repeats little and many tasks end together.
+/// A piece is hardly larger, so that a lost task repeats little and many tasks end together.
 const LARGEST_PIECE_BYTES: u64 = 48 * 1024 * 1024;
 /// A file is not cut smaller: a request and a header cost more than they bring.
 const SMALLEST_PIECE_BYTES: u64 = 1024 * 1024;
@@ -66,7 +66,12 @@ impl Piece {
 /// Bytes of a piece, so that `partitions` tasks have equal shares of `total`.
 fn target(total: u64, partitions: usize) -> u64 {
     let share = total.div_ceil(partitions.max(1) as u64);
-    share.clamp(SMALLEST_PIECE_BYTES, LARGEST_PIECE_BYTES)
+    share.div_ceil(share.div_ceil(LARGEST_PIECE_BYTES).max(1)).max(SMALLEST_PIECE_BYTES)
+}
+
+/// The pieces of a file. One that is a little larger than its peers gets no more than they do.
+fn piece_count(bytes: u64, target: u64) -> u64 {
+    bytes.saturating_sub((target - SMALLEST_PIECE_BYTES) / 8).div_ceil(target).max(1)
 }
 
 /// Equal byte ranges of text files; compressed files and those with line breaks inside records stay whole.
@@ -78,7 +83,7 @@ pub(super) fn of_text(files: &[SourceFile], partitions: usize, can_split: bool) 
             pieces.push(Piece { file: file.clone(), part: Part::Whole });
             continue;
         }
-        let count = file.size.div_ceil(target);
+        let count = piece_count(file.size, target);
         let at = |index: u64| {
             u64::try_from(u128::from(file.size) * u128::from(index) / u128::from(count)).unwrap_or(file.size)
         };
@@ -101,17 +106,22 @@ pub(super) fn of_row_groups(files: &[(SourceFile, Vec<u64>)], partitions: usize)
     let mut pieces = Vec::new();
     for (file, sizes) in files {
         let mut run: Vec<usize> = Vec::new();
-        let mut run_bytes = 0;
+        let total: u64 = sizes.iter().sum();
+        let step = total / piece_count(total, target) + 1;
+        let (mut run_bytes, mut offset, mut current) = (0, 0, 0);
         let mut push = |groups: Vec<usize>, bytes| {
             pieces.push(Piece { file: file.clone(), part: Part::RowGroups { groups, of: sizes.len(), bytes } });
         };
         for (group, size) in sizes.iter().enumerate() {
-            if !run.is_empty() && run_bytes + size > target {
+            // A row group belongs to the piece that has its middle.
+            let piece = (offset + size / 2) / step;
+            if !run.is_empty() && piece != current {
                 push(std::mem::take(&mut run), run_bytes);
                 run_bytes = 0;
             }
             run.push(group);
             run_bytes += size;
+            (offset, current) = (offset + size, piece);
         }
         if !run.is_empty() {
             push(run, run_bytes);
@@ -146,6 +156,14 @@ mod tests {
         assert!(pieces.iter().all(|piece| piece.file.key != "c.csv"));
         assert_eq!(pieces.iter().map(Piece::bytes).sum::<u64>(), 190_000_008);
         assert!(of_text(&files, 2, false).iter().all(|piece| piece.part == Part::Whole));
+    }
+
+    #[test]
+    fn one_file_gives_each_task_the_same_number_of_pieces() {
+        let large = file("a", 224_000_000);
+        for pieces in [of_row_groups(&[(large.clone(), vec![4_000_000; 56])], 4), of_text(&[large], 4, true)] {
+            assert_eq!(pieces.iter().map(Piece::bytes).collect::<Vec<u64>>(), [28_000_000; 8]);
+        }
     }
 
     #[test]
