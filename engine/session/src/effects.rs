@@ -12,6 +12,10 @@ use lake_engine_postgres::PostgresScanExec;
 
 /// Whether a task of the stage may have an effect outside the cluster.
 pub fn has_effects(stage: &Arc<dyn ExecutionPlan>) -> bool {
-    let has_python = !matches!(need(stage), Ok(Need::Nothing));
-    has_python || stage.exists(|node| Ok(node.is::<PostgresScanExec>())).unwrap_or(true)
+    calls_python(stage) || stage.exists(|node| Ok(node.is::<PostgresScanExec>())).unwrap_or(true)
+}
+
+/// Whether the plan may run a function in Python.
+pub fn calls_python(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    !matches!(need(plan), Ok(Need::Nothing))
 }

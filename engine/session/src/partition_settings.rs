@@ -1,4 +1,4 @@
-//! What a client of Spark has set about the partitions of shuffles, on its way to the leader. Pure.
+//! What a client of Spark has set about the partitions of scans and shuffles, on its way to the leader. Pure.
 //!
 //! No row depends on these settings, so a value that does not parse is as good as none.
 
@@ -7,6 +7,7 @@ use lake_proto::v1::Setting;
 
 const PARTITIONS: &str = "spark.sql.shuffle.partitions";
 const ADVISORY_SIZE: &str = "spark.sql.adaptive.advisoryPartitionSizeInBytes";
+const FILE_BYTES: &str = "spark.sql.files.maxPartitionBytes";
 const ADAPTIVE: &str = "spark.sql.adaptive.enabled";
 const COALESCE: &str = "spark.sql.adaptive.coalescePartitions.enabled";
 /// Each partition may be a task that the leader keeps track of.
@@ -21,7 +22,7 @@ impl PartitionSettings {
     pub fn new<'a>(settings: impl IntoIterator<Item = (&'a String, &'a String)>) -> Self {
         let own = settings
             .into_iter()
-            .filter(|(key, _)| [PARTITIONS, ADVISORY_SIZE, ADAPTIVE, COALESCE].contains(&key.as_str()));
+            .filter(|(key, _)| [PARTITIONS, ADVISORY_SIZE, FILE_BYTES, ADAPTIVE, COALESCE].contains(&key.as_str()));
         Self(own.map(|(key, value)| Setting { key: key.clone(), value: value.clone() }).collect())
     }
 
@@ -34,6 +35,11 @@ impl PartitionSettings {
     /// What a task should read at most.
     pub fn advisory_bytes(&self) -> Option<u64> {
         parse_bytes(self.get(ADVISORY_SIZE)?).ok().filter(|bytes| *bytes > 0)
+    }
+
+    /// What a task should scan at most.
+    pub fn file_bytes(&self) -> Option<u64> {
+        parse_bytes(self.get(FILE_BYTES)?).ok().filter(|bytes| *bytes > 0)
     }
 
     /// Whether each partition is to be one task.

@@ -42,10 +42,15 @@ pub(crate) const fn join_bytes(pairs: u64) -> u64 {
     pairs.saturating_mul(8)
 }
 
-/// What [`choose`] is to take for the scan. On a lone worker, joins get a query more cores, but are no reason for shuffle files.
-pub(crate) fn work_bytes(scan_bytes: u64, join_bytes: u64, cluster: Cluster, settings: &SchedulerSettings) -> u64 {
+/// The scan that is as much work as passing so many bytes through a function in Python.
+pub(crate) const fn python_bytes(scan_bytes: u64) -> u64 {
+    scan_bytes.saturating_mul(15)
+}
+
+/// What [`choose`] is to take for the scan. On a lone worker, extra work gets a query more cores, but is no reason for shuffle files.
+pub(crate) fn work_bytes(scan_bytes: u64, extra_bytes: u64, cluster: Cluster, settings: &SchedulerSettings) -> u64 {
     let most = if cluster.total > cluster.largest { u64::MAX } else { settings.small_query_bytes.saturating_sub(1) };
-    scan_bytes.saturating_add(join_bytes).min(most).max(scan_bytes)
+    scan_bytes.saturating_add(extra_bytes).min(most).max(scan_bytes)
 }
 
 /// Whether a join that one worker could run without a shuffle is divided among all. In a small query, the shuffle of its large

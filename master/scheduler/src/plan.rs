@@ -16,13 +16,14 @@ use datafusion_proto::physical_plan::PhysicalExtensionCodec;
 use lake_engine_base::EngineError;
 use lake_engine_base::switches::Switches;
 use lake_engine_session::codec;
+use lake_engine_session::effects::calls_python;
 use lake_engine_session::functions::functions;
 use lake_engine_session::partition_settings::PartitionSettings;
 use lake_engine_session::session::{task_context, with_settings};
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, v1};
 use lake_scheduler_core::{QueryDefinition, Sizing, StageDefinition, StageId};
 
-use crate::choice::{Choice, Cluster, cap, choose, divides_joins, join_bytes, work_bytes};
+use crate::choice::{Choice, Cluster, cap, choose, divides_joins, join_bytes, python_bytes, work_bytes};
 use crate::join_filters::{self, Filters};
 use crate::layout::{AdaptiveStage, adaptive_stages};
 use crate::operators::operators;
@@ -67,7 +68,8 @@ impl Planner {
         let context = self.context(id, &request.settings);
         let mut plan = codec::decode_plan(&request.plan, &context, self.codec.as_ref()).map_err(within)?;
         let (scan_bytes, join_bytes) = (request.estimated_scan_bytes, join_bytes(request.estimated_join_pairs));
-        let mut choice = choose(work_bytes(scan_bytes, join_bytes, cluster, settings), cores_cap, cluster, settings);
+        let extra_bytes = join_bytes.max(if calls_python(&plan) { python_bytes(scan_bytes) } else { 0 });
+        let mut choice = choose(work_bytes(scan_bytes, extra_bytes, cluster, settings), cores_cap, cluster, settings);
         let mut switches = Switches::of(context.session_config().options());
         if join_bytes > scan_bytes && scan_bytes < settings.small_query_bytes {
             // Fusing and coalescing take few bytes for little work.

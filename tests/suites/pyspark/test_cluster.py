@@ -229,6 +229,11 @@ def test_partitions_that_a_program_sets_decide_about_tasks(connect, tmp_path):
         spark.conf.set("spark.sql.shuffle.partitions", 5)
         spark.conf.set("spark.sql.adaptive.enabled", False)
         assert files(rows.distinct(), "five") == 5
+        spark.range(40_000).selectExpr(*columns, "sha2(string(-id), 512) AS more").repartition(4).write.save(str(tmp_path / "four"), "delta")
+        rows = spark.read.load(str(tmp_path / "four"), "delta").selectExpr("id", f"concat({', '.join(padding)}) AS s")
+        assert files(rows, "cores") == 2
+        spark.conf.set("spark.sql.files.maxPartitionBytes", "1m")
+        assert files(rows, "small") == 4
         spark.stop()
 
 

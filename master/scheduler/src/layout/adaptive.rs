@@ -94,13 +94,16 @@ impl<'a> Query<'a> {
             return None;
         }
         let body = stage.plan.children().pop()?;
+        let shuffled_bytes = (is_hashed && self.explicit.file_bytes().is_none()).then(|| self.bytes(stage.id));
         let source = match sides::of(stage) {
             Some(sides) => Source::Shuffles { partitions: self.partitions(stage, &sides), sides },
-            None => Source::Scans(scans::find(body, is_hashed.then(|| self.bytes(stage.id)), self.limits)?),
+            None => Source::Scans(scans::find(body, shuffled_bytes, self.limits)?),
         };
+        let file_bytes = self.explicit.file_bytes().filter(|_| matches!(source, Source::Scans(_)));
+        let advisory_bytes = file_bytes.map_or(self.limits.advisory_bytes, |bytes| bytes / scans::FILE_FACTOR);
         let write = body.downcast_ref::<DeltaWriteExec>();
         let destination = match write {
-            _ if self.explicit.advisory_bytes().is_some() => Destination::Shuffle,
+            _ if file_bytes.is_some() || self.explicit.advisory_bytes().is_some() => Destination::Shuffle,
             // Each task may write a file for each partition of the table, and a scan may keep few of its rows.
             Some(write) if write.is_partitioned() || matches!(source, Source::Scans(_)) => Destination::FullFiles,
             None if is_hashed => Destination::Shuffle,
@@ -115,7 +118,8 @@ impl<'a> Query<'a> {
         };
         let is_whole = |input: &StageId| reads_all_or_nothing(&stage.plan, input.0 as usize);
         let broadcasts = stage.inputs.keys().copied().filter(is_whole).collect();
-        let (limits, keeps_partitions) = (self.limits, self.explicit.keeps_partitions());
+        let (limits, keeps_partitions) =
+            (SizeLimits { advisory_bytes, ..self.limits }, self.explicit.keeps_partitions());
         Some(AdaptiveStage {
             id: stage.id,
             planned,

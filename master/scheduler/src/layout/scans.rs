@@ -21,7 +21,7 @@ use crate::stage_plan::partitions;
 use crate::uncuttable::gives_out_left_rows;
 
 /// A task scans so many times the bytes that it would read of a shuffle, as by the defaults of Spark.
-const FILE_FACTOR: u64 = 2;
+pub(super) const FILE_FACTOR: u64 = 2;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
