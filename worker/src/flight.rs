@@ -97,7 +97,9 @@ impl ShuffleFlight {
         });
         let opened = opened.join().await.map_err(|error| FlightError::from_external_error(Box::new(error)));
         let reader = opened.and_then(|opened| opened.map_err(FlightError::from)).map_err(|error| unread(&error))?;
-        let encoded = FlightDataEncoderBuilder::new().with_schema(reader.schema()).build(batches(reader));
+        // The task has split large batches. The encoder would send all buffers of a view array with each of its own slices.
+        let encoder = FlightDataEncoderBuilder::new().with_max_flight_data_size(usize::MAX);
+        let encoded = encoder.with_schema(reader.schema()).build(batches(reader));
         Ok(Response::new(self.counted(encoded.map_err(|error| unread(&error)), flight_bytes)))
     }
 }

@@ -11,20 +11,21 @@ mod tests;
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, AsArray, BooleanBufferBuilder, GenericByteViewArray, PrimitiveArray, StringViewArray, UInt8Array,
-    UInt16Array, UInt32Array,
+    Array, ArrayRef, AsArray, BooleanBufferBuilder, PrimitiveArray, StringViewArray, UInt8Array, UInt16Array,
+    UInt32Array,
 };
 use arrow::buffer::NullBuffer;
 use arrow::compute::{concat, take};
 use arrow::datatypes::{
-    ArrowPrimitiveType, ByteViewType, DataType, Date32Type, Decimal128Type, Int8Type, Int16Type, Int32Type, Int64Type,
-    TimeUnit, TimestampMicrosecondType,
+    ArrowPrimitiveType, DataType, Date32Type, Decimal128Type, Int8Type, Int16Type, Int32Type, Int64Type, TimeUnit,
+    TimestampMicrosecondType,
 };
 use arrow::error::ArrowError;
 use hashbrown::HashMap;
 
 use self::codes::{Codes, Whole};
 pub use self::marks::{Marks, Rows};
+use crate::views::compact_column;
 
 /// Texts get a dictionary when each stands for so many rows on average.
 const ROWS_PER_WORD: usize = 4;
@@ -178,14 +179,8 @@ pub fn gather(parts: &[(&Block, &Rows)]) -> Result<ArrayRef, ArrowError> {
     }
     let arrays = parts.iter().map(|(block, rows)| block.take(rows)).collect::<Result<Vec<ArrayRef>, _>>()?;
     let array = concat(&arrays.iter().map(|array| array.as_ref()).collect::<Vec<&dyn Array>>())?;
-    let tight = array.as_string_view_opt().and_then(tightened);
-    Ok(tight.or_else(|| array.as_binary_view_opt().and_then(tightened)).unwrap_or(array))
-}
-
-/// A copy of views that use little of their buffers. Joins would count all of these, and shuffles would write them.
-fn tightened<T: ByteViewType>(array: &GenericByteViewArray<T>) -> Option<ArrayRef> {
-    let held: usize = array.data_buffers().iter().map(|buffer| buffer.len()).sum();
-    (held > 0 && held > 2 * array.total_buffer_bytes_used()).then(|| Arc::new(array.gc()) as ArrayRef)
+    // Joins would count all buffers of the blocks.
+    compact_column(&array)
 }
 
 /// `None` when the values lie further apart than 64 bits can say.

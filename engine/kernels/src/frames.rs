@@ -5,6 +5,7 @@
 //!
 //! Frames are never stored beyond their query. A change of the format needs a new version of the plan codec.
 
+mod dictionary;
 mod numbers;
 #[cfg(test)]
 mod tests;
@@ -13,7 +14,7 @@ use std::sync::Arc;
 
 use arrow::array::{
     Array, ArrayData, ArrayRef, AsArray, BooleanArray, Int16Array, LargeBinaryArray, LargeStringArray, RecordBatch,
-    RecordBatchOptions, UInt32Array, make_array,
+    RecordBatchOptions, make_array,
 };
 use arrow::buffer::{BooleanBuffer, Buffer, NullBuffer, OffsetBuffer};
 use arrow::compute::{cast, take};
@@ -21,14 +22,13 @@ use arrow::datatypes::{DataType, Field, Schema, SchemaRef, ToByteSlice};
 use arrow::error::{ArrowError, Result};
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
-use hashbrown::HashMap;
 use zstd::bulk::{Compressor, Decompressor};
+
+use crate::views::compact_column;
 
 const ZSTD_LEVEL: i32 = 1;
 /// Numbers that need more bytes than this, such as most floats, go through zstd as well.
 const MAX_PLAIN_WIDTH: usize = 4;
-/// Views get a dictionary when each entry stands for so many rows on average.
-const ROWS_PER_ENTRY: usize = 8;
 
 /// What the rows of a batch take in memory, without the parts of shared buffers that they do not use.
 pub fn used_bytes(batch: &RecordBatch) -> usize {
@@ -75,7 +75,7 @@ impl Encoder {
                 self.numbers(&data.buffers()[0].as_slice()[data.offset() * size..][..data.len() * size], size, out)
             }
             Layout::Strings => {
-                let Some((first_rows, codes)) = dictionary(column) else {
+                let Some((first_rows, codes)) = dictionary::encode(column) else {
                     put_length(0, out);
                     return self.strings(column, out);
                 };
@@ -84,7 +84,7 @@ impl Encoder {
                 self.numbers(codes.to_byte_slice(), size_of::<i16>(), out)
             }
             Layout::Ipc => {
-                let batch = RecordBatch::try_from_iter_with_nullable([("", compact(column.clone())?, true)])?;
+                let batch = RecordBatch::try_from_iter_with_nullable([("", compact_column(column)?, true)])?;
                 let mut writer = StreamWriter::try_new(Vec::new(), batch.schema_ref())?;
                 writer.write(&batch)?;
                 self.compress(&writer.into_inner()?, out)
@@ -306,58 +306,6 @@ fn put_nulls(nulls: Option<&NullBuffer>, out: &mut Vec<u8>) {
     if let Some(nulls) = nulls {
         put_bits(nulls.inner(), out);
     }
-}
-
-/// The first row of each distinct view, and the position of every row's view among these; `None` when there are too many.
-/// Strings are not read: equal ones at different places are different entries.
-fn dictionary(column: &ArrayRef) -> Option<(UInt32Array, Vec<i16>)> {
-    let views = match column.data_type() {
-        DataType::Utf8View => column.as_string_view().views(),
-        DataType::BinaryView => column.as_binary_view().views(),
-        _ => return None,
-    };
-    let nulls = column.nulls();
-    let mut known: HashMap<u128, i16> = HashMap::with_capacity(64);
-    let mut first_rows: Vec<u32> = Vec::new();
-    let mut codes: Vec<i16> = Vec::with_capacity(views.len());
-    for (row, view) in views.iter().enumerate() {
-        // No valid view has all bits set.
-        let view = if nulls.is_some_and(|nulls| nulls.is_null(row)) { u128::MAX } else { *view };
-        if let Some(code) = known.get(&view) {
-            codes.push(*code);
-            continue;
-        }
-        if first_rows.len() >= views.len() / ROWS_PER_ENTRY {
-            return None;
-        }
-        let code = i16::try_from(first_rows.len()).ok()?;
-        known.insert(view, code);
-        codes.push(code);
-        first_rows.push(u32::try_from(row).ok()?);
-    }
-    (!codes.is_empty()).then(|| (UInt32Array::from(first_rows), codes))
-}
-
-/// IPC writes all buffers of views, however little of them is used.
-fn compact(column: ArrayRef) -> Result<ArrayRef> {
-    match column.data_type() {
-        DataType::Utf8View => return Ok(Arc::new(column.as_string_view().gc())),
-        DataType::BinaryView => return Ok(Arc::new(column.as_binary_view().gc())),
-        _ => {}
-    }
-    let data = column.to_data();
-    if !has_views(&data) {
-        return Ok(column);
-    }
-    let mut children = Vec::with_capacity(data.child_data().len());
-    for child in data.child_data() {
-        children.push(compact(make_array(child.clone()))?.to_data());
-    }
-    Ok(make_array(data.into_builder().child_data(children).build()?))
-}
-
-fn has_views(data: &ArrayData) -> bool {
-    matches!(data.data_type(), DataType::Utf8View | DataType::BinaryView) || data.child_data().iter().any(has_views)
 }
 
 const fn is_utf8(kind: &DataType) -> bool {

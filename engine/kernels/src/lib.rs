@@ -15,6 +15,8 @@ pub mod first_rows;
 pub mod frames;
 pub mod numerals;
 pub mod pages;
+pub mod partitions;
+pub mod views;
 
 /// A view of Arrow holds so many bytes of text itself, behind four bytes of length.
 const INLINE_BYTES: usize = arrow::array::MAX_INLINE_VIEW_LEN as usize;

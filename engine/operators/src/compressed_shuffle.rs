@@ -27,6 +27,7 @@ use futures::stream::Fuse;
 use futures::{StreamExt, TryStreamExt};
 pub use lake_kernels::frames::Decoder;
 use lake_kernels::frames::{Encoder, used_bytes};
+use lake_kernels::partitions::scatter;
 use parking_lot::Mutex;
 
 /// Rows are collected until the average partition has so many.
@@ -202,14 +203,13 @@ impl Compressor {
     /// For each partition, the positions of its rows: batch and row.
     fn divide(&self, batches: &[RecordBatch]) -> Result<Vec<Vec<(usize, usize)>>> {
         let count = self.node.routes.len();
-        let mut positions = vec![Vec::new(); count];
+        let mean = batches.iter().map(RecordBatch::num_rows).sum::<usize>() / count;
+        let mut positions: Vec<Vec<(usize, usize)>> = (0..count).map(|_| Vec::with_capacity(mean + mean / 8)).collect();
         for (position, batch) in batches.iter().enumerate() {
             let rows = batch.num_rows();
             let keys = self.node.keys.iter().map(|key| key.evaluate(batch)?.into_array(rows));
             let keys = keys.collect::<Result<Vec<ArrayRef>>>()?;
-            for (row, hash) in hashes(&keys, rows)?.into_iter().enumerate() {
-                positions[partition_of(hash, count)].push((position, row));
-            }
+            scatter(position, &hashes(&keys, rows)?, &mut positions);
         }
         Ok(positions)
     }
@@ -257,7 +257,6 @@ fn hashes(keys: &[ArrayRef], rows: usize) -> Result<Vec<u64>> {
     Ok(hashes)
 }
 
-#[inline]
 fn partition_of(hash: u64, partitions: usize) -> usize {
     usize::try_from(hash % partitions as u64).unwrap_or(0)
 }

@@ -28,6 +28,7 @@ JOINS = {
     "full": f"SELECT d, id FROM {FACTS} f FULL JOIN keys ON k = d",
     "anti": f"SELECT d FROM keys WHERE NOT EXISTS (SELECT 1 FROM {FACTS} f WHERE k = d)",
     "between": f"SELECT d, id FROM keys LEFT JOIN {FACTS} f ON k BETWEEN d AND d + 2",
+    "full_between": f"SELECT d, id FROM keys FULL JOIN {FACTS} f ON k BETWEEN d AND d + 2",
     "not_in": f"SELECT * FROM {FACTS} f WHERE k NOT IN (SELECT d FROM keys WHERE d > 100 GROUP BY d)",
     "not_in_null": f"SELECT * FROM {FACTS} f WHERE k NOT IN (SELECT d FROM keys)",
     "not_in_empty": f"SELECT * FROM {FACTS} f WHERE k NOT IN (SELECT d FROM keys WHERE d % 2 = 1)",
@@ -172,6 +173,22 @@ def test_workers_sort_an_export_and_its_order_holds(lake: Lake) -> None:
     assert (
         lake.oracle.sql(f"FROM '{path}'").fetchall() == lake.oracle.sql(sql).fetchall()
     )
+
+
+def test_sorted_strings_are_sent_once(lake: Lake) -> None:
+    def served_bytes() -> float:
+        name = "lake_worker_shuffle_served_bytes_total"
+        return float(sum(worker.metric(name) for worker in lake.cluster.workers))
+
+    before = served_bytes()
+    done = lake.project.lake(
+        *("sql", "--warehouse", lake.project.folder / "warehouse", "--output", "csv"),
+        *("--master", lake.cluster.url, "--cluster-above", 0),
+        "SELECT code FROM raw.facts ORDER BY code",
+    )
+    codes = lake.oracle.sql("SELECT code FROM facts ORDER BY code").fetchall()
+    assert done.stdout.split()[1:] == [code for (code,) in codes], done.stderr
+    assert 40 <= (served_bytes() - before) / len(codes) < 120
 
 
 def test_several_tasks_cluster_one_run(lake: Lake) -> None:

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use ballista_core::execution_plans::ShuffleWriterExec;
 use ballista_executor::execution_engine::{DefaultExecutionEngine, ExecutionEngine};
 use bytes::Bytes;
 use datafusion::common::config::ConfigOptions;
@@ -245,8 +246,9 @@ fn put_probe_below(
         return Err(DataFusionError::Internal(format!("expected a shuffle writer at the plan's root, found {found}")));
     };
     let pruned = pruning::put(Arc::clone(child), options)?;
-    let probe = Arc::new(ProbeExec::new(with_own_operators(attempt, pruned)?, watch.clone()));
-    writer.with_new_children(vec![probe])
+    let probe = ProbeExec::new(with_own_operators(attempt, pruned)?, watch.clone());
+    let probe = if writer.is::<ShuffleWriterExec>() { probe.compacting() } else { probe };
+    writer.with_new_children(vec![Arc::new(probe)])
 }
 
 fn path_text(path: &Path) -> Result<String, Failed> {

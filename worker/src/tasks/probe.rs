@@ -20,9 +20,11 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{RecordBatchStream, SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
 use futures::{Stream, StreamExt};
 use lake_engine_base::EngineError;
+use lake_engine_base::batches::compact;
 use lake_engine_delta::is_actions;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
@@ -110,12 +112,18 @@ impl Watch {
 pub(super) struct ProbeExec {
     input: Arc<dyn ExecutionPlan>,
     watch: Arc<Watch>,
+    compacts: bool,
 }
 
 impl ProbeExec {
     /// A probe over `input`.
     pub(super) fn new(input: Arc<dyn ExecutionPlan>, watch: Arc<Watch>) -> Self {
-        Self { input, watch }
+        Self { input, watch, compacts: false }
+    }
+
+    /// For a writer that stores batches as they come, with all buffers that their views point into.
+    pub(super) fn compacting(self) -> Self {
+        Self { compacts: true, ..self }
     }
 }
 
@@ -159,7 +167,7 @@ impl ExecutionPlan for ProbeExec {
         _: ReplaceChildrenOptions,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match (children.pop(), children.is_empty()) {
-            (Some(input), true) => Ok(Arc::new(Self { input, watch: self.watch.clone() })),
+            (Some(input), true) => Ok(Arc::new(Self { input, watch: self.watch.clone(), compacts: self.compacts })),
             _ => Err(DataFusionError::Internal("ProbeExec has exactly one child".to_owned())),
         }
     }
@@ -172,8 +180,13 @@ impl ExecutionPlan for ProbeExec {
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         self.watch.executes(&self.input);
         let started = catch_unwind(AssertUnwindSafe(|| self.input.execute(partition, context)));
-        let input =
+        let mut input =
             started.unwrap_or_else(|panic| Err(panicked(panic.as_ref()))).map_err(|error| self.watch.note(error))?;
+        if self.compacts {
+            let schema = input.schema();
+            let compacted = input.map(|batch| -> Result<RecordBatch> { Ok(compact(&batch?)?) });
+            input = Box::pin(RecordBatchStreamAdapter::new(schema, compacted));
+        }
         Ok(Box::pin(ProbeStream {
             schema: input.schema(),
             input: Some(input),

@@ -12,6 +12,7 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::ExecutionPlan;
 use futures::{StreamExt, TryStreamExt};
+use lake_engine_base::batches::split;
 use lake_engine_delta::is_actions;
 use tokio::sync::mpsc;
 
@@ -19,6 +20,8 @@ use super::probe::panic_fault;
 
 /// Results up to this size travel inside the task's status.
 pub(super) const INLINE_BYTES: usize = 1 << 20;
+/// Each batch of a result file is one message of Flight.
+const MAX_BATCH_BYTES: usize = 4 << 20;
 
 /// Where the rows of a result task are.
 #[derive(Debug, PartialEq, Eq)]
@@ -65,7 +68,9 @@ pub(super) async fn collect(
             .await
     });
     while let Some(batch) = received.recv().await {
-        writer.write(&batch).map_err(written)?;
+        for part in split(&batch, MAX_BATCH_BYTES).map_err(written)? {
+            writer.write(&part).map_err(written)?;
+        }
     }
     join(running).await.map_err(Error::Plan)?;
     let spool = writer.into_inner().map_err(written)?;

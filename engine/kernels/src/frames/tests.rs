@@ -1,4 +1,4 @@
-use arrow::array::{Decimal128Array, Float64Array, Int64Array, NullArray, StringViewArray, StructArray};
+use arrow::array::{Decimal128Array, Float64Array, Int64Array, NullArray, StringViewArray, StructArray, UInt32Array};
 use arrow::datatypes::TimeUnit;
 use proptest::prelude::*;
 
