@@ -21,6 +21,7 @@ use lake_scheduler_core::{Block, Destination, PartitionSize, SizeLimits, StageId
 
 use self::adaptive::Source;
 pub(crate) use self::adaptive::{AdaptiveStage, adaptive_stages};
+use self::scans::Scan;
 use self::sides::Side;
 use crate::choice::Cluster;
 use crate::map_output::Shuffle;
@@ -42,25 +43,40 @@ pub(crate) struct TaskBlocks {
     split: Option<StageId>,
 }
 
+/// The workers at the start of a stage.
+#[derive(Clone, Copy)]
+pub(crate) struct Capacity {
+    /// What the stage's application may use.
+    pub(crate) cluster: Cluster,
+    pub(crate) excluded_cores: u32,
+    pub(crate) has_several_hosts: bool,
+}
+
+impl Capacity {
+    /// Workers that have gone since the planning are mostly being replaced. Excluded ones are not.
+    fn cores(self, planned: u32) -> u32 {
+        self.cluster.total.max(planned.saturating_sub(self.excluded_cores)).max(2)
+    }
+}
+
 impl AdaptiveStage {
-    /// By its complete `inputs`, and the cores of the cluster that its application may use.
-    pub(crate) fn decide(&self, inputs: &BTreeMap<StageId, Shuffle>, cluster: Cluster) -> v1::StageLayout {
+    /// By its complete `inputs`.
+    pub(crate) fn decide(&self, inputs: &BTreeMap<StageId, Shuffle>, capacity: Capacity) -> v1::StageLayout {
         let limits = self.limits;
         let broadcasts = self.broadcasts.iter().filter_map(|stage| inputs.get(stage));
         let cost = |input: &Shuffle| input.total.bytes.saturating_add(input.total.blocks * limits.block_bytes);
         let broadcast_bytes = broadcasts.map(cost).fold(0, u64::saturating_add);
-        // A lone worker has no faster peer that shorter tasks would give more to do.
-        let is_alone = self.destination == Destination::Files && cluster.total <= cluster.largest;
-        let destination = if is_alone { Destination::FullFiles } else { self.destination };
-        // Workers that have gone since the planning are mostly being replaced.
-        let tasks = |bytes: u64, planned: u32| {
-            let cores = cluster.total.max(planned);
-            limits.tasks(StageLoad { bytes, broadcast_bytes, cores, destination }).min(self.max_tasks.max(cores))
+        let destination = self.destination_on(capacity);
+        let load = |bytes: u64, planned: u32| StageLoad {
+            bytes,
+            broadcast_bytes,
+            cores: capacity.cores(planned),
+            destination,
         };
         let mut layout = v1::StageLayout { stage_id: self.id.0, ..v1::StageLayout::default() };
         match &self.source {
             Source::Scans(scans) => {
-                let counts = scans.iter().map(|scan| tasks(scan.bytes, scan.planned).min(scan.most).max(scan.planned));
+                let counts = scans.iter().map(|scan| self.scan_tasks(scan, load(scan.bytes, scan.planned), capacity));
                 let counts: Vec<u32> = counts.collect();
                 if counts.iter().zip(scans).any(|(count, scan)| *count != scan.planned) {
                     layout.scan_tasks = counts;
@@ -74,7 +90,9 @@ impl AdaptiveStage {
                     let input = split.and_then(|stage| inputs.get(&stage));
                     input.map(|input| input.bytes_by_map(partition as usize, limits.block_bytes)).unwrap_or_default()
                 };
-                let firsts = first_blocks(&sizes, by_map, tasks(bytes, self.planned), limits);
+                let load = load(bytes, self.planned);
+                let tasks = limits.reduce_tasks(load, *partitions).min(self.max_tasks.max(load.cores));
+                let firsts = first_blocks(&sizes, by_map, tasks, limits);
                 if !firsts.iter().copied().eq((0..*partitions).map(|partition| Block { partition, map_task: 0 })) {
                     let message =
                         |block: Block| v1::LayoutBlock { partition: block.partition, map_task: block.map_task };
@@ -120,6 +138,28 @@ impl AdaptiveStage {
             Source::Scans(_) => Layout::planned(self.planned),
             Source::Shuffles { partitions, .. } => Layout::planned(*partitions),
         }
+    }
+
+    const fn destination_on(&self, capacity: Capacity) -> Destination {
+        match self.destination {
+            // A lone worker has no faster peer that shorter tasks would give more to do.
+            Destination::Files | Destination::FullFiles if capacity.cluster.total <= capacity.cluster.largest => {
+                Destination::FullFiles
+            }
+            // Hosts differ in speed, and come and go. That is worth smaller files, unless each partition gets them.
+            Destination::FullFiles if capacity.has_several_hosts && !self.writes_partitions => Destination::Files,
+            destination => destination,
+        }
+    }
+
+    fn scan_tasks(&self, scan: &Scan, load: StageLoad, capacity: Capacity) -> u32 {
+        let are_short = capacity.has_several_hosts && load.destination == Destination::Shuffle;
+        let mut tasks = if are_short { self.limits.short_tasks(load) } else { self.limits.tasks(load) };
+        if load.cores < scan.planned {
+            // It cannot have fewer than were planned, and those would leave cores idle in their last wave.
+            tasks = tasks.max(scan.planned.next_multiple_of(load.cores));
+        }
+        tasks.min(self.max_tasks.max(load.cores)).min(scan.most).max(scan.planned)
     }
 }
 

@@ -11,10 +11,10 @@ const MIN_TASKS: u64 = 4;
 /// Beyond these, only more cores make more tasks and partitions. A map task that spills has a file open for each partition.
 const MAX_TASKS: u64 = 8_192;
 const MAX_PARTITIONS: u64 = 1_024;
-/// A shuffle gets so many partitions at a quarter of the usual size, for the workers that a small cluster may gain.
-const SPARE_PARTITIONS: u64 = 8;
-/// Tasks for each core that are worth their own files. With them, a core is free again after a quarter of the stage.
-const MAX_FILE_WAVES: u64 = 4;
+/// A shuffle gets up to so many partitions at a quarter of the usual size, for a small cluster that gains or loses workers.
+const MAX_SPARE_PARTITIONS: u64 = 32;
+/// Tasks for each core that are worth smaller files or blocks. With them, a core is free again after a quarter of the stage.
+const SHORT_WAVES: u32 = 4;
 /// A task with so many times the usual bytes fills a data file.
 const TASKS_PER_FULL_FILE: u64 = 16;
 
@@ -66,7 +66,8 @@ impl SizeLimits {
     /// as `most` permits, so that they divide evenly among the planned cores.
     #[must_use]
     pub fn partitions(self, bytes: u64, planned: u32, most: u32) -> u32 {
-        let spare = (bytes / (self.advisory_bytes / 4).max(1)).min(SPARE_PARTITIONS);
+        let most_spare = u64::from(planned.saturating_mul(SHORT_WAVES)).min(MAX_SPARE_PARTITIONS);
+        let spare = (bytes / (self.advisory_bytes / 4).max(1)).min(most_spare);
         let wanted = bytes.div_ceil(self.advisory_bytes.max(1)).max(spare);
         let mut partitions = planned.max(1);
         while u64::from(partitions) < wanted && u64::from(partitions) * 2 <= MAX_PARTITIONS.min(u64::from(most)) {
@@ -86,13 +87,35 @@ impl SizeLimits {
         let full_files = needed / TASKS_PER_FULL_FILE;
         let waves = match load.destination {
             Destination::Shuffle => needed,
-            Destination::Files => needed.min(MAX_FILE_WAVES).max(full_files),
+            Destination::Files => needed.min(u64::from(SHORT_WAVES)).max(full_files),
             Destination::FullFiles => full_files,
         };
         // Partitions come in powers of two.
         let waves = waves.min(MAX_TASKS).next_power_of_two().min(MAX_TASKS / cores).max(1);
         let tasks = if worthwhile <= cores / 2 { worthwhile } else { waves * cores };
         u32::try_from(tasks).unwrap_or(u32::MAX)
+    }
+
+    /// As [`Self::tasks`], but of half the size while a core has few. A host that is slow, or joins late, costs about one task.
+    #[must_use]
+    pub fn short_tasks(self, load: StageLoad) -> u32 {
+        let halved = Self { advisory_bytes: self.advisory_bytes / 2, ..self };
+        halved.tasks(load).min(load.cores.saturating_mul(SHORT_WAVES)).max(self.tasks(load))
+    }
+
+    /// As [`Self::tasks`], for a stage that reads so many partitions of a shuffle.
+    #[must_use]
+    pub fn reduce_tasks(self, load: StageLoad, partitions: u32) -> u32 {
+        let (tasks, cores) = (self.tasks(load), load.cores.max(1));
+        if tasks <= cores || tasks >= partitions {
+            // With more tasks, even partitions would pass for skewed, and the other side of a join would be fetched again.
+            return tasks.min(partitions.max(cores));
+        }
+        // Tasks take whole partitions, which may leave most cores idle in the last wave.
+        let even = partitions.div_ceil(cores);
+        let fills_waves = |each: &u32| partitions.div_ceil(*each).div_ceil(cores) * *each <= even + even / 10;
+        let each = (1..=partitions.div_ceil(tasks)).rev().find(fills_waves).unwrap_or(1);
+        tasks.max(partitions.div_ceil(each))
     }
 }
 

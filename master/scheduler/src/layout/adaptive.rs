@@ -35,6 +35,8 @@ pub(crate) struct AdaptiveStage {
     /// Inputs that each task reads whole.
     pub(super) broadcasts: BTreeSet<StageId>,
     pub(super) destination: Destination,
+    /// It writes a partitioned table.
+    pub(super) writes_partitions: bool,
     pub(super) limits: SizeLimits,
     /// Its application wants a task for each partition of a shuffle.
     pub(super) keeps_partitions: bool,
@@ -127,6 +129,7 @@ impl<'a> Query<'a> {
             source,
             broadcasts,
             destination,
+            writes_partitions: write.is_some_and(DeltaWriteExec::is_partitioned),
             limits,
             keeps_partitions,
         })

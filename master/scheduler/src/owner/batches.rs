@@ -101,8 +101,7 @@ impl Owner {
     }
 
     fn send_launch(&mut self, launch: Launch, mut message: v1::LaunchTask) {
-        let mut hosts = self.links.values().map(|link| &link.worker.host);
-        let has_several_hosts = hosts.next().is_some_and(|first| hosts.any(|host| host != first));
+        let has_several_hosts = self.has_several_hosts();
         let Some(link) = self.links.get_mut(&launch.worker) else { return };
         let now = Instant::now();
         if let Some(entry) = self.entries.get_mut(&launch.attempt.query) {

@@ -7,7 +7,7 @@ use lake_scheduler_core::{Event, QueryDefinition, Sizing, StageId};
 
 use super::Owner;
 use crate::choice::{Cluster, cap};
-use crate::layout::Layout;
+use crate::layout::{Capacity, Layout};
 use crate::status::TaskOutput;
 
 impl Owner {
@@ -41,6 +41,9 @@ impl Owner {
         // The stage may start because a worker has just joined.
         self.publish();
         let cluster = *self.cluster.borrow();
+        let excluded = self.machine.workers().filter(|worker| worker.exclusion.is_some());
+        let excluded_cores: u32 = excluded.map(|worker| self.machine.shared_cores(worker.cores)).sum();
+        let has_several_hosts = self.has_several_hosts();
         // What is wrong with the inputs fails the first launch.
         let inputs = self.inputs(query, stage).ok();
         let entry = self.entries.get_mut(query)?;
@@ -48,8 +51,9 @@ impl Owner {
             return Some(Arc::clone(layout));
         }
         let adaptive = entry.adaptive.get(&stage)?;
-        let usable = Cluster { total: cluster.total.min(cap(entry.cores_cap)), ..cluster };
-        let message = inputs.map(|inputs| adaptive.decide(&inputs.shuffles, usable));
+        let cluster = Cluster { total: cluster.total.min(cap(entry.cores_cap)), ..cluster };
+        let capacity = Capacity { cluster, excluded_cores, has_several_hosts };
+        let message = inputs.map(|inputs| adaptive.decide(&inputs.shuffles, capacity));
         let layout = message.as_ref().and_then(|message| adaptive.layout(message));
         let layout = Arc::new(layout.unwrap_or_else(|| adaptive.plain_layout()));
         entry.layouts.insert(stage, Arc::clone(&layout));

@@ -68,6 +68,11 @@ impl Owner {
         found
     }
 
+    pub(super) fn has_several_hosts(&self) -> bool {
+        let mut hosts = self.links.values().map(|link| &link.worker.host);
+        hosts.next().is_some_and(|first| hosts.any(|host| host != first))
+    }
+
     pub(super) fn log_exclusions(&mut self) {
         let before = std::mem::take(&mut self.excluded);
         for view in self.machine.workers() {

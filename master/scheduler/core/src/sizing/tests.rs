@@ -38,11 +38,33 @@ fn tasks_follow_bytes_cores_and_the_price_of_files() {
     }
 }
 
+fn shuffling(mebibytes: u64, cores: u32) -> StageLoad {
+    StageLoad { bytes: mebibytes * MIB, broadcast_bytes: 0, cores, destination: Destination::Shuffle }
+}
+
+#[test]
+fn tasks_are_short_only_while_a_core_has_few() {
+    for (mebibytes, cores, expected) in [(20, 2, 2), (250, 2, 8), (250, 5, 10), (5_000, 4, 128)] {
+        assert_eq!(SizeLimits::default().short_tasks(shuffling(mebibytes, cores)), expected);
+    }
+}
+
+#[test]
+fn readers_fill_their_last_wave_and_outnumber_partitions_only_for_idle_cores() {
+    for (mebibytes, cores, partitions, expected) in
+        [(550, 4, 8, 8), (550, 8, 2, 8), (550, 4, 20, 20), (550, 4, 32, 16), (200, 4, 20, 4), (1, 64, 64, 4)]
+    {
+        assert_eq!(SizeLimits::default().reduce_tasks(shuffling(mebibytes, cores), partitions), expected);
+    }
+}
+
 #[test]
 fn partitions_follow_bytes_up_to_a_limit() {
     for (mebibytes, planned, most, expected) in [
         (20, 2, u32::MAX, 2),
         (200, 2, u32::MAX, 8),
+        (450, 5, u32::MAX, 20),
+        (2_000, 40, u32::MAX, 40),
         (5_000, 3, u32::MAX, 96),
         (5_000, 3, 50, 48),
         (1 << 30, 4, u32::MAX, 1_024),
