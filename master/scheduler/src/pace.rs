@@ -10,6 +10,10 @@ use tokio::time::Instant;
 
 use crate::settings::SchedulerSettings;
 
+/// The only task of a stage has nothing to be compared with. It counts as slow after this time, as with
+/// `spark.speculation.task.duration.threshold`.
+const MAX_LONE_TASK_TIME: Duration = Duration::from_secs(20);
+
 /// What an application has set about the attempts of its tasks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct TaskPolicy {
@@ -101,6 +105,14 @@ impl Pace {
         }
         slow
     }
+
+    /// The attempts that take long in those of the stages that have one task.
+    pub(crate) fn lone_stragglers(&self, stages: &[StageView], now: Instant) -> Vec<Attempt> {
+        let is_lone = |run: &Run| stages.iter().any(|view| view.stage == run.stage && view.tasks == 1);
+        let mut slow = self.overdue(MAX_LONE_TASK_TIME, now);
+        slow.retain(|attempt| self.running.get(attempt).is_some_and(is_lone));
+        slow
+    }
 }
 
 #[cfg(test)]
@@ -138,6 +150,17 @@ mod tests {
         assert_eq!(pace.stragglers(&policy, &stages, start + second * 9), [Attempt(9)]);
         assert_eq!(pace.overdue(second * 8, start + second * 9), []);
         assert!(!pace.starts(&attempt(10, 0), start), "the first attempt of this task has ended");
+    }
+
+    #[test]
+    fn the_only_task_of_a_stage_straggles_by_its_time_alone() {
+        let start = Instant::now();
+        let mut pace = Pace::default();
+        pace.starts(&attempt(1, 0), start);
+        for (tasks, seconds, expected) in [(1, 20, 0), (1, 21, 1), (2, 21, 0)] {
+            let view = StageView { stage: StageId(1), tasks, running: 1, done: 0, retries: 0 };
+            assert_eq!(pace.lone_stragglers(&[view], start + Duration::from_secs(seconds)).len(), expected);
+        }
     }
 
     #[test]

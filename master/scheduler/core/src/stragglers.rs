@@ -8,7 +8,8 @@ use crate::ids::{Attempt, TaskIndex};
 /// When an attempt straggles. As `spark.speculation.quantile`, `.multiplier` and `.minTaskRuntime`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Speculation {
-    /// Tasks of the stage that must be done before anything can be said about the others, in percent.
+    /// Tasks of the stage that must be done, in percent. From half of them on, attempts straggle that take twice the limit:
+    /// a slow worker of a small cluster holds too many tasks for the quantile to be reached.
     pub quantile_percent: u32,
     /// Which of the done tasks the others are compared with: 50 is the median.
     pub percentile: usize,
@@ -40,12 +41,14 @@ pub struct Running {
 /// `done` is what the successful attempts took, in any order.
 pub fn stragglers(policy: &Speculation, tasks: u32, mut done: Vec<Duration>, running: &[Running]) -> Vec<Attempt> {
     let wanted = (u64::from(tasks) * u64::from(policy.quantile_percent) / 100).max(1);
-    if (done.len() as u64) < wanted {
-        return Vec::new();
-    }
+    let factor = match done.len() as u64 {
+        count if count >= wanted => 1,
+        count if count * 2 >= u64::from(tasks) => 2,
+        _ => return Vec::new(),
+    };
     done.sort_unstable();
     let Some(usual) = done.get(done.len() * policy.percentile / 100) else { return Vec::new() };
-    let limit = (usual.saturating_mul(policy.multiplier_percent) / 100).max(policy.minimum);
+    let limit = (usual.saturating_mul(policy.multiplier_percent) / 100).max(policy.minimum).saturating_mul(factor);
     let mut attempts: BTreeMap<TaskIndex, u32> = BTreeMap::new();
     for run in running {
         *attempts.entry(run.task).or_default() += 1;
@@ -63,10 +66,11 @@ mod tests {
         let policy = Speculation { minimum: Duration::from_millis(100), ..Speculation::default() };
         // Tasks of the stage, milliseconds of the done ones, of the running ones, which of those straggle.
         type Row<'a> = (u32, &'a [u64], &'a [u64], &'a [u64]);
-        let rows: [Row<'_>; 13] = [
+        let rows: [Row<'_>; 14] = [
             (4, &[1_000, 1_000, 1_000], &[1_501], &[0]),
             (4, &[1_000, 1_000, 1_000], &[1_500], &[]),
-            (4, &[1_000, 1_000], &[90_000, 90_000], &[]),
+            (4, &[1_000, 1_000], &[3_000, 3_001], &[1]),
+            (4, &[1_000], &[90_000; 3], &[]),
             (8, &[1_000; 6], &[1_400, 90_000], &[1]),
             (8, &[1_000; 6], &[1_600, 90_000], &[0, 1]),
             (4, &[], &[90_000], &[]),
