@@ -32,6 +32,9 @@ pub const SHUFFLE_FETCH: &str = "shuffle-fetch";
 /// `resource`: a disk has no room. The scheduler excludes the worker for a while.
 pub const DISK_FULL: &str = "disk-full";
 
+/// `unavailable`: an object store does not answer. The scheduler excludes the worker when the task succeeds on another one.
+pub const STORE: &str = "store";
+
 /// The work directory of a worker cannot be used. The scheduler excludes the worker for a while.
 pub const WORK_DIR: &str = "work-dir";
 

@@ -13,7 +13,7 @@ use flate2::read::ZlibDecoder;
 use futures::{StreamExt, stream};
 use lake_engine_base::error::{find_classed, find_own};
 use lake_engine_base::{EngineError, Result};
-use lake_proto::ErrorClass;
+use lake_proto::{ErrorClass, codes};
 use object_store::{GetOptions, GetRange, ObjectStore};
 use tokio::sync::mpsc;
 
@@ -72,7 +72,7 @@ impl OpenFile {
             object_store::Error::NotFound { .. } => self.changed("it is gone"),
             other => {
                 let cause = find_classed(other);
-                let cause = cause.unwrap_or_else(|| EngineError::unavailable("store", other.to_string()));
+                let cause = cause.unwrap_or_else(|| EngineError::unavailable(codes::STORE, other.to_string()));
                 cause.within(format!("cannot read '{}'", self.name))
             }
         }

@@ -4,7 +4,7 @@
 //! to itself: which region a bucket is in, or that a token has expired.
 
 use lake_engine_base::EngineError;
-use lake_proto::ErrorClass;
+use lake_proto::{ErrorClass, codes};
 
 const MOVED: u16 = 301;
 const BAD_REQUEST: u16 = 400;
@@ -112,7 +112,7 @@ pub(super) fn refusal(request: &Request<'_>, answer: &Answer<'_>) -> Option<Refu
         (CONFLICT, "ConditionalRequestConflict" | "OperationAborted") => {
             let path = request.path();
             let why = format!("the store takes no write of '{path}', because of another one that has not ended");
-            Some(Refusal::Passing(EngineError::unavailable("store", why)))
+            Some(Refusal::Passing(EngineError::unavailable(codes::STORE, why)))
         }
         (NOT_IMPLEMENTED, "NotImplemented") if request.is_create => Some(Refusal::Final(EngineError::invalid(
             "store-unsafe",

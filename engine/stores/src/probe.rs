@@ -6,6 +6,7 @@
 use futures::future::join_all;
 use futures::{StreamExt, stream};
 use lake_engine_base::{EngineError, Result};
+use lake_proto::codes;
 use object_store::path::Path;
 use object_store::{ObjectStore, PutMode, PutOptions};
 
@@ -36,7 +37,7 @@ async fn races(store: &dyn ObjectStore, objects: &[Path]) -> Result<(), object_s
     if is_shown {
         return Ok(());
     }
-    Err(own(EngineError::unavailable("store", "the store tells no writer of a new object that it has written it")))
+    Err(own(EngineError::unavailable(codes::STORE, "the store tells no writer of a new object that it has written it")))
 }
 
 /// Whether one writer has won and others know that they have not. Otherwise the answer to the one that may have won was lost.

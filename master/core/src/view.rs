@@ -147,7 +147,7 @@ pub struct WorkerView {
     pub lost_reason: Option<String>,
     /// When it was lost or had left; 0 = it is here.
     pub gone_at_ms: u64,
-    /// Why it gets no tasks for a while: `unreachable`, `cannot_fetch`, `disk` or `slow`.
+    /// Why it gets no tasks for a while: `unreachable`, `cannot_fetch`, `disk`, `store` or `slow`.
     pub exclusion_reason: Option<String>,
     /// The same for people, with the other workers that it concerns.
     pub exclusion_message: Option<String>,

@@ -40,7 +40,7 @@ metrics! {
     REGISTRATIONS = Counter "lake_master_worker_registrations_total" [] "Workers that registered under a new id";
     LOSSES = Counter "lake_master_worker_losses_total" [] "Workers that were given up";
     DEPARTURES = Counter "lake_master_worker_departures_total" [] "Workers that drained and left";
-    EXCLUDED = Gauge "lake_master_worker_excluded" ["worker", "reason"] "1 for a worker that gets no tasks for a while: unreachable, cannot_fetch, disk or slow; reported by the leader";
+    EXCLUDED = Gauge "lake_master_worker_excluded" ["worker", "reason"] "1 for a worker that gets no tasks for a while: unreachable, cannot_fetch, disk, store or slow; reported by the leader";
     CORES = Gauge "lake_master_cores" [] "Cores that living workers offer";
     CORES_USED = Gauge "lake_master_cores_used" [] "Cores that task attempts hold";
     CORES_FREE = Gauge "lake_master_cores_free" [] "Cores that no task attempt holds";

@@ -205,7 +205,7 @@ pub(super) fn classify_store(error: &object_store::Error) -> EngineError {
             (ErrorClass::Conflict, "object-exists")
         }
         Store::InvalidPath { .. } | Store::UnknownConfigurationKey { .. } => (ErrorClass::InvalidJob, "object-path"),
-        _ => return find_refusal(error).unwrap_or_else(|| EngineError::unavailable("store", error.to_string())),
+        _ => return find_refusal(error).unwrap_or_else(|| EngineError::unavailable(codes::STORE, error.to_string())),
     };
     EngineError::new(class, code, error.to_string())
 }

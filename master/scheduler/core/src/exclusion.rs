@@ -25,6 +25,8 @@ pub enum Exclusion {
     CannotFetch(Vec<WorkerId>),
     /// A task could not write to its disk, with this message.
     Disk(String),
+    /// A task that then succeeded elsewhere could not reach an object store from it, with this message.
+    Store(String),
     /// Second attempts elsewhere were much faster than its own.
     Slow,
 }
@@ -36,6 +38,7 @@ impl Exclusion {
             Self::Unreachable(_) => "unreachable",
             Self::CannotFetch(_) => "cannot_fetch",
             Self::Disk(_) => "disk",
+            Self::Store(_) => "store",
             Self::Slow => "slow",
         }
     }
@@ -47,6 +50,7 @@ impl fmt::Display for Exclusion {
             Self::Unreachable(peers) => write!(f, "its Flight port is not reached by {}", list(peers)),
             Self::CannotFetch(peers) => write!(f, "it cannot reach the Flight port of {}", list(peers)),
             Self::Disk(message) => write!(f, "it cannot write to its disk: {message}"),
+            Self::Store(message) => write!(f, "it cannot reach an object store that others reach: {message}"),
             Self::Slow => f.write_str("other workers did its tasks in less than half the time"),
         }
     }
@@ -56,6 +60,7 @@ impl fmt::Display for Exclusion {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Symptom {
     Disk(WorkerId),
+    Store(WorkerId),
     Slow(WorkerId),
     Cut { reader: WorkerId, holder: WorkerId },
 }
@@ -115,7 +120,7 @@ impl Symptoms {
 
     pub(crate) fn forget_worker(&mut self, lost: &WorkerId) {
         self.forget(|symptom| match symptom {
-            Symptom::Disk(worker) | Symptom::Slow(worker) => worker == lost,
+            Symptom::Disk(worker) | Symptom::Store(worker) | Symptom::Slow(worker) => worker == lost,
             Symptom::Cut { reader, holder } => reader == lost || holder == lost,
         });
     }
@@ -129,7 +134,7 @@ impl Symptoms {
     pub(crate) fn cuts(&self) -> impl Iterator<Item = (&WorkerId, &WorkerId)> {
         self.current.keys().filter_map(|symptom| match symptom {
             Symptom::Cut { reader, holder } => Some((reader, holder)),
-            Symptom::Disk(_) | Symptom::Slow(_) => None,
+            Symptom::Disk(_) | Symptom::Store(_) | Symptom::Slow(_) => None,
         })
     }
 
@@ -151,9 +156,13 @@ impl Symptoms {
             workers.remove(&worker);
             excluded.insert(worker, exclusion);
         }
-        // Where most workers are slow, that is the speed of the cluster.
-        let slow = workers.iter().filter(|worker| self.current.contains_key(&Symptom::Slow((**worker).clone())));
-        excluded.extend(slow.take(workers.len() / 2).map(|worker| ((*worker).clone(), Exclusion::Slow)));
+        // Where most workers are slow, that is the speed of the cluster. Where most have missed a store, it was away.
+        let impaired = workers.iter().copied().filter_map(|worker| {
+            let store = self.current.get(&Symptom::Store(worker.clone()));
+            let slow = self.current.contains_key(&Symptom::Slow(worker.clone())).then_some(Exclusion::Slow);
+            Some((worker.clone(), store.map(|episode| Exclusion::Store(episode.message.clone())).or(slow)?))
+        });
+        excluded.extend(impaired.take(workers.len() / 2));
         excluded
     }
 

@@ -25,6 +25,8 @@ pub(super) struct Health {
     doubts: BTreeMap<WorkerId, Doubt>,
     /// Cores of the attempts that were outrun since their worker's last success.
     outrun_cores: BTreeMap<WorkerId, u32>,
+    /// The message of each worker that has not reached a store since its last success.
+    store_failures: BTreeMap<WorkerId, String>,
     /// The exclusions are to be decided again.
     pub(super) is_stale: bool,
     revision: u64,
@@ -57,8 +59,23 @@ impl Health {
         }
     }
 
-    pub(super) fn succeeded(&mut self, worker: &WorkerId) {
+    /// This alone excludes nobody, because the store may be away for all.
+    pub(super) fn store_failed(&mut self, worker: &WorkerId, message: String) {
+        self.store_failures.insert(worker.clone(), message);
+    }
+
+    /// The worker has done a task that had failed on those in `tried`.
+    pub(super) fn succeeded(&mut self, now: Duration, worker: &WorkerId, tried: BTreeSet<WorkerId>) {
         self.outrun_cores.remove(worker);
+        if self.store_failures.remove(worker).is_some() {
+            self.symptoms.forget(|symptom| matches!(symptom, Symptom::Store(same) if same == worker));
+            self.is_stale = true;
+        }
+        for other in tried {
+            if let Some(message) = self.store_failures.get(&other).cloned() {
+                self.record(now, Symptom::Store(other), message);
+            }
+        }
     }
 
     /// A task found no room on any of these workers. That says more about the task, or its table's store, than about them.
@@ -70,6 +87,7 @@ impl Health {
     pub(super) fn lose(&mut self, worker: &WorkerId) {
         self.drop_doubts(worker);
         self.outrun_cores.remove(worker);
+        self.store_failures.remove(worker);
         self.symptoms.forget_worker(worker);
         self.is_stale = true;
     }

@@ -64,7 +64,13 @@ impl<O> Queries<O> {
         }
         let (now, worker) = (self.clock.now, &booking.worker);
         match outcome {
-            Outcome::Done { .. } => self.health.succeeded(worker),
+            Outcome::Done { .. } => {
+                let tried = graph.stages.get(&booking.stage).and_then(|stage| stage.avoid(booking.task)).cloned();
+                self.health.succeeded(now, worker, tried.unwrap_or_default());
+            }
+            Outcome::FailedTransiently(fault) if fault.code == codes::STORE => {
+                self.health.store_failed(worker, fault.message.clone());
+            }
             Outcome::FailedTransiently(fault) if is_of_disk(fault) => {
                 self.health.record(now, Symptom::Disk(worker.clone()), fault.message.clone());
             }

@@ -181,6 +181,32 @@ fn a_task_that_finds_room_nowhere_fails_and_leaves_nobody_excluded() {
     assert!(table.excluded().is_empty());
 }
 
+fn store_not_reached() -> Outcome<Output> {
+    Outcome::FailedTransiently(Fault::new(ErrorClass::Unavailable, "store", "no route"))
+}
+
+#[test]
+fn a_worker_without_a_store_is_excluded_when_its_task_succeeds_elsewhere() {
+    let mut table = Table::new(&[1, 1]);
+    table.submit("q", "a", vec![stage(1, &[], 1)]);
+    assert_eq!(table.ends(0, "q", 1, store_not_reached()), ["launch q/1.0#2@w1"]);
+    assert!(table.excluded().is_empty());
+    table.ends(1, "q", 2, done());
+    assert_eq!(table.excluded(), ["w0: it cannot reach an object store that others reach: no route"]);
+    assert_eq!(table.submit("r", "a", vec![stage(1, &[], 1)]), ["launch r/1.0#1@w1"]);
+}
+
+#[test]
+fn a_store_that_was_away_for_all_leaves_nobody_excluded() {
+    let mut table = Table::new(&[1, 1]);
+    table.submit("q", "a", vec![stage(1, &[], 2)]);
+    table.ends(0, "q", 1, store_not_reached());
+    assert_eq!(table.ends(1, "q", 2, store_not_reached()), ["launch q/1.0#3@w1", "launch q/1.1#4@w0"]);
+    table.ends(1, "q", 3, done());
+    assert_eq!(table.ends(0, "q", 4, done()), ["finished q 2", "retired q"]);
+    assert!(table.excluded().is_empty());
+}
+
 #[test]
 fn a_worker_is_slow_when_half_of_its_cores_were_outrun_and_serves_when_it_is_the_last() {
     let mut table = Table::new(&[4, 1]);
