@@ -237,6 +237,7 @@ async fn follow(
             Some(Event::Layout(layout)) => course.record_layout(layout),
             Some(Event::Progress(v1::QueryProgress { stages, spent })) => {
                 course.spent(spent);
+                course.record_progress(stages.iter().map(|stage| u64::from(stage.tasks_done)).sum());
                 progress.send_replace(stages);
             }
             Some(Event::Result(result)) => {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use lake_proto::QueryId;
 use lake_proto::v1::{QueryAccepted, RetriesSpent, StageLayout};
 
-/// Masters that may be lost one after the other while they run a query under one id.
+/// Masters or connections that may be lost under one id while no further task of the query ends.
 const MAX_LOSSES: u32 = 16;
 /// Times a query is sent afresh after a master that ran it was lost.
 pub(super) const MAX_RESUBMISSIONS: u32 = 5;
@@ -26,6 +26,8 @@ pub(super) struct Course {
     spent: Option<RetriesSpent>,
     /// By stage. Without them, the next leader could take over no task that has followed the data.
     layouts: BTreeMap<u32, StageLayout>,
+    /// The most tasks that a master has reported as done.
+    tasks_done: u64,
     losses: u32,
     /// Calls to attach this id, answered or not: a master that took one and was lost may have started attempts.
     attachments: u32,
@@ -58,6 +60,7 @@ impl Course {
             accepted: None,
             spent: None,
             layouts: BTreeMap::new(),
+            tasks_done: 0,
             losses: 0,
             attachments: 0,
             resubmissions: 0,
@@ -90,6 +93,13 @@ impl Course {
         self.spent = spent.or_else(|| self.spent.take());
     }
 
+    /// So many tasks are done. A query that gets further between its losses is not their cause.
+    pub(super) fn record_progress(&mut self, tasks_done: u64) {
+        if tasks_done > self.tasks_done {
+            (self.tasks_done, self.losses) = (tasks_done, 0);
+        }
+    }
+
     /// The master that runs the query has divided a stage into tasks.
     pub(super) fn record_layout(&mut self, layout: StageLayout) {
         self.layouts.insert(layout.stage_id, layout);
@@ -117,6 +127,7 @@ impl Course {
     /// The leading master cannot go on with the query, so it is sent afresh.
     pub(super) fn refused(&mut self, fresh: QueryId) -> Outlook {
         self.layouts.clear();
+        self.tasks_done = 0;
         self.resubmissions += 1;
         if self.resubmissions > MAX_RESUBMISSIONS {
             return Outlook::Hopeless;
@@ -220,10 +231,22 @@ mod tests {
     }
 
     #[test]
+    fn a_query_that_gets_further_outlives_any_number_of_connections() {
+        let mut course = Course::new(id(1));
+        course.taken(CUT);
+        for number in 1..3 * MAX_LOSSES {
+            course.record_progress(number.into());
+            course.lost(id(2));
+            assert_eq!(course.next_call(), attach(1, number));
+        }
+    }
+
+    #[test]
     fn one_id_does_not_outlive_every_number_of_masters() {
         let mut course = Course::new(id(1));
         course.taken(CUT);
         for _ in 0..MAX_LOSSES {
+            course.record_progress(1);
             course.lost(id(2));
             assert!(matches!(course.next_call(), Call::Attach { .. }));
         }
