@@ -25,7 +25,7 @@ pub const RETIRED: [&str; 3] = ["cheap_conditions", "early_semi_joins", "plain_c
 /// Our own switches. They are part of a session's settings and travel with its queries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Switches {
-    /// On a cluster, the tasks of a stage follow what the stages before it have written.
+    /// On a cluster, the tasks of a stage follow its bytes, and the cores that are there when it starts.
     pub adapted_stages: bool,
     /// Columns of Delta tables that are read again and again stay in memory.
     pub cached_columns: bool,
@@ -37,11 +37,11 @@ pub struct Switches {
     pub quick_aggregates: bool,
     /// Rows that a join filter has left are a filter for other tables, too.
     pub chained_join_filters: bool,
-    /// Joins that would keep a query in one task get a part of both sides in each task.
+    /// Joins that would keep a query in one task are shuffled even where their sizes advise against it.
     pub divided_joins: bool,
     /// Rows without a match are left out before they are grouped, or collected for a join.
     pub early_keys: bool,
-    /// `NOT IN (SELECT …)` counts the NULLs of its subquery apart, so that it can be cut into tasks.
+    /// Even a small `NOT IN (SELECT …)` counts the NULLs of its subquery apart, so that it can be cut into tasks.
     pub plain_not_in: bool,
     /// Stages of a query that do the same are run once.
     pub shared_stages: bool,

@@ -9,7 +9,7 @@ use serde::Deserialize;
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Engine {
-    /// On a cluster, the tasks of a stage follow what the stages before it have written.
+    /// On a cluster, the tasks of a stage follow its bytes, and the cores that are there when it starts.
     #[schemars(extend("default" = true))]
     pub adapted_stages: Option<bool>,
     /// Columns of Delta tables that are read again and again stay in memory.
@@ -29,7 +29,7 @@ pub struct Engine {
     pub chained_join_filters: Option<bool>,
     /// Has no effect.
     pub cheap_conditions: Option<bool>,
-    /// On a cluster, joins that would keep a query in one task get a part of both sides in each task.
+    /// On a cluster, joins that would keep a query in one task are shuffled even where their sizes advise against it.
     #[schemars(extend("default" = false))]
     pub divided_joins: Option<bool>,
     /// Rows without a match are left out before they are grouped, or collected for a join.
@@ -39,7 +39,7 @@ pub struct Engine {
     pub early_semi_joins: Option<bool>,
     /// Has no effect.
     pub plain_comparisons: Option<bool>,
-    /// `NOT IN (SELECT …)` counts the NULLs of its subquery apart, so that all tasks can work on it.
+    /// Even a small `NOT IN (SELECT …)` counts the NULLs of its subquery apart, so that all tasks can work on it.
     #[schemars(extend("default" = false))]
     pub plain_not_in: Option<bool>,
     /// On a cluster, stages of a query that do the same are run once.
