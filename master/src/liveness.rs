@@ -319,7 +319,7 @@ impl Fleet {
     }
 
     /// What `decide` and `reconcile` look at.
-    pub(crate) fn observed(&self, leading_since_ms: u64) -> Observed {
+    pub(crate) fn observed(&self, leading_since_ms: u64, may_have_older_master: bool) -> Observed {
         let seeing = self.seeing.lock();
         Observed {
             now_ms: now_ms(),
@@ -328,6 +328,7 @@ impl Fleet {
             unreachable: seeing.unreachable.clone(),
             calls: seeing.calls.clone(),
             hangups: seeing.hangups.iter().filter_map(|(id, hangup)| Some((id.clone(), hangup.at_ms()?))).collect(),
+            may_have_older_master,
             timeouts: self.timeouts,
         }
     }

@@ -210,8 +210,7 @@ pub struct Attempt {
     pub is_started: bool,
     /// It was asked to end; the application is killed as soon as the process is gone.
     pub is_killing: bool,
-    /// When it ends, only [`Application::counted_attempts`] count against the limit. False in the log entries of earlier
-    /// releases, which count every launch.
+    /// When it ends, only [`Application::counted_attempts`] count against the limit. Otherwise every launch does.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub excuses_worker_loss: bool,
     /// Why the attempt before it ended; `None` in the first one.

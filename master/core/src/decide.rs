@@ -132,11 +132,14 @@ fn assignments(state: &State, observed: &Observed) -> Vec<Command> {
     if waiting.peek().is_none() {
         return Vec::new();
     }
-    let assignments = placement::place(places(state, observed), waiting);
-    assignments
-        .into_iter()
-        .map(|(driver, worker)| Command::AssignDriver { driver, worker, excuses_worker_loss: true })
-        .collect()
+    let mut commands = Vec::new();
+    for (driver, worker) in placement::place(places(state, observed), waiting) {
+        // A job with one attempt may have effects that must not be repeated.
+        let may_repeat = state.application_of(&driver).is_some_and(|application| application.max_attempts() > 1);
+        let excuses_worker_loss = may_repeat && !observed.may_have_older_master;
+        commands.push(Command::AssignDriver { driver, worker, excuses_worker_loss });
+    }
+    commands
 }
 
 /// Workers that take drivers.

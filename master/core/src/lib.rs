@@ -51,3 +51,7 @@ pub use security::Security;
 pub use state::State;
 pub use step::Step;
 pub use worker::{Worker, WorkerState};
+
+/// Grows when a command gets a field that changes its effect. An older master ignores the field, so a leader sets it only when
+/// all masters have this version.
+pub const STATE_MACHINE_VERSION: u32 = 1;

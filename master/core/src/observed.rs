@@ -68,6 +68,8 @@ pub struct Observed {
     pub calls: BTreeMap<DriverId, u64>,
     /// When the connection of a driver's last call ended.
     pub hangups: BTreeMap<DriverId, u64>,
+    /// Not all masters are known to have [`crate::STATE_MACHINE_VERSION`].
+    pub may_have_older_master: bool,
     /// How long silence is borne.
     pub timeouts: Timeouts,
 }

@@ -74,6 +74,7 @@ pub(crate) async fn hello(me: &Member, peers: &Directory, address: &str, way: &W
     let request = v1::PeerHello {
         identity: Some(v1::PeerIdentity {
             protocol: PROTOCOL,
+            state_machine_version: lake_master_core::STATE_MACHINE_VERSION,
             cluster_id: String::new(),
             id: me.id,
             incarnation: me.incarnation.clone(),

@@ -23,7 +23,7 @@ use std::sync::mpsc::{SyncSender, TrySendError};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use lake_master_core::{Command, Event, State};
+use lake_master_core::{Command, Event, STATE_MACHINE_VERSION, State};
 use lake_metrics::Moves;
 use lake_proto::channel::Way;
 use lake_proto::{ErrorClass, Fault};
@@ -36,6 +36,7 @@ pub use lake_proto::Role;
 pub use self::member::{Directory, Member};
 pub use self::node::{Group, GroupMember};
 use self::request::Request;
+use self::service::Desk;
 pub use self::service::PeersService;
 pub use self::start::{Options, RaftThread, Starting, open};
 
@@ -67,6 +68,7 @@ pub struct Raft {
     state: Arc<RwLock<State>>,
     status: watch::Receiver<Status>,
     members: watch::Receiver<Directory>,
+    desk: Arc<Desk>,
     group_key: Arc<OnceLock<[u8; 32]>>,
     moves: Arc<Moves>,
     way: Way,
@@ -137,6 +139,14 @@ impl Raft {
     /// The members, with the addresses under which this one reaches them.
     pub fn members(&self) -> Directory {
         self.members.borrow().clone()
+    }
+
+    /// Whether another member has an older state machine, or has not been heard since this one started.
+    pub fn may_have_older_member(&self) -> bool {
+        let members = self.members();
+        let versions = self.desk.versions.lock();
+        let mut others = members.iter().map(|member| member.id).filter(|id| *id != self.desk.id && members.has(*id));
+        others.any(|id| versions.get(&id).is_none_or(|version| *version < STATE_MACHINE_VERSION))
     }
 
     /// `host:port` of the leader, unless nobody is known to lead.

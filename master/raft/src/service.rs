@@ -1,5 +1,6 @@
 //! What the other members send. Edge: checks who speaks, decodes, puts it into the mailbox.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 
@@ -25,6 +26,8 @@ pub(crate) struct Desk {
     pub(crate) incarnation: String,
     pub(crate) address: String,
     pub(crate) phase: Mutex<Phase>,
+    /// Of the state machine of each member that has sent a message since the start.
+    pub(crate) versions: Mutex<BTreeMap<u64, u32>>,
 }
 
 pub(crate) enum Phase {
@@ -63,6 +66,7 @@ impl Desk {
         v1::PeerHello {
             identity: Some(v1::PeerIdentity {
                 protocol: PROTOCOL,
+                state_machine_version: lake_master_core::STATE_MACHINE_VERSION,
                 cluster_id,
                 id: self.id,
                 incarnation: self.incarnation.clone(),
@@ -115,7 +119,10 @@ impl Desk {
                     Err(Fault::new(ErrorClass::Denied, "other-incarnation", message))
                 }
                 // A member that this one has not heard of yet was added by an entry that is on its way.
-                Some(_) | None => Ok(raft.clone()),
+                Some(_) | None => {
+                    self.versions.lock().insert(from.id, from.state_machine_version);
+                    Ok(raft.clone())
+                }
             },
         }
     }

@@ -96,6 +96,7 @@ pub fn open(options: Options) -> Result<(Raft, PeersService, Starting), Fault> {
         incarnation: store.identity().incarnation.clone(),
         address: options.address.clone(),
         phase: Mutex::new(Phase::Founding(options.peers.clone())),
+        versions: Mutex::default(),
     });
     let (mailbox, requests) = sync_channel(MAILBOX);
     let nowhere = Status { role: Role::NoQuorum, term: 0, applied: store.snapshot_at().index, leader: 0 };
@@ -108,6 +109,7 @@ pub fn open(options: Options) -> Result<(Raft, PeersService, Starting), Fault> {
         state: Arc::clone(&state),
         status: watch_status,
         members: watch_members,
+        desk: Arc::clone(&desk),
         group_key: Arc::clone(&group_key),
         moves: Arc::clone(&moves),
         way: options.way.clone(),
@@ -164,6 +166,7 @@ impl Starting {
         let peers = Peers {
             identity: v1::PeerIdentity {
                 protocol: PROTOCOL,
+                state_machine_version: lake_master_core::STATE_MACHINE_VERSION,
                 cluster_id,
                 id: identity.id,
                 incarnation: identity.incarnation,

@@ -11,7 +11,7 @@ from processes import Cluster, Daemon, Point, descendants, wait_for
 
 StartCluster = Callable[..., Cluster]
 JOB = """
-max_attempts = 1
+max_attempts = 2
 [[table]]
 name = "a.numbers"
 mode = "append"
@@ -87,13 +87,15 @@ def test_a_worker_is_lost_after_the_timeout_and_its_driver_commits_nothing(
     assert project.rows("a.numbers") == ROWS
 
 
-@pytest.mark.parametrize("stop, state, launches", [(signal.SIGTERM, "FINISHED", 5), (signal.SIGKILL, "FAILED", 4)])
+@pytest.mark.parametrize("stop, attempts, losses, state, launches", [
+    (signal.SIGTERM, 2, 4, "FINISHED", 5), (signal.SIGKILL, 2, 5, "FAILED", 5), (signal.SIGKILL, 1, 1, "FAILED", 1)])
 def test_drains_use_up_no_attempt_but_a_driver_under_which_each_worker_dies_is_stopped(
-        start_cluster: StartCluster, project: Project, job: pathlib.Path, stop: int, state: str, launches: int) -> None:
-    point = Point(project.folder / "points", "task-before-rows", "sleep-600000", 4)
+        start_cluster: StartCluster, project: Project, job: pathlib.Path, stop: int, attempts: int, losses: int,
+        state: str, launches: int) -> None:
+    point = Point(project.folder / "points", "task-before-rows", "sleep-600000", losses)
     cluster = start_cluster(workers=1, environment=point.environment)
-    driver = cluster.detached(job)
-    for number in range(4):
+    driver = cluster.detached(job, "--conf", f"job.max_attempts={attempts}")
+    for number in range(losses):
         wait_for("a task", lambda: point.fired()[number:], 120)
         worker = cluster.workers[number]
         if stop == signal.SIGTERM:

@@ -258,6 +258,14 @@ fn drains_use_up_no_attempt_and_a_driver_that_kills_each_worker_is_stopped() {
 }
 
 #[test]
+fn every_launch_counts_while_a_master_may_be_older() {
+    let mut leader = Leader::new();
+    let (worker, driver) = (leader.attach(1), leader.submit(DeployMode::Cluster));
+    leader.observed.may_have_older_master = true;
+    assert_eq!(leader.decide(), [Command::AssignDriver { driver, worker, excuses_worker_loss: false }]);
+}
+
+#[test]
 fn after_a_restart_workers_get_time_to_come_back() {
     let mut leader = Leader::new();
     leader.attach(1);

@@ -69,7 +69,7 @@ impl World {
         let any = submission(&mut self.random);
         let job_name = format!("job-{}", self.observed.now_ms);
         let (id, deploy_mode) = (job_name.parse().unwrap(), DeployMode::Cluster);
-        let options = Options { job_name, deploy_mode, supervise: true, max_attempts: 1, ..any.options.clone() };
+        let options = Options { job_name, deploy_mode, supervise: true, max_attempts: 2, ..any.options.clone() };
         self.apply(Command::Submit(Submission { id, options, bound: None, ..any }));
     }
 
@@ -239,13 +239,14 @@ fn run(seed: u64) -> (usize, usize) {
     }
     for application in world.state.applications() {
         assert!(matches!(application.phase, Phase::Finished(_)), "seed {seed}: {application:?}");
+        assert_eq!(application.counted_attempts(), 1, "seed {seed}: {application:?}");
         assert!(is_harsh || application.attempt == 1, "seed {seed}: {application:?}");
     }
     (silences, world.refused_commits)
 }
 
 #[test]
-fn runs_with_one_attempt_finish_under_pauses_cuts_deaths_and_drains() {
+fn runs_finish_in_one_attempt_under_pauses_cuts_deaths_and_drains() {
     let outcomes: Vec<(usize, usize)> = (0..SEEDS).map(run).collect();
     assert!(outcomes.iter().any(|(silences, refused)| *silences > 0 && *refused > 0), "the faults did not happen");
 }
