@@ -22,6 +22,8 @@ use crate::records;
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// Silent workers are probed this often, because their processes may end while nothing gets through.
 const PROBE_EVERY: Duration = Duration::from_secs(1);
+/// The scheduler is asked no more often, because its overview has every worker and stage.
+const OVERVIEW_EVERY: Duration = Duration::from_millis(500);
 /// Rounds of decisions that follow from each other before effects are carried out.
 const MAX_ROUNDS: usize = 16;
 
@@ -66,6 +68,7 @@ struct Term {
     number: u64,
     since_ms: u64,
     probed_at: Instant,
+    overview_at: Instant,
     /// Applications that had a driver at the last look.
     running: BTreeSet<AppId>,
     /// The application that had ended last at the last look.
@@ -81,10 +84,21 @@ fn begin(master: &Master, leadership: &Leadership, number: u64) -> Term {
         (begun.collect::<BTreeSet<AppId>>(), last)
     });
     leadership.inherit(inherited);
-    Term { number, since_ms: now_ms(), probed_at: Instant::now(), running: BTreeSet::new(), last_ended }
+    Term {
+        number,
+        since_ms: now_ms(),
+        probed_at: Instant::now(),
+        overview_at: Instant::now(),
+        running: BTreeSet::new(),
+        last_ended,
+    }
 }
 
 async fn look(master: &Arc<Master>, leadership: &Arc<Leadership>, term: &mut Term) {
+    if term.overview_at.elapsed() >= OVERVIEW_EVERY {
+        leadership.fleet.record_overview(&leadership.scheduler.overview().await);
+        term.overview_at = Instant::now();
+    }
     for _ in 0..MAX_ROUNDS {
         follow_up(master, leadership, term).await;
         let observed = leadership.fleet.observed(term.since_ms, master.raft.may_have_older_member());

@@ -10,7 +10,7 @@ use lake_master_core::{Observed, ObservedWorker, State, Timeouts};
 use lake_proto::channel::Probe;
 use lake_proto::host::now_ms;
 use lake_proto::{DriverId, WorkerId, v1};
-use lake_scheduler::LossCause;
+use lake_scheduler::{LossCause, Overview};
 use lake_security::listener::Hangup;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
@@ -52,6 +52,7 @@ struct Seeing {
     unreachable: Vec<WorkerId>,
     /// As of the leader's last look.
     silent: BTreeSet<WorkerId>,
+    excluded: BTreeSet<WorkerId>,
     calls: BTreeMap<DriverId, u64>,
     /// Of the connection of each driver's last call.
     hangups: BTreeMap<DriverId, Hangup>,
@@ -160,6 +161,13 @@ impl Fleet {
     /// These workers are silent now. Returns those that were.
     pub(crate) fn replace_silent(&self, silent: BTreeSet<WorkerId>) -> BTreeSet<WorkerId> {
         std::mem::replace(&mut self.seeing.lock().silent, silent)
+    }
+
+    /// Takes over what only the scheduler knows.
+    pub(crate) fn record_overview(&self, overview: &Overview) {
+        let mut seeing = self.seeing.lock();
+        let excluded = overview.workers.iter().filter(|view| view.exclusion.is_some());
+        seeing.excluded = excluded.map(|view| view.worker.clone()).collect();
     }
 
     /// A worker has reported what it holds of queries.
@@ -326,6 +334,7 @@ impl Fleet {
             leading_since_ms,
             workers: seeing.workers.iter().map(|(id, entry)| (id.clone(), entry.seen.clone())).collect(),
             unreachable: seeing.unreachable.clone(),
+            excluded: seeing.excluded.clone(),
             calls: seeing.calls.clone(),
             hangups: seeing.hangups.iter().filter_map(|(id, hangup)| Some((id.clone(), hangup.at_ms()?))).collect(),
             may_have_older_master,

@@ -160,6 +160,7 @@ fn places(state: &State, observed: &Observed) -> Vec<Place> {
         memory_used_bytes: state.memory_used_bytes(&worker.id),
         drivers: state.count_drivers_on(&worker.id),
         has_python: has_python(worker, observed),
+        is_excluded: observed.excluded.contains(&worker.id),
     };
     taking(state, observed).map(place).collect()
 }

@@ -1,6 +1,6 @@
 //! What the leader sees but never replicates: streams, heartbeats, drivers that workers report. Pure values.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lake_proto::{DEFAULT_WORKER_TIMEOUT, DriverId, MIN_DRIVER_LEASE, WorkerId};
@@ -64,6 +64,8 @@ pub struct Observed {
     pub workers: BTreeMap<WorkerId, ObservedWorker>,
     /// Workers at whose address a probe found nobody listening.
     pub unreachable: Vec<WorkerId>,
+    /// Workers that the scheduler gives no tasks for a fault of theirs.
+    pub excluded: BTreeSet<WorkerId>,
     /// Last call of each driver.
     pub calls: BTreeMap<DriverId, u64>,
     /// When the connection of a driver's last call ended.

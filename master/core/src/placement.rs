@@ -4,7 +4,7 @@
 //! placed before it, so that large drivers are not starved by small ones. A driver that fits no worker even when all
 //! are empty is passed over. Drivers are spread: the worker with the most memory left takes it; ties go to the
 //! smaller number of drivers, then to the id. A relaunched driver prefers another worker than its last, and of
-//! equal ones the newest, which a rolling restart reaches last.
+//! equal ones the newest, which a rolling restart reaches last. An excluded worker is taken only when no other has room.
 //! A PySpark program keeps its turn only on the workers that have a Python.
 
 use std::cmp::Reverse;
@@ -19,6 +19,7 @@ pub(crate) struct Place {
     pub(crate) memory_used_bytes: u64,
     pub(crate) drivers: usize,
     pub(crate) has_python: bool,
+    pub(crate) is_excluded: bool,
 }
 
 impl Place {
@@ -66,11 +67,11 @@ pub(crate) fn place(mut places: Vec<Place>, waiting: impl IntoIterator<Item = Wa
 fn preference<'a>(
     driver: &Waiting,
     place: &'a Place,
-) -> (bool, Reverse<u64>, usize, Reverse<Option<&'a WorkerId>>, &'a WorkerId) {
+) -> (bool, bool, Reverse<u64>, usize, Reverse<Option<&'a WorkerId>>, &'a WorkerId) {
     let is_avoided = driver.avoid.as_ref() == Some(&place.worker);
     // Ids begin with the time of the registration.
     let newest = Reverse(driver.avoid.as_ref().map(|_| &place.worker));
-    (is_avoided, Reverse(place.memory_free_bytes()), place.drivers, newest, &place.worker)
+    (is_avoided, place.is_excluded, Reverse(place.memory_free_bytes()), place.drivers, newest, &place.worker)
 }
 
 #[cfg(test)]
@@ -89,6 +90,7 @@ mod tests {
             memory_used_bytes: *used,
             drivers: 0,
             has_python: false,
+            is_excluded: false,
         };
         sizes.iter().enumerate().map(place).collect()
     }
@@ -127,6 +129,16 @@ mod tests {
         assert_eq!(named(&place(places(&[(9, 0), (2, 0)]), queue.clone())), [("driver-0000", "worker-1")]);
         assert_eq!(named(&place(places(&[(2, 0); 3]), queue.clone())), [("driver-0000", "worker-2")]);
         assert_eq!(named(&place(places(&[(9, 0)]), queue)), [("driver-0000", "worker-0")]);
+    }
+
+    #[test]
+    fn an_excluded_worker_gets_a_driver_only_when_no_other_has_room() {
+        let mut workers = places(&[(9, 0), (1, 0)]);
+        workers[0].is_excluded = true;
+        assert_eq!(
+            named(&place(workers, waiting(&[1, 1]))),
+            [("driver-0000", "worker-1"), ("driver-0001", "worker-0")]
+        );
     }
 
     #[test]
