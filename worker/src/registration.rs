@@ -260,6 +260,7 @@ impl Registration {
                 master_message::Message::DropQuery(drop) => self.tasks.drop_query(&drop.query_id),
                 master_message::Message::CopyOutput(copy) => self.tasks.copy_output(copy),
                 master_message::Message::OutputsMoved(moved) => self.tasks.outputs_moved(moved),
+                master_message::Message::PeerStatus(status) => self.tasks.peers.outages.answer(status),
                 master_message::Message::LaunchDriver(launch) => self.drivers.launch(launch),
                 master_message::Message::KillDriver(kill) => self.drivers.kill(&kill.driver_id, kill.epoch),
                 master_message::Message::Drain(_) => self.drain.begin(),
@@ -286,6 +287,7 @@ impl Registration {
             }
         }
         let mut cursor = 0;
+        let mut questions = self.tasks.peers.outages.questions();
         // The first heartbeat goes out at once.
         let mut is_reported = self.drain.has_begun();
         loop {
@@ -297,6 +299,13 @@ impl Registration {
             }
             tokio::select! {
                 () = changed => {}
+                question = questions.recv() => {
+                    let Ok(question) = question else { continue };
+                    let message = WorkerMessage { message: Some(worker_message::Message::PeerUnreachable(question)) };
+                    if outbound.send(message).await.is_err() {
+                        return End::Lost(closed_by(address));
+                    }
+                }
                 () = self.drain.begun(), if !is_reported => {
                     is_reported = true;
                     beat.reset_immediately();

@@ -94,7 +94,7 @@ pub struct Tasks {
     work: Arc<WorkDir>,
     outbox: Arc<Outbox>,
     compute: Compute,
-    peers: Arc<Peers>,
+    pub(crate) peers: Arc<Peers>,
     /// Which drivers' tasks and files are still wanted.
     pub fence: Arc<Fence>,
     shared: Mutex<Option<Shared>>,

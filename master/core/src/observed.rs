@@ -9,6 +9,8 @@ use lake_proto::{DEFAULT_WORKER_TIMEOUT, DriverId, MIN_DRIVER_LEASE, WorkerId};
 pub const RECOVERY_MS: u64 = 10_000;
 /// Two heartbeats. Also more than a living worker needs to open its stream again.
 pub(crate) const SILENT_AFTER_MS: u64 = 4_000;
+/// More than a heartbeat, and less than a reader takes to find a holder unreachable.
+const OVERDUE_AFTER_MS: u64 = 2_500;
 /// A stream that is opened again within this time is no silence.
 const REOPENED_WITHIN_MS: u64 = 1_000;
 /// More than clocks and messages can be late.
@@ -115,6 +117,11 @@ impl ObservedWorker {
     pub const fn is_silent(&self, now_ms: u64) -> bool {
         now_ms.saturating_sub(self.heard_at_ms) > SILENT_AFTER_MS
             || (!self.is_attached && now_ms.saturating_sub(self.detached_at_ms) > REOPENED_WITHIN_MS)
+    }
+
+    /// Whether a heartbeat is missing.
+    pub const fn is_overdue(&self, now_ms: u64) -> bool {
+        now_ms.saturating_sub(self.heard_at_ms) > OVERDUE_AFTER_MS
     }
 
     /// Whether it lists this attempt.

@@ -216,6 +216,14 @@ impl Reader {
                 self.leadership.scheduler.copy_status(self.worker.clone(), status).await;
                 self.acknowledge(seq).await
             }
+            worker_message::Message::PeerUnreachable(v1::PeerUnreachable { worker_id }) => {
+                let is_awaited =
+                    worker_id.parse::<WorkerId>().is_ok_and(|peer| self.leadership.fleet.is_awaited(&peer));
+                let status = master_message::Message::PeerStatus(v1::PeerStatus { worker_id, is_awaited });
+                // Without an answer the worker asks again.
+                let _ = self.sender.try_send(to_worker(status));
+                Ok(())
+            }
             worker_message::Message::DriverStatus(status) => {
                 let seq = status.seq;
                 if let Some(command) = driver_command(status) {

@@ -25,6 +25,8 @@ use super::peers::{self, Connection, Peers, Silence};
 const MAX_FAILED_REQUESTS: u32 = 4;
 const MAX_STALLED_REQUESTS: u32 = 2;
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// The leader is asked so often while a holder is waited for.
+const OUTAGE_POLL: Duration = Duration::from_millis(1_500);
 
 /// Where the blocks of one stage are looked for.
 #[derive(Debug, Clone)]
@@ -101,7 +103,14 @@ impl Fetch {
                     Err(status) => (status, MAX_FAILED_REQUESTS),
                 },
                 silence = peers::silence(&holder) => match silence {
-                    Silence::Unreachable => (Status::unavailable("the port cannot be reached"), 1),
+                    Silence::Unreachable => {
+                        if Box::pin(outlast_outage(&self.sources, &holder, attempt)).await {
+                            self.sources.peers.disconnect(&holder);
+                            failures = 0;
+                            continue;
+                        }
+                        (Status::unavailable("the port cannot be reached"), 1)
+                    }
                     Silence::Stalled => (Status::unavailable("the worker sends nothing"), MAX_STALLED_REQUESTS),
                 },
             };
@@ -161,6 +170,29 @@ impl Fetch {
             self.offset += chunk.bytes.len() as u64;
         }
         Ok(chunk)
+    }
+}
+
+/// Waits for an unreachable holder for as long as the leader advises it. Returns whether it can be reached again.
+async fn outlast_outage(sources: &Sources, holder: &Holder, attempt: u64) -> bool {
+    let outages = &sources.peers.outages;
+    let reached = async { while !peers::is_reachable(holder).await {} };
+    let given_up = async {
+        if !outages.is_awaited(&holder.worker_id).await {
+            return;
+        }
+        tracing::warn!(worker_id = holder.worker_id, "fetch paused: the network to its holder is down");
+        let mut is_awaited = true;
+        // A pause follows the last answer too, because the leader may hear the holder before a probe gets through.
+        while is_awaited && sources.moves.holder(attempt, holder) == *holder {
+            is_awaited = outages.is_awaited(&holder.worker_id).await;
+            tokio::time::sleep(OUTAGE_POLL).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = reached => true,
+        () = given_up => false,
     }
 }
 

@@ -19,6 +19,7 @@ use tokio::time::sleep;
 use tonic::Status;
 use tonic::transport::{Channel, Endpoint};
 
+use super::outages::Outages;
 use crate::membership::Membership;
 
 /// What a peer may send before the reader takes it.
@@ -43,12 +44,13 @@ pub(crate) struct Connection {
 pub(crate) struct Peers {
     idle: Mutex<HashMap<String, Vec<(Instant, Connection)>>>,
     membership: Membership,
+    pub(crate) outages: Outages,
 }
 
 impl Peers {
     /// Of a worker that shows its certificate to the others where they want it.
     pub(crate) fn new(membership: Membership) -> Self {
-        Self { idle: Mutex::default(), membership }
+        Self { idle: Mutex::default(), membership, outages: Outages::default() }
     }
 
     /// It has no time limit: see [`silence`].
@@ -124,7 +126,7 @@ pub(crate) fn address(peer: &Holder) -> String {
     format!("{}:{}", peer.host, peer.flight_port)
 }
 
-async fn is_reachable(peer: &Holder) -> bool {
+pub(crate) async fn is_reachable(peer: &Holder) -> bool {
     let mut probes = FuturesUnordered::new();
     for _ in 0..PROBES {
         probes.push(TcpStream::connect(address(peer)));
