@@ -1,12 +1,14 @@
 //! The compression of shuffles: a batch as one frame of bytes, without its schema. Pure.
 //!
 //! Most bytes of a batch are the unused bytes of numbers and views. Leaving them out costs much less than a general codec
-//! takes to find them, so zstd sees only strings, wide numbers and nested values.
+//! takes to find them, so zstd sees only strings, wide numbers and nested values. Strings of words get a symbol table.
 //!
 //! Frames are never stored beyond their query. A change of the format needs a new version of the plan codec.
 
 mod dictionary;
 mod numbers;
+mod string_codec;
+mod symbols;
 #[cfg(test)]
 mod tests;
 
@@ -24,6 +26,7 @@ use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
 use zstd::bulk::{Compressor, Decompressor};
 
+use self::string_codec::StringCodec;
 use crate::views::compact_column;
 
 const ZSTD_LEVEL: i32 = 1;
@@ -43,14 +46,18 @@ pub fn used_bytes(batch: &RecordBatch) -> usize {
     batch.columns().iter().map(bytes).sum()
 }
 
-/// Makes frames.
-pub struct Encoder(Compressor<'static>);
+/// Makes frames. Each of them can be read by itself.
+pub struct Encoder {
+    zstd: Compressor<'static>,
+    /// By column.
+    codecs: Vec<StringCodec>,
+}
 
 impl Encoder {
     /// # Errors
     /// When zstd gets no memory.
     pub fn new() -> Result<Self> {
-        Ok(Self(Compressor::new(ZSTD_LEVEL)?))
+        Ok(Self { zstd: Compressor::new(ZSTD_LEVEL)?, codecs: Vec::new() })
     }
 
     /// Appends the frame of `batch` to `out`.
@@ -59,10 +66,11 @@ impl Encoder {
     /// For a type that Arrow's IPC does not have.
     pub fn encode(&mut self, batch: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
         put_length(batch.num_rows(), out);
-        batch.columns().iter().try_for_each(|column| self.column(column, out))
+        self.codecs.resize_with(batch.num_columns(), StringCodec::new);
+        batch.columns().iter().enumerate().try_for_each(|(index, column)| self.column(index, column, out))
     }
 
-    fn column(&mut self, column: &ArrayRef, out: &mut Vec<u8>) -> Result<()> {
+    fn column(&mut self, index: usize, column: &ArrayRef, out: &mut Vec<u8>) -> Result<()> {
         match Layout::new(column.data_type()) {
             Layout::Bits => {
                 put_nulls(column.nulls(), out);
@@ -77,10 +85,10 @@ impl Encoder {
             Layout::Strings => {
                 let Some((first_rows, codes)) = dictionary::encode(column) else {
                     put_length(0, out);
-                    return self.strings(column, out);
+                    return self.strings(index, column, out);
                 };
                 put_length(first_rows.len(), out);
-                self.strings(&take(column.as_ref(), &first_rows, None)?, out)?;
+                self.strings(index, &take(column.as_ref(), &first_rows, None)?, out)?;
                 self.numbers(codes.to_byte_slice(), size_of::<i16>(), out)
             }
             Layout::Ipc => {
@@ -102,7 +110,7 @@ impl Encoder {
         Ok(())
     }
 
-    fn strings(&mut self, column: &ArrayRef, out: &mut Vec<u8>) -> Result<()> {
+    fn strings(&mut self, index: usize, column: &ArrayRef, out: &mut Vec<u8>) -> Result<()> {
         let strings: LargeBinaryArray = if is_utf8(column.data_type()) {
             cast(column.as_ref(), &DataType::LargeUtf8)?.as_string::<i64>().clone().into()
         } else {
@@ -113,12 +121,22 @@ impl Encoder {
         let lengths: Vec<i64> = offsets.windows(2).map(|pair| pair[1] - pair[0]).collect();
         self.numbers(lengths.to_byte_slice(), size_of::<i64>(), out)?;
         let position = |row: usize| usize::try_from(offsets[row]).map_err(|_| damaged());
-        self.compress(&strings.value_data()[position(0)?..position(strings.len())?], out)
+        let bytes = &strings.value_data()[position(0)?..position(strings.len())?];
+        if let Some(encoded) = self.codecs[index].encode(bytes) {
+            put_length(bytes.len(), out);
+            put_bytes(&encoded, out);
+            return Ok(());
+        }
+        put_length(0, out);
+        let start = out.len();
+        self.compress(bytes, out)?;
+        self.codecs[index].record_zstd(bytes.len(), out.len() - start);
+        Ok(())
     }
 
     fn compress(&mut self, bytes: &[u8], out: &mut Vec<u8>) -> Result<()> {
         put_length(bytes.len(), out);
-        put_bytes(&self.0.compress(bytes)?, out);
+        put_bytes(&self.zstd.compress(bytes)?, out);
         Ok(())
     }
 }
@@ -200,7 +218,11 @@ impl Decoder {
             end = end.checked_add(*length).filter(|_| *length >= 0).ok_or_else(damaged)?;
             *offset = end;
         }
-        let (offsets, values) = (OffsetBuffer::<i64>::new(offsets.into()), Buffer::from_vec(self.decompress(input)?));
+        let values = match input.length()? {
+            0 => self.decompress(input)?,
+            length => symbols::decode(input.bytes()?, length).ok_or_else(damaged)?,
+        };
+        let (offsets, values) = (OffsetBuffer::<i64>::new(offsets.into()), Buffer::from_vec(values));
         if is_utf8(kind) {
             cast(&LargeStringArray::try_new(offsets, values, nulls)?, kind)
         } else {

@@ -50,6 +50,32 @@ proptest! {
 }
 
 #[test]
+fn a_symbol_table_gives_back_any_bytes_and_shortens_those_like_its_sample() {
+    let sample = b"\0\0late \xff parcels are sent again, ".repeat(100);
+    let table = symbols::SymbolTable::train(&sample);
+    assert!(table.encode(&sample).len() - table.encode(&[]).len() < sample.len() / 2);
+    let mixed: Vec<u8> = sample[..150].iter().copied().chain(0..=u8::MAX).collect();
+    for length in 0..=mixed.len() {
+        let encoded = table.encode(&mixed[..length]);
+        assert_eq!(symbols::decode(&encoded, length).unwrap(), &mixed[..length]);
+        assert!(symbols::decode(&encoded[..encoded.len() - 1], length).is_none());
+    }
+}
+
+#[test]
+fn a_column_has_symbols_until_its_strings_change() {
+    let mut encoder = Encoder::new().unwrap();
+    encoder.codecs.push(StringCodec::Probing { bytes: 1_000_000, zstd_bytes: 450_000 });
+    for (words, has_symbols) in [("late parcels are sent again", true), ("NOTHING_OF_THIS_IS_KNOWN", false)] {
+        let strings = StringViewArray::from_iter_values((0..2_000).map(|row| format!("{words} {row}")));
+        let (batch, mut frame) = (batch(Arc::new(strings)), Vec::new());
+        encoder.encode(&batch, &mut frame).unwrap();
+        assert_eq!(matches!(encoder.codecs[0], StringCodec::Symbols { .. }), has_symbols);
+        assert_eq!(Decoder::new().unwrap().decode(&frame, batch.schema_ref()).unwrap(), batch);
+    }
+}
+
+#[test]
 fn extreme_values_keep_their_bits() {
     frame(Arc::new(Int64Array::from(vec![i64::MIN, i64::MAX, 0, -1])));
     frame(Arc::new(Decimal128Array::from(vec![1 - 10_i128.pow(38), 10_i128.pow(38) - 1, 0])));
