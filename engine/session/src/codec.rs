@@ -25,7 +25,7 @@ use lake_engine_operators::ranges::RangeExec;
 use lake_engine_postgres::PostgresScanExec;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 12;
+pub const VERSION: u32 = 13;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 
