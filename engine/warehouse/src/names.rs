@@ -15,7 +15,7 @@ use chrono::{DateTime, Utc};
 use datafusion::catalog::{
     CatalogProvider, CatalogProviderList, MemoryCatalogProviderList, SchemaProvider, TableProvider,
 };
-use datafusion::config::ConfigOptions;
+use datafusion::config::{ConfigOptions, MapKeyDedupPolicy};
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::ScalarUDF;
 use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Query, TableFactor, VisitorMut};
@@ -67,15 +67,22 @@ pub(super) struct Own {
     pub(super) views: BTreeMap<TableName, View>,
     pub(super) tables: BTreeMap<TableName, Arc<Staged>>,
     pub(super) caches: BTreeMap<TableName, Arc<CacheEntry>>,
+    pub(super) functions: BTreeMap<String, Arc<ScalarUDF>>,
+    /// For a client of Spark, the schema under which `views` has those that are in none.
+    pub(super) view_schema: Option<String>,
+    pub(super) reader: ReaderSettings,
+}
+
+/// The settings of a session that also hold in the views that it reads.
+#[derive(Clone, Default)]
+pub(super) struct ReaderSettings {
+    /// In which views count; `None` is UTC.
+    pub(super) time_zone: Option<String>,
     /// Whether patterns of times are read as Spark 2 read them.
     pub(super) has_legacy_times: bool,
     /// Whether a range of changes may have a time after the last commit.
     pub(super) clamps_changes: bool,
-    pub(super) functions: BTreeMap<String, Arc<ScalarUDF>>,
-    /// In which views count; `None` is UTC.
-    pub(super) time_zone: Option<String>,
-    /// For a client of Spark, the schema under which `views` has those that are in none.
-    pub(super) view_schema: Option<String>,
+    pub(super) map_keys: MapKeyDedupPolicy,
 }
 
 impl Own {
@@ -87,11 +94,9 @@ impl Own {
             views: BTreeMap::new(),
             tables: BTreeMap::new(),
             caches: BTreeMap::new(),
-            has_legacy_times: false,
             functions: BTreeMap::new(),
-            time_zone: None,
             view_schema: None,
-            clamps_changes: false,
+            reader: ReaderSettings::default(),
         }
     }
 }
@@ -123,23 +128,25 @@ impl Names {
         let is_temporary = own.views.contains_key(view);
         let user = if is_temporary { self.user.clone() } else { sight.objects.grants.owner(view) };
         let (moment, missing) = (self.moment, Mutex::default());
-        // In Spark these settings are the reader's, also in a stored view.
-        let Own { has_legacy_times, clamps_changes, .. } = self.own;
-        let own = Own { time_zone: self.own.time_zone.clone(), has_legacy_times, clamps_changes, ..own };
+        let own = Own { reader: self.own.reader.clone(), ..own };
         Arc::new(Self { warehouse, moment, sight, user, own, above, opened, missing })
     }
 
     /// The time zone in which views count; `None` is UTC.
     pub(super) fn time_zone(&self) -> Option<&str> {
-        self.own.time_zone.as_deref()
+        self.own.reader.time_zone.as_deref()
+    }
+
+    pub(super) fn map_key_policy(&self) -> MapKeyDedupPolicy {
+        self.own.reader.map_keys
     }
 
     pub(super) fn has_legacy_times(&self) -> bool {
-        self.own.has_legacy_times
+        self.own.reader.has_legacy_times
     }
 
     pub(super) fn clamps_changes(&self) -> bool {
-        self.own.clamps_changes
+        self.own.reader.clamps_changes
     }
 
     /// Puts names with a schema into [`STORED`] where a temporary view has their last part: in Spark `default.v` is never that view.

@@ -34,7 +34,7 @@ use super::commands::done;
 use super::file_tables::ResolveOptions;
 use super::journal::Watch;
 use super::legacy_times::POLICY;
-use super::names::{Names, Own};
+use super::names::{Names, Own, ReaderSettings};
 use super::queue::Place;
 use super::rounding::rounded;
 use super::rows::check_columns;
@@ -454,7 +454,9 @@ impl Session {
         let time_zone = session_zone.filter(|_| self.language == Language::DataFusion);
         let view_schema = self.answers_as_delta().then(|| in_names(&self.schema()).to_owned());
         let clamps_changes = self.has_setting(CLAMPS_CHANGES, "true");
-        Own { catalogs, views, tables, caches, has_legacy_times, clamps_changes, functions, time_zone, view_schema }
+        let map_keys = state.read().config_options().spark.map_key_dedup_policy;
+        let reader = ReaderSettings { time_zone, has_legacy_times, clamps_changes, map_keys };
+        Own { catalogs, views, tables, caches, functions, view_schema, reader }
     }
 
     pub(super) fn schema(&self) -> String {

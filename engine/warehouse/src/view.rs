@@ -161,6 +161,7 @@ pub(super) async fn planned(
     let zone = view.columns.metadata().get(TIME_ZONE).map(String::as_str).or(names.time_zone());
     let context = names.warehouse.context(view.language, zone, mode(view))?;
     default_schema(view).clone_into(&mut context.state_ref().write().config_mut().options_mut().catalog.default_schema);
+    context.state_ref().write().config_mut().options_mut().spark.map_key_dedup_policy = names.map_key_policy();
     for function in own.functions.values() {
         context.register_udf(function.as_ref().clone());
     }
