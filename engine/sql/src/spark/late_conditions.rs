@@ -2,6 +2,7 @@
 //!
 //! DataFusion moves a condition down when all its columns are keys, and so also one without columns. But an aggregate without
 //! keys has a row also where the condition leaves none. And chance would choose among the rows of a group, not among groups.
+//! A nondeterministic key would be computed a second time for the condition.
 
 use std::sync::Arc;
 
@@ -56,7 +57,11 @@ fn is_late(condition: &Expr, rows: &LogicalPlan) -> bool {
     match rows {
         LogicalPlan::Aggregate(aggregate) => {
             let has_total = aggregate.group_expr.iter().all(|key| matches!(key, Expr::GroupingSet(_)));
-            condition.is_volatile() || (has_total && !condition.any_column_refs())
+            let reads_volatile_key = condition.column_refs().into_iter().any(|column| {
+                let key = aggregate.schema.maybe_index_of_column(column).and_then(|at| aggregate.group_expr.get(at));
+                key.is_some_and(Expr::is_volatile)
+            });
+            condition.is_volatile() || reads_volatile_key || (has_total && !condition.any_column_refs())
         }
         LogicalPlan::Window(_) | LogicalPlan::Unnest(_) | LogicalPlan::Join(_) => condition.is_volatile(),
         // Further down, the model would also get the rows that `dropna()` has left out, and fail at them.

@@ -55,7 +55,9 @@ impl OptimizerRule for MarkedRows {
             }
             _ => return Ok(Transformed::no(plan)),
         };
-        let mut marking = Marking { rows: input.as_ref().clone(), language: self.0, config };
+        let is_filter = matches!(plan, LogicalPlan::Filter(_));
+        let is_null_false = self.0 == Language::Spark && !is_filter;
+        let mut marking = Marking { rows: input.as_ref().clone(), is_null_false, config };
         let (names, columns) = (NamePreserver::new(&plan), plan.schema().columns());
         let marked = plan.map_expressions(|expression| {
             let name = names.save(&expression);
@@ -63,7 +65,6 @@ impl OptimizerRule for MarkedRows {
         })?;
         let rows =
             LogicalPlanBuilder::from(marked.data.map_children(|_| Ok(Transformed::yes(marking.rows.clone())))?.data);
-        let is_filter = matches!(rows.plan(), LogicalPlan::Filter(_));
         let rows = if is_filter { rows.project(columns.into_iter().map(Expr::Column))? } else { rows };
         rows.build().map(Transformed::yes)
     }
@@ -121,7 +122,8 @@ fn with_table_name(query: Arc<LogicalPlan>) -> Result<Arc<LogicalPlan>> {
 /// Rows that get a column for each question about a subquery.
 struct Marking<'a> {
     rows: LogicalPlan,
-    language: Language,
+    /// As values, Spark's IN and NOT IN of a subquery are false where SQL has NULL. Negations around them move inwards first.
+    is_null_false: bool,
     config: &'a dyn OptimizerConfig,
 }
 
@@ -132,15 +134,26 @@ impl Marking<'_> {
                 Expr::InSubquery(InSubquery { expr, subquery, negated }) => {
                     (self.has(*expr, subquery.subquery)?, !negated)
                 }
+                Expr::Not(plain) if has_subquery(&plain) => return self.value(*plain),
+                Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::And | Operator::Or), right })
+                    if has_subquery(&left) || has_subquery(&right) =>
+                {
+                    let (left, right) = (Expr::Not(left), Expr::Not(right));
+                    return Ok(Transformed::yes(if op == Operator::And { left.or(right) } else { left.and(right) }));
+                }
                 other => return Ok(Transformed::no(Expr::Not(Box::new(other)))),
             },
+            Expr::BinaryExpr(BinaryExpr { left, op: Operator::Eq, right })
+                if *right == lit(false) && has_subquery(&left) =>
+            {
+                return self.value(Expr::Not(left));
+            }
             Expr::Exists(Exists { subquery, negated }) => (self.has_rows(subquery.subquery)?, negated),
             Expr::InSubquery(InSubquery { expr, subquery, negated }) => (self.has(*expr, subquery.subquery)?, negated),
             other => return Ok(Transformed::no(other)),
         };
         let found = if negated { !found } else { found };
-        // In Spark, IN and NOT IN of a subquery are false where SQL has NULL.
-        let found = if self.language == Language::Spark { found.is_true() } else { found };
+        let found = if self.is_null_false { found.is_true() } else { found };
         Ok(Transformed::new(found, true, TreeNodeRecursion::Jump))
     }
 
