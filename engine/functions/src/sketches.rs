@@ -40,9 +40,6 @@ pub(super) trait Sketch: Debug + Send + Sync {
 
     /// The bytes that it has on the heap.
     fn size(&self) -> usize;
-
-    /// Whether what it takes twice counts twice.
-    fn counts_repeats(&self) -> bool;
 }
 
 pub(super) type Start = fn(Settings) -> Result<Box<dyn Sketch>>;

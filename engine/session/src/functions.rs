@@ -7,7 +7,8 @@ use lake_engine_models as models;
 use lake_engine_optimizer::clock_changes;
 use lake_engine_optimizer::rules::{short_decimals, text_decimal};
 use lake_engine_optimizer::workarounds::{
-    float_extremes, null_xor, padded_constants, struct_fields, window_calls, window_frames, zoned_times,
+    distinct_aggregates, float_extremes, null_xor, padded_constants, struct_fields, window_calls, window_frames,
+    zoned_times,
 };
 use lake_engine_sql::{overflow, spark};
 
@@ -35,6 +36,8 @@ pub fn functions() -> BallistaFunctionRegistry {
     for function in aggregates.chain([models::train(), models::mllib::aggregate_function()]).chain(models::drifts()) {
         functions.aggregate_functions.entry(function.name().to_owned()).or_insert(function);
     }
+    let distinct: Vec<_> = functions.aggregate_functions.values().map(distinct_aggregates::function).collect();
+    functions.aggregate_functions.extend(distinct.into_iter().map(|function| (function.name().to_owned(), function)));
     for function in spark.window.into_iter().chain(window_calls::functions()) {
         functions.window_functions.entry(function.name().to_owned()).or_insert(function);
     }

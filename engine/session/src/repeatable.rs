@@ -47,6 +47,7 @@ use lake_engine_files::FilesScanExec;
 use lake_engine_operators::ranges::RangeExec;
 use lake_engine_operators::spilling_joins;
 use lake_engine_optimizer::rules::whole_batches;
+use lake_engine_optimizer::workarounds::distinct_aggregates;
 use lake_engine_postgres::PostgresScanExec;
 
 /// Aggregates whose result does not depend on the order of their input.
@@ -204,7 +205,7 @@ fn aggregated(aggregate: &AggregateExec, input: Order) -> Option<Order> {
 
 fn takes_any_order(function: &AggregateFunctionExpr) -> bool {
     let name = function.fun().name();
-    if ANY_ORDER.contains(&name) {
+    if ANY_ORDER.contains(&name) || name.starts_with(distinct_aggregates::PREFIX) {
         return true;
     }
     if ANY_ORDER_IF_EXACT.contains(&name) {

@@ -24,6 +24,7 @@ use lake_engine_optimizer::rules::short_decimals::ShortDecimals;
 use lake_engine_optimizer::rules::text_decimal::TextDecimals;
 use lake_engine_optimizer::rules::whole_batches::WholeBatches;
 use lake_engine_optimizer::workarounds::computed_keys::ComputedKeys;
+use lake_engine_optimizer::workarounds::distinct_aggregates::DistinctAggregates;
 use lake_engine_optimizer::workarounds::float_extremes::FloatExtremes;
 use lake_engine_optimizer::workarounds::null_xor::NullXor;
 use lake_engine_optimizer::workarounds::padded_constants::PaddedConstants;
@@ -158,6 +159,7 @@ pub fn builder(
         .with_config(config.with_extension(stores).with_extension(Arc::new(ExpressionPlanner(spark_sql::expression))))
         .with_runtime_env(runtime)
         .with_default_features()
+        .with_optimizer_rule(Arc::new(DistinctAggregates))
         .with_optimizer_rule(Arc::new(TextDecimals))
         .with_optimizer_rule(Arc::new(ShortDecimals))
         .with_optimizer_rule(Arc::new(FloatExtremes))

@@ -25,9 +25,6 @@ fn aggregate(form: Form, start: Start) -> Arc<AggregateUDF> {
             (inputs..arguments.exprs.len()).map(|at| constant(&arguments, at).cloned()).collect();
         let Some(settings) = settings else { return plan_err!("the settings of a sketch are constants") };
         let sketch = start(Settings::of(&settings)?)?;
-        if arguments.is_distinct && sketch.counts_repeats() {
-            return plan_err!("this sketch is made of all rows: write the DISTINCT in a subquery");
-        }
         Ok(Box::new(Group { sketch, is_of_sketches, has_rows: false }))
     };
     let takes = takes(form.inputs, form.settings);

@@ -46,9 +46,6 @@ fn start(arguments: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
     if wanted == 0 || wanted > tracked || tracked > MOST_TRACKED {
         return plan_err!("k and the number of tracked values are constants, with 1 <= k <= tracked <= {MOST_TRACKED}");
     }
-    if arguments.is_distinct {
-        return plan_err!("approx_top_k counts rows: leave out the DISTINCT");
-    }
     let kind = arguments.expr_fields.first().map_or(DataType::Null, |field| field.data_type().clone());
     if kind.is_nested() {
         return plan_err!("approx_top_k takes single values, not {kind}");

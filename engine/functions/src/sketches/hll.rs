@@ -75,8 +75,4 @@ impl Sketch for Hll {
     fn size(&self) -> usize {
         self.union.estimated_size()
     }
-
-    fn counts_repeats(&self) -> bool {
-        false
-    }
 }

@@ -182,8 +182,4 @@ impl<T: Item> Sketch for Kll<T> {
     fn size(&self) -> usize {
         self.sketch.estimated_size()
     }
-
-    fn counts_repeats(&self) -> bool {
-        true
-    }
 }

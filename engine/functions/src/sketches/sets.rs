@@ -170,10 +170,6 @@ impl<const BYTES: usize> Sketch for Union<BYTES> {
     fn size(&self) -> usize {
         self.added.estimated_size() + self.merged.estimated_size()
     }
-
-    fn counts_repeats(&self) -> bool {
-        BYTES != THETA
-    }
 }
 
 /// Of no sketch it would have all keys: that is NULL.
@@ -192,10 +188,6 @@ impl<const BYTES: usize> Sketch for Intersection<BYTES> {
 
     fn size(&self) -> usize {
         self.0.estimated_size()
-    }
-
-    fn counts_repeats(&self) -> bool {
-        BYTES != THETA
     }
 }
 
@@ -221,9 +213,5 @@ impl<const BYTES: usize> Sketch for Difference<BYTES> {
 
     fn size(&self) -> usize {
         self.0.as_ref().map_or(0, Stored::<BYTES>::estimated_size)
-    }
-
-    fn counts_repeats(&self) -> bool {
-        true
     }
 }

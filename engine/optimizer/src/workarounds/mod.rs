@@ -4,8 +4,10 @@
 
 pub mod chance_rows;
 pub mod computed_keys;
+pub mod distinct_aggregates;
 pub mod dynamic_filters;
 pub mod float_extremes;
+mod lead_ignoring_nulls;
 pub mod lossy_casts;
 mod moving_spread;
 pub mod null_safe_joins;

@@ -19,8 +19,8 @@ pub fn guard(optimizer: &mut Optimizer) {
     }
 }
 
-#[derive(Debug)]
-struct SameTypes(SingleDistinctToGroupBy);
+#[derive(Debug, Default)]
+pub(super) struct SameTypes(SingleDistinctToGroupBy);
 
 impl OptimizerRule for SameTypes {
     fn name(&self) -> &str {
@@ -32,6 +32,9 @@ impl OptimizerRule for SameTypes {
     }
 
     fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
+        if matches!(&plan, LogicalPlan::Aggregate(aggregate) if aggregate.aggr_expr.iter().any(has_several_arguments)) {
+            return Ok(Transformed::no(plan));
+        }
         let before = Arc::clone(plan.schema());
         let changed = self.0.rewrite(plan, config)?;
         let (true, LogicalPlan::Projection(projection)) = (changed.transformed, &changed.data) else {
@@ -47,4 +50,9 @@ impl OptimizerRule for SameTypes {
         let projection = Projection::try_new(columns, Arc::clone(&projection.input))?;
         Ok(Transformed::yes(LogicalPlan::Projection(projection)))
     }
+}
+
+/// DataFusion takes `corr(DISTINCT x, x)` for a call with one argument, and then fails.
+fn has_several_arguments(call: &Expr) -> bool {
+    matches!(call, Expr::AggregateFunction(call) if call.params.args.len() > 1)
 }
