@@ -7,6 +7,8 @@ use super::listing::SourceFile;
 
 /// A piece is hardly larger, so that a lost task repeats little and many tasks end together.
 const LARGEST_PIECE_BYTES: u64 = 48 * 1024 * 1024;
+/// The same for Parquet, which has more rows in as many bytes.
+const LARGEST_RUN_BYTES: u64 = 16 * 1024 * 1024;
 /// A file is not cut smaller: a request and a header cost more than they bring.
 const SMALLEST_PIECE_BYTES: u64 = 1024 * 1024;
 
@@ -64,9 +66,9 @@ impl Piece {
 }
 
 /// Bytes of a piece, so that `partitions` tasks have equal shares of `total`.
-fn target(total: u64, partitions: usize) -> u64 {
+fn target(total: u64, partitions: usize, largest: u64) -> u64 {
     let share = total.div_ceil(partitions.max(1) as u64);
-    share.div_ceil(share.div_ceil(LARGEST_PIECE_BYTES).max(1)).max(SMALLEST_PIECE_BYTES)
+    share.div_ceil(share.div_ceil(largest).max(1)).max(SMALLEST_PIECE_BYTES)
 }
 
 /// The pieces of a file. One that is a little larger than its peers gets no more than they do.
@@ -76,7 +78,7 @@ fn piece_count(bytes: u64, target: u64) -> u64 {
 
 /// Equal byte ranges of text files; compressed files and those with line breaks inside records stay whole.
 pub(super) fn of_text(files: &[SourceFile], partitions: usize, can_split: bool) -> Vec<Piece> {
-    let target = target(files.iter().map(|file| file.size).sum(), partitions);
+    let target = target(files.iter().map(|file| file.size).sum(), partitions, LARGEST_PIECE_BYTES);
     let mut pieces = Vec::new();
     for file in files.iter().filter(|file| file.size > 0) {
         if !can_split || input::compression(&file.key).is_compressed() {
@@ -102,7 +104,7 @@ pub(super) fn of_whole(files: &[SourceFile]) -> Vec<Piece> {
 
 /// Runs of neighbouring row groups; `files` come with the compressed bytes of each of theirs.
 pub(super) fn of_row_groups(files: &[(SourceFile, Vec<u64>)], partitions: usize) -> Vec<Piece> {
-    let target = target(files.iter().flat_map(|(_, groups)| groups).sum(), partitions);
+    let target = target(files.iter().flat_map(|(_, groups)| groups).sum(), partitions, LARGEST_RUN_BYTES);
     let mut pieces = Vec::new();
     for (file, sizes) in files {
         let mut run: Vec<usize> = Vec::new();
@@ -161,9 +163,9 @@ mod tests {
     #[test]
     fn one_file_gives_each_task_the_same_number_of_pieces() {
         let large = file("a", 224_000_000);
-        for pieces in [of_row_groups(&[(large.clone(), vec![4_000_000; 56])], 4), of_text(&[large], 4, true)] {
-            assert_eq!(pieces.iter().map(Piece::bytes).collect::<Vec<u64>>(), [28_000_000; 8]);
-        }
+        let sizes = |pieces: Vec<Piece>| pieces.iter().map(Piece::bytes).collect::<Vec<u64>>();
+        assert_eq!(sizes(of_row_groups(&[(large.clone(), vec![3_500_000; 64])], 4)), [14_000_000; 16]);
+        assert_eq!(sizes(of_text(&[large], 4, true)), [28_000_000; 8]);
     }
 
     #[test]
