@@ -3,10 +3,9 @@
 //!
 //! A master announces every query with its application and the epoch of the driver that runs it, and every task says them
 //! again. A query is bound to the epoch it was announced with. Shuffle files and results lie under the id of their query,
-//! and a ticket names that id: so the epoch of a ticket is that of the query it names, and nothing had to be added to
-//! Ballista's tickets, which only our own planner and this worker make. A ticket of a query that is not announced here
-//! any more is not judged; its files are removed with it. A task that reads files of its own host does so without a
-//! ticket, and is refused itself.
+//! and a ticket names that id: so the epoch of a ticket is that of the query it names. A ticket of a query that is not
+//! announced here any more is not judged; its files are removed with it. A task that reads files of its own host
+//! does so without a ticket, and is refused itself.
 //!
 //! This keeps a driver that was replaced from using cores and reading rows of its successor's cluster for long. That its
 //! commit is not there twice is the table's business.

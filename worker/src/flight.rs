@@ -1,8 +1,7 @@
 //! The Arrow Flight service: shuffle files to the readers of other workers, results to drivers. Edge.
 //!
-//! Workers ask for lists of blocks. Ballista's tickets go to Ballista's service, which builds paths from
-//! whatever text a ticket holds, so it gets to see only tickets that [`ticket`] has checked. A ticket is bound to the epoch
-//! of the driver that its query was announced with, see [`crate::fence`].
+//! Workers ask for lists of blocks, and drivers show a [`ticket`]. Both are bound to the epoch of the driver that their query
+//! was announced with, see [`crate::fence`].
 
 pub mod ticket;
 
@@ -21,7 +20,6 @@ use arrow_flight::{
     Action, ActionType, Criteria, Empty, FlightData, FlightDescriptor, FlightInfo, HandshakeRequest, HandshakeResponse,
     PollInfo, PutResult, SchemaResult, Ticket,
 };
-use ballista_executor::flight_service::BallistaFlightService;
 use datafusion::common::runtime::SpawnedTask;
 use futures::{Stream, StreamExt, TryStreamExt};
 use lake_metrics::worker::Tally;
@@ -35,8 +33,6 @@ use self::ticket::ResultTicket;
 use crate::fence::Fence;
 use crate::shuffle::blocks::{self, Chunk, Chunks, FETCH_BLOCKS, StageFiles};
 
-const BLOCK_TRANSPORT: &str = "IO_BLOCK_TRANSPORT";
-
 /// Finds the report of an attempt whose output is held here.
 pub type Reports = Arc<dyn Fn(&QueryId, u64) -> Option<HeldOutput> + Send + Sync>;
 type ResultReader = StreamReader<BufReader<File>>;
@@ -49,14 +45,12 @@ pub struct ShuffleFlight {
     fence: Arc<Fence>,
     tally: Arc<Tally>,
     reports: Reports,
-    inner: BallistaFlightService,
 }
 
 impl ShuffleFlight {
     /// `shuffle` must be canonical.
     pub fn new(shuffle: PathBuf, fence: Arc<Fence>, tally: Arc<Tally>, reports: Reports) -> Self {
-        let inner = BallistaFlightService::new(shuffle.to_string_lossy().into_owned());
-        Self { shuffle, fence, tally, reports, inner }
+        Self { shuffle, fence, tally, reports }
     }
 
     /// The answer, of which is counted what its reader takes.
@@ -115,27 +109,17 @@ impl FlightService for ShuffleFlight {
     type DoExchangeStream = Answer<FlightData>;
 
     async fn do_get(&self, request: Request<Ticket>) -> Result<Response<Self::DoGetStream>, Status> {
-        let ticket = &request.get_ref().ticket;
-        if let Some(result) = ResultTicket::parse(ticket) {
-            return self.result(&result?).await;
-        }
-        self.fence.check_query(&ticket::check_fetch(&self.shuffle, ticket)?)?;
-        let answer = self.inner.do_get(request).await.map_err(|error| silent(&error))?;
-        Ok(answer.map(|stream| self.counted(stream.map_err(|error| silent(&error)), flight_bytes)))
+        let ticket = ResultTicket::parse(&request.get_ref().ticket)?;
+        self.result(&ticket).await
     }
 
     async fn do_action(&self, request: Request<Action>) -> Result<Response<Self::DoActionStream>, Status> {
         let action = request.get_ref();
-        if action.r#type == FETCH_BLOCKS {
-            let parts = self.blocks(&action.body)?.map_ok(|body| arrow_flight::Result { body });
-            return Ok(Response::new(self.counted(parts, part_bytes)));
+        if action.r#type != FETCH_BLOCKS {
+            return Err(not_served());
         }
-        if action.r#type != BLOCK_TRANSPORT {
-            return Err(Status::unimplemented("only block transport of shuffle files is served"));
-        }
-        self.fence.check_query(&ticket::check_fetch(&self.shuffle, &action.body)?)?;
-        let answer = self.inner.do_action(request).await.map_err(|error| silent(&error))?;
-        Ok(answer.map(|stream| self.counted(stream.map_err(|error| silent(&error)), part_bytes)))
+        let parts = self.blocks(&action.body)?.map_ok(|body| arrow_flight::Result { body });
+        Ok(Response::new(self.counted(parts, part_bytes)))
     }
 
     async fn handshake(
@@ -202,11 +186,4 @@ fn not_served() -> Status {
 fn unread(error: &FlightError) -> Status {
     tracing::warn!(error = %error, "a result file was not served");
     Fault::new(ErrorClass::Unavailable, "result-fetch", "the result file could not be read").into()
-}
-
-/// Ballista's messages name paths of this host: they go to the log, the reader gets the code. Whatever it is, a reader
-/// of shuffle files takes it for a failed fetch.
-fn silent(error: &Status) -> Status {
-    tracing::warn!(error = %error, "a shuffle file was not served");
-    Status::new(error.code(), "the shuffle file could not be read")
 }
