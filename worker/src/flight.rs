@@ -76,7 +76,7 @@ impl ShuffleFlight {
             && block.kind() == Kind::Report
         {
             let report =
-                (self.reports)(&query, block.attempt).ok_or_else(|| blocks::unreadable(ErrorKind::NotFound))?;
+                (self.reports)(&query, block.attempt).ok_or_else(|| blocks::unreadable(&ErrorKind::NotFound.into()))?;
             return Ok(futures::stream::iter([Ok(Chunk::encode(report.encode_to_vec(), true))]).boxed());
         }
         let files = StageFiles { shuffle: self.shuffle.clone(), query, stage: request.stage_id };

@@ -40,7 +40,7 @@ impl Process {
     /// are resolved in the driver.
     ///
     /// # Errors
-    /// `unavailable`, `resource` or `denied` when it cannot be started.
+    /// `unavailable` or `resource` when it cannot be started.
     pub(super) fn start(
         executable: &Path,
         arguments: &[OsString],
@@ -51,6 +51,8 @@ impl Process {
             let class = match class_of_io(error.kind()) {
                 // Another worker may have what is missing here.
                 None | Some(ErrorClass::NotFound) => ErrorClass::Unavailable,
+                // A disk that has become read-only is a fault of this host, and no reason to end the run.
+                Some(ErrorClass::Denied) => ErrorClass::Resource,
                 Some(class) => class,
             };
             let what = format!("cannot start {} in {}: {error}", executable.display(), directory.display());

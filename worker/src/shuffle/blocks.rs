@@ -19,6 +19,7 @@ use futures::{StreamExt, TryStreamExt};
 use lake_proto::v1::ShuffleBlock;
 use lake_proto::v1::shuffle_block::Kind;
 use lake_proto::{ErrorClass, Fault, QueryId, codes};
+use rustix::io::Errno;
 use tonic::Status;
 
 use crate::workdir;
@@ -115,10 +116,13 @@ pub(crate) fn open_block(path: &Path, block: &ShuffleBlock) -> io::Result<(File,
     Ok((file, range))
 }
 
-/// The reader learns no path of this host.
-pub(crate) fn unreadable(kind: io::ErrorKind) -> Status {
-    let message = format!("the worker cannot read the shuffle file: {kind}");
-    Fault::new(ErrorClass::NotFound, codes::SHUFFLE_FETCH, message).into()
+/// The reader learns no path of this host. `not-found` discards outputs, so a shortage that passes has another class.
+pub(crate) fn unreadable(error: &io::Error) -> Status {
+    let (class, reason) = match Errno::from_io_error(error) {
+        Some(errno @ (Errno::MFILE | Errno::NFILE | Errno::NOMEM)) => (ErrorClass::Unavailable, errno.to_string()),
+        _ => (ErrorClass::NotFound, error.kind().to_string()),
+    };
+    Fault::new(class, codes::SHUFFLE_FETCH, format!("the worker cannot read the shuffle file: {reason}")).into()
 }
 
 fn partition_range(data: &Path, partition: u64) -> io::Result<Range<u64>> {
@@ -148,7 +152,7 @@ impl Cursor {
         }
         let read = SpawnedTask::spawn_blocking(move || (self.read(), self)).join().await;
         let (chunks, cursor) = read.map_err(|_| Status::unavailable("the worker is stopping"))?;
-        Ok(Some((chunks.map_err(|error| unreadable(error.kind()))?, cursor)))
+        Ok(Some((chunks.map_err(|error| unreadable(&error))?, cursor)))
     }
 
     fn read(&mut self) -> io::Result<Vec<Bytes>> {
@@ -189,6 +193,12 @@ mod tests {
         let chunks: Vec<Chunk> = chunks.into_iter().filter_map(Chunk::decode).collect();
         assert_eq!(chunks.iter().filter(|chunk| chunk.is_last).count(), 2);
         Ok(chunks.into_iter().flat_map(|chunk| chunk.bytes).collect())
+    }
+
+    #[test]
+    fn a_worker_without_free_descriptors_has_not_lost_its_files() {
+        let codes = [Errno::MFILE, Errno::NOENT].map(|errno| unreadable(&errno.into()).code());
+        assert_eq!(codes, [tonic::Code::Unavailable, tonic::Code::NotFound]);
     }
 
     #[tokio::test]
