@@ -233,6 +233,7 @@ fn assembled(
         origin: Origin::Live,
         is_partial: leadership.has_inherited(app),
         pipeline: pipeline.map(Arc::unwrap_or_clone),
+        speculates_by_default: true,
         attempts: launches.into_iter().map(DriverAttempt::from).collect(),
         steps,
         queries: queries.into_iter().map(Arc::unwrap_or_clone).collect(),

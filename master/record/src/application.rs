@@ -58,6 +58,9 @@ pub struct ApplicationRecord {
     pub is_partial: bool,
     /// What was submitted: secrets are references, never values.
     pub pipeline: Option<Pipeline>,
+    /// What holds where the job does not set `speculation`. False in the files of release 0.1.0.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub speculates_by_default: bool,
     /// Every launch of its driver, the first one first.
     pub attempts: Vec<DriverAttempt>,
     /// In the order of the pipeline.

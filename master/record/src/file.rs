@@ -68,6 +68,7 @@ enum Line<'a> {
     Header(Header),
     Summary(&'a ApplicationSummary),
     IsPartial(bool),
+    SpeculatesByDefault(bool),
     Step(&'a StepRecord),
     Attempt(&'a DriverAttempt),
     Pipeline(&'a Pipeline),
@@ -96,6 +97,9 @@ pub fn encode(record: &ApplicationRecord) -> std::io::Result<Vec<u8>> {
     put(Line::Header(Header { version: VERSION }))?;
     put(Line::Summary(&record.summary))?;
     put(Line::IsPartial(record.is_partial))?;
+    if record.speculates_by_default {
+        put(Line::SpeculatesByDefault(true))?;
+    }
     record.attempts.iter().try_for_each(|attempt| put(Line::Attempt(attempt)))?;
     record.steps.iter().try_for_each(|step| put(Line::Step(step)))?;
     record.pipeline.iter().try_for_each(|pipeline| put(Line::Pipeline(pipeline)))?;
@@ -174,6 +178,7 @@ fn take(record: &mut ApplicationRecord, kind: &str, content: &str) -> serde_json
     match kind {
         "summary" => record.summary = serde_json::from_str(content)?,
         "is_partial" => record.is_partial = serde_json::from_str(content)?,
+        "speculates_by_default" => record.speculates_by_default = serde_json::from_str(content)?,
         "attempt" => record.attempts.push(serde_json::from_str(content)?),
         "step" => record.steps.push(serde_json::from_str(content)?),
         "pipeline" => record.pipeline = Some(Pipeline::from_json(content.as_bytes())?),

@@ -43,6 +43,7 @@ fn record(attempts: u32) -> ApplicationRecord {
         queries: vec![query("q1"), query("q2")],
         violating: Vec::new(),
         written: None,
+        speculates_by_default: false,
     }
 }
 
@@ -172,7 +173,7 @@ proptest! {
 #[test]
 fn the_job_as_it_is_written_is_in_the_file_and_in_no_other_form_of_the_record() {
     let written = Written { text: "# a comment".to_owned(), ..Written::default() };
-    let record = ApplicationRecord { written: Some(written), ..record(1) };
+    let record = ApplicationRecord { written: Some(written), speculates_by_default: true, ..record(1) };
     assert_eq!(decode(&encode(&record).unwrap()).unwrap(), record);
     assert!(!serde_json::to_string(&record).unwrap().contains("a comment"));
 }

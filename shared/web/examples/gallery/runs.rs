@@ -150,6 +150,7 @@ fn running(chance: &mut Chance) -> ApplicationRecord {
         queries,
         violating: Vec::new(),
         written: None,
+        speculates_by_default: true,
     }
 }
 
@@ -189,6 +190,7 @@ fn failed() -> ApplicationRecord {
         queries: Vec::new(),
         violating: vec![without_category()],
         written: None,
+        speculates_by_default: true,
     }
 }
 

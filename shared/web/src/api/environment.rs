@@ -62,7 +62,7 @@ pub fn of(record: &ApplicationRecord, lake_version: &str) -> ApplicationEnvironm
     properties.add("lake.job.name", summary.job_name.clone());
     properties.add("lake.run_number", summary.run_number.to_string());
     if let Some(pipeline) = &record.pipeline {
-        properties.add_pipeline(pipeline);
+        properties.add_pipeline(pipeline, record.speculates_by_default);
     }
     ApplicationEnvironmentInfo {
         runtime: RuntimeInfo::default(),
@@ -84,15 +84,14 @@ impl Properties {
         self.0.push((key.to_owned(), value.into()));
     }
 
-    fn add_pipeline(&mut self, pipeline: &Pipeline) {
+    fn add_pipeline(&mut self, pipeline: &Pipeline, speculates_by_default: bool) {
         self.add("lake.job.max_attempts", pipeline.max_attempts.to_string());
         let durations =
             [("lake.job.timeout_ms", pipeline.timeout_ms), ("lake.job.task_timeout_ms", pipeline.task_timeout_ms)];
         for (key, value) in durations {
             value.iter().for_each(|value| self.add(key, value.to_string()));
         }
-        // Whether the job asks for it: a stored run without the key may have had none.
-        self.add("lake.job.speculation", pipeline.speculation.unwrap_or_default().to_string());
+        self.add("lake.job.speculation", pipeline.speculation.unwrap_or(speculates_by_default).to_string());
         if !pipeline.ansi {
             self.add("lake.job.ansi", "false".to_owned());
         }
@@ -256,6 +255,7 @@ mod tests {
             parent_run: None,
             runs_unchanged: false,
         });
+        record.speculates_by_default = true;
         let environment = of(&record, "1.2.3");
         let json = serde_json::to_string(&environment).unwrap();
         assert!(!json.contains("hidden"), "{json}");
@@ -265,6 +265,7 @@ mod tests {
         };
         assert_eq!(value("spark.app.name"), "orders of today");
         assert_eq!(value("spark.cores.max"), "4");
+        assert_eq!(value("lake.job.speculation"), "true");
         assert_eq!(value("lake.params.ds"), "2026-11-21");
         assert_eq!(value("lake.job.timeout_ms"), "60000");
         assert_eq!(value("lake.storage.s3://lake.endpoint"), "http://user:…@store:9000");

@@ -97,6 +97,7 @@ pub fn archive(record: &ApplicationRecord, logs: Vec<Log>) -> Vec<u8> {
         origin: record.origin,
         is_partial: record.is_partial,
         pipeline: record.pipeline.clone(),
+        speculates_by_default: record.speculates_by_default,
         attempts: record.attempts.clone(),
         steps: record.steps.clone(),
         queries: Vec::new(),
