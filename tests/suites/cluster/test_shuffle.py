@@ -36,7 +36,8 @@ class Relay:
         self.cut_after_bytes = float("inf")
         self.cuts = self.slowed_bytes = 0
         self.slows_tasks = False
-        self.closed = threading.Event()
+        self.closed, self.plugged = threading.Event(), threading.Event()
+        self.plugged.set()
         threading.Thread(target=self.accept, daemon=True).start()
 
     def close(self) -> None:
@@ -44,9 +45,19 @@ class Relay:
         with self.listener, contextlib.suppress(OSError):
             self.listener.shutdown(socket.SHUT_RDWR)
 
+    @contextlib.contextmanager
+    def unplugged(self) -> Iterator[None]:
+        """The first connection ends the pending accept, and the second fills the backlog."""
+        self.plugged.clear()
+        with socket.create_connection(self.listener.getsockname()), socket.create_connection(self.listener.getsockname()):
+            self.listener.listen(0)
+            yield
+        self.listener.listen()
+        self.plugged.set()
+
     def accept(self) -> None:
         with contextlib.suppress(OSError):
-            while True:
+            while self.plugged.wait():
                 threading.Thread(target=self.answer, args=[self.listener.accept()[0]], daemon=True).start()
 
     def answer(self, reader: socket.socket) -> None:
@@ -54,6 +65,7 @@ class Relay:
         with contextlib.suppress(OSError), reader, socket.create_connection(self.target) as worker:
             threading.Thread(target=self.ask, args=[reader, worker, requests], daemon=True).start()
             while sent < self.cut_after_bytes and not self.closed.is_set() and (data := worker.recv(8191)):
+                self.plugged.wait()
                 reader.sendall(data)
                 sent += len(data)
                 if self.slows_tasks and TASK_FETCH.search(bytes(requests)):
@@ -173,6 +185,21 @@ def test_a_port_that_drops_connections_is_named_as_unreachable(hosts: Hosts) -> 
         hosts.cluster.wait_for_workers(2)
         with hosts.running(failure=f"127.0.0.1:{port}: the port cannot be reached"):
             pass
+
+
+def test_a_reader_waits_out_a_pause_of_its_holder(hosts: Hosts) -> None:
+    hosts.add("127.0.0.1", "127.0.0.1")
+    slow, (holder, reader) = hosts.relays[0], hosts.cluster.workers
+    slow.slows_tasks = True
+    with hosts.running():
+        processes.wait_for("a reader in the middle of a block", lambda: slow.slowed_bytes > 100_000, SECONDS)
+        holder.freeze()
+        # A slow reader would otherwise begin to count the silence before the leader does.
+        processes.wait_for("the silence", lambda: "worker silent" in (hosts.cluster.folder / "master-0.log").read_text())
+        with slow.unplugged():
+            processes.wait_for("the pause", lambda: "fetch paused" in pathlib.Path(reader.log.name).read_text())
+            slow.slows_tasks = False
+            holder.wake()
 
 
 def test_a_file_that_is_cut_short_during_a_fetch_is_made_again(hosts: Hosts) -> None:
