@@ -24,6 +24,7 @@ use url::Url;
 
 pub use self::annotations::COLUMN_METADATA;
 pub(crate) use self::annotations::annotate;
+use self::transactions::TransactionCache;
 use super::columns::{Columns, Mapping};
 use super::commit::CommitRequest;
 use super::definition::TableDefinition;
@@ -42,6 +43,7 @@ mod past;
 mod replaying;
 mod reshaped;
 mod segment;
+mod transactions;
 mod upgraded;
 
 /// The code of a run whose job has written the table with a later number.
@@ -96,6 +98,7 @@ struct Inner {
     is_blank: bool,
     /// It was opened by its number, not as the newest version.
     is_time_travel: bool,
+    transactions: Arc<TransactionCache>,
     files: OnceCell<Arc<[LiveFile]>>,
     /// Of these files.
     statistics: KnownStatistics,
@@ -246,6 +249,7 @@ impl Snapshot {
             reshaping: None,
             is_blank: false,
             is_time_travel: false,
+            transactions: Arc::default(),
             files: OnceCell::new(),
             statistics: KnownStatistics::default(),
         };
@@ -364,20 +368,6 @@ impl Snapshot {
             ));
         }
         self.inner.protocol.check_write(self.inner.location.as_str(), &self.inner.schema)
-    }
-
-    /// The version of the last transaction of `app_id`, if it ever committed here. A negative one says that it has not: a table
-    /// that was restored has such.
-    ///
-    /// # Errors
-    /// The store's class.
-    pub async fn txn_version(&self, app_id: &str) -> Result<Option<i64>> {
-        if self.inner.is_blank {
-            return Ok(None);
-        }
-        let app_id = app_id.to_owned();
-        let last = self.ask(move |kernel, engine| kernel.get_app_id_version(&app_id, engine)).await?;
-        Ok(last.filter(|version| *version >= 0))
     }
 
     /// Where the next entry of its log goes on.

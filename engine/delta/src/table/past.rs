@@ -1,11 +1,10 @@
 //! A table as it was, and what its log still names of that time. Edge: reads the log.
 
-use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
-use delta_kernel::actions::{LOG_REMOVE_SCHEMA, LOG_TXN_SCHEMA, Metadata};
+use delta_kernel::actions::{LOG_REMOVE_SCHEMA, Metadata};
 use delta_kernel::engine::arrow_data::EngineDataArrowExt;
 use lake_engine_base::{EngineError, Result};
 use serde_json::Value;
@@ -62,30 +61,6 @@ impl Snapshot {
             ..Inner::clone(now)
         };
         Ok(Self { inner: Arc::new(inner) })
-    }
-
-    /// The number of the last transaction of each application, by its id; those that [`Self::txn_version`] gives.
-    ///
-    /// # Errors
-    /// The store's class.
-    pub async fn transactions(&self) -> Result<BTreeMap<String, i64>> {
-        self.ask(|kernel, engine| {
-            let mut transactions = BTreeMap::new();
-            // The newest entries come first.
-            for actions in kernel.log_segment().read_actions(engine, LOG_TXN_SCHEMA.clone())? {
-                let batch = actions?.actions.try_into_record_batch()?;
-                let found = match replay::transactions(&batch) {
-                    Ok(found) => found,
-                    Err(error) => return Ok(Err(error)),
-                };
-                for (id, number) in found {
-                    transactions.entry(id).or_insert(number);
-                }
-            }
-            transactions.retain(|_, number| *number >= 0);
-            Ok(Ok(transactions))
-        })
-        .await?
     }
 
     /// What `take` makes, beginning with `start`, of the files that commits have removed and that the log still names. A file

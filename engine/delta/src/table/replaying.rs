@@ -154,5 +154,7 @@ mod tests {
         reads.store(0, Ordering::SeqCst);
         assert_eq!(table.txn_version("job").await.unwrap(), Some(99));
         assert!(reads.load(Ordering::SeqCst) < 20, "{reads:?}");
+        std::fs::remove_dir_all(lake.path("t").join("_delta_log")).unwrap();
+        assert_eq!(table.txn_version("job").await.unwrap(), Some(99), "the log is read once");
     }
 }
