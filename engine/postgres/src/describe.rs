@@ -120,7 +120,8 @@ async fn find_table(session: &Session, name: &str) -> Result<(String, Option<Tab
     loop {
         let sql = "SELECT n.nspname::text, c.relname::text, c.relkind::text FROM pg_class c \
                    JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = $1";
-        let row = session.client().query_opt(sql, &[&found]).await.map_err(|error| session.explain(&error, None))?;
+        let query = session.prepared(sql).await?;
+        let row = session.client().query_opt(&query, &[&found]).await.map_err(|error| session.explain(&error, None))?;
         let row = row.ok_or_else(missing)?;
         let (schema, relation, kind): (String, String, String) = (get(&row, 0)?, get(&row, 1)?, get(&row, 2)?);
         if !matches!(kind.as_str(), "r" | "m" | "p" | "v" | "f") {
@@ -149,8 +150,8 @@ async fn find_oid(session: &Session, name: &str) -> Result<Option<u32>> {
     );
     // PostgreSQL does not look up a name with a space outside of quotes: it fails.
     let folded = if name.contains('"') || !name.contains(char::is_whitespace) { name } else { exact.as_str() };
-    let sql = "SELECT coalesce(to_regclass($1), to_regclass($2))::oid";
-    let row = session.client().query_one(sql, &[&folded, &exact]).await;
+    let query = session.prepared("SELECT coalesce(to_regclass($1), to_regclass($2))::oid").await?;
+    let row = session.client().query_one(&query, &[&folded, &exact]).await;
     get(&row.map_err(|error| session.explain(&error, None))?, 0)
 }
 
@@ -162,7 +163,8 @@ async fn storage(session: &Session, oid: u32) -> Result<Table> {
                   bool_and(c.relkind = 'p' OR (c.relkind IN ('r', 'm') AND coalesce(am.amname = 'heap', false))) \
                 FROM family f JOIN pg_class c ON c.oid = f.oid LEFT JOIN pg_am am ON am.oid = c.relam"
     );
-    let row = session.client().query_one(&sql, &[&oid]).await.map_err(|error| session.explain(&error, None))?;
+    let query = session.prepared(&sql).await?;
+    let row = session.client().query_one(&query, &[&oid]).await.map_err(|error| session.explain(&error, None))?;
     let (pages, analyzed_pages): (i64, i64) = (get(&row, 0)?, get(&row, 1)?);
     Ok(Table {
         oid,
@@ -200,7 +202,8 @@ async fn required(session: &Session, table: &Table) -> Result<Vec<String>> {
                     SELECT FROM pg_constraint n WHERE n.conrelid = a.attrelid AND n.contype = 'n' \
                       AND a.attnum = ANY (n.conkey) AND NOT n.convalidated))"
     );
-    let rows = session.client().query(&sql, &[&table.oid]).await.map_err(|error| session.explain(&error, None))?;
+    let query = session.prepared(&sql).await?;
+    let rows = session.client().query(&query, &[&table.oid]).await.map_err(|error| session.explain(&error, None))?;
     rows.iter().map(|row| get(row, 0)).collect()
 }
 

@@ -30,7 +30,8 @@ pub(super) enum Visible {
 /// # Errors
 /// `denied` (code `source-denied`) with what an administrator can do; the server's class.
 pub(super) async fn require(session: &Session, table: u32, name: &str, least: Visible) -> Result<()> {
-    let row = session.client().query_one(POLICIES, &[&table]).await.map_err(|error| session.explain(&error, None))?;
+    let query = session.prepared(POLICIES).await?;
+    let row = session.client().query_one(&query, &[&table]).await.map_err(|error| session.explain(&error, None))?;
     let (is_active, has_policy, has_all): (bool, bool, bool) = (get(&row, 0)?, get(&row, 1)?, get(&row, 2)?);
     let (visible, hidden) = match (is_active && !has_all, has_policy) {
         (false, _) => return Ok(()),

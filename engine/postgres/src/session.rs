@@ -54,6 +54,8 @@ pub struct Session {
     socket: SpawnedTask<()>,
     fault: Arc<OnceLock<EngineError>>,
     statements: Mutex<BTreeMap<String, Statement>>,
+    /// Prepared statements outlive their transactions, which poolers do not allow.
+    pub(super) keeps_statements: bool,
     /// Major version of the server; 0 when it does not say.
     pub(super) server_version: u32,
     /// Where it is.
@@ -77,7 +79,7 @@ impl Session {
                 let _ = slot.set(errors::of_statement(&error, None));
             }
         });
-        Self { client, socket, fault, statements: Mutex::default(), server_version, server }
+        Self { client, socket, fault, statements: Mutex::default(), keeps_statements: false, server_version, server }
     }
 
     /// Whether the server is of the kind that a connection wants.
@@ -173,7 +175,9 @@ impl Session {
             return Ok(statement);
         }
         let statement = self.client.prepare(query).await.map_err(|error| self.explain(&error, None))?;
-        self.statements.lock().insert(query.to_owned(), statement.clone());
+        if self.keeps_statements {
+            self.statements.lock().insert(query.to_owned(), statement.clone());
+        }
         Ok(statement)
     }
 

@@ -398,7 +398,8 @@ async fn enter(
             return Ok((session, stream));
         }
     }
-    let session = connect::open(&stores.connection(connection)?, connection).await?;
+    let mut session = connect::open(&stores.connection(connection)?, connection).await?;
+    session.keeps_statements = true;
     check_server(&session).await?;
     Ok((session, None))
 }
