@@ -34,7 +34,7 @@ def project(tmp_path: pathlib.Path) -> Project:
 
 @pytest.fixture(scope="session")
 def postgres() -> Iterator[processes.Postgres]:
-    settings = ["wal_level=logical", "max_replication_slots=40", "max_wal_senders=40"]
+    settings = ["wal_level=logical", "max_replication_slots=40", "max_wal_senders=40", "max_prepared_transactions=1"]
     with tempfile.TemporaryDirectory(prefix="lake-postgres-") as folder:
         with processes.Postgres(pathlib.Path(folder, "server"), *settings) as server:
             yield server

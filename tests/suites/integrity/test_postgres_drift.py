@@ -259,6 +259,19 @@ def test_a_history_has_no_row_that_its_own_transaction_hid(project, database):
     assert project.rows("by_scd2.t", "id, n, valid_to IS NULL") == [(1, 1, True), (2, 2, False), (2, 8, True), (3, 3, False), (3, 7, False)]
 
 
+def test_a_history_keeps_the_versions_of_transactions_that_left_the_table_as_it_was(project, database):
+    execute(database, "t", PLAIN)
+    project.job(CONNECTION + source("t") + step("t", "scd2"))
+    project.run()
+    prepared = f"PREPARE TRANSACTION '{'x' * 199}'; COMMIT PREPARED '{'x' * 199}'"
+    ends = ["CREATE TABLE other (n int); COMMIT", "SAVEPOINT s; UPDATE t SET b = b WHERE id = 2;" * 80 + "COMMIT", prepared, prepared,
+            "ALTER TABLE t ADD d int DEFAULT 7; COMMIT"]
+    for end in ends:
+        execute(database, "t", f"BEGIN; UPDATE t SET n = n + 1 WHERE id = 1; {end}")
+    project.run()
+    assert project.rows("by_scd2.t", "id, n, d")[:7] == [*[(1, n, None) for n in range(1, 6)], (1, 6, 7), (2, 2, 7)]
+
+
 def test_archives_keep_dropped_partitions_and_other_tables_say_what_they_lose(project, database):
     execute(database, "t", PARTITIONED)
     recent = """sql = "SELECT * FROM t WHERE n < year(current_date())" """

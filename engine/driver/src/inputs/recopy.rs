@@ -144,7 +144,7 @@ impl Opening<'_> {
             Err(error) if wal::NOT_APPLIED.contains(&error.code()) => return Ok(None),
             staged => staged?,
         };
-        let (notes, migrations) = (log.notes(), log.migrations().to_vec());
+        let (notes, migrations) = (log.notes(), log.migrations());
         // Later steps apply what this one only collects.
         let is_readable = log.drift(true).is_none_or(|drift| drift.kind != DriftKind::Unreadable);
         let end = Box::pin(log.close()).await;

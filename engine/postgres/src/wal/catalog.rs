@@ -1,5 +1,7 @@
 //! Reads what the system catalogue says about a followed table. Edge: `fingerprint` compares it.
 
+use std::collections::BTreeSet;
+
 use lake_engine_base::{EngineError, Result};
 
 use super::fingerprint::{Additions, Catalog};
@@ -57,6 +59,20 @@ pub(super) async fn additions(session: &Session, before: &Catalog, now: &Catalog
     let rows = session.client().query(FILLED, &[&new]).await.map_err(|error| session.explain(&error, None))?;
     let filled = rows.iter().map(|row| get(row, 0)).collect::<Result<Vec<u32>>>()?;
     Ok(Additions { with_default, filled })
+}
+
+/// The transactions that were the last to alter the table, a partition, a column or a label.
+///
+/// # Errors
+/// The server's class.
+pub(super) async fn writers(session: &Session, catalog: &Catalog) -> Result<BTreeSet<u32>> {
+    let query = format!("{FAMILY}SELECT c.xmin::text::oid FROM family f JOIN pg_class c ON c.oid = f.oid");
+    let rows =
+        session.client().query(&query, &[&catalog.table]).await.map_err(|error| session.explain(&error, None))?;
+    let mut writers = rows.iter().map(|row| get(row, 0)).collect::<Result<BTreeSet<u32>>>()?;
+    writers.extend(catalog.columns.iter().map(|column| column.written_by));
+    writers.extend(catalog.labels.iter().map(|label| label.written_by));
+    Ok(writers)
 }
 
 /// How many rows of transaction `xid` a partition of the table `from` has. It is read through its root, which has the grants.

@@ -89,7 +89,7 @@ pub(super) struct Attribute {
     pub(super) number: i16,
     pub(super) name: String,
     pub(super) type_id: u32,
-    written_by: u32,
+    pub(super) written_by: u32,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -107,7 +107,7 @@ pub(super) struct Label {
     pub(super) column: i16,
     id: u32,
     pub(super) text: String,
-    written_by: u32,
+    pub(super) written_by: u32,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

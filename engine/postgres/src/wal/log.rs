@@ -14,7 +14,8 @@ use super::client::{Route, explain, is_taken, position};
 use super::completion::{Completion, Live, Requirements};
 use super::fingerprint::{Catalog, Drift, DriftKind, Fingerprint};
 use super::kept::{Kept, Stream, passes_for_standby};
-use super::pgoutput::Value;
+use super::migrations::Migrations;
+use super::pgoutput::{Message, Value};
 use super::rows::{Changes, Clock, Holes, Lookup};
 use super::shared::{Link, Turn};
 use super::tape::decoded;
@@ -52,7 +53,7 @@ pub struct Log {
     /// Enums have labels that the reader's fingerprint lacks.
     has_new_labels: bool,
     renamed_label: Option<Drift>,
-    migrations: Vec<i64>,
+    migrations: Box<Migrations>,
     changes: Changes,
     completion: Box<Completion>,
     began: u64,
@@ -137,7 +138,7 @@ impl Log {
             trace: Trace::default(),
             has_new_labels: false,
             renamed_label: None,
-            migrations: Vec::new(),
+            migrations: Box::default(),
             completion: Box::default(),
             changes,
             began,
@@ -150,8 +151,8 @@ impl Log {
     }
 
     /// Without the transactions whose commits begin at `end` or later.
-    pub(super) fn ending_at(self, end: u64) -> Self {
-        Self { until: end, is_end_exact: true, ..self }
+    pub(super) fn ending_at(self, end: u64, migrations: Migrations) -> Self {
+        Self { until: end, is_end_exact: true, migrations: Box::new(migrations), ..self }
     }
 
     /// For a reader that has stored this with its position.
@@ -288,8 +289,8 @@ impl Log {
 
     /// In a log that ends at a copy, the `_changed_at` of the transactions that may have altered the table after changing its rows,
     /// in microseconds since 2000.
-    pub fn migrations(&self) -> &[i64] {
-        &self.migrations
+    pub fn migrations(&self) -> Vec<i64> {
+        self.migrations.times(self.catalog.is_partitioned)
     }
 
     /// Ends the sessions, after the last changes.
@@ -343,6 +344,21 @@ impl Log {
         self.turn.as_ref().map_or_else(|| self.changes.is_inside(), |turn| turn.tape.is_inside())
     }
 
+    fn record_migrations(&mut self, event: &ReplicationEvent) -> Result<()> {
+        let (xid, lsn) = (self.trace().xid, self.trace().commit.unwrap_or_default().lsn);
+        if let ReplicationEvent::Commit { end_lsn, .. } = event
+            && let Some(changed_us) = self.changes.changed_us(lsn)
+        {
+            self.migrations.record_commit(xid, changed_us, end_lsn.as_u64().saturating_sub(lsn));
+        }
+        if let ReplicationEvent::XLogData { data, .. } = event
+            && matches!(decoded(data)?, Message::Relation(relation) if relation.id == self.catalog.table)
+        {
+            self.migrations.record_description(self.changes.clock.changed_us);
+        }
+        Ok(())
+    }
+
     fn take(&mut self, event: ReplicationEvent) -> Result<()> {
         if self.is_end_exact
             && matches!(&event, ReplicationEvent::Begin { final_lsn, .. } if final_lsn.as_u64() >= self.until)
@@ -350,11 +366,8 @@ impl Log {
             self.reached = self.until;
             return Ok(());
         }
-        if self.is_end_exact
-            && let ReplicationEvent::Commit { end_lsn, .. } = &event
-            && let Some(commit) = self.trace().commit.filter(|commit| commit.may_be_migration(end_lsn.as_u64()))
-        {
-            self.migrations.extend(self.changes.changed_us(commit.lsn));
+        if self.is_end_exact {
+            self.record_migrations(&event)?;
         }
         if let Some(turn) = &mut self.turn {
             turn.take(event)?;

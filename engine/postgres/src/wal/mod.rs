@@ -7,7 +7,7 @@
 //! (the first rows), `log` (reading what came after) with `kept` (its connections between rounds) and `shared` (one read for
 //! several steps); `pgoutput` (messages of the log), `text` (its values), `rows` (what they make of a table) and `tape` (what
 //! waits for other steps) are pure. `logged` says which tables can be followed.
-//! `resume` says whether a position still holds, by `catalog` and the pure `fingerprint`, `timeline` and `trace`.
+//! `resume` says whether a position still holds, by `catalog` and the pure `fingerprint`, `timeline`, `trace` and `migrations`.
 //! `keys` checks those of a table of ours, and `completion` asks the table for what its changes do not say.
 //! Never here: what a table of ours remembers, and when.
 
@@ -20,6 +20,7 @@ mod kept;
 mod keys;
 mod log;
 mod logged;
+mod migrations;
 mod pgoutput;
 mod resume;
 mod rows;
@@ -49,6 +50,7 @@ pub use self::kept::Kept;
 use self::kept::Stream;
 use self::log::Entry;
 pub use self::log::{End, Log};
+use self::migrations::Migrations;
 use self::rows::{Changes, Table, with_changes};
 pub use self::rows::{Clock, Lookup, NOT_APPLIED};
 use self::slot::Slot;
@@ -279,7 +281,9 @@ impl Following<'_> {
             None => Entry::New(Box::new(self.route().await?)),
         };
         let (slot, changes) = (self.slot_name.to_owned(), Changes::new(self.table, clock, are_applied));
-        Ok(Log::open(self.session, entry, slot, self.from, self.catalog, changes, position).await?.ending_at(end))
+        let writers = catalog::writers(&self.session, &self.catalog).await?;
+        let log = Log::open(self.session, entry, slot, self.from, self.catalog, changes, position).await?;
+        Ok(log.ending_at(end, Migrations::new(writers)))
     }
 
     /// Makes the server keep the table's changes, and looks at the table again.

@@ -11,9 +11,6 @@ use arrow::array::{Array, AsArray, RecordBatch};
 use super::fingerprint::{Catalog, Drift, DriftKind};
 use super::pgoutput::Message;
 
-/// A commit record has 48 bytes, and 4 more for each savepoint. It also lists what its transaction has changed in the catalogue,
-/// which takes 104 bytes or more for any migration.
-const MAX_PLAIN_COMMIT_BYTES: u64 = 96;
 /// How far the number of a savepoint may be above that of its transaction.
 const MAX_SAVEPOINT_DISTANCE: u32 = 1 << 24;
 
@@ -23,14 +20,6 @@ pub struct Commit {
     pub lsn: u64,
     /// In microseconds since 2000.
     pub time_us: i64,
-}
-
-impl Commit {
-    /// Whether the transaction, whose commit record ends at `end`, may have altered a table. Nothing else shows which one has
-    /// dropped a partition.
-    pub(super) fn may_be_migration(self, end: u64) -> bool {
-        end.saturating_sub(self.lsn) > MAX_PLAIN_COMMIT_BYTES
-    }
 }
 
 /// Partitions that one transaction may have both made and filled. Its TRUNCATE would keep their files, and is not sent.
@@ -47,7 +36,7 @@ pub(super) struct Load {
 pub(super) struct Trace {
     /// The last transaction that has begun.
     pub(super) commit: Option<Commit>,
-    xid: u32,
+    pub(super) xid: u32,
     /// The table that was described since the last change.
     described: Option<u32>,
     /// By table, each with position and number of the last transaction that had it.
