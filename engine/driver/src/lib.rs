@@ -13,6 +13,7 @@
 //! catalogues) take it from there. `spans` stand around the work. `upkeep` keeps the table in order after its step, and `trained`
 //! reports a model to a tracking server. `readers` knows which tables are made of which columns of others.
 //! `program` runs a PySpark program in the place of steps. `retract` adds the deletes that a query over changes lacks.
+//! `connection_limits` holds steps back that would crowd a database.
 
 // The future of a step holds those of all kinds of sources, and the compiler follows each to see that it is `Send`.
 #![recursion_limit = "256"]
@@ -20,6 +21,7 @@
 mod acknowledge;
 mod attached;
 mod backfill;
+mod connection_limits;
 pub mod dry_run;
 mod export;
 mod freshness;

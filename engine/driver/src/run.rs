@@ -22,6 +22,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::Instrument;
 
+use super::connection_limits::ConnectionLimits;
 use super::inputs::{Planned, Planning, UsageCache};
 use super::lineage::{RunLineage, UnderWay};
 use super::other_writers::{TableChecks, open_target};
@@ -271,19 +272,16 @@ impl Run {
             }
         }
         let mut running: JoinSet<(usize, Result<StepRecord>)> = JoinSet::new();
+        let limits = Arc::new(ConnectionLimits::new(&run.pipeline));
         let mut failure: Option<EngineError> = None;
         loop {
             if failure.is_none() {
                 for (index, slot) in started.iter_mut().enumerate() {
                     if !*slot && waits.get(index).is_some_and(Vec::is_empty) {
                         *slot = true;
-                        let (run, span) = (run.clone(), spans::step(&run, index));
-                        let execution = async move {
-                            let outcome = step::execute(&run, index).await;
-                            spans::ended(&outcome, |record| Some(record.version));
-                            (index, outcome)
-                        };
-                        running.spawn(execution.instrument(span));
+                        running.spawn(
+                            run.clone().execute_step(index, limits.clone()).instrument(spans::step(&run, index)),
+                        );
                     }
                 }
             }
@@ -318,6 +316,14 @@ impl Run {
             Some(error) => Err(error),
             None => Ok(finished),
         }
+    }
+
+    /// A step that waits for its limit has started: the failure of another one does not keep it from its table.
+    async fn execute_step(self: Arc<Self>, index: usize, limits: Arc<ConnectionLimits>) -> (usize, Result<StepRecord>) {
+        let _permits = limits.acquire(&self.pipeline, index).await;
+        let outcome = step::execute(&self, index).await;
+        spans::ended(&outcome, |record| Some(record.version));
+        (index, outcome)
     }
 
     /// Every store that is written must honour create-if-absent; asked once per store, before anything runs. `unchanged` steps

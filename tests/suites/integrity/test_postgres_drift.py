@@ -207,6 +207,15 @@ def test_a_job_that_keeps_running_heals_between_its_rounds(project, database):
             job.kill()
 
 
+def test_a_job_reads_more_tables_than_it_may_have_connections(project, database):
+    database.execute("CREATE ROLE limited LOGIN CONNECTION LIMIT 28")
+    project.environment["DATABASE_URL"] = project.environment["DATABASE_URL"].replace("lake@", "limited@")
+    tables = "".join(f'[[table]]\nname = "t{n}"\nfrom = "s"\nmode = "overwrite"\n' for n in range(30))
+    project.job(CONNECTION + '[[source]]\nname = "s"\nconnection = "c"\nquery = "SELECT 1 AS n FROM pg_sleep(0.1)"\n' + tables)
+    project.run()
+    assert project.rows("t29") == [(1,)]
+
+
 def test_inheritance_is_named(project, database):
     execute(database, "t", f"{PLAIN}; CREATE TABLE child () INHERITS (t)")
     project.job(CONNECTION + source("t") + step("t", "merge"))
