@@ -34,7 +34,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_base::as_of::Wanted;
 use lake_engine_base::{EngineError, Result, worklist};
 use lake_engine_stores::Stores;
-use lake_job::{KafkaSource, RESCUED, TopicStart};
+use lake_job::{BinariesIn, KafkaSource, RESCUED, TopicStart};
 use tokio::sync::OnceCell;
 
 use self::client::Client;
@@ -59,6 +59,8 @@ pub struct Opened<'a> {
     stores: &'a Arc<Stores>,
     client: Client,
     pub topic: Topic,
+    /// Samples of an earlier run had bytes that are not hex, so none are fetched for that again.
+    pub has_base64: bool,
 }
 
 /// Looks at a topic, and reads nothing.
@@ -68,7 +70,7 @@ pub struct Opened<'a> {
 pub async fn open<'a>(source: &'a KafkaSource, name: &'a str, stores: &'a Arc<Stores>) -> Result<Opened<'a>> {
     let client = Box::pin(scan::open(stores, &source.connection)).await?;
     let topic = Box::pin(client.topic(&source.topic)).await?;
-    Ok(Opened { source, name, stores, client, topic })
+    Ok(Opened { source, name, stores, client, topic, has_base64: false })
 }
 
 impl Opened<'_> {
@@ -146,11 +148,13 @@ impl Opened<'_> {
     pub async fn rows(self, ranges: Vec<Range>, are_applied: bool) -> Result<KafkaProvider> {
         let samples = if Rows::need_samples(self.source) { Box::pin(self.samples()).await? } else { Vec::new() };
         let mut rows = Rows::new(self.source, &samples)?;
+        let mut has_base64 = self.has_base64;
         if let Rows::Values(values) = &mut rows
+            && !has_base64
             && values.has_unknown_binaries()
             && ranges.iter().any(|range| range.from < range.until)
         {
-            values.infer_binaries(&Box::pin(self.samples()).await?);
+            has_base64 = values.infer_binaries(&Box::pin(self.samples()).await?) == Some(BinariesIn::Base64);
         }
         let registry = Registry::new(self.stores, &self.source.connection);
         Box::pin(registry.teach(&mut rows, &samples)).await?;
@@ -175,7 +179,7 @@ impl Opened<'_> {
             rows,
         };
         let (schema, client) = (spec.rows.schema(), Arc::new(OnceCell::new_with(Some(self.client))));
-        Ok(KafkaProvider { spec, schema, ranges, client })
+        Ok(KafkaProvider { spec, schema, ranges, client, has_base64 })
     }
 
     /// The columns in the keys of recent records: none when the keys do not say it, and `None` without records.
@@ -226,6 +230,8 @@ pub struct KafkaProvider {
     schema: SchemaRef,
     ranges: Vec<Range>,
     client: Arc<OnceCell<Client>>,
+    /// As [`Opened::has_base64`], for the next run.
+    pub has_base64: bool,
 }
 
 impl fmt::Debug for KafkaProvider {

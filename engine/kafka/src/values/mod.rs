@@ -75,8 +75,11 @@ impl Values {
     }
 
     /// Goes by samples of the whole topic: one of the few values of a round may look like hex by chance.
-    pub(super) fn infer_binaries(&mut self, samples: &[Record]) {
-        self.source.binaries = debezium::are_hex(&self.binary_columns(), samples).then_some(BinariesIn::Hex);
+    pub(super) fn infer_binaries(&mut self, samples: &[Record]) -> Option<BinariesIn> {
+        let found = debezium::infer_binaries(&self.binary_columns(), samples);
+        // Without a setting, values are read as Base64 and still refused when they are certainly hex.
+        self.source.binaries = found.filter(|found| *found == BinariesIn::Hex);
+        found
     }
 
     fn binary_columns(&self) -> Vec<&str> {

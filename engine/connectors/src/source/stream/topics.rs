@@ -10,7 +10,7 @@ use std::sync::Arc;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_kafka::{self as kafka, Gap, KafkaProvider, Missing, Opened, Topic, behind};
 use lake_engine_stores::Stores;
-use lake_job::{KafkaSource, OnChange, Start};
+use lake_job::{ColumnType, KafkaFormat, KafkaSource, OnChange, Start};
 
 use super::{Begin, Cursor, Reader, position_id};
 
@@ -53,7 +53,7 @@ async fn find(
     reader: &Reader<'_>,
     time_zone: Option<&str>,
 ) -> Result<NewRecords> {
-    let opened = Box::pin(kafka::open(source, name, stores)).await?;
+    let mut opened = Box::pin(kafka::open(source, name, stores)).await?;
     let (id, start) = (position_id(&reader.id, name), reader.streams.start);
     let known = match start {
         Start::Anew => BTreeMap::new(),
@@ -97,6 +97,7 @@ async fn find(
             transactions.push((of_epoch(&id, &opened.topic, range.partition), packed(epoch, range.until)));
         }
     }
+    let base64_id = format!("{id}/{}/base64", opened.topic.id);
     // A new leader alone runs no step: a query such as `SELECT count(*)` gives a row also without records.
     if has_news {
         // It says, also after the topic was made anew, that it was read before.
@@ -105,9 +106,18 @@ async fn find(
     let pinned: Vec<String> =
         ranges.iter().map(|range| format!("{}:{}-{}", range.partition, range.from, range.until)).collect();
     let position = format!("kafka {} {} {}", source.connection, opened.topic.id, pinned.join(" "));
+    opened.has_base64 =
+        infers_binaries(source) && start == Start::Last && reader.position(&base64_id).await? == Some(1);
     let rows = Box::pin(opened.rows(ranges, reader.streams.on_change == OnChange::Apply)).await?;
+    transactions.extend(infers_binaries(source).then_some((base64_id, i64::from(rows.has_base64))));
     let cursor = has_news.then_some(Cursor::Table(transactions));
     Ok(NewRecords { rows, position, cursor })
+}
+
+/// Whether samples have to say how bytes are written.
+fn infers_binaries(source: &KafkaSource) -> bool {
+    let has_bytes = source.schema.iter().flatten().any(|column| column.data_type == ColumnType::Binary);
+    has_bytes && source.format == KafkaFormat::Debezium && source.binaries.is_none()
 }
 
 /// Where a table begins that knows no position; partitions that are left out begin with their first record.

@@ -126,8 +126,8 @@ pub(super) fn read(
     plan.assemble(changes.len(), &decoded, &faults, raw, |row| values.place(record(row)))
 }
 
-/// Whether all values that records without a schema have in these columns look like hex, and are enough to tell.
-pub(super) fn are_hex(columns: &[&str], samples: &[Record]) -> bool {
+/// How records without a schema write the values of these columns; `None` when there are too few to tell.
+pub(super) fn infer_binaries(columns: &[&str], samples: &[Record]) -> Option<BinariesIn> {
     let in_avro = BTreeMap::new();
     let mut seen: BTreeSet<String> = BTreeSet::new();
     for record in samples.iter().filter_map(Valued::of) {
@@ -137,8 +137,10 @@ pub(super) fn are_hex(columns: &[&str], samples: &[Record]) -> bool {
             }
         }
     }
-    seen.iter().all(|text| cell::hex(text).is_some())
-        && seen.iter().map(String::len).sum::<usize>() >= LIKELY_HEX_DIGITS
+    if seen.iter().any(|text| cell::hex(text).is_none()) {
+        return Some(BinariesIn::Base64);
+    }
+    (seen.iter().map(String::len).sum::<usize>() >= LIKELY_HEX_DIGITS).then_some(BinariesIn::Hex)
 }
 
 /// The stamps of these records, without their rows.
