@@ -19,7 +19,7 @@ use datafusion::execution::session_state::SessionStateBuilder;
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
 use datafusion::logical_expr::{
     Cast, ColumnarValue, Expr, ExprSchemable, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
-    Volatility, lit,
+    TryCast, Volatility, lit, try_cast, when,
 };
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone};
@@ -54,14 +54,26 @@ impl FunctionRewrite for Casts {
 
     fn rewrite(&self, expression: Expr, schema: &DFSchema, _: &ConfigOptions) -> Result<Transformed<Expr>> {
         let is_local = |kind: DataType| kind.is_string() || matches!(kind, DataType::Timestamp(_, None));
-        if let Expr::Cast(Cast { expr, field }) = &expression
-            && has_clock_changes(field.data_type())
-            && expr.get_type(schema).is_ok_and(is_local)
-        {
-            let kind = lit(ScalarValue::try_from(field.data_type())?);
-            return Ok(Transformed::yes(function().call(vec![Expr::clone(expr), kind])));
+        let value: &Expr = match &expression {
+            Expr::Cast(Cast { expr, .. }) => expr,
+            // It is evaluated twice.
+            Expr::TryCast(TryCast { expr, .. }) if !expr.is_volatile() => expr,
+            Expr::ScalarFunction(call) if call.name().starts_with("to_timestamp") => match call.args.as_slice() {
+                [text] if text.get_type(schema).is_ok_and(|kind| kind.is_string()) => text,
+                _ => return Ok(Transformed::no(expression)),
+            },
+            _ => return Ok(Transformed::no(expression)),
+        };
+        let kind = expression.get_type(schema).ok().filter(has_clock_changes);
+        let Some(DataType::Timestamp(unit, zone)) = kind.filter(|_| value.get_type(schema).is_ok_and(is_local)) else {
+            return Ok(Transformed::no(expression));
+        };
+        let mut value = value.clone();
+        if matches!(expression, Expr::TryCast(_)) {
+            value = when(try_cast(value.clone(), DataType::Timestamp(unit, None)).is_not_null(), value).end()?;
         }
-        Ok(Transformed::no(expression))
+        let kind = lit(ScalarValue::try_from(&DataType::Timestamp(unit, zone))?);
+        Ok(Transformed::yes(function().call(vec![value, kind])))
     }
 }
 

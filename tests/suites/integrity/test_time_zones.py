@@ -2,7 +2,11 @@
 from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 
+import psycopg
 import pytest
+from project import PROGRAMS
+
+import processes
 
 
 @pytest.mark.parametrize("zone", ["Europe/Berlin", "Australia/Sydney"])
@@ -47,3 +51,16 @@ def test_clocks_change_in_far_years_in_version_1(project):
     project.run()
     assert project.rows("t") == [(time.replace(tzinfo=zone), time.hour, time.date(), time.replace(hour=0, minute=0, tzinfo=zone), time,
                                   time.replace(tzinfo=UTC)) for time in times]
+
+
+def test_clocks_change_in_far_years_for_clients_of_postgresql(project, database):
+    query = "SELECT {}(t AS timestamptz) FROM (VALUES ('2150-07-01 12:00:00'), ('2150-07-01 12:00:00Z'), ('2026-03-29 02:30:00')) AS v(t)"
+    project.path("t").mkdir(parents=True)
+    with processes.Gateway(project.folder, project.folder / "warehouse", programs=PROGRAMS) as gateway:
+        with psycopg.connect(f"postgres://ann@{gateway.ports['postgres']}", autocommit=True) as lake:
+            for server in (lake, database):
+                server.execute("SET TIME ZONE 'Europe/Berlin'")
+            expected = database.execute(query.format("CAST")).fetchall()
+            assert lake.execute(query.format("TRY_CAST")).fetchall() == expected
+            others = "SELECT to_timestamp('2150-07-01 12:00:00'), to_date('2150-07-01 00:30:00'::timestamptz), TRY_CAST('x' AS timestamptz)"
+            assert lake.execute(others).fetchone() == (expected[0][0], expected[0][0].date(), None)

@@ -44,7 +44,7 @@ fn read_locally(expression: &mut Expr) -> Option<&mut Expr> {
         }
         Expr::ScalarFunction(call) => {
             let at: usize = match (call.name(), call.args.as_slice()) {
-                ("to_local_time", [_]) => 0,
+                ("to_local_time" | "to_date", [_]) => 0,
                 ("to_char", [_, format]) if !text(format)?.contains(['z', 'Z', 's', '+']) => 0,
                 ("date_part", [part, _]) if !text(part)?.to_lowercase().contains("epoch") => 1,
                 ("date_trunc", [unit, _]) if CALENDAR_UNITS.contains(&text(unit)?.to_lowercase().as_str()) => 1,
