@@ -13,12 +13,13 @@
 //! the keys that clients ask for, `parcels` rows that are sent ahead, `problem` the exceptions of Spark. `python` runs functions that
 //! programs send along, `pipelines` makes jobs of pipelines. `record` is what is written down of a session, `records` keeps that
 //! in the warehouse, and `restore` makes a session of it again. `program` is the one client of a private gateway.
-//! `check` judges a project that does not run.
+//! `check` judges a project that does not run, and `buckets` the `bucketBy` of a writer.
 //!
 //! Never here: how a query is planned and run, which is the engine's (`lake_engine_warehouse`).
 
 mod analysis;
 mod answers;
+mod buckets;
 mod cache_commands;
 mod caching;
 mod catalog;

@@ -10,6 +10,7 @@ use lake_spark_proto::write_operation::{SaveMode, SaveTable, SaveType};
 use lake_spark_proto::write_operation_v2::Mode;
 use lake_spark_proto::{Relation, WriteOperation, WriteOperationV2};
 
+use super::buckets::BucketSpec;
 use super::comments::is_format;
 use super::databases::DatabaseWrite;
 use super::depth::Depth;
@@ -32,11 +33,12 @@ pub(super) struct Save {
     pub(super) query: Query,
     pub(super) table: String,
     pub(super) target: Target,
+    pub(super) buckets: Option<Box<BucketSpec>>,
 }
 
 impl Save {
     pub(super) fn new(query: Query, table: String, target: Target) -> Self {
-        Self { query, table, target }
+        Self { query, table, target, buckets: None }
     }
 }
 
@@ -107,10 +109,11 @@ pub(super) fn saved(writer: Writer<'_>, write: &WriteOperation, depth: Depth) ->
         cluster_by: write.clustering_columns.clone(),
         ..options
     };
-    save(writer, write.input.as_ref(), table, Target::Table(Box::new(wanted)), depth)
+    let buckets = BucketSpec::parse(write, depth)?.map(Box::new);
+    Ok(Save { buckets, ..save(writer, write.input.as_ref(), table, Target::Table(Box::new(wanted)), depth)? })
 }
 
-/// Refuses buckets and clustering where Spark or Delta Lake does. Buckets only lay out files, and change no row.
+/// Refuses buckets and clustering where Spark or Delta Lake does.
 fn check_layout(write: &WriteOperation) -> Result<(), Fault> {
     let is_delta = write.source.as_ref().is_some_and(|format| format.eq_ignore_ascii_case("delta"));
     let saves_table = matches!(&write.save_type, Some(SaveType::Table(table)) if table.save_method != i32::from(TableSaveMethod::InsertInto));

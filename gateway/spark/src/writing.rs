@@ -5,11 +5,12 @@ use lake_engine_warehouse::{Answer, Matching, TableWrite};
 use lake_proto::{ErrorClass, Fault};
 
 use super::answers::{lend, run};
+use super::buckets::MAX_BUCKETS_KEY;
 use super::client::Client;
 use super::comments::unconditional;
 use super::problem::{MISMATCH, unsupported};
 use super::rows::Rows;
-use super::saved::{Save, Target};
+use super::saved::{Save, Target, of_tables};
 
 /// The format of a writer that names none.
 const DEFAULT_FORMAT: &str = "spark.sql.sources.default";
@@ -19,7 +20,7 @@ const DEFAULT_FORMAT: &str = "spark.sql.sources.default";
 /// # Errors
 /// What is wrong with the rows or the table; those of the store.
 pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
-    let Save { query, table, target } = save;
+    let Save { query, table, target, buckets } = save;
     let _lent = lend(client, query.lent).await?;
     let text = query.text.trim_end().trim_end_matches(';');
     match target {
@@ -32,16 +33,19 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
         }
         Target::Changed => run_with(client, text, &[]).await.map(drop),
         Target::Table(write) => {
+            if let Some(buckets) = buckets {
+                let columns = Box::pin(client.columns(text)).await?;
+                let max_count = client.settings().own().get(MAX_BUCKETS_KEY).and_then(|count| count.parse().ok());
+                buckets.check(&columns, &write.partition_by, max_count)?;
+            }
             Box::pin(write_table(client, &table, text, TableWrite { column_metadata: query.metadata, ..*write })).await
         }
     }
 }
 
 async fn write_table(client: &Client, table: &str, query: &str, mut write: TableWrite) -> Result<(), Fault> {
-    let is_delta =
-        client.settings().own().get(DEFAULT_FORMAT).is_some_and(|format| format.eq_ignore_ascii_case("delta"));
-    if is_delta && write.file_format.is_none() && write.matching == Matching::LikeParquet {
-        write.matching = Matching::ByName;
+    if write.file_format.is_none() && write.matching == Matching::LikeParquet {
+        apply_default_format(client, &mut write)?;
     }
     let condition = write.replace_where.clone();
     client.write(table, query, write).await.map_err(|fault| match condition {
@@ -51,6 +55,25 @@ async fn write_table(client: &Client, table: &str, query: &str, mut write: Table
         }
         _ => fault,
     })
+}
+
+/// Completes a `saveAsTable` that names no format.
+fn apply_default_format(client: &Client, write: &mut TableWrite) -> Result<(), Fault> {
+    let chosen = client.settings().own().get(DEFAULT_FORMAT).map(|format| format.to_lowercase());
+    match chosen {
+        Some(format) if format == "delta" => write.matching = Matching::ByName,
+        _ if !client.warehouse.is_private() => {}
+        Some(format) => {
+            of_tables(Some(&format))?;
+            write.file_format = Some(format);
+        }
+        // A reader that takes the folder for plain Parquet files would see overwritten rows, too.
+        None if write.location.is_none() => client.warn(format!(
+            "saveAsTable() without a format makes Delta tables, and Parquet in Spark: call format(), or set {DEFAULT_FORMAT}"
+        )),
+        None => {}
+    }
+    Ok(())
 }
 
 /// Runs a statement, and others after it about what it has made. What was there, and stays as it is, gets none of them.

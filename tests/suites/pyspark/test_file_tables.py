@@ -62,6 +62,15 @@ def test_save_as_table_writes_the_format_that_it_names(spark):
     assert not folder.exists() and spark.read.parquet("kept").count() == 2
     with pytest.raises(AnalysisException, match="bucketBy"):
         frame.write.bucketBy(2, "id").parquet("buckets")
+    for writer in (frame.write.bucketBy(100001, "id"), frame.write.bucketBy(2, "missing"), frame.write.bucketBy(2, "id", "ID"),
+                   frame.write.bucketBy(2, "id").sortBy("missing"), frame.write.bucketBy(2, "k").partitionBy("k")):
+        with pytest.raises(AnalysisException, match="(bucket|sort)By"):
+            writer.saveAsTable("buckets")
+    frame.write.saveAsTable("unnamed")
+    with pytest.warns(UserWarning, match="without a format"):
+        spark.conf.set("spark.sql.sources.default", "json")
+    frame.write.saveAsTable("chosen")
+    assert rows(spark.read.json("spark-warehouse/chosen")) == [(1, ""), (2, " x ")]
 
 
 def test_a_shared_gateway_makes_only_delta_tables(shared_spark, shared_warehouse):
