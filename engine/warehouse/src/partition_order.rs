@@ -9,6 +9,8 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, RecordBatch};
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
+use datafusion::functions_table::generate_series::GenericSeriesState;
+use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::stream::{RecordBatchReceiverStream, RecordBatchStreamAdapter};
 use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties as _, Partitioning, SendableRecordBatchStream, execute_stream,
@@ -16,7 +18,7 @@ use datafusion::physical_plan::{
 use datafusion::prelude::{SessionConfig, SessionContext};
 use futures::{StreamExt as _, stream};
 use lake_engine_base::switches::Switches;
-use lake_engine_session::planning::estimated_scan_bytes;
+use lake_engine_session::planning::{estimated_join_pairs, estimated_scan_bytes};
 
 use super::program::scan_location;
 
@@ -28,20 +30,33 @@ const MAX_SERIAL_BYTES: u64 = 8 << 20;
 /// Marks the configuration of [`serial`].
 struct Serial;
 
-/// Whether the plan is small, and its rows have a repeatable order only in a [`serial`] session.
-pub(super) fn needs_serial_plan(plan: &Arc<dyn ExecutionPlan>) -> bool {
-    plan.output_ordering().is_none() && mixes_rows(plan) && input_bytes(plan) <= MAX_SERIAL_BYTES
+/// Whether one core is enough for the plan.
+pub(super) fn is_small(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    input_bytes(plan) <= MAX_SERIAL_BYTES && estimated_join_pairs(plan) == 0
 }
 
 fn input_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
+    if let Some(bytes) = range_bytes(plan) {
+        return bytes;
+    }
     if scan_location(plan).is_some() || plan.children().is_empty() {
         return estimated_scan_bytes(plan);
     }
     plan.children().into_iter().map(input_bytes).fold(0, u64::saturating_add)
 }
 
+/// The size of a `range()`, which has no statistics.
+fn range_bytes(plan: &Arc<dyn ExecutionPlan>) -> Option<u64> {
+    let generator = plan.downcast_ref::<LazyMemoryExec>()?.generators().first()?.read();
+    let range = generator.as_any().downcast_ref::<GenericSeriesState<i64>>()?;
+    let rows = range.end().abs_diff(*range.start()).checked_div(range.step().unsigned_abs())?;
+    Some(rows.saturating_mul(8))
+}
+
+/// Whether its rows have a repeatable order only in a [`serial`] session.
+///
 /// A window, as that of `randomSplit`, sorts its partitions, and so has a repeatable order on any number of cores.
-fn mixes_rows(plan: &Arc<dyn ExecutionPlan>) -> bool {
+pub(super) fn mixes_rows(plan: &Arc<dyn ExecutionPlan>) -> bool {
     let is_shuffled = |input: &Arc<dyn ExecutionPlan>| matches!(input.output_partitioning(), Partitioning::Hash(..));
     plan.name().contains("Join")
         || (plan.name().contains("Aggregate") && plan.children().into_iter().any(is_shuffled))

@@ -6,10 +6,13 @@ use std::time::Instant;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, FieldRef, Schema};
+use datafusion::common::tree_node::TreeNode as _;
+use datafusion::datasource::source_as_provider;
 use datafusion::error::DataFusionError;
 use datafusion::execution::TaskContext;
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::physical_plan::{SendableRecordBatchStream, execute_stream};
+use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream, execute_stream};
 use datafusion::prelude::SessionContext;
 use futures::{StreamExt as _, stream};
 use lake_engine_base::{EngineError, Result};
@@ -19,11 +22,11 @@ use lake_proto::{ErrorClass, quantity};
 use parking_lot::Mutex;
 
 use super::journal::Watch;
-use super::partition_order::{execute_in_order, needs_serial_plan, serial};
+use super::partition_order::{execute_in_order, is_small, mixes_rows, serial};
 use super::queue::{Place, needs_place};
 use super::remembered::Question;
 use super::session::Session;
-use super::view::Planned;
+use super::view::{Behind, Planned};
 use super::{Answer, Prepared, parts};
 
 impl Session {
@@ -64,13 +67,15 @@ impl Session {
         let rows = match rows {
             Some(rows) => rows,
             None => {
-                let is_serial = self.warehouse.is_private() && query.max_rows() != Some(1) && needs_serial_plan(&plan);
-                let context = &if is_serial { serial(context) } else { context.clone() };
-                let plan = if is_serial { Box::pin(physical_plan(context, query)).await? } else { plan };
+                let (context, plan) = if self.warehouse.is_private() {
+                    Box::pin(repeatable_plan(planned, plan)).await?
+                } else {
+                    (context.clone(), plan)
+                };
                 let plan = operators::substitute(plan)?;
                 // Joins, aggregations and what is above them are other nodes now, with figures of their own.
                 watch.follow(&plan);
-                let task = self.task_context(context);
+                let task = self.task_context(&context);
                 if self.warehouse.is_private() { execute_in_order(plan, task)? } else { execute_stream(plan, task)? }
             }
         };
@@ -110,6 +115,33 @@ impl Session {
     pub(super) fn task_context(&self, context: &SessionContext) -> Arc<TaskContext> {
         Arc::new(TaskContext::from(context).with_runtime(self.warehouse.share()))
     }
+}
+
+/// A plan and its session in which the rows of a small query have one order, whichever of its columns are selected.
+async fn repeatable_plan(
+    planned: &Planned,
+    parallel: Arc<dyn ExecutionPlan>,
+) -> Result<(SessionContext, Arc<dyn ExecutionPlan>)> {
+    let Planned { context, plan: query, .. } = planned;
+    // A join whose columns are not selected may be missing from the parallel plan, and its input with it.
+    if query.max_rows() != Some(1) && (mixes_rows(&parallel) || has_join(query)) && is_small(&parallel) {
+        let context = serial(context);
+        let plan = Box::pin(physical_plan(&context, query)).await?;
+        if is_small(&plan) {
+            return Ok((context, plan));
+        }
+    }
+    Ok((context.clone(), parallel))
+}
+
+/// Also looks into views.
+fn has_join(query: &LogicalPlan) -> bool {
+    let is_join = |node: &LogicalPlan| match node {
+        LogicalPlan::TableScan(scan) => source_as_provider(&scan.source)
+            .is_ok_and(|rows| rows.downcast_ref::<Behind>().is_some_and(|view| has_join(&view.plan))),
+        other => matches!(other, LogicalPlan::Join(_)),
+    };
+    query.exists(|node| Ok(is_join(node))).unwrap_or(false)
 }
 
 /// The same rows, with an error behind the last one that is allowed where there are more. So a client that reads only the first

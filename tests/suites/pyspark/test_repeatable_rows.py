@@ -89,3 +89,9 @@ def test_two_collects_of_a_small_join_or_aggregation_have_one_order(spark):
     joined.createTempView("v")
     for frame in (joined, spark.table("v"), joined.groupBy("a").agg(F.max("b").alias("b"))):
         assert frame.select("a").toArrow()[0].equals(frame.select("b").toArrow()[0])
+    # Only the second selection needs this join.
+    totals = spark.range(50).groupBy((49 - F.col("id")).alias("k")).count()
+    outer = spark.range(100).join(totals, F.col("id") == F.col("k"), "left")
+    outer.createTempView("w")
+    for frame in (outer, spark.table("w")):
+        assert frame.select("id").collect() == frame.select(F.coalesce("k", "id")).collect()
