@@ -37,7 +37,8 @@ def test_structs_are_cast_and_compared_by_position(spark, ansi):
 def test_only_a_shared_gateway_unifies_structs_whose_fields_are_in_other_orders(spark, shared_spark):
     one, other = "named_struct('a', 1, 'b', 2)", "named_struct('b', 2, 'a', 1)"
     for query in (f"{one} INTERSECT SELECT {other}", f"{one} EXCEPT ALL SELECT {other}", f"array({one}, {other})",
-                  f"if(id = 1, {one}, {other}) FROM range(1)", f"* FROM VALUES (1, {one}), (2, {other})"):
+                  f"if(id = 1, {one}, {other}) FROM range(1)", f"* FROM VALUES (1, {one}), (2, {other})",
+                  f"array_contains(array({one}), {other})"):
         with pytest.raises(AnalysisException, match="different orders"):
             spark.sql(f"SELECT {query}")
     assert [item.asDict() for item in shared_spark.sql(f"SELECT array({one}, {other})").first()[0]] == [{"a": 1, "b": 2}] * 2

@@ -2,6 +2,8 @@
 //!
 //! DataFusion pairs these fields by name, and Spark refuses the query.
 
+use std::cell::LazyCell;
+
 use arrow::datatypes::DataType;
 use datafusion::common::DFSchema;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
@@ -19,11 +21,7 @@ const UNIFYING: [&str; 11] =
 /// None that a query can cause.
 pub fn has_reordered_structs(plan: &LogicalPlan) -> Result<bool> {
     let walk = plan.apply_with_subqueries(|node| {
-        let is_nested = |node: &LogicalPlan| node.schema().fields().iter().any(|field| field.data_type().is_nested());
-        if !is_nested(node) && !node.inputs().into_iter().any(is_nested) {
-            return Ok(TreeNodeRecursion::Continue);
-        }
-        let schema = merge_schema(&node.inputs());
+        let schema = LazyCell::new(|| merge_schema(&node.inputs()));
         let is_found = match node {
             // Only INTERSECT and EXCEPT have keys this early.
             LogicalPlan::Join(join) => join.on.iter().any(|(left, right)| {
@@ -38,17 +36,18 @@ pub fn has_reordered_structs(plan: &LogicalPlan) -> Result<bool> {
             _ => false,
         };
         node.apply_expressions(|value| {
-            let is_found = is_found || value.exists(|part| Ok(unifies_reordered(part, &schema)))?;
+            let is_found = is_found
+                || value.exists(|part| Ok(unified_arguments(part).is_some_and(|values| differ(values, &schema))))?;
             Ok(if is_found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
         })
     })?;
     Ok(walk == TreeNodeRecursion::Stop)
 }
 
-fn unifies_reordered(value: &Expr, schema: &DFSchema) -> bool {
-    let Expr::ScalarFunction(call) = value else { return false };
+fn unified_arguments(value: &Expr) -> Option<&[Expr]> {
+    let Expr::ScalarFunction(call) = value else { return None };
     let name = call.name().trim_start_matches("spark_");
-    (UNIFYING.contains(&name) || name.starts_with("array_")) && differ(&call.args, schema)
+    (UNIFYING.contains(&name) || name.starts_with("array_")).then_some(call.args.as_slice())
 }
 
 fn differ<'a>(values: impl IntoIterator<Item = &'a Expr>, schema: &DFSchema) -> bool {
