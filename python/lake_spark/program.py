@@ -1,7 +1,9 @@
 """Runs a program as `__main__`, with the arguments, module path, tracebacks and exit code that plain Python gives it."""
 from __future__ import annotations
 
+import atexit
 import builtins
+import gc
 import importlib.machinery
 import os
 import runpy
@@ -25,6 +27,8 @@ def main() -> None:
         sys.exit(2)
     activate()
     activate_in_children()
+    # Saves one pass over all objects of pandas and PySpark. Python still collects garbage after it has removed the modules.
+    atexit.register(gc.disable)
     try:
         for path in reversed(settings.split_list(settings.launch_settings().get("spark.submit.pyFiles"))):
             if local := settings.local_path(path):

@@ -37,6 +37,9 @@ def import_connect_client() -> None:
         if not was_interactive:
             del sys.ps1
         if was_collecting:
+            # This moves them to the oldest generation without two collections. Left frozen, a program's open files might never be flushed.
+            gc.freeze()
+            gc.unfreeze()
             gc.enable()
 
 
