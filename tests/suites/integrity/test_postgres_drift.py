@@ -23,6 +23,9 @@ DRIFTS = {
     "defaulted": (PLAIN, f"{UPDATE}; ALTER TABLE @ ADD d boolean DEFAULT true; ALTER TABLE @ ALTER d DROP DEFAULT"),
     "computed": (PLAIN, "ALTER TABLE @ ADD d serial"),
     "exchanged": (PLAIN, "ALTER TABLE @ ADD d int; UPDATE @ SET d = n * 100; ALTER TABLE @ DROP n; ALTER TABLE @ RENAME d TO n"),
+    "name_reused": (PLAIN, "ALTER TABLE @ ADD d int; UPDATE @ SET d = n; ALTER TABLE @ RENAME d TO e; ALTER TABLE @ ADD d int"),
+    "new_composite": (PLAIN, "CREATE TYPE @_one AS (x int); ALTER TABLE @ ADD d @_one; UPDATE @ SET d = ROW(1); "
+                             "ALTER TYPE @_one ADD ATTRIBUTE y int"),
     "swapped": (PLAIN, SWAP),
     "swapped_back": (PLAIN, f"{SWAP}; {UPDATE}; {SWAP}"),
     "rewritten": (PLAIN, "ALTER TABLE @ ALTER id TYPE int USING id + 1"),

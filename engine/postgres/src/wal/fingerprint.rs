@@ -218,6 +218,8 @@ impl Fingerprint {
             Some("has taken the name of one that was dropped or renamed")
         } else if additions.with_default.contains(&column.name) {
             Some("was added with a default")
+        } else if now.fields(column.number).into_iter().any(Option::is_some) {
+            Some("was added with a composite type, whose fields may have been altered since")
         } else if (before.columns_ever + 1..=now.columns_ever).any(|number| now.column(number).is_none()) {
             Some("was added beside one that is not in the log, and may have its name")
         } else {

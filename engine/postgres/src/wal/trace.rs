@@ -168,7 +168,10 @@ fn reordered(described: &[(String, bool)], catalog: &Catalog) -> Option<Drift> {
         }
         last = column.number;
     }
-    None
+    // Numbers are given out in order, so a column with a lower one was there, too.
+    let mut older = catalog.columns.iter().filter(|column| column.number < last);
+    let skipped = older.find(|column| described.iter().all(|(name, _)| *name != column.name))?;
+    Some(Drift::changed(format!("column '{}' was logged under another name, or not at all", skipped.name)))
 }
 
 /// A table that only collects such changes can take them, but lacks the deletes of some keys.
