@@ -33,6 +33,8 @@ WARNED = {
     "link_without_paging": ("", [ok([ONE], {"Link": "<?p=2>; rel=next"})]),
     "next_records_url": (DATA, [ok({"data": [ONE], "nextRecordsUrl": "/x"})]),
     "next_page_url": (DATA, [ok({"data": [ONE], "next_page_url": "/x"})]),
+    "not_last": (DATA, [ok({"data": [ONE], "isLast": False})]),
+    "cut_by_a_limit": (DATA, [ok({"data": [ONE], "exceededTransferLimit": True})]),
     "total_pages": (DATA, [ok({"data": [ONE], "total_pages": 3})]),
     "total_beside_offset": (DATA, [ok({"data": [ONE], "total": 9, "offset": 0})]),
     "bare_total": (DATA, [ok({"data": [ONE], "total": 9})]),

@@ -79,6 +79,12 @@ impl Hints {
     fn add_field(&mut self, key: &str, value: &Value) {
         match key {
             "hasmore" | "hasnext" | "hasnextpage" => self.has_more = value.as_bool(),
+            "more" | "morerecords" | "istruncated" | "exceededtransferlimit" => {
+                self.has_more = value.as_bool().or(self.has_more);
+            }
+            "islast" | "islastpage" | "endofstream" => {
+                self.has_more = value.as_bool().map(|is_last| !is_last).or(self.has_more);
+            }
             "next" | "nextcursor" | "nextpage" | "nextpagetoken" | "nexttoken" | "nextlink" | "odatanextlink"
             | "nextrecordsurl" | "nextpageurl" | "nextpageuri" => {
                 self.has_next |= is_set(value);
