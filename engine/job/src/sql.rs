@@ -7,6 +7,7 @@ mod chains;
 mod columns;
 mod distinct;
 mod doubled_quotes;
+mod literals;
 mod models;
 mod older;
 mod pipes;
@@ -314,7 +315,7 @@ fn located_tokens(language: Language, text: &str) -> Result<Vec<TokenWithSpan>, 
     check_depth(&tokens)?;
     Ok(match language {
         Language::DataFusion => tokens,
-        Language::Spark => spark::unescaped(tokens),
+        Language::Spark => literals::join_numeric_names(spark::unescaped(tokens)),
     })
 }
 

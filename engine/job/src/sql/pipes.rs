@@ -12,7 +12,7 @@ use sqlparser::ast::{
     Spanned, TableAlias, TableFactor, TableWithJoins, Value, VisitorMut, WildcardAdditionalOptions,
 };
 
-use super::walk::{Tree, walk_mut};
+use super::walk::{Tree, each_expression, walk_mut};
 use super::{Language, Problem, query, statement};
 
 /// How many a text has at most: each may nest a query, and those are walked by recursion.
@@ -36,8 +36,17 @@ struct Pipes {
 impl VisitorMut for Pipes {
     type Break = Problem;
 
+    /// `FROM orders` alone gives all columns.
+    fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<Problem> {
+        if select.flavor == SelectFlavor::FromFirstNoSelect {
+            select.flavor = SelectFlavor::Standard;
+            select.projection = vec![SelectItem::Wildcard(WildcardAdditionalOptions::default())];
+        }
+        ControlFlow::Continue(())
+    }
+
     fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Problem> {
-        for operator in std::mem::take(&mut query.pipe_operators) {
+        for operator in std::mem::take(&mut query.pipe_operators).into_iter().flat_map(split_set) {
             self.count += 1;
             let added = if self.count > MOST_PIPES {
                 Err(statement(
@@ -55,8 +64,33 @@ impl VisitorMut for Pipes {
     }
 }
 
+/// An assignment sees those before it, so one that names their columns begins another SET.
+fn split_set(operator: PipeOperator) -> Vec<PipeOperator> {
+    let PipeOperator::Set { assignments } = operator else { return vec![operator] };
+    let mut steps: Vec<Vec<Assignment>> = Vec::new();
+    for assignment in assignments {
+        match steps.last_mut() {
+            Some(step) if !step.iter().any(|earlier| depends_on(&assignment, earlier)) => step.push(assignment),
+            _ => steps.push(vec![assignment]),
+        }
+    }
+    steps.into_iter().map(|assignments| PipeOperator::Set { assignments }).collect()
+}
+
+fn depends_on(assignment: &Assignment, earlier: &Assignment) -> bool {
+    let column = earlier.target.to_string();
+    let is_it = |name: &str| name.trim_matches('`').eq_ignore_ascii_case(column.trim_matches('`'));
+    let found = each_expression(&assignment.value, |node| match node {
+        Expr::Identifier(name) if is_it(&name.value) => ControlFlow::Break(()),
+        Expr::CompoundIdentifier(names) if names.first().is_some_and(|name| is_it(&name.value)) => {
+            ControlFlow::Break(())
+        }
+        _ => ControlFlow::Continue(()),
+    });
+    found.is_break() || is_it(&assignment.target.to_string())
+}
+
 fn add(query: &mut Query, operator: PipeOperator) -> Result<(), Problem> {
-    complete(query);
     match operator {
         PipeOperator::Select { exprs } => open(query)?.projection = exprs,
         PipeOperator::Extend { exprs } => open(query)?.projection.extend(exprs),
@@ -204,16 +238,6 @@ fn combine(
 
 fn side(query: Query) -> Box<SetExpr> {
     Box::new(SetExpr::Query(Box::new(query)))
-}
-
-/// `FROM orders` alone gives all columns.
-fn complete(query: &mut Query) {
-    if let SetExpr::Select(select) = query.body.as_mut()
-        && select.flavor == SelectFlavor::FromFirstNoSelect
-    {
-        select.flavor = SelectFlavor::Standard;
-        select.projection = vec![SelectItem::Wildcard(WildcardAdditionalOptions::default())];
-    }
 }
 
 /// The SELECT that what follows becomes a part of: one of all columns.

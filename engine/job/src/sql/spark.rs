@@ -6,14 +6,15 @@
 use std::any::TypeId;
 
 use sqlparser::ast::{
-    BinaryOperator, CastKind, DataType, ExactNumberInfo, Expr, Function, FunctionArg, FunctionArgExpr,
-    FunctionArgumentList, FunctionArguments, Ident, Interval, Query, Value,
+    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident,
+    Query, UnaryOperator,
 };
 use sqlparser::dialect::{DatabricksDialect, Dialect, Precedence};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
+use super::literals::{interval, typed_number};
 use super::{Language, Problem, expression, query, relations};
 
 pub(super) static DIALECT: Spark = Spark;
@@ -182,22 +183,24 @@ impl Dialect for Spark {
         supports_bitwise_shift_operators,
     }
 
-    /// `||` binds as `+` does.
+    /// `||` binds as `+` does, and shifts stand between `+` and `&`.
     fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
-        let is_concatenation = parser.peek_token_ref().token == Token::StringConcat;
-        is_concatenation.then(|| Ok(self.prec_value(Precedence::PlusMinus)))
+        match parser.peek_token_ref().token {
+            Token::StringConcat => Some(Ok(self.prec_value(Precedence::PlusMinus))),
+            Token::ShiftLeft | Token::ShiftRight => Some(Ok(self.prec_value(Precedence::Ampersand) + 1)),
+            _ => None,
+        }
     }
 
     fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
-        if matches!(parser.peek_token_ref().token, Token::Number(..)) {
-            return typed_number(parser).map(Ok);
+        // The parser would read `~a * b` as `~(a * b)`.
+        if parser.consume_token(&Token::Tilde) {
+            let operand = parser.parse_subexpr(self.prec_value(Precedence::MulDivModOp));
+            return Some(
+                operand.map(|operand| Expr::UnaryOp { op: UnaryOperator::BitwiseNot, expr: Box::new(operand) }),
+            );
         }
-        if let Some(call) = struct_of_all(parser) {
-            return Some(Ok(call));
-        }
-        let is_interval = matches!(&parser.peek_token_ref().token, Token::Word(word) if word.keyword == Keyword::INTERVAL)
-            && matches!(parser.peek_nth_token_ref(1).token, Token::Number(..) | Token::SingleQuotedString(_));
-        is_interval.then(|| intervals(parser))
+        typed_number(parser).or_else(|| struct_of_all(parser).map(Ok)).or_else(|| interval(parser))
     }
 
     fn parse_infix(&self, parser: &mut Parser<'_>, left: &Expr, precedence: u8) -> Option<Result<Expr, ParserError>> {
@@ -209,6 +212,10 @@ impl Dialect for Spark {
                 if is_distinct { Expr::IsDistinctFrom(left, right) } else { Expr::IsNotDistinctFrom(left, right) }
             };
             return Some(parser.parse_subexpr(self.prec_value(Precedence::And)).map(comparison));
+        }
+        if parser.consume_tokens(&[Token::ShiftRight, Token::Gt]) {
+            let shift = |bits| call("shiftrightunsigned", [left.clone(), bits].map(FunctionArgExpr::Expr));
+            return Some(parser.parse_subexpr(precedence).map(shift));
         }
         if !parser.parse_keyword(Keyword::DIV) {
             return None;
@@ -222,43 +229,6 @@ impl Dialect for Spark {
     }
 }
 
-/// A number with the letter of its type right behind it, or with an exponent, which makes it a double. A capital L is in
-/// the number's token.
-fn typed_number(parser: &mut Parser<'_>) -> Option<Expr> {
-    let number = parser.next_token();
-    let Token::Number(digits, is_long) = number.token else { return None };
-    let suffix = match parser.peek_token_no_skip().token {
-        Token::Word(word) if word.quote_style.is_none() && !is_long => word.value.to_ascii_uppercase(),
-        _ => String::new(),
-    };
-    let data_type = match suffix.as_str() {
-        "D" => Some(DataType::Double(ExactNumberInfo::None)),
-        "F" => Some(DataType::Real),
-        "L" => Some(DataType::BigInt(None)),
-        "S" => Some(DataType::SmallInt(None)),
-        "Y" => Some(DataType::TinyInt(None)),
-        "BD" => Some(exact(&digits)),
-        _ => None,
-    };
-    let is_suffixed = data_type.is_some();
-    let unsuffixed = if digits.contains(['e', 'E']) {
-        Some(DataType::Double(ExactNumberInfo::None))
-    } else {
-        is_long.then_some(DataType::BigInt(None))
-    };
-    let Some(data_type) = data_type.or(unsuffixed) else {
-        parser.prev_token();
-        return None;
-    };
-    if is_suffixed {
-        parser.advance_token();
-    }
-    // Read from its text, a number is the nearest one of its type.
-    let text = Value::SingleQuotedString(digits).with_span(number.span);
-    let expr = Box::new(Expr::Value(text));
-    Some(Expr::Cast { kind: CastKind::Cast, expr, data_type, array: false, format: None })
-}
-
 /// `struct(*)`, which the parser would read as a literal.
 fn struct_of_all(parser: &mut Parser<'_>) -> Option<Expr> {
     let is_word = |token: &Token| matches!(token, Token::Word(word) if word.keyword == Keyword::STRUCT);
@@ -270,9 +240,13 @@ fn struct_of_all(parser: &mut Parser<'_>) -> Option<Expr> {
         return None;
     }
     (0..4).for_each(|_| parser.advance_token());
-    let args = vec![FunctionArg::Unnamed(FunctionArgExpr::Wildcard)];
-    Some(Expr::Function(Function {
-        name: Ident::new("named_struct").into(),
+    Some(call("named_struct", [FunctionArgExpr::Wildcard]))
+}
+
+fn call(name: &str, arguments: impl IntoIterator<Item = FunctionArgExpr>) -> Expr {
+    let args = arguments.into_iter().map(FunctionArg::Unnamed).collect();
+    Expr::Function(Function {
+        name: Ident::new(name).into(),
         uses_odbc_syntax: false,
         parameters: FunctionArguments::None,
         args: FunctionArguments::List(FunctionArgumentList { duplicate_treatment: None, args, clauses: Vec::new() }),
@@ -280,40 +254,7 @@ fn struct_of_all(parser: &mut Parser<'_>) -> Option<Expr> {
         null_treatment: None,
         over: None,
         within_group: Vec::new(),
-    }))
-}
-
-/// The smallest decimal type that holds the digits.
-fn exact(digits: &str) -> DataType {
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    let scale = fraction.len();
-    let precision = (whole.trim_start_matches('0').len() + scale).max(1);
-    let scale = i64::try_from(scale).unwrap_or(i64::MAX);
-    DataType::Decimal(ExactNumberInfo::PrecisionAndScale(u64::try_from(precision).unwrap_or(u64::MAX), scale))
-}
-
-/// `INTERVAL 1 MONTH 2 DAYS`, as the sum of both.
-fn intervals(parser: &mut Parser<'_>) -> Result<Expr, ParserError> {
-    parser.advance_token();
-    let is_number = matches!(parser.peek_token_ref().token, Token::Number(..));
-    let mut sum = parser.parse_interval()?;
-    if is_number && !has_unit(&sum) {
-        return parser.expected("a unit after the number of an interval", parser.peek_token());
-    }
-    while matches!(parser.peek_token_ref().token, Token::Number(..) | Token::SingleQuotedString(_)) {
-        let next = parser.maybe_parse(|parser| match parser.parse_interval()? {
-            interval if has_unit(&interval) => Ok(interval),
-            _ => parser.expected("a unit", parser.peek_token()),
-        })?;
-        let Some(next) = next else { break };
-        let (left, right) = (Box::new(sum), Box::new(next));
-        sum = Expr::Nested(Box::new(Expr::BinaryOp { left, op: BinaryOperator::Plus, right }));
-    }
-    Ok(sum)
-}
-
-fn has_unit(interval: &Expr) -> bool {
-    matches!(interval, Expr::Interval(Interval { leading_field: Some(_), .. }))
+    })
 }
 
 #[cfg(test)]
