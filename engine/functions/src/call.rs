@@ -7,6 +7,7 @@ use arrow::array::{
     Array, ArrayRef, ArrowPrimitiveType, BinaryArray, BooleanArray, Date32Array, ListArray, PrimitiveArray,
     StringBuilder, StringViewArray, TimestampMicrosecondArray,
 };
+use arrow::buffer::NullBuffer;
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Date32Type, TimeUnit, TimestampMicrosecondType};
 use datafusion::common::cast::{
@@ -142,6 +143,18 @@ impl<'a> Call<'a> {
             *value = ColumnarValue::Array(prepare(value.to_array(self.rows)?)?);
         }
         function.invoke_with_args(arguments)?.into_array(self.rows)
+    }
+
+    /// The result of a computation that gives NULL for a failure. Fails with `problem` at a NULL that no argument explains.
+    pub(super) fn fail_at_new_nulls(&self, result: ArrayRef, problem: &str) -> Result<ArrayRef> {
+        let mut given = None;
+        for at in 0..self.len() {
+            given = NullBuffer::union(given.as_ref(), self.array(at)?.logical_nulls().as_ref());
+        }
+        if result.null_count() > given.map_or(0, |nulls| nulls.null_count()) {
+            return exec_err!("{problem}");
+        }
+        Ok(result)
     }
 
     pub(super) fn flags(&self, at: usize) -> Result<Column<BooleanArray>> {

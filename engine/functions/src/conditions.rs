@@ -10,8 +10,9 @@ use arrow::datatypes::{DataType, Float64Type};
 use datafusion::common::{ScalarValue, exec_err, plan_err};
 use datafusion::error::Result;
 use datafusion::functions::core::expr_fn::{greatest, least};
+use datafusion::functions::math::expr_fn::isnan;
 use datafusion::logical_expr::binary::{BinaryTypeCoercer, type_union_resolution};
-use datafusion::logical_expr::{Case, Expr, Operator, ReturnFieldArgs, ScalarUDF, binary_expr, lit, when};
+use datafusion::logical_expr::{Case, Expr, Operator, ReturnFieldArgs, ScalarUDF, binary_expr, cast, lit, when};
 use lake_engine_base::sql_type::sql_type;
 
 use super::arguments::{Kind, cast_type, takes};
@@ -19,6 +20,7 @@ use super::converted::convert;
 use super::function::{function, gives, gives_type_of, rewritten};
 use super::items::comparable;
 use super::times::{timestamp, wall_clock};
+use super::variant::variant_type;
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     let flag = || gives(DataType::Boolean);
@@ -39,6 +41,10 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         rewritten("nvl ifnull", takes_pair, gives_type_of(0), |arguments| {
             let [value, otherwise] = exactly(arguments)?;
             when(value.clone().is_not_null(), value).otherwise(otherwise)
+        }),
+        rewritten("nanvl", takes_floats, gives_type_of(0), |arguments| {
+            let [value, otherwise] = exactly(arguments)?;
+            when(isnan(cast(value.clone(), DataType::Float64)), otherwise).otherwise(value)
         }),
         rewritten("equal_null", takes_pair, flag(), |arguments| {
             let [left, right] = exactly(arguments)?;
@@ -87,11 +93,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             Ok(nullif(&numbers, &eq(&numbers, &zeros)?)?)
         }),
         function("typeof", takes(1, &[Kind::Any]), gives(DataType::Utf8), |call| {
-            let kind = match call.array(0)?.data_type() {
-                // With the digits of a second's fraction.
-                DataType::Time64(_) => "time(6)".to_owned(),
-                kind => sql_type(kind),
-            };
+            let kind = type_name(call.array(0)?.data_type());
             Ok(call.cut_texts(|_| Some(kind.as_str())))
         }),
         function("raise_error", takes(1, &[Kind::Text]), gives(DataType::Null), |call| {
@@ -174,6 +176,36 @@ fn takes_choice(decides: Kind) -> impl Fn(&[DataType]) -> Result<Vec<DataType>> 
         };
         let common = common_type(then, otherwise)?;
         Ok(vec![cast_type(condition, decides)?, common.clone(), common])
+    }
+}
+
+fn takes_floats(types: &[DataType]) -> Result<Vec<DataType>> {
+    match types {
+        [DataType::Float32, DataType::Float32 | DataType::Null] => Ok(vec![DataType::Float32; 2]),
+        _ => takes(2, &[Kind::Double, Kind::Double])(types),
+    }
+}
+
+/// As `typeof` has it: `struct<a:map<int,string>>`.
+fn type_name(kind: &DataType) -> String {
+    match kind {
+        kind if *kind == variant_type() => "variant".to_owned(),
+        // With the digits of a second's fraction.
+        DataType::Time64(_) => "time(6)".to_owned(),
+        DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
+            format!("array<{}>", type_name(item.data_type()))
+        }
+        DataType::Struct(fields) => {
+            let fields: Vec<String> =
+                fields.iter().map(|field| format!("{}:{}", field.name(), type_name(field.data_type()))).collect();
+            format!("struct<{}>", fields.join(","))
+        }
+        DataType::Map(entries, _) => {
+            let DataType::Struct(sides) = entries.data_type() else { return sql_type(kind) };
+            let sides: Vec<String> = sides.iter().map(|side| type_name(side.data_type())).collect();
+            format!("map<{}>", sides.join(","))
+        }
+        plain => sql_type(plain),
     }
 }
 

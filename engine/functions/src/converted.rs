@@ -7,7 +7,10 @@ use arrow::array::{
     TimestampMicrosecondArray,
 };
 use arrow::compute::{CastOptions, cast, cast_with_options};
-use arrow::datatypes::{DataType, Date32Type, FieldRef, Float64Type, TimeUnit, TimestampMicrosecondType};
+use arrow::datatypes::{
+    DataType, Date32Type, Decimal128Type, FieldRef, Float64Type, Time64MicrosecondType, TimeUnit,
+    TimestampMicrosecondType,
+};
 use arrow::util::display::FormatOptions;
 use datafusion::common::exec_err;
 use datafusion::error::Result;
@@ -20,8 +23,9 @@ use super::arguments::{Kind, takes};
 use super::call::{Call, OnError};
 use super::function::{argument_type, function, gives_type_of};
 use super::rounding::unscaled;
-use super::times::wall_clock;
+use super::times::{from_seconds, wall_clock};
 use super::written;
+use crate::legacy_casts::numerals;
 use crate::{legacy_casts, string_casts, variant_type};
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
@@ -42,7 +46,6 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         function("fields_by_name", takes(1, &[Kind::Any]), gives_type_of(0), |call| call.array(0)),
         converted("converted", OnError::Fail),
         converted("try_converted", OnError::Null),
-        function("without_exponent", takes(1, &[Kind::Text]), gives_type_of(0), without_exponents),
     ]
 }
 
@@ -65,24 +68,6 @@ pub fn with_field_names(kind: &DataType, named: &DataType) -> DataType {
     }
 }
 
-/// `1.5E-2` as `0.015`, because Arrow reads no decimals with an exponent. Other texts stay as they are.
-fn without_exponents(call: &Call<'_>) -> Result<ArrayRef> {
-    let texts = call.texts(0)?;
-    let has_exponent = |text: &str| text.bytes().any(|byte| matches!(byte, b'e' | b'E'));
-    if !texts.values().iter().flatten().any(has_exponent) {
-        return call.array(0);
-    }
-    let plain = call.write_texts(|row, text| {
-        let Some(written) = texts.get(row) else { return Ok(None) };
-        match written.trim().parse::<f64>() {
-            Ok(number) if has_exponent(written) => text.push_str(&number.to_string()),
-            _ => text.push_str(written),
-        }
-        Ok(Some(()))
-    })?;
-    Ok(cast(&plain, call.gives())?)
-}
-
 /// The values as `CAST` gives them.
 pub(super) fn convert(call: &Call<'_>, values: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
     Conversion { zone: call.zone()?, on_error: OnError::Fail, mode: EvalMode::Ansi }.of(values, to)
@@ -100,7 +85,7 @@ pub fn is_converted(from: &DataType, to: &DataType) -> bool {
     };
     match (from, to) {
         (DataType::List(from), DataType::List(to)) | (DataType::Map(from, _), DataType::Map(to, _)) => {
-            is_inside(from.data_type(), to.data_type())
+            is_inside(from.data_type(), to.data_type()) || from.data_type().is_string() && to.data_type().is_decimal()
         }
         (DataType::Struct(from), DataType::Struct(to)) => {
             from.len() == to.len() && from.iter().zip(to).any(|(from, to)| is_inside(from.data_type(), to.data_type()))
@@ -108,6 +93,7 @@ pub fn is_converted(from: &DataType, to: &DataType) -> bool {
         (DataType::Float32 | DataType::Float64, DataType::Decimal128(..))
         | (DataType::Timestamp(_, Some(_)), DataType::Date32 | DataType::Timestamp(_, None))
         | (DataType::Date32 | DataType::Timestamp(_, None), DataType::Timestamp(_, Some(_))) => true,
+        (DataType::Time64(_), to) => to.is_numeric(),
         (from, DataType::Boolean | DataType::Date32 | DataType::Timestamp(..)) => from.is_string(),
         _ => false,
     }
@@ -156,6 +142,23 @@ impl Conversion {
             (DataType::Float32 | DataType::Float64, DataType::Decimal128(precision, scale)) => {
                 Arc::new(self.decimals(values, *precision, *scale)?)
             }
+            (from, DataType::Decimal128(precision, scale)) if from.is_string() => {
+                Arc::new(self.parse_decimals(values, *precision, *scale)?)
+            }
+            (DataType::Time64(_), to) if to.is_numeric() => {
+                let micros = cast(values, &DataType::Time64(TimeUnit::Microsecond))?;
+                let seconds = micros.as_primitive::<Time64MicrosecondType>().unary::<_, Decimal128Type>(i128::from);
+                Arc::new(seconds.with_precision_and_scale(11, 6)?)
+            }
+            (from, DataType::Timestamp(_, Some(_))) if from.is_floating() => {
+                let times = from_seconds(values)?;
+                if self.on_error == OnError::Fail && times.null_count() > values.null_count() {
+                    return exec_err!(
+                        "cannot read 'NaN' or 'Infinity' as a timestamp, nor seconds beyond its range; try_cast gives NULL for them"
+                    );
+                }
+                times
+            }
             (from, DataType::Date32 | DataType::Timestamp(..)) if is_converted(from, to) => self.times(values, to)?,
             _ => values.clone(),
         };
@@ -176,6 +179,25 @@ impl Conversion {
         };
         let texts = cast(texts, &DataType::Utf8View)?;
         texts.as_string_view().iter().map(|text| text.map_or(Ok(None), read)).collect()
+    }
+
+    /// Arrow reads no exponents.
+    fn parse_decimals(&self, strings: &ArrayRef, precision: u8, scale: i8) -> Result<Decimal128Array> {
+        let parse = |string: &str| match numerals::decimal(string, precision, scale) {
+            None if self.on_error == OnError::Null => Ok(None),
+            None if string.trim().parse::<f64>().is_ok_and(f64::is_finite) => {
+                exec_err!(
+                    "{string} is too large to store in a decimal({precision},{scale}); try_cast gives NULL for it"
+                )
+            }
+            None => {
+                exec_err!("cannot cast string '{string}' to decimal({precision},{scale}); try_cast gives NULL for it")
+            }
+            found => Ok(found),
+        };
+        let strings = cast(strings, &DataType::Utf8View)?;
+        let decimals = strings.as_string_view().iter().map(|string| string.map_or(Ok(None), parse));
+        Ok(decimals.collect::<Result<Decimal128Array>>()?.with_precision_and_scale(precision, scale)?)
     }
 
     /// 1.005 is 1.01 with two places, though its binary value is a little less. What is no number is NULL.

@@ -3,7 +3,6 @@
 use arrow::array::{Array, ArrayRef, AsArray, StringArray};
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, TimestampMicrosecondType};
-use datafusion::common::cast::as_map_array;
 use datafusion::common::exec_err;
 use datafusion::error::Result;
 use lake_engine_base::zone::{Zone, day_of};
@@ -41,7 +40,9 @@ impl Options {
             return Ok(Self::default());
         }
         let options = call.array(at)?;
-        let options = as_map_array(&options)?;
+        let Some(options) = options.as_map_opt() else {
+            return exec_err!("options must be a map, such as map('dateFormat', 'dd/MM/yyyy')");
+        };
         let (keys, values) = (cast(options.keys(), &DataType::Utf8)?, cast(options.values(), &DataType::Utf8)?);
         let (keys, values) = (keys.as_string::<i32>(), values.as_string::<i32>());
         let mut found = Vec::new();

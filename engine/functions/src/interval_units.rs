@@ -124,7 +124,7 @@ impl Units {
 }
 
 /// The units that an expression carries.
-pub(super) fn carried(value: &Expr, schema: &DFSchema) -> Option<Units> {
+pub fn carried(value: &Expr, schema: &DFSchema) -> Option<Units> {
     of_column(&value.to_field(schema).ok()?.1)
 }
 

@@ -1,6 +1,6 @@
 //! The casts without ANSI mode that give other values than `try_cast`. Pure.
 
-mod numerals;
+pub(crate) mod numerals;
 
 use std::sync::Arc;
 
@@ -35,7 +35,10 @@ pub fn cast_depends_on_mode(from: &DataType, to: &DataType) -> bool {
         (DataType::Timestamp(_, Some(_)), to) => {
             to.is_decimal() || matches!(to, DataType::Boolean | DataType::Int8 | DataType::Int16 | DataType::Int32)
         }
-        (DataType::Boolean | DataType::Int64, DataType::Timestamp(..)) => *to == timestamp(),
+        (DataType::Time64(_), to) => to.is_numeric(),
+        (DataType::Boolean | DataType::Int64 | DataType::Float32 | DataType::Float64, DataType::Timestamp(..)) => {
+            *to == timestamp()
+        }
         (from, DataType::Binary) => from.is_signed_integer(),
         (from, DataType::Decimal128(precision, scale)) => match digits_before_point(from, *scale) {
             Some(digits) => digits > i16::from(*precision) - i16::from(*scale),
@@ -57,6 +60,7 @@ pub(crate) fn convert(values: &ArrayRef, to: &DataType) -> Result<Option<ArrayRe
     }
     let converted: ArrayRef = match (from, to) {
         (from, _) if from.is_string() => return parse(values, to),
+        (DataType::Time64(_), _) | (DataType::Float32 | DataType::Float64, DataType::Timestamp(..)) => return Ok(None),
         (DataType::Date32, _) => new_null_array(to, values.len()),
         (DataType::Timestamp(..), _) => from_timestamps(values, to)?,
         (_, DataType::Timestamp(_, zone)) => {

@@ -48,6 +48,7 @@ mod maps;
 mod nested_texts;
 mod number_format;
 mod numbers;
+mod padding;
 mod parts;
 mod pattern;
 mod patterns;
@@ -87,6 +88,7 @@ pub use self::column_patterns::ColumnPattern;
 pub use self::conditions::{case, common_type};
 pub use self::converted::{is_converted, with_field_names};
 pub use self::ddl::{read as read_type, write as write_type};
+pub use self::padding::fit_blanks;
 pub use self::pattern::legacy::legacy_pattern_prefix;
 pub use self::patterns::pattern_check;
 pub use self::time_windows::micros as length_of_time;
@@ -134,6 +136,7 @@ pub fn all() -> Functions {
         units::all(),
         time_windows::all(),
         texts::all(),
+        padding::all(),
         printed::all(),
         converted::all(),
         spans::all(),

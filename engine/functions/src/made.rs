@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use arrow::array::ArrayRef;
 use arrow::datatypes::{
-    DataType, Date32Type, Float64Type, Int32Type, IntervalUnit, IntervalYearMonthType, TimestampMicrosecondType,
+    DataType, Date32Type, Float64Type, Int32Type, IntervalUnit, IntervalYearMonthType, TimeUnit,
+    TimestampMicrosecondType,
 };
 use chrono::NaiveDate;
 use datafusion::common::exec_err;
 use datafusion::error::Result;
 use datafusion::logical_expr::ScalarUDF;
+use datafusion_spark::function::datetime;
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone};
 
 use super::arguments::{Kind, takes};
@@ -21,6 +23,9 @@ use super::times::{micros, moments, timestamp, wall_clock};
 const PARTS: [Kind; 6] = [Kind::Int, Kind::Int, Kind::Int, Kind::Int, Kind::Int, Kind::Double];
 /// These, and a zone.
 const ZONED_PARTS: [Kind; 7] = [Kind::Int, Kind::Int, Kind::Int, Kind::Int, Kind::Int, Kind::Double, Kind::Text];
+/// Years, months, weeks, days, hours, minutes and seconds.
+const INTERVAL_PARTS: [Kind; 7] = [Kind::Int, Kind::Int, Kind::Int, Kind::Int, Kind::Int, Kind::Int, Kind::Double];
+const OVERFLOW: &str = "overflow: an interval is out of range";
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     let moment = |names, on_error| {
@@ -34,7 +39,20 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             call.compute::<TimestampMicrosecondType>(times)
         })
     };
+    let interval = || gives(DataType::Interval(IntervalUnit::MonthDayNano));
     vec![
+        function("make_interval", takes(0, &INTERVAL_PARTS), interval(), |call| {
+            call.fail_at_new_nulls(call.passed_to(&datetime::make_interval())?, OVERFLOW)
+        }),
+        function("try_make_interval", takes(0, &INTERVAL_PARTS), interval(), |call| {
+            call.passed_to(&datetime::make_interval())
+        }),
+        function(
+            "make_dt_interval",
+            takes(0, &[Kind::Int, Kind::Int, Kind::Int, Kind::Double]),
+            gives(DataType::Duration(TimeUnit::Microsecond)),
+            |call| call.fail_at_new_nulls(call.passed_to(&datetime::make_dt_interval())?, OVERFLOW),
+        ),
         moment("make_timestamp make_timestamp_ltz", OnError::Fail),
         moment("try_make_timestamp try_make_timestamp_ltz", OnError::Null),
         wall("make_timestamp_ntz", OnError::Fail),

@@ -184,12 +184,12 @@ impl Format {
         let mut is_blank = self.groups.first().is_some_and(|group| !group.is_exact);
         for (at, group) in self.groups.iter().enumerate() {
             if at > 0 {
-                text.push(if is_blank { ' ' } else { ',' });
+                if is_blank { push_blank(text) } else { text.push(',') }
             }
             for digit in digits.by_ref().take(group.digits) {
                 missing -= 1;
                 is_blank &= digit == '0' && missing > 0;
-                text.push(if is_blank { ' ' } else { digit });
+                if is_blank { push_blank(text) } else { text.push(digit) }
             }
         }
         text.push_str(if self.has_point { "." } else { "" });
@@ -211,6 +211,11 @@ impl Format {
         let are_all = found.next().is_none_or(|length| length == 0 && self.groups.is_empty());
         (are_right && are_all).then(|| parts.concat())
     }
+}
+
+/// A sign stays next to the digits.
+fn push_blank(text: &mut String) {
+    text.insert(text.trim_end_matches(['+', '-', '<']).len(), ' ');
 }
 
 /// A power of ten, which a decimal has room for.

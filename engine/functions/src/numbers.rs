@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Decimal128Type, Float64Type, Int32Type, Int64Type};
+use arrow::datatypes::{DataType, Decimal128Type, Float64Type, Int32Type, Int64Type, TimeUnit};
 use datafusion::common::cast::as_float64_array;
 use datafusion::common::exec_err;
 use datafusion::error::Result;
@@ -30,8 +30,11 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         renamed("hex", &math::hex()),
         renamed("unhex", &math::unhex()),
         renamed("bin", &math::bin()),
-        renamed("width_bucket", &math::width_bucket()),
-        renamed_with("pow power", doubles(), &math::pow()),
+        function("width_bucket", takes_buckets, gives(DataType::Int64), width_bucket),
+        function("pow power", doubles(), gives(DataType::Float64), |call| {
+            let (bases, exponents) = (call.numbers::<Float64Type>(0)?, call.numbers::<Float64Type>(1)?);
+            Ok(call.find::<Float64Type>(|row| Some(power(bases.get(row)?, exponents.get(row)?))))
+        }),
         renamed_with("hypot", doubles(), &math::hypot()),
         renamed_with("rint", double(), &math::rint()),
         renamed_with("expm1", double(), &math::expm1()),
@@ -76,6 +79,43 @@ fn of_double(names: &str, compute: fn(f64) -> Option<f64>) -> Arc<ScalarUDF> {
         let numbers = call.numbers::<Float64Type>(0)?;
         Ok(call.find::<Float64Type>(|row| numbers.get(row).and_then(compute)))
     })
+}
+
+/// As in Java, where 1 to the power of NaN or infinity is not 1.
+fn power(base: f64, exponent: f64) -> f64 {
+    if base.abs() == 1.0 && !exponent.is_finite() { f64::NAN } else { base.powf(exponent) }
+}
+
+fn takes_buckets(types: &[DataType]) -> Result<Vec<DataType>> {
+    match types.iter().take(3).find(|kind| matches!(kind, DataType::Interval(_) | DataType::Duration(_))) {
+        Some(interval) if types.len() == 4 && types.iter().take(3).all(|kind| kind == interval || kind.is_null()) => {
+            let is_duration = matches!(interval, DataType::Duration(_));
+            let kind = if is_duration { DataType::Duration(TimeUnit::Microsecond) } else { interval.clone() };
+            Ok(vec![kind.clone(), kind.clone(), kind, DataType::Int64])
+        }
+        _ => takes(4, &[Kind::Double, Kind::Double, Kind::Double, Kind::Long])(types),
+    }
+}
+
+#[expect(clippy::cast_possible_truncation, reason = "it is at most the number of buckets")]
+fn width_bucket(call: &Call<'_>) -> Result<ArrayRef> {
+    if !call.array(0)?.data_type().is_floating() {
+        return call.passed_to(&math::width_bucket());
+    }
+    let doubles = |at| call.numbers::<Float64Type>(at);
+    let (values, starts, ends, counts) = (doubles(0)?, doubles(1)?, doubles(2)?, call.numbers::<Int64Type>(3)?);
+    Ok(call.find::<Int64Type>(|row| {
+        let (value, start, end, count) = (values.get(row)?, starts.get(row)?, ends.get(row)?, counts.get(row)?);
+        if value.is_nan() || !start.is_finite() || !end.is_finite() || start == end || !(1..i64::MAX).contains(&count) {
+            return None;
+        }
+        let (value, start, end) = if start < end { (value, start, end) } else { (-value, -start, -end) };
+        if value < start {
+            return Some(0);
+        }
+        let before = if value >= end { count } else { (count as f64 * (value - start) / (end - start)) as i64 };
+        before.checked_add(1)
+    }))
 }
 
 fn has_logarithm(value: &f64) -> bool {

@@ -132,6 +132,9 @@ impl Reading {
             Some(day) => NaiveDate::from_yo_opt(year, day)?,
             None => NaiveDate::from_ymd_opt(year, self.month.unwrap_or(1), self.day.unwrap_or(1))?,
         };
+        if self.month.is_some_and(|month| month != date.month()) || self.day.is_some_and(|day| day != date.day()) {
+            return None;
+        }
         let hour = self.hour + if self.is_afternoon && self.hour < 12 { 12 } else { 0 };
         if hour > 23 || self.minute > 59 || self.second > 59 {
             return None;

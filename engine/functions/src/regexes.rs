@@ -61,7 +61,9 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             })
         }),
         function("regexp_substr", pair(), text(), |call| {
-            each(call, |regex, _, from, text| Ok(regex.find(from).map(|found| text.push_str(found.as_str()))))
+            each(call, |regex, _, from, text| {
+                Ok(regex.find(from).filter(|found| !found.is_empty()).map(|found| text.push_str(found.as_str())))
+            })
         }),
         function("regexp_replace", takes(3, &[Kind::Text, Kind::Text, Kind::Text, Kind::Int]), text(), replace),
         function("regexp_count", pair(), int(), |call| {

@@ -111,14 +111,6 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
                 Ok(Some(()))
             })
         }),
-        padded("lpad", |from, fill, text| {
-            text.push_str(fill);
-            text.push_str(from);
-        }),
-        padded("rpad", |from, fill, text| {
-            text.push_str(from);
-            text.push_str(fill);
-        }),
         function("mask", takes(1, &[Kind::Text, Kind::Text, Kind::Text, Kind::Text, Kind::Text]), text(), |call| {
             let texts = call.texts(0)?;
             let mut masks = Vec::new();
@@ -158,32 +150,13 @@ fn sentences_type() -> DataType {
     DataType::new_list(DataType::new_list(DataType::Utf8, true), true)
 }
 
-/// A text that is filled up to a number of characters, or cut to it. `write` puts text and filling together.
-fn padded(names: &str, write: fn(&str, &str, &mut String)) -> Arc<ScalarUDF> {
-    function(names, takes(2, &[Kind::Text, Kind::Int, Kind::Text]), gives(DataType::Utf8), move |call| {
-        let (texts, lengths, fills) = (call.texts(0)?, call.numbers::<Int32Type>(1)?, call.texts_or(2, " ")?);
-        let mut filling = String::new();
-        call.write_texts(|row, text| {
-            let (Some(from), Some(wanted), Some(fill)) = (texts.get(row), lengths.get(row), fills.get(row)) else {
-                return Ok(None);
-            };
-            let wanted = length(i64::from(wanted));
-            let missing = wanted.saturating_sub(from.chars().count());
-            filling.clear();
-            filling.extend(fill.chars().cycle().take(missing));
-            write(first(from, wanted), &filling, text);
-            Ok(Some(()))
-        })
-    })
-}
-
 /// A count of characters; less than none is none.
-fn length(count: i64) -> usize {
+pub(super) fn length(count: i64) -> usize {
     usize::try_from(count.max(0)).unwrap_or(usize::MAX)
 }
 
 /// So many characters from the start.
-fn first(text: &str, count: usize) -> &str {
+pub(super) fn first(text: &str, count: usize) -> &str {
     cut(text, count).0
 }
 

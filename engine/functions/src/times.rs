@@ -3,12 +3,14 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use arrow::array::ArrayRef;
-use arrow::datatypes::{DataType, Date32Type, Float64Type, Int64Type, TimeUnit, TimestampMicrosecondType};
+use arrow::array::{Array, ArrayRef, AsArray, TimestampMicrosecondArray};
+use arrow::compute::cast;
+use arrow::datatypes::{
+    DataType, Date32Type, Decimal128Type, Float64Type, Int64Type, TimeUnit, TimestampMicrosecondType,
+};
 use datafusion::common::{exec_err, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::ScalarUDF;
-use datafusion_spark::function::datetime;
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone, day_of};
 
 use super::arguments::{Kind, takes};
@@ -17,7 +19,6 @@ use super::dates::first_day;
 use super::function::{function, gives};
 use super::last::Last;
 use super::pattern::Pattern;
-use super::renamed::renamed;
 use super::units::{Unit, find_unit};
 use super::written;
 
@@ -64,8 +65,6 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         to_number("unix_seconds", MICROS_PER_SECOND),
         to_number("unix_millis", 1000),
         to_number("unix_micros", 1),
-        renamed("make_interval", &datetime::make_interval()),
-        renamed("make_dt_interval", &datetime::make_dt_interval()),
         function("current_timezone", takes(0, &[]), text(), |call| {
             let zone = call.zone()?.to_string();
             Ok(call.cut_texts(|_| Some(zone.as_str())))
@@ -176,10 +175,11 @@ fn in_zone(call: &Call<'_>, convert: fn(&Zone, i64) -> i64) -> Result<ArrayRef> 
     })
 }
 
-/// Whole seconds stay exact; others are doubles.
+/// Integers and decimals stay exact; others are doubles.
 fn takes_seconds(types: &[DataType]) -> Result<Vec<DataType>> {
     match types {
         [kind] if kind.is_integer() || *kind == DataType::Null => Ok(vec![DataType::Int64]),
+        [DataType::Decimal128(_, 0..)] => Ok(types.to_vec()),
         [kind] if kind.is_numeric() => Ok(vec![DataType::Float64]),
         _ => plan_err!("it takes a number of seconds"),
     }
@@ -189,8 +189,23 @@ fn timestamp_seconds(call: &Call<'_>) -> Result<ArrayRef> {
     if call.numbers::<Int64Type>(0).is_ok() {
         return of_numbers(call, MICROS_PER_SECOND);
     }
-    let seconds = call.numbers::<Float64Type>(0)?;
-    moments(call, |row| Ok(seconds.get(row).and_then(micros)))
+    from_seconds(&call.array(0)?)
+}
+
+/// Timestamps of seconds with a fraction, which is cut to microseconds. What is out of range is NULL.
+#[expect(clippy::cast_possible_truncation, reason = "it is in range")]
+pub(super) fn from_seconds(seconds: &ArrayRef) -> Result<ArrayRef> {
+    let times: TimestampMicrosecondArray = if let DataType::Decimal128(_, scale) = *seconds.data_type() {
+        let unit = 10_i128.saturating_pow(u32::from(scale.abs_diff(6)));
+        let micros = |unscaled: i128| if scale > 6 { unscaled / unit } else { unscaled.saturating_mul(unit) };
+        seconds.as_primitive::<Decimal128Type>().unary_opt(|unscaled| i64::try_from(micros(unscaled)).ok())
+    } else {
+        let doubles = cast(seconds, &DataType::Float64)?;
+        doubles
+            .as_primitive::<Float64Type>()
+            .unary_opt(|seconds| (seconds.abs() < 9e12).then_some((seconds * 1e6) as i64))
+    };
+    Ok(Arc::new(times.with_timezone("UTC")))
 }
 
 /// `None` for what is no number of seconds.

@@ -1,8 +1,8 @@
-//! Arithmetic that gives NULL where operators fail: out of range, or divided by zero. Pure.
+//! Arithmetic that gives NULL where operators fail: out of range, or divided by zero. And `*` and `/` of intervals, which do fail. Pure.
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, Datum, new_null_array};
+use arrow::array::{Array, ArrayRef, AsArray, Datum, new_null_array};
 use arrow::compute::kernels::cmp::eq;
 use arrow::compute::kernels::numeric::{add, div, mul, rem, sub};
 use arrow::compute::{cast, concat, nullif};
@@ -16,7 +16,7 @@ use datafusion::logical_expr::{Operator, ReturnFieldArgs, ScalarUDF};
 use lake_engine_base::zone::MICROS_PER_DAY;
 
 use super::call::Call;
-use super::function::{argument_type, function};
+use super::function::{argument_type, function, gives};
 
 const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 const NANOS_PER_MICRO: i64 = 1000;
@@ -30,21 +30,48 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         trying("try_multiply", Operator::Multiply, mul),
         trying("try_divide", Operator::Divide, div),
         trying("try_mod", Operator::Modulo, rem),
+        scaling(
+            "multiply_interval",
+            Operator::Multiply,
+            "overflow: an interval is out of range; try_multiply gives NULL for it",
+        ),
+        scaling(
+            "divide_interval",
+            Operator::Divide,
+            "division by zero, or overflow of an interval; try_divide gives NULL for it",
+        ),
     ]
+}
+
+fn scaling(names: &str, operator: Operator, problem: &'static str) -> Arc<ScalarUDF> {
+    let takes = move |types: &[DataType]| match types {
+        [left, right] if is_scaled(operator, left, right) => Ok(vec![factor_type(left), factor_type(right)]),
+        _ => plan_err!("it takes an interval and a number"),
+    };
+    function(names, takes, gives(INTERVAL), move |call| {
+        call.fail_at_new_nulls(in_range(scale(call, operator)?), problem)
+    })
+}
+
+fn factor_type(kind: &DataType) -> DataType {
+    if is_interval(kind) { INTERVAL } else { DataType::Float64 }
 }
 
 fn trying(names: &str, operator: Operator, kernel: Kernel) -> Arc<ScalarUDF> {
     let takes = move |types: &[DataType]| {
         let [left, right] = types else { return plan_err!("number of arguments: expected 2, found {}", types.len()) };
         if is_scaled(operator, left, right) {
-            let taken = |kind: &DataType| if is_interval(kind) { INTERVAL } else { DataType::Float64 };
-            return Ok(vec![taken(left), taken(right)]);
+            return Ok(vec![factor_type(left), factor_type(right)]);
         }
         if operator == Operator::Divide && !is_decimal(left) && !is_decimal(right) {
             return Ok(vec![DataType::Float64, DataType::Float64]);
         }
         if is_of_days(operator, left, right) {
             return Ok(vec![DataType::Date32, DataType::Int64]);
+        }
+        if types.iter().any(DataType::is_string) && types.iter().any(DataType::is_numeric) {
+            let is_whole = types.iter().any(DataType::is_integer);
+            return Ok(vec![if is_whole { DataType::Int64 } else { DataType::Float64 }; 2]);
         }
         let (left, right) = BinaryTypeCoercer::new(left, &operator, right).get_input_types()?;
         Ok(vec![left, right])
@@ -59,7 +86,7 @@ fn trying(names: &str, operator: Operator, kernel: Kernel) -> Arc<ScalarUDF> {
         }
         BinaryTypeCoercer::new(left, &operator, right).get_result_type()
     };
-    function(names, takes, gives, move |call| compute(call, operator, kernel))
+    function(names, takes, gives, move |call| compute(call, operator, kernel).map(in_range))
 }
 
 fn is_decimal(kind: &DataType) -> bool {
@@ -87,12 +114,7 @@ fn is_of_days(operator: Operator, left: &DataType, right: &DataType) -> bool {
 fn compute(call: &Call<'_>, operator: Operator, kernel: Kernel) -> Result<ArrayRef> {
     let (left, mut right) = (call.array(0)?, call.array(1)?);
     if is_scaled(operator, left.data_type(), right.data_type()) {
-        let (intervals, numbers) = if is_interval(left.data_type()) { (left, right) } else { (right, left) };
-        let (intervals, numbers) = (as_interval_mdn_array(&intervals)?, as_float64_array(&numbers)?);
-        return Ok(call.find::<IntervalMonthDayNanoType>(|row| {
-            let is_there = intervals.is_valid(row) && numbers.is_valid(row);
-            is_there.then(|| scaled(intervals.value(row), operator, numbers.value(row))).flatten()
-        }));
+        return scale(call, operator);
     }
     if is_of_days(operator, left.data_type(), right.data_type()) {
         let (dates, days) = (as_date32_array(&left)?, as_int64_array(&right)?);
@@ -115,6 +137,25 @@ fn compute(call: &Call<'_>, operator: Operator, kernel: Kernel) -> Result<ArrayR
     let rows: Vec<ArrayRef> = (0..call.rows).map(one).collect();
     let rows: Vec<&dyn Array> = rows.iter().map(AsRef::as_ref).collect();
     Ok(concat(&rows)?)
+}
+
+fn scale(call: &Call<'_>, operator: Operator) -> Result<ArrayRef> {
+    let (left, right) = (call.array(0)?, call.array(1)?);
+    let (intervals, numbers) = if is_interval(left.data_type()) { (left, right) } else { (right, left) };
+    let (intervals, numbers) = (as_interval_mdn_array(&intervals)?, as_float64_array(&numbers)?);
+    Ok(call.find::<IntervalMonthDayNanoType>(|row| {
+        let is_there = intervals.is_valid(row) && numbers.is_valid(row);
+        is_there.then(|| scaled(intervals.value(row), operator, numbers.value(row))).flatten()
+    }))
+}
+
+/// Makes NULL of intervals beyond Spark's range, which is 64 bits of microseconds.
+fn in_range(values: ArrayRef) -> ArrayRef {
+    let Some(intervals) = values.as_primitive_opt::<IntervalMonthDayNanoType>() else { return values };
+    Arc::new(intervals.unary_opt::<_, IntervalMonthDayNanoType>(|interval| {
+        let days = i64::from(interval.days).checked_mul(MICROS_PER_DAY)?;
+        days.checked_add(interval.nanoseconds / NANOS_PER_MICRO).map(|_| interval)
+    }))
 }
 
 fn moved(date: i32, operator: Operator, days: i64) -> Option<i32> {

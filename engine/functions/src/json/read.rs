@@ -8,8 +8,8 @@ use std::fmt::{self, Formatter};
 use std::sync::Arc;
 
 use arrow::array::{
-    ArrayRef, BinaryArray, BooleanArray, Date32Array, Float64Array, Int64Array, ListArray, MapArray, StringArray,
-    StructArray, TimestampMicrosecondArray,
+    Array, ArrayRef, BinaryArray, BooleanArray, Date32Array, Float64Array, Int64Array, ListArray, MapArray,
+    StringArray, StructArray, TimestampMicrosecondArray,
 };
 use arrow::buffer::{NullBuffer, OffsetBuffer};
 use arrow::compute::cast;
@@ -26,8 +26,32 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use super::path::write_compact;
 use super::{BARE_NAMES, lenient};
-use crate::call::Call;
+use crate::call::{Call, range};
 use crate::formats::{Options, TimeReader};
+
+#[derive(Clone, Copy)]
+struct Rules<'a> {
+    times: &'a TimeReader,
+    /// Whether an array or map is NULL as a whole when one of its values does not fit.
+    is_strict: bool,
+}
+
+impl Rules<'_> {
+    /// The NULLs of arrays or maps whose `written` values have been read as `read`.
+    fn nulls(
+        self,
+        are_there: impl Iterator<Item = bool>,
+        offsets: &[i32],
+        written: &[Option<&RawValue>],
+        read: &ArrayRef,
+    ) -> NullBuffer {
+        let fits = |at: usize| {
+            read.is_valid(at) || written.get(at).copied().flatten().is_none_or(|value| value.get() == "null")
+        };
+        let all_fit = |row: usize| !self.is_strict || range(offsets, row).unwrap_or_default().all(fits);
+        are_there.enumerate().map(|(row, is_there)| is_there && all_fit(row)).collect()
+    }
+}
 
 /// A text that is no JSON is a row of NULLs.
 pub(super) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
@@ -42,12 +66,13 @@ pub(super) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
     };
     let parsed: Vec<Option<Box<RawValue>>> = (0..call.rows).map(parse).collect();
     let rows: Vec<Option<&RawValue>> = parsed.iter().map(Option::as_deref).collect();
+    let rules = Rules { times: &times, is_strict: true };
     match call.gives() {
         DataType::Struct(fields) => {
             let nulls = (0..call.rows).map(|row| texts.get(row).is_some()).collect();
-            structs(&rows, fields, Some(nulls), &times)
+            structs(&rows, fields, Some(nulls), rules)
         }
-        kind => column(&rows, kind, &times),
+        kind => column(&rows, kind, rules),
     }
 }
 
@@ -59,11 +84,11 @@ pub(super) fn has_bare_names(options: &Options) -> bool {
 pub(crate) fn made(values: &[Option<Value>], kind: &DataType, times: &TimeReader) -> Result<ArrayRef> {
     let written = |value: &Value| to_raw_value(value).map_err(|error| exec_datafusion_err!("{error}"));
     let written = values.iter().map(|value| value.as_ref().map(written).transpose()).collect::<Result<Vec<_>>>()?;
-    column(&written.iter().map(Option::as_deref).collect::<Vec<_>>(), kind, times)
+    column(&written.iter().map(Option::as_deref).collect::<Vec<_>>(), kind, Rules { times, is_strict: false })
 }
 
 /// The values of all rows as a column.
-fn column(values: &[Option<&RawValue>], kind: &DataType, times: &TimeReader) -> Result<ArrayRef> {
+fn column(values: &[Option<&RawValue>], kind: &DataType, rules: Rules<'_>) -> Result<ArrayRef> {
     let there = || values.iter().copied().map(|value| value.filter(|value| value.get() != "null"));
     Ok(match kind {
         DataType::Utf8 => Arc::new(there().map(|value| value.map(text)).collect::<StringArray>()),
@@ -76,11 +101,11 @@ fn column(values: &[Option<&RawValue>], kind: &DataType, times: &TimeReader) -> 
             cast(&there().map(|value| double(value?)).collect::<Float64Array>(), kind)?
         }
         DataType::Decimal128(..) => cast(&there().map(|value| value.map(digits)).collect::<StringArray>(), kind)?,
-        DataType::Date32 => Arc::new(there().map(|value| times.date(&string(value?)?)).collect::<Date32Array>()),
+        DataType::Date32 => Arc::new(there().map(|value| rules.times.date(&string(value?)?)).collect::<Date32Array>()),
         DataType::Timestamp(TimeUnit::Microsecond, name) => {
             // A number is seconds since 1970.
             let moment = |value: &RawValue| match string(value) {
-                Some(text) => times.time(&text),
+                Some(text) => rules.times.time(&text),
                 None => value.get().parse::<i64>().ok().filter(|_| name.is_some())?.checked_mul(MICROS_PER_SECOND),
             };
             let moments = there().map(|value| moment(value?));
@@ -89,14 +114,15 @@ fn column(values: &[Option<&RawValue>], kind: &DataType, times: &TimeReader) -> 
         DataType::Binary => {
             Arc::new(there().map(|value| STANDARD.decode(string(value?)?).ok()).collect::<BinaryArray>())
         }
-        DataType::Struct(fields) => structs(&there().collect::<Vec<_>>(), fields, None, times)?,
+        DataType::Struct(fields) => structs(&there().collect::<Vec<_>>(), fields, None, rules)?,
         DataType::List(item) => {
             let lists: Vec<Option<Vec<&RawValue>>> =
                 there().map(|value| serde_json::from_str(value?.get()).ok()).collect();
             let items: Vec<Option<&RawValue>> = lists.iter().flatten().flatten().copied().map(Some).collect();
             let offsets = OffsetBuffer::from_lengths(lists.iter().map(|list| list.as_ref().map_or(0, Vec::len)));
-            let nulls = NullBuffer::from_iter(lists.iter().map(Option::is_some));
-            Arc::new(ListArray::try_new(item.clone(), offsets, column(&items, item.data_type(), times)?, Some(nulls))?)
+            let read = column(&items, item.data_type(), rules)?;
+            let nulls = rules.nulls(lists.iter().map(Option::is_some), &offsets, &items, &read);
+            Arc::new(ListArray::try_new(item.clone(), offsets, read, Some(nulls))?)
         }
         DataType::Map(entries, is_sorted) => {
             let DataType::Struct(sides) = entries.data_type() else { return not_impl_err!("{}", sql_type(kind)) };
@@ -105,10 +131,10 @@ fn column(values: &[Option<&RawValue>], kind: &DataType, times: &TimeReader) -> 
             let members = || maps.iter().flatten().flat_map(|map| &map.0);
             let keys: StringArray = members().map(|(key, _)| Some(key.as_str())).collect();
             let inner: Vec<Option<&RawValue>> = members().map(|(_, value)| Some(*value)).collect();
-            let columns = vec![cast(&keys, key.data_type())?, column(&inner, value.data_type(), times)?];
+            let read = column(&inner, value.data_type(), rules)?;
             let offsets = OffsetBuffer::from_lengths(maps.iter().map(|map| map.as_ref().map_or(0, |map| map.0.len())));
-            let nulls = NullBuffer::from_iter(maps.iter().map(Option::is_some));
-            let structs = StructArray::try_new(sides.clone(), columns, None)?;
+            let nulls = rules.nulls(maps.iter().map(Option::is_some), &offsets, &inner, &read);
+            let structs = StructArray::try_new(sides.clone(), vec![cast(&keys, key.data_type())?, read], None)?;
             Arc::new(MapArray::try_new(entries.clone(), offsets, structs, Some(nulls), *is_sorted)?)
         }
         other => return not_impl_err!("{} from JSON", sql_type(other)),
@@ -120,14 +146,14 @@ fn structs(
     values: &[Option<&RawValue>],
     fields: &Fields,
     nulls: Option<NullBuffer>,
-    times: &TimeReader,
+    rules: Rules<'_>,
 ) -> Result<ArrayRef> {
     let objects: Vec<Option<BTreeMap<String, &RawValue>>> =
         values.iter().copied().map(|value| serde_json::from_str(value?.get()).ok()).collect();
     let member = |field: &Arc<Field>| {
         let inner: Vec<Option<&RawValue>> =
             objects.iter().map(|object| object.as_ref()?.get(field.name()).copied()).collect();
-        column(&inner, field.data_type(), times)
+        column(&inner, field.data_type(), rules)
     };
     let columns = fields.iter().map(member).collect::<Result<Vec<_>>>()?;
     let nulls = nulls.unwrap_or_else(|| objects.iter().map(Option::is_some).collect());

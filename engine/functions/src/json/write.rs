@@ -104,7 +104,7 @@ fn writer<'a>(values: &'a ArrayRef, formats: &'a Formats) -> Result<Write<'a>> {
         }
         DataType::Map(..) => {
             let maps = as_map_array(values)?;
-            let keys = formats.times.texts(maps.keys())?;
+            let keys = key_names(maps.keys(), formats)?;
             let write = writer_or_null(maps.values(), formats)?;
             Box::new(move |row, text| {
                 text.push('{');
@@ -142,6 +142,23 @@ fn writer<'a>(values: &'a ArrayRef, formats: &'a Formats) -> Result<Write<'a>> {
             })
         }
     })
+}
+
+/// The keys of a map as the names of members. Both a struct and an array are written as `[1,a]`.
+fn key_names(keys: &ArrayRef, formats: &Formats) -> Result<StringArray> {
+    fn join<'a>(parts: impl Iterator<Item = (&'a StringArray, usize)>) -> String {
+        let parts: Vec<&str> =
+            parts.map(|(names, at)| if names.is_valid(at) { names.value(at) } else { "null" }).collect();
+        format!("[{}]", parts.join(","))
+    }
+    let rows = (0..keys.len()).map(|row| keys.is_valid(row).then_some(row));
+    if let Some(structs) = keys.as_struct_opt() {
+        let fields = structs.columns().iter().map(|field| key_names(field, formats)).collect::<Result<Vec<_>>>()?;
+        return Ok(rows.map(|row| row.map(|row| join(fields.iter().map(|field| (field, row))))).collect());
+    }
+    let Some(lists) = keys.as_list_opt::<i32>() else { return formats.times.texts(keys) };
+    let items = key_names(lists.values(), formats)?;
+    Ok(rows.map(|row| Some(join(range(lists.value_offsets(), row?)?.map(|at| (&items, at))))).collect())
 }
 
 fn writer_or_null<'a>(values: &'a ArrayRef, formats: &'a Formats) -> Result<Write<'a>> {

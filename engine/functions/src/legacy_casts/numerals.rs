@@ -19,8 +19,8 @@ pub(super) fn float<T: FromStr>(string: &str) -> Option<T> {
     string.strip_suffix(['d', 'D', 'f', 'F']).filter(is_number).unwrap_or(string).parse().ok()
 }
 
-/// The unscaled value, with halves rounded away from zero.
-pub(super) fn decimal(string: &str, precision: u8, scale: i8) -> Option<i128> {
+/// The unscaled value, with halves rounded away from zero. ANSI mode reads the same.
+pub(crate) fn decimal(string: &str, precision: u8, scale: i8) -> Option<i128> {
     let string = trim(string);
     let (mantissa, exponent) = match string.split_once(['e', 'E']) {
         Some((mantissa, exponent)) => (mantissa, exponent.parse::<i32>().ok()?),

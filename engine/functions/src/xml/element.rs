@@ -81,7 +81,15 @@ impl Element {
                 DataType::Struct(sides) => match &**sides {
                     [_, side] => {
                         let member = |child: &Self| (child.name.clone(), child.value(side.data_type(), has_attributes));
-                        Value::Object(self.children.iter().map(member).collect::<Map<_, _>>())
+                        let mut members = Map::new();
+                        for (name, value) in self.attributes.iter().filter(|_| has_attributes) {
+                            members.insert(format!("{ATTRIBUTE}{name}"), scalar(value, side.data_type()));
+                        }
+                        if !self.text.trim().is_empty() {
+                            members.insert(TEXT.to_owned(), scalar(&self.text, side.data_type()));
+                        }
+                        members.extend(self.children.iter().map(member));
+                        Value::Object(members)
                     }
                     _ => Value::Null,
                 },

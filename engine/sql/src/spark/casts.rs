@@ -206,6 +206,11 @@ impl Casts {
         let Ok(from) = value.get_type(schema) else { return Ok(Transformed::no(expression)) };
         let is_moment = *to == timestamp();
         let call = |name| self.functions.call(name, vec![value.clone()]);
+        let convert = |value: Expr| -> Result<Expr> {
+            let name = if is_try { "try_converted" } else { "converted" };
+            self.functions.call(name, vec![value, lit(ScalarValue::try_from(to)?)])
+        };
+        let narrow = |number: Expr| if is_try { try_cast(number, to.clone()) } else { cast(number, to.clone()) };
         if from == variant_type() && *to != from {
             let name = if is_try { "try_variant_get" } else { "variant_get" };
             let found = self.functions.call(name, vec![value.clone(), lit("$"), lit(write_type(to))])?;
@@ -221,19 +226,19 @@ impl Casts {
             (DataType::Timestamp(_, Some(_)), DataType::Timestamp(TimeUnit::Microsecond, None)) => {
                 call("to_timestamp_ntz")?
             }
-            (DataType::Timestamp(_, Some(_)), to) if to.is_integer() => cast(call("unix_seconds")?, to.clone()),
+            (DataType::Timestamp(_, Some(_)), to) if to.is_integer() => narrow(call("unix_seconds")?),
             (DataType::Timestamp(_, Some(_)), to) if to.is_numeric() => {
                 let micros = cast(call("unix_micros")?, DataType::Float64);
-                cast(binary_expr(micros, Operator::Divide, lit(1e6)), to.clone())
+                narrow(binary_expr(micros, Operator::Divide, lit(1e6)))
             }
+            (DataType::Time64(_), to) if to.is_numeric() => convert(value.clone())?,
+            (from, _) if is_moment && from.is_floating() => convert(value.clone())?,
             (from, _) if is_moment && from.is_numeric() => call("timestamp_seconds")?,
             (DataType::Duration(_), to) if to.is_integer() => {
                 let micros = cast(cast(value.clone(), DataType::Duration(TimeUnit::Microsecond)), DataType::Int64);
                 cast(binary_expr(micros, Operator::Divide, lit(MICROS_PER_SECOND)), to.clone())
             }
-            (from, to) if is_try && from.is_string() && to.is_decimal() => {
-                try_cast(call("without_exponent")?, to.clone())
-            }
+            (from, DataType::Decimal128(..)) if from.is_string() && !is_plain_number(value) => convert(value.clone())?,
             (from, DataType::Boolean) if from.is_decimal() => binary_expr(value.clone(), Operator::NotEq, lit(0)),
             (DataType::Boolean, to) if to.is_decimal() => cast(cast(value.clone(), DataType::Int32), to.clone()),
             (DataType::Date32, to) if to.is_numeric() => {
@@ -246,6 +251,15 @@ impl Casts {
         };
         Ok(Transformed::yes(found))
     }
+}
+
+/// Whether it is a string such as that of `1.5BD`. Its cast stays one, which is known not to be NULL.
+fn is_plain_number(value: &Expr) -> bool {
+    let Expr::Literal(constant, _) = value else { return false };
+    constant
+        .try_as_str()
+        .flatten()
+        .is_some_and(|text| !text.contains(char::is_alphabetic) && text.parse::<f64>().is_ok())
 }
 
 /// Whether it is `to_timestamp(1767225600)`.

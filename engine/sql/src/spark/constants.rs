@@ -87,7 +87,9 @@ fn is_int(value: &Sql) -> bool {
         Sql::Value(constant) => {
             matches!(&constant.value, Value::Number(digits, false) if digits.parse::<i32>().is_ok())
         }
-        Sql::UnaryOp { op: UnaryOperator::Minus, expr } => is_int(expr),
+        Sql::UnaryOp { op: UnaryOperator::Minus, expr } => {
+            is_int(expr) || matches!(expr.as_ref(), Sql::Value(least) if least.to_string() == "2147483648")
+        }
         _ => false,
     }
 }

@@ -20,8 +20,9 @@ use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRul
 use lake_engine_functions::is_time;
 
 /// Functions that fail for some values, by their names in plans.
-const FAILING: [&str; 11] = [
+const FAILING: [&str; 12] = [
     "spark_converted",
+    "spark_divide_interval",
     "spark_element_at",
     "spark_get_item",
     "spark_make_date",

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Fields, IntervalMonthDayNano, TimeUnit};
+use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{Column, DFSchema, ScalarValue, TableReference, plan_err};
 use datafusion::error::Result;
 use datafusion::functions::core::expr_fn::get_field;
@@ -14,6 +15,7 @@ use datafusion::logical_expr::expr::{WindowFunction, WindowFunctionParams};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr, RawFieldAccessExpr, RawWindowExpr};
 use datafusion::logical_expr::{Expr, ExprSchemable, GetFieldAccess, Operator, binary_expr, cast, lit, try_cast};
 use datafusion::sql::sqlparser::ast::BinaryOperator;
+use lake_engine_functions::interval_units::{DAY, carried};
 use lake_engine_functions::{timestamp, wall_clock};
 
 use super::binary::{Side, computed};
@@ -25,6 +27,13 @@ const NANOS_PER_DAY: i64 = 24 * 60 * 60 * 1_000_000_000;
 
 /// The operator that `try_divide` is written as, so that a quotient of decimals has the digits that it has of `/`.
 pub(super) const TRY_DIVIDE: &str = "try_divide";
+/// These are operators, too, so that they move dates and timestamps as `+` and `-` do.
+pub(super) const TRY_ADD: &str = "try_add";
+pub(super) const TRY_SUBTRACT: &str = "try_subtract";
+
+/// Functions that multiply or divide an interval, by their names in plans.
+const SCALING: [&str; 4] =
+    ["spark_divide_interval", "spark_multiply_interval", "spark_try_divide", "spark_try_multiply"];
 
 /// Window functions that number rows.
 const NUMBERING: [&str; 4] = ["dense_rank", "ntile", "rank", "row_number"];
@@ -51,6 +60,9 @@ impl ExprPlanner for Operators {
             BinaryOperator::Custom(name) if name == TRY_DIVIDE => {
                 return self.try_divide(expr.left, expr.right, schema).map(PlannerResult::Planned);
             }
+            BinaryOperator::Custom(name) if name == TRY_ADD || name == TRY_SUBTRACT => {
+                return self.try_sum(name, expr.left, expr.right, schema).map(PlannerResult::Planned);
+            }
             BinaryOperator::Modulo => Operator::Modulo,
             BinaryOperator::MyIntegerDivide => Operator::IntegerDivide,
             BinaryOperator::StringConcat => Operator::StringConcat,
@@ -66,17 +78,20 @@ impl ExprPlanner for Operators {
         let (Ok(left_kind), Ok(right_kind)) = (expr.left.get_type(schema), expr.right.get_type(schema)) else {
             return Ok(PlannerResult::Original(expr));
         };
-        let left = Side { value: expr.left, kind: left_kind };
-        let right = Side { value: expr.right, kind: right_kind };
+        let left = Side { value: fold_sign(expr.left), kind: left_kind };
+        let right = Side { value: fold_sign(expr.right), kind: right_kind };
         let planned = match operator {
             // With a text on one side, the other one becomes one.
             Operator::StringConcat if left.kind.is_primitive() || left.kind == DataType::Boolean => {
                 PlannerResult::Planned(binary_expr(cast(left.value, DataType::Utf8), operator, right.value))
             }
             Operator::Multiply if is_scaled(&left, &right) || is_scaled(&right, &left) => {
-                PlannerResult::Planned(self.functions.call("try_multiply", vec![left.value, right.value])?)
+                PlannerResult::Planned(self.functions.call("multiply_interval", vec![left.value, right.value])?)
             }
-            Operator::Plus | Operator::Minus if left.kind.is_temporal() => self.moved(operator, left, right)?,
+            Operator::Divide if is_scaled(&left, &right) => {
+                PlannerResult::Planned(self.functions.call("divide_interval", vec![left.value, right.value])?)
+            }
+            Operator::Plus | Operator::Minus if left.kind.is_temporal() => self.moved(operator, left, right, schema)?,
             _ => computed(operator, left, right),
         };
         Ok(match planned {
@@ -188,6 +203,31 @@ impl Operators {
         self.functions.call("try_divide", vec![left, right])
     }
 
+    fn try_sum(&self, name: &str, left: Expr, right: Expr, schema: &DFSchema) -> Result<Expr> {
+        let side =
+            |value: Expr| Side { kind: value.get_type(schema).unwrap_or(DataType::Null), value: fold_sign(value) };
+        let is_time = |side: &Side| matches!(side.kind, DataType::Date32 | DataType::Timestamp(..));
+        let (mut left, mut right) = (side(left), side(right));
+        if name == TRY_ADD && is_time(&right) {
+            std::mem::swap(&mut left, &mut right);
+        }
+        if !is_time(&left) || is_time(&right) {
+            return self.functions.call(name, vec![left.value, right.value]);
+        }
+        match self.moved(if name == TRY_ADD { Operator::Plus } else { Operator::Minus }, left, right, schema)? {
+            PlannerResult::Original((left, right)) => self.functions.call(name, vec![left.value, right.value]),
+            // The operator stands below the cast from the session's zone.
+            PlannerResult::Planned(moved) => moved
+                .map_children(|sum| match sum {
+                    Expr::BinaryExpr(sum) => {
+                        self.functions.call(name, vec![*sum.left, *sum.right]).map(Transformed::yes)
+                    }
+                    other => Ok(Transformed::no(other)),
+                })
+                .map(|moved| moved.data),
+        }
+    }
+
     /// The field of a struct, those of the structs in an array, or the value of a map, with its type.
     fn field(&self, value: &Expr, kind: &DataType, name: &str) -> Result<Option<(Expr, DataType)>> {
         if let DataType::Map(entries, _) = kind
@@ -211,7 +251,13 @@ impl Operators {
 
     /// A date or time with something added or taken away: by hours a date becomes a time, and months are those of the
     /// session's clocks.
-    fn moved(&self, operator: Operator, left: Side, right: Side) -> Result<PlannerResult<(Side, Side)>> {
+    fn moved(
+        &self,
+        operator: Operator,
+        left: Side,
+        right: Side,
+        schema: &DFSchema,
+    ) -> Result<PlannerResult<(Side, Side)>> {
         if let (Expr::Literal(one, _), Expr::Literal(other, _), DataType::Interval(_), DataType::Interval(_)) =
             (&left.value, &right.value, &left.kind, &right.kind)
         {
@@ -220,7 +266,7 @@ impl Operators {
         }
         let is_interval = |side: &Side| matches!(side.kind, DataType::Interval(_));
         if operator == Operator::Plus && is_interval(&left) && !is_interval(&right) {
-            return self.moved(operator, right, left);
+            return self.moved(operator, right, left, schema);
         }
         if operator == Operator::Minus && (&left.kind, &right.kind) == (&DataType::Date32, &DataType::Date32) {
             let (from, to) = (&right.value, &left.value);
@@ -235,7 +281,7 @@ impl Operators {
         }
         let has_hours = match &right.value {
             Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(interval)), _) => interval.nanoseconds != 0,
-            _ => is_of_days(&right),
+            value => is_of_days(&right) || carried(value, schema).is_some_and(|units| units.last > DAY),
         };
         let is_moved = match (&left.kind, &right.kind) {
             (DataType::Date32, DataType::Interval(_) | DataType::Duration(_)) => has_hours,
@@ -253,6 +299,18 @@ impl Operators {
     }
 }
 
+/// A negated constant interval as a constant, because its fields decide the type of a sum.
+fn fold_sign(value: Expr) -> Expr {
+    let Expr::Negative(operand) = value else { return value };
+    let operand = fold_sign(*operand);
+    if let Expr::Literal(interval @ ScalarValue::IntervalMonthDayNano(_), metadata) = &operand
+        && let Ok(negated) = interval.arithmetic_negate()
+    {
+        return Expr::Literal(negated, metadata.clone());
+    }
+    Expr::Negative(Box::new(operand))
+}
+
 /// Whether it is an interval times a number.
 fn is_scaled(interval: &Side, by: &Side) -> bool {
     matches!(interval.kind, DataType::Interval(_)) && by.kind.is_numeric()
@@ -263,7 +321,7 @@ fn is_of_days(span: &Side) -> bool {
     let is_without_months = |value: &Expr| matches!(value, Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(interval)), _) if interval.months == 0);
     matches!(span.kind, DataType::Duration(_))
         || matches!(&span.value, Expr::ScalarFunction(call)
-            if call.name() == "spark_try_multiply" && call.args.iter().any(is_without_months))
+            if SCALING.contains(&call.name()) && call.args.iter().any(is_without_months))
 }
 
 /// 24 hours are a day to Spark, however long the clocks of a zone make it.

@@ -13,7 +13,7 @@ use lake_engine_functions as functions;
 use lake_job::walk::each_expression;
 
 use super::expressions::{arguments, call, cast, choice, escaped, expressions, name, number, operation, text};
-use super::operators::TRY_DIVIDE;
+use super::operators::{TRY_ADD, TRY_DIVIDE, TRY_SUBTRACT};
 use super::stars::mark_argument;
 use super::syntax::refused;
 use super::{intervals, seeds, time_windows};
@@ -140,6 +140,9 @@ fn composed(name: &str, arguments: &[Sql]) -> Option<Sql> {
         ("try_divide", [left, right]) if !intervals::is_written(left) => {
             operation(left.clone(), BinaryOperator::Custom(TRY_DIVIDE.to_owned()), right.clone())
         }
+        (TRY_ADD | TRY_SUBTRACT, [left, right]) if !arguments.iter().all(intervals::is_written) => {
+            operation(left.clone(), BinaryOperator::Custom(name.to_owned()), right.clone())
+        }
         ("ceiling", [_, _]) => call("ceil_to", arguments.to_vec()),
         ("positive", [value]) => Sql::Nested(Box::new(value.clone())),
         ("like", [value, pattern]) => like(value.clone(), pattern.clone()),
@@ -161,8 +164,6 @@ fn composed(name: &str, arguments: &[Sql]) -> Option<Sql> {
             let now = cast(call("now", Vec::new()), DataType::Timestamp(None, TimezoneInfo::None));
             call("unix_seconds", vec![now])
         }
-        // What is out of range is NULL there.
-        ("try_make_interval", _) => call("make_interval", arguments.to_vec()),
         ("time_bucket", [_, _] | [_, _, _]) => call("date_bin", arguments.to_vec()),
         ("to_binary" | "try_to_binary", [value, format]) if is_utf8(format) => {
             cast(value.clone(), DataType::Binary(None))

@@ -89,7 +89,7 @@ fn replacement(name: &str, arguments: &[Expr], schema: &DFSchema) -> Result<Opti
     let first_type = || arguments.first().map_or(DataType::Null, |first| type_of(first, schema));
     let replaced = match (name, arguments) {
         ("get_item", _) => rename("get")?,
-        ("element_at" | "make_timestamp" | "make_timestamp_ntz" | "parse_url", _)
+        ("element_at" | "make_interval" | "make_timestamp" | "make_timestamp_ntz" | "parse_url", _)
         | ("to_date" | "to_timestamp", [_, _]) => rename(&format!("try_{name}"))?,
         ("conv" | "elt" | "next_day" | "pmod", _) => rename(&format!("legacy_{name}"))?,
         ("abs" | "negative", _) if first_type().is_signed_integer() => rename(&format!("legacy_{name}"))?,
