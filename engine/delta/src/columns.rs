@@ -10,6 +10,7 @@ use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef};
 use lake_engine_base::{EngineError, Result};
 use serde::{Deserialize, Serialize};
 
+use super::char_type::CharType;
 use super::types::scan_type;
 
 /// What a column is called in files, in the log.
@@ -59,6 +60,8 @@ pub struct TableColumn {
     pub physical: String,
     /// Whether its values stand in paths and the log instead of in files.
     pub is_partition: bool,
+    /// Set for a string that was declared with a length.
+    pub char_type: Option<CharType>,
 }
 
 /// The schemas of one table.
@@ -99,6 +102,7 @@ impl Columns {
             name: field.name().clone(),
             physical: physical.name().clone(),
             is_partition: partition_columns.contains(field.name()),
+            char_type: CharType::from_field(field),
         });
         let list = list.collect();
         let schema = |fields| Arc::new(Schema::new(fields));

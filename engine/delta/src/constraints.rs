@@ -47,26 +47,6 @@ pub(super) fn of_columns(fields: &Fields) -> Vec<(String, String)> {
     found
 }
 
-/// Spark's key among the metadata of a string column that was declared as `char(n)` or `varchar(n)`.
-pub const CHAR_TYPE: &str = "__CHAR_VARCHAR_TYPE_STRING";
-/// Marks a `char(n)` that takes only values of `n` characters. Spark pads shorter ones, and Lake does not.
-pub const EXACT_LENGTH: &str = "lake.exactLength";
-
-/// What the lengths of `char(n)` and `varchar(n)` columns demand, name and SQL.
-pub(super) fn of_lengths(fields: &Fields) -> impl Iterator<Item = (String, String)> {
-    fields.iter().filter_map(|field| {
-        let (name, kind) = (field.name(), field.metadata().get(CHAR_TYPE)?);
-        let length: u32 = kind.trim_start_matches("var").strip_prefix("char(")?.strip_suffix(')')?.parse().ok()?;
-        let (operator, rule) = if field.metadata().contains_key(EXACT_LENGTH) {
-            ("=", "has exactly that length: pad it with rpad, or declare a varchar")
-        } else {
-            ("<=", "has at most that length")
-        };
-        let column = name.replace('`', "``");
-        Some((format!("{name} {kind} {rule}"), format!("`{column}` IS NULL OR length(`{column}`) {operator} {length}")))
-    })
-}
-
 fn collect(fields: &Fields, above: &str, found: &mut Vec<(String, String)>) {
     for field in fields {
         let name = format!("{above}{}", field.name());

@@ -21,7 +21,8 @@
 //! clustered by. `pins` has the versions that are kept under a name. `mentions` reads an entry line by line, and
 //! `readable` finds by entries how far back a table can be read. `definition` is a table as CREATE and ALTER describe it. [`adopt`] converts and clones, and [`manifest`] lists the
 //! data files for readers that know no log. `ancestry` leaves out the commits that a RESTORE has taken back, and [`receipts`]
-//! finds those that another writer has overwritten.
+//! finds those that another writer has overwritten. [`char_type`] and [`char_comparisons`] have `CHAR` and `VARCHAR`, and
+//! [`column_origin`] finds the scan that a column of a plan comes from.
 
 pub mod adopt;
 mod after;
@@ -29,8 +30,11 @@ mod ancestry;
 mod back;
 pub mod change;
 mod changed;
+pub mod char_comparisons;
+pub mod char_type;
 pub mod checkpoint;
 pub mod clustered;
+pub mod column_origin;
 pub mod columns;
 pub mod commit;
 pub mod committed;

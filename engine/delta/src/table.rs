@@ -346,8 +346,9 @@ impl Snapshot {
     /// The conditions every row must meet besides NOT NULL, name and SQL: CHECK constraints, and what columns demand.
     pub fn constraints(&self) -> Vec<(String, String)> {
         let checks = constraints::of_properties(&self.inner.properties);
+        let checks = checks.map(|(name, condition)| (name, self.ignore_padding(&condition)));
         let fields = self.inner.schema.fields();
-        checks.chain(constraints::of_columns(fields)).chain(constraints::of_lengths(fields)).collect()
+        checks.chain(constraints::of_columns(fields)).chain(super::char_type::constraints(fields)).collect()
     }
 
     /// Refuses tables we would damage by writing.

@@ -16,6 +16,7 @@ use datafusion::prelude::{SessionConfig, SessionContext};
 pub use lake_engine_base::config::{cluster_config, for_cluster, is_for_cluster, local_config, runtime};
 use lake_engine_base::dialect::{EvalMode, ExpressionPlanner};
 use lake_engine_base::moment::Moment;
+use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models as models;
 use lake_engine_optimizer::clock_changes;
 use lake_engine_optimizer::rules::early_keys::EarlyKeys;
@@ -134,7 +135,13 @@ pub fn spark_at(
     moment: DateTime<Utc>,
     time_zone: Option<&str>,
 ) -> lake_engine_base::Result<SessionContext> {
-    spark::session_of(config, time_zone, |config| builder(config, runtime, stores, moment))
+    spark::session_of(config, time_zone, |config| {
+        let mut builder = builder(config, runtime, stores, moment);
+        if let Some(analyzer) = builder.analyzer() {
+            analyzer.rules.insert(0, Arc::new(CharComparisons { view_plan: |_| None }));
+        }
+        builder
+    })
 }
 
 /// What a session of [`session_at`] is made of, for those that have more.

@@ -134,7 +134,7 @@ impl Session {
         let rows = self.context.read_table(Arc::new(sight.rows(table)))?;
         let context = SessionContext::new_with_state(self.context.state());
         Moment(chrono::Utc::now()).set_for_expressions(&context);
-        let holds = constraints::condition(&context.state(), rows.schema(), text)?;
+        let holds = constraints::condition(&context.state(), rows.schema(), &table.ignore_padding(text))?;
         let violating = rows.filter(Expr::IsNotTrue(Box::new(holds)))?.count().await?;
         if violating == 0 {
             return Ok(());

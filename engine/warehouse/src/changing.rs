@@ -24,6 +24,7 @@ use lake_proto::v1::RowChanges;
 
 use super::byte_texts::stored;
 use super::changes::{self, NUMBERED, RowChange};
+use super::char_types::fit_lengths;
 use super::names::Names;
 use super::rounding::rounded;
 use super::session::Session;
@@ -122,7 +123,7 @@ impl Found {
             Uncommitted { changes: Some(RowChanges { deleted, ..RowChanges::default() }), ..emptied }
         } else {
             let decisions = decisions(bound(query)?, table.schema().fields(), change, session.language)?;
-            let mut decisions = rounded(decisions, &context.state())?;
+            let mut decisions = fit_lengths(rounded(decisions, &context.state())?, &table)?;
             if session.language == Language::Spark {
                 decisions = cast_nested(&context, decisions, table.schema().fields(), FieldOrder::Name)?;
                 let missing = missing_field(table.schema().fields(), decisions.schema().fields());

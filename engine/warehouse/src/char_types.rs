@@ -1,8 +1,11 @@
-//! `CHAR(n)` and `VARCHAR(n)` in definitions: string columns with their type among their metadata, which writers check. Pure.
+//! `CHAR(n)` and `VARCHAR(n)` in definitions and in the rows that statements write. The writer checks the lengths. Pure.
 
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use lake_engine_base::Result;
-use lake_engine_delta::constraints::{CHAR_TYPE, EXACT_LENGTH};
+use lake_engine_delta::Snapshot;
+use lake_engine_delta::char_type::{CHAR_TYPE, CharType};
 use lake_engine_delta::definition::TableDefinition;
+use lake_engine_functions::fit_blanks;
 use lake_job::Language;
 
 use super::ddl::ColumnClauses;
@@ -12,7 +15,7 @@ use super::statement::refused;
 const AS_STRING: &str = "spark.sql.legacy.charVarcharAsString";
 
 impl Session {
-    /// Notes the lengths of new columns. Outside a private gateway they take any string.
+    /// Notes the lengths of new columns.
     pub(super) fn declare_lengths(&self, columns: &[ColumnClauses], definition: &mut TableDefinition) -> Result<()> {
         if self.language != Language::Spark || self.has_setting(AS_STRING, "true") {
             return Ok(());
@@ -22,15 +25,47 @@ impl Session {
             if !kind.contains("char(") {
                 continue;
             }
-            if !self.warehouse.is_private() || !parent.is_empty() || kind.contains('<') {
+            if !parent.is_empty() || CharType::parse(&kind).is_none() {
                 let message = format!("the length in {name} {kind} is not checked: write STRING, or set {AS_STRING}");
                 self.tolerate(refused(&message), "stores any string")?;
                 continue;
             }
-            let path = std::slice::from_ref(name);
-            definition.set_column_metadata(path, CHAR_TYPE, Some(kind.as_str()))?;
-            definition.set_column_metadata(path, EXACT_LENGTH, kind.starts_with("char(").then_some("true"))?;
+            definition.set_column_metadata(std::slice::from_ref(name), CHAR_TYPE, Some(kind.as_str()))?;
         }
         Ok(())
     }
+}
+
+/// Removes the lengths that the columns of a replaced table had.
+pub(super) fn forget_lengths(definition: &mut TableDefinition) -> Result<()> {
+    for field in definition.schema()?.fields().iter().filter(|field| field.metadata().contains_key(CHAR_TYPE)) {
+        definition.set_column_metadata(std::slice::from_ref(field.name()), CHAR_TYPE, None)?;
+    }
+    Ok(())
+}
+
+/// Pads the values of `CHAR` columns, and removes blanks beyond the length. `rows` has the table's names for its columns.
+pub(super) fn fit_lengths(rows: LogicalPlan, table: &Snapshot) -> Result<LogicalPlan> {
+    if table.columns().list.iter().all(|column| column.char_type.is_none()) {
+        return Ok(rows);
+    }
+    let mut values = Vec::new();
+    for column in rows.schema().columns() {
+        let (name, value) = (column.name.clone(), Expr::Column(column));
+        values.push(match table.columns().find(&name).and_then(|column| column.char_type) {
+            Some(CharType { length, is_padded }) if !is_in_formula(table, &name) => {
+                fit_blanks(value, if is_padded { length } else { 0 }, length).alias(name)
+            }
+            _ => value,
+        });
+    }
+    Ok(LogicalPlanBuilder::from(rows).project(values)?.build()?)
+}
+
+/// Generated columns are computed before values are padded, and checked afterwards. So they and their inputs stay as they are.
+fn is_in_formula(table: &Snapshot, column: &str) -> bool {
+    let formulas = table.computed_columns().filter_map(|name| table.generation_expression(name));
+    let mut words = formulas.filter_map(|formula| lake_job::tokens(Language::Spark, formula)).flatten();
+    table.generation_expression(column).is_some()
+        || words.any(|word| word.trim_matches('`').eq_ignore_ascii_case(column))
 }

@@ -5,10 +5,10 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
-use datafusion::common::Column;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::datasource::source_as_provider;
-use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::logical_expr::LogicalPlan;
+use lake_engine_delta::column_origin::column_origin;
 use lake_engine_delta::{COLUMN_METADATA, DeltaTableProvider};
 use lake_job::TableName;
 
@@ -40,30 +40,8 @@ pub(super) fn annotated(columns: &Schema, plan: &LogicalPlan, given: &[Option<St
     Arc::new(Schema::new_with_metadata(fields, columns.metadata().clone()))
 }
 
-fn trace(mut plan: &LogicalPlan, mut index: usize) -> Option<String> {
-    loop {
-        let (relation, field) = plan.schema().iter().nth(index)?;
-        let column = match plan {
-            LogicalPlan::TableScan(_) => return scanned(plan, field.name()),
-            LogicalPlan::SubqueryAlias(_) | LogicalPlan::Union(_) => {
-                plan = plan.inputs().first().copied()?;
-                continue;
-            }
-            LogicalPlan::Projection(projection) => plain_column(projection.expr.get(index)?)?.clone(),
-            LogicalPlan::Unnest(_) => return None,
-            _ => Column::new(relation.cloned(), field.name()),
-        };
-        let mut inputs = plan.inputs().into_iter();
-        (plan, index) = inputs.find_map(|input| Some((input, input.schema().maybe_index_of_column(&column)?)))?;
-    }
-}
-
-fn plain_column(value: &Expr) -> Option<&Column> {
-    match value {
-        Expr::Alias(alias) => plain_column(&alias.expr),
-        Expr::Column(column) => Some(column),
-        _ => None,
-    }
+fn trace(plan: &LogicalPlan, index: usize) -> Option<String> {
+    column_origin(plan, index).and_then(|(scan, column)| scanned(scan, column))
 }
 
 /// The metadata of a column that this node scans.

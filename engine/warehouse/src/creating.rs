@@ -14,6 +14,7 @@ use lake_engine_tables::catalog::{Edit, Otherwise, name_taken};
 use lake_job::TableName;
 
 use super::altering::{set_clustering, set_properties};
+use super::char_types::forget_lengths;
 use super::column_metadata::annotated;
 use super::commands::{done, made};
 use super::ddl::TableClauses;
@@ -185,6 +186,7 @@ impl Session {
             } else {
                 definition.description = table.description().map(str::to_owned);
                 definition.keep_columns(table.definition()?);
+                forget_lengths(&mut definition)?;
             }
         }
         for column in &clauses.columns {

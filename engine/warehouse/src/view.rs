@@ -22,6 +22,7 @@ use datafusion::sql::sqlparser::ast::Query;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::moment::{Moment, asks_for_time};
 use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models::scores;
 use lake_engine_session::planning;
 use lake_engine_session::session::{for_workers, is_for_cluster};
@@ -71,6 +72,7 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
             let plan = Box::pin(scores::answer(plan, &context, || Ok(context.clone()))).await?;
             let has_time = asks_for_time(&plan)?;
             let mut plan = rounded(at(names.moment, plan, &state)?, &state)?;
+            plan = CharComparisons { view_plan }.analyze(plan, state.config_options())?;
             if names.has_legacy_times() {
                 plan = mark_patterns(plan, names.moment.date_naive(), state.config_options())?;
             }
@@ -82,6 +84,10 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
         }
         Err(error) => Err(Box::pin(mistakes::explained(names, query, error)).await),
     }
+}
+
+fn view_plan(provider: &dyn TableProvider) -> Option<&LogicalPlan> {
+    provider.downcast_ref::<Behind>().map(|view| &view.plan)
 }
 
 /// The plan with the values at one moment in place of `now()` and its like.

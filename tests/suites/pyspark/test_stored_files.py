@@ -95,10 +95,12 @@ def test_columns_keep_lengths_and_metadata(spark):
     assert spark.table("t").schema["a"].metadata == metadata
     spark.sql("ALTER TABLE t ADD COLUMN c CHAR(2)")
     spark.sql("INSERT INTO t VALUES ('äöü', 'de'), (NULL, NULL)")
-    for text, words in [("INSERT INTO t VALUES ('abcd', 'de')", "at most"), ("UPDATE t SET c = 'd'", "rpad"),
+    for text, words in [("INSERT INTO t VALUES ('abcd', 'de')", "at most"), ("UPDATE t SET c = 'def'", "at most"),
                         ("CREATE TABLE u (a ARRAY<VARCHAR(1)>)", "write STRING")]:
         with pytest.raises(PySparkException, match=words):
             spark.sql(text)
+    spark.sql("UPDATE t SET c = 'd'")
+    assert [row.c for row in spark.table("t").where("c = 'd'").collect()] == ["d ", "d "]
     spark.conf.set("spark.sql.legacy.charVarcharAsString", "true")
     spark.sql("CREATE TABLE u (a VARCHAR(1))")
     spark.sql("INSERT INTO u VALUES ('ab')")

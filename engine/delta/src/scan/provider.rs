@@ -116,6 +116,10 @@ impl DeltaTableProvider {
         }
     }
 
+    pub(crate) const fn columns(&self) -> &Columns {
+        &self.columns
+    }
+
     /// The root of its files.
     pub const fn location(&self) -> &Url {
         &self.location

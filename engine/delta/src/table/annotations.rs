@@ -8,6 +8,7 @@ use arrow::datatypes::{Schema, SchemaRef};
 use serde_json::{Map, Value};
 
 use super::Snapshot;
+use crate::char_type;
 use crate::definition::{COMMENT, DEFAULT};
 
 /// The key under which an Arrow field has the metadata of a Spark column, as a JSON object.
@@ -33,6 +34,11 @@ impl Snapshot {
             }
         }
         Arc::new(Schema::new(fields))
+    }
+
+    /// A condition over its columns in Spark's SQL, rewritten so that the padding of a `CHAR` does not count.
+    pub fn ignore_padding(&self, condition: &str) -> String {
+        char_type::ignore_padding(condition, self.inner.schema.fields())
     }
 
     /// The default of a column, in Spark's SQL.

@@ -57,7 +57,7 @@ impl Mode for ReplaceWhere<'_> {
             return Ok(Uncommitted::new(written, Change { removes: Removes::Nothing, ..Change::overwrite() }));
         };
         let state = session::state_at(writer.session, writer.moment);
-        let predicate = parse_predicate(&state, table, self.predicate)?;
+        let predicate = parse_predicate(&state, table, &table.ignore_padding(self.predicate))?;
         let mut replacement = split_replace(table, &state, &predicate, self.predicate).await?;
         let returns = Box::pin(hide_matching(table, &mut replacement, writer)).await?;
         let copied = write_survivors(table, &replacement, &returns, writer).await?;

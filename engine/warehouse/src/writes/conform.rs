@@ -19,6 +19,7 @@ use super::request::{Matching, SaveMode, TableWrite};
 use super::schema_merge::{MergedSchema, Mismatch, Widening, find, new_column};
 use crate::altering::{set_clustering, set_properties};
 use crate::changing::placed;
+use crate::char_types::{fit_lengths, forget_lengths};
 use crate::column_metadata::annotated;
 use crate::rounding::rounded;
 use crate::view::with_columns;
@@ -151,6 +152,7 @@ impl Writing<'_> {
         let table = replace_schema(table, input, write)?;
         let before = table.definition()?;
         let mut definition = before.clone();
+        forget_lengths(&mut definition)?;
         for column in table.computed_columns() {
             for key in [GENERATED, DEFAULT] {
                 definition.set_column_metadata(&[column.to_owned()], key, None)?;
@@ -189,7 +191,7 @@ impl Writing<'_> {
             plan = LogicalPlanBuilder::from(plan).project(all)?.build()?;
             names.push(column.to_owned());
         }
-        let plan = rounded(placed(plan, table, &names, fixed, language)?, &state)?;
+        let plan = fit_lengths(rounded(placed(plan, table, &names, fixed, language)?, &state)?, table)?;
         Ok(Input { plan, columns: table.schema().fields().clone() })
     }
 

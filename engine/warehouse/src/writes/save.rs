@@ -232,7 +232,7 @@ impl Writing<'_> {
             if is_asked_dynamic {
                 self.session.tolerate(excluded("replaceWhere"), "replaceWhere decides")?;
             }
-            return Ok(Overwritten::Matching(condition.clone()));
+            return Ok(Overwritten::Matching(table.ignore_padding(condition)));
         }
         if let Some(partition) = partition {
             // The mode looks into the log, which lacks the files of the transaction.
@@ -241,7 +241,7 @@ impl Writing<'_> {
             }
             let conditions = partition.conditions(table)?;
             if !conditions.is_empty() && (!is_dynamic || conditions.len() == table.partition_columns().len()) {
-                return Ok(Overwritten::Matching(conditions.join(" AND ")));
+                return Ok(Overwritten::Matching(table.ignore_padding(&conditions.join(" AND "))));
             }
         }
         if is_dynamic && write.overwrite_schema && write.creation != Creation::Never {
