@@ -38,6 +38,7 @@ pub(crate) struct Owner {
     /// The machine counts time from here.
     began: Instant,
     links: BTreeMap<WorkerId, Link>,
+    has_several_hosts: bool,
     /// As it was logged last.
     excluded: BTreeSet<WorkerId>,
     entries: BTreeMap<QueryId, Entry>,
@@ -56,6 +57,7 @@ impl Owner {
             machine: Queries::new(services.settings.task_pause).keeping(services.settings.kept_cores),
             began: Instant::now(),
             links: BTreeMap::new(),
+            has_several_hosts: false,
             excluded: BTreeSet::new(),
             entries: BTreeMap::new(),
             leftovers: Leftovers::default(),

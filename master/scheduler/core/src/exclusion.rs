@@ -139,7 +139,11 @@ impl Symptoms {
     }
 
     /// Which of `workers` to exclude: never all of them.
-    pub(crate) fn exclusions(&self, mut workers: BTreeSet<&WorkerId>) -> BTreeMap<WorkerId, Exclusion> {
+    pub(crate) fn exclusions(
+        &self,
+        mut workers: BTreeSet<&WorkerId>,
+        silent: &BTreeSet<WorkerId>,
+    ) -> BTreeMap<WorkerId, Exclusion> {
         let mut excluded = BTreeMap::new();
         for (symptom, episode) in &self.current {
             if let Symptom::Disk(worker) = symptom
@@ -156,6 +160,8 @@ impl Symptoms {
             workers.remove(&worker);
             excluded.insert(worker, exclusion);
         }
+        // A slow worker is better than waiting for a silent one.
+        workers.retain(|worker| !silent.contains(*worker));
         // Where most workers are slow, that is the speed of the cluster. Where most have missed a store, it was away.
         let impaired = workers.iter().copied().filter_map(|worker| {
             let store = self.current.get(&Symptom::Store(worker.clone()));

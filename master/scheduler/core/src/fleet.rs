@@ -58,7 +58,7 @@ impl Fleet {
         self.changed.extend(mem::take(&mut self.excluded).into_keys());
         // So that a join does not look at all workers of a healthy cluster.
         if symptoms.due_at().is_some() {
-            self.excluded = symptoms.exclusions(self.staying().collect());
+            self.excluded = symptoms.exclusions(self.staying().collect(), &self.silent);
         }
         self.changed.extend(self.excluded.keys().cloned());
         let cuts = symptoms.cuts().filter(|(reader, _)| !self.is_draining(reader) && self.exclusion(reader).is_none());

@@ -101,14 +101,13 @@ impl Owner {
     }
 
     fn send_launch(&mut self, launch: Launch, mut message: v1::LaunchTask) {
-        let has_several_hosts = self.has_several_hosts();
         let Some(link) = self.links.get_mut(&launch.worker) else { return };
         let now = Instant::now();
         if let Some(entry) = self.entries.get_mut(&launch.attempt.query) {
             entry.announce(link);
             message.app_id.clone_from(&entry.prepare.app_id);
             message.epoch = entry.prepare.epoch;
-            message.compresses = entry.shuffle_compression.unwrap_or(has_several_hosts);
+            message.compresses = entry.shuffle_compression.unwrap_or(self.has_several_hosts);
             message.traceparent = entry.spans.traceparent(launch.attempt.stage);
             if entry.pace.starts(&launch.attempt, now) {
                 tracing::info!(

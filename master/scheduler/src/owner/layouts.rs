@@ -43,7 +43,6 @@ impl Owner {
         let cluster = *self.cluster.borrow();
         let excluded = self.machine.workers().filter(|worker| worker.exclusion.is_some());
         let excluded_cores: u32 = excluded.map(|worker| self.machine.shared_cores(worker.cores)).sum();
-        let has_several_hosts = self.has_several_hosts();
         // What is wrong with the inputs fails the first launch.
         let inputs = self.inputs(query, stage).ok();
         let entry = self.entries.get_mut(query)?;
@@ -52,7 +51,7 @@ impl Owner {
         }
         let adaptive = entry.adaptive.get(&stage)?;
         let cluster = Cluster { total: cluster.total.min(cap(entry.cores_cap)), ..cluster };
-        let capacity = Capacity { cluster, excluded_cores, has_several_hosts };
+        let capacity = Capacity { cluster, excluded_cores, has_several_hosts: self.has_several_hosts };
         let message = inputs.map(|inputs| adaptive.decide(&inputs.shuffles, capacity));
         let layout = message.as_ref().and_then(|message| adaptive.layout(message));
         let layout = Arc::new(layout.unwrap_or_else(|| adaptive.plain_layout()));

@@ -7,7 +7,7 @@ use crate::choice::Cluster;
 use crate::overview::{Overview, QueryOverview};
 
 impl Owner {
-    /// Lets handles see the cores, and takes note since when there are none.
+    /// Lets handles see the cores, and takes note of the hosts, and since when there are none.
     pub(super) fn publish(&mut self) {
         let mut cluster = Cluster::default();
         for worker in self.machine.workers().filter(|worker| !worker.is_draining && worker.exclusion.is_none()) {
@@ -16,6 +16,8 @@ impl Owner {
             cluster.total = cluster.total.saturating_add(cores);
             cluster.largest = cluster.largest.max(cores);
         }
+        let mut hosts = self.links.values().map(|link| &link.worker.host);
+        self.has_several_hosts = hosts.next().is_some_and(|first| hosts.any(|host| host != first));
         let is_unmanned = cluster.total == 0;
         self.unmanned_since = is_unmanned.then(|| self.unmanned_since.unwrap_or_else(Instant::now));
         self.cluster.send_if_modified(|published| {

@@ -49,7 +49,7 @@ impl Owner {
         let mut attempts = entry.pace.stragglers(&policy, &stages, now);
         // Nothing shows that these are slow, so the guess may cost only one core, and needs a host that could be faster.
         attempts.extend(entry.pace.lone_stragglers(&stages, now).into_iter().filter(|attempt| {
-            self.machine.booking(query, *attempt).is_some_and(|booking| booking.cores == 1) && self.has_several_hosts()
+            self.machine.booking(query, *attempt).is_some_and(|booking| booking.cores == 1) && self.has_several_hosts
         }));
         let unheard = self.machine.silent_workers().flat_map(|worker| self.machine.attempts_on(worker));
         attempts.extend(unheard.filter(|attempt| attempt.query == *query).map(|attempt| attempt.attempt));

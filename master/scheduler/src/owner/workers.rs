@@ -44,7 +44,7 @@ impl Owner {
 
     pub(super) fn worker_lost(&mut self, worker: WorkerId, cause: LossCause) {
         if self.links.remove(&worker).is_some() {
-            tracing::warn!(worker_id = %worker, "worker lost: what it ran and held is made again");
+            tracing::warn!(worker_id = %worker, ?cause, "worker lost: what it ran and held is made again");
         }
         self.leftovers.lose(&worker);
         self.account.worker_lost(&worker, now_ms());
@@ -66,11 +66,6 @@ impl Owner {
             found.extend(there.map(|worker| worker.id.clone()));
         }
         found
-    }
-
-    pub(super) fn has_several_hosts(&self) -> bool {
-        let mut hosts = self.links.values().map(|link| &link.worker.host);
-        hosts.next().is_some_and(|first| hosts.any(|host| host != first))
     }
 
     pub(super) fn log_exclusions(&mut self) {

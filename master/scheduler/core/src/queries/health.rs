@@ -134,12 +134,14 @@ impl<O> Queries<O> {
     pub(super) fn worker_silent(&mut self, worker: &WorkerId) {
         self.fleet.silence(worker);
         self.health.drop_doubts(worker);
+        self.health.is_stale |= self.health.symptoms.due_at().is_some();
     }
 
     pub(super) fn worker_answered(&mut self, worker: &WorkerId) {
         if !self.fleet.end_silence(worker) {
             return;
         }
+        self.health.is_stale |= self.health.symptoms.due_at().is_some();
         for query in self.queries.values_mut() {
             if let Phase::Running(graph) = &mut query.phase {
                 graph.silence_ended(worker);

@@ -220,6 +220,17 @@ fn a_worker_is_slow_when_half_of_its_cores_were_outrun_and_serves_when_it_is_the
 }
 
 #[test]
+fn a_slow_worker_serves_while_the_others_are_silent() {
+    let mut table = Table::new(&[2, 1]);
+    table.submit("q", "a", vec![stage(1, &[], 1)]);
+    table.event(Event::AttemptOutrun { query: query("q"), attempt: Attempt(1) });
+    assert_eq!(table.submit("r", "a", vec![stage(1, &[], 2)]), ["launch r/1.0#1@w1"]);
+    assert_eq!(table.event(Event::WorkerSilent { worker: worker(1) }), ["launch r/1.1#2@w0"]);
+    table.event(Event::WorkerAnswered { worker: worker(1) });
+    assert_eq!(table.excluded().len(), 1);
+}
+
+#[test]
 fn only_the_result_keeps_off_a_worker_that_the_driver_does_not_reach() {
     let mut table = Table::new(&[1, 1]);
     let stages = vec![stage(1, &[], 1), StageDefinition { sizing: Sizing::Undecided, ..stage(2, &[1], 1) }];
