@@ -153,7 +153,8 @@ impl AdaptiveStage {
     }
 
     fn scan_tasks(&self, scan: &Scan, load: StageLoad, capacity: Capacity) -> u32 {
-        let are_short = capacity.has_several_hosts && load.destination == Destination::Shuffle;
+        let has_usual_size = self.limits.advisory_bytes == SizeLimits::default().advisory_bytes;
+        let are_short = has_usual_size && capacity.has_several_hosts && load.destination == Destination::Shuffle;
         let mut tasks = if are_short { self.limits.short_tasks(load) } else { self.limits.tasks(load) };
         if load.cores < scan.planned {
             // It cannot have fewer than were planned, and those would leave cores idle in their last wave.
