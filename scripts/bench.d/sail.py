@@ -15,7 +15,6 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
 from pyspark.sql import SparkSession  # noqa: E402 (found where this program runs)
-from sail_server import sail_server  # noqa: E402 (found by the line above)
 
 
 def medallion(spark, job, csv, out):
@@ -39,6 +38,8 @@ def medallion(spark, job, csv, out):
 
 
 def main():
+    from sail_server import sail_server  # medallion_program.py imports this file, and is timed with its imports
+
     job, csv, out, runs, mode = sys.argv[1:]
     job = tomllib.loads(pathlib.Path(job).read_text())
     with sail_server(pathlib.Path(sys.executable).with_name("sail"), mode) as address:
