@@ -67,6 +67,12 @@ def step(server, name, keys):
             f'[[table]]\nname = "b.{name}"\nfrom = "s_{name}"\nmode = "overwrite"\n')
 
 
+def test_a_parameter_that_only_resembles_a_limit_excuses_no_part(project):
+    with scripted({"t": [(206, {}, [ONE])]}) as server:
+        project.job(step(server, "t", "").replace('/t"', '/t?topic=a&max_price=9"'))
+        project.fails("http-incomplete")
+
+
 def test_the_usual_ends_of_paging_and_rate_limits_give_all_records(project):
     with scripted({name: replies for name, (_, replies) in WHOLE.items()}) as server:
         project.job("".join(step(server, name, keys) for name, (keys, _) in WHOLE.items()))

@@ -6,12 +6,27 @@ use lake_engine_base::{EngineError, Result};
 use lake_job::{HttpFormat, HttpSource, Paging};
 use lake_proto::ErrorClass;
 
-use super::hints::Hints;
+use super::hints::{Hints, normalize};
 use super::records::Page;
 
 const OPT_OUT: &str = "allow_partial = true takes the records that have come";
-/// Parts of the names of parameters that ask for some of the records.
-const BOUNDS: [&str; 6] = ["limit", "page", "range", "size", "top", "max"];
+/// Parameters that ask for some of the records, in lower case and without signs.
+const BOUNDS: [&str; 14] = [
+    "limit",
+    "page",
+    "pagelimit",
+    "pagenumber",
+    "pagesize",
+    "perpage",
+    "range",
+    "size",
+    "top",
+    "max",
+    "maxitems",
+    "maxrecords",
+    "maxresults",
+    "maxrows",
+];
 
 /// What the answers so far say.
 pub(super) struct Completeness {
@@ -148,5 +163,5 @@ impl Completeness {
 
 fn asks_for_part(source: &HttpSource) -> bool {
     let parameters = source.url.split(['?', '&']).skip(1).filter_map(|pair| pair.split('=').next());
-    parameters.map(str::to_lowercase).any(|name| BOUNDS.iter().any(|bound| name.contains(*bound)))
+    parameters.map(normalize).any(|name| BOUNDS.contains(&name.as_str()))
 }
