@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures::TryStreamExt;
-use futures::future::join_all;
+use futures::future::try_join_all;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::{Stores, parse_url};
 use object_store::path::Path;
@@ -91,7 +91,7 @@ pub(super) async fn check_delta_tables(
     for tables in tables.chunks(MAX_CONCURRENT_PROBES) {
         let probes: Vec<_> =
             tables.iter().map(|(_, (folder, file))| has_log(file.open.store.as_ref(), folder)).collect();
-        let answers = join_all(probes).await;
+        let answers = try_join_all(probes).await?;
         let Some(((table, _), _)) = tables.iter().zip(answers).find(|(_, has_log)| *has_log) else { continue };
         if !options.is_lenient() {
             return Err(delta_refusal(table));
@@ -101,10 +101,13 @@ pub(super) async fn check_delta_tables(
     Ok(())
 }
 
-/// An error counts as none, because rights may begin below the folder.
-async fn has_log(store: &dyn ObjectStore, folder: &str) -> bool {
-    let Ok(log) = Path::parse(format!("{folder}/_delta_log")) else { return false };
-    store.list(Some(&log)).try_next().await.is_ok_and(|first| first.is_some())
+/// A refusal counts as none, because rights may begin below the folder.
+async fn has_log(store: &dyn ObjectStore, folder: &str) -> Result<bool> {
+    let Ok(log) = Path::parse(format!("{folder}/_delta_log")) else { return Ok(false) };
+    match store.list(Some(&log)).try_next().await.map_err(EngineError::from) {
+        Err(error) if error.is_transient() => Err(error),
+        found => Ok(found.is_ok_and(|first| first.is_some())),
+    }
 }
 
 fn delta_refusal(table: &str) -> EngineError {
