@@ -49,6 +49,7 @@ IN_DOUBT = {
     "part_of_the_bytes": (PAGES, [(206, {"Content-Range": "bytes 0-10/99"}, [ONE])], "http-incomplete"),
     "null": (CURSOR, [ok({"data": [ONE], "next": 2}), ok({"data": None})], "http-incomplete"),
     "errors": (DATA, [ok({"data": [], "errors": [{"message": "slow"}]})], "http-incomplete"),
+    "only_an_error": ("", [ok({"error": "quota", "code": 7})], "http-incomplete"),
     "other_cursor": (CURSOR, [ok({"data": [ONE], "meta": {"next_cursor": "a"}})], "http-incomplete"),
     "fewer_than_the_total": (PAGES, [ok([ONE, TWO], {"X-Total-Count": 3}), ok([])], "http-incomplete"),
     "refused_behind_a_full_page": (PAGES, [ok([ONE, TWO]), (404, {}, b"")], "http-not-found"),

@@ -9,6 +9,9 @@ use serde_json::value::RawValue;
 
 /// Objects that have the fields about paging, where the answer does not have them itself.
 const SECTIONS: [&str; 6] = ["meta", "links", "paging", "pagination", "pageinfo", "responsemetadata"];
+/// What a report of a failure has beside fields whose names begin with `error`.
+const REPORT_FIELDS: [&str; 9] =
+    ["ok", "success", "status", "code", "message", "msg", "detail", "details", "requestid"];
 const TOTAL_HEADERS: [&str; 3] = ["x-total-count", "x-total", "x-wp-total"];
 
 #[derive(Debug, Default, Clone)]
@@ -63,6 +66,14 @@ impl Hints {
             }
         }
         hints
+    }
+
+    /// From an answer that may itself be the one record. A failure is its content, unless it has nothing else.
+    pub(super) fn from_record(answer: &RawValue) -> Self {
+        let members: BTreeMap<String, &RawValue> = serde_json::from_str(answer.get()).unwrap_or_default();
+        let mut keys = members.keys().map(|name| normalize(name));
+        let is_report = keys.all(|key| key.starts_with("error") || REPORT_FIELDS.contains(&key.as_str()));
+        if is_report { Self::from_envelope(answer, "") } else { Self::default() }
     }
 
     pub(super) fn add_headers(&mut self, answer: &Answer) {

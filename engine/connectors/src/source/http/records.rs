@@ -111,7 +111,10 @@ fn json(body: &[u8], source: &HttpSource) -> Result<Page> {
         Some(Paging::Link { field: Some(field), .. } | Paging::Cursor { field, .. }) => next(answer, field)?,
         Some(Paging::Link { field: None, .. } | Paging::Offset { .. } | Paging::Page { .. }) | None => None,
     };
-    let hints = source.records.as_deref().map(|path| Hints::from_envelope(answer, path)).unwrap_or_default();
+    let hints = match source.records.as_deref() {
+        Some(path) => Hints::from_envelope(answer, path),
+        None => Hints::from_record(answer),
+    };
     Ok(Page { text, records: records.len(), next, hints: Hints { is_blank: found.get() == "null", ..hints } })
 }
 
