@@ -10,7 +10,7 @@ use lake_engine_delta::definition::{COMMENT, DEFAULT, GENERATED, TableDefinition
 use lake_engine_delta::{Snapshot, table_schema};
 use lake_engine_session::planning;
 use lake_engine_sql::spark_sql;
-use lake_engine_tables::catalog::{Edit, Otherwise, name_taken};
+use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
 use lake_job::TableName;
 
 use super::altering::{set_clustering, set_properties};
@@ -24,14 +24,14 @@ use super::session::Session;
 use super::statement::refused;
 use super::view::Planned;
 use super::writes::schema_merge::find;
-use super::{Answer, properties, writes};
+use super::{Answer, partition_columns, properties, writes};
 
 impl Session {
     /// Makes a table of the rows of a query. Its first commit has all that the statement says.
     pub(super) async fn make_table(
         &self,
         name: &TableName,
-        planned: Planned,
+        mut planned: Planned,
         clauses: &TableClauses,
         otherwise: Otherwise,
         command: &str,
@@ -45,6 +45,12 @@ impl Session {
         if let Some(format) = clauses.file_format.as_ref().filter(|_| clauses.ignored.is_empty()) {
             self.warn_of_delta(name, format);
         }
+        let mut arranged = Box::new(clauses.clone());
+        if otherwise != Otherwise::Replace && self.has_partitions_last(name, clauses) {
+            (planned.plan, arranged.columns) =
+                partition_columns::move_last(planned.plan, &clauses.columns, &clauses.partition_by)?;
+        }
+        let clauses: &TableClauses = &arranged;
         let given: Vec<Option<String>> = clauses.columns.iter().map(|column| column.annotations.clone()).collect();
         let columns = annotated(planning::columns(&planned.context, &planned.plan)?.as_ref(), &planned.plan, &given);
         let (tables, has_query) = (&self.warehouse.tables, clauses.columns.is_empty());
@@ -84,6 +90,14 @@ impl Session {
             Box::pin(self.name_table(name, placement)).await?;
         }
         Ok(made(command, rows))
+    }
+
+    /// Whether Spark would make a partitioned table of plain files for this program.
+    fn has_partitions_last(&self, name: &TableName, clauses: &TableClauses) -> bool {
+        let is_delta = clauses.is_delta
+            || Outside::location(name).is_some()
+            || (clauses.file_format.is_none() && self.has_setting("spark.sql.sources.default", "delta"));
+        self.warehouse.is_private() && !is_delta && !clauses.partition_by.is_empty()
     }
 
     /// Gives a name to the table at a location, which has its own columns.

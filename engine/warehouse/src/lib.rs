@@ -55,6 +55,7 @@ mod names;
 mod older;
 mod own_reads;
 mod parameters;
+mod partition_columns;
 mod partition_order;
 mod parts;
 mod placement;

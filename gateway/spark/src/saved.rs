@@ -175,6 +175,14 @@ pub(super) fn written_to(writer: Writer<'_>, write: &WriteOperationV2, depth: De
             return Err(unsupported("a table of plain files at a location", "write using(\"delta\")"));
         }
     }
+    let format = write.provider.as_deref().map(str::to_lowercase).filter(|format| !format.is_empty());
+    let needs_delta = wanted.location.is_some() || !wanted.cluster_by.is_empty() || format.as_deref() == Some("delta");
+    if wanted.mode == warehouse::SaveMode::ErrorIfExists && !needs_delta {
+        // `create()` is `saveAsTable()`. Only a Delta table can keep properties.
+        wanted.matching = Matching::LikeParquet;
+        wanted.file_format = format.filter(|_| wanted.properties.is_empty());
+        wanted.file_options = write.options.clone().into_iter().collect();
+    }
     wanted.merge_schema = write.with_schema_evolution.then_some(true).or(wanted.merge_schema);
     save(writer, write.input.as_ref(), dotted(&write.table_name), Target::Table(Box::new(wanted)), depth)
 }

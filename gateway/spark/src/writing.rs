@@ -62,14 +62,14 @@ fn apply_default_format(client: &Client, write: &mut TableWrite) -> Result<(), F
     let chosen = client.settings().own().get(DEFAULT_FORMAT).map(|format| format.to_lowercase());
     match chosen {
         Some(format) if format == "delta" => write.matching = Matching::ByName,
-        _ if !client.warehouse.is_private() => {}
+        _ if !client.warehouse.is_private() || !write.properties.is_empty() => {}
         Some(format) => {
             of_tables(Some(&format))?;
             write.file_format = Some(format);
         }
         // A reader that takes the folder for plain Parquet files would see overwritten rows, too.
         None if write.location.is_none() => client.warn(format!(
-            "saveAsTable() without a format makes Delta tables, and Parquet in Spark: call format(), or set {DEFAULT_FORMAT}"
+            "a new table without a format is a Delta table here, and Parquet in Spark: name one, or set {DEFAULT_FORMAT}"
         )),
         None => {}
     }

@@ -73,6 +73,19 @@ def test_save_as_table_writes_the_format_that_it_names(spark):
     assert rows(spark.read.json("spark-warehouse/chosen")) == [(1, ""), (2, " x ")]
 
 
+def test_partition_columns_come_last_unless_the_format_is_delta(spark):
+    frame = spark.sql("SELECT 1 AS day, 2 AS n")
+    frame.write.partitionBy("day").saveAsTable("a")
+    frame.writeTo("b").using("parquet").partitionedBy("day").create()
+    spark.sql("CREATE TABLE c (day INT, n INT) USING parquet PARTITIONED BY (day)")
+    spark.sql("INSERT INTO c VALUES (2, 1)")
+    spark.sql("CREATE TABLE d PARTITIONED BY (day) AS SELECT 1 AS day, 2 AS n")
+    for table in (*map(spark.table, "abcd"), spark.read.parquet("spark-warehouse/b")):
+        assert (table.columns, rows(table)) == (["n", "day"], [(2, 1)])
+    spark.sql("CREATE TABLE e (day INT, n INT) USING delta PARTITIONED BY (day)")
+    assert spark.table("e").columns == ["day", "n"]
+
+
 def test_a_shared_gateway_makes_only_delta_tables(shared_spark, shared_warehouse):
     shared_spark.range(2).write.format("parquet").saveAsTable("t")
     assert (shared_warehouse / "t/_delta_log").is_dir()

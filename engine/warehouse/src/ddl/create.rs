@@ -62,6 +62,8 @@ pub(crate) struct TableClauses {
     pub(crate) must_exist: bool,
     /// Clauses that have no effect, for a warning.
     pub(crate) ignored: Vec<&'static str>,
+    /// Whether it says `USING delta`.
+    pub(crate) is_delta: bool,
     /// One of [`FILE_FORMATS`].
     pub(crate) file_format: Option<String>,
     /// Those of its files.
@@ -264,9 +266,10 @@ impl TableClauses {
     }
 
     fn set_format(&mut self, format: &str) -> Result<()> {
+        self.is_delta = format == "delta";
         if FILE_FORMATS.contains(&format) {
             self.file_format = Some(format.to_owned());
-        } else if format != "delta" {
+        } else if !self.is_delta {
             return Err(refused(&format!("tables in the format '{format}' are not supported: write USING delta")));
         }
         Ok(())

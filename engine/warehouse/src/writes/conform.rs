@@ -15,12 +15,13 @@ use lake_job::Language;
 
 use super::Writing;
 use super::nested::{FieldOrder, cast_nested, with_stored_names};
-use super::request::{Matching, SaveMode, TableWrite};
+use super::request::{Creation, Matching, SaveMode, TableWrite};
 use super::schema_merge::{MergedSchema, Mismatch, Widening, find, new_column};
 use crate::altering::{set_clustering, set_properties};
 use crate::changing::placed;
 use crate::char_types::{fit_lengths, forget_lengths};
 use crate::column_metadata::annotated;
+use crate::partition_columns::move_last;
 use crate::rounding::rounded;
 use crate::view::with_columns;
 
@@ -36,6 +37,14 @@ impl Writing<'_> {
     /// The rows of `plan`. A column of untyped NULLs is left out unless the table has it, as in Delta Lake.
     pub(super) fn input(&self, plan: LogicalPlan, write: &TableWrite, table: Option<&Snapshot>) -> Result<Input> {
         let columns = annotated(planning::columns(self.context, &plan)?.as_ref(), &plan, &write.column_metadata);
+        let is_like_parquet = write.matching == Matching::LikeParquet && write.creation == Creation::InCatalog;
+        let (plan, columns) =
+            if is_like_parquet && !write.partition_by.is_empty() && self.session.warehouse.is_private() {
+                move_last::<FieldRef>(plan, columns.fields(), &write.partition_by)?
+            } else {
+                (plan, columns.fields().to_vec())
+            };
+        let columns = Schema::new(columns);
         let is_void = |field: &FieldRef| {
             field.data_type().is_null()
                 && table.is_none_or(|table| find(table.schema().fields(), field.name()).is_none())
