@@ -1,22 +1,26 @@
 //! Gives the rows of a plan partition by partition, as Spark's `collect()` does. Edge.
 //!
 //! Programs collect labels and predictions with two queries, and pair them by position. No partition waits for its turn, because
-//! an earlier one may need what it holds, such as a Python process. Its batches wait instead. Small joins and aggregations run
+//! an earlier one may need what it holds, such as a Python process. Its batches wait instead. Small joins, sorts and aggregations run
 //! in one partition, because rows leave a shuffle as they arrive.
 
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch};
+use arrow::datatypes::SchemaRef;
+use datafusion::common::tree_node::{Transformed, TreeNode as _};
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
 use datafusion::functions_table::generate_series::GenericSeriesState;
+use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::stream::{RecordBatchReceiverStream, RecordBatchStreamAdapter};
+use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties as _, Partitioning, SendableRecordBatchStream, execute_stream,
 };
 use datafusion::prelude::{SessionConfig, SessionContext};
-use futures::{StreamExt as _, stream};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use lake_engine_base::switches::Switches;
 use lake_engine_session::planning::{estimated_join_pairs, estimated_scan_bytes};
 
@@ -26,6 +30,8 @@ use super::program::scan_location;
 const MAX_WAITING_BYTES: usize = 128 << 20;
 /// A query that reads more needs its cores.
 const MAX_SERIAL_BYTES: u64 = 8 << 20;
+/// A sort of more bytes merges runs, which puts equal keys into another order for wide rows than for narrow ones.
+const MAX_SORT_RUN_BYTES: usize = 64 << 20;
 
 /// Marks the configuration of [`serial`].
 struct Serial;
@@ -69,6 +75,7 @@ pub(super) fn serial(context: &SessionContext) -> SessionContext {
     state.config_mut().set_extension(Arc::new(Serial));
     let options = state.config_mut().options_mut();
     options.execution.target_partitions = 1;
+    options.execution.sort_in_place_threshold_bytes = MAX_SORT_RUN_BYTES;
     options.optimizer.join_reordering = false;
     let switches = Switches { early_keys: false, quick_aggregates: false, ..Switches::of(options) };
     options.extensions.insert(switches);
@@ -79,6 +86,36 @@ pub(super) fn serial(context: &SessionContext) -> SessionContext {
 
 pub(super) fn is_serial(config: &SessionConfig) -> bool {
     config.get_extension::<Serial>().is_some()
+}
+
+/// A union has several partitions even in a [`serial`] plan. This has the nodes above it get them in order.
+pub(super) fn coalesce_in_order(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    let replace = |node: Arc<dyn ExecutionPlan>| {
+        let Some(coalesce) = node.downcast_ref::<CoalescePartitionsExec>() else { return Ok(Transformed::no(node)) };
+        let rows: Arc<dyn PartitionStream> =
+            Arc::new(OrderedPartitions { schema: node.schema(), input: coalesce.input().clone() });
+        let ordered: Arc<dyn ExecutionPlan> =
+            Arc::new(StreamingTableExec::try_new(node.schema(), vec![rows], None, [], false, node.fetch())?);
+        Ok(Transformed::yes(ordered))
+    };
+    Ok(plan.transform_up(replace)?.data)
+}
+
+#[derive(Debug)]
+struct OrderedPartitions {
+    schema: SchemaRef,
+    input: Arc<dyn ExecutionPlan>,
+}
+
+impl PartitionStream for OrderedPartitions {
+    fn schema(&self) -> &SchemaRef {
+        &self.schema
+    }
+
+    fn execute(&self, context: Arc<TaskContext>) -> SendableRecordBatchStream {
+        let rows = execute_in_order(self.input.clone(), context);
+        Box::pin(RecordBatchStreamAdapter::new(self.schema.clone(), stream::iter([rows]).try_flatten()))
+    }
 }
 
 pub(super) fn execute_in_order(

@@ -22,7 +22,7 @@ use lake_proto::{ErrorClass, quantity};
 use parking_lot::Mutex;
 
 use super::journal::Watch;
-use super::partition_order::{execute_in_order, is_small, mixes_rows, serial};
+use super::partition_order::{coalesce_in_order, execute_in_order, is_serial, is_small, mixes_rows, serial};
 use super::queue::{Place, needs_place};
 use super::remembered::Question;
 use super::session::Session;
@@ -72,10 +72,10 @@ impl Session {
                 } else {
                     (context.clone(), plan)
                 };
-                let plan = operators::substitute(plan)?;
+                let (plan, task) = (operators::substitute(plan)?, self.task_context(&context));
+                let plan = if is_serial(task.session_config()) { coalesce_in_order(plan)? } else { plan };
                 // Joins, aggregations and what is above them are other nodes now, with figures of their own.
                 watch.follow(&plan);
-                let task = self.task_context(&context);
                 if self.warehouse.is_private() { execute_in_order(plan, task)? } else { execute_stream(plan, task)? }
             }
         };
@@ -124,7 +124,7 @@ async fn repeatable_plan(
 ) -> Result<(SessionContext, Arc<dyn ExecutionPlan>)> {
     let Planned { context, plan: query, .. } = planned;
     // A join whose columns are not selected may be missing from the parallel plan, and its input with it.
-    if query.max_rows() != Some(1) && (mixes_rows(&parallel) || has_join(query)) && is_small(&parallel) {
+    if query.max_rows() != Some(1) && (mixes_rows(&parallel) || joins_or_sorts(query)) && is_small(&parallel) {
         let context = serial(context);
         let plan = Box::pin(physical_plan(&context, query)).await?;
         if is_small(&plan) {
@@ -135,13 +135,13 @@ async fn repeatable_plan(
 }
 
 /// Also looks into views.
-fn has_join(query: &LogicalPlan) -> bool {
-    let is_join = |node: &LogicalPlan| match node {
+fn joins_or_sorts(query: &LogicalPlan) -> bool {
+    let is_found = |node: &LogicalPlan| match node {
         LogicalPlan::TableScan(scan) => source_as_provider(&scan.source)
-            .is_ok_and(|rows| rows.downcast_ref::<Behind>().is_some_and(|view| has_join(&view.plan))),
-        other => matches!(other, LogicalPlan::Join(_)),
+            .is_ok_and(|rows| rows.downcast_ref::<Behind>().is_some_and(|view| joins_or_sorts(&view.plan))),
+        other => matches!(other, LogicalPlan::Join(_) | LogicalPlan::Sort(_)),
     };
-    query.exists(|node| Ok(is_join(node))).unwrap_or(false)
+    query.exists(|node| Ok(is_found(node))).unwrap_or(false)
 }
 
 /// The same rows, with an error behind the last one that is allowed where there are more. So a client that reads only the first

@@ -87,8 +87,9 @@ def test_two_collects_of_a_small_join_or_aggregation_have_one_order(spark):
         spark.sql(f"SELECT {key} AS k, string({key}) AS {name} FROM range(20000)").repartition(4).write.saveAsTable(name)
     joined = spark.table("a").join(spark.table("b"), "k")
     joined.createTempView("v")
-    for frame in (joined, spark.table("v"), joined.groupBy("a").agg(F.max("b").alias("b"))):
-        assert frame.select("a").toArrow()[0].equals(frame.select("b").toArrow()[0])
+    united, tied = joined.union(joined).join(spark.range(9).toDF("k"), "k", "left"), joined.orderBy(F.col("k") % 7)
+    for frame in (joined, spark.table("v"), joined.groupBy("a").agg(F.max("b").alias("b")), united, tied):
+        assert frame.select("a").toArrow()[0].equals(frame.select("b", "a").toArrow()[0])
     # Only the second selection needs this join.
     totals = spark.range(50).groupBy((49 - F.col("id")).alias("k")).count()
     outer = spark.range(100).join(totals, F.col("id") == F.col("k"), "left")
