@@ -2,12 +2,14 @@
 from __future__ import annotations
 
 import copy
+import json
 import os
 import re
 import tempfile
 from collections.abc import Iterable
 from typing import Any
 
+from pyspark.errors import AnalysisException
 from pyspark.sql.connect import plan as plans
 from pyspark.sql.connect import readwriter
 from pyspark.sql.types import StructType
@@ -25,8 +27,16 @@ class DataFrameReader(readwriter.DataFrameReader):
         elif isinstance(plan, plans.Read):
             plan = self._client._names.bind(plan)
         frame = super()._df(plan)
-        _ = frame.schema
+        schema = frame.schema
+        if isinstance(plan, plans.DataSource) and self._schema and (plan._format or "").lower() == "delta":
+            self._check_declared(schema)
         return frame
+
+    def _check_declared(self, stored: StructType) -> None:
+        is_json = self._schema.startswith("{")
+        declared = StructType.fromJson(json.loads(self._schema)) if is_json else self._client.createDataFrame([], self._schema).schema
+        if declared.simpleString().lower() != stored.simpleString().lower():
+            raise AnalysisException("a Delta table is read with its own schema: leave out schema(), and select or cast the columns")
 
     def json(self, path: Any, *arguments: Any, **options: Any) -> Any:
         if not isinstance(path, RDD):

@@ -86,6 +86,13 @@ def test_partition_columns_come_last_unless_the_format_is_delta(spark):
     assert spark.table("e").columns == ["day", "n"]
 
 
+def test_a_delta_table_is_read_only_with_its_own_schema(spark):
+    spark.range(1).write.format("delta").save("t")
+    assert rows(spark.read.load("t", "delta", spark.range(1).schema)) == [(0,)]
+    with pytest.raises(AnalysisException, match="own schema"):
+        spark.read.load("t", "delta", "id string")
+
+
 def test_a_shared_gateway_makes_only_delta_tables(shared_spark, shared_warehouse):
     shared_spark.range(2).write.format("parquet").saveAsTable("t")
     assert (shared_warehouse / "t/_delta_log").is_dir()
