@@ -187,3 +187,22 @@ fn unread(error: &FlightError) -> Status {
     tracing::warn!(error = %error, "a result file was not served");
     Fault::new(ErrorClass::Unavailable, "result-fetch", "the result file could not be read").into()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn query_ids_that_would_leave_the_directory_are_refused() {
+        let reports: Reports = Arc::new(|_: &QueryId, _: u64| None);
+        let flight = ShuffleFlight::new(PathBuf::from("shuffle"), Arc::default(), Arc::default(), reports);
+        let refusal = |id: &str| {
+            let request = FetchBlocks { query_id: id.to_owned(), ..FetchBlocks::default() };
+            flight.blocks(&request.encode_to_vec()).err().map(|status| Fault::from(status).class)
+        };
+        assert_eq!(refusal("q1"), None);
+        for id in ["../secret", "..", "", "q1/../../secret", "/secret", "q1\0", "q1/.."] {
+            assert_eq!(refusal(id), Some(ErrorClass::InvalidJob), "{id:?}");
+        }
+    }
+}
