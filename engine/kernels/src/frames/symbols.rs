@@ -79,7 +79,7 @@ impl SymbolTable {
         let (mut symbols, mut long) = (Vec::<Symbol>::new(), vec![VACANT; 1 << HASH_BITS]);
         let (mut singles, mut pairs) = ([Match::from_le_bytes([ESCAPE, 1]); CODES], Vec::new());
         for (symbol, _) in gains {
-            let Ok(code @ ..ESCAPE) = u8::try_from(symbols.len()) else { break };
+            let Some(code) = u8::try_from(symbols.len()).ok().filter(|code| *code != ESCAPE) else { break };
             let (found, slot) = (Match::from_le_bytes([code, symbol.length]), &mut long[long_slot(symbol.word)]);
             let unused_bits = u64::BITS - 8 * u32::from(symbol.length);
             match symbol.length {
