@@ -35,3 +35,4 @@ pub mod worklist;
 pub mod zone;
 
 pub use error::{EngineError, Result};
+pub use lake_kernels::numerals::plain_decimals;

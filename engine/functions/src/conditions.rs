@@ -63,6 +63,10 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let [value, _] = exactly(arguments)?;
             Ok(value)
         }),
+        rewritten("positive", takes_signed, gives_type_of(0), |arguments| {
+            let [value] = exactly(arguments)?;
+            Ok(value)
+        }),
         // What aggregates take of texts.
         rewritten("number", takes(1, &[Kind::Number]), gives_type_of(0), |arguments| {
             let [value] = exactly(arguments)?;
@@ -176,6 +180,13 @@ fn takes_choice(decides: Kind) -> impl Fn(&[DataType]) -> Result<Vec<DataType>> 
         };
         let common = common_type(then, otherwise)?;
         Ok(vec![cast_type(condition, decides)?, common.clone(), common])
+    }
+}
+
+fn takes_signed(types: &[DataType]) -> Result<Vec<DataType>> {
+    match types {
+        [DataType::Interval(_) | DataType::Duration(_)] => Ok(types.to_vec()),
+        _ => takes(1, &[Kind::Number])(types),
     }
 }
 

@@ -16,6 +16,7 @@ use datafusion::common::exec_err;
 use datafusion::error::Result;
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use lake_engine_base::dialect::EvalMode;
+use lake_engine_base::plain_decimals;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::{MICROS_PER_DAY, Zone, day_of};
 
@@ -183,6 +184,9 @@ impl Conversion {
 
     /// Arrow reads no exponents.
     fn parse_decimals(&self, strings: &ArrayRef, precision: u8, scale: i8) -> Result<Decimal128Array> {
+        if let Some(decimals) = plain_decimals(strings.as_ref(), precision, scale) {
+            return Ok(decimals);
+        }
         let parse = |string: &str| match numerals::decimal(string, precision, scale) {
             None if self.on_error == OnError::Null => Ok(None),
             None if string.trim().parse::<f64>().is_ok_and(f64::is_finite) => {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use arrow::array::ArrayRef;
 use arrow::datatypes::{
-    DataType, Date32Type, Float64Type, Int32Type, IntervalUnit, IntervalYearMonthType, TimeUnit,
-    TimestampMicrosecondType,
+    DataType, Date32Type, Decimal128Type, DurationMicrosecondType, Float64Type, Int32Type, IntervalUnit,
+    IntervalYearMonthType, TimeUnit, TimestampMicrosecondType,
 };
 use chrono::NaiveDate;
 use datafusion::common::exec_err;
@@ -47,12 +47,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         function("try_make_interval", takes(0, &INTERVAL_PARTS), interval(), |call| {
             call.passed_to(&datetime::make_interval())
         }),
-        function(
-            "make_dt_interval",
-            takes(0, &[Kind::Int, Kind::Int, Kind::Int, Kind::Double]),
-            gives(DataType::Duration(TimeUnit::Microsecond)),
-            |call| call.fail_at_new_nulls(call.passed_to(&datetime::make_dt_interval())?, OVERFLOW),
-        ),
+        function("make_dt_interval", takes_day_time, gives(DataType::Duration(TimeUnit::Microsecond)), day_time),
         moment("make_timestamp make_timestamp_ltz", OnError::Fail),
         moment("try_make_timestamp try_make_timestamp_ltz", OnError::Null),
         wall("make_timestamp_ntz", OnError::Fail),
@@ -65,6 +60,26 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             months,
         ),
     ]
+}
+
+/// Days, hours, minutes, and seconds that stay exact.
+fn takes_day_time(types: &[DataType]) -> Result<Vec<DataType>> {
+    let mut wanted = takes(0, &[Kind::Int, Kind::Int, Kind::Int, Kind::Double])(types)?;
+    if let Some(seconds) = wanted.get_mut(3) {
+        *seconds = DataType::Decimal128(18, 6);
+    }
+    Ok(wanted)
+}
+
+fn day_time(call: &Call<'_>) -> Result<ArrayRef> {
+    let part = |at| call.numbers_or::<Int32Type>(at, 0);
+    let (days, hours, minutes, micros) = (part(0)?, part(1)?, part(2)?, call.numbers_or::<Decimal128Type>(3, 0)?);
+    let sums = call.find::<DurationMicrosecondType>(|row| {
+        let hours = i128::from(days.get(row)?) * 24 + i128::from(hours.get(row)?);
+        let seconds = (hours * 60 + i128::from(minutes.get(row)?)) * 60;
+        i64::try_from(seconds * i128::from(MICROS_PER_SECOND) + micros.get(row)?).ok()
+    });
+    call.fail_at_new_nulls(sums, OVERFLOW)
 }
 
 /// Years and months, which may be missing.

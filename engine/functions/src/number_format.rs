@@ -15,7 +15,7 @@ use super::last::Last;
 use super::rounding::{Middle, divide};
 use super::times::write_times;
 
-/// Digits after the point that a number has before it is written.
+/// Digits after the point that a number other than a decimal has before it is written.
 const WRITTEN_SCALE: i8 = 15;
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
@@ -33,7 +33,8 @@ fn takes_written(types: &[DataType]) -> Result<Vec<DataType>> {
     match types {
         [number, _] if number.is_numeric() => {
             let format = takes(1, &[Kind::Text])(types.get(1..).unwrap_or_default())?;
-            Ok([DataType::Decimal128(DECIMAL128_MAX_PRECISION, WRITTEN_SCALE)].into_iter().chain(format).collect())
+            let scale = if let DataType::Decimal128(_, scale @ 0..) = number { *scale } else { WRITTEN_SCALE };
+            Ok([DataType::Decimal128(DECIMAL128_MAX_PRECISION, scale)].into_iter().chain(format).collect())
         }
         _ => takes(2, &[Kind::Time, Kind::Text])(types),
     }
@@ -48,7 +49,7 @@ fn write(call: &Call<'_>) -> Result<ArrayRef> {
     let mut last = Last::new();
     call.write_texts(|row, text| {
         let (Some(number), Some(format)) = (numbers.get(row), formats.get(row)) else { return Ok(None) };
-        last.get(format, Format::new)?.write(number, text);
+        last.get(format, Format::new)?.write(number, numbers.values().scale(), text);
         Ok(Some(()))
     })
 }
@@ -109,7 +110,8 @@ impl Format {
     /// For what is no format, with an example.
     fn new(format: &str) -> Result<Self> {
         let wrong = || plan_datafusion_err!("'{format}' is no format of numbers: write one such as '$9,999.99S'");
-        let mut rest = format;
+        let capitals = format.to_ascii_uppercase();
+        let mut rest = capitals.as_str();
         let sign_before = sign(&mut rest);
         let has_dollar = skip(&mut rest, &['$']);
         let mut groups = Vec::new();
@@ -166,9 +168,9 @@ impl Format {
         Some(if is_negative { -number } else { number })
     }
 
-    /// Writes a number that has [`WRITTEN_SCALE`] digits after the point. Where there is no room for it, there are hashes.
-    fn write(&self, number: i128, text: &mut String) {
-        let (known, wanted) = (usize::from(WRITTEN_SCALE.unsigned_abs()), self.scale);
+    /// Writes a number that has `scale` digits after the point. Where there is no room for it, there are hashes.
+    fn write(&self, number: i128, scale: i8, text: &mut String) {
+        let (known, wanted) = (usize::from(scale.unsigned_abs()), self.scale);
         let number = number.saturating_mul(power(wanted.saturating_sub(known)));
         let number = divide(number, Some(power(known.saturating_sub(wanted))), Middle::AwayFromZero);
         let written = format!("{:0width$}", number.unsigned_abs(), width = self.digits());
@@ -179,23 +181,29 @@ impl Format {
         text.push_str(sign_of(self.sign_before, is_negative));
         text.push_str(if self.has_brackets && is_negative { "<" } else { "" });
         text.push_str(if self.has_dollar { "$" } else { "" });
-        let mut missing = self.digits() - self.scale;
-        // Zeros at the start are blanks, unless the format begins with one.
-        let mut is_blank = self.groups.first().is_some_and(|group| !group.is_exact);
+        // Zeros at the start are blanks, unless their group of the format begins with one.
+        let mut is_leading = true;
         for (at, group) in self.groups.iter().enumerate() {
             if at > 0 {
-                if is_blank { push_blank(text) } else { text.push(',') }
+                if text.ends_with(|last: char| last.is_ascii_digit()) { text.push(',') } else { push_blank(text) }
             }
             for digit in digits.by_ref().take(group.digits) {
-                missing -= 1;
-                is_blank &= digit == '0' && missing > 0;
-                if is_blank { push_blank(text) } else { text.push(digit) }
+                is_leading &= digit == '0';
+                if is_leading && !group.is_exact { push_blank(text) } else { text.push(digit) }
             }
         }
-        text.push_str(if self.has_point { "." } else { "" });
+        if self.has_point {
+            if text.ends_with(' ') {
+                text.pop();
+                text.push('0');
+            }
+            text.push(if self.scale > 0 { '.' } else { ' ' });
+        }
         text.extend(digits.take(self.scale));
         text.push_str(sign_of(self.sign_after, is_negative));
-        text.push_str(if self.has_brackets && is_negative { ">" } else { "" });
+        if self.has_brackets {
+            text.push_str(if is_negative { ">" } else { "  " });
+        }
     }
 
     /// The digits before the point, where the commas among them stand right.

@@ -86,6 +86,8 @@ struct Reading {
     second: u32,
     micros: u32,
     zone: Option<Zone>,
+    /// What [`Self::agree`] compares with.
+    seen: [Option<u32>; 6],
 }
 
 impl Pattern {
@@ -142,6 +144,20 @@ impl Reading {
         let seconds = i64::from(hour * 3600 + self.minute * 60 + self.second);
         let day = i64::from(Date32Type::from_naive_date(date));
         Some(day * MICROS_PER_DAY + seconds * MICROS_PER_SECOND + i64::from(self.micros))
+    }
+
+    /// A field that a pattern has twice must have one value. Years and hours have several forms, of which the last one counts.
+    fn agree(&mut self, field: Field, value: u32) -> Option<()> {
+        let slot = match field {
+            Field::Month => 0,
+            Field::Day => 1,
+            Field::DayOfYear => 2,
+            Field::Minute => 3,
+            Field::Second => 4,
+            Field::Millisecond => 5,
+            Field::Year | Field::Quarter | Field::Hour { .. } | Field::HalfHour { .. } => return Some(()),
+        };
+        (*self.seen.get_mut(slot)?.get_or_insert(value) == value).then_some(())
     }
 
     fn set(&mut self, field: Field, letters: usize, value: u32) -> Option<()> {
@@ -271,6 +287,7 @@ fn read_part<'a>(part: &Part, next: Option<&Item<Part>>, text: &'a str, reading:
                 _ => 2,
             };
             let (value, rest) = number(text, *letters, most)?;
+            reading.agree(*field, value)?;
             reading.set(*field, *letters, value)?;
             Some(rest)
         }
@@ -293,6 +310,7 @@ fn read_part<'a>(part: &Part, next: Option<&Item<Part>>, text: &'a str, reading:
             let length = text.bytes().take(*most).take_while(u8::is_ascii_digit).count();
             let (digits, rest) = text.split_at_checked(length).filter(|_| length > 0)?;
             (reading.micros, _) = fraction(digits)?;
+            reading.agree(Field::Millisecond, reading.micros)?;
             Some(rest)
         }
         Part::Offset(..) | Part::ZoneId | Part::ZoneName { .. } => {

@@ -85,9 +85,6 @@ impl Element {
                         for (name, value) in self.attributes.iter().filter(|_| has_attributes) {
                             members.insert(format!("{ATTRIBUTE}{name}"), scalar(value, side.data_type()));
                         }
-                        if !self.text.trim().is_empty() {
-                            members.insert(TEXT.to_owned(), scalar(&self.text, side.data_type()));
-                        }
                         members.extend(self.children.iter().map(member));
                         Value::Object(members)
                     }

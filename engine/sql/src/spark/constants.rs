@@ -8,7 +8,7 @@ use datafusion::sql::sqlparser::ast::{
 use super::expressions::{cast, name};
 
 /// Functions whose result has the type of their arguments, or hangs on it.
-const SAME_TYPE: [&str; 29] = [
+const SAME_TYPE: [&str; 30] = [
     "abs",
     "aggregate",
     "array",
@@ -27,6 +27,7 @@ const SAME_TYPE: [&str; 29] = [
     "nvl",
     "nvl2",
     "pmod",
+    "positive",
     "reduce",
     "sequence",
     "shiftleft",

@@ -32,6 +32,7 @@ pub(super) fn respell(interval: &mut Interval) -> Result<()> {
         constant.value = Value::SingleQuotedString(digits.clone());
     }
     let Value::SingleQuotedString(written) = &mut constant.value else { return Ok(()) };
+    *written = without_nanos(written);
     let Some(first) = &interval.leading_field else {
         if written.trim().parse::<f64>().is_ok() {
             return Err(refused(place, format!("an interval has a unit: write INTERVAL '{}' DAY", written.trim())));
@@ -49,6 +50,20 @@ pub(super) fn respell(interval: &mut Interval) -> Result<()> {
     interval.last_field = None;
     interval.fractional_seconds_precision = None;
     Ok(())
+}
+
+/// Spark cuts a fraction to microseconds.
+fn without_nanos(text: &str) -> String {
+    let mut places = None;
+    let is_kept = |character: &char| {
+        places = if character.is_ascii_digit() {
+            places.map(|places: usize| places + 1)
+        } else {
+            (*character == '.').then_some(0)
+        };
+        places.is_none_or(|places| places <= 6)
+    };
+    text.chars().filter(is_kept).collect()
 }
 
 /// `1 YEAR 2 MONTH` for `1-2`.

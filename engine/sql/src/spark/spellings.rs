@@ -144,7 +144,7 @@ fn composed(name: &str, arguments: &[Sql]) -> Option<Sql> {
             operation(left.clone(), BinaryOperator::Custom(name.to_owned()), right.clone())
         }
         ("ceiling", [_, _]) => call("ceil_to", arguments.to_vec()),
-        ("positive", [value]) => Sql::Nested(Box::new(value.clone())),
+        ("positive", [value]) if intervals::is_written(value) => Sql::Nested(Box::new(value.clone())),
         ("like", [value, pattern]) => like(value.clone(), pattern.clone()),
         ("like", [value, pattern, Sql::Value(escape)]) => like(value.clone(), escaped(pattern.clone(), Some(escape))),
         ("ilike", [value, pattern]) => like(lower(value.clone()), lower(pattern.clone())),
