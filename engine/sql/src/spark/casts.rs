@@ -33,6 +33,9 @@ const BY_NAME: &str = "fields_by_name";
 const CHOOSING: [&str; 7] =
     ["spark_case", "spark_coalesce", "spark_equal_null", "spark_greatest", "spark_least", "spark_nvl", "spark_nvl2"];
 
+/// Functions that may look for a key in a map.
+const LOOKING_UP: [&str; 4] = ["spark_element_at", "spark_get", "spark_get_item", "spark_try_element_at"];
+
 /// Has a written cast of structs take fields by position. In a plan it looks like the casts of writes, which go by name.
 pub(super) fn rename_fields(node: &mut Sql) {
     let Sql::Cast { expr, data_type, .. } = node else { return };
@@ -93,6 +96,17 @@ impl FunctionRewrite for Casts {
             }
             Expr::ScalarFunction(ScalarFunction { func, args }) if is_of_seconds(&func, &args, schema) => {
                 self.functions.call("timestamp_seconds", args).map(Transformed::yes)
+            }
+            Expr::ScalarFunction(ScalarFunction { func, mut args }) if LOOKING_UP.contains(&func.name()) => {
+                if let [map, key] = args.as_mut_slice()
+                    && let Ok(DataType::Map(entries, _)) = map.get_type(schema)
+                    && let DataType::Struct(sides) = entries.data_type()
+                    && let Some(keys) = sides.first().filter(|keys| keys.data_type().is_nested())
+                {
+                    *key =
+                        self.by_position(std::mem::take(key), &lit(ScalarValue::try_from(keys.data_type())?), schema)?;
+                }
+                Ok(Transformed::yes(Expr::ScalarFunction(ScalarFunction { func, args })))
             }
             Expr::InSubquery(mut found) => {
                 let key = found.subquery.subquery.schema().fields().first().map(|field| field.data_type().clone());
