@@ -52,16 +52,21 @@ impl FunctionRewrite for Casts {
         "clock_changes"
     }
 
-    fn rewrite(&self, expression: Expr, schema: &DFSchema, _: &ConfigOptions) -> Result<Transformed<Expr>> {
+    fn rewrite(&self, expression: Expr, schema: &DFSchema, options: &ConfigOptions) -> Result<Transformed<Expr>> {
         let is_local = |kind: DataType| kind.is_string() || matches!(kind, DataType::Timestamp(_, None));
         let value: &Expr = match &expression {
             Expr::Cast(Cast { expr, .. }) => expr,
             // It is evaluated twice.
             Expr::TryCast(TryCast { expr, .. }) if !expr.is_volatile() => expr,
-            Expr::ScalarFunction(call) if call.name().starts_with("to_timestamp") => match call.args.as_slice() {
-                [text] if text.get_type(schema).is_ok_and(|kind| kind.is_string()) => text,
-                _ => return Ok(Transformed::no(expression)),
-            },
+            Expr::ScalarFunction(call) if call.name().starts_with("to_timestamp") => {
+                let parsed = parse_in_session_zone(
+                    &call.args,
+                    &expression.get_type(schema).unwrap_or(DataType::Null),
+                    schema,
+                    options,
+                )?;
+                return Ok(parsed.map_or(Transformed::no(expression), Transformed::yes));
+            }
             _ => return Ok(Transformed::no(expression)),
         };
         let kind = expression.get_type(schema).ok().filter(has_clock_changes);
@@ -75,6 +80,21 @@ impl FunctionRewrite for Casts {
         let kind = lit(ScalarValue::try_from(&DataType::Timestamp(unit, zone))?);
         Ok(Transformed::yes(function().call(vec![value, kind])))
     }
+}
+
+/// In the place of `to_timestamp(string)`. Its `planned` type has the zone that the session had before any `SET TIME ZONE`.
+fn parse_in_session_zone(
+    arguments: &[Expr],
+    planned: &DataType,
+    schema: &DFSchema,
+    options: &ConfigOptions,
+) -> Result<Option<Expr>> {
+    let ([text], DataType::Timestamp(unit, Some(_))) = (arguments, planned) else { return Ok(None) };
+    let kind = DataType::Timestamp(*unit, options.execution.time_zone.as_deref().map(Arc::from));
+    if !has_clock_changes(&kind) || !text.get_type(schema)?.is_string() {
+        return Ok(None);
+    }
+    function().call(vec![text.clone(), lit(ScalarValue::try_from(&kind)?)]).cast_to(planned, schema).map(Some)
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]

@@ -62,5 +62,7 @@ def test_clocks_change_in_far_years_for_clients_of_postgresql(project, database)
                 server.execute("SET TIME ZONE 'Europe/Berlin'")
             expected = database.execute(query.format("CAST")).fetchall()
             assert lake.execute(query.format("TRY_CAST")).fetchall() == expected
+            epochs = "SELECT to_timestamp(n), to_timestamp(n)::date, to_timestamp(0), to_timestamp(1.5) FROM (VALUES (1782860400)) AS v(n)"
+            assert lake.execute(epochs).fetchall() == database.execute(epochs).fetchall()
             others = "SELECT to_timestamp('2150-07-01 12:00:00'), to_date('2150-07-01 00:30:00'::timestamptz), TRY_CAST('x' AS timestamptz)"
             assert lake.execute(others).fetchone() == (expected[0][0], expected[0][0].date(), None)

@@ -48,6 +48,14 @@ impl ScalarUDFImpl for ZonedTimes {
 
     fn invoke_with_args(&self, arguments: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let promised = arguments.return_type().clone();
+        let is_epoch = arguments.args.first().is_some_and(|value| value.data_type().is_numeric());
+        if is_epoch && arguments.config_options.execution.time_zone.as_deref().is_some_and(|zone| zone != "UTC") {
+            // DataFusion would count from the local midnight of 1970.
+            let mut in_utc = ConfigOptions::clone(&arguments.config_options);
+            in_utc.execution.time_zone = Some("UTC".to_owned());
+            let times = self.invoke_with_args(ScalarFunctionArgs { config_options: Arc::new(in_utc), ..arguments })?;
+            return times.cast_to(&promised, None);
+        }
         let updated = self.0.inner().with_updated_config(&arguments.config_options);
         let function = updated.as_ref().unwrap_or(&self.0);
         match function.inner().invoke_with_args(arguments)? {
