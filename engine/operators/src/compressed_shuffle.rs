@@ -27,7 +27,7 @@ use futures::stream::Fuse;
 use futures::{StreamExt, TryStreamExt};
 pub use lake_kernels::frames::Decoder;
 use lake_kernels::frames::{Encoder, used_bytes};
-use lake_kernels::partitions::scatter;
+use lake_kernels::partitions::{PartitionedBatch, positions};
 use parking_lot::Mutex;
 
 /// Rows are collected until the average partition has so many.
@@ -164,8 +164,8 @@ impl Compressor {
                 continue;
             }
             rows += batch.num_rows();
-            let bytes = used_bytes(&batch) + batch.num_rows() * size_of::<(usize, usize)>();
-            batches.push(batch);
+            let bytes = used_bytes(&batch) + self.node.routes.len() * size_of::<usize>();
+            batches.push(self.divide(&batch)?);
             let is_full = self.reservation.try_grow(bytes).is_err() || self.reservation.size() >= self.max_bytes;
             if is_full || rows >= FRAME_ROWS * self.node.routes.len() {
                 break;
@@ -179,15 +179,13 @@ impl Compressor {
         Ok(Some((frames, self)))
     }
 
-    fn compress(&mut self, batches: &[RecordBatch]) -> Result<RecordBatch> {
-        let schema = self.node.input.schema();
-        let columns = columns(batches, &schema)?;
+    fn compress(&mut self, batches: &[PartitionedBatch]) -> Result<RecordBatch> {
         let (mut routes, mut lengths, mut bytes) = (Vec::<u64>::new(), Vec::<usize>::new(), Vec::<u8>::new());
-        for (partition, rows) in self.divide(batches)?.iter().enumerate() {
-            for rows in rows.chunks(MAX_FRAME_ROWS) {
-                let (batch, start) = (gather(&columns, rows)?, bytes.len());
+        for (partition, route) in self.node.routes.iter().enumerate() {
+            for rows in positions(batches, partition).chunks(MAX_FRAME_ROWS) {
+                let (batch, start) = (gather(batches, rows)?, bytes.len());
                 self.encoder.encode(&batch, &mut bytes)?;
-                routes.push(self.node.routes[partition]);
+                routes.push(*route);
                 lengths.push(bytes.len() - start);
                 let mut sizes = self.node.sizes.lock();
                 sizes[partition].rows += rows.len() as u64;
@@ -200,36 +198,23 @@ impl Compressor {
         Ok(RecordBatch::try_new(Arc::clone(&FRAMES), vec![Arc::new(UInt64Array::from(routes)), Arc::new(frames)])?)
     }
 
-    /// For each partition, the positions of its rows: batch and row.
-    fn divide(&self, batches: &[RecordBatch]) -> Result<Vec<Vec<(usize, usize)>>> {
-        let count = self.node.routes.len();
-        let mean = batches.iter().map(RecordBatch::num_rows).sum::<usize>() / count;
-        let mut positions: Vec<Vec<(usize, usize)>> = (0..count).map(|_| Vec::with_capacity(mean + mean / 8)).collect();
-        for (position, batch) in batches.iter().enumerate() {
-            let rows = batch.num_rows();
-            let keys = self.node.keys.iter().map(|key| key.evaluate(batch)?.into_array(rows));
-            let keys = keys.collect::<Result<Vec<ArrayRef>>>()?;
-            scatter(position, &hashes(&keys, rows)?, &mut positions);
+    fn divide(&self, batch: &RecordBatch) -> Result<PartitionedBatch> {
+        let (schema, rows) = (self.node.input.schema(), batch.num_rows());
+        let keys = self.node.keys.iter().map(|key| key.evaluate(batch)?.into_array(rows));
+        let keys = keys.collect::<Result<Vec<ArrayRef>>>()?;
+        // A frame does not name its types, so they must be those that its reader expects.
+        let mut columns = Vec::with_capacity(batch.num_columns());
+        for (column, field) in batch.columns().iter().zip(schema.fields()) {
+            columns.push(cast(column.as_ref(), field.data_type())?);
         }
-        Ok(positions)
+        Ok(PartitionedBatch::try_new(columns, &hashes(&keys, rows)?, self.node.routes.len())?)
     }
 }
 
-/// `[columns x batches]`. A frame does not name its types, so they must be those that its reader expects.
-fn columns(batches: &[RecordBatch], schema: &SchemaRef) -> Result<Vec<Vec<ArrayRef>>> {
-    let mut columns = vec![Vec::new(); schema.fields().len()];
-    for batch in batches {
-        for ((parts, part), field) in columns.iter_mut().zip(batch.columns()).zip(schema.fields()) {
-            parts.push(cast(part.as_ref(), field.data_type())?);
-        }
-    }
-    Ok(columns)
-}
-
-fn gather(columns: &[Vec<ArrayRef>], rows: &[(usize, usize)]) -> Result<RecordBatch> {
-    let mut gathered = Vec::with_capacity(columns.len());
-    for parts in columns {
-        let parts: Vec<&dyn Array> = parts.iter().map(|part| part.as_ref()).collect();
+fn gather(batches: &[PartitionedBatch], rows: &[(usize, usize)]) -> Result<RecordBatch> {
+    let mut gathered = Vec::new();
+    for column in 0..batches.first().map_or(0, |batch| batch.columns.len()) {
+        let parts: Vec<&dyn Array> = batches.iter().map(|batch| batch.columns[column].as_ref()).collect();
         gathered.push(("", interleave(&parts, rows)?, true));
     }
     Ok(RecordBatch::try_from_iter_with_nullable(gathered)?)
