@@ -112,6 +112,14 @@ pub enum Event<O> {
         /// Attempts that do not decide about their task, or not alone, are ignored.
         attempts: Vec<Attempt>,
     },
+    /// As [`Event::Stragglers`], but their second attempts take the next cores of their query, before its waiting tasks. Otherwise
+    /// a slow worker is found out only when no task waits, and may by then have begun another one.
+    SevereStragglers {
+        /// Their query.
+        query: QueryId,
+        /// They replace those that were named before.
+        attempts: Vec<Attempt>,
+    },
     /// Another attempt has done the task in less than half the time that this one has run.
     AttemptOutrun {
         /// The attempt's query.

@@ -134,6 +134,7 @@ impl<O> Queries<O> {
                 self.attempt_ended(&worker, &query, attempt, outcome, &mut actions);
             }
             Event::Stragglers { query, attempts } => stragglers = Some((query, attempts)),
+            Event::SevereStragglers { query, attempts } => self.note_severe_stragglers(&query, attempts),
             Event::AttemptOverdue { query, attempt, limit } => self.overdue(&query, attempt, limit, &mut actions),
             Event::AttemptOutrun { query, attempt } => self.outrun(&query, attempt),
             Event::TimePassed => {}
@@ -314,7 +315,6 @@ impl<O> Queries<O> {
         let mut largest = round.largest();
         let mut keeps = self.kept_cores > 0;
         for (turn, offer) in self.offers() {
-            let Some(query) = self.queries.get_mut(&turn) else { continue };
             if turn.is_batch && keeps {
                 round.follow(&mut self.fleet, &mut self.ledger, self.kept_cores, is_for_people);
                 round.keep();
@@ -324,6 +324,8 @@ impl<O> Queries<O> {
             if round.is_over() {
                 return;
             }
+            self.speculate_early(turn, round, actions);
+            let Some(query) = self.queries.get_mut(&turn) else { continue };
             let Phase::Running(graph) = &mut query.phase else { continue };
             let cap = self.applications.get(&query.app).and_then(|application| application.cores_cap);
             let cap = cap.unwrap_or(u32::MAX);

@@ -35,6 +35,8 @@ pub(crate) struct Graph<O> {
     result: StageId,
     next_attempt: u64,
     losses: Losses,
+    /// They get second attempts when the query is next offered a core.
+    pub(crate) severe_stragglers: Vec<Attempt>,
     /// Of each worker that was silent, the first attempt of the query that was launched afterwards.
     after_silence: BTreeMap<WorkerId, Attempt>,
 }
@@ -74,6 +76,7 @@ impl<O> Query<O> {
             result,
             next_attempt: 1,
             losses: Losses::default(),
+            severe_stragglers: Vec::new(),
             after_silence: BTreeMap::new(),
         };
         Ok(Self { id, app, phase: Phase::Running(graph) })

@@ -12,6 +12,8 @@ use crate::entry::Entry;
 /// Unless a job asks for speculation, an attempt is compared with the slower tasks of its stage, so that tasks of uneven
 /// size cost no second attempts.
 const CAUTIOUS_PERCENTILE: usize = 90;
+/// An attempt that takes so much longer than those is worth a core that a waiting task wants.
+const SEVERE_MULTIPLIER_PERCENT: u32 = 300;
 
 impl Owner {
     /// Tells the machine which attempts take too long, and which straggle.
@@ -27,6 +29,10 @@ impl Owner {
             }
             let attempts = self.stragglers(query, entry, now);
             if !attempts.is_empty() {
+                let severe = self.severe_stragglers(query, entry, &attempts, now);
+                if !severe.is_empty() {
+                    events.push(Event::SevereStragglers { query: query.clone(), attempts: severe });
+                }
                 events.push(Event::Stragglers { query: query.clone(), attempts });
             }
         }
@@ -62,5 +68,21 @@ impl Owner {
             });
         }
         attempts
+    }
+
+    /// Those of the `stragglers` that suggest a slow host.
+    fn severe_stragglers(&self, query: &QueryId, entry: &Entry, stragglers: &[Attempt], now: Instant) -> Vec<Attempt> {
+        // Tasks that wait for a silent worker are not slow, and those on it may be done.
+        if !self.has_several_hosts || self.machine.silent_workers().next().is_some() {
+            return Vec::new();
+        }
+        let policy = Speculation {
+            percentile: CAUTIOUS_PERCENTILE,
+            multiplier_percent: SEVERE_MULTIPLIER_PERCENT,
+            ..self.services.settings.speculation
+        };
+        let mut severe = entry.pace.stragglers(&policy, &self.machine.stages(query).unwrap_or_default(), now);
+        severe.retain(|attempt| stragglers.contains(attempt));
+        severe
     }
 }

@@ -1,10 +1,11 @@
 //! Attempts that take long: second ones beside them, and their end when they take too long. Pure.
 
+use std::mem;
 use std::time::Duration;
 
 use lake_proto::QueryId;
 
-use super::Queries;
+use super::{Queries, Turn};
 use crate::event::{Action, Launch};
 use crate::ids::{Attempt, AttemptRef};
 use crate::placement::Round;
@@ -41,6 +42,22 @@ impl<O> Queries<O> {
             let attempt = AttemptRef { query: id.clone(), stage: stage_id, task, attempt };
             self.ledger.book(&attempt, &worker, app, cores);
             actions.push(Action::Launch(Launch { attempt, worker, cores }));
+        }
+    }
+
+    pub(super) fn note_severe_stragglers(&mut self, id: &QueryId, attempts: Vec<Attempt>) {
+        let query = self.turns.get(id).and_then(|turn| self.queries.get_mut(turn));
+        if let Some(Query { phase: Phase::Running(graph), .. }) = query {
+            graph.severe_stragglers = attempts;
+        }
+    }
+
+    /// Starts the second attempts that go before the query's waiting tasks.
+    pub(super) fn speculate_early(&mut self, turn: Turn, round: &mut Round, actions: &mut Vec<Action<O>>) {
+        let Some(Query { id, phase: Phase::Running(graph), .. }) = self.queries.get_mut(&turn) else { return };
+        if !graph.severe_stragglers.is_empty() {
+            let (id, attempts) = (id.clone(), mem::take(&mut graph.severe_stragglers));
+            self.speculate(&id, &attempts, round, actions);
         }
     }
 

@@ -83,6 +83,15 @@ fn a_second_attempt_takes_no_core_that_a_waiting_task_wants() {
 }
 
 #[test]
+fn a_severe_straggler_gets_the_next_core_of_its_query() {
+    let mut table = Table::new(&[1, 1]);
+    table.submit("q", "a", vec![stage(1, &[], 3)]);
+    assert!(table.event(Event::SevereStragglers { query: query("q"), attempts: vec![Attempt(1)] }).is_empty());
+    assert_eq!(table.ends(1, "q", 2, done()), ["launch q/1.0#3@w1"]);
+    assert_eq!(table.ends(1, "q", 3, done()), ["cancel q/1.0#1@w0", "launch q/1.2#4@w1"]);
+}
+
+#[test]
 fn a_second_attempt_counts_against_the_cap_of_its_application() {
     let mut table = Table::new(&[4, 4]);
     table.submit_capped("q", "a", Some(3), vec![stage(1, &[], 2)]);
