@@ -143,13 +143,14 @@ def test_lost_input_of_the_writing_stage_is_made_again(
     assert exclusions(cluster) == [None, None]
 
 
+@pytest.mark.parametrize("folder", ["shuffle", "spill"])
 def test_a_worker_that_cannot_write_is_excluded(
-    start_cluster: StartCluster, project: Project, source: str
+    start_cluster: StartCluster, project: Project, source: str, folder: str
 ) -> None:
     cluster = start_cluster()
-    shuffle = cluster.work_dir(0) / "shuffle"
-    shuffle.rmdir()
-    shuffle.touch()
+    path = cluster.work_dir(0) / folder
+    path.rename(project.folder / "moved")
+    path.touch()
     driver = submit(cluster, project, source + COUNTS)
     assert_counted(cluster, project, driver)
     assert (exclusions(cluster), cluster.retries(driver)) == (["disk", None], 1)

@@ -62,13 +62,22 @@ impl Failed {
             return Self::from(EngineError::new(ErrorClass::Resource, codes::DISK_FULL, message));
         }
         // Ballista's writers turn the errors of their files into text.
-        let probe = directory.join(".writable");
-        if let Err(error) = fs::write(&probe, "x") {
+        if let Err(error) = probe_write(directory) {
             return Self::unwritable(directory, &error.to_string());
         }
-        // Another attempt may have removed it.
-        let _ = fs::remove_file(probe);
         Self::from(EngineError::new(ErrorClass::Internal, "shuffle-write", classed.0.message))
+    }
+
+    /// The error of a spill file looks like that of a user's file, so the directory is tried before a query ends for one.
+    pub(super) fn blame_spill_directory(self, directory: &Path) -> Self {
+        let may_be_of_disk = matches!(
+            self.fault.class,
+            ErrorClass::Denied | ErrorClass::NotFound | ErrorClass::Unavailable | ErrorClass::Internal
+        );
+        if may_be_of_disk && self.fetch.is_none() && probe_write(directory).is_err() {
+            return Self::unwritable(directory, &self.fault.message);
+        }
+        self
     }
 
     /// A disk that fails, has become read-only or is gone: another worker can run the task.
@@ -125,6 +134,14 @@ fn find_fetch(error: &(dyn Error + 'static)) -> Option<(String, u32)> {
         return find_fetch(inner.as_ref());
     }
     error.source().and_then(find_fetch)
+}
+
+fn probe_write(directory: &Path) -> std::io::Result<()> {
+    let probe = directory.join(".writable");
+    fs::write(&probe, "x")?;
+    // Another attempt may have removed it.
+    let _ = fs::remove_file(probe);
+    Ok(())
 }
 
 #[cfg(test)]

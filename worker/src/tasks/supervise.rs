@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use futures::TryFutureExt;
 use lake_engine_base::EngineError;
 use lake_proto::codes;
 use lake_proto::v1::Ack;
@@ -30,7 +31,10 @@ impl Tasks {
         let (stage, counters) = (attempt.stage, attempt.counters.clone());
         let (query, lineage) = (attempt.query.clone(), attempt.launch.lineage);
         let (ended, stop) = (CancellationToken::new(), attempt.stop.clone());
-        let outcome = match self.compute.spawn(attempt::run(attempt, ended.clone().drop_guard()).in_current_span()) {
+        let spill = self.work.spill();
+        let run = attempt::run(attempt, ended.clone().drop_guard())
+            .map_err(move |failed: Failed| failed.blame_spill_directory(&spill));
+        let outcome = match self.compute.spawn(run.in_current_span()) {
             Err(error) => Err(Failed::from(error)),
             Ok(running) => running.await.unwrap_or_else(|error| {
                 Err(Failed::from(match error.try_into_panic() {
