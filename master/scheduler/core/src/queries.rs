@@ -305,18 +305,22 @@ impl<O> Queries<O> {
         }
     }
 
+    fn refresh_free_cores(&mut self, round: &mut Round) {
+        let is_for_people = |app: &AppId| self.applications.get(app).is_some_and(|known| !known.is_batch);
+        round.follow(&mut self.fleet, &mut self.ledger, self.kept_cores, is_for_people);
+    }
+
     /// Gives free cores to the queries in line.
     fn launch(&mut self, round: &mut Round, actions: &mut Vec<Action<O>>) {
         self.due_at = None;
         let awaited = self.awaited_holders();
-        let is_for_people = |app: &AppId| self.applications.get(app).is_some_and(|known| !known.is_batch);
         round.begin();
-        round.follow(&mut self.fleet, &mut self.ledger, self.kept_cores, is_for_people);
+        self.refresh_free_cores(round);
         let mut largest = round.largest();
         let mut keeps = self.kept_cores > 0;
         for (turn, offer) in self.offers() {
             if turn.is_batch && keeps {
-                round.follow(&mut self.fleet, &mut self.ledger, self.kept_cores, is_for_people);
+                self.refresh_free_cores(round);
                 round.keep();
                 largest = round.largest();
                 keeps = false;
