@@ -33,7 +33,8 @@ pub(crate) fn retail() -> Vec<Run> {
             }
         }
         if state == "FAILED" {
-            summary.failure = Some(Fault::new(ErrorClass::Unavailable, "store", "s3://lakehouse does not answer"));
+            summary.failure =
+                Some(Fault::new(ErrorClass::Unavailable, lake_proto::codes::STORE, "s3://lakehouse does not answer"));
         }
         runs.push((Arc::new(summary), steps.into()));
     }
