@@ -1,0 +1,23 @@
+//! Turns an unresolved tree into a logical plan, in one pass from the leaves up. Pure, but for `entry`, which looks up the tables.
+//!
+//! DataFusion sees a unique name for each column (`columns`). What users call it is beside the plan (`relation`), and names are
+//! looked up there (`scope`, `names`). Every expression has its final type when it is resolved.
+//!
+//! Never here: a decision that depends on an error of DataFusion, or SQL that is printed to be parsed again.
+
+mod calls;
+mod columns;
+mod entry;
+mod expressions;
+mod names;
+mod output_names;
+mod plans;
+mod relation;
+mod routines;
+mod scope;
+mod select;
+mod state;
+mod subqueries;
+mod transforms;
+
+pub use self::entry::{resolve_expression, resolve_query};

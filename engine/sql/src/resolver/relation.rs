@@ -1,0 +1,82 @@
+//! A logical plan with the names that users have for its columns. Pure.
+
+use std::rc::Rc;
+
+use datafusion::common::Column;
+use datafusion::logical_expr::{Expr, LogicalPlan};
+
+/// A resolved plan.
+///
+/// The attributes are its output. The plan may have more columns, in any order, and two attributes may be the same column.
+#[derive(Debug, Clone)]
+pub(super) struct Relation {
+    pub(super) plan: LogicalPlan,
+    pub(super) attributes: Vec<Attribute>,
+}
+
+impl Relation {
+    pub(super) fn new(plan: LogicalPlan, attributes: Vec<Attribute>) -> Self {
+        Self { plan, attributes }
+    }
+
+    /// What `*` stands for.
+    pub(super) fn visible(&self) -> impl Iterator<Item = &Attribute> {
+        self.attributes.iter().filter(|attribute| attribute.visibility == Visibility::Visible)
+    }
+}
+
+/// A column as users name it.
+#[derive(Debug, Clone)]
+pub(super) struct Attribute {
+    /// Its name is the id of the column. Only a column that comes straight from a scan has a relation.
+    pub(super) column: Column,
+    pub(super) name: Rc<str>,
+    /// An alias, or catalogue, schema and table.
+    pub(super) qualifier: Rc<[String]>,
+    pub(super) visibility: Visibility,
+    /// What a program has attached to it, as JSON.
+    pub(super) metadata: Option<Rc<str>>,
+}
+
+impl Attribute {
+    /// A visible one without a qualifier.
+    pub(super) fn new(column: Column, name: &str) -> Self {
+        Self { column, name: name.into(), qualifier: Rc::default(), visibility: Visibility::Visible, metadata: None }
+    }
+
+    pub(super) fn expr(&self) -> Expr {
+        Expr::Column(self.column.clone())
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Visibility {
+    Visible,
+    /// Found by `t.a` and `t.*` only, as the keys of a join with USING.
+    Qualified,
+    /// Found by its name where no other column has that, and by no star.
+    Hidden,
+}
+
+/// An expression with the name that it has as a column, a field or a parameter.
+#[derive(Debug, Clone)]
+pub(super) struct NamedExpr {
+    pub(super) expr: Expr,
+    pub(super) name: Rc<str>,
+    /// That of the column which it is, or the function whose parameter it is.
+    pub(super) qualifier: Rc<[String]>,
+    pub(super) metadata: Option<Rc<str>>,
+}
+
+impl NamedExpr {
+    pub(super) fn new(expr: Expr, name: &str) -> Self {
+        Self { expr, name: name.into(), qualifier: Rc::default(), metadata: None }
+    }
+}
+
+impl From<&Attribute> for NamedExpr {
+    fn from(attribute: &Attribute) -> Self {
+        let Attribute { name, qualifier, metadata, .. } = attribute.clone();
+        Self { expr: attribute.expr(), name, qualifier, metadata }
+    }
+}

@@ -1,0 +1,42 @@
+//! What the names in an expression can refer to. Pure.
+
+use super::relation::{Attribute, NamedExpr};
+
+/// Layers of names. The one that was added last is searched first.
+#[derive(Debug)]
+pub(super) struct Scope<'s> {
+    layer: Layer<'s>,
+    parent: Option<&'s Scope<'s>>,
+}
+
+#[derive(Debug)]
+pub(super) enum Layer<'s> {
+    Columns(&'s [Attribute]),
+    /// Aliases of a SELECT list, or parameters of a function.
+    Values(&'s [NamedExpr]),
+    /// The start of a query. Columns beyond it are outer references.
+    Boundary,
+}
+
+impl<'s> Scope<'s> {
+    pub(super) fn empty() -> Self {
+        Self { layer: Layer::Boundary, parent: None }
+    }
+
+    pub(super) fn with_columns(&'s self, attributes: &'s [Attribute]) -> Self {
+        Self { layer: Layer::Columns(attributes), parent: Some(self) }
+    }
+
+    pub(super) fn with_values(&'s self, values: &'s [NamedExpr]) -> Self {
+        Self { layer: Layer::Values(values), parent: Some(self) }
+    }
+
+    /// The scope around a subquery that stands in this one.
+    pub(super) fn for_subquery(&'s self) -> Self {
+        Self { layer: Layer::Boundary, parent: Some(self) }
+    }
+
+    pub(super) fn layers(&self) -> impl Iterator<Item = &Layer<'s>> {
+        std::iter::successors(Some(self), |scope| scope.parent).map(|scope| &scope.layer)
+    }
+}

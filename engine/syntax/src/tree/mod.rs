@@ -1,0 +1,17 @@
+//! Plans and expressions whose names are not resolved. Pure.
+//!
+//! Nodes are in vectors and refer to each other by index, so that cloning, comparing and dropping a deep tree needs no recursion.
+
+mod arena;
+mod data_type;
+mod expr;
+mod frame;
+mod ids;
+mod plan;
+
+pub use self::arena::*;
+pub use self::data_type::*;
+pub use self::expr::*;
+pub use self::frame::*;
+pub use self::ids::*;
+pub use self::plan::*;
