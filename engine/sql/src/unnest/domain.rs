@@ -1,0 +1,152 @@
+//! The domain of a dependent join: the distinct values of the outer columns that a subquery reads. Pure.
+//!
+//! It is computed from a second copy of the outer plan. A value that only the first copy has would lose its matches, whereas
+//! further values do no harm. So the copy leaves out every step that may give other rows the second time.
+
+use arrow::datatypes::DataType;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{Column, DFSchema, JoinType, not_impl_err};
+use datafusion::error::Result;
+use datafusion::logical_expr::utils::split_conjunction;
+use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, WindowFrameUnits};
+
+use super::builders::{NameGenerator, aggregate, as_left_join, columns, filter, join, join_conditions, named, project};
+use super::references::{has_subquery, node_contains};
+
+/// A plan with one new column for each of `wanted`.
+pub(super) fn domain(outer: &LogicalPlan, wanted: &[Column], names: &NameGenerator) -> Result<LogicalPlan> {
+    let Some(rows) = superset(outer, wanted) else {
+        return not_impl_err!(
+            "this subquery needs the query around it twice, and reads a column of it that may differ each time, such as \
+             rand(), row_number() or a sum of doubles: write those rows to a table first"
+        );
+    };
+    let rows = project(rows, wanted.iter().map(|column| named(Expr::Column(column.clone()), &names.next())).collect())?;
+    let keys = columns(&rows);
+    aggregate(rows, keys, Vec::new())
+}
+
+/// Whether the plan is known to give the same rows each time.
+pub(super) fn is_deterministic(plan: &LogicalPlan) -> bool {
+    let search = plan.apply_with_subqueries(|node| {
+        Ok(if is_deterministic_node(node) { TreeNodeRecursion::Continue } else { TreeNodeRecursion::Stop })
+    });
+    matches!(search, Ok(TreeNodeRecursion::Continue))
+}
+
+/// The name of a function without the prefixes of its variants.
+pub(super) fn base_name(function: &str) -> &str {
+    function.trim_start_matches("spark_").trim_start_matches("legacy_").trim_start_matches("try_")
+}
+
+fn is_deterministic_node(node: &LogicalPlan) -> bool {
+    let ignore_order = |calls: &[Expr]| {
+        let mut results = calls.iter().rev().zip(node.schema().fields().iter().rev());
+        results.all(|(call, field)| ignores_order(call, field.data_type()))
+    };
+    let ignores_order = match node {
+        LogicalPlan::Limit(_) | LogicalPlan::Distinct(Distinct::On(_)) | LogicalPlan::Extension(_) => false,
+        LogicalPlan::Sort(sort) => sort.fetch.is_none(),
+        LogicalPlan::Aggregate(aggregate) => ignore_order(&aggregate.aggr_expr),
+        LogicalPlan::Window(window) => ignore_order(&window.window_expr),
+        LogicalPlan::TableScan(scan) => scan.source.get_logical_plan().is_none_or(|view| is_deterministic(&view)),
+        _ => true,
+    };
+    ignores_order && !node_contains(node, &mut Expr::is_volatile_node)
+}
+
+/// Whether an aggregate or a window function has the same result for any order of its input.
+fn ignores_order(call: &Expr, result: &DataType) -> bool {
+    let (name, has_all_peers) = match call {
+        Expr::Alias(alias) => return ignores_order(&alias.expr, result),
+        Expr::AggregateFunction(call) => (call.func.name(), true),
+        Expr::WindowFunction(call) => {
+            let frame = &call.params.window_frame;
+            let is_whole = frame.start_bound.is_unbounded() && frame.end_bound.is_unbounded();
+            (call.fun.name(), is_whole || frame.units != WindowFrameUnits::Rows)
+        }
+        _ => return false,
+    };
+    match base_name(name) {
+        "rank" | "dense_rank" | "percent_rank" | "cume_dist" => true,
+        "count" | "count_if" | "min" | "max" | "bool_and" | "bool_or" | "grouping" | "median" | "percentile" => {
+            has_all_peers
+        }
+        "sum" | "avg" => has_all_peers && !result.is_floating(),
+        _ => false,
+    }
+}
+
+/// A deterministic plan that has all combinations of values which `plan` can have in the columns `wanted`.
+fn superset(plan: &LogicalPlan, wanted: &[Column]) -> Option<LogicalPlan> {
+    if !wanted.iter().all(|column| plan.schema().has_column(column)) {
+        return None;
+    }
+    if let LogicalPlan::Join(cross) = plan
+        && cross.join_type == JoinType::Inner
+        && join_conditions(cross).is_empty()
+        && let Some(side) = superset(&cross.left, wanted).or_else(|| superset(&cross.right, wanted))
+    {
+        return Some(side);
+    }
+    if is_deterministic(plan) {
+        return Some(plan.clone());
+    }
+    match plan {
+        LogicalPlan::Projection(node) => computed(&node.input, &node.expr, &node.schema, wanted),
+        LogicalPlan::Aggregate(node) if !matches!(node.group_expr.as_slice(), [Expr::GroupingSet(_)]) => {
+            computed(&node.input, &node.group_expr, &node.schema, wanted)
+        }
+        LogicalPlan::SubqueryAlias(node) => computed(&node.input, &columns(&node.input), &node.schema, wanted),
+        LogicalPlan::TableScan(scan) if scan.projection.is_none() => {
+            let view = scan.source.get_logical_plan()?;
+            computed(&view, &columns(&view), plan.schema(), wanted)
+        }
+        LogicalPlan::Filter(node) => {
+            let conditions: Vec<Expr> =
+                split_conjunction(&node.predicate).into_iter().filter(|part| is_plain(part)).cloned().collect();
+            match superset(&node.input, &with_columns_of(wanted, &conditions)) {
+                Some(rows) => filter(rows, conditions).ok(),
+                None => superset(&node.input, wanted),
+            }
+        }
+        LogicalPlan::Join(node) if node.join_type == JoinType::Inner => {
+            let conditions: Vec<Expr> = join_conditions(node).into_iter().filter(is_plain).collect();
+            let (left, right): (Vec<Column>, Vec<Column>) = with_columns_of(wanted, &conditions)
+                .into_iter()
+                .partition(|column| node.left.schema().has_column(column));
+            match superset(&node.left, &left).zip(superset(&node.right, &right)) {
+                Some((left, right)) => join(left, right, JoinType::Inner, conditions).ok(),
+                None => superset(&node.left, wanted).or_else(|| superset(&node.right, wanted)),
+            }
+        }
+        LogicalPlan::Join(node) if node.join_type != JoinType::Full => superset(as_left_join(node).0, wanted),
+        LogicalPlan::Limit(_)
+        | LogicalPlan::Sort(_)
+        | LogicalPlan::Window(_)
+        | LogicalPlan::Repartition(_)
+        | LogicalPlan::Distinct(Distinct::All(_)) => superset(plan.inputs().first()?, wanted),
+        _ => None,
+    }
+}
+
+/// The same for a node whose first columns in `schema` are `items`.
+fn computed(input: &LogicalPlan, items: &[Expr], schema: &DFSchema, wanted: &[Column]) -> Option<LogicalPlan> {
+    let item = |column: &Column| {
+        let item = items.get(schema.maybe_index_of_column(column)?).filter(|item| is_plain(item))?;
+        Some(named(item.clone().unalias(), column))
+    };
+    let items = wanted.iter().map(item).collect::<Option<Vec<Expr>>>()?;
+    project(superset(input, &with_columns_of(&[], &items))?, items).ok()
+}
+
+fn is_plain(expr: &Expr) -> bool {
+    !expr.is_volatile() && !has_subquery(expr)
+}
+
+fn with_columns_of(wanted: &[Column], exprs: &[Expr]) -> Vec<Column> {
+    let mut all: Vec<Column> = exprs.iter().flat_map(Expr::column_refs).chain(wanted).cloned().collect();
+    all.sort();
+    all.dedup();
+    all
+}
