@@ -36,9 +36,12 @@ use lake_engine_optimizer::workarounds::unique_keys::{self, KeylessTables};
 use lake_engine_optimizer::workarounds::window_calls::WindowCalls;
 use lake_engine_optimizer::workarounds::window_frames::WindowFrames;
 use lake_engine_optimizer::workarounds::written_decimals::WrittenDecimals;
-use lake_engine_optimizer::workarounds::{chance_rows, lossy_casts, null_safe_joins, summed_sums, zoned_times};
-use lake_engine_sql::spark::{self, Correlated, CountedSets, MarkedRows};
+use lake_engine_optimizer::workarounds::{
+    chance_rows, late_conditions, lossy_casts, null_safe_joins, summed_sums, zoned_times,
+};
+use lake_engine_sql::spark::{self, CountedSets};
 use lake_engine_sql::spark_sql;
+use lake_engine_sql::version1::{Correlated, MarkedRows};
 use lake_engine_stores::Stores;
 use lake_job::Language;
 use lake_proto::{QueryId, v1};
@@ -187,13 +190,13 @@ pub fn builder(
         .push(Arc::new(CountedSets(Language::DataFusion, EvalMode::Ansi)));
     *builder.analyzer() = Some(analyzer);
     let mut optimizer = lossy_casts::optimizer();
-    spark::keep_late_conditions(&mut optimizer);
+    late_conditions::guard(&mut optimizer);
     null_safe_joins::guard(&mut optimizer);
     summed_sums::guard(&mut optimizer);
     chance_rows::guard(&mut optimizer);
     unique_keys::guard(&mut optimizer);
     optimizer.rules.insert(0, Arc::new(NullXor));
-    optimizer.rules.insert(0, Arc::new(MarkedRows(Language::DataFusion)));
+    optimizer.rules.insert(0, Arc::new(MarkedRows));
     *builder.optimizer() = Some(optimizer);
     builder
 }

@@ -11,3 +11,5 @@ pub mod overflow;
 pub mod spark;
 pub mod spark_sql;
 pub mod token_cursor;
+mod unnest;
+pub mod version1;

@@ -7,6 +7,7 @@ pub mod computed_keys;
 pub mod distinct_aggregates;
 pub mod dynamic_filters;
 pub mod float_extremes;
+pub mod late_conditions;
 mod lead_ignoring_nulls;
 pub mod lossy_casts;
 mod moving_spread;

@@ -1,33 +1,29 @@
-//! `IN (SELECT …)` and `EXISTS` as values, in the SQL of both versions, and subqueries that look one value up. Pure.
+//! `IN (SELECT …)` and `EXISTS` as values. Pure.
 //!
 //! DataFusion plans the first two in WHERE alone. And unless IN is the whole condition, it is false there where SQL has NULL,
 //! so that `id NOT IN (SELECT …) OR …` keeps rows that it must not. Here each becomes a join that marks the rows.
 
 use std::sync::Arc;
 
-use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Column, DFSchemaRef, ScalarValue};
 use datafusion::error::Result;
-use datafusion::functions_aggregate::expr_fn::{count, first_value};
+use datafusion::functions_aggregate::expr_fn::count;
 use datafusion::logical_expr::expr::{Exists, InSubquery};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::simplify::SimplifyContext;
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{
-    Aggregate, BinaryExpr, Expr, ExprSchemable, Filter, LogicalPlan, LogicalPlanBuilder, Operator, Projection, cast,
-    exists, ident, in_subquery, lit, scalar_subquery, when,
+    Aggregate, BinaryExpr, Expr, ExprSchemable, Filter, LogicalPlan, LogicalPlanBuilder, Operator, Projection, exists,
+    in_subquery, lit, scalar_subquery,
 };
 use datafusion::optimizer::decorrelate_predicate_subquery::DecorrelatePredicateSubquery;
 use datafusion::optimizer::simplify_expressions::ExprSimplifier;
-use datafusion::optimizer::{AnalyzerRule, ApplyOrder, OptimizerConfig, OptimizerRule};
-use lake_job::Language;
-
-use super::known::Known;
+use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 
 /// It has to come before DataFusion's own rules.
 #[derive(Debug)]
-pub struct MarkedRows(pub Language);
+pub struct MarkedRows;
 
 impl OptimizerRule for MarkedRows {
     fn name(&self) -> &str {
@@ -56,8 +52,7 @@ impl OptimizerRule for MarkedRows {
             _ => return Ok(Transformed::no(plan)),
         };
         let is_filter = matches!(plan, LogicalPlan::Filter(_));
-        let is_null_false = self.0 == Language::Spark && !is_filter;
-        let mut marking = Marking { rows: input.as_ref().clone(), is_null_false, config };
+        let mut marking = Marking { rows: input.as_ref().clone(), config };
         let (names, columns) = (NamePreserver::new(&plan), plan.schema().columns());
         let marked = plan.map_expressions(|expression| {
             let name = names.save(&expression);
@@ -122,8 +117,6 @@ fn with_table_name(query: Arc<LogicalPlan>) -> Result<Arc<LogicalPlan>> {
 /// Rows that get a column for each question about a subquery.
 struct Marking<'a> {
     rows: LogicalPlan,
-    /// As values, Spark's IN and NOT IN of a subquery are false where SQL has NULL. Negations around them move inwards first.
-    is_null_false: bool,
     config: &'a dyn OptimizerConfig,
 }
 
@@ -153,7 +146,6 @@ impl Marking<'_> {
             other => return Ok(Transformed::no(other)),
         };
         let found = if negated { !found } else { found };
-        let found = if self.is_null_false { found.is_true() } else { found };
         Ok(Transformed::new(found, true, TreeNodeRecursion::Jump))
     }
 
@@ -194,54 +186,4 @@ impl Marking<'_> {
         self.rows = Arc::unwrap_or_clone(input);
         Ok(predicate)
     }
-}
-
-/// `(SELECT name FROM customers c WHERE c.id = o.customer_id)`. DataFusion plans such a subquery only if it is an aggregate. So
-/// its rows are counted, and the first one is taken.
-#[derive(Debug)]
-pub(super) struct Lookups(pub(super) Known);
-
-impl AnalyzerRule for Lookups {
-    fn name(&self) -> &str {
-        "spark_lookups"
-    }
-
-    fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
-        let rewritten = plan.transform_up_with_subqueries(|node| {
-            let names = NamePreserver::new(&node);
-            node.map_expressions(|expression| {
-                if !expression.exists(|part| Ok(looked_up(part).is_some()))? {
-                    return Ok(Transformed::no(expression));
-                }
-                let name = names.save(&expression);
-                Ok(expression.transform_up(|part| self.single(part))?.update_data(|found| name.restore(found)))
-            })
-        })?;
-        Ok(rewritten.data)
-    }
-}
-
-impl Lookups {
-    fn single(&self, node: Expr) -> Result<Transformed<Expr>> {
-        let Some((value, rows)) = looked_up(&node) else { return Ok(Transformed::no(node)) };
-        let of_rows = |aggregate: Expr| -> Result<Expr> {
-            let rows =
-                LogicalPlanBuilder::from(rows.clone()).aggregate(Vec::<Expr>::new(), [aggregate.alias("found")])?;
-            Ok(scalar_subquery(Arc::new(rows.project([ident("found")])?.build()?)))
-        };
-        let error = self.0.call("raise_error", vec![lit("a subquery that stands for one value has several rows")])?;
-        let error = cast(error, value.get_type(rows.schema())?);
-        let first = of_rows(first_value(value.clone().unalias(), Vec::new()))?;
-        when(of_rows(count(lit(1_i64)))?.gt(lit(1_i64)), error).otherwise(first).map(Transformed::yes)
-    }
-}
-
-/// The value and the rows of such a subquery.
-fn looked_up(node: &Expr) -> Option<(&Expr, &Arc<LogicalPlan>)> {
-    let Expr::ScalarSubquery(query) = node else { return None };
-    let LogicalPlan::Projection(Projection { expr, input, .. }) = query.subquery.as_ref() else { return None };
-    let LogicalPlan::Filter(filter) = input.as_ref() else { return None };
-    let is_of_groups = matches!(filter.input.as_ref(), LogicalPlan::Aggregate(_));
-    let value = expr.first().filter(|value| !value.contains_outer())?;
-    (filter.predicate.contains_outer() && !is_of_groups).then_some((value, input))
 }

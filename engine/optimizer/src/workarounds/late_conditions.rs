@@ -15,7 +15,7 @@ use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRul
 use lake_engine_base::ml_vector::FUNCTION_PREFIX;
 
 /// Replaces the rule that moves conditions down by one that leaves these where they are.
-pub fn keep_late_conditions(optimizer: &mut Optimizer) {
+pub fn guard(optimizer: &mut Optimizer) {
     let moving = PushDownFilter::new();
     for rule in optimizer.rules.iter_mut().filter(|rule| rule.name() == moving.name()) {
         *rule = Arc::new(LateConditions(Arc::clone(rule)));

@@ -1,4 +1,4 @@
-//! Subqueries with a condition on the row of the query around them, in the SQL of both versions. Pure.
+//! Subqueries with a condition on the row of the query around them. Pure.
 //!
 //! DataFusion makes a join of such a subquery, and moves the condition up into that join. It also moves it past what depends on
 //! the rows that the condition leaves, which gives other rows. An aggregate without groups is asked for as a value here. The
