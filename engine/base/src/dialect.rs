@@ -70,6 +70,24 @@ pub fn plan_expression(state: &SessionState, sql: &str, schema: &DFSchema) -> Re
     }
 }
 
+/// Plans expressions in Spark's SQL for a session that has another dialect.
+#[derive(Debug)]
+pub struct SparkExpressionPlanner(pub fn(&SessionState, &str, &DFSchema) -> Result<Expr>);
+
+/// Plans an expression that a table stores, which is in Spark's SQL whatever the session's dialect is.
+///
+/// # Errors
+/// Those of SQL that does not plan; `internal` when the session has no planner for it.
+pub fn plan_spark_expression(state: &SessionState, sql: &str, schema: &DFSchema) -> Result<Expr> {
+    if is_spoken(state) {
+        return plan_expression(state, sql, schema);
+    }
+    match state.config().get_extension::<SparkExpressionPlanner>() {
+        Some(planner) => planner.0(state, sql, schema),
+        None => internal_err!("the session has no planner for Spark's SQL"),
+    }
+}
+
 /// Writes patterns such as `dd/MM/yyyy` with the letters that DataFusion's functions take.
 ///
 /// # Errors

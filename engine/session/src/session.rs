@@ -7,14 +7,16 @@ use ballista_core::extension::SessionConfigHelperExt;
 use ballista_core::registry::BallistaFunctionRegistry;
 use ballista_core::serde::protobuf::KeyValuePair;
 use chrono::{DateTime, Utc};
+use datafusion::common::DFSchema;
 use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
+use datafusion::logical_expr::Expr;
 use datafusion::optimizer::Analyzer;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::prelude::{SessionConfig, SessionContext};
 pub use lake_engine_base::config::{cluster_config, for_cluster, is_for_cluster, local_config, runtime};
-use lake_engine_base::dialect::{EvalMode, ExpressionPlanner};
+use lake_engine_base::dialect::{EvalMode, ExpressionPlanner, SparkExpressionPlanner};
 use lake_engine_base::moment::Moment;
 use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models as models;
@@ -165,6 +167,7 @@ pub fn builder(
     analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(ShortTimes), Arc::new(WrittenDecimals)])));
     let mut physical_rules = lake_engine_optimizer::workarounds::dynamic_filters::guarded(crate::join_order::rules());
     physical_rules.insert(0, Arc::new(PaddedConstants));
+    let config = config.with_extension(Arc::new(SparkExpressionPlanner(spark_expression)));
     let mut builder = SessionStateBuilder::new()
         .with_config(config.with_extension(stores).with_extension(Arc::new(ExpressionPlanner(spark_sql::expression))))
         .with_runtime_env(runtime)
@@ -206,4 +209,13 @@ pub fn state_at(session: &SessionContext, moment: DateTime<Utc>) -> SessionState
     let mut state = session.state();
     state.execution_props_mut().query_execution_start_time = Some(moment);
     state
+}
+
+/// Plans Spark's SQL for a session of version 1: in UTC and with ANSI mode off, so that an invalid value is NULL.
+fn spark_expression(state: &SessionState, sql: &str, schema: &DFSchema) -> datafusion::error::Result<Expr> {
+    let moment = state.config().get_extension::<Moment>().map(|moment| moment.0);
+    let moment = moment.or(state.execution_props().query_execution_start_time).unwrap_or_else(Utc::now);
+    let config = EvalMode::Legacy.configure(local_config(1));
+    let spark = spark_at(config, Arc::clone(state.runtime_env()), Arc::default(), moment, None)?;
+    spark_sql::expression(&state_at(&spark, moment), sql, schema)
 }

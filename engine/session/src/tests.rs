@@ -1,5 +1,6 @@
 //! Rules, operators and SQL in whole sessions, where all of them act together.
 
+mod constraints;
 mod functions;
 mod latest_rows;
 mod lossy_casts;
