@@ -32,6 +32,7 @@ mod moments;
 mod percentile;
 mod product;
 mod sketched;
+mod sliding;
 mod summary;
 mod top;
 mod total;
@@ -58,7 +59,8 @@ pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
         total::approx_count_distinct(),
         extreme::by_key("max_by", std::cmp::Ordering::Greater),
         extreme::by_key("min_by", std::cmp::Ordering::Less),
-        frequent::mode(),
+        frequent::mode("mode", std::cmp::Ordering::Less),
+        frequent::mode("mode_from_above", std::cmp::Ordering::Greater),
         top::approx_top_k(),
         joined::listagg(),
         correlation::correlation(),

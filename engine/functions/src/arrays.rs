@@ -7,8 +7,8 @@ use arrow::compute::kernels::length::length;
 use arrow::compute::{SortOptions, concat, is_null, nullif};
 use arrow::datatypes::{DataType, Int32Type, Int64Type};
 use datafusion::common::cast::{as_map_array, as_struct_array};
-use datafusion::common::{Column, SchemaError, exec_err, internal_err, plan_err};
-use datafusion::error::{DataFusionError, Result};
+use datafusion::common::{exec_err, plan_err};
+use datafusion::error::Result;
 use datafusion::functions_nested::make_array::make_array_udf;
 use datafusion::functions_nested::set_ops::array_union_udf;
 use datafusion::functions_nested::string::array_to_string_udf;
@@ -22,9 +22,6 @@ use super::function::{argument_type, function, gives, gives_type_of};
 use super::items::{comparable, lists, values};
 use super::renamed::{renamed, renamed_with};
 use super::{bytes, texts};
-
-/// The column that an error names where all fields of a struct are wanted.
-pub const ALL_FIELDS: &str = ".*";
 
 /// The number of the first item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,7 +48,6 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         item("get_item", First::Zero, OnError::Fail),
         // What `items.price` means where the items are structs.
         function("get_fields", takes(2, &[Kind::List, Kind::Text]), gives_fields, fields),
-        function("every_field", takes(1, &[Kind::Any]), gives_no_column, |_| internal_err!("a struct is no column")),
         function("array_position", takes_item, gives(DataType::Int64), |call| {
             let (arrays, wanted) = (call.lists(0)?, call.array(1)?);
             let (items, wanted_items) = comparable(arrays.items(), &wanted)?;
@@ -159,15 +155,6 @@ fn gives_fields(arguments: &ReturnFieldArgs<'_>) -> Result<DataType> {
     plan_err!("the items of {array} have no such field")
 }
 
-/// What `payload.*` means: an error with the names of all fields, by which the query is written anew.
-fn gives_no_column(arguments: &ReturnFieldArgs<'_>) -> Result<DataType> {
-    let kind = argument_type(arguments, 0)?;
-    let DataType::Struct(fields) = kind else { return plan_err!("only a struct has fields, not {kind}") };
-    let valid_fields = fields.iter().map(|field| Column::new_unqualified(field.name().clone())).collect();
-    let field = Box::new(Column::new_unqualified(ALL_FIELDS));
-    Err(DataFusionError::SchemaError(Box::new(SchemaError::FieldNotFound { field, valid_fields }), Box::new(None)))
-}
-
 /// A field of each item; an item that is NULL has none.
 fn fields(call: &Call<'_>) -> Result<ArrayRef> {
     let (arrays, names) = (call.lists(0)?, call.texts(1)?);
@@ -180,7 +167,7 @@ fn fields(call: &Call<'_>) -> Result<ArrayRef> {
 }
 
 /// The types of keys and values.
-pub(super) fn sides(map: &DataType) -> Result<(&DataType, &DataType)> {
+pub fn sides(map: &DataType) -> Result<(&DataType, &DataType)> {
     if let DataType::Map(entries, _) = map
         && let DataType::Struct(fields) = entries.data_type()
         && let [key, value] = &**fields

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use arrow::array::{Array, ArrayRef, BinaryViewArray};
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use base64::{Engine as _, alphabet};
 use datafusion::common::cast::as_binary_view_array;
 use datafusion::common::exec_err;
 use datafusion::error::Result;
@@ -18,7 +20,7 @@ use super::renamed::renamed_with;
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     let binary = |names, on_error| {
-        function(names, takes(1, &[Kind::Text]), gives(DataType::Binary), move |call| read(call, on_error))
+        function(names, takes(1, &[Kind::Text, Kind::Text]), gives(DataType::Binary), move |call| read(call, on_error))
     };
     let valid = |names, on_error| {
         function(names, takes(1, &[Kind::Binary]), gives(DataType::Utf8), move |call| validated(call, on_error))
@@ -26,6 +28,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     vec![
         binary("to_binary", OnError::Fail),
         binary("try_to_binary", OnError::Null),
+        function("unbase64", takes(1, &[Kind::Text]), gives(DataType::Binary), unbase64),
         valid("validate_utf8", OnError::Fail),
         valid("try_validate_utf8", OnError::Null),
         renamed_with("is_valid_utf8", takes(1, &[Kind::Binary]), &string::is_valid_utf8()),
@@ -41,15 +44,47 @@ pub(super) fn bytes(call: &Call<'_>, at: usize) -> Result<BinaryViewArray> {
     Ok(as_binary_view_array(&cast(&call.array(at)?, &DataType::BinaryView)?)?.clone())
 }
 
-/// Binary values of their hexadecimal digits.
+/// Binary values of strings in a format.
 fn read(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
-    let texts = call.texts(0)?;
-    call.write_bytes(|row| match texts.get(row).map(|text| (text, from_hex(text))) {
-        Some((text, None)) if on_error == OnError::Fail => {
-            exec_err!("'{text}' has no hexadecimal digits only; try_to_binary gives NULL for it")
+    let (strings, formats) = (call.texts(0)?, call.texts_or(1, "hex")?);
+    call.write_bytes(|row| {
+        let (Some(string), Some(format)) = (strings.get(row), formats.get(row)) else { return Ok(None) };
+        let value = match format.to_ascii_lowercase().as_str() {
+            "hex" => from_hex(string),
+            "base64" => from_base64(string.bytes().filter(|byte| !byte.is_ascii_whitespace())),
+            "utf-8" | "utf8" => Some(string.as_bytes().to_vec()),
+            _ if on_error == OnError::Null => None,
+            _ => return exec_err!("'{format}' is no format of binary values: write 'base64', 'hex' or 'utf-8'"),
+        };
+        if value.is_none() && on_error == OnError::Fail {
+            return exec_err!("cannot read '{string}' as {format}; try_to_binary gives NULL for it");
         }
-        read => Ok(read.and_then(|(_, value)| value)),
+        Ok(value)
     })
+}
+
+/// Characters that Base64 does not have are left out, as in MIME.
+fn unbase64(call: &Call<'_>) -> Result<ArrayRef> {
+    let strings = call.texts(0)?;
+    call.write_bytes(|row| {
+        let Some(string) = strings.get(row) else { return Ok(None) };
+        match from_base64(string.bytes().filter(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(byte))) {
+            None => exec_err!("cannot read '{string}' as base64; try_to_binary gives NULL for it"),
+            value => Ok(value),
+        }
+    })
+}
+
+/// The padding is complete or missing.
+fn from_base64(characters: impl Iterator<Item = u8>) -> Option<Vec<u8>> {
+    const LENIENT: GeneralPurpose = GeneralPurpose::new(
+        &alphabet::STANDARD,
+        GeneralPurposeConfig::new()
+            .with_decode_allow_trailing_bits(true)
+            .with_decode_padding_mode(DecodePaddingMode::Indifferent),
+    );
+    let characters: Vec<u8> = characters.collect();
+    LENIENT.decode(&characters).ok().filter(|_| characters.len().is_multiple_of(4) || !characters.ends_with(b"="))
 }
 
 /// The first one of an odd number of digits is a byte.

@@ -35,11 +35,6 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     ]
 }
 
-/// The schema that `schema_of_csv` shows of a line.
-pub(super) fn schema_of(line: &str) -> String {
-    schema(line, &Format { separator: ",", trims_start: false, trims_end: false })
-}
-
 fn schema(line: &str, format: &Format<'_>) -> String {
     let fields = split(line, format).into_iter().enumerate();
     let fields = fields.map(|(at, field)| Field::new(format!("_c{at}"), kind(field.as_deref()), true));

@@ -78,11 +78,6 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     ]
 }
 
-/// The schema that `schema_of_json` shows of an example.
-pub(super) fn schema_of(json: &str) -> Option<String> {
-    schema(json, false)
-}
-
 fn schema(json: &str, has_bare_names: bool) -> Option<String> {
     lenient::parse::<Value>(json, has_bare_names).ok().map(|json| ddl::write(&read::kind(&json)))
 }

@@ -11,6 +11,8 @@ mod maps;
 mod reduce;
 mod sort;
 
+pub use self::maps::with_sides as with_map_sides;
+
 pub(super) fn all() -> Vec<Arc<HigherOrderUDF>> {
     vec![
         reduce::reduce(),

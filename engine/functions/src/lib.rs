@@ -22,6 +22,7 @@ mod arrays;
 mod base32;
 mod bytes;
 mod call;
+mod charsets;
 mod ciphers;
 mod column_patterns;
 mod conditions;
@@ -69,6 +70,7 @@ mod structs;
 #[cfg(test)]
 mod tests;
 mod texts;
+mod ticks;
 mod time_windows;
 mod times;
 mod trying;
@@ -83,29 +85,21 @@ mod xpath;
 mod zone_names;
 
 pub use self::aggregates::{checked_sum, is_wide_decimal, rounded_average, try_average, try_sum};
-pub use self::arrays::ALL_FIELDS;
+pub use self::arrays::sides as map_sides;
 pub use self::column_patterns::ColumnPattern;
 pub use self::conditions::{case, common_type};
 pub use self::converted::{is_converted, with_field_names};
 pub use self::ddl::{read as read_type, write as write_type};
+pub use self::lambdas::with_map_sides;
 pub use self::padding::fit_blanks;
 pub use self::pattern::legacy::legacy_pattern_prefix;
 pub use self::patterns::pattern_check;
+pub use self::seeded::BY_SEED;
 pub use self::time_windows::micros as length_of_time;
 pub use self::time_windows::sliding_windows;
 pub use self::times::{DEFAULT_PATTERN, timestamp, wall_clock};
 pub use self::variant::variant_type;
 pub use self::written::is_time;
-
-/// The schema that a call such as `schema_of_json('{"a":1}')` gives for an example; `None` for other functions.
-pub fn schema_of(function: &str, example: &str) -> Option<String> {
-    match function {
-        "schema_of_csv" => Some(csv::schema_of(example)),
-        "schema_of_json" => json::schema_of(example),
-        "schema_of_xml" => xml::schema_of(example),
-        _ => None,
-    }
-}
 
 /// What a session of version 2 has besides DataFusion's functions, and instead of those with the same name or alias.
 pub struct Functions {
@@ -141,6 +135,8 @@ pub fn all() -> Functions {
         converted::all(),
         spans::all(),
         bytes::all(),
+        charsets::all(),
+        ticks::all(),
         base32::all(),
         ciphers::all(),
         similarity::all(),

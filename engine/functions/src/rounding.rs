@@ -83,7 +83,7 @@ fn gives(arguments: &ReturnFieldArgs<'_>) -> Result<DataType> {
 fn constant(places: &ScalarValue) -> Result<i32> {
     match places.cast_to(&DataType::Int32)? {
         ScalarValue::Int32(Some(places)) => Ok(places.clamp(-MOST_PLACES, MOST_PLACES)),
-        _ => plan_err!("how many places are kept is NULL"),
+        _ => Ok(0),
     }
 }
 
@@ -138,7 +138,7 @@ fn cut(call: &Call<'_>, cut: fn(i128, i128) -> i128) -> Result<ArrayRef> {
     let places = cast(&call.array(1)?, &DataType::Int32)?;
     let places = as_int32_array(&places)?;
     let numbers = call.primitives::<Decimal128Type>(|row| {
-        let Some(value) = values.get(row) else { return Ok(None) };
+        let Some(value) = values.get(row).filter(|_| places.is_valid(row)) else { return Ok(None) };
         let places = places.value(row).clamp(-MOST_PLACES, MOST_PLACES);
         let unit = power(i32::from(scale).saturating_sub(places).max(0)).ok_or_else(out_of_range)?;
         scaled(cut(value, unit), power(-places.min(0))).map(Some)

@@ -1,7 +1,7 @@
 //! `rand(seed)` and its like: what Spark gives the rows of one partition, one after the other. Pure, but for chance.
 //!
-//! A function of one row knows nothing of the rows before it. So those with a seed are window functions, which the syntax
-//! tree calls by names that no one writes.
+//! A function of one row knows nothing of the rows before it. So those with a seed are window functions, which the
+//! resolver calls by names that no one writes.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -24,6 +24,9 @@ use super::call::Call;
 use super::function::{Names, by_chance, gives};
 use super::shuffle::{Twister, chance};
 use super::xor_shift::XorShift;
+
+/// Ends the names of the window functions with a seed.
+pub const BY_SEED: &str = "_by_seed";
 
 /// Those with a seed, which is their last argument.
 pub(super) fn windows() -> Vec<Arc<WindowUDF>> {
@@ -140,7 +143,7 @@ impl WindowUDFImpl for Seeded {
 fn constant(arguments: &PartitionEvaluatorArgs<'_>, at: usize) -> Result<i64> {
     let literal = arguments.input_exprs().get(at).and_then(|value| value.downcast_ref::<Literal>());
     match literal.map(Literal::value) {
-        Some(ScalarValue::Int64(Some(value))) => Ok(*value),
+        Some(ScalarValue::Int64(value)) => Ok(value.unwrap_or(0)),
         _ => exec_err!("a seed, or the length of a random text, is a number that is the same for all rows"),
     }
 }

@@ -42,7 +42,6 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let values = values.as_binary_view();
             call.write_texts(|row, text| Ok(values.is_valid(row).then(|| write_base64(values.value(row), text))))
         }),
-        renamed("unbase64", &spark::unbase64()),
         renamed("parse_url", &url::parse_url()),
         renamed("try_parse_url", &url::try_parse_url()),
         renamed("url_decode", &url::url_decode()),
@@ -50,7 +49,6 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         renamed("url_encode", &url::url_encode()),
         also(&string::lower(), "lcase"),
         also(&string::upper(), "ucase"),
-        // Binary values are compared as the texts that they are.
         renamed_with("startswith", takes(2, &[Kind::Text, Kind::Text]), &string::starts_with()),
         renamed_with("endswith", takes(2, &[Kind::Text, Kind::Text]), &string::ends_with()),
         renamed_with("contains", takes(2, &[Kind::Text, Kind::Text]), &string::contains()),

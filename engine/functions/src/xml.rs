@@ -44,11 +44,6 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     ]
 }
 
-/// The schema that `schema_of_xml` shows of an example; `None` for what is no XML.
-pub(super) fn schema_of(xml: &str) -> Option<String> {
-    Element::read(xml).ok().map(|element| schema::of(&element, true))
-}
-
 fn has_attributes(options: &Options) -> bool {
     !options.get(NO_ATTRIBUTES).is_some_and(|value| value.eq_ignore_ascii_case("true"))
 }

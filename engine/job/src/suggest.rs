@@ -4,7 +4,7 @@
 const LONGEST: usize = 300;
 
 /// The candidate that `found` is most probably a misspelling of.
-pub(crate) fn closest<'a>(found: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<String> {
+pub fn closest<'a>(found: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<String> {
     const ENOUGH: f64 = 0.7;
     if found.len() > LONGEST {
         return None;

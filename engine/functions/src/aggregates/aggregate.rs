@@ -14,11 +14,11 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr::expressions::Literal;
 
+use super::sliding::{Start, sliding};
 use crate::function::{Names, known_by_name};
 
 type Types<T> = Box<dyn Fn(&[DataType]) -> T + Send + Sync>;
 type Empty = Box<dyn Fn(&DataType) -> Result<ScalarValue> + Send + Sync>;
-type Start = Box<dyn Fn(AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> + Send + Sync>;
 
 pub(super) struct Aggregate {
     names: Names,
@@ -63,7 +63,7 @@ impl Aggregate {
             takes: Box::new(takes),
             gives: Box::new(gives),
             state: Box::new(state),
-            start: Box::new(start),
+            start: Arc::new(start),
             empty: Box::new(ScalarValue::try_new_null),
         }
     }
@@ -126,6 +126,10 @@ impl AggregateUDFImpl for Aggregate {
 
     fn accumulator(&self, arguments: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
         (self.start)(arguments)
+    }
+
+    fn create_sliding_accumulator(&self, arguments: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
+        sliding(self.start.clone(), arguments)
     }
 
     fn state_fields(&self, arguments: StateFieldsArgs<'_>) -> Result<Vec<FieldRef>> {

@@ -1,5 +1,6 @@
 //! The value that is there most often. Pure.
 
+use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -14,21 +15,23 @@ use datafusion::logical_expr::{Accumulator, AggregateUDF};
 use super::aggregate::{Aggregate, list};
 use crate::arguments::{Kind, takes};
 
-pub(super) fn mode() -> Arc<AggregateUDF> {
+/// `tie` is how the result compares with other values that are there as often.
+pub(super) fn mode(name: &str, tie: Ordering) -> Arc<AggregateUDF> {
     let first = |types: &[DataType]| types.first().cloned().unwrap_or(DataType::Null);
     let state = move |types: &[DataType]| {
         vec![DataType::new_list(first(types), true), DataType::new_list(DataType::Int64, true)]
     };
-    let start = |arguments: AccumulatorArgs<'_>| -> Result<Box<dyn Accumulator>> {
-        Ok(Box::new(Mode { counts: HashMap::new(), kind: arguments.return_type().clone() }))
+    let start = move |arguments: AccumulatorArgs<'_>| -> Result<Box<dyn Accumulator>> {
+        Ok(Box::new(Mode { counts: HashMap::new(), kind: arguments.return_type().clone(), tie }))
     };
-    Aggregate::new("mode", takes(1, &[Kind::Any]), move |types| Ok(first(types)), state, start).build()
+    Aggregate::new(name, takes(1, &[Kind::Any]), move |types| Ok(first(types)), state, start).build()
 }
 
 #[derive(Debug)]
 struct Mode {
     counts: HashMap<ScalarValue, i64>,
     kind: DataType,
+    tie: Ordering,
 }
 
 impl Mode {
@@ -64,10 +67,9 @@ impl Accumulator for Mode {
         Ok(())
     }
 
-    /// The least one of those that are there as often, so that it is always the same.
     fn evaluate(&mut self) -> Result<ScalarValue> {
         let most = self.counts.iter().reduce(|most, other| {
-            let is_before = other.0.partial_cmp(most.0).is_some_and(|order| order.is_lt());
+            let is_before = other.0.partial_cmp(most.0) == Some(self.tie);
             if other.1 > most.1 || (other.1 == most.1 && is_before) { other } else { most }
         });
         most.map_or_else(|| ScalarValue::try_new_null(&self.kind), |(value, _)| Ok(value.clone()))

@@ -18,6 +18,7 @@ use datafusion::logical_expr::{
 use datafusion::physical_expr::PhysicalSortExpr;
 
 use super::aggregate::constant;
+use super::sliding::sliding;
 
 /// Texts are joined by DataFusion, which knows no binary values.
 pub(super) fn listagg() -> Arc<AggregateUDF> {
@@ -62,6 +63,10 @@ impl AggregateUDFImpl for Listagg {
 
     fn return_type(&self, types: &[DataType]) -> Result<DataType> {
         Ok(if types.first().is_some_and(DataType::is_binary) { DataType::Binary } else { DataType::LargeUtf8 })
+    }
+
+    fn create_sliding_accumulator(&self, arguments: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
+        sliding(Arc::new(|arguments: AccumulatorArgs<'_>| listagg().accumulator(arguments)), arguments)
     }
 
     fn state_fields(&self, arguments: StateFieldsArgs<'_>) -> Result<Vec<FieldRef>> {

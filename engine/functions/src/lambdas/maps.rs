@@ -123,7 +123,7 @@ fn of_entries(maps: &[DataType]) -> Result<Vec<Vec<DataType>>> {
 }
 
 /// The type of a map with another key or value.
-fn with_sides(map: &DataType, key: &DataType, value: &DataType) -> Result<DataType> {
+pub fn with_sides(map: &DataType, key: &DataType, value: &DataType) -> Result<DataType> {
     if let DataType::Map(entries, is_sorted) = map
         && let DataType::Struct(fields) = entries.data_type()
         && let [key_field, value_field] = &**fields

@@ -15,8 +15,7 @@ use datafusion::logical_expr::{
     Aggregate, Expr, LogicalPlan, Projection, SortExpr, SubqueryAlias, Window, WindowFrame, WindowFrameBound, lit, when,
 };
 use datafusion::optimizer::AnalyzerRule;
-
-use super::seeds::BY_SEED;
+use lake_engine_functions::BY_SEED;
 
 const COLLECT_LIST: &str = "spark_collect_list";
 

@@ -1,0 +1,108 @@
+//! Strings as the bytes of a charset, and back: `encode` and `decode`. Pure.
+
+use std::sync::Arc;
+
+use arrow::array::Array;
+use arrow::datatypes::DataType;
+use datafusion::common::exec_err;
+use datafusion::error::Result;
+use datafusion::logical_expr::ScalarUDF;
+
+use super::arguments::{Kind, takes};
+use super::bytes::bytes;
+use super::function::{function, gives};
+use super::last::Last;
+
+/// DataFusion's functions of the plain names write hexadecimal digits and Base64, and stay.
+pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
+    vec![
+        function("encode_charset", takes(2, &[Kind::Text, Kind::Text]), gives(DataType::Binary), |call| {
+            let (strings, names, mut last) = (call.texts(0)?, call.texts(1)?, Last::new());
+            call.write_bytes(|row| {
+                let (Some(string), Some(name)) = (strings.get(row), names.get(row)) else { return Ok(None) };
+                match last.get(name, Charset::parse)?.encode(string) {
+                    None => exec_err!("'{string}' cannot be written in {name} [MALFORMED_CHARACTER_CODING]"),
+                    encoded => Ok(encoded),
+                }
+            })
+        }),
+        function("decode_charset", takes(2, &[Kind::Binary, Kind::Text]), gives(DataType::Utf8), |call| {
+            let (values, names, mut last) = (bytes(call, 0)?, call.texts(1)?, Last::new());
+            call.write_texts(|row, result| {
+                let Some(name) = names.get(row).filter(|_| values.is_valid(row)) else { return Ok(None) };
+                let Some(string) = last.get(name, Charset::parse)?.decode(values.value(row)) else {
+                    return exec_err!("the bytes are not valid in {name} [MALFORMED_CHARACTER_CODING]");
+                };
+                *result = string;
+                Ok(Some(()))
+            })
+        }),
+    ]
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Charset {
+    Ascii,
+    Latin1,
+    Utf8,
+    /// With a byte order mark.
+    Utf16,
+    Utf16Be,
+    Utf16Le,
+    Utf32,
+}
+
+impl Charset {
+    fn parse(name: &str) -> Result<Self> {
+        Ok(match name.to_ascii_uppercase().as_str() {
+            "US-ASCII" => Self::Ascii,
+            "ISO-8859-1" => Self::Latin1,
+            "UTF-8" | "UTF8" => Self::Utf8,
+            "UTF-16" => Self::Utf16,
+            "UTF-16BE" => Self::Utf16Be,
+            "UTF-16LE" => Self::Utf16Le,
+            "UTF-32" => Self::Utf32,
+            _ => {
+                let known = "US-ASCII, ISO-8859-1, UTF-8, UTF-16, UTF-16BE, UTF-16LE or UTF-32";
+                return exec_err!("'{name}' is no charset: expected {known} [INVALID_PARAMETER_VALUE.CHARSET]");
+            }
+        })
+    }
+
+    fn encode(self, string: &str) -> Option<Vec<u8>> {
+        match self {
+            Self::Ascii if !string.is_ascii() => None,
+            Self::Ascii | Self::Utf8 => Some(string.as_bytes().to_vec()),
+            Self::Latin1 => string.chars().map(|character| u8::try_from(character).ok()).collect(),
+            Self::Utf16 if !string.is_empty() => Self::Utf16Be.encode(&format!("\u{feff}{string}")),
+            Self::Utf16 | Self::Utf16Be => Some(string.encode_utf16().flat_map(u16::to_be_bytes).collect()),
+            Self::Utf16Le => Some(string.encode_utf16().flat_map(u16::to_le_bytes).collect()),
+            Self::Utf32 => Some(string.chars().map(u32::from).flat_map(u32::to_be_bytes).collect()),
+        }
+    }
+
+    fn decode(self, bytes: &[u8]) -> Option<String> {
+        match (self, bytes) {
+            (Self::Ascii, _) if !bytes.is_ascii() => None,
+            (Self::Ascii | Self::Utf8, _) => String::from_utf8(bytes.to_vec()).ok(),
+            (Self::Latin1, _) => Some(bytes.iter().copied().map(char::from).collect()),
+            (Self::Utf16, [0xff, 0xfe, rest @ ..]) | (Self::Utf16Le, rest) => {
+                String::from_utf16(&units(rest, u16::from_le_bytes)?).ok()
+            }
+            (Self::Utf16, [0xfe, 0xff, rest @ ..]) | (Self::Utf16 | Self::Utf16Be, rest) => {
+                String::from_utf16(&units(rest, u16::from_be_bytes)?).ok()
+            }
+            (Self::Utf32, [0xff, 0xfe, 0, 0, rest @ ..]) => {
+                units(rest, u32::from_le_bytes)?.into_iter().map(char::from_u32).collect()
+            }
+            (Self::Utf32, [0, 0, 0xfe, 0xff, rest @ ..] | rest) => {
+                units(rest, u32::from_be_bytes)?.into_iter().map(char::from_u32).collect()
+            }
+        }
+    }
+}
+
+fn units<const WIDTH: usize, T>(bytes: &[u8], read: fn([u8; WIDTH]) -> T) -> Option<Vec<T>> {
+    let (whole, rest) = bytes.as_chunks::<WIDTH>();
+    rest.is_empty().then(|| whole.iter().copied().map(read).collect())
+}

@@ -1,0 +1,245 @@
+//! Calls of aggregates with their clauses, for groups and over windows. Pure.
+
+use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Field, IntervalUnit};
+use datafusion::common::ScalarValue;
+use datafusion::common::metadata::FieldMetadata;
+use datafusion::error::Result;
+use datafusion::functions_aggregate::grouping::grouping_udaf;
+use datafusion::logical_expr::expr::AggregateFunction;
+use datafusion::logical_expr::utils::COUNT_STAR_EXPANSION;
+use datafusion::logical_expr::{AggregateUDF, Expr, SortExpr, cast, lit, when};
+use lake_engine_base::dialect::EvalMode;
+use lake_engine_functions::{try_average, try_sum};
+use lake_syntax::{self as ast, NodeId};
+
+use super::windows::{WindowSpec, null_treatment};
+use crate::resolver::scope::Scope;
+use crate::resolver::state::Resolver;
+
+/// Digits that the type of a sum has more than its decimals.
+const SUM_DIGITS: u8 = 10;
+
+/// What a call says besides its arguments.
+#[derive(Clone, Default)]
+pub(super) struct Clauses {
+    is_distinct: bool,
+    filter: Option<Expr>,
+    order_by: Vec<SortExpr>,
+    ignores_nulls: Option<bool>,
+    window: Option<WindowSpec>,
+}
+
+impl Resolver<'_> {
+    /// The call of an aggregate or a window function.
+    pub(super) fn aggregate_call(&mut self, at: NodeId, call: &ast::Call, scope: &Scope) -> Result<Expr> {
+        let (tree, name) = (self.tree, call.name.as_str());
+        let is_star = matches!(call.arguments.as_slice(), [only] if matches!(&tree[*only], ast::Expr::Star(star) if star.except.is_empty()));
+        let counts_rows = name == "count" && is_star && !call.is_distinct;
+        let mut arguments = if counts_rows { Vec::new() } else { self.call_arguments(at, call, scope)? };
+        if !call.order_by.is_empty() && !call.within_group.is_empty() {
+            return Err(self.unsupported(at, format!("{name} has two orders: leave out the one in its brackets")));
+        }
+        let order = if call.within_group.is_empty() { &call.order_by } else { &call.within_group };
+        let mut clauses = Clauses {
+            is_distinct: call.is_distinct,
+            filter: call.filter.map(|condition| self.condition(condition, scope)).transpose()?,
+            order_by: self.sort_keys(order, scope)?,
+            ignores_nulls: call.ignores_nulls,
+            window: call.window.as_ref().map(|window| self.window_spec(at, window, scope)).transpose()?,
+        };
+        let is_ordered_set =
+            self.session.aggregate_functions().get(name).is_some_and(|found| found.supports_within_group_clause());
+        match (name, arguments.len(), order.as_slice()) {
+            ("mode", 0, [key]) | ("percentile_cont" | "percentile_disc", 1, [key]) => {
+                arguments.insert(0, self.expression(key.value, scope)?);
+                clauses.order_by.clear();
+                let name = if key.is_ascending { name.to_owned() } else { format!("{name}_from_above") };
+                return self.aggregate_function(at, &name, arguments, clauses);
+            }
+            ("mode", 0, _) | ("percentile_cont" | "percentile_disc", 1, _) => {
+                let message =
+                    format!("{name} has an order of one value: write {name}(…) WITHIN GROUP (ORDER BY column)");
+                return Err(self.error(at, "INVALID_WITHIN_GROUP_EXPRESSION.WITHIN_GROUP_MISSING", message));
+            }
+            (_, count, [key]) if is_ordered_set && (count < 2 || call.order_by.is_empty()) => {
+                arguments.insert(0, self.expression(key.value, scope)?);
+            }
+            _ if !call.within_group.is_empty() && !matches!(name, "listagg" | "string_agg") => {
+                let message = format!("{name} with these arguments takes no WITHIN GROUP");
+                return Err(self.error(at, "INVALID_SQL_SYNTAX.FUNCTION_WITH_UNSUPPORTED_SYNTAX", message));
+            }
+            _ => {}
+        }
+        self.aggregate_function(at, name, arguments, clauses)
+    }
+
+    pub(super) fn aggregate_function(
+        &mut self,
+        at: NodeId,
+        name: &str,
+        mut arguments: Vec<Expr>,
+        mut clauses: Clauses,
+    ) -> Result<Expr> {
+        match (name, arguments.as_slice()) {
+            ("grouping", [_]) => return Ok(cast(grouping_udaf().call(arguments), DataType::Int8)),
+            ("grouping" | "grouping_id", _) => return Ok(cast(grouping_udaf().call(arguments), DataType::Int64)),
+            ("count", _) => arguments = vec![self.counted_value(at, arguments, &clauses)?],
+            ("any_value" | "first" | "first_value" | "last" | "last_value", [_, flag])
+            | ("nth_value", [_, _, flag]) => {
+                if self.constant_argument(at, "whether NULL is ignored", flag)? == ScalarValue::Boolean(Some(true)) {
+                    clauses.ignores_nulls = Some(true);
+                }
+                arguments.pop();
+            }
+            // Of values that are there as often, `mode` gives the least one anyway. The accuracy of the estimate is fixed.
+            ("mode" | "approx_count_distinct", [_, option]) => {
+                self.constant_argument(at, &format!("the second argument of {name}"), option)?;
+                arguments.pop();
+            }
+            ("listagg" | "string_agg", [_]) => arguments.push(lit("")),
+            ("max_by" | "min_by", [value, key, count]) => {
+                let pair =
+                    self.function(at, "named_struct", vec![lit("key"), key.clone(), lit("value"), value.clone()])?;
+                let pairs = self.aggregate_udf_call(
+                    at,
+                    "collect_list",
+                    vec![when(key.clone().is_not_null(), pair).end()?],
+                    clauses,
+                )?;
+                let sorted = self.scalar_call(at, "sort_array", vec![pairs, lit(name == "min_by")])?;
+                let first = self.scalar_call(at, "slice", vec![sorted, lit(1_i64), count.clone()])?;
+                return self.scalar_call(at, "get_fields", vec![first, lit("value")]);
+            }
+            ("regr_count", _) => {
+                return Ok(cast(self.aggregate_udf_call(at, name, arguments, clauses)?, DataType::Int64));
+            }
+            ("regr_avgx", [other, value]) | ("regr_avgy", [value, other]) if !clauses.is_distinct => {
+                let value = when(other.clone().is_not_null(), value.clone()).end()?;
+                return self.aggregate_udf_call(at, "avg", vec![value], clauses);
+            }
+            // Only these let values leave a frame.
+            ("any" | "bool_or" | "some" | "bool_and" | "every", [value]) if clauses.window.is_some() => {
+                let value = self.cast(at, value.clone(), &DataType::Boolean)?;
+                let name = if matches!(name, "bool_and" | "every") { "min" } else { "max" };
+                return self.aggregate_udf_call(at, name, vec![value], clauses);
+            }
+            _ => {}
+        }
+        if let Some(result) = self.temporal_aggregate(at, name, &arguments, &clauses)? {
+            return Ok(result);
+        }
+        // DataFusion's `any_value` leaves NULL out.
+        let name = if name == "any_value" { "first_value" } else { name };
+        match clauses.window.take_if(|_| self.has_window_function(name)) {
+            Some(_) if clauses.filter.is_some() || !clauses.order_by.is_empty() => {
+                Err(self.unsupported(at, format!("{name} over a window takes no FILTER and no order of its own")))
+            }
+            Some(window) => self.window_function(at, name, arguments, window, clauses.ignores_nulls),
+            None => self.aggregate_udf_call(at, name, arguments, clauses),
+        }
+    }
+
+    /// An aggregate of numbers over intervals, dates or timestamps.
+    fn temporal_aggregate(
+        &mut self,
+        at: NodeId,
+        name: &str,
+        arguments: &[Expr],
+        clauses: &Clauses,
+    ) -> Result<Option<Expr>> {
+        let is_total = matches!(name, "avg" | "mean" | "sum" | "try_avg" | "try_sum");
+        let is_estimate = matches!(name, "approx_percentile" | "histogram_numeric" | "percentile_approx");
+        let takes_numbers = is_total || is_estimate || name == "median" || name.starts_with("percentile");
+        let Some((value, others)) = arguments.split_first().filter(|_| takes_numbers) else { return Ok(None) };
+        let field = self.field(value)?;
+        let (given, is_try) = (field.data_type(), name.starts_with("try_"));
+        match given {
+            DataType::Duration(_) | DataType::Interval(IntervalUnit::YearMonth) => {}
+            DataType::Date32 | DataType::Time64(_) | DataType::Timestamp(..) if is_estimate => {}
+            DataType::Timestamp(_, Some(_)) if is_total && others.is_empty() => {
+                let seconds = self.cast(at, value.clone(), &DataType::Float64)?;
+                return self.aggregate_udf_call(at, name, vec![seconds], clauses.clone()).map(Some);
+            }
+            _ => return Ok(None),
+        }
+        let ticks = self.scalar_call(at, "to_ticks", vec![value.clone()])?;
+        // A sum of decimals does not wrap around in any mode.
+        let (inner, number) =
+            if is_total { ("sum", cast(ticks.clone(), DataType::Decimal128(20, 0))) } else { (name, ticks.clone()) };
+        let numbers = std::iter::once(number).chain(others.iter().cloned()).collect();
+        let result = self.aggregate_udf_call(at, inner, numbers, clauses.clone())?;
+        let fields = (is_total || is_estimate).then(|| FieldMetadata::new_from_field(&field));
+        let typed = Expr::Literal(ScalarValue::try_from(&with_values_of(&self.data_type(&result)?, given))?, fields);
+        let result = self.scalar_call(at, if is_try { "try_from_ticks" } else { "from_ticks" }, vec![result, typed])?;
+        if !is_total || name.ends_with("sum") {
+            return Ok(Some(result));
+        }
+        let count = self.aggregate_udf_call(at, "count", vec![ticks], clauses.clone())?;
+        self.try_binary(at, result, ast::BinaryOp::Divide, count).map(Some)
+    }
+
+    /// One value that is NULL where one of the arguments is.
+    fn counted_value(&mut self, at: NodeId, mut values: Vec<Expr>, clauses: &Clauses) -> Result<Expr> {
+        // The optimizer knows a count of rows by this constant.
+        if values.iter().all(|value| value.as_literal().is_some_and(|constant| !constant.is_null())) {
+            return Ok(lit(COUNT_STAR_EXPANSION));
+        }
+        if clauses.is_distinct {
+            values = values.into_iter().map(|value| self.comparison_key(value)).collect::<Result<_>>()?;
+        }
+        if values.len() == 1 {
+            return Ok(values.pop().unwrap_or_default());
+        }
+        let are_known = values.iter().cloned().map(Expr::is_not_null).reduce(Expr::and).unwrap_or_default();
+        let fields = values.into_iter().enumerate().flat_map(|(index, value)| [lit(format!("col{index}")), value]);
+        let row = if clauses.is_distinct { self.scalar_call(at, "named_struct", fields.collect())? } else { lit(true) };
+        when(are_known, row).end()
+    }
+
+    fn aggregate_udf_call(&mut self, at: NodeId, name: &str, arguments: Vec<Expr>, clauses: Clauses) -> Result<Expr> {
+        let Some(mut function) = self.session.aggregate_functions().get(name).cloned() else {
+            let message = format!("{name} is a window function: write {name}(…) OVER (ORDER BY column)");
+            return Err(self.error(at, "WINDOW_FUNCTION_WITHOUT_OVER_CLAUSE", message));
+        };
+        let Clauses { is_distinct, filter, order_by, mut ignores_nulls, window } = clauses;
+        if !function.supports_null_handling_clause() && ignores_nulls.take() == Some(false) {
+            let message = format!("{name} always ignores NULL: leave out RESPECT NULLS");
+            return Err(self.error(at, "INVALID_SQL_SYNTAX.FUNCTION_WITH_UNSUPPORTED_SYNTAX", message));
+        }
+        let arguments = self.coerce_arguments::<AggregateUDF>(at, name, &function, arguments)?;
+        if self.dialect.mode == EvalMode::Legacy
+            && matches!(function.name(), "sum" | "avg")
+            && let [DataType::Decimal128(precision, _)] = self.argument_types(&arguments)?.as_slice()
+            && *precision > DECIMAL128_MAX_PRECISION - SUM_DIGITS
+        {
+            function = if function.name() == "sum" { try_sum() } else { try_average() };
+        }
+        let (filter, nulls) = (filter.map(Box::new), null_treatment(ignores_nulls));
+        let Some(mut window) = window else {
+            let call = AggregateFunction::new_udf(function, arguments, is_distinct, filter, order_by, nulls);
+            return self.checked_call(at, Expr::AggregateFunction(call));
+        };
+        if !order_by.is_empty() {
+            if is_distinct || !window.is_whole_partition() || function.supports_within_group_clause() {
+                let message =
+                    format!("{name} with an order of its own takes only PARTITION BY in its window, and no DISTINCT");
+                return Err(self.unsupported(at, message));
+            }
+            window.order_by = order_by;
+        }
+        let mut call = window.call(function.into(), arguments, nulls);
+        (call.params.filter, call.params.distinct) = (filter, is_distinct);
+        self.checked_call(at, Expr::from(call))
+    }
+}
+
+/// The type of one number, an array of them or a histogram, with `value` in the place of the numbers.
+fn with_values_of(result: &DataType, value: &DataType) -> DataType {
+    match result {
+        DataType::List(item) => DataType::new_list(with_values_of(item.data_type(), value), true),
+        DataType::Struct(_) => DataType::Struct(
+            vec![Field::new("x", value.clone(), true), Field::new("y", DataType::Float64, true)].into(),
+        ),
+        _ => value.clone(),
+    }
+}

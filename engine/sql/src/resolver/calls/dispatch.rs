@@ -1,0 +1,87 @@
+//! The entry points for calls, and what kind of function a call has. Pure.
+
+use datafusion::error::Result;
+use datafusion::logical_expr::{Expr, lit};
+use lake_syntax::{self as ast, ExprId, NodeId};
+
+use super::aggregates::Clauses;
+use super::random::has_seed;
+use super::registry::NILADIC;
+use crate::resolver::scope::Scope;
+use crate::resolver::state::Resolver;
+
+impl Resolver<'_> {
+    pub(in crate::resolver) fn call(&mut self, at: ExprId, call: &ast::Call, scope: &Scope) -> Result<Expr> {
+        if let Some(body) = self.sql_function(at, call, scope)? {
+            return Ok(body);
+        }
+        let (node, name) = (NodeId::from(at), call.name.as_str());
+        if !matches!(call.qualifier.join(".").to_lowercase().as_str(), "" | "builtin" | "system.builtin") {
+            return Err(self.unknown_function(node, &format!("{}.{name}", call.qualifier.join("."))));
+        }
+        if self.has_aggregate(name) || self.has_window_function(name) {
+            return self.aggregate_call(node, call, scope);
+        }
+        let is_seeded = has_seed(name, call.arguments.len());
+        let has_clauses = call.is_distinct || call.filter.is_some() || !call.within_group.is_empty();
+        if has_clauses || (call.window.is_some() && !is_seeded) {
+            if !self.function_names().any(|known| known.eq_ignore_ascii_case(name)) {
+                return Err(self.unknown_function(node, name));
+            }
+            let message =
+                format!("{name} is a function of one row: leave out its OVER, FILTER, WITHIN GROUP or DISTINCT");
+            return Err(self.unsupported(at, message));
+        }
+        if let Some(result) = self.higher_order_call(node, call, scope)? {
+            return Ok(result);
+        }
+        if name == "struct" && call.named_arguments.is_empty() {
+            return self.row(at, &call.arguments, scope);
+        }
+        if name == "arrays_zip" && call.named_arguments.is_empty() {
+            let arguments = self.field_arguments(&call.arguments, |index| index.to_string(), scope)?;
+            return self.scalar_call(node, "arrays_zip_named", arguments);
+        }
+        let mut arguments = self.call_arguments(node, call, scope)?;
+        if let Some(window) = &call.window {
+            let window = self.window_spec(node, window, scope)?;
+            return self.seeded_call(node, name, arguments, window);
+        }
+        if let ("assert_true", [condition]) = (name, call.arguments.as_slice()) {
+            arguments.push(lit(format!("'{}' is not true!", self.output_name(*condition, scope))));
+        }
+        if let (Some(id), Some(pattern)) = (call.arguments.get(1), arguments.get(1)) {
+            self.check_pattern(*id, name, pattern)?;
+        }
+        match self.operator_call(node, name, &arguments)? {
+            Some(result) => Ok(result),
+            None => self.function(node, name, arguments),
+        }
+    }
+
+    /// The call of a scalar function or an aggregate by its name in SQL.
+    pub(in crate::resolver) fn function(&mut self, at: NodeId, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
+        if self.has_aggregate(name) {
+            return self.aggregate_function(at, name, arguments, Clauses::default());
+        }
+        for replace in
+            [Self::conditional_call, Self::composed_call, Self::string_call, Self::datetime_call, Self::random_call]
+        {
+            if let Some(result) = replace(self, at, name, &arguments)? {
+                return Ok(result);
+            }
+        }
+        self.scalar_function(at, name, arguments)
+    }
+
+    /// `current_date` and the other functions that need no brackets.
+    pub(in crate::resolver) fn niladic_call(&mut self, at: ExprId, name: &str) -> Result<Option<Expr>> {
+        let found = NILADIC.into_iter().find(|known| known.eq_ignore_ascii_case(name));
+        found.map(|name| self.function(at.into(), name, Vec::new())).transpose()
+    }
+
+    /// Whether the call makes one value of a group. Over a window it does not.
+    pub(in crate::resolver) fn is_aggregate(&self, call: &ast::Call) -> bool {
+        call.window.is_none() && self.has_aggregate(&call.name)
+    }
+}

@@ -1,0 +1,126 @@
+//! Which functions there are, and whether they always give the same. Pure.
+
+use std::collections::HashMap;
+use std::sync::{Arc, LazyLock};
+
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::{ScalarUDF, Volatility};
+use lake_engine_base::dialect::FILE_NAME;
+use lake_syntax::{self as ast, NodeId, Tree};
+
+use super::random::has_seed;
+use crate::resolver::state::Resolver;
+
+/// Functions that may be called without brackets. All of them read the clock.
+pub(super) const NILADIC: [&str; 4] = ["current_date", "current_time", "current_timestamp", "localtimestamp"];
+
+/// Functions that only the resolver knows, because it replaces their calls.
+const REPLACED: &str = "assert_true bigint binary boolean collation curdate current_catalog current_database current_schema \
+    date decimal div double extract float forall ilike int like localtimestamp mod monotonically_increasing_id randn smallint \
+    spark_partition_id string time time_bucket timestamp tinyint uniform";
+
+/// Names that people know from elsewhere, or that mean nothing here, each with what to write.
+const INSTEAD: [(&str, &str); 17] = [
+    ("charindex", "locate(part, text)"),
+    ("convert", "CAST(value AS INT)"),
+    ("countif", "count_if(condition)"),
+    ("current_user", "the name as a text"),
+    ("getdate", "now()"),
+    ("group_concat", "listagg(column, ',')"),
+    ("iif", "if(condition, one, other)"),
+    (FILE_NAME, "it in a query over a source of files"),
+    ("json_extract", "get_json_object(text, '$.name')"),
+    ("json_value", "get_json_object(text, '$.name')"),
+    ("regexp_matches", "regexp_like(text, pattern)"),
+    ("safe_divide", "try_divide(one, other)"),
+    ("session_user", "the name as a text"),
+    ("strftime", "date_format(time, 'yyyy-MM-dd')"),
+    ("string_split", "split(text, ',')"),
+    ("strptime", "to_timestamp(text, 'yyyy-MM-dd')"),
+    ("sysdate", "now()"),
+];
+
+/// What plans call without ANSI mode. No session has them.
+static LEGACY: LazyLock<HashMap<String, Arc<ScalarUDF>>> = LazyLock::new(|| {
+    let functions = lake_engine_functions::legacy::all().into_iter();
+    functions.filter_map(|function| Some((function.aliases().first()?.clone(), function))).collect()
+});
+
+/// Whether a query or an expression gives the same at any time: it reads no clock and has no random values.
+pub(crate) fn is_deterministic(session: &SessionState, tree: &Tree, root: NodeId) -> bool {
+    let is_relative =
+        |string: &str| matches!(string.trim().to_lowercase().as_str(), "now" | "today" | "tomorrow" | "yesterday");
+    !tree.descendants(root).into_iter().any(|node| match node {
+        NodeId::Plan(id) => matches!(&tree[id], ast::Plan::Transform { transform, .. } if matches!(**transform, ast::Transform::Sample { .. })),
+        NodeId::Expr(id) => match &tree[id] {
+            ast::Expr::Call(call) => may_change(session, &call.name, call.arguments.len()),
+            ast::Expr::Column { parts, .. } => NILADIC.contains(&parts.join(".").to_lowercase().as_str()),
+            ast::Expr::Literal(ast::Literal::Typed { value, .. } | ast::Literal::String(value)) => is_relative(value),
+            _ => false,
+        },
+    })
+}
+
+fn may_change(session: &SessionState, name: &str, arguments: usize) -> bool {
+    match name {
+        _ if has_seed(name, arguments) => false,
+        "curdate" | "localtimestamp" | "monotonically_increasing_id" | "rand" | "randn" | "uniform" => true,
+        "unix_timestamp" => arguments == 0,
+        _ => {
+            let scalar = session.scalar_functions().get(name).map(|function| function.signature());
+            let aggregate = session.aggregate_functions().get(name).map(|function| function.signature());
+            let window = session.window_functions().get(name).map(|function| function.signature());
+            [scalar, aggregate, window].into_iter().flatten().any(|found| found.volatility != Volatility::Immutable)
+        }
+    }
+}
+
+impl Resolver<'_> {
+    /// A scalar function that a user has registered hides an aggregate of its name.
+    pub(super) fn has_aggregate(&self, name: &str) -> bool {
+        (self.session.aggregate_functions().contains_key(name) || matches!(name, "any_value" | "grouping_id"))
+            && !self.session.scalar_functions().contains_key(name)
+    }
+
+    pub(super) fn has_window_function(&self, name: &str) -> bool {
+        self.session.window_functions().contains_key(name) && !self.session.scalar_functions().contains_key(name)
+    }
+
+    pub(super) fn scalar_udf(&self, at: NodeId, name: &str) -> Result<Arc<ScalarUDF>> {
+        let functions = self.session.scalar_functions();
+        let in_any_case = || functions.iter().find(|(known, _)| known.to_lowercase() == name).map(|(_, found)| found);
+        let is_answered =
+            name != FILE_NAME || self.session.analyzer().rules.iter().any(|rule| rule.name() == FILE_NAME);
+        match functions.get(name).or_else(|| LEGACY.get(name)).or_else(in_any_case) {
+            Some(function) if is_answered => Ok(function.clone()),
+            _ => Err(self.unknown_function(at, name)),
+        }
+    }
+
+    pub(super) fn function_names(&self) -> impl Iterator<Item = &str> {
+        let session = self.session;
+        let of_one_row = session.scalar_functions().keys().chain(session.higher_order_functions().keys());
+        let of_many_rows = session.aggregate_functions().keys().chain(session.window_functions().keys());
+        let registered = of_one_row.chain(of_many_rows).map(String::as_str);
+        registered.filter(|name| !name.starts_with("spark_")).chain(REPLACED.split(' '))
+    }
+
+    pub(super) fn unknown_function(&self, at: NodeId, name: &str) -> DataFusionError {
+        if REPLACED.split(' ').any(|known| known == name) {
+            let message = format!("cannot call {name} with this number of arguments");
+            return self.error(at, "WRONG_NUM_ARGS.WITHOUT_SUGGESTION", message);
+        }
+        if lake_job::MAKE_ROWS.contains(&name) {
+            let message = format!("{name} makes rows: write it as a whole column of SELECT, or in LATERAL VIEW");
+            return self.error(at, "UNSUPPORTED_GENERATOR.NESTED_IN_EXPRESSIONS", message);
+        }
+        let mut names: Vec<&str> = self.function_names().collect();
+        names.sort_unstable();
+        let hint = match INSTEAD.iter().find(|(unknown, _)| *unknown == name) {
+            Some((_, instead)) => format!(": write {instead}"),
+            None => lake_job::closest(name, names).map(|near| format!("; did you mean '{near}'?")).unwrap_or_default(),
+        };
+        self.unsupported(at, format!("there is no function '{name}'{hint} [UNRESOLVED_ROUTINE]"))
+    }
+}

@@ -1,0 +1,146 @@
+//! Functions that stand for an operator, a CASE, a cast or other functions. Pure.
+
+use arrow::datatypes::{DataType, TimeUnit};
+use datafusion::common::ScalarValue;
+use datafusion::common::config::MapKeyDedupPolicy;
+use datafusion::error::Result;
+use datafusion::functions_nested::map::map_udf;
+use datafusion::logical_expr::{Expr, lit};
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_functions::timestamp;
+use lake_syntax::{BinaryOp, LikeKind, NodeId};
+
+use super::arguments::{empty_struct, string_literal};
+use crate::resolver::state::Resolver;
+
+impl Resolver<'_> {
+    /// Operators may call functions of these names in turn, so only calls that a user wrote come here.
+    pub(super) fn operator_call(&mut self, at: NodeId, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
+        let result = match (name, arguments) {
+            ("mod", [left, right]) => self.binary(at, left.clone(), BinaryOp::Modulo, right.clone()),
+            ("div", [left, right]) => self.binary(at, left.clone(), BinaryOp::IntegerDivide, right.clone()),
+            ("equal_null", [left, right]) => self.binary(at, left.clone(), BinaryOp::NullSafeEq, right.clone()),
+            ("try_add", [left, right]) => self.try_binary(at, left.clone(), BinaryOp::Plus, right.clone()),
+            ("try_subtract", [left, right]) => self.try_binary(at, left.clone(), BinaryOp::Minus, right.clone()),
+            ("try_multiply", [left, right]) => self.try_binary(at, left.clone(), BinaryOp::Multiply, right.clone()),
+            ("try_divide", [left, right]) => self.try_binary(at, left.clone(), BinaryOp::Divide, right.clone()),
+            ("try_mod", [left, right]) => self.try_binary(at, left.clone(), BinaryOp::Modulo, right.clone()),
+            ("like" | "ilike", [value, pattern] | [value, pattern, _]) => {
+                let kind = if name == "like" { LikeKind::Like } else { LikeKind::ILike };
+                let refusal = || self.error(at, "INVALID_ESCAPE_CHAR", "the escape is one constant character");
+                let character = |escape: &Expr| string_literal(escape)?.parse::<char>().ok();
+                let escape = arguments.get(2).map(|escape| character(escape).ok_or_else(refusal)).transpose()?;
+                self.like(at, kind, value.clone(), pattern.clone(), escape)
+            }
+            _ => match (cast_type(name), arguments) {
+                (Some(to), [value]) => self.explicit_cast(at, value.clone(), &to),
+                _ => return self.interval_function(at, name, arguments),
+            },
+        };
+        result.map(Some)
+    }
+
+    pub(super) fn conditional_call(&mut self, at: NodeId, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
+        let (branches, otherwise) = match (name, arguments) {
+            ("isnull", [value]) => return Ok(Some(value.clone().is_null())),
+            ("isnotnull", [value]) => return Ok(Some(value.clone().is_not_null())),
+            ("if", [condition, then, otherwise]) => {
+                (vec![(self.cast(at, condition.clone(), &DataType::Boolean)?, then.clone())], Some(otherwise.clone()))
+            }
+            ("assert_true", [condition, message]) => {
+                let failure = self.scalar_call(at, "raise_error", vec![message.clone()])?;
+                (
+                    vec![(self.cast(at, condition.clone(), &DataType::Boolean)?, lit(ScalarValue::Boolean(None)))],
+                    Some(failure),
+                )
+            }
+            // The function computes its value only once, but does not know all that `=` does.
+            ("nullif", [value, other]) if !value.is_volatile() && !self.are_plainly_comparable(value, other)? => {
+                let is_equal = self.binary(at, value.clone(), BinaryOp::Eq, other.clone())?;
+                (vec![(is_equal, lit(ScalarValue::Null))], Some(value.clone()))
+            }
+            ("decode", [value, others @ ..]) if others.len() > 1 => {
+                let (pairs, rest) = others.as_chunks::<2>();
+                let mut branches = Vec::with_capacity(pairs.len());
+                for [wanted, result] in pairs {
+                    branches
+                        .push((self.binary(at, value.clone(), BinaryOp::NullSafeEq, wanted.clone())?, result.clone()));
+                }
+                (branches, rest.first().cloned())
+            }
+            ("levenshtein", [one, other, threshold]) => {
+                let distance = self.scalar_call(at, name, vec![one.clone(), other.clone()])?;
+                let is_more = self.binary(at, distance.clone(), BinaryOp::Gt, threshold.clone())?;
+                (vec![(is_more, lit(-1_i32))], Some(distance))
+            }
+            _ => return Ok(None),
+        };
+        self.case(at, branches, otherwise).map(Some)
+    }
+
+    fn are_plainly_comparable(&self, one: &Expr, other: &Expr) -> Result<bool> {
+        let (one, other) = (self.data_type(one)?, self.data_type(other)?);
+        let is_same = sql_type(&one) == sql_type(&other) && !one.is_floating() && !one.is_temporal();
+        Ok(is_same || (one.is_integer() && other.is_integer()))
+    }
+
+    pub(super) fn composed_call(&mut self, at: NodeId, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
+        let result = match (name, arguments) {
+            ("named_struct", []) => empty_struct(),
+            ("map" | "make_map" | "create_map", _) | ("map_concat", []) => self.map_of_pairs(at, arguments)?,
+            ("ceil" | "ceiling", [_, _]) => self.scalar_function(at, "ceil_to", arguments.to_vec())?,
+            ("floor", [_, _]) => self.scalar_function(at, "floor_to", arguments.to_vec())?,
+            ("zeroifnull", [value]) if !self.data_type(value)?.is_string() => {
+                self.scalar_function(at, "coalesce", vec![value.clone(), lit(0_i32)])?
+            }
+            ("collation", [_]) => lit("SYSTEM.BUILTIN.UTF8_BINARY"),
+            ("current_catalog", []) => lit("spark_catalog"),
+            ("current_database" | "current_schema", []) => {
+                match self.session.config_options().catalog.default_schema.as_str() {
+                    "public" => lit("default"),
+                    schema => lit(schema),
+                }
+            }
+            // How rows are spread is the engine's to decide. To a query they are all in one partition.
+            ("spark_partition_id", []) => lit(0_i32),
+            _ => return Ok(None),
+        };
+        Ok(Some(result))
+    }
+
+    /// Keys and values by turns. Those of each side get the type that they get in an array.
+    fn map_of_pairs(&mut self, at: NodeId, arguments: &[Expr]) -> Result<Expr> {
+        if !arguments.len().is_multiple_of(2) {
+            let message = format!("map takes an even number of arguments, found {}", arguments.len());
+            return Err(self.error(at, "WRONG_NUM_ARGS.WITHOUT_SUGGESTION", message));
+        }
+        let mut side = |first| self.function(at, "array", arguments.iter().skip(first).step_by(2).cloned().collect());
+        let sides = vec![side(0)?, side(1)?];
+        // DataFusion's function takes no key twice, whatever the session says.
+        let last_wins = self.session.config_options().spark.map_key_dedup_policy == MapKeyDedupPolicy::LastWin;
+        if last_wins || arguments.is_empty() {
+            self.scalar_call(at, "map_from_arrays", sides)
+        } else {
+            Ok(map_udf().call(sides))
+        }
+    }
+}
+
+fn cast_type(function: &str) -> Option<DataType> {
+    Some(match function {
+        "boolean" => DataType::Boolean,
+        "tinyint" => DataType::Int8,
+        "smallint" => DataType::Int16,
+        "int" => DataType::Int32,
+        "bigint" => DataType::Int64,
+        "float" => DataType::Float32,
+        "double" => DataType::Float64,
+        "decimal" => DataType::Decimal128(10, 0),
+        "string" => DataType::Utf8View,
+        "binary" => DataType::Binary,
+        "date" => DataType::Date32,
+        "time" => DataType::Time64(TimeUnit::Nanosecond),
+        "timestamp" => timestamp(),
+        _ => return None,
+    })
+}

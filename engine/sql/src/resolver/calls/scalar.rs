@@ -1,0 +1,120 @@
+//! Calls of the scalar functions that a session has. Pure.
+
+use std::sync::Arc;
+
+use arrow::datatypes::DataType;
+use datafusion::error::Result;
+use datafusion::logical_expr::expr::ScalarFunction;
+use datafusion::logical_expr::{Expr, ScalarUDF, lit};
+use lake_engine_base::dialect::EvalMode;
+use lake_engine_functions::{map_sides, with_map_sides};
+use lake_syntax::{BinaryOp, NodeId};
+
+use super::coercion::sql_name;
+use crate::resolver::state::Resolver;
+
+impl Resolver<'_> {
+    /// Exactly this function with coerced arguments, in any mode.
+    pub(in crate::resolver) fn scalar_call(&mut self, at: NodeId, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
+        let function = self.scalar_udf(at, name)?;
+        let arguments = self.coerce_arguments::<ScalarUDF>(at, name, &function, arguments)?;
+        self.checked_call(at, Expr::ScalarFunction(ScalarFunction::new_udf(function, arguments)))
+    }
+
+    pub(super) fn scalar_function(&mut self, at: NodeId, name: &str, mut arguments: Vec<Expr>) -> Result<Expr> {
+        let function = self.scalar_udf(at, name)?;
+        let (known_as, is_legacy) = (sql_name(function.name()), self.dialect.mode == EvalMode::Legacy);
+        for (index, argument) in arguments.iter_mut().enumerate() {
+            if decides_type(known_as, index)
+                && let Some(constant) = self.evaluate(argument)?
+            {
+                *argument = lit(constant);
+            }
+        }
+        self.widen_arguments(at, known_as, &mut arguments)?;
+        if is_legacy {
+            self.cast_legacy_strings(at, known_as, &mut arguments)?;
+        }
+        let arguments = self.coerce_arguments::<ScalarUDF>(at, name, &function, arguments)?;
+        // `array_size` is `size` as it is in ANSI mode.
+        let depends_on_mode = is_legacy && name != "array_size" && known_as != function.name();
+        if depends_on_mode && let Some(result) = self.legacy_call(at, known_as, &arguments)? {
+            return Ok(result);
+        }
+        self.checked_call(at, Expr::ScalarFunction(ScalarFunction::new_udf(Arc::clone(&function), arguments)))
+    }
+
+    /// Gives the arguments that are compared or chosen from their common type. Without one the function decides.
+    fn widen_arguments(&mut self, at: NodeId, function: &str, arguments: &mut [Expr]) -> Result<()> {
+        match (function, arguments) {
+            ("array" | "coalesce" | "greatest" | "least" | "map_concat" | "nvl", values)
+            | ("array_except" | "array_intersect" | "array_union" | "arrays_overlap", values)
+            | ("nvl2", [_, values @ ..]) => self.widen_together(at, values),
+            ("concat", values) => {
+                let are_arrays = self.argument_types(values)?.iter().any(DataType::is_list);
+                if are_arrays { self.widen_together(at, values) } else { Ok(()) }
+            }
+            ("pmod", values) => {
+                if let [left, right] = &*values
+                    && !self.argument_types(values)?.iter().all(DataType::is_numeric)
+                {
+                    let remainder = self.binary(at, left.clone(), BinaryOp::Modulo, right.clone())?;
+                    return self.cast_each(at, values, &self.data_type(&remainder)?);
+                }
+                self.widen_together(at, values)
+            }
+            (
+                "array_append" | "array_contains" | "array_position" | "array_prepend" | "array_remove",
+                [array, item],
+            )
+            | ("array_insert", [array, _, item]) => {
+                if let DataType::List(element) = self.data_type(array)?
+                    && element.data_type().is_nested()
+                    && let Some(common) = self.common_type(&[element.data_type().clone(), self.data_type(item)?])
+                {
+                    *item = self.cast(at, std::mem::take(item), &common)?;
+                    *array = self.cast(at, std::mem::take(array), &DataType::new_list(common, true))?;
+                }
+                Ok(())
+            }
+            // 1.5 must not find the key 1.
+            ("element_at" | "map_contains_key" | "try_element_at", [map, key]) => {
+                let (map_type, key_type) = (self.data_type(map)?, self.data_type(key)?);
+                if let Ok((keys, values)) = map_sides(&map_type)
+                    && (keys.is_null() || (keys.is_numeric() && key_type.is_numeric()))
+                    && let Some(common) = self.common_type(&[keys.clone(), key_type]).filter(|common| common != keys)
+                {
+                    *map = self.cast(at, std::mem::take(map), &with_map_sides(&map_type, &common, values)?)?;
+                }
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn widen_together(&mut self, at: NodeId, values: &mut [Expr]) -> Result<()> {
+        if values.len() > 1 && self.common_type(&self.argument_types(values)?).is_some() {
+            let unified = self.unify(at, values.iter_mut().map(std::mem::take).collect())?;
+            values.iter_mut().zip(unified).for_each(|(value, unified)| *value = unified);
+        }
+        Ok(())
+    }
+
+    fn cast_each(&mut self, at: NodeId, values: &mut [Expr], to: &DataType) -> Result<()> {
+        for value in values {
+            *value = self.cast(at, std::mem::take(value), to)?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether the type of the result depends on the value of this argument, which DataFusion shows a function only as a literal.
+fn decides_type(function: &str, index: usize) -> bool {
+    match function {
+        "bround" | "ceil_to" | "floor_to" | "from_csv" | "from_json" | "from_xml" | "round" | "to_number"
+        | "try_to_number" => index == 1,
+        "try_variant_get" | "variant_get" => index == 2,
+        "named_struct" => index.is_multiple_of(2),
+        _ => false,
+    }
+}

@@ -1,0 +1,88 @@
+//! Functions of strings that stand for other ones, and their forms for binary values. Pure.
+
+use arrow::datatypes::DataType;
+use datafusion::error::Result;
+use datafusion::logical_expr::{Expr, lit, when};
+use lake_syntax::NodeId;
+
+use super::arguments::string_literal;
+use crate::resolver::state::Resolver;
+
+/// In this charset each byte is one character, so a function of strings does the same for bytes.
+const LATIN_1: &str = "ISO-8859-1";
+
+impl Resolver<'_> {
+    pub(super) fn string_call(&mut self, at: NodeId, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
+        let result = match (name, arguments) {
+            ("contains" | "endswith" | "startswith", values) | ("elt", [_, values @ ..])
+                if self.are_binary(values)? =>
+            {
+                self.bytewise_call(at, name, arguments)
+            }
+            ("left" | "overlay", [value, ..]) if self.data_type(value)?.is_binary() => {
+                self.bytewise_call(at, name, arguments)
+            }
+            ("octet_length", [value]) if self.data_type(value)?.is_binary() => {
+                self.scalar_call(at, "length", arguments.to_vec())
+            }
+            ("bit_length", [value]) if self.data_type(value)?.is_binary() => {
+                Ok(self.scalar_call(at, "length", arguments.to_vec())? * lit(8_i32))
+            }
+            ("trim" | "ltrim" | "rtrim", [characters, value]) => {
+                self.scalar_call(at, name, vec![value.clone(), characters.clone()])
+            }
+            ("substring" | "substr", [value]) => self.scalar_call(at, name, vec![value.clone(), lit(1_i64)]),
+            ("overlay", [value, other, start]) => self.overlay(at, [value, other, start, &lit(-1_i64)]),
+            ("overlay", [value, other, start, length]) => self.overlay(at, [value, other, start, length]),
+            ("encode" | "decode", [_, format])
+                if !matches!(string_literal(format), Some("base64" | "base64pad" | "hex")) =>
+            {
+                self.scalar_call(at, &format!("{name}_charset"), arguments.to_vec())
+            }
+            ("to_char" | "to_varchar", [value, format]) if self.data_type(value)?.is_binary() => {
+                match self.constant_argument(at, "the format", format)?.to_string().to_lowercase().as_str() {
+                    name @ ("base64" | "hex") => self.scalar_call(at, name, vec![value.clone()]),
+                    "utf-8" => self.cast(at, value.clone(), &DataType::Utf8),
+                    other => {
+                        let message =
+                            format!("'{other}' is no format of binary values: write 'base64', 'hex' or 'utf-8'");
+                        Err(self.error(at, "INVALID_PARAMETER_VALUE.BINARY_FORMAT", message))
+                    }
+                }
+            }
+            _ => return Ok(None),
+        };
+        result.map(Some)
+    }
+
+    fn are_binary(&self, values: &[Expr]) -> Result<bool> {
+        Ok(!values.is_empty() && self.argument_types(values)?.iter().all(DataType::is_binary))
+    }
+
+    fn bytewise_call(&mut self, at: NodeId, name: &str, arguments: &[Expr]) -> Result<Expr> {
+        let mut strings = arguments.to_vec();
+        for argument in &mut strings {
+            if self.data_type(argument)?.is_binary() {
+                *argument = self.scalar_call(at, "decode_charset", vec![std::mem::take(argument), lit(LATIN_1)])?;
+            }
+        }
+        let result = self.function(at, name, strings)?;
+        if self.data_type(&result)?.is_string() {
+            self.scalar_call(at, "encode_charset", vec![result, lit(LATIN_1)])
+        } else {
+            Ok(result)
+        }
+    }
+
+    /// With a negative length, as much is replaced as is put in.
+    fn overlay(&mut self, at: NodeId, arguments: [&Expr; 4]) -> Result<Expr> {
+        let [value, other, start, length] = arguments.map(Expr::clone);
+        let inserted = self.scalar_call(at, "length", vec![other.clone()])?;
+        let [start, length, inserted] = [start, length, inserted].map(|number| self.cast(at, number, &DataType::Int64));
+        let (start, length) = (start?, length?);
+        let replaced = when(length.clone().lt(lit(0_i64)), inserted?).otherwise(length)?;
+        let before = self.scalar_call(at, "left", vec![value.clone(), start.clone() - lit(1_i64)])?;
+        let after = self.scalar_call(at, "substring", vec![value, start + replaced])?;
+        self.scalar_call(at, "concat", vec![before, other, after])
+    }
+}
