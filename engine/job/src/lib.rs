@@ -62,6 +62,7 @@ pub use sql::{
     spark_expression, spark_query, statement_parser, stream_of, streamed, table_places, tokens, unchained,
     unnamed_columns, walk, with_older,
 };
+pub use suggest::closest;
 pub use time_pattern::{TimePattern, strftime};
 pub use version::with_version;
 
