@@ -2,12 +2,8 @@
 //!
 //! Not every writer pads a `CHAR`. So comparisons remove trailing blanks from both sides, where Spark adds them.
 
-use std::ops::ControlFlow;
-
 use arrow::datatypes::{Field, Fields};
-use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Value, ValueWithSpan};
-use datafusion::sql::sqlparser::tokenizer::{Location, Span};
-use lake_job::walk::each_expression;
+use lake_job::syntax::{BinaryOp, Expr, ExprId, Literal, NodeId, Span, Tree};
 
 /// Spark's key among the metadata of such a column.
 pub const CHAR_TYPE: &str = "__CHAR_VARCHAR_TYPE_STRING";
@@ -72,55 +68,50 @@ pub(crate) fn constraints(fields: &Fields) -> impl Iterator<Item = (String, Stri
     })
 }
 
-/// A condition in Spark's SQL with `rtrim` around the operands that need it. The rest stays as written, because printing a
-/// parsed string loses its escapes.
+/// A condition in Spark's SQL with `rtrim` around the operands that need it. The rest stays as written.
 pub(crate) fn ignore_padding(condition: &str, fields: &Fields) -> String {
     let has_char = fields.iter().any(|field| CharType::from_field(field).is_some_and(|kind| kind.is_padded));
     let Some(Ok(parsed)) = has_char.then(|| lake_job::spark_expression(condition)) else { return condition.to_owned() };
     let mut trimmed: Vec<Span> = Vec::new();
-    let _ = each_expression(&parsed, |node| {
+    for node in parsed.tree.descendants(parsed.root) {
+        let NodeId::Expr(node) = node else { continue };
         let (operands, spans): (Vec<_>, Vec<_>) =
-            compared(node).into_iter().map(|value| operand(value, fields)).unzip();
+            compared(&parsed.tree[node]).into_iter().map(|value| operand(&parsed.tree, value, fields)).unzip();
         if needs_trimming(&operands) {
             trimmed.extend(spans.into_iter().flatten());
         }
-        ControlFlow::<()>::Continue(())
-    });
-    let (mut result, mut at) = (String::new(), Location::new(1, 1));
-    for character in condition.chars() {
-        result.push_str(if trimmed.iter().any(|span| span.start == at) { " rtrim(" } else { "" });
-        result.push(character);
-        at = if character == '\n' { Location::new(at.line + 1, 1) } else { Location::new(at.line, at.column + 1) };
-        result.push_str(if trimmed.iter().any(|span| span.end == at) { ")" } else { "" });
+    }
+    trimmed.sort_unstable();
+    let mut result = condition.to_owned();
+    for span in trimmed.iter().rev() {
+        result.insert(span.end.offset, ')');
+        result.insert_str(span.start.offset, " rtrim(");
     }
     result
 }
 
-fn compared(node: &Expr) -> Vec<&Expr> {
-    use BinaryOperator::{Eq, Gt, GtEq, Lt, LtEq, NotEq, Spaceship};
+fn compared(node: &Expr) -> Vec<ExprId> {
+    use BinaryOp::{Eq, Gt, GtEq, Lt, LtEq, NotEq, NullSafeEq};
     match node {
-        Expr::BinaryOp { left, op: Eq | NotEq | Lt | LtEq | Gt | GtEq | Spaceship, right }
-        | Expr::IsDistinctFrom(left, right)
-        | Expr::IsNotDistinctFrom(left, right) => vec![left.as_ref(), right.as_ref()],
-        Expr::Between { expr, low, high, .. } => vec![expr.as_ref(), low.as_ref(), high.as_ref()],
-        Expr::InList { expr, list, .. } => list.iter().chain([expr.as_ref()]).collect(),
+        Expr::Binary { left, op: Eq | NotEq | Lt | LtEq | Gt | GtEq | NullSafeEq, right } => vec![*left, *right],
+        Expr::Between { value, low, high } => vec![*value, *low, *high],
+        Expr::InList { value, list } => list.iter().chain([value]).copied().collect(),
         _ => Vec::new(),
     }
 }
 
 /// The operand, and its place if it may have trailing blanks.
-fn operand<'a>(value: &'a Expr, fields: &Fields) -> (Operand<'a>, Option<Span>) {
-    match value {
-        Expr::Nested(inner) => operand(inner, fields),
-        Expr::Cast { expr, .. } if matches!(expr.as_ref(), Expr::Value(_)) => operand(expr, fields),
-        Expr::Value(ValueWithSpan { value: Value::Null, .. }) => (Operand::Constant(None), None),
-        Expr::Value(ValueWithSpan { value: Value::SingleQuotedString(string), span }) => {
-            (Operand::Constant(Some(string.as_str())), string.ends_with(' ').then_some(*span))
+fn operand<'a>(tree: &'a Tree, id: ExprId, fields: &Fields) -> (Operand<'a>, Option<Span>) {
+    match &tree[id] {
+        Expr::Cast { value, .. } if matches!(tree[*value], Expr::Literal(_)) => operand(tree, *value, fields),
+        Expr::Literal(Literal::Null) => (Operand::Constant(None), None),
+        Expr::Literal(Literal::String(string)) => {
+            (Operand::Constant(Some(string.as_str())), tree.span(id).filter(|_| string.ends_with(' ')))
         }
-        Expr::Identifier(name) => {
-            let field = fields.iter().find(|field| field.name().eq_ignore_ascii_case(&name.value));
+        Expr::Column { parts, .. } if parts.len() == 1 => {
+            let field = fields.iter().find(|field| field.name().eq_ignore_ascii_case(&parts[0]));
             let kind = field.and_then(|field| CharType::from_field(field)).filter(|kind| kind.is_padded);
-            (kind.map_or(Operand::Other, |kind| Operand::Char(kind.length)), Some(name.span))
+            (kind.map_or(Operand::Other, |kind| Operand::Char(kind.length)), tree.span(id))
         }
         _ => (Operand::Other, None),
     }

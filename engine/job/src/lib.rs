@@ -50,6 +50,7 @@ pub use comments::without_comments;
 use document::{Node, Place, SourceFile};
 use errors::Report;
 pub use errors::{Code, Error, Errors, Position};
+pub use lake_syntax as syntax;
 pub use location::{resolve as resolve_location, split_wildcards};
 pub use lower::properties::{STATS_COLUMNS, check_property, column_names, property_spelling};
 use lower::{Declared, Lowering};
@@ -57,10 +58,10 @@ pub use pin_name::PinName;
 pub use pipeline::*;
 pub use select::keep as keep_steps;
 pub use sql::{
-    ASK_MODELS, DRIFT, DRIFT_BY_FEATURE, EVERY_COLUMN, EVOLVING_MERGE, Language, MAKE_ROWS, PREDICT, Unnamed,
+    ASK_MODELS, DRIFT, DRIFT_BY_FEATURE, EVERY_COLUMN, EVOLVING_MERGE, Language, MAKE_ROWS, PREDICT, Unnamed, as_of,
     bind_distinct, check_query, drop_doubled_quotes, escape_doubled_quotes, older, parse_rest, parse_statement,
-    spark_expression, spark_query, statement_parser, stream_of, streamed, table_places, tokens, unchained,
-    unnamed_columns, walk, with_older,
+    parser_error, spark_expression, spark_query, statement_parser, stream_of, streamed, table_places, tokens,
+    unchained, unnamed_columns, unnamed_columns_of, walk, with_older,
 };
 pub use suggest::closest;
 pub use time_pattern::{TimePattern, strftime};

@@ -7,13 +7,14 @@ mod chains;
 mod columns;
 mod distinct;
 mod doubled_quotes;
-mod literals;
 mod models;
+mod numeric_names;
 mod older;
-mod pipes;
 mod places;
 mod reads;
 mod spark;
+mod spark_columns;
+mod spark_dialect;
 mod stars;
 mod streams;
 mod values;
@@ -28,7 +29,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
 pub use self::chains::unchained;
-pub use self::columns::{MAKE_ROWS, Unnamed, unnamed_columns};
+pub use self::columns::{MAKE_ROWS, Unnamed};
 pub use self::distinct::bind_distinct;
 pub use self::doubled_quotes::{drop_doubled_quotes, escape_doubled_quotes};
 pub(crate) use self::models::MODELS;
@@ -37,7 +38,8 @@ pub(crate) use self::older::older_of;
 pub use self::older::{older, with_older};
 pub use self::places::table_places;
 use self::reads::Reads;
-pub use self::spark::{spark_expression, spark_query};
+pub use self::spark::{as_of, parser_error, spark_expression, spark_query};
+pub use self::spark_columns::unnamed_columns_of;
 pub use self::stars::{EVERY_COLUMN, EVOLVING_MERGE};
 pub use self::streams::{stream_of, streamed};
 pub(crate) use self::values::named_values;
@@ -46,6 +48,9 @@ use crate::errors::Code;
 
 /// How many levels of operators a statement may nest. Trees are walked and freed by recursion, here and in the engine.
 const MAX_DEPTH: usize = 10_000;
+
+const QUERY_IN_CONDITION: &str = "expected a condition over the columns of a row, found a query: make it a column of the \
+                                  table's query, as in docs/guides/quality.md#rules-across-rows-and-tables";
 
 /// Whose SQL a job is written in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -64,6 +69,16 @@ pub(crate) struct Problem {
     pub(crate) message: String,
     /// Line and column in the text, 1-based; `None` = the text as a whole.
     pub(crate) position: Option<(u64, u64)>,
+}
+
+impl Problem {
+    /// As sqlparser writes it: what reads its errors finds the place.
+    fn into_error(self) -> ParserError {
+        ParserError::ParserError(match self.position {
+            Some((line, column)) => format!("{} at Line: {line}, Column: {column}", self.message),
+            None => self.message,
+        })
+    }
 }
 
 /// A table that a query names.
@@ -102,8 +117,21 @@ impl Reference {
 /// # Errors
 /// What is wrong with the text.
 pub(crate) fn query_reads(language: Language, text: &str) -> Result<Vec<Reference>, Problem> {
-    let query = query(language, text)?;
-    relations(&query)
+    match language {
+        Language::DataFusion => relations(query(text)?.as_ref()),
+        Language::Spark => spark::reads(&lake_syntax::parse_query(text)?, text),
+    }
+}
+
+/// The columns of the query in `text` that have no name of their own, in the order of the text, each expression once.
+/// None for a text that is not a query.
+pub fn unnamed_columns(language: Language, text: &str) -> Vec<Unnamed> {
+    match language {
+        Language::DataFusion => columns::unnamed_columns(text),
+        Language::Spark => {
+            lake_syntax::parse_query(text).map(|query| unnamed_columns_of(&query, text)).unwrap_or_default()
+        }
+    }
 }
 
 fn relations(query: &Query) -> Result<Vec<Reference>, Problem> {
@@ -114,22 +142,19 @@ fn relations(query: &Query) -> Result<Vec<Reference>, Problem> {
     }
 }
 
-/// The one query in `text`.
-fn query(language: Language, text: &str) -> Result<Box<Query>, Problem> {
-    let mut parser = parser(language, text)?;
+/// The one query in `text`, in version 1.
+fn query(text: &str) -> Result<Box<Query>, Problem> {
+    let mut parser = parser(Language::DataFusion, text)?;
     let (first, parsed) = first_statement(&mut parser, "a SELECT")?;
-    let Statement::Query(mut query) = parsed else {
+    let Statement::Query(query) = parsed else {
         return Err(statement(&format!("expected a SELECT, found {}", first.token), Some(first.span.start)));
     };
     expect_end(&mut parser)?;
-    if language == Language::Spark {
-        pipes::unfold(query.as_mut())?;
-    }
     Ok(query)
 }
 
 /// The one statement in `text`, whatever it does, in the language of a job, with all forms of older versions. What it reads is
-/// checked by [`check_query`].
+/// checked by [`check_query`]. Spark's queries and expressions are for [`spark_query`] and [`spark_expression`].
 ///
 /// # Errors
 /// What is wrong with the text, with its place.
@@ -150,12 +175,9 @@ pub fn statement_parser(language: Language, text: &str) -> Result<Parser<'static
 ///
 /// # Errors
 /// As [`parse_statement`].
-pub fn parse_rest(language: Language, parser: &mut Parser<'_>) -> Result<Statement, ParserError> {
-    let (_, mut parsed) = first_statement(parser, "a statement").map_err(Problem::into_error)?;
+pub fn parse_rest(_: Language, parser: &mut Parser<'_>) -> Result<Statement, ParserError> {
+    let (_, parsed) = first_statement(parser, "a statement").map_err(Problem::into_error)?;
     expect_end(parser).map_err(Problem::into_error)?;
-    if language == Language::Spark {
-        pipes::unfold(&mut parsed).map_err(Problem::into_error)?;
-    }
     Ok(parsed)
 }
 
@@ -196,11 +218,14 @@ fn expect_end(parser: &mut Parser<'_>) -> Result<(), Problem> {
 /// # Errors
 /// What is wrong with the text.
 pub(crate) fn check_expression(language: Language, text: &str) -> Result<(), Problem> {
-    expression(language, text).map(|_| ())
+    match language {
+        Language::DataFusion => expression(text).map(|_| ()),
+        Language::Spark => spark::expression(text).map(|_| ()),
+    }
 }
 
-/// The expression in `text`.
-fn expression(language: Language, text: &str) -> Result<Expr, Problem> {
+/// The expression in `text`, in version 1.
+fn expression(text: &str) -> Result<Expr, Problem> {
     struct NoQueries;
     impl Visitor for NoQueries {
         type Break = ();
@@ -210,7 +235,7 @@ fn expression(language: Language, text: &str) -> Result<Expr, Problem> {
         }
     }
 
-    let mut parser = parser(language, text)?;
+    let mut parser = parser(Language::DataFusion, text)?;
     if parser.peek_token().token == Token::EOF {
         return Err(not_sql("expected a condition, found none", Location::empty()));
     }
@@ -222,11 +247,7 @@ fn expression(language: Language, text: &str) -> Result<Expr, Problem> {
     }
     match walk::walk(&expression, &mut NoQueries) {
         ControlFlow::Continue(()) => Ok(expression),
-        ControlFlow::Break(()) => Err(statement(
-            "expected a condition over the columns of a row, found a query: make it a column of the table's query, as in \
-             docs/guides/quality.md#rules-across-rows-and-tables",
-            None,
-        )),
+        ControlFlow::Break(()) => Err(statement(QUERY_IN_CONDITION, None)),
     }
 }
 
@@ -277,6 +298,9 @@ fn is_statement_start(token: &TokenWithSpan) -> bool {
 /// The words and signs of a text, as they are written, without white space and comments: where they are the same, so is
 /// the meaning. `None` for a text that the language cannot read.
 pub fn tokens(language: Language, text: &str) -> Option<Vec<String>> {
+    if lake_syntax::Query::is_encoded(text) {
+        return spark::encoded_tokens(text);
+    }
     let tokens = Tokenizer::new(dialect(language), text).with_unescape(false).tokenize().ok()?;
     let tokens = tokens.iter().filter(|token| !matches!(token, Token::Whitespace(_)));
     Some(tokens.map(ToString::to_string).collect())
@@ -286,7 +310,7 @@ fn dialect(language: Language) -> &'static dyn Dialect {
     static DATAFUSION: GenericDialect = GenericDialect {};
     match language {
         Language::DataFusion => &DATAFUSION,
-        Language::Spark => &spark::DIALECT,
+        Language::Spark => &spark_dialect::DIALECT,
     }
 }
 
@@ -315,7 +339,7 @@ fn located_tokens(language: Language, text: &str) -> Result<Vec<TokenWithSpan>, 
     check_depth(&tokens)?;
     Ok(match language {
         Language::DataFusion => tokens,
-        Language::Spark => literals::join_numeric_names(spark::unescaped(tokens)),
+        Language::Spark => numeric_names::join_numeric_names(spark_dialect::unescaped(tokens)),
     })
 }
 

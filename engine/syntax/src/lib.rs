@@ -2,6 +2,19 @@
 //!
 //! Never here: schemas, types of columns, functions. Those are the resolver's (`lake-engine-sql`).
 
+mod encoding;
+mod error;
+mod intervals;
+mod lexer;
+mod literals;
+mod parser;
+#[cfg(test)]
+mod tests;
 mod tree;
+mod walk;
 
+pub use self::error::ParseError;
+pub use self::intervals::parse_interval;
+pub use self::literals::quote_name;
+pub use self::parser::{Parser, parse_data_type, parse_expression, parse_name, parse_query, parse_schema};
 pub use self::tree::*;

@@ -127,7 +127,7 @@ fn ascii(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use sqlparser::ast::{Expr, Select, SelectItem, SetExpr};
+    use lake_job::syntax::{Expr, ExprId, Plan, Query};
     use sqlparser::keywords::ALL_KEYWORDS;
 
     use super::*;
@@ -193,21 +193,14 @@ mod tests {
             "SELECT {written}, x AS {written}, {written} AS y, sum({written}) AS z, CAST({written} AS date) AS d,\n    \
              {written}\nFROM t WHERE {written} IS NOT NULL AND {written} >= 0 AND {written} IN ('a')"
         );
-        let Ok(query) = lake_job::spark_query(&text) else { return false };
-        let SetExpr::Select(select) = query.body.as_ref() else { return false };
-        let Select { projection, .. } = select.as_ref();
-        let is_it = |item: Option<&SelectItem>| match item {
-            Some(SelectItem::UnnamedExpr(Expr::Identifier(found))) => found.value == name,
-            Some(SelectItem::ExprWithAlias { expr: Expr::Identifier(found), .. }) => found.value == name,
-            _ => false,
-        };
-        let is_alias =
-            matches!(projection.get(1), Some(SelectItem::ExprWithAlias { alias, .. }) if alias.value == name);
-        projection.len() == 6
-            && is_it(projection.first())
-            && is_it(projection.get(2))
-            && is_it(projection.last())
-            && is_alias
+        let Ok(Query { tree, root }) = lake_job::spark_query(&text) else { return false };
+        let Plan::Select(select) = &tree[root] else { return false };
+        let [first, alias, aliased, _, _, last] = select.items[..] else { return false };
+        let is_it = |item: ExprId| matches!(&tree[item], Expr::Column { parts, .. } if *parts == [name]);
+        is_it(first)
+            && is_it(last)
+            && matches!(tree[aliased], Expr::Alias { value, .. } if is_it(value))
+            && matches!(&tree[alias], Expr::Alias { names, .. } if *names == [name])
     }
 
     #[test]

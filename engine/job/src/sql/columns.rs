@@ -31,10 +31,9 @@ pub struct Unnamed {
     pub position: u64,
 }
 
-/// The columns of the query in `text` that have no name of their own, in the order of the text, each expression once.
-/// None for a text that is not a query.
-pub fn unnamed_columns(language: Language, text: &str) -> Vec<Unnamed> {
-    let query = parser(language, text).ok().and_then(|mut parser| parser.parse_query().ok());
+/// Those of a query of version 1.
+pub(super) fn unnamed_columns(text: &str) -> Vec<Unnamed> {
+    let query = parser(Language::DataFusion, text).ok().and_then(|mut parser| parser.parse_query().ok());
     let mut walk = Walk::default();
     if let Some(query) = &query {
         walk.query(query, &[]);
@@ -108,7 +107,8 @@ impl Walk {
             _ => None,
         };
         let start = expression.span().start;
-        let found = Unnamed { expression: shown(expression), column, line: start.line, position: start.column };
+        let found =
+            Unnamed { expression: shown(&expression.to_string()), column, line: start.line, position: start.column };
         if !self.found.contains(&found) {
             self.found.push(found);
         }
@@ -178,8 +178,7 @@ fn folded(ident: &Ident) -> String {
     }
 }
 
-fn shown(expression: &Expr) -> String {
-    let text = expression.to_string();
+pub(super) fn shown(text: &str) -> String {
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let cut: String = line.chars().take(SHOWN_CHARACTERS).collect();
     if cut.len() < line.len() { format!("{cut}…") } else { line }
@@ -187,11 +186,18 @@ fn shown(expression: &Expr) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::super::unnamed_columns;
     use super::*;
 
+    /// Both languages find the same, but for double quotes.
     fn expressions(text: &str) -> Vec<String> {
-        let found = unnamed_columns(Language::DataFusion, text).into_iter();
-        found.filter(|found| found.column.is_none()).map(|found| found.expression).collect()
+        let find = |language, text: &str| -> Vec<String> {
+            let found = unnamed_columns(language, text).into_iter();
+            found.filter(|found| found.column.is_none()).map(|found| found.expression).collect()
+        };
+        let found = find(Language::DataFusion, text);
+        assert_eq!(find(Language::Spark, &text.replace('"', "`").replace("EXCLUDE", "EXCEPT")), found, "{text}");
+        found
     }
 
     #[test]

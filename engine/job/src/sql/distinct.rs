@@ -84,14 +84,12 @@ mod tests {
             ("p AND (a IS DISTINCT FROM b OR c)", "[p AND [[a != b] OR c]]"),
             ("NOT (a OR b) AND c", "[[NOT [a OR b]] AND c]"),
         ] {
-            for language in [Language::DataFusion, Language::Spark] {
-                assert_eq!(shown(&expression(language, text).unwrap()), expected, "{text}");
-                let statement = parse_statement(language, &format!("SELECT {text}")).unwrap();
-                let Statement::Query(query) = statement else { panic!("{text}") };
-                let SetExpr::Select(select) = *query.body else { panic!("{text}") };
-                let SelectItem::UnnamedExpr(selected) = &select.projection[0] else { panic!("{text}") };
-                assert_eq!(shown(selected), expected, "{text}");
-            }
+            assert_eq!(shown(&expression(text).unwrap()), expected, "{text}");
+            let statement = parse_statement(Language::DataFusion, &format!("SELECT {text}")).unwrap();
+            let Statement::Query(query) = statement else { panic!("{text}") };
+            let SetExpr::Select(select) = *query.body else { panic!("{text}") };
+            let SelectItem::UnnamedExpr(selected) = &select.projection[0] else { panic!("{text}") };
+            assert_eq!(shown(selected), expected, "{text}");
         }
     }
 }

@@ -1,6 +1,7 @@
 //! `predict('churn', …)` and `drift('churn', …)`: a query that asks a model reads the table that has its versions. Pure.
 
 use sqlparser::ast::{Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Spanned, Value};
+use sqlparser::tokenizer::Location;
 
 use super::{Problem, Reference, statement};
 
@@ -29,11 +30,17 @@ pub(super) fn predicted(expression: &Expr) -> Result<Option<Reference>, Problem>
         && let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(model)))) = list.args.first()
         && let Value::SingleQuotedString(model) = &model.value
     {
-        let (parts, position) = (vec![MODELS.to_owned(), model.to_ascii_lowercase()], (place.line, place.column));
-        return Ok(Some(Reference { parts, position, is_stream: false, as_of: None }));
+        return Ok(Some(model_table(model, (place.line, place.column))));
     }
-    let message = format!("expected the name of a model as a text: {asking}('churn', column, …)");
-    Err(statement(&message, Some(place)))
+    Err(unnamed_model(asking, place))
+}
+
+pub(super) fn model_table(model: &str, position: (u64, u64)) -> Reference {
+    Reference { parts: vec![MODELS.to_owned(), model.to_ascii_lowercase()], position, is_stream: false, as_of: None }
+}
+
+pub(super) fn unnamed_model(function: &str, place: Location) -> Problem {
+    statement(&format!("expected the name of a model as a text: {function}('churn', column, …)"), Some(place))
 }
 
 #[cfg(test)]

@@ -189,7 +189,7 @@ mod tests {
             ),
             (
                 "SELECT * FROM t TIMESTAMP AS OF now()",
-                "expected a time such as '2026-12-01 08:00' after AS OF, found now",
+                "expected a time such as '2026-12-01 08:00' after AS OF, found now()",
             ),
             (
                 "SELECT * FROM t TIMESTAMP AS OF '8'",

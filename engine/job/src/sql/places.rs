@@ -8,7 +8,11 @@ use super::{Language, Reads, query};
 /// Where the name of each table begins that the one query in `text` reads, as a byte of the text, ascending. Names of common table
 /// expressions are left out. Empty for a text that is no such query.
 pub fn table_places(language: Language, text: &str) -> Vec<usize> {
-    let Ok(query) = query(language, text) else { return Vec::new() };
+    if language == Language::Spark {
+        let Ok(lake_syntax::Query { tree, root }) = lake_syntax::parse_query(text) else { return Vec::new() };
+        return tree.tables(root).into_iter().filter_map(|table| Some(tree.span(table)?.start.offset)).collect();
+    }
+    let Ok(query) = query(text) else { return Vec::new() };
     let mut reads = Reads::default();
     if walk(&*query, &mut reads).is_break() {
         return Vec::new();

@@ -39,7 +39,7 @@ impl Reads {
         visible.any(|(known, _)| known.eq_ignore_ascii_case(name))
     }
 
-    fn add(&mut self, reference: Reference) -> ControlFlow<Problem> {
+    pub(super) fn add(&mut self, reference: Reference) -> ControlFlow<Problem> {
         let is_known = |known: &Reference| {
             let is_same = known.is_stream == reference.is_stream && known.as_of == reference.as_of;
             is_same && known.parts == reference.parts

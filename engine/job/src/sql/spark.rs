@@ -1,334 +1,156 @@
-//! How Spark's SQL is read: its words, numbers and texts. Pure.
-//!
-//! The parser has a dialect for it, which lacks types of numbers (`1.5D`), intervals of several units, codes of characters
-//! in texts, and takes all that follows a `DIV` or an `IS DISTINCT FROM` for its right side.
+//! Queries and conditions in Spark's SQL, and what they read. Pure.
 
-use std::any::TypeId;
+use std::ops::ControlFlow;
 
-use sqlparser::ast::{
-    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident,
-    Query, UnaryOperator,
-};
-use sqlparser::dialect::{DatabricksDialect, Dialect, Precedence};
-use sqlparser::keywords::Keyword;
-use sqlparser::parser::{Parser, ParserError};
-use sqlparser::tokenizer::{Token, TokenWithSpan};
+use lake_syntax::{Expr, Expression, Literal, NodeId, ParseError, Plan, Query, TableVersion, Tree};
+use sqlparser::parser::ParserError;
+use sqlparser::tokenizer::Location;
 
-use super::literals::{interval, typed_number};
-use super::{Language, Problem, expression, query, relations};
-
-pub(super) static DIALECT: Spark = Spark;
+use super::models::{ASK_MODELS, model_table, unnamed_model};
+use super::reads::Reads;
+use super::{Problem, QUERY_IN_CONDITION, Reference, not_sql, statement};
+use crate::as_of::{AsOf, TIME_RULE};
+use crate::errors::Code;
 
 /// The one query in `text`, in the language of Spark.
 ///
 /// # Errors
 /// What is wrong with the text, with its place.
-pub fn spark_query(text: &str) -> Result<Box<Query>, ParserError> {
-    let query = query(Language::Spark, text).map_err(Problem::into_error)?;
-    relations(&query).map_err(Problem::into_error)?;
+pub fn spark_query(text: &str) -> Result<Query, ParserError> {
+    let query = lake_syntax::parse_query(text).map_err(parser_error)?;
+    reads(&query, text).map_err(Problem::into_error)?;
     Ok(query)
 }
 
-/// The expression over the columns of one row in `text`, in the language of Spark.
+/// The expression over the columns of one row in `text`, in the language of Spark. It has no alias and no subquery.
 ///
 /// # Errors
 /// What is wrong with the text, with its place.
-pub fn spark_expression(text: &str) -> Result<Expr, ParserError> {
-    expression(Language::Spark, text).map_err(Problem::into_error)
+pub fn spark_expression(text: &str) -> Result<Expression, ParserError> {
+    expression(text).map_err(Problem::into_error)
 }
 
-impl Problem {
-    /// As the parser writes it: what reads its errors finds the place.
-    pub(super) fn into_error(self) -> ParserError {
-        ParserError::ParserError(match self.position {
-            Some((line, column)) => format!("{} at Line: {line}, Column: {column}", self.message),
-            None => self.message,
-        })
+/// The error as one that DataFusion carries, with its place.
+pub fn parser_error(error: ParseError) -> ParserError {
+    let ParseError { message, position, condition } = error;
+    not_sql(format!("{message} [{condition}]"), Location::new(position.line, position.column)).into_error()
+}
+
+/// The version that a query asks for; `None` for a time that is computed, and for an invalid time or name.
+pub fn as_of(tree: &Tree, version: &TableVersion) -> Option<AsOf> {
+    match version {
+        TableVersion::Version(number) => i64::try_from(*number).ok().map(AsOf::Version),
+        TableVersion::Pin(name) => name.parse().ok().map(AsOf::Pin),
+        TableVersion::Timestamp(time) => match &tree[*time] {
+            Expr::Literal(Literal::String(value) | Literal::Typed { value, .. }) => AsOf::time(value),
+            Expr::Literal(Literal::Timestamp(micros)) => Some(AsOf::Instant(*micros)),
+            Expr::Literal(Literal::TimestampNtz(micros)) => Some(AsOf::Time(*micros)),
+            _ => None,
+        },
     }
 }
 
-/// Texts as Spark reads them, of tokens that are as they were written: `\n` is a line feed, and a backslash is nothing
-/// special in `r'\d'`.
-pub(super) fn unescaped(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-    let mut read: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
-    for mut token in tokens {
-        let text = match &mut token.token {
-            Token::SingleQuotedString(text) => Some((std::mem::take(text), '\'')),
-            Token::DoubleQuotedString(text) => Some((std::mem::take(text), '"')),
-            Token::Word(word) if word.quote_style == Some('`') => {
-                word.value = word.value.replace("``", "`");
-                None
-            }
-            _ => None,
+impl From<ParseError> for Problem {
+    fn from(ParseError { message, position, condition }: ParseError) -> Self {
+        let is_statement = matches!(condition, ParseError::MISPLACED | ParseError::EMPTY);
+        let position = (condition != ParseError::EMPTY).then_some((position.line, position.column));
+        Self { code: if is_statement { Code::SqlStatement } else { Code::SqlSyntax }, message, position }
+    }
+}
+
+pub(super) fn expression(text: &str) -> Result<Expression, Problem> {
+    let mut parser = lake_syntax::Parser::new(text);
+    if parser.is_at_end() {
+        return Err(not_sql("expected a condition, found none", Location::empty()));
+    }
+    let root = parser.condition()?;
+    let (position, after) = (parser.position(), parser.advance());
+    if !after.is_empty() {
+        let message = format!("expected one condition, found {after} after it");
+        return Err(not_sql(message, Location::new(position.line, position.column)));
+    }
+    let tree = parser.finish();
+    if tree.descendants(root).iter().any(|node| matches!(node, NodeId::Plan(_))) {
+        return Err(statement(QUERY_IN_CONDITION, None));
+    }
+    Ok(Expression { tree, root })
+}
+
+/// The tables and models that a query reads, each once, in the order of its text.
+pub(super) fn reads(Query { tree, root }: &Query, text: &str) -> Result<Vec<Reference>, Problem> {
+    let mut references = Vec::new();
+    for id in tree.tables(*root) {
+        let Plan::Table { name, version, is_stream } = &tree[id] else { continue };
+        let checked = |version: &TableVersion| {
+            as_of(tree, version).ok_or_else(|| invalid_version(tree, id.into(), version, text))
         };
-        if let Some((text, quote)) = text {
-            // White space is a token too.
-            let is_raw = read.last().is_some_and(|before| is_word(&before.token, "r"));
-            if is_raw {
-                read.pop();
-            }
-            token.token = Token::SingleQuotedString(if is_raw { text } else { unescape(&text, quote) });
-        }
-        read.push(token);
+        let as_of = version.as_ref().map(checked).transpose()?;
+        let position = position(tree, id.into());
+        references.push(Reference { parts: name.clone(), position, is_stream: *is_stream, as_of });
     }
-    read
-}
-
-fn is_word(token: &Token, wanted: &str) -> bool {
-    matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted))
-}
-
-fn unescape(raw: &str, quote: char) -> String {
-    let mut text = String::with_capacity(raw.len());
-    let mut rest = raw;
-    while let Some(next) = rest.chars().next() {
-        rest = rest.get(next.len_utf8()..).unwrap_or_default();
-        if next == quote {
-            // Two quotes stand for one.
-            rest = rest.strip_prefix(quote).unwrap_or(rest);
-            text.push(next);
-        } else if next != '\\' {
-            text.push(next);
-        } else if let Some((character, length)) = coded(rest) {
-            text.push(character);
-            rest = rest.get(length..).unwrap_or_default();
-        } else if let Some(escaped) = rest.chars().next() {
-            match escaped {
-                '0' => text.push('\0'),
-                'b' => text.push('\u{8}'),
-                'n' => text.push('\n'),
-                'r' => text.push('\r'),
-                't' => text.push('\t'),
-                'Z' => text.push('\u{1a}'),
-                // For LIKE.
-                '%' | '_' => text.extend(['\\', escaped]),
-                other => text.push(other),
-            }
-            rest = rest.get(escaped.len_utf8()..).unwrap_or_default();
-        } else {
-            text.push('\\');
-        }
-    }
-    text
-}
-
-/// The character whose code `text` begins with, `041`, `u0041` or `U0001F600`, and the length of the code.
-fn coded(text: &str) -> Option<(char, usize)> {
-    let (digits, radix, length) = match text.chars().next()? {
-        'u' => (text.get(1..5)?, 16, 5),
-        'U' => (text.get(1..9)?, 16, 9),
-        '0' | '1' => (text.get(..3)?, 8, 3),
-        _ => return None,
-    };
-    if !digits.chars().all(|digit| digit.is_digit(radix)) {
-        return None;
-    }
-    let character = char::from_u32(u32::from_str_radix(digits, radix).ok()?)?;
-    Some((character, length))
-}
-
-/// What the parser asks about a dialect and is true of this one.
-macro_rules! yes {
-    ($($question:ident,)+) => {
-        $(fn $question(&self) -> bool {
-            true
-        })+
-    };
-}
-
-/// Spark's dialect.
-#[derive(Debug)]
-pub(super) struct Spark;
-
-impl Dialect for Spark {
-    /// For what the parser knows of this one by name: `exists` and `array` are functions, too.
-    fn dialect(&self) -> TypeId {
-        TypeId::of::<DatabricksDialect>()
-    }
-
-    fn is_delimited_identifier_start(&self, character: char) -> bool {
-        character == '`'
-    }
-
-    fn is_identifier_start(&self, character: char) -> bool {
-        character.is_alphabetic() || character == '_'
-    }
-
-    fn is_identifier_part(&self, character: char) -> bool {
-        character.is_alphanumeric() || character == '_'
-    }
-
-    yes! {
-        supports_string_literal_backslash_escape,
-        supports_string_literal_concatenation,
-        supports_filter_during_aggregation,
-        supports_window_clause_named_window_reference,
-        supports_group_by_expr,
-        supports_group_by_with_modifier,
-        supports_lambda_functions,
-        supports_select_wildcard_except,
-        supports_select_item_multi_column_alias,
-        supports_struct_literal,
-        supports_map_literal_with_angle_brackets,
-        supports_long_type_as_bigint,
-        // `extract(D FROM time)`: short names of parts, which the planner checks.
-        allow_extract_custom,
-        supports_nested_comments,
-        supports_comment_on,
-        supports_values_as_table_factor,
-        supports_cte_without_as,
-        supports_from_first_select,
-        supports_pipe_operator,
-        supports_bang_not_operator,
-        supports_bitwise_shift_operators,
-    }
-
-    /// `||` binds as `+` does, and shifts stand between `+` and `&`.
-    fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
-        match parser.peek_token_ref().token {
-            Token::StringConcat => Some(Ok(self.prec_value(Precedence::PlusMinus))),
-            Token::ShiftLeft | Token::ShiftRight => Some(Ok(self.prec_value(Precedence::Ampersand) + 1)),
-            _ => None,
-        }
-    }
-
-    fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
-        // The parser would read `~a * b` as `~(a * b)`.
-        if parser.consume_token(&Token::Tilde) {
-            let operand = parser.parse_subexpr(self.prec_value(Precedence::MulDivModOp));
-            return Some(
-                operand.map(|operand| Expr::UnaryOp { op: UnaryOperator::BitwiseNot, expr: Box::new(operand) }),
-            );
-        }
-        typed_number(parser).or_else(|| struct_of_all(parser).map(Ok)).or_else(|| interval(parser))
-    }
-
-    fn parse_infix(&self, parser: &mut Parser<'_>, left: &Expr, precedence: u8) -> Option<Result<Expr, ParserError>> {
-        // The parser would nest deeper with each comparison of a chain, and reach its limit.
-        let is_distinct = parser.parse_keywords(&[Keyword::IS, Keyword::DISTINCT, Keyword::FROM]);
-        if is_distinct || parser.parse_keywords(&[Keyword::IS, Keyword::NOT, Keyword::DISTINCT, Keyword::FROM]) {
-            let comparison = |right: Expr| {
-                let (left, right) = (Box::new(left.clone()), Box::new(right));
-                if is_distinct { Expr::IsDistinctFrom(left, right) } else { Expr::IsNotDistinctFrom(left, right) }
+    for node in tree.descendants(*root) {
+        if let NodeId::Expr(id) = node
+            && let Expr::Call(call) = &tree[id]
+            && call.qualifier.is_empty()
+            && ASK_MODELS.contains(&call.name.as_str())
+        {
+            let Some(Expr::Literal(Literal::String(model))) = call.arguments.first().map(|first| &tree[*first]) else {
+                let (line, column) = position(tree, node);
+                return Err(unnamed_model(&call.name, Location::new(line, column)));
             };
-            return Some(parser.parse_subexpr(self.prec_value(Precedence::And)).map(comparison));
+            references.push(model_table(model, position(tree, node)));
         }
-        if parser.consume_tokens(&[Token::ShiftRight, Token::Gt]) {
-            let shift = |bits| call("shiftrightunsigned", [left.clone(), bits].map(FunctionArgExpr::Expr));
-            return Some(parser.parse_subexpr(precedence).map(shift));
-        }
-        if !parser.parse_keyword(Keyword::DIV) {
-            return None;
-        }
-        let operation = |right| Expr::BinaryOp {
-            left: Box::new(left.clone()),
-            op: BinaryOperator::MyIntegerDivide,
-            right: Box::new(right),
-        };
-        Some(parser.parse_subexpr(precedence).map(operation))
+    }
+    references.sort_by_key(|reference| reference.position);
+    let mut reads = Reads::default();
+    match references.into_iter().try_for_each(|reference| reads.add(reference)) {
+        ControlFlow::Continue(()) => Ok(reads.found),
+        ControlFlow::Break(problem) => Err(problem),
     }
 }
 
-/// `struct(*)`, which the parser would read as a literal.
-fn struct_of_all(parser: &mut Parser<'_>) -> Option<Expr> {
-    let is_word = |token: &Token| matches!(token, Token::Word(word) if word.keyword == Keyword::STRUCT);
-    if !is_word(&parser.peek_token_ref().token)
-        || parser.peek_nth_token_ref(1).token != Token::LParen
-        || parser.peek_nth_token_ref(2).token != Token::Mul
-        || parser.peek_nth_token_ref(3).token != Token::RParen
-    {
-        return None;
-    }
-    (0..4).for_each(|_| parser.advance_token());
-    Some(call("named_struct", [FunctionArgExpr::Wildcard]))
-}
-
-fn call(name: &str, arguments: impl IntoIterator<Item = FunctionArgExpr>) -> Expr {
-    let args = arguments.into_iter().map(FunctionArg::Unnamed).collect();
-    Expr::Function(Function {
-        name: Ident::new(name).into(),
-        uses_odbc_syntax: false,
-        parameters: FunctionArguments::None,
-        args: FunctionArguments::List(FunctionArgumentList { duplicate_treatment: None, args, clauses: Vec::new() }),
-        filter: None,
-        null_treatment: None,
-        over: None,
-        within_group: Vec::new(),
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn texts_numbers_and_operators_are_read_as_spark_reads_them() {
-        for (text, read) in [
-            (r"'it''s' 'one'", "'it''sone'"),
-            (r#""a\"b" "#, "'a\"b'"),
-            (r"'a\nb\d\u0041\101\%'", "'a\nbdAA\\%'"),
-            (r"r'\d+\.'", r"'\d+\.'"),
-            ("`a``b`.c", "`a``b`.c"),
-            ("1.5D", "CAST('1.5' AS DOUBLE)"),
-            ("1e3", "CAST('1e3' AS DOUBLE)"),
-            ("12S + 3Y", "CAST('12' AS SMALLINT) + CAST('3' AS TINYINT)"),
-            ("7L + 8l", "CAST('7' AS BIGINT) + CAST('8' AS BIGINT)"),
-            ("0.50BD", "CAST('0.50' AS DECIMAL(2,2))"),
-            ("7 DIV 2 * 3 + 1", "7 DIV 2 * 3 + 1"),
-            ("INTERVAL 1 MONTH 2 DAYS", "(INTERVAL 1 MONTH + INTERVAL 2 DAYS)"),
-            ("INTERVAL '1 day 2 hours'", "INTERVAL '1 day 2 hours'"),
-            ("exists(a, x -> x > 1)", "exists(a, x -> x > 1)"),
-            ("array(1, 2)[0]", "array(1, 2)[0]"),
-            ("struct(*)", "named_struct(*)"),
-            ("struct(a, b)", "STRUCT(a, b)"),
-            ("a <=> b", "a <=> b"),
-        ] {
-            let found = spark_expression(text).map(|expression| expression.to_string());
-            assert_eq!(found.as_deref(), Ok(read), "{text}");
-        }
-    }
-
-    #[test]
-    fn operators_bind_as_in_spark() {
-        let shown = |text: &str| match spark_expression(text).unwrap() {
-            Expr::BinaryOp { left, op, right } => format!("({left}) {op} ({right})"),
-            other => other.to_string(),
-        };
-        assert_eq!(shown("a DIV b + c"), "(a DIV b) + (c)");
-        assert_eq!(shown("a DIV b DIV c"), "(a DIV b) DIV (c)");
-        assert_eq!(shown("a + b || c"), "(a + b) || (c)");
-    }
-
-    #[test]
-    fn comparisons_of_many_columns_do_not_nest() {
-        for (comparison, between) in [("a IS DISTINCT FROM b", " OR "), ("a IS NOT DISTINCT FROM b", " AND ")] {
-            let mut chain = spark_expression(&[comparison; 100].join(between)).unwrap();
-            for _ in 1..100 {
-                let Expr::BinaryOp { left, right, .. } = chain else { panic!("{comparison}") };
-                assert_eq!(right.to_string(), comparison);
-                chain = *left;
+/// Tokens for an encoded query: all of it as one, and before that the streams and the words of the filters, as SQL has them.
+pub(super) fn encoded_tokens(text: &str) -> Option<Vec<String>> {
+    let Query { tree, root } = lake_syntax::parse_query(text).ok()?;
+    let mut tokens = Vec::new();
+    for node in tree.descendants(root) {
+        let NodeId::Plan(id) = node else { continue };
+        match &tree[id] {
+            Plan::Table { is_stream: true, .. } => tokens.extend(["stream", "(", ")"].map(str::to_owned)),
+            Plan::Filter { condition, .. } => {
+                tokens.push("WHERE".to_owned());
+                tokens.extend(tree.descendants(*condition).into_iter().flat_map(|node| words(&tree, node)));
             }
-            assert_eq!(chain.to_string(), comparison);
+            _ => {}
         }
     }
+    tokens.extend(["SELECT", text.trim()].map(str::to_owned));
+    Some(tokens)
+}
 
-    #[test]
-    fn queries_have_the_clauses_of_spark() {
-        for text in [
-            "SELECT a FROM t LATERAL VIEW OUTER explode(b) v AS c WHERE c > 1",
-            "SELECT * FROM VALUES (1, 'a'), (2, 'b') AS t(id, name)",
-            "SELECT * EXCEPT (a) FROM t LEFT ANTI JOIN u ON t.a = u.a",
-            "SELECT a, sum(b) AS s FROM t GROUP BY ALL HAVING s > 1",
-            "SELECT * FROM t QUALIFY row_number() OVER (PARTITION BY a ORDER BY b) = 1",
-            "SELECT * FROM t PIVOT (sum(a) FOR b IN ('x' AS x, 'y'))",
-            "SELECT * FROM t UNPIVOT (value FOR name IN (a, b))",
-            "SELECT posexplode(a) AS (p, c) FROM t",
-            "FROM t SELECT a",
-            "SELECT CAST(a AS MAP<STRING, ARRAY<STRUCT<b: INT>>>) FROM t",
-        ] {
-            spark_query(text).unwrap_or_else(|error| panic!("{text}: {error}"));
-        }
-        let error = spark_query("SELECT a\nFROM t TABLESAMPLE (10 PERCENT)").unwrap_err().to_string();
-        assert!(error.contains("TABLESAMPLE") && error.ends_with(" at Line: 2, Column: 6"), "{error}");
+fn words(tree: &Tree, node: NodeId) -> Vec<String> {
+    let NodeId::Expr(id) = node else { return Vec::new() };
+    match &tree[id] {
+        Expr::Column { parts, .. } => parts.clone(),
+        Expr::Call(call) => [call.name.as_str(), "(", ")"].map(str::to_owned).into(),
+        Expr::Literal(Literal::String(value) | Literal::Typed { value, .. }) => vec![format!("'{value}'")],
+        _ => Vec::new(),
     }
+}
+
+fn invalid_version(tree: &Tree, table: NodeId, version: &TableVersion, text: &str) -> Problem {
+    let (node, expected, found) = match version {
+        TableVersion::Version(number) => (table, "the number of a version", number.to_string()),
+        TableVersion::Pin(name) => (table, "the number of a version or the name of a pin", format!("'{name}'")),
+        TableVersion::Timestamp(time) => {
+            let written = tree.span(*time).and_then(|span| text.get(span.start.offset..span.end.offset));
+            (NodeId::Expr(*time), TIME_RULE, written.unwrap_or("another value").to_owned())
+        }
+    };
+    let (line, column) = position(tree, node);
+    not_sql(format!("expected {expected} after AS OF, found {found}"), Location::new(line, column))
+}
+
+fn position(tree: &Tree, node: NodeId) -> (u64, u64) {
+    tree.span(node).map_or((1, 1), |span| (span.start.line, span.start.column))
 }

@@ -196,6 +196,13 @@ pub struct Call {
     pub window: Option<Window>,
 }
 
+impl Call {
+    /// One without further clauses.
+    pub fn new(name: &str, arguments: Vec<ExprId>) -> Self {
+        Self { name: name.to_lowercase(), arguments, ..Self::default() }
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SortKey {
     pub value: ExprId,

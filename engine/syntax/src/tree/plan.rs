@@ -80,6 +80,8 @@ pub enum Plan {
 pub enum TableVersion {
     Version(u64),
     Timestamp(ExprId),
+    /// The version that is kept under this name.
+    Pin(String),
 }
 
 /// A projection or an aggregation, with the clauses that see both its input and its items. WHERE is a filter in its input.

@@ -15,7 +15,6 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::functions_aggregate::expr_fn::count;
 use datafusion::logical_expr::{Expr, LogicalPlan, ident, lit};
 use datafusion::prelude::DataFrame;
-use datafusion::sql::sqlparser::ast::{Ident, Query, SelectItem, SetExpr};
 use futures::TryStreamExt;
 use lake_engine_base::missing_columns::missing;
 use lake_engine_base::sql_type::sql_type;
@@ -24,8 +23,8 @@ use lake_engine_delta::ledger::describe;
 use lake_engine_delta::replace::gives_other_answers;
 use lake_engine_delta::{DeltaTableProvider, Snapshot, Wanted, as_it_was, opens_since, version_of};
 use lake_engine_session::session::{local_config, spark_at};
-use lake_engine_sql::spark_sql;
-use lake_job::AsOf;
+use lake_engine_sql::resolver::resolve_query;
+use lake_job::{AsOf, syntax as ast};
 use lake_proto::quantity::counted;
 use lake_proto::visible::one_line;
 use lake_proto::{AppId, Fault};
@@ -34,11 +33,9 @@ use serde::Serialize;
 use super::figures::{known, time};
 use super::{Commit, Limits, Warehouse};
 
-/// What the rows of a version are asked for.
-const QUERY: &str = "SELECT 1 FROM this";
-/// The table in it.
+/// The name of a version in the query over it.
 const TABLE: &str = "this";
-/// Its answer: whether the condition is met.
+/// The answer: whether the condition is met.
 const IS_MET: &str = "is_met";
 /// How the ids of applications begin. A run in one process has another id, and no page.
 const APPLICATION: &str = "app-";
@@ -147,7 +144,7 @@ struct Trial<'a> {
     table: &'a Snapshot,
     wanted: &'a BisectOptions,
     /// Has the condition in it.
-    query: Box<Query>,
+    query: ast::Query,
     /// The version whose columns the condition has to fit.
     to: i64,
     runtime: Arc<RuntimeEnv>,
@@ -176,11 +173,13 @@ impl<'a> Trial<'a> {
     fn new(table: &'a Snapshot, wanted: &'a BisectOptions, to: i64) -> Result<Self> {
         let within = |error: EngineError| error.within(format!("condition '{}'", wanted.condition));
         let parsed = lake_job::spark_expression(&wanted.condition);
-        let expr = parsed.map_err(|error| within(DataFusionError::from(error).into()))?;
-        let mut query = lake_job::spark_query(QUERY).map_err(DataFusionError::from)?;
-        if let SetExpr::Select(select) = &mut *query.body {
-            select.projection = vec![SelectItem::ExprWithAlias { expr, alias: Ident::new(IS_MET) }];
-        }
+        let ast::Expression { mut tree, root: value } =
+            parsed.map_err(|error| within(DataFusionError::from(error).into()))?;
+        let rows = ast::Plan::Table { name: vec![TABLE.to_owned()], version: None, is_stream: false };
+        let is_met = ast::Expr::Alias { value, names: vec![IS_MET.to_owned()], metadata: None };
+        let items = vec![tree.add_expr(is_met, ast::Origin::Unknown)];
+        let select = ast::Select::new(tree.add_plan(rows, ast::Origin::Unknown), items);
+        let query = ast::Query { root: tree.add_plan(ast::Plan::Select(Box::new(select)), ast::Origin::Unknown), tree };
         let runtime = wanted.limits.runtime()?;
         Ok(Self { table, wanted, query, to, runtime, moment: Utc::now() })
     }
@@ -200,7 +199,7 @@ impl<'a> Trial<'a> {
         let (config, version) = (local_config(self.wanted.limits.cores()), was.version());
         let session = spark_at(config, self.runtime.clone(), was.stores().clone(), self.moment, None)?;
         session.register_table(TABLE, Arc::new(DeltaTableProvider::new(was)))?;
-        let plan = match Box::pin(spark_sql::plan(&session.state(), self.query.clone())).await {
+        let plan = match Box::pin(resolve_query(&session.state(), &self.query)).await {
             Ok(plan) => plan,
             // Nothing was wrong with a column before the table had it.
             Err(error) if version != self.to && !missing(&error).is_empty() => return Ok(Answer::default()),

@@ -1,5 +1,5 @@
+use lake_job::syntax::{Expr, ExprId, Plan, Query};
 use lake_job::{LoadOptions, Pipeline, SourceInput, TableInput};
-use sqlparser::ast::{Expr, SelectItem, SetExpr};
 
 use super::*;
 
@@ -55,14 +55,17 @@ fn sql<'a>(pipeline: &'a Pipeline, table: &str) -> &'a str {
 
 /// Columns of a SELECT list: what each is of, and its name.
 fn columns(sql: &str) -> Vec<(String, String)> {
-    let query = lake_job::spark_query(sql).unwrap();
-    let SetExpr::Select(select) = query.body.as_ref() else { panic!("{sql}") };
-    let pair = |item: &SelectItem| match item {
-        SelectItem::UnnamedExpr(Expr::Identifier(name)) => (name.value.clone(), name.value.clone()),
-        SelectItem::ExprWithAlias { expr: Expr::Identifier(name), alias } => (name.value.clone(), alias.value.clone()),
-        other => panic!("{other}"),
+    let Query { tree, root } = lake_job::spark_query(sql).unwrap();
+    let Plan::Select(select) = &tree[root] else { panic!("{sql}") };
+    let column = |item: ExprId| match &tree[item] {
+        Expr::Column { parts, .. } if parts.len() == 1 => parts[0].clone(),
+        other => panic!("{other:?}"),
     };
-    select.projection.iter().map(pair).collect()
+    let pair = |item: &ExprId| match &tree[*item] {
+        Expr::Alias { value, names, .. } => (column(*value), names[0].clone()),
+        _ => (column(*item), column(*item)),
+    };
+    select.items.iter().map(pair).collect()
 }
 
 #[test]

@@ -1,0 +1,31 @@
+//! Why a text cannot be read. Pure.
+
+use crate::tree::Position;
+
+pub(crate) type Result<T> = std::result::Result<T, ParseError>;
+
+/// A mistake in a text.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub struct ParseError {
+    /// What was expected and what was found, without the place.
+    pub message: String,
+    /// Where the mistake begins.
+    pub position: Position,
+    /// Spark's name for it.
+    pub condition: &'static str,
+}
+
+impl ParseError {
+    /// The condition of a text that the grammar does not have.
+    pub const SYNTAX: &str = "PARSE_SYNTAX_ERROR";
+    /// The condition of a statement or clause that is not allowed where it stands.
+    pub const MISPLACED: &str = "INVALID_STATEMENT_OR_CLAUSE";
+    /// The condition of a text without a statement.
+    pub const EMPTY: &str = "PARSE_EMPTY_STATEMENT";
+
+    /// A mistake at `position`.
+    pub fn new(position: Position, condition: &'static str, message: impl Into<String>) -> Self {
+        Self { message: message.into(), position, condition }
+    }
+}

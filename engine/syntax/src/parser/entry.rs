@@ -1,0 +1,63 @@
+//! Reads a whole text by one rule of the grammar. Pure.
+
+use super::cursor::Parser;
+use crate::error::{ParseError, Result};
+use crate::tree::{DataType, Expression, Query, StructField};
+
+/// The one query in `text`, which is SQL or comes from [`Query::encode`].
+///
+/// # Errors
+/// What is wrong with the text.
+pub fn parse_query(text: &str) -> Result<Query> {
+    if Query::is_encoded(text) {
+        return Query::decode(text);
+    }
+    let mut parser = Parser::new(text);
+    while parser.accept(";") {}
+    if parser.is_at_end() {
+        return Err(ParseError::new(parser.position(), ParseError::EMPTY, "expected a SELECT, found no statement"));
+    }
+    let root = parser.query()?;
+    parser.expect_end()?;
+    Ok(Query { tree: parser.finish(), root })
+}
+
+/// The one expression in `text`. It may have an alias, or be a star.
+///
+/// # Errors
+/// What is wrong with the text.
+pub fn parse_expression(text: &str) -> Result<Expression> {
+    let mut parser = Parser::new(text);
+    let root = parser.node(Parser::named_expression)?;
+    parser.expect_end_of("expression")?;
+    Ok(Expression { tree: parser.finish(), root })
+}
+
+/// The type in `text`: `ARRAY<INT>`.
+///
+/// # Errors
+/// What is wrong with the text.
+pub fn parse_data_type(text: &str) -> Result<DataType> {
+    let mut parser = Parser::new(text);
+    let data_type = parser.data_type()?;
+    parser.expect_end_of("type").map(|()| data_type)
+}
+
+/// The fields in `a INT, b STRING` or `STRUCT<a: INT>`.
+///
+/// # Errors
+/// What is wrong with the text.
+pub fn parse_schema(text: &str) -> Result<Vec<StructField>> {
+    let mut parser = Parser::new(text);
+    let is_struct = parser.ahead(1).is_any(&["<", "<>"]) && parser.accept("STRUCT");
+    let fields = if is_struct { parser.struct_fields()? } else { parser.list(Parser::struct_field)? };
+    parser.expect_end_of("schema").map(|()| fields)
+}
+
+/// The parts of the name in `text`: ``silver.`order items` ``.
+///
+/// # Errors
+/// What is wrong with the text.
+pub fn parse_name(text: &str) -> Result<Vec<String>> {
+    Parser::new(text).whole_name()
+}

@@ -1,0 +1,23 @@
+//! The grammar of Spark's SQL, by recursive descent. Pure.
+//!
+//! Rules decide by looking ahead, and never read a nested part twice. Chains of operators, joins and pipes are loops. Few
+//! keywords are reserved, so a word is a keyword only where the tokens after it fit.
+//!
+//! Forms that Spark does not have are here because stored views and jobs may use them.
+
+mod calls;
+mod constants;
+mod cursor;
+mod data_types;
+mod entry;
+mod joins;
+mod names;
+mod operators;
+mod primaries;
+mod queries;
+mod relations;
+mod select;
+mod windows;
+
+pub use self::cursor::Parser;
+pub use self::entry::{parse_data_type, parse_expression, parse_name, parse_query, parse_schema};
