@@ -14,10 +14,10 @@ use lake_spark_proto::analyze_plan_response::{
     Schema as Columns, SemanticHash, SparkVersion, TreeString, Unpersist,
 };
 
-use super::answers::{columns, explanation, is_streaming, lend, understood, written};
+use super::answers::{columns, explanation, lend, semantic_key};
 use super::client::Client;
 use super::columns::{of_row, of_value, tree, unreadable};
-use super::plan::{is_local, query_of};
+use super::plan::{is_local, is_streaming, query_of};
 use super::problem::unsupported;
 use super::rows::Rows;
 use super::statement::columns_of;
@@ -56,7 +56,7 @@ pub(super) async fn answer(client: &Client, asked: Option<Analyze>) -> Result<An
         }
         Some(Analyze::IsLocal(asked)) => Analysis::IsLocal(IsLocal { is_local: is_local(asked.plan.as_ref())? }),
         Some(Analyze::IsStreaming(asked)) => {
-            let is_streaming = Box::pin(is_streaming(client, asked.plan)).await?;
+            let is_streaming = is_streaming(asked.plan.as_ref())?;
             Analysis::IsStreaming(IsStreaming { is_streaming })
         }
         Some(Analyze::Persist(asked)) => {
@@ -76,12 +76,12 @@ pub(super) async fn answer(client: &Client, asked: Option<Analyze>) -> Result<An
             Analysis::InputFiles(InputFiles { files: Box::pin(input_files(client, asked.plan)).await? })
         }
         Some(Analyze::SameSemantics(asked)) => {
-            let one = Box::pin(written(client, asked.target_plan)).await?;
-            let result = one == Box::pin(written(client, asked.other_plan)).await?;
+            let one = Box::pin(semantic_key(client, asked.target_plan)).await?;
+            let result = one == Box::pin(semantic_key(client, asked.other_plan)).await?;
             Analysis::SameSemantics(SameSemantics { result })
         }
         Some(Analyze::SemanticHash(asked)) => {
-            let text = Box::pin(written(client, asked.plan)).await?;
+            let text = Box::pin(semantic_key(client, asked.plan)).await?;
             let hash = i32::from_le_bytes(crc32fast::hash(text.as_bytes()).to_le_bytes());
             Analysis::SemanticHash(SemanticHash { result: hash })
         }
@@ -93,10 +93,10 @@ async fn input_files(client: &Client, plan: Option<Bytes>) -> Result<Vec<String>
     if is_local(plan.as_ref())? {
         return Ok(Vec::new());
     }
-    let query = understood(client, query_of, plan.as_ref()).await?;
-    let _lent = lend(client, query.lent).await?;
-    let (session, text) = (client.session.clone(), client.named(&query.text).await?.into_owned());
-    Ok(apart(move || async move { session.input_files(&text).await }).await?.into_iter().collect())
+    let query = query_of(client, plan.as_ref()).await?;
+    let _lent = lend(client, &query.lent).await?;
+    let (session, tree) = (client.session.clone(), query.to_tree()?);
+    Ok(apart(move || async move { session.input_files(tree).await }).await?.into_iter().collect())
 }
 
 /// The kinds of the plans of a query, and the plans.

@@ -6,9 +6,8 @@ mod views;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, AsArray as _, Int64Array, RecordBatch};
-use arrow::compute::cast;
-use arrow::datatypes::{DataType, Schema, SchemaRef};
+use arrow::array::{ArrayRef, Int64Array, RecordBatch};
+use arrow::datatypes::SchemaRef;
 use bytes::Bytes;
 use datafusion::catalog::TableProvider;
 use datafusion::datasource::MemTable;
@@ -17,7 +16,8 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use lake_engine_base::EngineError;
-use lake_engine_warehouse::{Answer, SaveMode, TableWrite, show_intervals};
+use lake_engine_warehouse::{Answer, TreeStatement, show_intervals};
+use lake_gateway_base::schemas::PUBLIC;
 use lake_proto::v1::RowChanges;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::command::CommandType;
@@ -28,22 +28,20 @@ use self::sending::{send, send_relation};
 pub(super) use self::views::{as_drop_view, is_plain, make_again, note_temporary};
 use self::views::{check_dropped_view, sql_over_files, view_of_plan};
 use super::client::{Client, Lent};
-use super::columns::{described, plain_columns, unreadable, with_metadata};
-use super::files::{Reading, default_format};
-use super::names::NO_COLUMN;
+use super::columns::{described, plain_columns, unreadable};
+use super::files::Reading;
+use super::merges::Change;
 use super::observed::{self, Observations};
 use super::operation::Operation;
-use super::part::{Known, Lendable, Query};
+use super::part::{Lendable, Query};
 use super::plan::{self, Form, Frame, Print, Source, Work};
 use super::printed::Printed;
 use super::problem::unsupported;
 use super::python::{self, Function};
-use super::relations::Writer;
 use super::rows::Rows;
-use super::saved::{Save, Target};
 use super::shown::{self, rows, texts};
 use super::statement::{Statement, begins_query, columns_of, read, temporary_view};
-use super::words::{name, words};
+use super::words::name;
 use super::{catalog, known, pipelines, writing};
 
 /// Rows that are on their way.
@@ -69,7 +67,7 @@ impl From<Rows> for Found {
 /// # Errors
 /// What is wrong with the plan; what the query meets on its way.
 pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<Bytes>) -> Result<(), Fault> {
-    let work = understood(client, plan::work, plan.as_ref()).await?;
+    let work = Box::pin(plan::work(client, plan.as_ref())).await?;
     if client.is_in_doubt(&operation.id) && is_change(&work) {
         let message = "the gateway was out of reach while this change was on its way, and may have made it: look at the table, and \
                        run it again if it is not there";
@@ -95,8 +93,7 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
             Ok(())
         }
         Work::Query { query, relation } => {
-            let _lent = lend(client, query.lent).await?;
-            client.columns(&query.text).await?;
+            columns_of_query(client, query).await?;
             send_relation(operation, relation).await;
             Ok(())
         }
@@ -104,8 +101,6 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
             Box::pin(view_of_plan(client, (&view, is_global), replaces, query, plan.unwrap_or_default())).await
         }
         Work::Save(save) => {
-            // A checkpoint is removed in this way.
-            client.tables().remove(&save.table);
             // Afterwards the rows may be others: the table that is written may be one that they come from.
             let found = Box::pin(Observations::of(&save.query).found(client)).await?;
             Box::pin(writing::write(client, save)).await?;
@@ -115,18 +110,17 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
             observed::send(operation, found).await;
             Ok(())
         }
-        Work::Keep(query) => {
-            let relation_id = format!("kept_{}", uuid::Uuid::new_v4().simple());
-            let _lent = lend(client, query.lent).await?;
-            // What is written in SQL may have columns without names.
-            let text = format!("CREATE TEMPORARY TABLE public.{relation_id} AS SELECT * FROM ({}\n) AS t", query.text);
-            run(client, &text).await?;
-            client.tables().insert(format!("public.{}", name(&relation_id)), "the rows of checkpoints".to_owned());
-            let relation = Some(CachedRemoteRelation { relation_id });
-            let response_type = Some(ResponseType::CheckpointCommandResult(CheckpointCommandResult { relation }));
-            operation.send(ExecutePlanResponse { response_type, ..Default::default() }).await;
+        Work::Merge(change) => {
+            let found = Box::pin(Observations::of(&change.query).found(client)).await?;
+            Box::pin(changed(client, change)).await?;
+            observed::send(operation, found).await;
             Ok(())
         }
+        Work::Forget(table) => {
+            client.tables().remove(&table);
+            run(client, &format!("DROP TABLE IF EXISTS {table}")).await.map(drop)
+        }
+        Work::Keep(query) => Box::pin(checkpoint(client, operation, query)).await,
         Work::Function(function) => name_function(client, &function).await,
         Work::Pipeline(asked) => Box::pin(pipelines::answer(client, operation, *asked)).await,
         Work::Stream(asked) => Box::pin(pipelines::answer_stream(client, operation, *asked)).await,
@@ -134,7 +128,20 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
     }
 }
 
-/// The same for the plan of a program that reads the files of a pipeline, in which queries are only written down.
+async fn checkpoint(client: &Client, operation: &Operation, query: Query) -> Result<(), Fault> {
+    let relation_id = format!("kept_{}", uuid::Uuid::new_v4().simple());
+    let _lent = lend(client, &query.lent).await?;
+    let table =
+        TreeStatement::TemporaryTable { name: vec![PUBLIC.to_owned(), relation_id.clone()], query: query.to_tree()? };
+    client.run_tree(table, &format!("-- checkpoint\n{}", query.text)).await?;
+    client.tables().insert(format!("{PUBLIC}.{}", name(&relation_id)), "the rows of checkpoints".to_owned());
+    let relation = Some(CachedRemoteRelation { relation_id });
+    let response_type = Some(ResponseType::CheckpointCommandResult(CheckpointCommandResult { relation }));
+    operation.send(ExecutePlanResponse { response_type, ..Default::default() }).await;
+    Ok(())
+}
+
+/// As [`answer`] for the plan of a program that reads the files of a pipeline, in which queries are only written down.
 ///
 /// # Errors
 /// As [`answer`].
@@ -152,15 +159,16 @@ pub(super) async fn note(client: &Client, operation: &Operation, plan: Option<By
 fn is_change(work: &Work) -> bool {
     match work {
         Work::Stream(command) => matches!(**command, CommandType::WriteStreamOperationStart(_)),
-        Work::Pipeline(_) | Work::Save(_) | Work::Frame(Frame { source: Source::Change(_), .. }) => true,
-        Work::Sql { text, .. }
-        | Work::Frame(Frame { source: Source::Statement(text) | Source::Query(Query { text, .. }), .. }) => {
-            match read(text) {
-                Statement::Overwrite { .. } | Statement::Insert(_) => true,
-                Statement::Other { text, .. } => !begins_query(&text) && temporary_view(&text).is_none(),
-                Statement::Shown(_) | Statement::Set(_) | Statement::Cache(_) | Statement::Schema(_) => false,
-            }
+        Work::Pipeline(_) | Work::Merge(_) | Work::Save(_) | Work::Frame(Frame { source: Source::Change(_), .. }) => {
+            true
         }
+        Work::Sql { text, .. }
+        | Work::Frame(Frame {
+            source: Source::Statement(text) | Source::Query(Query { text, tree: None, .. }), ..
+        }) => match read(text) {
+            Statement::Other(text) => !begins_query(&text) && temporary_view(&text).is_none(),
+            Statement::Shown(_) | Statement::Set(_) | Statement::Cache(_) | Statement::Schema(_) => false,
+        },
         _ => false,
     }
 }
@@ -178,49 +186,12 @@ async fn name_function(client: &Client, function: &Function) -> Result<(), Fault
     Ok(())
 }
 
-/// Reads a plan with what the client has sent before, and with the columns that the engine knows.
-pub(super) async fn understood<T>(
-    client: &Client,
-    read: fn(Writer<'_>, Option<&Bytes>) -> Result<T, Fault>,
-    plan: Option<&Bytes>,
-) -> Result<T, Fault> {
-    let (kept, zone) = (client.kept(), client.time_zone());
-    let mut known = Known { cached: client.cached_frames(), variables: client.variables(), ..Known::new() };
-    known.default_format = default_format(client);
-    known.session_seed = client.warehouse.is_private().then(|| client.id.clone());
-    loop {
-        let outcome = read(Writer::new(&kept, &zone, &mut known), plan);
-        if let Some(Query { text, lent, .. }) = known.wanted_values() {
-            let _lent = lend(client, lent).await?;
-            let rows = run(client, &text).await?;
-            known.learn_values(text, first_column(&rows)?);
-            continue;
-        }
-        let Some(Query { text, lent, .. }) = known.wanted() else {
-            return client.check_triggers(&known.triggers).and(outcome);
-        };
-        let _lent = lend(client, lent).await?;
-        let columns = client.columns(&text).await?;
-        known.learn(text, columns);
-    }
-}
-
-/// The texts in the first column.
-fn first_column(rows: &Rows) -> Result<Vec<Option<String>>, EngineError> {
-    let mut found = Vec::new();
-    for batch in &rows.batches {
-        let texts = cast(batch.column(0), &DataType::Utf8)?;
-        found.extend(texts.as_string::<i32>().iter().map(|text| text.map(str::to_owned)));
-    }
-    Ok(found)
-}
-
 /// The rows of a data frame.
 async fn find(client: &Client, frame: Frame) -> Result<Found, Fault> {
     let found: Found = match frame.source {
         Source::Query(query) => Box::pin(found_by(client, query)).await?,
         Source::Statement(text) => Box::pin(statement(client, &text)).await?.into(),
-        Source::Change(query) => Box::pin(changed(client, query)).await?.into(),
+        Source::Change(change) => Box::pin(changed(client, change)).await?.into(),
         Source::Tail(query, most) => last(Box::pin(found_by(client, query)).await?, most).await?.into(),
         Source::Rows(rows) => rows.into(),
         Source::Catalog(asked) => Box::pin(catalog::answer(client, asked)).await?.into(),
@@ -282,15 +253,16 @@ async fn printed(mut found: Found, print: Print, zone: &str) -> Result<Rows, Fau
 ///
 /// # Errors
 /// Those of what is lent.
-pub(super) async fn lend(client: &Client, lendable: Vec<(String, Lendable)>) -> Result<Vec<Lent>, Fault> {
+pub(super) async fn lend(client: &Client, lendable: &[(String, Lendable)]) -> Result<Vec<Lent>, Fault> {
     let mut lent = Vec::with_capacity(lendable.len());
-    for (name, lendable) in lendable {
+    for pair in lendable {
+        let (name, lendable) = pair.clone();
         let is_parquet = matches!(&lendable, Lendable::Files(reading) if reading.is_parquet());
         let table: Arc<dyn TableProvider> = match lendable {
             Lendable::Rows(Rows { columns, batches }) => {
                 Arc::new(MemTable::try_new(columns, vec![batches]).map_err(EngineError::from)?)
             }
-            Lendable::Files(reading) => Box::pin(reading.table(client)).await?,
+            Lendable::Files(reading) => Box::pin(reading.files(client)).await?,
             Lendable::Database(database) => {
                 let allowed = database.allowed_hosts(&client.files);
                 Arc::new(database.for_gateway(&client.files).open(&allowed).await?)
@@ -335,26 +307,27 @@ pub(super) async fn columns_for(client: &Client, reading: &Reading) -> Result<Op
 }
 
 async fn found_by(client: &Client, query: Query) -> Result<Found, Fault> {
-    let lent = lend(client, query.lent).await?;
-    match client.run(&query.text).await? {
-        Answer::Rows(rows) if has_no_column(&rows.schema()) => {
-            let columns = Arc::new(Schema::empty());
-            let rows = rows.map(|batch| batch.and_then(|batch| batch.project(&[]).map_err(DataFusionError::from)));
-            Ok(Found { rows: Box::pin(RecordBatchStreamAdapter::new(columns.clone(), rows)), columns, _lent: lent })
-        }
+    let lent = lend(client, &query.lent).await?;
+    match client.run_query(&query).await? {
         Answer::Rows(rows) => Ok(Found { columns: rows.schema(), rows, _lent: lent }),
         Answer::Done { .. } => Ok(Rows::none().into()),
     }
 }
 
-fn has_no_column(columns: &Schema) -> bool {
-    columns.fields().len() == 1 && columns.column_with_name(NO_COLUMN).is_some()
+pub(super) async fn columns_of_query(client: &Client, query: Query) -> Result<SchemaRef, Fault> {
+    let _lent = lend(client, &query.lent).await?;
+    client.query_columns(&query).await
+}
+
+pub(super) async fn rows_of_query(client: &Client, query: Query) -> Result<Rows, Fault> {
+    let _lent = lend(client, &query.lent).await?;
+    collect(client.run_query(&query).await?).await
 }
 
 /// Changes rows of a table, and gives their number, as Delta Lake does.
-async fn changed(client: &Client, query: Query) -> Result<Rows, Fault> {
-    let _lent = lend(client, query.lent).await?;
-    run(client, &query.text).await
+async fn changed(client: &Client, Change { statement, query }: Change) -> Result<Rows, Fault> {
+    let _lent = lend(client, &query.lent).await?;
+    collect(client.run_tree(TreeStatement::Change(statement), &query.text).await?).await
 }
 
 fn affected(command: &str, changes: RowChanges) -> Result<Rows, Fault> {
@@ -377,37 +350,27 @@ fn affected(command: &str, changes: RowChanges) -> Result<Rows, Fault> {
 /// # Errors
 /// What is wrong with it.
 pub(super) async fn columns(client: &Client, plan: Option<Bytes>) -> Result<SchemaRef, Fault> {
-    let frame = understood(client, plan::frame_of, plan.as_ref()).await?;
+    let frame = Box::pin(plan::frame_of(client, plan.as_ref())).await?;
     let query = match frame {
         Frame { source: Source::Query(query) | Source::Tail(query, _), print: None } => query,
         Frame { source: Source::Statement(text), print: None } => Query::new(text),
         // It would change the table.
-        Frame { source: Source::Change(query), .. } => {
-            let command = words(&query.text).first().map_or("", |word| word.text);
+        Frame { source: Source::Change(change), .. } => {
+            let command = if change.statement.source.is_some() { "MERGE" } else { "UPDATE" };
             return Ok(affected(command, RowChanges::default())?.columns);
         }
         frame => return Ok(Box::pin(find(client, frame)).await?.columns),
     };
-    // The rows of the client have to be there until it is planned.
-    let _lent = lend(client, query.lent).await?;
-    let columns = client.columns(&query.text).await?;
-    Ok(if has_no_column(&columns) { Arc::new(Schema::empty()) } else { with_metadata(&columns, &query.metadata) })
-}
-
-/// Whether a data frame gives only what is new.
-///
-/// # Errors
-/// `invalid-job` for a plan that cannot be read.
-pub(super) async fn is_streaming(client: &Client, plan: Option<Bytes>) -> Result<bool, Fault> {
-    understood(client, plan::is_streaming, plan.as_ref()).await
+    columns_of_query(client, query).await
 }
 
 /// A data frame as a text that is the same for two that do the same.
 ///
 /// # Errors
 /// What is wrong with it.
-pub(super) async fn written(client: &Client, plan: Option<Bytes>) -> Result<String, Fault> {
-    let Query { mut text, lent, .. } = understood(client, plan::query_of, plan.as_ref()).await?;
+pub(super) async fn semantic_key(client: &Client, plan: Option<Bytes>) -> Result<String, Fault> {
+    let query = plan::query_of(client, plan.as_ref()).await?;
+    let (mut text, lent) = (query.to_tree()?.encode(), query.lent);
     for (table, lendable) in &lent {
         text.push_str(&format!("\n{table}: {}", lendable.written()?));
     }
@@ -422,17 +385,14 @@ pub(super) async fn written(client: &Client, plan: Option<Bytes>) -> Result<Stri
 /// # Errors
 /// What is wrong with it.
 pub(super) async fn explanation(client: &Client, plan: Option<Bytes>) -> Result<Rows, Fault> {
-    let query = understood(client, plan::query_of, plan.as_ref()).await?;
-    let _lent = lend(client, query.lent).await?;
-    run(client, &format!("EXPLAIN VERBOSE {}", query.text)).await
+    let query = plan::query_of(client, plan.as_ref()).await?;
+    let _lent = lend(client, &query.lent).await?;
+    collect(client.run_tree(TreeStatement::Explain(query.to_tree()?), &format!("EXPLAIN {}", query.text)).await?).await
 }
 
 /// `spark.sql(…)`: a query is only checked, and comes back as it is; all else is run at once.
 async fn sql_command(client: &Client, text: &str, relation: Bytes) -> Result<Bytes, Fault> {
-    if let Statement::Other { text, then } = read(text)
-        && then.is_empty()
-        && !client.columns(&text).await?.fields().is_empty()
-    {
+    if begins_query(text) && !client.columns(text).await?.fields().is_empty() {
         return Ok(relation);
     }
     let rows = Box::pin(statement(client, text)).await?;
@@ -451,20 +411,10 @@ async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
             }
             client.set_schema(&schema).map(|()| Rows::none())
         }
-        Statement::Insert(insert) => Box::pin(insert.run(client)).await.map(|()| Rows::none()),
-        Statement::Overwrite { table, columns, query } => {
-            let target = Target::Table(Box::new(TableWrite::insert(SaveMode::Overwrite, columns)));
-            Box::pin(writing::write(client, Save::new(Query::new(query), table, target))).await?;
-            Ok(Rows::none())
-        }
-        Statement::Other { text: written, then } => {
+        Statement::Other(written) => {
             check_dropped_view(client, &written)?;
             let written = as_drop_view(client, &written).unwrap_or(written);
-            // What the engine refuses is refused before anything is done.
-            for comment in &then {
-                client.columns(comment).await?;
-            }
-            let rows = Box::pin(writing::run_with(client, &written, &then)).await?;
+            let rows = run(client, &written).await?;
             note_temporary(client, &written);
             client.adopt_engine_zone()?;
             Ok(rows)
@@ -477,7 +427,11 @@ async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
 /// # Errors
 /// As [`answer`].
 pub(super) async fn run(client: &Client, text: &str) -> Result<Rows, Fault> {
-    match client.run(text).await? {
+    collect(client.run(text).await?).await
+}
+
+pub(super) async fn collect(answer: Answer) -> Result<Rows, Fault> {
+    match answer {
         Answer::Rows(rows) => {
             let columns = rows.schema();
             let batches: Vec<RecordBatch> = rows.try_collect().await.map_err(EngineError::from)?;
@@ -491,4 +445,4 @@ pub(super) async fn run(client: &Client, text: &str) -> Result<Rows, Fault> {
 #[cfg(test)]
 mod frame_tests;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -5,7 +5,7 @@ use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::WriteOperation;
 use prost::Message;
 
-use super::depth::Depth;
+use super::messages::decode;
 
 /// The setting for the most buckets of a table.
 pub(super) const MAX_BUCKETS_KEY: &str = "spark.sql.sources.bucketing.maxBuckets";
@@ -28,9 +28,9 @@ struct BucketBy {
 }
 
 impl BucketSpec {
-    pub(super) fn parse(write: &WriteOperation, depth: Depth) -> Result<Option<Self>, Fault> {
+    pub(super) fn parse(write: &WriteOperation) -> Result<Option<Self>, Fault> {
         let Some(bytes) = &write.bucket_by else { return Ok(None) };
-        let BucketBy { columns, count } = depth.open::<BucketBy>(bytes)?.0;
+        let BucketBy { columns, count } = decode(bytes)?;
         Ok(Some(Self { count, bucket_by: columns, sort_by: write.sort_column_names.clone() }))
     }
 

@@ -3,7 +3,6 @@
 //! The engine keeps the rows, and drops them when a table is written. Here a persisted data frame becomes such a query of the
 //! engine, which later plans read in its place.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -11,14 +10,18 @@ use bytes::Bytes;
 use lake_gateway_base::apart::apart;
 use lake_job::TableName;
 use lake_proto::Fault;
+use lake_spark_proto::read::ReadType;
+use lake_spark_proto::relation::RelType;
+use lake_spark_proto::{Read, Relation};
 
-use crate::answers::{is_plain, lend, make_again, note_temporary, run, understood};
+use crate::answers::{lend, make_again, note_temporary, run};
 use crate::cache_commands::CacheCommand;
 use crate::client::{CachedFrame, Client, FrameKey, PersistedFrame};
+use crate::messages::decode;
 use crate::plan::number_of;
-use crate::relations::{FrameDefinition, define_frame};
 use crate::shown::columns;
-use crate::statement::table;
+use crate::statement::{parts, table};
+use crate::translator::Translator;
 use crate::words::joined;
 
 /// Persisted data frames of a session. One more takes the place of the oldest.
@@ -68,8 +71,8 @@ impl Client {
         Ok(frame_key(relation)?.and_then(|key| self.persisted.lock().get(&key)?.level.clone()))
     }
 
-    pub(crate) fn cached_frames(&self) -> BTreeMap<FrameKey, Arc<CachedFrame>> {
-        self.persisted.lock().iter().filter_map(|(key, frame)| Some((*key, frame.cached.clone()?))).collect()
+    pub(crate) fn cached_frame(&self, key: FrameKey) -> Option<Arc<CachedFrame>> {
+        self.persisted.lock().get(&key)?.cached.clone()
     }
 
     /// `spark.catalog.isCached(…)`
@@ -139,24 +142,27 @@ impl Client {
     }
 
     async fn cache_frame(&self, frame: &mut PersistedFrame) -> Result<(), Fault> {
-        let (name, query, part, paths) = match understood(self, define_frame, Some(&frame.relation)).await? {
-            FrameDefinition::Constant => return Ok(()),
-            FrameDefinition::Table(parts) => {
-                let name = self.existing_table(&parts).await?;
-                self.session.cache_table(name.clone());
-                frame.table = Some(name);
-                return Ok(());
+        match decode::<Relation>(&frame.relation)?.rel_type {
+            // Its rows are in its message.
+            Some(RelType::LocalRelation(_) | RelType::Range(_)) => return Ok(()),
+            Some(RelType::Read(Read { read_type: Some(ReadType::NamedTable(table)), .. }))
+                if table.options.is_empty() =>
+            {
+                if let Some(parts) = parts(&table.unparsed_identifier) {
+                    let name = self.existing_table(&parts).await?;
+                    self.session.cache_table(name.clone());
+                    frame.table = Some(name);
+                    return Ok(());
+                }
             }
-            FrameDefinition::Query { name, query, part, paths } => (name, *query, part, paths),
-        };
+            _ => {}
+        }
+        let (query, mut cached) = Box::pin(Translator::new(self).define_cache(&frame.relation)).await?;
         self.check_statement(&query.text)?;
-        let (name, is_plain) = (TableName { schema: String::new(), table: name }, is_plain(&query));
-        let lent = Box::pin(lend(self, query.lent)).await?;
-        let text = self.named(&query.text).await?.into_owned();
-        let (session, called) = (self.session.clone(), name.clone());
-        if apart(move || async move { session.cache_query(called, &text).await }).await? {
-            let (session, observed) = (self.session.clone(), query.observed);
-            frame.cached = Some(Arc::new(CachedFrame { name, part, observed, paths, is_plain, session, _lent: lent }));
+        cached.lent = Box::pin(lend(self, &query.lent)).await?;
+        let (session, name, rows) = (self.session.clone(), cached.name.clone(), query.to_tree()?);
+        if apart(move || async move { session.cache_query(name, rows).await }).await? {
+            frame.cached = Some(Arc::new(cached));
         }
         Ok(())
     }

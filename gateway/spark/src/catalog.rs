@@ -15,13 +15,13 @@ use super::answers::{as_drop_view, note_temporary, run};
 use super::cache_commands::CacheCommand;
 use super::client::Client;
 use super::columns::plain;
-use super::depth::Depth;
-use super::expressions::{dotted, type_of};
-use super::names::Scope;
+use super::messages::decode;
 use super::problem::{no_schema, unsupported};
 use super::rows::Rows;
 use super::shown::{self, CATALOG, Listed, columns, comment, entry, flags, rows, schemas, texts, visible};
 use super::statement::{DEFAULT, GLOBAL, Shown, Within, fits, parts, root_schema};
+use super::tables::dotted;
+use super::types::type_name;
 use super::words::{literal, name};
 
 /// What one question gives.
@@ -200,7 +200,7 @@ async fn change_cache(client: &Client, command: CacheCommand) -> Result<Rows, Fa
 
 /// The table or path to refresh. Both messages have only this string, as their first field.
 fn refreshed(message: &Bytes) -> Result<String, Fault> {
-    Ok(Depth::default().open::<String>(message)?.0)
+    decode(message)
 }
 
 /// The last part of a function's name: they are in no schema.
@@ -211,12 +211,11 @@ fn function(called: &str) -> String {
 /// The statement that makes a table.
 fn created(made: &CreateTable) -> Result<String, Fault> {
     let kind = made.schema.clone().unwrap_or_default();
-    let (kind, depth) = Depth::default().open::<DataType>(&kind)?;
-    let scope = Scope { columns: &[], depth };
+    let kind: DataType = decode(&kind)?;
     let mut columns = Vec::new();
     if let Some(Kind::Struct(row)) = kind.kind {
         for field in row.fields {
-            columns.push(format!("{} {}", name(&field.name), type_of(&field.data_type.unwrap_or_default(), scope)?));
+            columns.push(format!("{} {}", name(&field.name), type_name(&field.data_type.unwrap_or_default())?));
         }
     }
     let mut parts = vec![format!("CREATE TABLE {} ({})", dotted(&made.table_name), columns.join(", "))];

@@ -10,10 +10,10 @@ use serde_json::Value;
 use crate::databases::refuse_other_databases;
 use crate::files::{check_job_option, file_format, job_format, supported_scheme};
 use crate::options::{self, Direction, Verdict};
-use crate::relations::refused;
 use crate::saved::of_tables;
 use crate::settings::{self, PATH_WITHOUT_SCHEME, Triggers};
 use crate::stream_limits;
+use crate::translator::refused;
 
 const READ: &str = "spark.read";
 const WRITE: &str = "df.write";

@@ -295,6 +295,10 @@ impl Client {
         scalar.chain(window).chain(others).cloned().collect()
     }
 
+    pub(super) fn is_aggregate(&self, function: &str) -> bool {
+        self.session.context().state_ref().read().aggregate_functions().contains_key(function)
+    }
+
     pub(super) fn pipeline(&self) -> MutexGuard<'_, Option<Graph>> {
         self.pipeline.lock()
     }

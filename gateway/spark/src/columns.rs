@@ -13,14 +13,14 @@ use lake_spark_proto::DataType as SparkType;
 use lake_spark_proto::data_type::{self as kinds, Kind};
 use serde_json::Value;
 
-use super::depth::closed;
+use super::messages::encode;
 
 /// The one user-defined type that is known.
 pub(super) const VECTOR_CLASS: &str = "org.apache.spark.ml.linalg.VectorUDT";
 
 /// Columns as Spark's type of a row, in the bytes of its message.
 pub(super) fn of_row(columns: &Schema) -> Bytes {
-    closed(&SparkType { kind: Some(of_fields(columns.fields())) })
+    encode(&SparkType { kind: Some(of_fields(columns.fields())) })
 }
 
 /// The same columns with the metadata that a program has given them, by their places.
@@ -89,7 +89,7 @@ pub(super) fn of_value(kind: &DataType) -> Bytes {
             jvm_class: Some(VECTOR_CLASS.to_owned()),
             python_class: Some("pyspark.ml.linalg.VectorUDT".to_owned()),
             serialized_python_class: None,
-            sql_type: Some(closed(&SparkType { kind: Some(of_fields(&fields)) })),
+            sql_type: Some(encode(&SparkType { kind: Some(of_fields(&fields)) })),
         }),
         DataType::Struct(fields) => of_fields(&fields),
         DataType::Map(entries, _) => match entries.data_type() {
@@ -106,7 +106,7 @@ pub(super) fn of_value(kind: &DataType) -> Bytes {
         },
         _ => Kind::Null(kinds::Null::default()),
     };
-    closed(&SparkType { kind: Some(kind) })
+    encode(&SparkType { kind: Some(kind) })
 }
 
 /// What `printSchema` and `SHOW TABLE EXTENDED` print: a line for each column, and for each field of a column.

@@ -1,6 +1,6 @@
 //! Delta Lake's own messages, which `DeltaTable` of its Python package sends within those of Spark. Pure.
 //!
-//! They are few and small, so they are written here. Relations and expressions in them are bytes, as everywhere (`depth`).
+//! They are few and small, so they are written here. Relations and expressions in them are bytes, as everywhere (`messages`).
 //! `calls` and `builder` have those that are statements. `read` has the options of readers, `table_names` the strings of SQL that name tables.
 
 mod builder;
@@ -9,9 +9,12 @@ mod read;
 mod table_names;
 
 use bytes::Bytes;
+use lake_engine_warehouse::When;
 use lake_proto::Fault;
-use lake_spark_proto::Relation;
+use lake_spark_proto::merge_action::{ActionType, Assignment};
 use lake_spark_proto::relation::RelType;
+use lake_spark_proto::{MergeAction, Relation};
+use lake_syntax::FrameId;
 use prost::{Message, Oneof};
 use prost_types::Any;
 
@@ -20,14 +23,12 @@ use self::calls::{Convert, Optimize, Restore};
 pub(crate) use self::read::read_source;
 pub(crate) use self::table_names::with_table_names;
 use super::columns::unreadable;
-use super::depth::Depth;
-use super::expressions::dotted;
-use super::merges::{Changed, Clause, Deed, When, with_schema_evolution};
-use super::part::{Asked, Query};
+use super::merges::ChangeRequest;
+use super::messages::decode;
+use super::part::Asked;
 use super::problem::unsupported;
-use super::relations::Writer;
 use super::statement::parts;
-use super::tables::by_path;
+use super::tables::{by_path, dotted};
 
 const INSTEAD: &str = "write it in SQL, with spark.sql(…)";
 
@@ -95,14 +96,6 @@ struct Update {
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct Assignment {
-    #[prost(bytes = "bytes", tag = "1")]
-    field: Bytes,
-    #[prost(bytes = "bytes", tag = "2")]
-    value: Bytes,
-}
-
-#[derive(Clone, PartialEq, Message)]
 struct Merge {
     #[prost(bytes = "bytes", optional, tag = "1")]
     target: Option<Bytes>,
@@ -158,13 +151,10 @@ pub(super) enum Extension {
     /// What is known of a table.
     Known(Asked),
     /// It changes a table, and gives the number of rows that have changed.
-    Change(Change),
+    Change(Box<ChangeRequest>),
     /// It is this statement, and gives its rows.
     Statement(String),
 }
-
-/// Rows that change when the relation is executed.
-pub(super) struct Change(Kind);
 
 /// What such a relation is.
 ///
@@ -179,63 +169,48 @@ pub(super) fn extension(bytes: &Bytes) -> Result<Extension, Fault> {
         Some(Kind::Convert(call)) => Extension::Statement(call.statement()?),
         Some(Kind::Restore(call)) => Extension::Statement(call.statement()?),
         Some(Kind::Optimize(call)) => Extension::Statement(call.statement()?),
-        Some(kind) => Extension::Change(Change(kind)),
+        Some(Kind::Delete(call)) => Extension::Change(Box::new(call.request(ActionType::Delete)?)),
+        Some(Kind::Update(call)) => Extension::Change(Box::new(call.request(ActionType::Update)?)),
+        Some(Kind::Merge(call)) => Extension::Change(Box::new(call.request()?)),
         None => return Err(unsupported("this call of DeltaTable", INSTEAD)),
     })
 }
 
-impl Change {
-    /// The statement that makes it.
-    ///
-    /// # Errors
-    /// `invalid-job` (code `spark-unsupported`) for what SQL cannot say; those of data frames and conditions.
-    pub(super) fn written(self, writer: Writer<'_>, depth: Depth) -> Result<Query, Fault> {
-        match self.0 {
-            Kind::Delete(Update { target, condition, .. }) => {
-                changed(target.as_ref(), depth)?.deleted(writer, condition.as_ref(), depth)
-            }
-            Kind::Update(Update { target, condition, assignments }) => {
-                changed(target.as_ref(), depth)?.updated(writer, condition.as_ref(), &pairs(assignments), depth)
-            }
-            Kind::Merge(merge) => {
-                let mut clauses = Vec::new();
-                for (when, actions) in [
-                    (When::Matched, merge.matched),
-                    (When::NotMatched, merge.not_matched),
-                    (When::NotMatchedBySource, merge.not_matched_by_source),
-                ] {
-                    for Action { condition, kind } in actions {
-                        let deed = match kind {
-                            Some(ActionKind::Delete(_)) => Deed::Delete,
-                            Some(ActionKind::Update(found)) => Deed::Update(pairs(found.assignments)),
-                            Some(ActionKind::UpdateAll(_)) => Deed::UpdateAll,
-                            Some(ActionKind::Insert(found)) => Deed::Insert(pairs(found.assignments)),
-                            Some(ActionKind::InsertAll(_)) => Deed::InsertAll,
-                            None => return Err(unsupported("this part of DeltaTable.merge()", INSTEAD)),
-                        };
-                        clauses.push(Clause { when, condition, deed });
-                    }
-                }
-                let target = changed(merge.target.as_ref(), depth)?;
-                let query = target.merged(writer, merge.source.as_ref(), merge.condition.as_ref(), &clauses, depth)?;
-                Ok(if merge.with_schema_evolution == Some(true) { with_schema_evolution(query) } else { query })
-            }
-            Kind::Scan(_)
-            | Kind::History(_)
-            | Kind::Detail(_)
-            | Kind::IsTable(_)
-            | Kind::Convert(_)
-            | Kind::Restore(_)
-            | Kind::Optimize(_) => Err(Fault::internal("a question about a table was taken for a change")),
-        }
+impl Update {
+    fn request(self, kind: ActionType) -> Result<ChangeRequest, Fault> {
+        let action = MergeAction { action_type: kind.into(), condition: None, assignments: self.assignments };
+        Ok(ChangeRequest {
+            condition: self.condition,
+            actions: vec![(When::Matched, action)],
+            ..change_of(self.target)?
+        })
     }
 }
 
-/// Whether a data frame is the whole history of a table.
-pub(super) fn is_history(relation: Option<&Bytes>, depth: Depth) -> bool {
-    let kind = relation.and_then(|bytes| depth.open::<Relation>(bytes).ok()).and_then(|(opened, _)| opened.rel_type);
-    let Some(RelType::Extension(bytes)) = kind else { return false };
-    matches!(extension(&bytes), Ok(Extension::Known(Asked::History { .. })))
+impl Merge {
+    fn request(self) -> Result<ChangeRequest, Fault> {
+        let mut actions = Vec::new();
+        for (when, list) in [
+            (When::Matched, self.matched),
+            (When::NotMatched, self.not_matched),
+            (When::NotMatchedBySource, self.not_matched_by_source),
+        ] {
+            for Action { condition, kind } in list {
+                let (kind, assignments) = match kind {
+                    Some(ActionKind::Delete(_)) => (ActionType::Delete, Vec::new()),
+                    Some(ActionKind::Update(found)) => (ActionType::Update, found.assignments),
+                    Some(ActionKind::UpdateAll(_)) => (ActionType::UpdateStar, Vec::new()),
+                    Some(ActionKind::Insert(found)) => (ActionType::Insert, found.assignments),
+                    Some(ActionKind::InsertAll(_)) => (ActionType::InsertStar, Vec::new()),
+                    None => (ActionType::Invalid, Vec::new()),
+                };
+                actions.push((when, MergeAction { action_type: kind.into(), condition, assignments }));
+            }
+        }
+        let (source, evolves_schema) =
+            (Some(self.source.unwrap_or_default()), self.with_schema_evolution == Some(true));
+        Ok(ChangeRequest { source, condition: self.condition, actions, evolves_schema, ..change_of(self.target)? })
+    }
 }
 
 /// The name in SQL of what a program gives as either. The client asks for a clone at a path by that path as its name.
@@ -253,29 +228,24 @@ fn opened<M: Message + Default>(bytes: &Bytes, kind: &str) -> Result<M, Fault> {
 }
 
 /// The table that a data frame is, which may have an alias.
-fn changed(target: Option<&Bytes>, depth: Depth) -> Result<Changed, Fault> {
-    let (mut next, mut depth) = (target.cloned(), depth);
-    let (mut alias, mut plans) = (None, Vec::new());
+fn change_of(mut next: Option<Bytes>) -> Result<ChangeRequest, Fault> {
+    let (mut alias, mut frames) = (None, Vec::new());
     while let Some(bytes) = next {
-        let (relation, below) = depth.open::<Relation>(&bytes)?;
-        plans.extend(relation.common.and_then(|common| common.plan_id));
+        let relation: Relation = decode(&bytes)?;
+        frames.extend(relation.common.and_then(|common| common.plan_id).map(FrameId));
         match relation.rel_type {
             Some(RelType::SubqueryAlias(found)) => {
                 alias = alias.or(Some(found.alias));
-                (next, depth) = (found.input, below);
+                next = found.input;
             }
             Some(RelType::Extension(bytes)) => {
                 let Extension::Table(table) = extension(&bytes)? else { break };
-                return Ok(Changed { table, alias, plans });
+                return Ok(ChangeRequest { table, alias, frames, ..ChangeRequest::default() });
             }
             _ => break,
         }
     }
     Err(unsupported("a change of something else than a table", "begin with DeltaTable.forName(spark, 'schema.table')"))
-}
-
-fn pairs(assignments: Vec<Assignment>) -> Vec<(Bytes, Bytes)> {
-    assignments.into_iter().map(|Assignment { field, value }| (field, value)).collect()
 }
 
 fn named(table: Option<Table>) -> Result<String, Fault> {
@@ -288,30 +258,18 @@ fn named(table: Option<Table>) -> Result<String, Fault> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-    use std::sync::Arc;
 
-    use arrow::datatypes::{DataType, Field, Schema};
     use lake_spark_proto::Command;
     use lake_spark_proto::command::CommandType;
+    use lake_spark_proto::plan::OpType;
 
-    use super::super::part::Known;
     use super::*;
+    use crate::answers::run;
+    use crate::answers::tests::{client, numbers, responses_to};
 
     fn relation(bytes: &'static [u8]) -> Bytes {
         let Some(RelType::Extension(bytes)) = Relation::decode(bytes).unwrap().rel_type else { panic!("no extension") };
         bytes
-    }
-
-    /// The statement of what delta-spark 4.4 sends.
-    fn changed(bytes: &'static [u8]) -> String {
-        let Extension::Change(change) = extension(&relation(bytes)).unwrap() else { panic!("no change") };
-        let (kept, mut known) = (BTreeMap::new(), Known::new());
-        let columns = ["id", "b"].map(|name| Field::new(name, DataType::Int32, true));
-        for text in ["SELECT * FROM `gold`.`t`", "SELECT 1 AS id, 2 AS b"] {
-            known.learn(text.to_owned(), Arc::new(Schema::new(columns.to_vec())));
-        }
-        change.written(Writer::new(&kept, "UTC", &mut known), Depth::default()).unwrap().text
     }
 
     /// `DeltaTable.forName(spark, "gold.t").alias("t").update("t.id = 1", {"b": "b + 1"})`
@@ -325,12 +283,14 @@ mod tests {
     /// `.partitionedBy("id").property("a.b", "c").execute()`
     const CREATE: &[u8] = b"\xba>f\n.type.googleapis.com/delta.connect.DeltaCommand\x124*2\x08\x02\x12\x06gold.t*\x18\n\x02id\x12\x0b\xc2\x01\x08\n\x06BIGINT\x18\x01*\x03key2\x02id:\x08\n\x03a.b\x12\x01c";
 
-    #[test]
-    fn what_python_sends_for_a_delta_table_becomes_a_statement() {
-        assert_eq!(changed(UPDATE), "UPDATE `gold`.`t` AS t SET `b` = t.`b` + 1 WHERE t.`id` = 1");
-        let expected = "MERGE INTO `gold`.`t` AS t USING (SELECT 1 AS id, 2 AS b\n) AS s ON t.`id` = s.`id` \
-                        WHEN MATCHED THEN UPDATE SET * WHEN NOT MATCHED THEN INSERT (`id`) VALUES (s.`id`)";
-        assert_eq!(changed(MERGE), expected);
+    #[tokio::test(flavor = "multi_thread")]
+    async fn what_python_sends_for_a_delta_table_changes_it() {
+        let (_directory, client) = client().await;
+        run(&client, "CREATE TABLE gold.t (id INT, b BIGINT)").await.unwrap();
+        for (sent, expected) in [(MERGE, 0), (MERGE, 2), (UPDATE, 3)] {
+            responses_to(&client, OpType::Root(Bytes::from_static(sent))).await;
+            assert_eq!(numbers(&client, "SELECT coalesce(b, 0) FROM gold.t").await, [expected]);
+        }
         let Extension::Known(Asked::History { table, .. }) = extension(&relation(HISTORY)).unwrap() else {
             panic!("no history")
         };
@@ -342,6 +302,6 @@ mod tests {
         let Some(CommandType::Extension(bytes)) = Command::decode(CREATE).unwrap().command_type else { panic!("none") };
         let expected = "CREATE TABLE IF NOT EXISTS `gold`.`t` (`id` BIGINT COMMENT 'key') USING delta PARTITIONED BY (`id`) \
                         TBLPROPERTIES ('a.b' = 'c')";
-        assert_eq!(command(&bytes, Depth::default()).unwrap(), expected);
+        assert_eq!(command(&bytes).unwrap(), expected);
     }
 }

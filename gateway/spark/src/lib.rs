@@ -1,15 +1,13 @@
 //! Spark Connect: PySpark, notebooks and dbt-spark over the tables of a warehouse. Edge, but what says that it is pure.
 //!
 //! `port` has the connections, `service` the calls, `sessions` who calls, `client` what a session has, `operation` the responses
-//! of one execution. `plan` turns messages into our own values before anything waits, and `depth` opens the messages within them.
-//! `relations`, `joins`, `changes`, `reshaped`, `summaries` and `statistics` write data frames as SQL, `items` what they select,
-//! `titles` the names of columns that were given none, `parameters` the values in a text of SQL, `expressions` the rest; `part`
-//! is what they have written so far, and `names` finds the columns that are meant. `files` opens those of `spark.read` and writes
-//! those of `df.write`, `databases` has `spark.read.jdbc`. `saved` says where rows are written, and `writing` writes them.
-//! `merges` writes changes of tables as SQL, `delta` reads them from the messages of `DeltaTable`, `known` says what is known of
-//! a table, `tables` finds it by its path. `answers` gives the rows of a plan, and `observed` what else is asked about them.
-//! `statement` (with `comments`, `reader` and `words`) knows what Spark has and our parser lacks, `shown` and `catalog` answer
-//! that, and `analysis` says what a plan would give. `rows`, `columns` and `printed` are the forms of rows and types, `settings`
+//! of one execution. `plan` says what a request wants, and `messages` opens the messages within it. `translator` turns data frames
+//! into the tree that the resolver takes, `types` names their types, and `part` is such a query with what it reads. `files` opens
+//! those of `spark.read` and writes those of `df.write`, `databases` has `spark.read.jdbc`. `saved` says where rows are written, and
+//! `writing` writes them. `merges` translates changes of tables, `delta` reads them from the messages of `DeltaTable`, `known` says
+//! what is known of a table, `tables` finds it by its path. `answers` gives the rows of a plan, and `observed` what else is asked
+//! about them. `statement` (with `reader` and `words`) knows the statements that the gateway answers, `shown` and `catalog` answer
+//! them, and `analysis` says what a plan would give. `rows`, `columns` and `printed` are the forms of rows and types, `settings`
 //! the keys that clients ask for, `parcels` rows that are sent ahead, `problem` the exceptions of Spark. `python` runs functions that
 //! programs send along, `pipelines` makes jobs of pipelines. `record` is what is written down of a session, `records` keeps that
 //! in the warehouse, and `restore` makes a session of it again. `program` is the one client of a private gateway.
@@ -23,26 +21,18 @@ mod buckets;
 mod cache_commands;
 mod caching;
 mod catalog;
-mod changes;
 mod check;
 mod client;
 mod columns;
-mod comments;
 mod databases;
 mod delta;
-mod depth;
-mod expressions;
 mod files;
-mod inserts;
-mod items;
-mod joins;
 mod known;
 mod merges;
-mod names;
+mod messages;
 mod observed;
 mod operation;
 pub mod options;
-mod parameters;
 mod parcels;
 mod part;
 mod partitions;
@@ -56,22 +46,18 @@ mod python;
 mod reader;
 mod record;
 mod records;
-mod relations;
-mod reshaped;
 mod restore;
 mod rows;
 mod saved;
-mod seeds;
 mod service;
 mod sessions;
 pub mod settings;
 mod shown;
 mod statement;
-mod statistics;
 mod stream_limits;
-mod summaries;
 mod tables;
-mod titles;
+mod translator;
+mod types;
 mod words;
 mod write_options;
 mod writing;

@@ -8,16 +8,17 @@ use arrow::compute::cast;
 use arrow::datatypes::{DataType, Float64Type, Int64Type};
 use bytes::Bytes;
 use lake_engine_base::EngineError;
+use lake_engine_warehouse::TreeStatement;
 use lake_proto::Fault;
 use lake_spark_proto::ExecutePlanResponse;
 use lake_spark_proto::execute_plan_response::ObservedMetrics;
 use lake_spark_proto::expression::Literal;
 use lake_spark_proto::expression::literal::LiteralType;
 
-use super::answers::{lend, run};
+use super::answers::{collect, lend};
 use super::client::Client;
 use super::columns::{of_value, plain};
-use super::depth::closed;
+use super::messages::encode;
 use super::operation::Operation;
 use super::part::{Lendable, Observed, Query};
 
@@ -39,10 +40,10 @@ impl Observations {
     /// # Errors
     /// Those of the query.
     pub(super) async fn found(self, client: &Client) -> Result<Vec<ObservedMetrics>, Fault> {
-        let _lent = lend(client, self.lent).await?;
+        let _lent = lend(client, &self.lent).await?;
         let mut found = Vec::with_capacity(self.observed.len());
-        for Observed { name, text } in self.observed {
-            let rows = run(client, &text).await?;
+        for Observed { name, query, description } in self.observed {
+            let rows = collect(client.run_tree(TreeStatement::Query(query), &description).await?).await?;
             let (mut keys, mut values) = (Vec::new(), Vec::new());
             for (at, field) in rows.columns.fields().iter().enumerate() {
                 let column = rows.batches.iter().find(|batch| batch.num_rows() > 0).map(|batch| batch.column(at));
@@ -82,11 +83,11 @@ fn literal(column: &ArrayRef) -> Result<Bytes, EngineError> {
         }
         _ => LiteralType::String(as_kind(&DataType::Utf8)?.as_string::<i32>().value(0).to_owned()),
     };
-    Ok(closed(&Literal { literal_type: Some(value), data_type: None }))
+    Ok(encode(&Literal { literal_type: Some(value), data_type: None }))
 }
 
 fn null(kind: &DataType) -> Bytes {
-    closed(&Literal { literal_type: Some(LiteralType::Null(of_value(kind))), data_type: None })
+    encode(&Literal { literal_type: Some(LiteralType::Null(of_value(kind))), data_type: None })
 }
 
 #[cfg(test)]

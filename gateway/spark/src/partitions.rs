@@ -11,7 +11,6 @@ use lake_proto::{ErrorClass, Fault};
 
 use super::answers::run;
 use super::client::Client;
-use super::names::same;
 use super::rows::Rows;
 use super::shown::{columns, entry, partition_columns, rows, texts};
 use super::words::{joined, name};
@@ -30,7 +29,7 @@ pub(super) async fn list(client: &Client, table: &[String], wanted: &[(String, S
     }
     let mut condition = "true".to_owned();
     for (column, value) in wanted {
-        if !keys.iter().any(|key| same(key, column)) {
+        if !keys.iter().any(|key| key.eq_ignore_ascii_case(column)) {
             return Err(invalid(format!("'{column}' is no partition column: {table} has {}", keys.join(", "))));
         }
         condition.push_str(&format!(" AND ({} <=> {value})", name(column)));

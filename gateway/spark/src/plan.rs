@@ -1,4 +1,4 @@
-//! What a client wants to be done, in our own words: a plan becomes text, names and rows before anything waits. Pure.
+//! What a client wants to be done, in our own words: a plan becomes queries, names and rows. Edge: translates data frames.
 
 use bytes::Bytes;
 use lake_proto::Fault;
@@ -13,18 +13,17 @@ use lake_spark_proto::{
 };
 
 use super::catalog::not_here;
+use super::client::Client;
 use super::delta::{self, Extension, extension};
-use super::depth::{Depth, closed};
-use super::merges::merged_into;
-use super::names::Scope;
-use super::parameters::with_values;
+use super::merges::{Change, ChangeRequest};
+use super::messages::{decode, encode};
 use super::part::{Lendable, Query};
 use super::problem::unsupported;
 use super::python::{Function, Kind};
-use super::relations::Writer;
 use super::rows::Rows;
-use super::saved::{Save, Target, saved, written_to};
+use super::saved::{Save, saved, written_to};
 use super::statement::{Statement, begins_query, read};
+use super::translator::{Streams, Translator, has_streams};
 use super::words::name;
 
 const INSTEAD: &str = "write it in SQL, with spark.sql(…)";
@@ -57,8 +56,12 @@ pub(super) enum Work {
     },
     /// Rows are written into a table.
     Save(Save),
+    /// `df.mergeInto(…)`
+    Merge(Change),
     /// Rows are kept for the session.
     Keep(Query),
+    /// The table with such rows goes.
+    Forget(String),
     /// SQL may call it by its name.
     Function(Box<Function>),
     /// A part of `spark-pipelines`.
@@ -82,7 +85,7 @@ pub(super) enum Source {
     /// A statement that is no query.
     Statement(String),
     /// A statement that changes rows of a table; their number is its answer.
-    Change(Query),
+    Change(Change),
     /// The last rows of a query.
     Tail(Query, usize),
     /// The client has sent them. They are not made a query, because answers of commands, which come back in this way, may have
@@ -113,10 +116,10 @@ pub(super) enum Form {
 ///
 /// # Errors
 /// `invalid-job` for what is not supported or cannot be read.
-pub(super) fn work(writer: Writer<'_>, plan: Option<&Bytes>) -> Result<Work, Fault> {
+pub(super) async fn work(client: &Client, plan: Option<&Bytes>) -> Result<Work, Fault> {
     match kind(plan)? {
-        Some(OpType::Root(relation)) => frame(writer, &relation).map(Work::Frame),
-        Some(OpType::Command(bytes)) => command(writer, &bytes),
+        Some(OpType::Root(relation)) => Box::pin(frame(client, Streams::Refused, &relation)).await.map(Work::Frame),
+        Some(OpType::Command(bytes)) => Box::pin(command(client, &bytes)).await,
         Some(OpType::CompressedOperation(_)) => {
             Err(unsupported("a compressed plan", "unset spark.connect.session.planCompression.threshold"))
         }
@@ -128,9 +131,9 @@ pub(super) fn work(writer: Writer<'_>, plan: Option<&Bytes>) -> Result<Work, Fau
 ///
 /// # Errors
 /// As [`work`].
-pub(super) fn frame_of(writer: Writer<'_>, plan: Option<&Bytes>) -> Result<Frame, Fault> {
+pub(super) async fn frame_of(client: &Client, plan: Option<&Bytes>) -> Result<Frame, Fault> {
     match kind(plan)? {
-        Some(OpType::Root(relation)) => frame(writer.over_all(), &relation),
+        Some(OpType::Root(relation)) => Box::pin(frame(client, Streams::AllRows, &relation)).await,
         _ => Err(unsupported("the columns of a command", INSTEAD)),
     }
 }
@@ -139,9 +142,9 @@ pub(super) fn frame_of(writer: Writer<'_>, plan: Option<&Bytes>) -> Result<Frame
 ///
 /// # Errors
 /// `invalid-job` for what cannot be read.
-pub(super) fn is_streaming(writer: Writer<'_>, plan: Option<&Bytes>) -> Result<bool, Fault> {
+pub(super) fn is_streaming(plan: Option<&Bytes>) -> Result<bool, Fault> {
     Ok(match kind(plan)? {
-        Some(OpType::Root(relation)) => writer.finds_streams(&relation),
+        Some(OpType::Root(relation)) => has_streams(relation)?,
         _ => false,
     })
 }
@@ -152,7 +155,7 @@ pub(super) fn is_streaming(writer: Writer<'_>, plan: Option<&Bytes>) -> Result<b
 /// `invalid-job` for what cannot be read.
 pub(super) fn is_local(plan: Option<&Bytes>) -> Result<bool, Fault> {
     let Some(OpType::Root(relation)) = kind(plan)? else { return Ok(false) };
-    let (relation, _) = Depth::default().open::<Relation>(&relation)?;
+    let relation = decode::<Relation>(&relation)?;
     Ok(matches!(relation.rel_type, Some(RelType::LocalRelation(_))))
 }
 
@@ -162,7 +165,7 @@ pub(super) fn is_local(plan: Option<&Bytes>) -> Result<bool, Fault> {
 /// `invalid-job` for what cannot be read.
 pub(super) fn number_of(relation: Option<&Bytes>) -> Result<Option<i64>, Fault> {
     let Some(relation) = relation else { return Ok(None) };
-    let (relation, _) = Depth::default().open::<Relation>(relation)?;
+    let relation = decode::<Relation>(relation)?;
     Ok(relation.common.and_then(|common| common.plan_id))
 }
 
@@ -170,9 +173,9 @@ pub(super) fn number_of(relation: Option<&Bytes>) -> Result<Option<i64>, Fault> 
 ///
 /// # Errors
 /// As [`work`].
-pub(super) fn query_of(writer: Writer<'_>, plan: Option<&Bytes>) -> Result<Query, Fault> {
+pub(super) async fn query_of(client: &Client, plan: Option<&Bytes>) -> Result<Query, Fault> {
     match kind(plan)? {
-        Some(OpType::Root(relation)) => writer.written(&relation, Depth::default()),
+        Some(OpType::Root(relation)) => Box::pin(Translator::new(client).translate(Some(&relation))).await,
         _ => Err(unsupported("the plan of a command", INSTEAD)),
     }
 }
@@ -183,7 +186,7 @@ pub(super) fn query_of(writer: Writer<'_>, plan: Option<&Bytes>) -> Result<Query
 /// `invalid-job` for what cannot be read.
 pub(super) fn written_path(plan: Option<&Bytes>) -> Result<Option<String>, Fault> {
     let Some(OpType::Command(bytes)) = kind(plan)? else { return Ok(None) };
-    Ok(match Depth::default().open::<Command>(&bytes)?.0.command_type {
+    Ok(match decode::<Command>(&bytes)?.command_type {
         Some(CommandType::WriteOperation(write)) => path_in(&write),
         _ => None,
     })
@@ -199,101 +202,101 @@ fn path_in(write: &WriteOperation) -> Option<String> {
 /// Rows as the relation that a client has for the answer of a command.
 pub(super) fn relation_of(data: Bytes) -> Bytes {
     let rows = LocalRelation { data: Some(data), schema: None };
-    closed(&Relation { rel_type: Some(RelType::LocalRelation(rows)), ..Relation::default() })
+    encode(&Relation { rel_type: Some(RelType::LocalRelation(rows)), ..Relation::default() })
 }
 
 fn kind(plan: Option<&Bytes>) -> Result<Option<OpType>, Fault> {
     let Some(plan) = plan else { return Ok(None) };
-    let (plan, _) = Depth::default().open::<Plan>(plan)?;
+    let plan = decode::<Plan>(plan)?;
     Ok(plan.op_type)
 }
 
-fn frame(writer: Writer<'_>, bytes: &Bytes) -> Result<Frame, Fault> {
-    let (relation, depth) = Depth::default().open::<Relation>(bytes)?;
+async fn frame(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Frame, Fault> {
+    let relation = decode::<Relation>(bytes)?;
     let (input, form, rows, truncate) = match relation.rel_type {
         Some(RelType::ShowString(shown)) => {
             let form = if shown.vertical { Form::Records } else { Form::Table };
             (shown.input, form, shown.num_rows, shown.truncate)
         }
         Some(RelType::HtmlString(shown)) => (shown.input, Form::Html, shown.num_rows, shown.truncate),
-        _ => return Ok(Frame { source: source(writer, bytes, Depth::default())?, print: None }),
+        _ => return Ok(Frame { source: source(client, streams, bytes).await?, print: None }),
     };
     let Some(input) = input else { return Err(unsupported("an empty data frame", INSTEAD)) };
     let count = |number: i32| usize::try_from(number).unwrap_or(0);
     let print = Print { form, rows: count(rows), truncate: count(truncate) };
-    Ok(Frame { source: source(writer, &input, depth)?, print: Some(print) })
+    Ok(Frame { source: source(client, streams, &input).await?, print: Some(print) })
 }
 
-fn source(writer: Writer<'_>, bytes: &Bytes, depth: Depth) -> Result<Source, Fault> {
-    let (relation, below) = depth.open::<Relation>(bytes)?;
+async fn source(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Source, Fault> {
+    let mut translator = Translator::with_streams(client, streams, None);
+    let relation = decode::<Relation>(bytes)?;
     match relation.rel_type {
         Some(RelType::Catalog(asked)) => return asked.cat_type.map(Source::Catalog).ok_or_else(not_here),
-        Some(RelType::LocalRelation(rows)) => return writer.local(&rows).map(Source::Rows),
+        Some(RelType::LocalRelation(rows)) => return translator.local(&rows).map(Source::Rows),
         Some(RelType::Limit(limit)) => {
             let most = usize::try_from(limit.limit).unwrap_or(0);
             if let Some(input) = &limit.input
-                && let (Relation { rel_type: Some(RelType::LocalRelation(rows)), .. }, _) =
-                    below.open::<Relation>(input)?
+                && let Some(RelType::LocalRelation(rows)) = decode::<Relation>(input)?.rel_type
             {
-                return Ok(Source::Rows(writer.local(&rows)?.first(most)));
+                return Ok(Source::Rows(translator.local(&rows)?.first(most)));
             }
         }
         Some(RelType::Tail(tail)) => {
             let most = usize::try_from(tail.limit).unwrap_or(0);
-            let Some(input) = &tail.input else { return Err(unsupported("an empty data frame", INSTEAD)) };
-            return Ok(Source::Tail(writer.written(input, below)?, most));
+            return Ok(Source::Tail(translator.translate(tail.input.as_ref()).await?, most));
         }
         Some(RelType::Extension(bytes)) => match extension(&bytes)? {
-            Extension::Change(change) => return change.written(writer, below).map(Source::Change),
+            Extension::Change(change) => return Box::pin(change.translate(client)).await.map(Source::Change),
             Extension::Statement(text) => return Ok(Source::Statement(text)),
             Extension::Table(_) | Extension::Known(_) => {}
         },
         Some(RelType::Sql(query)) => {
-            let text = with_values(&query, below)?;
-            if !matches!(read(&text), Statement::Other { .. }) {
+            let query = translator.substitute(&query)?;
+            let text = translator.with_values(&query)?;
+            if !matches!(read(&text), Statement::Other(_)) {
                 return Ok(Source::Statement(text));
             }
+            let text = translator.with_files(&text)?;
+            return translator.statement(text).map(Source::Query);
         }
         _ => {}
     }
-    writer.written(bytes, depth).map(Source::Query)
+    translator.translate(Some(bytes)).await.map(Source::Query)
 }
 
-fn command(mut writer: Writer<'_>, bytes: &Bytes) -> Result<Work, Fault> {
-    let (command, depth) = Depth::default().open::<Command>(bytes)?;
+async fn command(client: &Client, bytes: &Bytes) -> Result<Work, Fault> {
+    let mut translator = Translator::new(client);
+    let command = decode::<Command>(bytes)?;
     if let Some(CommandType::WriteOperation(write)) = &command.command_type {
-        writer.note_source("write", write.source.as_deref(), path_in(write).as_slice());
+        translator.note_source("write", write.source.as_deref(), path_in(write).as_slice());
     }
     match command.command_type {
-        Some(CommandType::SqlCommand(command)) => sql(writer, command, depth),
+        Some(CommandType::SqlCommand(command)) => sql(&mut translator, command).await,
         Some(CommandType::CreateDataframeView(view)) => {
             let CreateDataFrameViewCommand { input, name, is_global, replace: replaces } = view;
-            let Some(input) = input else { return Err(unsupported("a view of nothing", INSTEAD)) };
-            Ok(Work::View { name, is_global, replaces, query: writer.written(&input, depth)? })
+            Ok(Work::View { name, is_global, replaces, query: translator.translate(input.as_ref()).await? })
         }
         // Clients send these when they end. There is nothing to clean up.
         Some(CommandType::MlCommand(_)) => Ok(Work::Nothing),
-        Some(CommandType::CheckpointCommand(wanted)) => match &wanted.relation {
-            Some(relation) => writer.written(relation, depth).map(Work::Keep),
-            None => Err(unsupported("a checkpoint of nothing", INSTEAD)),
-        },
-        Some(CommandType::RemoveCachedRemoteRelationCommand(gone)) => {
-            let table = format!("public.{}", name(&gone.relation.unwrap_or_default().relation_id));
-            let query = Query::new(format!("DROP TABLE IF EXISTS {table}"));
-            Ok(Work::Save(Save::new(query, table, Target::Changed)))
+        Some(CommandType::CheckpointCommand(wanted)) => {
+            translator.translate(wanted.relation.as_ref()).await.map(Work::Keep)
         }
-        Some(CommandType::WriteOperation(write)) => saved(writer, &write, depth).map(Work::Save),
-        Some(CommandType::WriteOperationV2(write)) => written_to(writer, &write, depth).map(Work::Save),
+        Some(CommandType::RemoveCachedRemoteRelationCommand(gone)) => {
+            Ok(Work::Forget(format!("public.{}", name(&gone.relation.unwrap_or_default().relation_id))))
+        }
+        Some(CommandType::WriteOperation(write)) => Box::pin(saved(&mut translator, &write)).await.map(Work::Save),
+        Some(CommandType::WriteOperationV2(write)) => {
+            Box::pin(written_to(&mut translator, &write)).await.map(Work::Save)
+        }
         Some(CommandType::MergeIntoTableCommand(merge)) => {
-            let (table, query) = merged_into(writer, &merge, depth)?;
-            Ok(Work::Save(Save::new(query, table, Target::Changed)))
+            Box::pin(ChangeRequest::from_command(merge)?.translate(client)).await.map(Work::Merge)
         }
         Some(CommandType::Extension(bytes)) => {
-            let text = delta::command(&bytes, depth)?;
+            let text = delta::command(&bytes)?;
             Ok(Work::Frame(Frame { source: Source::Statement(text), print: None }))
         }
         Some(CommandType::RegisterFunction(sent)) => {
-            let function = Function::of(&sent, Scope { columns: &[], depth })?;
+            let function = Function::parse(&sent)?;
             if function.kind != Kind::Values {
                 let what = format!("the Python function {} of groups or rows in SQL", function.name);
                 return Err(unsupported(&what, "use it in a data frame"));
@@ -319,10 +322,10 @@ fn command(mut writer: Writer<'_>, bytes: &Bytes) -> Result<Work, Fault> {
 /// `invalid-job` for what cannot be read.
 pub(super) fn query_in(plan: Option<&Bytes>) -> Result<Option<Bytes>, Fault> {
     let Some(OpType::Command(bytes)) = kind(plan)? else { return Ok(None) };
-    let (command, depth) = Depth::default().open::<Command>(&bytes)?;
+    let command = decode::<Command>(&bytes)?;
     let Some(CommandType::SqlCommand(command)) = command.command_type else { return Ok(None) };
     let relation = relation_in(command);
-    let is_query = match depth.open::<Relation>(&relation)?.0.rel_type {
+    let is_query = match decode::<Relation>(&relation)?.rel_type {
         Some(RelType::Sql(text)) => begins_query(&text.query),
         Some(RelType::WithRelations(_)) => true,
         _ => false,
@@ -335,81 +338,82 @@ fn relation_in(command: SqlCommand) -> Bytes {
     input.unwrap_or_else(|| {
         // So do clients before 4.0.
         let query = Sql { query: sql, args, pos_args, named_arguments, pos_arguments };
-        closed(&Relation { rel_type: Some(RelType::Sql(query)), ..Relation::default() })
+        encode(&Relation { rel_type: Some(RelType::Sql(query)), ..Relation::default() })
     })
 }
 
-fn sql(mut writer: Writer<'_>, command: SqlCommand, depth: Depth) -> Result<Work, Fault> {
+async fn sql(translator: &mut Translator<'_>, command: SqlCommand) -> Result<Work, Fault> {
     let relation = relation_in(command);
-    let (opened, below) = depth.open::<Relation>(&relation)?;
+    let opened = decode::<Relation>(&relation)?;
     match opened.rel_type {
         Some(RelType::Sql(sent)) => {
-            let query = writer.substitute(&sent)?;
-            let (text, is_rewritten) = (with_values(&query, below)?, query.query != sent.query);
+            let query = translator.substitute(&sent)?;
+            let (text, is_rewritten) = (translator.with_values(&query)?, query.query != sent.query);
             let rewritten = Relation { rel_type: Some(RelType::Sql(query)), common: opened.common };
-            let text = writer.with_files(&text)?;
-            let lent = writer.query(String::new()).lent;
+            let text = translator.with_files(&text)?;
+            let Query { text, lent, .. } = translator.statement(text)?;
             Ok(Work::Sql {
                 text,
                 lent,
-                relation: if is_rewritten { closed(&rewritten) } else { relation },
+                relation: if is_rewritten { encode(&rewritten) } else { relation },
                 is_rewritten,
             })
         }
-        _ => Ok(Work::Query { query: writer.written(&relation, depth)?, relation }),
+        _ => Ok(Work::Query { query: translator.translate(Some(&relation)).await?, relation }),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
     use lake_spark_proto::{Catalog, CreateDatabase, Limit, ShowString};
 
     use super::super::catalog::statement;
-    use super::super::part::Known;
     use super::*;
+    use crate::answers::tests::client;
 
     fn relation(kind: RelType) -> Bytes {
-        closed(&Relation { rel_type: Some(kind), ..Relation::default() })
+        encode(&Relation { rel_type: Some(kind), ..Relation::default() })
     }
 
     fn text(query: &str) -> Bytes {
         relation(RelType::Sql(Sql { query: query.to_owned(), ..Sql::default() }))
     }
 
-    fn frame(relation: Bytes) -> Frame {
-        let plan = closed(&Plan { op_type: Some(OpType::Root(relation)) });
-        frame_of(Writer::new(&BTreeMap::new(), "UTC", &mut Known::new()), Some(&plan)).unwrap()
+    async fn frame(relation: Bytes) -> Frame {
+        let (_directory, client) = client().await;
+        let plan = encode(&Plan { op_type: Some(OpType::Root(relation)) });
+        frame_of(&client, Some(&plan)).await.unwrap()
     }
 
-    #[test]
-    fn what_the_engine_has_no_query_for_is_kept_apart() {
-        assert!(matches!(frame(text("SELECT 1")).source, Source::Query(query) if query.text == "SELECT 1"));
-        assert!(matches!(frame(text("SHOW TABLES")).source, Source::Statement(text) if text == "SHOW TABLES"));
+    #[tokio::test(flavor = "multi_thread")]
+    async fn what_the_engine_has_no_query_for_is_kept_apart() {
+        assert!(matches!(frame(text("SELECT 1")).await.source, Source::Query(query) if query.text == "SELECT 1"));
+        assert!(matches!(frame(text("SHOW TABLES")).await.source, Source::Statement(text) if text == "SHOW TABLES"));
         let sent = Rows::none().encoded().unwrap();
         let limit = Limit { input: Some(relation_of(sent)), limit: 3 };
-        assert!(matches!(frame(relation(RelType::Limit(limit))).source, Source::Rows(_)));
+        assert!(matches!(frame(relation(RelType::Limit(limit))).await.source, Source::Rows(_)));
         let made = CreateDatabase { db_name: "gold".to_owned(), if_not_exists: true, ..CreateDatabase::default() };
         let catalog = Catalog { cat_type: Some(CatType::CreateDatabase(made)) };
-        let Source::Catalog(asked) = frame(relation(RelType::Catalog(catalog))).source else { panic!("no question") };
+        let Source::Catalog(asked) = frame(relation(RelType::Catalog(catalog))).await.source else {
+            panic!("no question")
+        };
         assert_eq!(statement(&asked).as_deref(), Some("CREATE SCHEMA IF NOT EXISTS `gold`"));
     }
 
-    #[test]
-    fn a_printed_data_frame_has_its_source_and_its_form() {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_printed_data_frame_has_its_source_and_its_form() {
         let shown = ShowString { input: Some(text("SELECT 1")), num_rows: 20, truncate: -1, vertical: true };
-        let Frame { source, print } = frame(relation(RelType::ShowString(shown)));
+        let Frame { source, print } = frame(relation(RelType::ShowString(shown))).await;
         assert!(matches!(source, Source::Query(_)));
         let print = print.unwrap();
         assert_eq!((print.form, print.rows, print.truncate), (Form::Records, 20, 0));
     }
 
-    #[test]
-    fn bytes_that_are_no_plan_are_refused() {
-        let kept = BTreeMap::new();
-        let fault = |plan: Option<&Bytes>| work(Writer::new(&kept, "UTC", &mut Known::new()), plan).unwrap_err().code;
-        assert_eq!(fault(Some(&Bytes::from_static(b"\xff"))), "spark-data");
-        assert_eq!(fault(None), "spark-unsupported");
+    #[tokio::test(flavor = "multi_thread")]
+    async fn bytes_that_are_no_plan_are_refused() {
+        let (_directory, client) = client().await;
+        assert_eq!(work(&client, Some(&Bytes::from_static(b"\xff"))).await.unwrap_err().code, "spark-data");
+        assert_eq!(work(&client, None).await.unwrap_err().code, "spark-unsupported");
     }
 }

@@ -6,11 +6,12 @@ mod conditions;
 use bytes::Bytes;
 use lake_engine_warehouse::{Outside, place};
 use lake_proto::{ErrorClass, Fault};
+use lake_syntax::ParseError;
 use prost::Message;
 use serde_json::json;
 use tonic::{Code, Status};
 
-use self::conditions::{DELTA_PACKAGE, SPARK, Thrown, thrown};
+use self::conditions::{DELTA_PACKAGE, SPARK, Thrown, thrown, with_condition};
 use super::statement::DEFAULT;
 
 const INFO: &str = "type.googleapis.com/google.rpc.ErrorInfo";
@@ -48,6 +49,16 @@ pub(super) fn unsupported(what: &str, instead: &str) -> Fault {
     Fault::new(ErrorClass::InvalidJob, "spark-unsupported", format!("{what} is not supported here: {instead}"))
 }
 
+/// A mistake in a text that the gateway parses itself.
+pub(super) fn syntax_error(error: ParseError) -> Fault {
+    let ParseError { message, position, condition } = error;
+    Fault::new(
+        ErrorClass::InvalidJob,
+        "sql-syntax",
+        format!("{}:{}: {message} [{condition}]", position.line, position.column),
+    )
+}
+
 /// A handle of the client that means nothing here; by `class` the client decides what to do.
 pub(super) fn unknown_handle(class: &'static str, message: &str) -> Status {
     status((SPARK, class, "HY000"), message)
@@ -56,14 +67,25 @@ pub(super) fn unknown_handle(class: &'static str, message: &str) -> Status {
 /// The status of a failure. It is never one that clients try again by themselves.
 pub(super) fn refusal(fault: &Fault) -> Status {
     let code = format!("{}/{}", fault.class, fault.code);
-    let message = match place(&fault.message) {
+    let (message, condition) = split_condition(&fault.message);
+    let message = match place(message) {
         Some(((line, column), message)) => format!("{message}; line {line} pos {}", column.saturating_sub(1)),
-        None => fault.message.clone(),
+        None => message.to_owned(),
     };
-    status(thrown(fault), &format!("{} ({code})", Outside::with_urls(&message)))
+    let thrown = condition.map_or_else(|| thrown(fault), |condition| with_condition(fault, condition));
+    status(thrown, &format!("{} ({code})", Outside::with_urls(&message)))
 }
 
-fn status((exception, class, state): Thrown, message: &str) -> Status {
+/// A message without the `[CONDITION]` at its end, and that condition.
+fn split_condition(message: &str) -> (&str, Option<&str>) {
+    let is_part = |letter: char| letter.is_ascii_uppercase() || letter.is_ascii_digit() || "_.".contains(letter);
+    match message.strip_suffix(']').and_then(|rest| rest.rsplit_once(" [")) {
+        Some((text, condition)) if condition.contains('_') && condition.chars().all(is_part) => (text, Some(condition)),
+        _ => (message, None),
+    }
+}
+
+fn status((exception, class, state): Thrown<'_>, message: &str) -> Status {
     let mut message = format!("[{class}] {message}");
     if message.len() > MAX_MESSAGE_BYTES {
         message.truncate(message.floor_char_boundary(MAX_MESSAGE_BYTES));

@@ -1,4 +1,4 @@
-//! Where the rows of a data frame are written. Pure.
+//! Where the rows of a data frame are written. Edge: translates it.
 
 use bytes::Bytes;
 use lake_engine_connectors::export::Found;
@@ -9,20 +9,17 @@ use lake_spark_proto::write_operation::save_table::TableSaveMethod;
 use lake_spark_proto::write_operation::{SaveMode, SaveTable, SaveType};
 use lake_spark_proto::write_operation_v2::Mode;
 use lake_spark_proto::{Relation, WriteOperation, WriteOperationV2};
+use lake_syntax::Expr;
 
 use super::buckets::BucketSpec;
-use super::comments::is_format;
 use super::databases::DatabaseWrite;
-use super::depth::Depth;
-use super::expressions::{dotted, sql};
 use super::files::{FileWrite, path_option};
-use super::names::Scope;
+use super::messages::decode;
 use super::part::Query;
 use super::problem::unsupported;
-use super::relations::Writer;
-use super::statement::parts;
-use super::tables::by_path;
-use super::words::{joined, words};
+use super::statement::is_format;
+use super::tables::{by_path, dotted};
+use super::translator::Translator;
 use super::write_options;
 
 const INSTEAD: &str = "make a view of it, and write INSERT or CREATE TABLE … AS SELECT * FROM the_view";
@@ -36,19 +33,11 @@ pub(super) struct Save {
     pub(super) buckets: Option<Box<BucketSpec>>,
 }
 
-impl Save {
-    pub(super) fn new(query: Query, table: String, target: Target) -> Self {
-        Self { query, table, target, buckets: None }
-    }
-}
-
 /// What becomes of the table.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Target {
     /// It is a Delta table, which gets the rows in one commit.
     Table(Box<TableWrite>),
-    /// The query is the whole statement that changes it.
-    Changed,
     /// It is a folder, which may have files.
     Files(Box<FileWrite>, Found),
     /// It is in a database.
@@ -59,13 +48,13 @@ pub(super) enum Target {
 ///
 /// # Errors
 /// `invalid-job` (code `spark-unsupported`) for what SQL cannot say; those of the data frame.
-pub(super) fn saved(writer: Writer<'_>, write: &WriteOperation, depth: Depth) -> Result<Save, Fault> {
+pub(super) async fn saved(translator: &mut Translator<'_>, write: &WriteOperation) -> Result<Save, Fault> {
     let format = write.source.as_deref();
-    let chosen = writer.format(format);
+    let chosen = translator.format(format);
     check_layout(write)?;
     if chosen == "jdbc" {
         let target = Target::Database(Box::new(DatabaseWrite::new(write)?), found(write));
-        return save(writer, write.input.as_ref(), String::new(), target, depth);
+        return save(translator, write.input.as_ref(), String::new(), target).await;
     }
     let save_type = write.save_type.clone().or_else(|| path_option(&write.options).map(SaveType::Path));
     let (table, creation) = match &save_type {
@@ -75,7 +64,10 @@ pub(super) fn saved(writer: Writer<'_>, write: &WriteOperation, depth: Depth) ->
             (dotted(table_name), if is_inserted { Creation::Never } else { Creation::InCatalog })
         }
         Some(SaveType::Path(path)) if chosen == "delta" => (by_path(path), Creation::AtPath),
-        Some(SaveType::Path(path)) => return in_files(writer, write, path, depth),
+        Some(SaveType::Path(path)) => {
+            let target = Target::Files(Box::new(FileWrite::new(&chosen, path, write)?), found(write));
+            return save(translator, write.input.as_ref(), path.clone(), target).await;
+        }
         None => {
             let what = format!("df.write.save() without a path, in the format '{}'", format.unwrap_or_default());
             return Err(unsupported(&what, "name a path, or use the format jdbc with PostgreSQL"));
@@ -109,8 +101,8 @@ pub(super) fn saved(writer: Writer<'_>, write: &WriteOperation, depth: Depth) ->
         cluster_by: write.clustering_columns.clone(),
         ..options
     };
-    let buckets = BucketSpec::parse(write, depth)?.map(Box::new);
-    Ok(Save { buckets, ..save(writer, write.input.as_ref(), table, Target::Table(Box::new(wanted)), depth)? })
+    let buckets = BucketSpec::parse(write)?.map(Box::new);
+    Ok(Save { buckets, ..save(translator, write.input.as_ref(), table, Target::Table(Box::new(wanted))).await? })
 }
 
 /// Refuses buckets and clustering where Spark or Delta Lake does.
@@ -134,16 +126,18 @@ fn check_layout(write: &WriteOperation) -> Result<(), Fault> {
 ///
 /// # Errors
 /// As [`saved`].
-pub(super) fn written_to(writer: Writer<'_>, write: &WriteOperationV2, depth: Depth) -> Result<Save, Fault> {
+pub(super) async fn written_to(translator: &mut Translator<'_>, write: &WriteOperationV2) -> Result<Save, Fault> {
     of_tables(write.provider.as_deref())?;
     let mut wanted = write_options::parse(write.options.iter())?;
-    let scope = Scope { columns: &[], depth };
     for column in &write.partitioning_columns {
-        let column = sql(column, scope)?;
-        let Some(name) = parts(&column).filter(|parts| parts.len() == 1) else {
-            return Err(unsupported(&format!("partitionedBy({column})"), "add a column with that value, and name it"));
-        };
-        wanted.partition_by.extend(name);
+        let column = translator.value(Some(column))?;
+        match &translator.tree[column] {
+            Expr::Column { parts, .. } if parts.len() == 1 => wanted.partition_by.extend(parts.clone()),
+            _ => {
+                let what = format!("partitionedBy({})", translator.describe(column));
+                return Err(unsupported(&what, "add a column with that value, and name it"));
+            }
+        }
     }
     (wanted.mode, wanted.creation) = match Mode::try_from(write.mode) {
         Ok(Mode::Create) => (warehouse::SaveMode::ErrorIfExists, Creation::InCatalog),
@@ -155,7 +149,8 @@ pub(super) fn written_to(writer: Writer<'_>, write: &WriteOperationV2, depth: De
             (warehouse::SaveMode::Overwrite, Creation::Never)
         }
         Ok(Mode::Overwrite) => {
-            let condition = sql(&write.overwrite_condition.clone().unwrap_or_default(), scope)?;
+            let condition = translator.value(write.overwrite_condition.as_ref())?;
+            let condition = translator.describe(condition);
             wanted.replace_where = Some(condition).filter(|condition| !condition.eq_ignore_ascii_case("true"));
             wanted.is_dynamic = Some(false);
             (warehouse::SaveMode::Overwrite, Creation::Never)
@@ -184,24 +179,29 @@ pub(super) fn written_to(writer: Writer<'_>, write: &WriteOperationV2, depth: De
         wanted.file_options = write.options.clone().into_iter().collect();
     }
     wanted.merge_schema = write.with_schema_evolution.then_some(true).or(wanted.merge_schema);
-    save(writer, write.input.as_ref(), dotted(&write.table_name), Target::Table(Box::new(wanted)), depth)
+    save(translator, write.input.as_ref(), dotted(&write.table_name), Target::Table(Box::new(wanted))).await
 }
 
-fn save(
-    writer: Writer<'_>,
+async fn save(
+    translator: &mut Translator<'_>,
     input: Option<&Bytes>,
     table: String,
     mut target: Target,
-    depth: Depth,
 ) -> Result<Save, Fault> {
     let Some(input) = input else { return Err(unsupported("writing nothing", INSTEAD)) };
     if let Target::Table(write) = &mut target
-        && let Some(RelType::Repartition(rows)) = depth.open::<Relation>(input)?.0.rel_type
+        && let Some(RelType::Repartition(rows)) = decode::<Relation>(input)?.rel_type
         && rows.shuffle == Some(true)
     {
         write.file_count = usize::try_from(rows.num_partitions).ok();
     }
-    Ok(Save::new(writer.written(input, depth)?, table, target))
+    let mut rows = translator.relation(Some(input)).await?;
+    if let Target::Files(files, _) = &target
+        && !files.partition_by.is_empty()
+    {
+        rows.plan = translator.sort_stably(rows.plan, &files.partition_by);
+    }
+    Ok(Save { query: translator.finish(rows).await?, table, target, buckets: None })
 }
 
 fn found(write: &WriteOperation) -> Found {
@@ -211,29 +211,6 @@ fn found(write: &WriteOperation) -> Found {
         Ok(SaveMode::Ignore) => Found::Leave,
         _ => Found::Refuse,
     }
-}
-
-/// The rows of a query in the order of their partitions. Sorted rows keep their order within each.
-fn by_partition(query: &str, keys: &str) -> String {
-    if !words(query).iter().any(|word| word.is("ORDER")) {
-        return format!("SELECT * FROM ({query}\n) AS t ORDER BY {keys}");
-    }
-    let place = format!("row_number() OVER (PARTITION BY {keys} ORDER BY {keys}) AS _lake_place");
-    format!(
-        "SELECT * EXCEPT (_lake_place) FROM (SELECT *, {place} FROM ({query}\n) AS t) AS t ORDER BY {keys}, _lake_place"
-    )
-}
-
-/// Files in a folder: one, or one for each value of the columns that name folders.
-fn in_files(writer: Writer<'_>, write: &WriteOperation, path: &str, depth: Depth) -> Result<Save, Fault> {
-    let files = FileWrite::new(&writer.format(write.source.as_deref()), path, write)?;
-    let target = Target::Files(Box::new(files), found(write));
-    let mut save = save(writer, write.input.as_ref(), path.to_owned(), target, depth)?;
-    if !write.partitioning_columns.is_empty() {
-        let keys = joined(&write.partitioning_columns, ", ");
-        save.query.text = by_partition(&save.query.text, &keys);
-    }
-    Ok(save)
 }
 
 pub(super) fn of_tables(format: Option<&str>) -> Result<(), Fault> {
@@ -246,19 +223,18 @@ pub(super) fn of_tables(format: Option<&str>) -> Result<(), Fault> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
     use lake_spark_proto::relation::RelType;
     use lake_spark_proto::{Relation, Sql};
 
-    use super::super::depth::closed;
-    use super::super::part::Known;
+    use super::super::messages::encode;
     use super::*;
+    use crate::answers::tests::client;
 
     fn write(mode: SaveMode, save_type: SaveType, option: Option<(&str, &str)>) -> WriteOperation {
         let text = Sql { query: "SELECT 1 AS a".to_owned(), ..Sql::default() };
         WriteOperation {
-            input: Some(closed(&Relation { rel_type: Some(RelType::Sql(text)), ..Relation::default() })),
+            input: Some(encode(&Relation { rel_type: Some(RelType::Sql(text)), ..Relation::default() })),
             save_type: Some(save_type),
             mode: mode.into(),
             partitioning_columns: vec!["a".to_owned()],
@@ -267,53 +243,60 @@ mod tests {
         }
     }
 
-    fn into_table(mode: SaveMode, method: TableSaveMethod, option: Option<(&str, &str)>) -> Result<TableWrite, Fault> {
+    async fn into_table(
+        mode: SaveMode,
+        method: TableSaveMethod,
+        option: Option<(&str, &str)>,
+    ) -> Result<TableWrite, Fault> {
         let table = SaveTable { table_name: "gold.t".to_owned(), save_method: method.into() };
         let write = write(mode, SaveType::Table(table), option);
-        let saved = saved(Writer::new(&BTreeMap::new(), "UTC", &mut Known::new()), &write, Depth::default())?;
+        let (_directory, client) = client().await;
+        let saved = saved(&mut Translator::new(&client), &write).await?;
         assert_eq!((saved.query.text.as_str(), saved.table.as_str()), ("SELECT 1 AS a", "`gold`.`t`"));
         let Target::Table(write) = saved.target else { panic!("no table") };
         Ok(*write)
     }
 
-    #[test]
-    fn the_mode_says_what_becomes_of_the_table() {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_mode_says_what_becomes_of_the_table() {
         let table = TableSaveMethod::SaveAsTable;
-        let found = into_table(SaveMode::Overwrite, table, Some(("overwriteSchema", "true"))).unwrap();
+        let found = into_table(SaveMode::Overwrite, table, Some(("overwriteSchema", "true"))).await.unwrap();
         assert_eq!((found.mode, found.overwrite_schema), (warehouse::SaveMode::Overwrite, true));
         assert_eq!(found.partition_by, ["a"]);
-        let found = into_table(SaveMode::Append, table, Some(("mergeSchema", "true"))).unwrap();
+        let found = into_table(SaveMode::Append, table, Some(("mergeSchema", "true"))).await.unwrap();
         assert_eq!((found.mode, found.merge_schema), (warehouse::SaveMode::Append, Some(true)));
         for (option, is_dynamic) in [("dynamic", true), ("static", false)] {
-            let found = into_table(SaveMode::Overwrite, table, Some(("partitionOverwriteMode", option))).unwrap();
+            let found = into_table(SaveMode::Overwrite, table, Some(("partitionOverwriteMode", option))).await.unwrap();
             assert_eq!(found.is_dynamic, Some(is_dynamic));
         }
-        let found = into_table(SaveMode::Overwrite, table, Some(("replaceWhere", "a > 1"))).unwrap();
+        let found = into_table(SaveMode::Overwrite, table, Some(("replaceWhere", "a > 1"))).await.unwrap();
         assert_eq!(found.replace_where.as_deref(), Some("a > 1"));
-        let found = into_table(SaveMode::Overwrite, TableSaveMethod::InsertInto, None).unwrap();
+        let found = into_table(SaveMode::Overwrite, TableSaveMethod::InsertInto, None).await.unwrap();
         assert_eq!((found.matching, found.is_dynamic), (Matching::ByPosition(Vec::new()), None));
-        let fault = into_table(SaveMode::Overwrite, table, Some(("txnVersion", "1"))).unwrap_err();
+        let fault = into_table(SaveMode::Overwrite, table, Some(("txnVersion", "1"))).await.unwrap_err();
         assert!(fault.message.contains("txnVersion"), "{fault}");
     }
 
-    #[test]
-    fn a_path_is_a_table_or_a_folder_with_files() {
-        let path = |format: Option<&str>| {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_path_is_a_table_or_a_folder_with_files() {
+        let (_directory, client) = client().await;
+        let path = async |format: Option<&str>| {
             let mut write = write(SaveMode::Append, SaveType::Path("/out/t".to_owned()), None);
             write.source = format.map(str::to_owned);
-            saved(Writer::new(&BTreeMap::new(), "UTC", &mut Known::new()), &write, Depth::default())
+            saved(&mut Translator::new(&client), &write).await
         };
-        assert_eq!(path(Some("delta")).unwrap().table, "delta.`/out/t`");
-        let Save { query, target, .. } = path(Some("parquet")).unwrap();
-        assert_eq!(query.text, "SELECT * FROM (SELECT 1 AS a\n) AS t ORDER BY `a`");
+        assert_eq!(path(Some("delta")).await.unwrap().table, "delta.`/out/t`");
+        let Save { query, target, .. } = path(Some("parquet")).await.unwrap();
+        let rows = query.tree.unwrap();
+        assert!(matches!(rows.tree[rows.root], lake_syntax::Plan::Sort { .. }));
         let Target::Files(target, Found::Keep) = target else { panic!("{target:?}") };
         assert_eq!((target.path.as_str(), target.partition_by.as_slice()), ("/out/t", &["a".to_owned()][..]));
-        assert!(path(Some("orc")).unwrap_err().message.contains("'orc'"));
+        assert!(path(Some("orc")).await.unwrap_err().message.contains("'orc'"));
     }
 
     /// `df.writeTo("t").tableProperty("team", "sales")` and its end
-    #[test]
-    fn only_a_table_that_is_made_gets_properties() {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn only_a_table_that_is_made_gets_properties() {
         for (mode, expected) in [(Mode::Append, 0), (Mode::Create, 1)] {
             let write = WriteOperationV2 {
                 input: write(SaveMode::Append, SaveType::Path(String::new()), None).input,
@@ -322,8 +305,8 @@ mod tests {
                 table_properties: [("team".to_owned(), "sales".to_owned())].into(),
                 ..WriteOperationV2::default()
             };
-            let mut known = Known::new();
-            let saved = written_to(Writer::new(&BTreeMap::new(), "UTC", &mut known), &write, Depth::default());
+            let (_directory, client) = client().await;
+            let saved = written_to(&mut Translator::new(&client), &write).await;
             let Target::Table(write) = saved.unwrap().target else { panic!("no table") };
             assert_eq!(write.properties.len(), expected, "{mode:?}");
         }

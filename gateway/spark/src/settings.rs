@@ -74,6 +74,10 @@ impl Settings {
         if is_joined { Cow::Owned(lake_job::drop_doubled_quotes(&sql)) } else { sql }
     }
 
+    pub(super) fn is_case_sensitive(&self) -> bool {
+        self.own.get("spark.sql.caseSensitive").is_some_and(|value| !value.trim().eq_ignore_ascii_case("false"))
+    }
+
     /// Those that the client has set.
     pub(super) fn own(&self) -> &BTreeMap<String, String> {
         &self.own

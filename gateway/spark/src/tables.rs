@@ -11,7 +11,7 @@ use lake_job::TableName;
 use lake_proto::Fault;
 
 use super::problem::unsupported;
-use super::statement::DEFAULT;
+use super::statement::{DEFAULT, parts};
 use super::words::{Word, joined, name, unquoted, words};
 
 /// Spark keeps the table `gold.sales` in the folder `gold.db/sales` of its warehouse.
@@ -34,6 +34,11 @@ pub(super) fn by_path(path: &str) -> String {
         _ => "./",
     };
     format!("delta.{}", name(&format!("{prefix}{path}")))
+}
+
+/// The name of a table as a program gives it, in SQL.
+pub(super) fn dotted(text: &str) -> String {
+    parts(text).map_or_else(|| name(text), |parts| joined(parts, "."))
 }
 
 /// The name of a table for the engine, whatever schema the session is in.

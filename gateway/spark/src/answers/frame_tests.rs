@@ -1,5 +1,6 @@
 //! What data frames give and say about themselves, over a warehouse on disk.
 
+use arrow::array::AsArray as _;
 use lake_spark_proto::analyze_plan_request::{self as asks, Analyze};
 use lake_spark_proto::analyze_plan_response::Result as Analysis;
 use lake_spark_proto::data_type::Kind;
@@ -20,12 +21,12 @@ use prost::Message as _;
 use super::tests::{client, rows as query, sent};
 use super::*;
 use crate::analysis;
-use crate::depth::closed;
+use crate::messages::encode;
 
 const NESTED: &str = "SELECT named_struct('b', 1, 'e', named_struct('f', 2, 'g', 3)) AS r, map('b', 4) AS m";
 
 fn expression(kind: ExprType) -> Bytes {
-    closed(&Expression { expr_type: Some(kind), ..Expression::default() })
+    encode(&Expression { expr_type: Some(kind), ..Expression::default() })
 }
 
 fn column(called: &str) -> Bytes {
@@ -34,21 +35,21 @@ fn column(called: &str) -> Bytes {
 }
 
 fn value(kind: LiteralType) -> Bytes {
-    expression(ExprType::Literal(closed(&Literal { literal_type: Some(kind), data_type: None })))
+    expression(ExprType::Literal(encode(&Literal { literal_type: Some(kind), data_type: None })))
 }
 
 fn select(input: Bytes, expressions: Vec<Bytes>) -> Bytes {
     let project = Project { input: Some(input), expressions };
-    closed(&Relation { rel_type: Some(RelType::Project(project)), ..Relation::default() })
+    encode(&Relation { rel_type: Some(RelType::Project(project)), ..Relation::default() })
 }
 
 fn root(relation: Bytes) -> Bytes {
-    closed(&Plan { op_type: Some(PlanType::Root(relation)) })
+    encode(&Plan { op_type: Some(PlanType::Root(relation)) })
 }
 
 /// What `df.show()` prints, without blanks.
 async fn shown_by(client: &Client, relation: Bytes) -> String {
-    let mut frame = Box::pin(understood(client, plan::frame_of, Some(&root(relation)))).await.unwrap();
+    let mut frame = Box::pin(plan::frame_of(client, Some(&root(relation)))).await.unwrap();
     frame.print = Some(Print { form: Form::Table, rows: 20, truncate: 0 });
     let batch = Box::pin(find(client, frame)).await.unwrap().rows.next().await.unwrap().unwrap();
     batch.column(0).as_string::<i32>().value(0).replace(' ', "")
@@ -122,7 +123,7 @@ async fn a_column_keeps_its_metadata() {
     let (first, second) = (r#"{"max": 99}"#, r#"{"unit": "m"}"#);
     let input = select(sent(&[1]), vec![expression(ExprType::Alias(alias("a", first))), column("id")]);
     let changed = WithColumns { input: Some(input), aliases: vec![alias("id", second)] };
-    let changed = closed(&Relation { rel_type: Some(RelType::WithColumns(changed)), ..Relation::default() });
+    let changed = encode(&Relation { rel_type: Some(RelType::WithColumns(changed)), ..Relation::default() });
     let plan = Some(root(select(changed, vec![column("id"), column("a"), value(LiteralType::Integer(1))])));
     let Analysis::Schema(found) = ask(&client, Analyze::Schema(asks::Schema { plan })).await else {
         panic!("no schema")
@@ -149,7 +150,7 @@ async fn a_data_frame_has_its_storage_level_until_it_is_unpersisted() {
     let (_directory, client) = client().await;
     let frame = |plan_id: i64| {
         let common = Some(RelationCommon { plan_id: Some(plan_id), ..RelationCommon::default() });
-        Some(closed(&Relation { common, rel_type: None }))
+        Some(encode(&Relation { common, rel_type: None }))
     };
     let disk = Some(Bytes::from_static(&[0x08, 1, 0x28, 1]));
     let persist = Analyze::Persist(asks::Persist { relation: frame(1), storage_level: disk.clone() });
@@ -172,7 +173,7 @@ fn text(text: &str) -> Bytes {
 }
 
 fn relation(kind: RelType) -> Bytes {
-    closed(&Relation { rel_type: Some(kind), ..Relation::default() })
+    encode(&Relation { rel_type: Some(kind), ..Relation::default() })
 }
 
 /// `df.select(rand(42))`, `df.withColumn("r", rand(42) + 1)` and `df.select(count(rand(42)))`

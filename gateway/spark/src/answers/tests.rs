@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use arrow::array::AsArray as _;
 use arrow::datatypes::Int64Type;
 use lake_engine_warehouse::{User, Warehouse, WarehouseOptions};
 use lake_gateway_base::held::Held;
@@ -21,12 +22,11 @@ use prost::Message as _;
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
-use super::views::create_view;
 use super::*;
-use crate::depth::closed;
+use crate::messages::encode;
 use crate::problem::refusal;
 
-pub(super) async fn client() -> (TempDir, Client) {
+pub(crate) async fn client() -> (TempDir, Client) {
     let directory = tempfile::tempdir().unwrap();
     let options = WarehouseOptions {
         root: directory.path().display().to_string(),
@@ -42,9 +42,9 @@ pub(super) async fn client() -> (TempDir, Client) {
 
 /// What a client has sent a command for.
 async fn understand(client: &Client, command: CommandType) -> Work {
-    let command = closed(&Command { command_type: Some(command) });
-    let plan = closed(&Plan { op_type: Some(OpType::Command(command)) });
-    understood(client, plan::work, Some(&plan)).await.unwrap()
+    let command = encode(&Command { command_type: Some(command) });
+    let plan = encode(&Plan { op_type: Some(OpType::Command(command)) });
+    plan::work(client, Some(&plan)).await.unwrap()
 }
 
 /// The relation of `spark.sql(text)`, and what it becomes.
@@ -58,7 +58,7 @@ async fn sql(client: &Client, text: &str) -> (Bytes, Result<Bytes, Fault>) {
 }
 
 /// The first column of what a query gives.
-async fn numbers(client: &Client, query: &str) -> Vec<i64> {
+pub(crate) async fn numbers(client: &Client, query: &str) -> Vec<i64> {
     let found = run(client, query).await.unwrap();
     found.batches.iter().flat_map(|batch| batch.column(0).as_primitive::<Int64Type>().values().to_vec()).collect()
 }
@@ -72,7 +72,7 @@ pub(super) fn sent(ids: &[i64]) -> Bytes {
 /// `spark.sql(text)` as a part of other plans.
 pub(super) fn rows(text: &str) -> Bytes {
     let query = Sql { query: text.to_owned(), ..Sql::default() };
-    closed(&Relation { rel_type: Some(RelType::Sql(query)), ..Relation::default() })
+    encode(&Relation { rel_type: Some(RelType::Sql(query)), ..Relation::default() })
 }
 
 /// Does what [`write`] asks for.
@@ -102,7 +102,7 @@ async fn a_view_reads_rows_of_the_client_until_it_is_dropped() {
     else {
         panic!("no view")
     };
-    create_view(&client, (&name, &name), replaces, query).await.unwrap();
+    view_of_plan(&client, (&name, false), replaces, query, Bytes::new()).await.unwrap();
 
     let query = "SELECT id FROM ids WHERE id > 1 ORDER BY id";
     assert_eq!(numbers(&client, query).await, [2, 4]);
@@ -135,8 +135,8 @@ async fn a_query_comes_back_unless_it_is_wrong_and_a_command_has_run() {
     let made = sql(&client, "CREATE TABLE gold.t USING delta COMMENT 'one' AS SELECT 1 AS a").await;
     made.1.unwrap();
     let tables = sql(&client, "SHOW TABLE EXTENDED IN gold LIKE '*'").await.1.unwrap();
-    let tables = closed(&Plan { op_type: Some(OpType::Root(tables)) });
-    let tables = understood(&client, plan::frame_of, Some(&tables)).await.unwrap();
+    let tables = encode(&Plan { op_type: Some(OpType::Root(tables)) });
+    let tables = plan::frame_of(&client, Some(&tables)).await.unwrap();
     let tables = find(&client, tables).await.unwrap().rows.next().await.unwrap().unwrap();
     let text = tables.column(3).as_string::<i32>().value(0);
     assert!(text.contains("Comment: one\n") && text.contains("Type: MANAGED\n"), "{text}");
@@ -158,10 +158,10 @@ async fn a_query_that_was_checked_reads_its_table_as_it_is_when_it_runs() {
 }
 
 /// The responses to a plan, without the last one, which says that there are no more.
-async fn responses_to(client: &Client, plan: OpType) -> Vec<ExecutePlanResponse> {
+pub(crate) async fn responses_to(client: &Client, plan: OpType) -> Vec<ExecutePlanResponse> {
     let ids = ("s".to_owned(), "server".to_owned());
     let operation = Operation::new("o".to_owned(), Vec::new(), ids, true, CancellationToken::new());
-    Box::pin(answer(client, &operation, Some(closed(&Plan { op_type: Some(plan) })))).await.unwrap();
+    Box::pin(answer(client, &operation, Some(encode(&Plan { op_type: Some(plan) })))).await.unwrap();
     operation.end(Ok(()));
     let mut responses: Vec<ExecutePlanResponse> = operation.read(None).unwrap().map(Result::unwrap).collect().await;
     responses.pop();
@@ -177,7 +177,7 @@ async fn a_small_query_of_python_is_answered_by_one_response() {
     {
         client.set_kind(kind);
         let command = SqlCommand { input: Some(rows(text)), ..SqlCommand::default() };
-        let command = closed(&Command { command_type: Some(CommandType::SqlCommand(command)) });
+        let command = encode(&Command { command_type: Some(CommandType::SqlCommand(command)) });
         assert_eq!(responses_to(&client, OpType::Command(command)).await.len(), expected, "{kind}: {text}");
     }
     for (text, count) in [("SELECT 1", 1), ("SELECT 1 AS a WHERE false", 0)] {
@@ -249,12 +249,12 @@ async fn what_is_observed_is_there_before_the_write_changes_it() {
     run(&client, "CREATE TABLE gold.t AS SELECT id FROM range(0, 2, 1)").await.unwrap();
     let count = ExpressionString { expression: "count(*) AS n".to_owned() };
     let count = Expression { expr_type: Some(ExprType::ExpressionString(count)), ..Expression::default() };
-    let metrics = vec![closed(&count)];
+    let metrics = vec![encode(&count)];
     let observed = CollectMetrics { input: Some(rows("SELECT id FROM gold.t")), name: "all".to_owned(), metrics };
     let observed = Relation { rel_type: Some(RelType::CollectMetrics(observed)), ..Relation::default() };
-    let command = write(closed(&observed), SaveMode::Append, ("mergeSchema", "false"));
-    let command = closed(&Command { command_type: Some(command) });
-    let plan = closed(&Plan { op_type: Some(OpType::Command(command)) });
+    let command = write(encode(&observed), SaveMode::Append, ("mergeSchema", "false"));
+    let command = encode(&Command { command_type: Some(command) });
+    let plan = encode(&Plan { op_type: Some(OpType::Command(command)) });
 
     let ids = ("s".to_owned(), "server".to_owned());
     let operation = Operation::new("o".to_owned(), Vec::new(), ids, true, CancellationToken::new());
@@ -272,8 +272,8 @@ async fn data_frames_are_the_same_only_with_the_same_rows() {
     let (_directory, client) = client().await;
     let mut texts = Vec::new();
     for ids in [[1, 2], [1, 2], [1, 3]] {
-        let plan = closed(&Plan { op_type: Some(OpType::Root(sent(&ids))) });
-        texts.push(written(&client, Some(plan)).await.unwrap());
+        let plan = encode(&Plan { op_type: Some(OpType::Root(sent(&ids))) });
+        texts.push(semantic_key(&client, Some(plan)).await.unwrap());
     }
     assert!(texts[0] == texts[1] && texts[0] != texts[2], "{texts:?}");
 }
@@ -287,7 +287,7 @@ async fn a_table_has_input_files_and_rows_of_the_client_have_none() {
 
     let (_directory, client) = client().await;
     let asked = |relation: Bytes| {
-        let plan = Some(closed(&Plan { op_type: Some(OpType::Root(relation)) }));
+        let plan = Some(encode(&Plan { op_type: Some(OpType::Root(relation)) }));
         Some(Analyze::InputFiles(InputFiles { plan }))
     };
     Box::pin(run(&client, "CREATE TABLE sales AS SELECT 1 AS n")).await.unwrap();

@@ -1,9 +1,10 @@
 //! Makes temporary views, and notes them for the record of their session. Edge.
 
 use bytes::Bytes;
+use lake_engine_warehouse::TreeStatement;
 use lake_proto::Fault;
 
-use super::{lend, run, sql_command, statement, understood};
+use super::{lend, sql_command, statement};
 use crate::client::Client;
 use crate::part::{Lendable, Query};
 use crate::plan::{self, Work};
@@ -21,7 +22,7 @@ pub(crate) async fn make_again(client: &Client, view: &View) -> Result<(), Fault
     if temporary_view(&view.statement).is_some() {
         return Box::pin(statement(client, &view.statement)).await.map(drop);
     }
-    match Box::pin(understood(client, plan::work, Some(&view.plan))).await? {
+    match Box::pin(plan::work(client, Some(&view.plan))).await? {
         Work::View { name: called, is_global, query, .. } if is_plain(&query) => {
             Box::pin(view_of_plan(client, (&called, is_global), true, query, view.plan.clone())).await
         }
@@ -77,7 +78,7 @@ pub(super) async fn sql_over_files(
     files: Vec<(String, Lendable)>,
     relation: Bytes,
 ) -> Result<Bytes, Fault> {
-    let lent = Box::pin(lend(client, files)).await?;
+    let lent = Box::pin(lend(client, &files)).await?;
     let view = if lent.is_empty() { None } else { temporary(text, "view") };
     let view = view.filter(|(view, stays)| !stays || !client.has_view(view));
     let answer = Box::pin(sql_command(client, text, relation)).await?;
@@ -95,28 +96,14 @@ pub(super) async fn view_of_plan(
     query: Query,
     plan: Bytes,
 ) -> Result<(), Fault> {
-    let schema = if is_global { format!("{GLOBAL}.") } else { String::new() };
-    let (called, known) = (format!("{schema}{}", name(view)), format!("{schema}{view}"));
-    let is_recorded = is_plain(&query);
-    Box::pin(create_view(client, (&called, &known), replaces, query)).await?;
-    if is_recorded {
+    let name: Vec<String> = is_global.then_some(GLOBAL).into_iter().chain([view]).map(str::to_owned).collect();
+    let (known, lent) = (name.join("."), lend(client, &query.lent).await?);
+    let description = format!("CREATE TEMPORARY VIEW {known} AS {}", query.text);
+    client.run_tree(TreeStatement::TemporaryView { name, query: query.to_tree()?, replaces }, &description).await?;
+    client.add_view(&known, lent);
+    if is_plain(&query) {
         client.add_source(&known, String::new(), plan);
     }
-    Ok(())
-}
-
-/// Makes a temporary view by its name in SQL, and by the one that the session has for it.
-pub(super) async fn create_view(
-    client: &Client,
-    (called, view): (&str, &str),
-    replaces: bool,
-    query: Query,
-) -> Result<(), Fault> {
-    let lent = lend(client, query.lent).await?;
-    let replace = if replaces { "OR REPLACE " } else { "" };
-    run(client, &format!("CREATE {replace}TEMPORARY VIEW {called} AS {}", query.text)).await?;
-    client.session.annotate_view(view, &query.metadata);
-    client.add_view(view, lent);
     Ok(())
 }
 

@@ -8,9 +8,10 @@ use bytes::Bytes;
 use lake_engine_warehouse::Session;
 use lake_gateway_base::held::Held;
 use lake_job::TableName;
+use lake_syntax as ast;
 
 use super::Lent;
-use crate::part::{Observed, Part};
+use crate::part::Observed;
 
 /// The client's number for a data frame, and the length of its message. Two programs in one session use the same numbers.
 pub(crate) type FrameKey = (i64, usize);
@@ -30,15 +31,19 @@ pub(crate) struct PersistedFrame {
 /// A cached query of the engine. It lives as long as a view or another data frame reads it.
 pub(crate) struct CachedFrame {
     pub(crate) name: TableName,
-    /// Reads the query, with the columns of the data frame.
-    pub(crate) part: Part,
+    /// In lower case.
+    pub(crate) columns: BTreeSet<String>,
+    /// The data frame over empty tables, which gives the cached columns their names, aliases and data frames.
+    pub(crate) outline: ast::Query,
+    pub(crate) uncached: ast::Query,
+    pub(crate) description: String,
     pub(crate) observed: Vec<Observed>,
     /// Those of its readers.
     pub(crate) paths: BTreeSet<String>,
     /// Whether it has no code and no password.
     pub(crate) is_plain: bool,
     pub(crate) session: Held<Session>,
-    pub(crate) _lent: Vec<Lent>,
+    pub(crate) lent: Vec<Lent>,
 }
 
 impl fmt::Debug for CachedFrame {

@@ -4,19 +4,20 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
-use datafusion::catalog::TableProvider;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchReceiverStreamBuilder;
 use futures::StreamExt as _;
 use lake_engine_base::EngineError;
-use lake_engine_warehouse::{Answer, Prepared, TableWrite};
+use lake_engine_warehouse::{Answer, Prepared, TableWrite, TreeStatement};
 use lake_gateway_base::apart;
 use lake_gateway_base::held::Held;
 use lake_proto::Fault;
 
 use super::Client;
+use crate::columns::unreadable;
 use crate::delta::with_table_names;
-use crate::statement::begins_query;
+use crate::part::Query;
+use crate::statement::{begins_query, parts};
 use crate::tables::{DATABASE_FOLDER, foreign, private_name, renamed, shared_name, versioned_paths};
 
 /// The last query whose columns were asked for.
@@ -79,34 +80,62 @@ impl Client {
         self.check_statement(text)?;
         let text = self.named(text).await?;
         let answer = Box::pin(self.start(&text)).await?;
+        Ok(self.deliver(answer))
+    }
+
+    /// The same for a statement over trees.
+    pub(crate) async fn run_tree(&self, statement: TreeStatement, description: &str) -> Result<Answer, Fault> {
+        self.check_statement(description)?;
+        let prepared = Box::pin(apart::prepare_tree(&self.session, statement, description)).await?;
+        let answer = Box::pin(apart::run(&self.session, &prepared, Vec::new())).await;
+        Ok(self.deliver(answer.inspect_err(|_| drop(self.session.take_warning()))?))
+    }
+
+    /// Runs a query whose tables and functions are lent.
+    pub(crate) async fn run_query(&self, query: &Query) -> Result<Answer, Fault> {
+        match &query.tree {
+            Some(tree) => self.run_tree(TreeStatement::Query(tree.clone()), &query.text).await,
+            None => self.run(&query.text).await,
+        }
+    }
+
+    /// The columns of such a query.
+    pub(crate) async fn query_columns(&self, query: &Query) -> Result<SchemaRef, Fault> {
+        let Some(tree) = query.tree.clone() else { return self.columns(&query.text).await };
+        Ok(Box::pin(apart::prepare_tree(&self.session, TreeStatement::Query(tree), &query.text))
+            .await?
+            .columns()
+            .clone())
+    }
+
+    /// The parts of the name that the engine has for a table with this name in SQL.
+    pub(crate) async fn table_name(&self, name: &str) -> Result<Vec<String>, Fault> {
+        parts(&self.named(name).await?).ok_or_else(|| unreadable(format!("{name} is no name of a table")))
+    }
+
+    fn deliver(&self, answer: Answer) -> Answer {
         if let Some(warning) = self.session.take_warning() {
             self.warn(warning);
         }
-        Ok(match answer {
+        match answer {
             Answer::Rows(rows) if self.files.python.is_some() => Answer::Rows(in_own_task(rows)),
             answer => answer,
-        })
+        }
     }
 
     /// Writes the rows of a query into a Delta table.
     ///
     /// # Errors
     /// What is wrong with the rows or the table; those of the store.
-    pub(crate) async fn write(&self, table: &str, query: &str, mut write: TableWrite) -> Result<(), Fault> {
+    pub(crate) async fn write(&self, table: &str, query: &Query, mut write: TableWrite) -> Result<(), Fault> {
         write.replace_where =
             write.replace_where.take().map(|sql| self.settings().with_plain_strings(Cow::Owned(sql)).into_owned());
-        self.check_statement(&format!("INSERT INTO {table} {query}"))?;
-        let (table, query) = (self.named(table).await?.into_owned(), self.named(query).await?.into_owned());
-        let session = self.session.clone();
-        let work = move || async move { session.prepare_write(&table, &query, write).map(Held::new) };
-        let prepared = apart::apart(work).await?;
-        let written = apart::run(&self.session, &prepared, Vec::new()).await;
-        let warning = self.session.take_warning();
-        written?;
-        if let Some(warning) = warning {
-            self.warn(warning);
-        }
-        Ok(())
+        self.check_statement(&format!("INSERT INTO {table}"))?;
+        let description = format!("-- written into {table}\n{}", query.text);
+        let table = self.table_name(table).await?;
+        self.run_tree(TreeStatement::Write { table, query: query.to_tree()?, write: Box::new(write) }, &description)
+            .await
+            .map(drop)
     }
 
     /// A query that was just checked is not checked again. It reads the tables as they are now, as any other.
@@ -125,15 +154,6 @@ impl Client {
         let schema = self.schema();
         let checked = self.checked.lock().take_if(|checked| checked.text == text && checked.schema == schema);
         checked.map(|checked| checked.query)
-    }
-
-    /// The rows of a query as a table, which runs it for each scan.
-    ///
-    /// # Errors
-    /// What is wrong with the query.
-    pub(crate) async fn relation(&self, text: &str) -> Result<Arc<dyn TableProvider>, Fault> {
-        let text = self.named(text).await?;
-        Ok(apart::relation(&self.session, &text).await?)
     }
 }
 

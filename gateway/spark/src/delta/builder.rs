@@ -7,11 +7,9 @@ use prost::Message;
 use super::calls::properties_clause;
 use super::name_or_path;
 use crate::columns::unreadable;
-use crate::depth::Depth;
-use crate::expressions::type_of;
-use crate::names::Scope;
 use crate::problem::unsupported;
 use crate::tables::by_path;
+use crate::types::type_name;
 use crate::words::{joined, literal, name};
 
 #[derive(Clone, PartialEq, Message)]
@@ -54,7 +52,7 @@ struct NewColumn {
 }
 
 impl Create {
-    pub(super) fn statement(&self, depth: Depth) -> Result<String, Fault> {
+    pub(super) fn statement(&self) -> Result<String, Fault> {
         let verb = match self.mode {
             2 => "CREATE TABLE IF NOT EXISTS",
             3 => "REPLACE TABLE",
@@ -70,7 +68,7 @@ impl Create {
         };
         let mut text = format!("{verb} {table}");
         if !self.columns.is_empty() {
-            let columns = self.columns.iter().map(|column| column.definition(depth)).collect::<Result<Vec<_>, _>>()?;
+            let columns = self.columns.iter().map(NewColumn::definition).collect::<Result<Vec<_>, _>>()?;
             text.push_str(&format!(" ({})", columns.join(", ")));
         }
         text.push_str(" USING delta");
@@ -87,13 +85,13 @@ impl Create {
 }
 
 impl NewColumn {
-    fn definition(&self, depth: Depth) -> Result<String, Fault> {
+    fn definition(&self) -> Result<String, Fault> {
         let column = name(&self.name);
         if self.identity.is_some() {
             let instead = "compute the keys in the query, with row_number(), uuid() or a hash";
             return Err(unsupported(&format!("the identity column {column}"), instead));
         }
-        let mut text = format!("{column} {}", type_of(&self.kind, Scope { columns: &[], depth })?);
+        let mut text = format!("{column} {}", type_name(&self.kind)?);
         if !self.is_nullable {
             text.push_str(" NOT NULL");
         }

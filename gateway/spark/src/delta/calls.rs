@@ -8,10 +8,9 @@ use prost::{Message, Oneof};
 
 use super::builder::Create;
 use super::{INSTEAD, Table, name_or_path, named, opened};
-use crate::depth::Depth;
-use crate::expressions::{dotted, type_of};
-use crate::names::Scope;
 use crate::problem::unsupported;
+use crate::tables::dotted;
+use crate::types::type_name;
 use crate::words::literal;
 
 /// `delta.connect.DeltaCommand`
@@ -128,10 +127,10 @@ pub(super) struct Optimize {
 ///
 /// # Errors
 /// `invalid-job` for a message that cannot be read, and for what SQL cannot say.
-pub(crate) fn command(bytes: &Bytes, depth: Depth) -> Result<String, Fault> {
+pub(crate) fn command(bytes: &Bytes) -> Result<String, Fault> {
     let call = opened::<DeltaCommand>(bytes, "delta.connect.DeltaCommand")?.call;
     Ok(match call.ok_or_else(|| unsupported("this command of DeltaTable", INSTEAD))? {
-        Call::Create(create) => create.statement(depth)?,
+        Call::Create(create) => create.statement()?,
         Call::CloneTable(clone) => format!(
             "CREATE {}TABLE {} {} CLONE {}{}{}",
             if clone.replaces { "OR REPLACE " } else { "" },
@@ -165,7 +164,7 @@ impl Convert {
     pub(super) fn statement(self) -> Result<String, Fault> {
         let columns = match &self.partitions {
             Some(kind) => {
-                let kind = type_of(kind, Scope { columns: &[], depth: Depth::default() })?;
+                let kind = type_name(kind)?;
                 kind.strip_prefix("STRUCT<").and_then(|rest| rest.strip_suffix('>')).unwrap_or(&kind).to_owned()
             }
             None => self.partitions_in_sql.unwrap_or_default(),

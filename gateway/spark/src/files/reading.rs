@@ -4,9 +4,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Field, Schema};
-use datafusion::catalog::TableProvider;
-use datafusion::datasource::empty::EmptyTable;
 use lake_engine_files::spark::{self, FileTable, Format, Location, ReadRequest};
 use lake_gateway_base::apart::apart;
 use lake_proto::Fault;
@@ -17,7 +14,6 @@ use parking_lot::Mutex;
 use super::request::{engine_options, file_format};
 use crate::answers::columns_for;
 use crate::client::Client;
-use crate::names::NO_COLUMN;
 use crate::options::Direction;
 
 pub(super) const CALL: &str = "spark.read";
@@ -58,18 +54,6 @@ impl Reading {
             is_incremental: false,
             plan_id: None,
         })
-    }
-
-    /// The files as a table of SQL, which has at least one column.
-    ///
-    /// # Errors
-    /// As [`Self::files`].
-    pub(crate) async fn table(&self, client: &Client) -> Result<Arc<dyn TableProvider>, Fault> {
-        let table = self.files(client).await?;
-        if !table.schema().fields().is_empty() {
-            return Ok(table);
-        }
-        Ok(Arc::new(EmptyTable::new(Arc::new(Schema::new(vec![Field::new(NO_COLUMN, DataType::Int32, true)])))))
     }
 
     pub(crate) fn is_parquet(&self) -> bool {

@@ -30,9 +30,10 @@ use tokio_util::task::TaskTracker;
 
 use super::owner::{Handover, NewTables};
 use super::*;
-use crate::answers::{columns, is_streaming};
-use crate::depth::closed;
+use crate::answers::columns;
 use crate::files::Files;
+use crate::messages::encode;
+use crate::plan::is_streaming;
 
 /// A program with its session.
 struct Program {
@@ -155,7 +156,7 @@ fn options(directory: &TempDir) -> WarehouseOptions {
 }
 
 fn relation(kind: RelType) -> bytes::Bytes {
-    closed(&Relation { rel_type: Some(kind), ..Relation::default() })
+    encode(&Relation { rel_type: Some(kind), ..Relation::default() })
 }
 
 fn table(name: &str, is_streaming: bool) -> RelType {
@@ -321,8 +322,8 @@ async fn a_stream_adds_what_is_new_to_a_table() {
         program.client.run(&format!("CREATE TABLE {table} AS SELECT CAST({id} AS BIGINT) AS id")).await.unwrap();
     }
     let orders = relation(table("landing.orders", true));
-    let plan = closed(&Plan { op_type: Some(OpType::Root(orders.clone())) });
-    assert!(is_streaming(&program.client, Some(plan.clone())).await.unwrap());
+    let plan = encode(&Plan { op_type: Some(OpType::Root(orders.clone())) });
+    assert!(is_streaming(Some(&plan)).unwrap());
     assert_eq!(columns(&program.client, Some(plan)).await.unwrap().fields().len(), 1);
 
     let start = |trigger| {

@@ -30,10 +30,10 @@ const TRANSACTION: &str = "io.delta.exceptions.ConcurrentTransactionException";
 const WRITE: &str = "io.delta.exceptions.ConcurrentWriteException";
 
 /// What Spark would throw: the name of the exception, its error condition and SQLSTATE.
-pub(super) type Thrown = (&'static str, &'static str, &'static str);
+pub(super) type Thrown<'a> = (&'static str, &'a str, &'static str);
 
 /// Our code, a part of the message, and what Spark throws. The first row that fits counts, and an empty string fits all.
-const CONDITIONS: &[(&str, &str, Thrown)] = &[
+const CONDITIONS: &[(&str, &str, Thrown<'static>)] = &[
     ("sql-syntax", "", (PARSE, "PARSE_SYNTAX_ERROR", "42601")),
     ("spark-unsupported", "", (UNSUPPORTED, "UNSUPPORTED_FEATURE", "0A000")),
     ("python-exception", "", (PYTHON, "PYTHON_EXCEPTION", "38000")),
@@ -119,7 +119,22 @@ const CONDITIONS: &[(&str, &str, Thrown)] = &[
     ("spark-in-doubt", "", (SPARK, "OUTCOME_UNKNOWN", "08007")),
 ];
 
-pub(super) fn thrown(fault: &Fault) -> Thrown {
+/// SQLSTATEs, with the other conditions that messages name.
+const STATES: &[(&str, &str)] = &[];
+
+/// For a message that names its condition.
+pub(super) fn with_condition<'a>(fault: &Fault, condition: &'a str) -> Thrown<'a> {
+    let class = condition.split('.').next();
+    let known = CONDITIONS.iter().map(|(.., thrown)| *thrown).find(|(_, other, _)| other.split('.').next() == class);
+    let (exception, _, state) = thrown(fault);
+    let listed = STATES.iter().find(|(_, names)| names.split_whitespace().any(|name| Some(name) == class));
+    let state = listed.map(|(state, _)| *state).or(known.map(|(.., state)| state)).unwrap_or(state);
+    // Several exceptions share a condition, so the one that was found for the message comes first.
+    let is_general = exception == RUNTIME && thrown(fault).1 != condition;
+    (known.filter(|_| is_general).map_or(exception, |(exception, ..)| exception), condition, state)
+}
+
+pub(super) fn thrown(fault: &Fault) -> Thrown<'static> {
     for (code, part, thrown) in CONDITIONS {
         if (code.is_empty() || fault.code == *code) && fault.message.contains(*part) {
             return *thrown;

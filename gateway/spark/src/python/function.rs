@@ -1,10 +1,6 @@
-//! Functions as clients send them, and their calls in SQL. Pure.
-
-use std::collections::BTreeMap;
+//! Functions as clients send them. Pure.
 
 use arrow::datatypes::Schema;
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use lake_engine_base::EngineError;
 use lake_engine_base::batches::stream;
@@ -12,17 +8,12 @@ use lake_proto::Fault;
 use lake_spark_proto::common_inline_user_defined_function::Function as Sent;
 use lake_spark_proto::expression::ExprType;
 use lake_spark_proto::{CommonInlineUserDefinedFunction, Expression};
-use ring::digest::{SHA256, digest};
 use serde_json::json;
 
-use crate::depth::{Depth, closed};
-use crate::expressions::{sql, type_of};
-use crate::names::Scope;
-use crate::part::Lendable;
+use crate::messages::decode;
 use crate::problem::unsupported;
+use crate::types::type_name;
 
-/// Stands before a whole function in a text, until [`taken_out`] gives it a name.
-const MARK: &str = "lake_python_";
 const NOTHING: &str = "STRUCT<>";
 
 /// What a function takes and gives.
@@ -58,7 +49,7 @@ pub(crate) struct Function {
 impl Function {
     /// # Errors
     /// `invalid-job` (code `spark-unsupported`) for functions of a kind that is not run here.
-    pub(crate) fn of(sent: &CommonInlineUserDefinedFunction, scope: Scope<'_>) -> Result<Self, Fault> {
+    pub(crate) fn parse(sent: &CommonInlineUserDefinedFunction) -> Result<Self, Fault> {
         let name = sent.function_name.clone();
         let Some(Sent::PythonUdf(python)) = &sent.function else {
             return Err(unsupported(&format!("the function {name} in Scala or Java"), "write it in Python"));
@@ -77,13 +68,13 @@ impl Function {
             return Err(unsupported(&format!("the Python function {name} without a type"), "name what it returns"));
         };
         // `foreach` and `foreachPartition` give nothing, as a struct without fields, which SQL does not have.
-        let returns = match (type_of(returns, scope)?, kind) {
+        let returns = match (type_name(returns)?, kind) {
             (returns, _) if returns != NOTHING => returns,
             (_, Kind::Values | Kind::Total) => "BOOLEAN".to_owned(),
             (_, Kind::Parts | Kind::Groups) => "STRUCT<`nothing`: BOOLEAN>".to_owned(),
         };
         let names =
-            sent.arguments.iter().map(|argument| Ok(split(argument, scope)?.0)).collect::<Result<_, Fault>>()?;
+            sent.arguments.iter().map(|argument| Ok(split_argument(argument)?.0)).collect::<Result<_, Fault>>()?;
         let (command, version) = (python.command.clone(), python.python_ver.clone());
         Ok(Self { name, kind, number: python.eval_type, command, version, returns, names })
     }
@@ -107,63 +98,9 @@ impl Function {
 }
 
 /// The name of an argument, if it has one, and its value.
-fn split(argument: &Bytes, scope: Scope<'_>) -> Result<(Option<String>, Bytes), Fault> {
-    Ok(match scope.open::<Expression>(argument)?.0.expr_type {
+pub(crate) fn split_argument(argument: &Bytes) -> Result<(Option<String>, Bytes), Fault> {
+    Ok(match decode::<Expression>(argument)?.expr_type {
         Some(ExprType::NamedArgumentExpression(named)) => (Some(named.key), named.value.unwrap_or_default()),
         _ => (None, argument.clone()),
     })
-}
-
-/// The call of a function in SQL. One of groups gets all their rows as one list.
-///
-/// # Errors
-/// As [`Function::of`]; those of its arguments.
-pub(crate) fn call(sent: &CommonInlineUserDefinedFunction, scope: Scope<'_>) -> Result<String, Fault> {
-    let function = Function::of(sent, scope)?;
-    let value = |argument: &Bytes| sql(&split(argument, scope)?.1, scope);
-    let values = sent.arguments.iter().map(value).collect::<Result<Vec<_>, _>>()?;
-    let arguments = match function.kind {
-        Kind::Values => values.join(", "),
-        Kind::Total => {
-            let fields: Vec<String> =
-                values.iter().enumerate().map(|(at, value)| format!("'_{at}', {value}")).collect();
-            let distinct = if sent.is_distinct { "DISTINCT " } else { "" };
-            format!("collect_list({distinct}named_struct({}))", fields.join(", "))
-        }
-        Kind::Parts | Kind::Groups => {
-            let what = format!("the Python function {} over rows in an expression", function.name);
-            return Err(unsupported(&what, "call it by mapInPandas() or applyInPandas()"));
-        }
-    };
-    Ok(format!("{MARK}{}({arguments})", URL_SAFE_NO_PAD.encode(closed(sent))))
-}
-
-/// The text with names for the functions in it, and the functions by these. A plan with this `id` has them for itself.
-pub(crate) fn taken_out(text: &str, id: &str) -> (String, Vec<(String, Lendable)>) {
-    let mut parts = text.split(MARK);
-    let mut written = parts.next().unwrap_or_default().to_owned();
-    let mut functions = BTreeMap::new();
-    for part in parts {
-        let (encoded, rest) = part.split_at(part.find('(').unwrap_or(part.len()));
-        match decoded(encoded) {
-            Some(function) => {
-                let hash = digest(&SHA256, encoded.as_bytes());
-                let hash: String = hash.as_ref().iter().take(8).map(|byte| format!("{byte:02x}")).collect();
-                let name = format!("python_{id}_{hash}");
-                written.push_str(&name);
-                functions.insert(name, Lendable::Function(Box::new(function)));
-            }
-            // A user may write what looks like it.
-            None => written.extend([MARK, encoded]),
-        }
-        written.push_str(rest);
-    }
-    (written, functions.into_iter().collect())
-}
-
-fn decoded(encoded: &str) -> Option<Function> {
-    let bytes = URL_SAFE_NO_PAD.decode(encoded).ok().filter(|bytes| !bytes.is_empty())?;
-    let scope = Scope { columns: &[], depth: Depth::default() };
-    let (sent, _) = scope.open::<CommonInlineUserDefinedFunction>(&bytes.into()).ok()?;
-    Function::of(&sent, scope).ok()
 }

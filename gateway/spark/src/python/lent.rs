@@ -7,6 +7,7 @@ use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
 use datafusion::logical_expr::ScalarUDF;
 use lake_engine_operators::python::{Called, Pickled, Pool, Ready, table};
+use lake_gateway_base::apart;
 use lake_gateway_base::config::Config;
 use lake_proto::Fault;
 use lake_settings::invalid;
@@ -60,7 +61,7 @@ pub(crate) async fn called(client: &Client, name: &str, function: &Function) -> 
 #[derive(Debug, Clone)]
 pub(crate) struct Mapped {
     pub(crate) function: Function,
-    pub(crate) query: String,
+    pub(crate) query: lake_syntax::Query,
     /// Of groups: so many columns behind the first one, which has the number of the group. Rows come in its order.
     pub(crate) keys: usize,
 }
@@ -77,7 +78,7 @@ impl Mapped {
         };
         let columns = plain_columns(&Schema::new(fields));
         let ready = ready(client, &self.function, columns, self.keys, pool)?;
-        Ok(table(client.relation(&self.query).await?, ready))
+        Ok(table(apart::relation(&client.session, self.query).await?, ready))
     }
 }
 

@@ -10,5 +10,5 @@ mod tests;
 
 pub(super) use lake_engine_operators::python::Pool;
 
-pub(super) use self::function::{Function, Kind, call, taken_out};
+pub(super) use self::function::{Function, Kind, split_argument};
 pub(super) use self::lent::{Mapped, called, pool_of};

@@ -10,7 +10,7 @@ use arrow::array::{Array as _, ArrayRef, AsArray as _};
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use bytes::Bytes;
-use lake_engine_warehouse::{User, Warehouse, WarehouseOptions};
+use lake_engine_warehouse::{TreeStatement, User, Warehouse, WarehouseOptions};
 use lake_gateway_base::held::Held;
 use lake_proto::Fault;
 use lake_spark_proto::common_inline_user_defined_function::Function as Sent;
@@ -26,12 +26,12 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::Pool;
-use crate::answers::{lend, run};
+use crate::answers::{lend, rows_of_query};
 use crate::client::Client;
-use crate::depth::{Depth, closed};
 use crate::files::Files;
-use crate::part::{Known, Query};
-use crate::relations::Writer;
+use crate::messages::encode;
+use crate::part::Query;
+use crate::translator::Translator;
 
 const MEMORY: usize = 512 << 20;
 const LONG: Duration = Duration::from_secs(60);
@@ -70,7 +70,7 @@ fn sent(number: i32, returns: &str, text: &str, arguments: &[&str]) -> CommonInl
     let (version, command) = output.stdout.split_at(space);
     let returns = Kind::Unparsed(Unparsed { data_type_string: returns.to_owned() });
     let function = PythonUdf {
-        output_type: Some(closed(&SparkType { kind: Some(returns) })),
+        output_type: Some(encode(&SparkType { kind: Some(returns) })),
         eval_type: number,
         command: Bytes::copy_from_slice(&command[1..]),
         python_ver: String::from_utf8(version.to_vec()).unwrap(),
@@ -87,11 +87,11 @@ fn sent(number: i32, returns: &str, text: &str, arguments: &[&str]) -> CommonInl
 
 fn column(name: &str) -> Bytes {
     let column = UnresolvedAttribute { unparsed_identifier: name.to_owned(), ..UnresolvedAttribute::default() };
-    closed(&Expression { expr_type: Some(ExprType::UnresolvedAttribute(column)), ..Expression::default() })
+    encode(&Expression { expr_type: Some(ExprType::UnresolvedAttribute(column)), ..Expression::default() })
 }
 
 fn relation(kind: RelType) -> Bytes {
-    closed(&Relation { rel_type: Some(kind), ..Relation::default() })
+    encode(&Relation { rel_type: Some(kind), ..Relation::default() })
 }
 
 fn input() -> Option<Bytes> {
@@ -101,28 +101,25 @@ fn input() -> Option<Bytes> {
 
 fn call(function: CommonInlineUserDefinedFunction) -> Bytes {
     let kind = ExprType::CommonInlineUserDefinedFunction(function);
-    closed(&Expression { expr_type: Some(kind), ..Expression::default() })
+    encode(&Expression { expr_type: Some(kind), ..Expression::default() })
 }
 
 fn selected(function: CommonInlineUserDefinedFunction) -> Bytes {
     relation(RelType::Project(Project { input: input(), expressions: vec![call(function)] }))
 }
 
-fn written(relation: &Bytes) -> Result<Query, Fault> {
-    let (kept, mut known) = (BTreeMap::new(), Known::new());
-    Writer::new(&kept, "UTC", &mut known).written(relation, Depth::default())
+async fn translate(client: &Client, relation: &Bytes) -> Result<Query, Fault> {
+    Box::pin(Translator::new(client).translate(Some(relation))).await
 }
 
 /// The rows of a data frame as text, in their order.
 async fn rows(client: &Client, relation: &Bytes) -> Result<Vec<String>, Fault> {
-    let query = written(relation)?;
-    let _lent = lend(client, query.lent).await?;
-    texts(client, &query.text).await
+    texts(client, translate(client, relation).await?).await
 }
 
-async fn texts(client: &Client, query: &str) -> Result<Vec<String>, Fault> {
+async fn texts(client: &Client, query: Query) -> Result<Vec<String>, Fault> {
     let mut found = Vec::new();
-    for batch in run(client, query).await?.batches {
+    for batch in Box::pin(rows_of_query(client, query)).await?.batches {
         for row in 0..batch.num_rows() {
             let value = |column: &ArrayRef| {
                 let column = cast(column, &DataType::Utf8).unwrap();
@@ -205,12 +202,15 @@ async fn a_function_that_gives_nothing_is_called_for_all_rows() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_temporary_view_calls_the_functions_of_its_data_frame() {
     let (_directory, client) = client(Some(LONG)).await;
-    let query = written(&selected(sent(100, "bigint", "f = lambda id: id + 1", &["id"]))).unwrap();
-    let lent = lend(&client, query.lent).await.unwrap();
-    run(&client, &format!("CREATE TEMPORARY VIEW more(id) AS {}", query.text)).await.unwrap();
-    assert_eq!(texts(&client, "SELECT id FROM more WHERE id > 2").await.unwrap(), ["3", "4"]);
+    let query = translate(&client, &selected(sent(100, "bigint", "f = lambda id: id + 1", &["id"]))).await.unwrap();
+    let lent = lend(&client, &query.lent).await.unwrap();
+    let view =
+        TreeStatement::TemporaryView { name: vec!["more".to_owned()], query: query.tree.unwrap(), replaces: false };
+    client.run_tree(view, "").await.unwrap();
+    let read = || texts(&client, Query::new("SELECT * FROM more WHERE `f(id)` > 2".to_owned()));
+    assert_eq!(read().await.unwrap(), ["3", "4"]);
     drop(lent);
-    assert!(texts(&client, "SELECT id FROM more").await.is_err());
+    assert!(read().await.is_err());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -280,29 +280,28 @@ async fn without_a_python_the_refusal_names_the_option() {
 }
 
 /// What pyspark-client 4.3 sends, with other bytes for the pickled function.
-#[test]
-fn what_python_sends_for_a_function_becomes_a_query() {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_column_is_named_after_its_function() {
+    let (_directory, client) = client(Some(LONG)).await;
     for (name, sent, expected) in [
         (
             "df.select(plus('id'))",
             &b"\x0a\x02\x10\x01\x1a;\x0a\x0c\x0a\x02\x10\x00z\x06\x08\x00\x10\x03\x18\x01\x1a+z)\x0a\x04plus\x10\x01\x1a\x08\x12\x06\x0a\x02id\x18\x00\x22\x15\x0a\x02:\x00\x10d\x1a\x07pickled\x22\x043.11"[..],
-            "SELECT FUNCTION(`id`) AS `plus(id)` FROM (SELECT id FROM range(0, 3, 1)\n) AS t",
+            "plus(id)",
         ),
         (
             "df.groupBy('id').agg(mean('id'))",
             &b"\x0a\x02\x10\x05JH\x0a\x0c\x0a\x02\x10\x00z\x06\x08\x00\x10\x03\x18\x01\x10\x01\x1a\x08\x12\x06\x0a\x02id\x18\x00\x22,z*\x0a\x04mean\x10\x01\x1a\x08\x12\x06\x0a\x02id\x18\x00\x22\x16\x0a\x02J\x00\x10\xca\x01\x1a\x07pickled\x22\x043.11"[..],
-            "SELECT `id`, FUNCTION(collect_list(named_struct('_0', `id`))) AS `mean(id)` FROM \
-             (SELECT id FROM range(0, 3, 1)\n) AS t GROUP BY `id`",
+            "mean(id)",
         ),
         (
             "df.mapInPandas(f, 'id bigint')",
             &b"\x0a\x02\x10\x07\xe2\x01F\x0a\x0c\x0a\x02\x10\x00z\x06\x08\x00\x10\x03\x18\x01\x124\x0a\x01f\x10\x01\x1a\x08\x12\x06\x0a\x02id\x18\x00\x22#\x0a\x0f\xaa\x01\x0c\x0a\x0a\x0a\x02id\x12\x02:\x00\x18\x01\x10\xcd\x01\x1a\x07pickled\x22\x043.11\x18\x00"[..],
-            "SELECT * FROM public.TABLE",
+            "id",
         ),
     ] {
-        let Query { mut text, lent, .. } = written(&Bytes::copy_from_slice(sent)).unwrap();
-        let [(lent, _)] = lent.as_slice() else { panic!("{name}: {} are lent", lent.len()) };
-        text = text.replace(lent, if lent.starts_with("python") { "FUNCTION" } else { "TABLE" });
-        assert_eq!(text, expected, "{name}");
-    }
+        let query = translate(&client, &Bytes::copy_from_slice(sent)).await.unwrap();
+let columns = Box::pin(crate::answers::columns_of_query(&client, query)).await.unwrap();
+assert_eq!(columns.fields().last().unwrap().name(), expected, "{name}");
+}
 }

@@ -9,7 +9,7 @@ use lake_spark_proto::{Command, CreateDataFrameViewCommand, Plan, SqlCommand};
 use tempfile::TempDir;
 
 use super::*;
-use crate::depth::closed;
+use crate::messages::encode;
 use crate::operation::Operation;
 use crate::rows::Rows;
 use crate::{answers, plan};
@@ -33,8 +33,8 @@ async fn session(sessions: &Sessions, user: &str, id: &str, observed: Option<&st
 
 /// Runs a command as the operation `o`.
 async fn command(client: &Client, command: CommandType) -> Result<(), Fault> {
-    let command = closed(&Command { command_type: Some(command) });
-    let plan = closed(&Plan { op_type: Some(OpType::Command(command)) });
+    let command = encode(&Command { command_type: Some(command) });
+    let plan = encode(&Plan { op_type: Some(OpType::Command(command)) });
     let ids = (String::new(), String::new());
     let operation = Operation::new("o".to_owned(), Vec::new(), ids, true, CancellationToken::new());
     Box::pin(answers::answer(client, &operation, Some(plan))).await

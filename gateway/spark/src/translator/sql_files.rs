@@ -1,24 +1,23 @@
 //! Files in a text of SQL: FROM csv.`path`, and CREATE TEMPORARY VIEW … USING. They are read as by `spark.read`. Pure.
 
-use datafusion::sql::sqlparser::ast::Expr;
 use lake_proto::Fault;
 use lake_spark_proto::read::DataSource;
 
-use super::Writer;
+use super::{Streams, Translator};
 use crate::options::FILE_FORMATS;
 use crate::problem::unsupported;
 use crate::reader::Reader;
 use crate::statement::temporary_view;
 use crate::words::{unquoted, words};
 
-impl Writer<'_> {
+impl Translator<'_> {
     /// The statement over tables that are lent to it.
     ///
     /// # Errors
     /// As for `spark.read`; `invalid-job` (code `spark-unsupported`) for a stored view, which would outlive these tables.
     pub(crate) fn with_files(&mut self, text: &str) -> Result<String, Fault> {
         if let Some((head, source)) = view_using(text) {
-            return Ok(format!("{head} AS {}", self.source_query(&source)?));
+            return Ok(format!("{head} AS SELECT * FROM {}", self.data_source(&source, Streams::AllRows)?));
         }
         let (words, mut written, mut copied) = (words(text), String::new(), 0);
         for four in words.windows(4) {
@@ -42,17 +41,32 @@ impl Writer<'_> {
                 ..DataSource::default()
             };
             written.push_str(text.get(copied..format.start).unwrap_or_default());
-            written.push_str(self.source_query(&source)?.trim_start_matches("SELECT * FROM "));
+            written.push_str(&self.data_source(&source, Streams::AllRows)?);
             copied = quoted.end();
         }
         Ok(written + text.get(copied..).unwrap_or_default())
     }
+}
 
-    fn source_query(&mut self, source: &DataSource) -> Result<String, Fault> {
-        self.note_source("read", source.format.as_deref(), &source.paths);
-        self.known.paths.extend(source.paths.iter().chain(source.options.get("path")).cloned());
-        Ok(self.opened(source)?.text)
+/// `STREAM orders`, as pipelines write it, as `STREAM (orders)`. Elsewhere it is a table with an alias.
+pub(super) fn with_streams(text: &str) -> String {
+    const CLAUSES: [&str; 14] = [
+        "as", "from", "where", "group", "order", "limit", "join", "left", "right", "full", "inner", "cross", "union",
+        "on",
+    ];
+    let mut written = text.to_owned();
+    for three in words(text).windows(3).rev() {
+        if let [before, stream, table] = three
+            && stream.is("stream")
+            && ["from", "join", ","].iter().any(|word| before.is(word))
+            && table.text.starts_with(|letter: char| letter.is_alphabetic() || matches!(letter, '_' | '`'))
+            && !CLAUSES.iter().any(|word| table.is(word))
+            && !text.get(table.end()..).is_some_and(|rest| rest.trim_start().starts_with('.'))
+        {
+            written.replace_range(table.start..table.end(), &format!("({})", table.text));
+        }
     }
+    written
 }
 
 /// The words up to the name, and the source, of `CREATE TEMPORARY VIEW v (columns) USING format OPTIONS (key 'value', …)`.
@@ -85,8 +99,23 @@ fn string_or_name(statement: &mut Reader<'_>) -> Option<String> {
         return Some(statement.name()?.join("."));
     };
     // The parser knows escapes such as that of a tab.
-    match lake_job::spark_expression(string.text).ok()? {
-        Expr::Value(constant) => constant.value.into_string(),
-        _ => None,
+    lake_syntax::Parser::new(string.text).string().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stream_needs_no_brackets_in_a_pipeline() {
+        assert_eq!(
+            with_streams("select 1 from t, stream u join Stream(v)"),
+            "select 1 from t, stream (u) join Stream(v)"
+        );
+        for text in
+            ["SELECT * FROM STREAM `a b`.c AS s", "SELECT a, stream FROM stream WHERE 1", "SELECT 'FROM STREAM a'"]
+        {
+            assert_eq!(with_streams(text), text);
+        }
     }
 }

@@ -1,0 +1,237 @@
+//! Turns the messages of a data frame into the unresolved tree, from the leaves up. Edge: a few steps ask the session for the
+//! columns or values of their input.
+//!
+//! `relations` has the steps, `sources` and `sql_files` what they read, `statistics` and `mapped` those that are no node of the
+//! tree, `expressions` and `literals` their arguments. `seeds` makes random values repeatable, `cache` reads cached data frames,
+//! `text` describes a data frame to people, and `parameters` fills in those of `spark.sql`.
+//!
+//! Never here: which column a name means, or what a column is called. That is the resolver's.
+
+mod cache;
+mod expressions;
+mod literals;
+mod mapped;
+mod nodes;
+mod parameters;
+pub(crate) mod refused;
+mod relations;
+mod seeds;
+mod sources;
+mod sql_files;
+mod statistics;
+mod text;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use arrow::datatypes::SchemaRef;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use lake_proto::Fault;
+use lake_spark_proto::Relation;
+use lake_spark_proto::relation::RelType;
+use lake_syntax::{self as ast, ExprId, FrameId, Origin, Plan, PlanId, Tree};
+
+use crate::answers::columns_of_query;
+use crate::client::{CachedFrame, Client};
+use crate::messages::decode;
+use crate::part::{Lendable, Observed, Query};
+use crate::problem::unsupported;
+use crate::settings::Triggers;
+use crate::words::joined;
+
+const INSTEAD: &str = "write it in SQL, with spark.sql(…)";
+
+/// Translates the data frames of one request.
+pub(crate) struct Translator<'a> {
+    client: &'a Client,
+    job: Option<&'a mut dyn JobCatalog>,
+    streams: Streams,
+    pub(crate) tree: Tree,
+    /// A part of the names of all that is lent, so that requests do not meet.
+    id: String,
+    pub(crate) lent: Vec<(String, Lendable)>,
+    observed: Vec<Observed>,
+    /// What settings may change, besides the words of the description.
+    triggers: Triggers,
+    /// Those of the readers.
+    paths: BTreeSet<String>,
+    /// The data frames so far, by the numbers of the client.
+    frames: BTreeMap<i64, PlanId>,
+    /// Those that are read from a cache.
+    cached: BTreeMap<PlanId, Arc<CachedFrame>>,
+    /// The SQL of expressions that came as such, or whose types did.
+    texts: BTreeMap<ExprId, String>,
+    /// Tables in that SQL, whose names are not yet those of the engine.
+    foreign_tables: Vec<PlanId>,
+    /// The seeds of random calls, until they are known to stand where a seed counts.
+    seeds: BTreeMap<ExprId, ExprId>,
+    step: Step,
+    /// That of the expression at hand, and how many it is within.
+    origin: Origin,
+    depth: usize,
+}
+
+/// Knows the tables of a pipeline, which are not there yet.
+pub(crate) trait JobCatalog: Send {
+    fn columns(&mut self, query: Query) -> BoxFuture<'_, Result<SchemaRef, Fault>>;
+}
+
+/// What `spark.readStream` gives.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Streams {
+    Refused,
+    NewRows,
+    AllRows,
+}
+
+/// A data frame in the tree.
+pub(crate) struct Translated {
+    pub(crate) plan: PlanId,
+    pub(crate) description: String,
+}
+
+/// The place of a step among the others.
+#[derive(Clone, Copy, Default)]
+struct Step {
+    plan_id: Option<i64>,
+    /// Whether it may name columns of a query around it, so that the session cannot be asked about it.
+    is_correlated: bool,
+}
+
+enum Visit {
+    Enter { relation: Option<Bytes>, is_correlated: bool },
+    Leave { kind: Box<RelType>, step: Step, first_input: usize },
+}
+
+impl<'a> Translator<'a> {
+    pub(crate) fn new(client: &'a Client) -> Box<Self> {
+        Self::with_streams(client, Streams::Refused, None)
+    }
+
+    pub(crate) fn with_streams(client: &'a Client, streams: Streams, job: Option<&'a mut dyn JobCatalog>) -> Box<Self> {
+        Box::new(Self {
+            client,
+            job,
+            streams,
+            tree: Tree::default(),
+            id: uuid::Uuid::new_v4().simple().to_string(),
+            lent: Vec::new(),
+            observed: Vec::new(),
+            triggers: Triggers::new(),
+            paths: BTreeSet::new(),
+            frames: BTreeMap::new(),
+            cached: BTreeMap::new(),
+            texts: BTreeMap::new(),
+            foreign_tables: Vec::new(),
+            seeds: BTreeMap::new(),
+            step: Step::default(),
+            origin: Origin::Unknown,
+            depth: 0,
+        })
+    }
+
+    /// The query that gives the rows of a data frame.
+    ///
+    /// # Errors
+    /// `invalid-job` for what is not supported or cannot be read; what is wrong with an input that the session is asked about.
+    pub(crate) async fn translate(&mut self, relation: Option<&Bytes>) -> Result<Query, Fault> {
+        let frame = self.relation(relation).await?;
+        self.finish(frame).await
+    }
+
+    /// Adds a data frame to the tree. It may have any number of steps, so this does not call itself.
+    pub(crate) async fn relation(&mut self, relation: Option<&Bytes>) -> Result<Translated, Fault> {
+        let mut visits = vec![Visit::Enter { relation: relation.cloned(), is_correlated: false }];
+        let mut done: Vec<Translated> = Vec::new();
+        while let Some(visit) = visits.pop() {
+            match visit {
+                Visit::Enter { relation, is_correlated } => {
+                    let bytes = relation.ok_or_else(empty_frame)?;
+                    let Relation { common, rel_type } = decode(&bytes)?;
+                    let step = Step { plan_id: common.and_then(|common| common.plan_id), is_correlated };
+                    if let Some(frame) = step.plan_id.and_then(|id| self.read_cache((id, bytes.len()))) {
+                        done.push(frame);
+                        continue;
+                    }
+                    let kind = Box::new(rel_type.ok_or_else(empty_frame)?);
+                    let inputs = relations::inputs(&kind);
+                    visits.push(Visit::Leave { kind, step, first_input: done.len() });
+                    for (relation, is_subquery) in inputs.into_iter().rev() {
+                        visits.push(Visit::Enter { relation, is_correlated: is_correlated || is_subquery });
+                    }
+                }
+                Visit::Leave { kind, step, first_input } => {
+                    self.step = step;
+                    let inputs = done.split_off(first_input);
+                    let mut frame = Box::pin(self.add_step(&kind, inputs)).await?;
+                    if let Some(id) = step.plan_id {
+                        frame.plan = self.plan(Plan::Frame { input: frame.plan, id: FrameId(id) });
+                        self.frames.insert(id, frame.plan);
+                    }
+                    done.push(frame);
+                }
+            }
+        }
+        done.pop().ok_or_else(empty_frame)
+    }
+
+    /// A data frame of the tree as a query.
+    pub(crate) async fn finish(&mut self, frame: Translated) -> Result<Query, Fault> {
+        let tree = self.subtree(frame.plan).await?;
+        Ok(Query { tree: Some(tree), ..self.statement(frame.description)? })
+    }
+
+    /// A text with all that was lent for it.
+    pub(crate) fn statement(&self, text: String) -> Result<Query, Fault> {
+        self.client.check_triggers(&self.triggers)?;
+        Ok(Query { text, tree: None, lent: self.lent.clone(), observed: self.observed.clone() })
+    }
+
+    /// Gives the tables in the SQL of expressions the names that the engine has.
+    pub(crate) async fn rename_tables(&mut self) -> Result<(), Fault> {
+        while let Some(table) = self.foreign_tables.pop() {
+            if let Plan::Table { name, .. } = &mut self.tree[table] {
+                let written = joined(name.as_slice(), ".");
+                *name = self.client.table_name(&written).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn subtree(&mut self, root: PlanId) -> Result<ast::Query, Fault> {
+        Box::pin(self.rename_tables()).await?;
+        let mut tree = Tree::default();
+        let root = tree.graft_plan(&self.tree, root);
+        Ok(ast::Query { tree, root })
+    }
+
+    /// Asks for the columns of a plan, which resolves all of it.
+    async fn columns(&mut self, plan: PlanId) -> Result<SchemaRef, Fault> {
+        let query = self.finish(Translated { plan, description: String::new() }).await?;
+        match &mut self.job {
+            Some(job) => job.columns(query).await,
+            None => Box::pin(columns_of_query(self.client, query)).await,
+        }
+    }
+}
+
+/// Whether `spark.readStream` is in a data frame.
+///
+/// # Errors
+/// `invalid-job` for what cannot be read.
+pub(crate) fn has_streams(relation: Bytes) -> Result<bool, Fault> {
+    let mut open = vec![relation];
+    while let Some(bytes) = open.pop() {
+        match decode::<Relation>(&bytes)?.rel_type {
+            Some(RelType::Read(read)) if read.is_streaming => return Ok(true),
+            Some(kind) => open.extend(relations::inputs(&kind).into_iter().filter_map(|(input, _)| input)),
+            None => {}
+        }
+    }
+    Ok(false)
+}
+
+fn empty_frame() -> Fault {
+    unsupported("an empty data frame", INSTEAD)
+}

@@ -1,0 +1,71 @@
+//! The types in Spark's messages, by their names in SQL. Pure.
+
+use bytes::Bytes;
+use lake_proto::Fault;
+use lake_spark_proto::DataType;
+use lake_spark_proto::data_type::Kind;
+
+use super::columns::VECTOR_CLASS;
+use super::messages::decode;
+use super::problem::unsupported;
+use super::words::name;
+
+const MAX_DEPTH: usize = 50;
+
+/// # Errors
+/// `invalid-job` for a type that SQL does not have.
+pub(super) fn type_name(data_type: &Bytes) -> Result<String, Fault> {
+    nested_name(Some(data_type), 0)
+}
+
+fn nested_name(data_type: Option<&Bytes>, depth: usize) -> Result<String, Fault> {
+    let refusal = || unsupported("this type in a data frame", "use a type of SQL, at most 50 levels deep");
+    let data_type: DataType = decode(data_type.filter(|_| depth < MAX_DEPTH).ok_or_else(refusal)?)?;
+    let within = |part: &Option<Bytes>| nested_name(part.as_ref(), depth + 1);
+    Ok(match data_type.kind.ok_or_else(refusal)? {
+        Kind::Null(_) => "VOID".to_owned(),
+        Kind::Boolean(_) => "BOOLEAN".to_owned(),
+        Kind::Byte(_) => "TINYINT".to_owned(),
+        Kind::Short(_) => "SMALLINT".to_owned(),
+        Kind::Integer(_) => "INT".to_owned(),
+        Kind::Long(_) => "BIGINT".to_owned(),
+        Kind::Float(_) => "FLOAT".to_owned(),
+        Kind::Double(_) => "DOUBLE".to_owned(),
+        Kind::Decimal(number) => format!("DECIMAL({}, {})", number.precision.unwrap_or(10), number.scale.unwrap_or(0)),
+        Kind::String(string) if !["", "UTF8_BINARY"].contains(&string.collation.as_str()) => {
+            format!("STRING COLLATE {}", name(&string.collation))
+        }
+        Kind::String(_) | Kind::VarChar(_) | Kind::Char(_) => "STRING".to_owned(),
+        Kind::Binary(_) => "BINARY".to_owned(),
+        Kind::Date(_) => "DATE".to_owned(),
+        Kind::Time(time) => format!("TIME({})", time.precision.unwrap_or(6)),
+        Kind::Timestamp(_) => "TIMESTAMP".to_owned(),
+        Kind::TimestampNtz(_) => "TIMESTAMP_NTZ".to_owned(),
+        Kind::CalendarInterval(_) => "INTERVAL".to_owned(),
+        Kind::YearMonthInterval(own) => {
+            interval(&["YEAR", "MONTH"], own.start_field, own.end_field).ok_or_else(refusal)?
+        }
+        Kind::DayTimeInterval(own) => {
+            interval(&["DAY", "HOUR", "MINUTE", "SECOND"], own.start_field, own.end_field).ok_or_else(refusal)?
+        }
+        Kind::Variant(_) => "VARIANT".to_owned(),
+        Kind::Array(array) => format!("ARRAY<{}>", within(&array.element_type)?),
+        Kind::Map(map) => format!("MAP<{}, {}>", within(&map.key_type)?, within(&map.value_type)?),
+        Kind::Struct(row) => {
+            let mut fields = Vec::new();
+            for field in &row.fields {
+                fields.push(format!("{}: {}", name(&field.name), within(&field.data_type)?));
+            }
+            format!("STRUCT<{}>", fields.join(", "))
+        }
+        Kind::Udt(udt) if udt.jvm_class.as_deref() == Some(VECTOR_CLASS) => within(&udt.sql_type)?,
+        Kind::Unparsed(text) => text.data_type_string,
+        _ => return Err(refusal()),
+    })
+}
+
+fn interval(fields: &[&str], start: Option<i32>, end: Option<i32>) -> Option<String> {
+    let field = |index: i32| fields.get(usize::try_from(index).ok()?);
+    let (start, end) = (start.map_or(fields.first(), field)?, end.or(start).map_or(fields.last(), field)?);
+    Some(if start == end { format!("INTERVAL {start}") } else { format!("INTERVAL {start} TO {end}") })
+}
