@@ -234,6 +234,7 @@ macro_rules! children {
                         self.exprs.extend(replacements.$iter().flat_map(|(old, new)| [old, new]));
                     }
                     Transform::Watermark { column: value, .. } | Transform::PipeSet(_, value) => self.exprs.push(value),
+                    Transform::Cached(rows) => self.plans.push(rows),
                     Transform::Rename(_)
                     | Transform::ToDf(_)
                     | Transform::ToSchema(_)

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::data_type::StructField;
-use super::ids::ExprId;
+use super::ids::{ExprId, PlanId};
 
 /// Columns that are `None` are all of them.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -59,6 +59,8 @@ pub enum Transform {
         column: ExprId,
         delay: String,
     },
+    /// The rows of this plan, with the names, aliases and data frames of the input's columns. The input is never run.
+    Cached(PlanId),
     /// `|> EXTEND`. In it and the next two, names of tables still find the columns of the input.
     PipeExtend(Vec<ExprId>),
     PipeSet(String, ExprId),
