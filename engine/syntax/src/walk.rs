@@ -5,8 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::tree::{
-    Call, Cte, Expr, ExprId, FrameBound, Grouping, GroupingElement, Join, JoinConstraint, NodeId, Order, Origin, Pivot,
-    Plan, PlanId, Select, SortKey, Span, SubqueryKind, TableVersion, Transform, Tree, Unpivot, Window, WindowFrame,
+    Call, Cte, Expr, ExprId, FrameBound, Function, FunctionBody, Grouping, GroupingElement, Join, JoinConstraint,
+    NodeId, Order, Origin, Pivot, Plan, PlanId, Select, SortKey, Span, SubqueryKind, TableVersion, Transform, Tree,
+    Unpivot, Window, WindowFrame,
 };
 
 impl Tree {
@@ -41,7 +42,7 @@ impl Tree {
         }
     }
 
-    /// The [`Plan::Table`] nodes at and below `root` that name no CTE.
+    /// The [`Plan::Table`] nodes at and below `root` that name no CTE, also in the functions that are linked.
     pub fn tables(&self, root: impl Into<NodeId>) -> Vec<PlanId> {
         // A scope is the index of its innermost CTE, which has the scope around it.
         let mut scopes: Vec<(String, Option<usize>)> = Vec::new();
@@ -51,6 +52,7 @@ impl Tree {
             if !seen.insert((node, scope)) {
                 continue;
             }
+            stack.extend(self.function(node).into_iter().flat_map(Function::roots).map(|root| (root, None)));
             if let NodeId::Plan(id) = node {
                 match &self[id] {
                     Plan::With { ctes, is_recursive, body } => {
@@ -132,6 +134,17 @@ impl Tree {
             }
         }
         found
+    }
+}
+
+impl Function {
+    /// Its body and the defaults of its parameters.
+    pub fn roots(&self) -> Vec<NodeId> {
+        let body = match self.body {
+            FunctionBody::Scalar { value, .. } => NodeId::Expr(value),
+            FunctionBody::Table { plan, .. } => NodeId::Plan(plan),
+        };
+        self.parameters.iter().filter_map(|parameter| parameter.default).map(NodeId::Expr).chain([body]).collect()
     }
 }
 

@@ -1,10 +1,12 @@
 //! The storage of nodes. Pure.
 
+use std::collections::BTreeMap;
 use std::ops::{Index, IndexMut};
 
 use serde::{Deserialize, Serialize};
 
 use super::expr::Expr;
+use super::function::Function;
 use super::ids::{ExprId, Origin, PlanId};
 use super::plan::Plan;
 
@@ -31,6 +33,9 @@ pub struct Expression {
 pub struct Tree {
     pub(crate) plans: Vec<(Plan, Origin)>,
     pub(crate) exprs: Vec<(Expr, Origin)>,
+    /// By the nodes that call them. They are linked just before a tree is resolved, and are not grafted or encoded.
+    #[serde(skip)]
+    functions: BTreeMap<NodeId, Function>,
 }
 
 /// A node of either kind.
@@ -53,6 +58,16 @@ impl Tree {
     pub fn add_expr(&mut self, expr: Expr, origin: Origin) -> ExprId {
         self.exprs.push((expr, origin));
         ExprId(self.exprs.len() - 1)
+    }
+
+    /// Makes a call mean a function whose nodes are in this tree.
+    pub fn link_function(&mut self, call: NodeId, function: Function) {
+        self.functions.insert(call, function);
+    }
+
+    /// The function written in SQL that a node calls.
+    pub fn function(&self, call: NodeId) -> Option<&Function> {
+        self.functions.get(&call)
     }
 
     /// Where a node was written.

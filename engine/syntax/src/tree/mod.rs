@@ -6,6 +6,7 @@ mod arena;
 mod data_type;
 mod expr;
 mod frame;
+mod function;
 mod ids;
 mod plan;
 
@@ -13,5 +14,6 @@ pub use self::arena::*;
 pub use self::data_type::*;
 pub use self::expr::*;
 pub use self::frame::*;
+pub use self::function::*;
 pub use self::ids::*;
 pub use self::plan::*;
