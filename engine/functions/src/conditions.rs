@@ -18,6 +18,7 @@ use lake_engine_base::sql_type::sql_type;
 use super::arguments::{Kind, cast_type, takes};
 use super::converted::convert;
 use super::function::{function, gives, gives_type_of, rewritten};
+use super::interval_units::Units;
 use super::items::comparable;
 use super::times::{timestamp, wall_clock};
 use super::variant::variant_type;
@@ -216,7 +217,7 @@ fn type_name(kind: &DataType) -> String {
             let sides: Vec<String> = sides.iter().map(|side| type_name(side.data_type())).collect();
             format!("map<{}>", sides.join(","))
         }
-        plain => sql_type(plain),
+        plain => Units::from_type(plain).map_or_else(|| sql_type(plain), Units::type_name),
     }
 }
 

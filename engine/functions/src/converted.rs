@@ -12,22 +12,23 @@ use arrow::datatypes::{
     TimestampMicrosecondType,
 };
 use arrow::util::display::FormatOptions;
-use datafusion::common::exec_err;
+use datafusion::common::{ScalarValue, exec_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::plain_decimals;
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::zone::{MICROS_PER_DAY, Zone, day_of};
+use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone, day_of};
 
 use super::arguments::{Kind, takes};
 use super::call::{Call, OnError};
 use super::function::{argument_type, function, gives_type_of};
 use super::rounding::unscaled;
-use super::times::{from_seconds, wall_clock};
+use super::times::{from_seconds, timestamp, wall_clock};
 use super::written;
+use crate::interval_units::is_interval;
 use crate::legacy_casts::numerals;
-use crate::{legacy_casts, string_casts, variant_type};
+use crate::{intervals, legacy_casts, string_casts, variant_type};
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     // The second argument is a NULL of the type that is wanted.
@@ -74,6 +75,15 @@ pub(super) fn convert(call: &Call<'_>, values: &ArrayRef, to: &DataType) -> Resu
     Conversion { zone: call.zone()?, on_error: OnError::Fail, mode: EvalMode::Ansi }.of(values, to)
 }
 
+/// A constant as `CAST` gives it in ANSI mode.
+///
+/// # Errors
+/// For one that the type does not have.
+pub fn convert_constant(value: &ScalarValue, to: &DataType, zone: Zone) -> Result<ScalarValue> {
+    let conversion = Conversion { zone, on_error: OnError::Fail, mode: EvalMode::Ansi };
+    ScalarValue::try_from_array(&conversion.of(&value.to_array()?, to)?, 0)
+}
+
 /// The first argument as `CAST` gives it when ANSI mode is off.
 pub(super) fn convert_without_ansi(call: &Call<'_>) -> Result<ArrayRef> {
     Conversion { zone: call.zone()?, on_error: OnError::Null, mode: EvalMode::Legacy }.of(&call.array(0)?, call.gives())
@@ -82,7 +92,7 @@ pub(super) fn convert_without_ansi(call: &Call<'_>) -> Result<ArrayRef> {
 /// Whether the cast is one of these.
 pub fn is_converted(from: &DataType, to: &DataType) -> bool {
     let is_inside = |from: &DataType, to: &DataType| {
-        is_converted(from, to) || to.is_string() && (from.is_floating() || matches!(from, DataType::Timestamp(..)))
+        is_converted(from, to) || to.is_string() && (from.is_floating() || from.is_temporal() || from.is_nested())
     };
     match (from, to) {
         (DataType::List(from), DataType::List(to)) | (DataType::Map(from, _), DataType::Map(to, _)) => {
@@ -94,7 +104,9 @@ pub fn is_converted(from: &DataType, to: &DataType) -> bool {
         (DataType::Float32 | DataType::Float64, DataType::Decimal128(..))
         | (DataType::Timestamp(_, Some(_)), DataType::Date32 | DataType::Timestamp(_, None))
         | (DataType::Date32 | DataType::Timestamp(_, None), DataType::Timestamp(_, Some(_))) => true,
-        (DataType::Time64(_), to) => to.is_numeric(),
+        (DataType::Time64(_) | DataType::Timestamp(_, Some(_)), to) => to.is_numeric(),
+        (from, DataType::Timestamp(_, Some(_))) if from.is_numeric() => true,
+        (DataType::Duration(_), DataType::Interval(_)) => true,
         (from, DataType::Boolean | DataType::Date32 | DataType::Timestamp(..)) => from.is_string(),
         _ => false,
     }
@@ -136,6 +148,9 @@ impl Conversion {
                 )?)
             }
             (_, to) if to.is_string() => string_casts::written(values, &self.zone.to_string())?,
+            (from, to) if is_interval(from) || is_interval(to) && !from.is_null() => {
+                intervals::convert(values, to, None, self.on_error)?
+            }
             (from, DataType::Boolean) if from.is_string() => Arc::new(self.read::<_, BooleanArray>(values, to, flag)?),
             (from, DataType::Date32) if from.is_string() => {
                 Arc::new(self.read::<_, Date32Array>(values, to, written::date)?)
@@ -151,7 +166,14 @@ impl Conversion {
                 let seconds = micros.as_primitive::<Time64MicrosecondType>().unary::<_, Decimal128Type>(i128::from);
                 Arc::new(seconds.with_precision_and_scale(11, 6)?)
             }
-            (from, DataType::Timestamp(_, Some(_))) if from.is_floating() => {
+            (DataType::Timestamp(_, Some(_)), to) if to.is_numeric() => {
+                let micros = cast(values, &timestamp())?;
+                let unit = if to.is_integer() { MICROS_PER_SECOND } else { 1 };
+                let floor = |micros: i64| i128::from(micros) - i128::from(micros.rem_euclid(unit));
+                let seconds = micros.as_primitive::<TimestampMicrosecondType>().unary::<_, Decimal128Type>(floor);
+                Arc::new(seconds.with_precision_and_scale(19, 6)?)
+            }
+            (from, DataType::Timestamp(_, Some(_))) if from.is_numeric() => {
                 let times = from_seconds(values)?;
                 if self.on_error == OnError::Fail && times.null_count() > values.null_count() {
                     return exec_err!(

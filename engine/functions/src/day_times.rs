@@ -53,6 +53,14 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
                 Ok(Some(time - time % length(name)?))
             })
         }),
+        // The cast to a time with fewer digits. It takes the nanoseconds that the last digit stands for.
+        function("time_floor", takes(2, &[Kind::DayTime, Kind::Long]), gives(time_of_day()), |call| {
+            let (times, units) = (call.numbers::<Time64NanosecondType>(0)?, call.numbers::<Int64Type>(1)?);
+            Ok(call.find::<Time64NanosecondType>(|row| {
+                let time = times.get(row)?;
+                Some(time - time.checked_rem(units.get(row)?)?)
+            }))
+        }),
         function("time_diff", takes(3, &[Kind::Text, Kind::DayTime, Kind::DayTime]), gives(DataType::Int64), |call| {
             let (units, starts) = (call.texts(0)?, call.numbers::<Time64NanosecondType>(1)?);
             let ends = call.numbers::<Time64NanosecondType>(2)?;

@@ -17,7 +17,7 @@ use datafusion::logical_expr::{
 
 use super::call::Call;
 use super::ranges::{self, DaysOf};
-use crate::interval_units::{is_interval, of_result};
+use crate::interval_units::common_metadata;
 
 /// The types that arguments are cast to, given those that they have.
 type Takes = Box<dyn Fn(&[DataType]) -> Result<Vec<DataType>> + Send + Sync>;
@@ -216,9 +216,8 @@ impl ScalarUDFImpl for Function {
 
     fn return_field_from_args(&self, arguments: ReturnFieldArgs<'_>) -> Result<FieldRef> {
         let field = Field::new(self.name(), (self.gives)(&arguments)?, true);
-        let units = if is_interval(field.data_type()) { of_result(arguments.arg_fields) } else { None };
-        Ok(Arc::new(match units {
-            Some(units) => units.metadata().add_to_field(field),
+        Ok(Arc::new(match common_metadata(field.data_type(), arguments.arg_fields) {
+            Some(metadata) => metadata.add_to_field(field),
             None => field,
         }))
     }

@@ -1,20 +1,28 @@
-//! The units of intervals, which DataFusion's type does not have: `INTERVAL '1-2' YEAR TO MONTH`. Pure.
+//! The fields of intervals and the precision of times, which Arrow's types do not have: `INTERVAL DAY TO HOUR`, `TIME(3)`. Pure.
 //!
-//! A column has them in its metadata, so that a query around it knows them too.
+//! A column has them in its metadata, so that a query around it knows them too. Without that it has all fields, or 6 digits.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-use arrow::datatypes::{DataType, FieldRef, IntervalMonthDayNano, IntervalUnit};
-use datafusion::common::DFSchema;
+use arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit, TimeUnit};
 use datafusion::common::metadata::FieldMetadata;
-use datafusion::logical_expr::{Expr, ExprSchemable};
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND};
 
 /// What a column's units are called in its metadata. A cast to another type drops this key, and would keep any other one:
 /// then the columns of a table had it.
 const KEY: &str = "ARROW:extension:metadata";
 
+pub const YEAR_MONTH: DataType = DataType::Interval(IntervalUnit::YearMonth);
+pub const DAY_TIME: DataType = DataType::Duration(TimeUnit::Microsecond);
+pub const CALENDAR: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
+pub const MAX_TIME_PRECISION: u8 = 6;
+
+/// In months or microseconds.
+pub(crate) const LENGTHS: [i64; 6] =
+    [12, 1, MICROS_PER_DAY, 3600 * MICROS_PER_SECOND, 60 * MICROS_PER_SECOND, MICROS_PER_SECOND];
+/// How many of a unit the next larger one has.
+pub(crate) const LIMITS: [i64; 6] = [i64::MAX, 12, i64::MAX, 24, 60, 60];
 pub const NAMES: [&str; 6] = ["YEAR", "MONTH", "DAY", "HOUR", "MINUTE", "SECOND"];
 pub const DAY: usize = 2;
 pub const SECOND: usize = 5;
@@ -53,15 +61,28 @@ impl Units {
         FieldMetadata::from(BTreeMap::from([(KEY.to_owned(), self.to_string())]))
     }
 
-    /// Those of `3 weeks`.
-    pub fn named(word: &str) -> Option<Self> {
-        let word = word.to_uppercase();
-        let place = match word.strip_suffix('S').unwrap_or(&word) {
-            "WEEK" => DAY,
-            "MILLISECOND" | "MICROSECOND" => SECOND,
-            name => NAMES.iter().position(|known| *known == name)?,
-        };
-        Some(Self { first: place, last: place })
+    /// All that an interval of the type can have. `None` for calendar intervals and other types.
+    pub fn from_type(data_type: &DataType) -> Option<Self> {
+        match data_type {
+            DataType::Interval(IntervalUnit::YearMonth) => Some(Self::YEAR_TO_MONTH),
+            DataType::Duration(_) => Some(Self::DAY_TO_SECOND),
+            _ => None,
+        }
+    }
+
+    /// Those of a column.
+    pub fn from_field(field: &Field) -> Option<Self> {
+        let all = Self::from_type(field.data_type())?;
+        Some(field.metadata().get(KEY).and_then(|names| Self::read(names)).unwrap_or(all))
+    }
+
+    pub fn data_type(self) -> DataType {
+        if self.is_of_months() { YEAR_MONTH } else { DAY_TIME }
+    }
+
+    /// `interval day to hour`
+    pub fn type_name(self) -> String {
+        format!("interval {self}").to_lowercase()
     }
 
     /// `None` for years with days: an interval of Spark has one or the other.
@@ -70,25 +91,16 @@ impl Units {
         (self.is_of_months() == other.is_of_months()).then_some(units)
     }
 
-    /// All that an interval with these units can have.
-    pub fn all(self) -> Self {
-        if self.is_of_months() { Self::YEAR_TO_MONTH } else { Self::DAY_TO_SECOND }
-    }
-
     fn is_of_months(self) -> bool {
         self.last < DAY
     }
 
-    /// As Spark writes an interval with these units: `INTERVAL '1-2' YEAR TO MONTH`.
-    pub(super) fn write(self, value: IntervalMonthDayNano) -> String {
-        if self.is_of_months() {
-            return self.write_months(value.months);
-        }
-        let days = i64::from(value.days).saturating_mul(MICROS_PER_DAY);
-        self.write_micros(days.saturating_add(value.nanoseconds / 1000))
+    /// As Spark writes so many months or microseconds: `INTERVAL '1-2' YEAR TO MONTH`.
+    pub(super) fn write(self, count: i64) -> String {
+        if self.is_of_months() { self.write_months(count) } else { self.write_micros(count) }
     }
 
-    pub(super) fn write_months(self, months: i32) -> String {
+    fn write_months(self, months: i64) -> String {
         let sign = if months < 0 { "-" } else { "" };
         let months = months.unsigned_abs();
         let count = match (self.first, self.last) {
@@ -99,7 +111,7 @@ impl Units {
         format!("INTERVAL '{sign}{count}' {self}")
     }
 
-    pub(super) fn write_micros(self, micros: i64) -> String {
+    fn write_micros(self, micros: i64) -> String {
         let second = MICROS_PER_SECOND.unsigned_abs();
         let lengths = [86_400 * second, 3600 * second, 60 * second, second];
         let mut text = if micros < 0 { "-".to_owned() } else { String::new() };
@@ -123,37 +135,45 @@ impl Units {
     }
 }
 
-/// The units that an expression carries.
-pub fn carried(value: &Expr, schema: &DFSchema) -> Option<Units> {
-    of_column(&value.to_field(schema).ok()?.1)
+/// The digits of a second's fraction that a column of times has.
+pub fn time_precision(field: &Field) -> u8 {
+    field.metadata().get(KEY).and_then(|digits| digits.parse().ok()).unwrap_or(MAX_TIME_PRECISION)
 }
 
-/// Those of what a function makes of intervals: each has units, and by a number it may get all that there are.
-pub(super) fn of_result(arguments: &[FieldRef]) -> Option<Units> {
-    let mut found: Option<Units> = None;
-    for interval in arguments.iter().filter(|argument| is_interval(argument.data_type())) {
-        let units = of_column(interval)?;
-        found = Some(found.map_or(Some(units), |before| before.with(units))?);
+pub fn time_metadata(precision: u8) -> FieldMetadata {
+    FieldMetadata::from(BTreeMap::from([(KEY.to_owned(), precision.to_string())]))
+}
+
+/// The metadata of a value of this type that has room for each of the columns with that type.
+pub fn common_metadata(data_type: &DataType, columns: &[FieldRef]) -> Option<FieldMetadata> {
+    let columns = columns.iter().filter(|column| column.data_type() == data_type);
+    if matches!(data_type, DataType::Time64(_)) {
+        return columns.map(|column| time_precision(column)).max().map(time_metadata);
     }
-    let is_scaled = arguments.iter().any(|argument| argument.data_type().is_numeric());
-    found.map(|units| if is_scaled { units.all() } else { units })
+    Units::from_type(data_type)?;
+    let mut all = columns.filter_map(|column| Units::from_field(column));
+    let first = all.next()?;
+    all.try_fold(first, Units::with).map(Units::metadata)
 }
 
-pub(super) fn is_interval(kind: &DataType) -> bool {
-    *kind == DataType::Interval(IntervalUnit::MonthDayNano)
+/// The name of a column's type, if it has fields or a precision.
+pub fn qualified_type_name(field: &Field) -> Option<String> {
+    let is_time = matches!(field.data_type(), DataType::Time64(_));
+    Units::from_field(field)
+        .map(Units::type_name)
+        .or_else(|| is_time.then(|| format!("time({})", time_precision(field))))
 }
 
-/// Those in the metadata of a column.
-pub(super) fn of_column(field: &FieldRef) -> Option<Units> {
-    if is_interval(field.data_type()) { Units::read(field.metadata().get(KEY)?) } else { None }
+pub fn is_interval(data_type: &DataType) -> bool {
+    matches!(data_type, DataType::Interval(_) | DataType::Duration(_))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn value(months: i32, days: i32, micros: i64) -> IntervalMonthDayNano {
-        IntervalMonthDayNano::new(months, days, micros * 1000)
+    fn value(months: i64, days: i64, micros: i64) -> i64 {
+        months + days * MICROS_PER_DAY + micros
     }
 
     #[test]

@@ -25,6 +25,7 @@ mod call;
 mod charsets;
 mod ciphers;
 mod column_patterns;
+mod comparison_keys;
 mod conditions;
 mod converted;
 mod csv;
@@ -36,6 +37,7 @@ mod formats;
 mod function;
 mod hashes;
 pub mod interval_units;
+mod intervals;
 mod items;
 mod java_random;
 mod java_regex;
@@ -64,7 +66,6 @@ mod shapes;
 mod shuffle;
 mod similarity;
 mod sketches;
-mod spans;
 pub mod string_casts;
 mod structs;
 #[cfg(test)]
@@ -88,7 +89,7 @@ pub use self::aggregates::{checked_sum, is_wide_decimal, rounded_average, try_av
 pub use self::arrays::sides as map_sides;
 pub use self::column_patterns::ColumnPattern;
 pub use self::conditions::{case, common_type};
-pub use self::converted::{is_converted, with_field_names};
+pub use self::converted::{convert_constant, is_converted, with_field_names};
 pub use self::ddl::{read as read_type, write as write_type};
 pub use self::lambdas::with_map_sides;
 pub use self::padding::fit_blanks;
@@ -133,7 +134,8 @@ pub fn all() -> Functions {
         padding::all(),
         printed::all(),
         converted::all(),
-        spans::all(),
+        intervals::all(),
+        comparison_keys::all(),
         bytes::all(),
         charsets::all(),
         ticks::all(),

@@ -9,12 +9,10 @@ use arrow::array::{
 };
 use arrow::compute::cast;
 use arrow::datatypes::{
-    DataType, DurationMicrosecondType, Field, FieldRef, Fields, Float32Type, Float64Type, IntervalMonthDayNano,
-    IntervalMonthDayNanoType, IntervalUnit, IntervalYearMonthType, Schema, SchemaRef, Time64MicrosecondType, TimeUnit,
-    TimestampMicrosecondType,
+    DataType, Field, FieldRef, Fields, Float32Type, Float64Type, IntervalMonthDayNano, IntervalMonthDayNanoType,
+    IntervalUnit, Schema, SchemaRef, Time64MicrosecondType, TimeUnit, TimestampMicrosecondType,
 };
 use chrono::NaiveDate;
-use datafusion::common::cast::as_interval_mdn_array;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, ScalarValue, exec_err, internal_err};
@@ -26,7 +24,8 @@ use datafusion::logical_expr::{
 };
 use lake_engine_base::zone::{MICROS_PER_SECOND, Zone, day_of, time_of};
 
-use super::interval_units::{Units, carried, of_column};
+use super::interval_units::Units;
+use super::intervals::to_counts;
 use super::nested_texts::{self, is_nested};
 
 const MICROS_PER_MINUTE: i64 = 60 * MICROS_PER_SECOND;
@@ -46,7 +45,7 @@ impl FunctionRewrite for Texts {
             Expr::Cast(Cast { expr, field }) | Expr::TryCast(TryCast { expr, field })
                 if field.data_type().is_string() && is_written(&expr, schema) =>
             {
-                let units = carried(&expr, schema).map(|units| lit(units.to_string()));
+                let units = Units::from_field(&expr.to_field(schema)?.1).map(|units| lit(units.to_string()));
                 let arguments = std::iter::once(*expr).chain(units).collect();
                 Ok(Transformed::yes(cast_expr(function().call(arguments), field.data_type().clone())))
             }
@@ -129,7 +128,7 @@ pub fn show_intervals(
     for batch in batches {
         let mut values = Vec::with_capacity(batch.num_columns());
         for (field, column) in columns.fields().iter().zip(batch.columns()) {
-            values.push(match of_column(field) {
+            values.push(match Units::from_field(field) {
                 Some(units) => with_units(column, units)?,
                 None if is_interval(field) => written(column, "UTC")?,
                 None => column.clone(),
@@ -143,7 +142,7 @@ pub fn show_intervals(
 
 /// Intervals as texts: `INTERVAL '1' YEAR`.
 fn with_units(values: &ArrayRef, units: Units) -> Result<ArrayRef> {
-    let values = as_interval_mdn_array(values)?;
+    let values = to_counts(values)?;
     let texts: StringArray = values.iter().map(|value| value.map(|value| units.write(value))).collect();
     Ok(Arc::new(texts))
 }
@@ -165,15 +164,8 @@ pub(super) fn written(values: &ArrayRef, zone: &str) -> Result<ArrayRef> {
         DataType::Interval(IntervalUnit::MonthDayNano) => {
             values.as_primitive::<IntervalMonthDayNanoType>().iter().map(|value| value.map(interval)).collect()
         }
-        DataType::Interval(IntervalUnit::YearMonth) => {
-            let written = |months| Units::YEAR_TO_MONTH.write_months(months);
-            values.as_primitive::<IntervalYearMonthType>().iter().map(|value| value.map(written)).collect()
-        }
-        DataType::Duration(_) => {
-            let spans = cast(values, &DataType::Duration(TimeUnit::Microsecond))?;
-            let written = |micros| Units::DAY_TO_SECOND.write_micros(micros);
-            spans.as_primitive::<DurationMicrosecondType>().iter().map(|value| value.map(written)).collect()
-        }
+        DataType::Interval(IntervalUnit::YearMonth) => return with_units(values, Units::YEAR_TO_MONTH),
+        DataType::Duration(_) => return with_units(values, Units::DAY_TO_SECOND),
         _ => match nested_texts::written(values, zone)? {
             Some(texts) => texts,
             // Others as Arrow writes them.
@@ -275,7 +267,7 @@ pub(super) fn write_number<T: Debug + LowerExp + Into<f64> + Copy>(value: T, tex
 #[cfg(test)]
 mod tests {
     use arrow::array::{
-        Float32Array, Float64Array, IntervalMonthDayNanoArray, Time64NanosecondArray, TimestampMicrosecondArray,
+        Float32Array, Float64Array, IntervalYearMonthArray, Time64NanosecondArray, TimestampMicrosecondArray,
     };
 
     use super::*;
@@ -325,14 +317,14 @@ mod tests {
     #[test]
     fn intervals_of_a_column_are_shown_with_its_units() {
         let units = Units::read("YEAR").unwrap().metadata();
-        let years: ArrayRef = Arc::new(IntervalMonthDayNanoArray::from(vec![IntervalMonthDayNano::new(36, 0, 0)]));
+        let years: ArrayRef = Arc::new(IntervalYearMonthArray::from(vec![36]));
         let field = |name: &str| Field::new(name, years.data_type().clone(), true);
         let columns = Arc::new(Schema::new(vec![units.add_to_field(field("a")), field("b")]));
         let batch = RecordBatch::try_new(columns.clone(), vec![years.clone(), years.clone()]).unwrap();
         let (shown, rows) = show_intervals(&columns, &[batch]).unwrap();
         assert_eq!(shown.field(0).data_type(), &DataType::Utf8);
         let texts: Vec<&str> = rows[0].columns().iter().map(|column| column.as_string::<i32>().value(0)).collect();
-        assert_eq!(texts, ["INTERVAL '3' YEAR", "3 years"]);
+        assert_eq!(texts, ["INTERVAL '3' YEAR", "INTERVAL '3-0' YEAR TO MONTH"]);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use arrow::array::{Array, ArrayRef, AsArray, Datum};
 use arrow::compute::kernels::numeric::{add, div, mul, neg, rem, sub};
 use arrow::datatypes::{DataType, Field, FieldRef, Float64Type};
 use arrow::error::ArrowError;
-use datafusion::common::{exec_datafusion_err, internal_err};
+use datafusion::common::{ScalarValue, exec_datafusion_err, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{
@@ -21,13 +21,13 @@ use lake_engine_base::sql_type::sql_type;
 /// What is computed of numbers of one type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Operation {
-    /// Of integers.
+    /// Of integers or intervals.
     Add,
-    /// Of integers.
+    /// Of integers or intervals.
     Subtract,
     /// Of integers.
     Multiply,
-    /// Of one integer.
+    /// Of one integer or interval.
     Negate,
     /// Of doubles.
     Divide,
@@ -61,7 +61,7 @@ impl Operation {
     }
 
     /// The operation on two expressions of the type that it takes.
-    pub(super) fn of(self, left: Expr, right: Expr) -> Expr {
+    pub(crate) fn call(self, left: Expr, right: Expr) -> Expr {
         Expr::ScalarFunction(ScalarFunction { func: Arc::new(function(self)), args: vec![left, right] })
     }
 }
@@ -128,7 +128,10 @@ impl ScalarUDFImpl for Checked {
             (Operation::Add, [left, right]) => apply(left, right, add),
             (Operation::Subtract, [left, right]) => apply(left, right, sub),
             (Operation::Multiply, [left, right]) => apply(left, right, mul),
-            (Operation::Negate, [ColumnarValue::Scalar(value)]) => value.arithmetic_negate().map(ColumnarValue::Scalar),
+            (Operation::Negate, [ColumnarValue::Scalar(value)]) => match neg(value.to_array()?.as_ref()) {
+                Ok(negated) => ScalarValue::try_from_array(&negated, 0).map(ColumnarValue::Scalar),
+                Err(error) => Err(error.into()),
+            },
             (Operation::Negate, [ColumnarValue::Array(values)]) => {
                 neg(values.as_ref()).map(ColumnarValue::Array).map_err(Into::into)
             }
@@ -174,7 +177,6 @@ fn is_by_zero(left: &dyn Datum, right: &dyn Datum) -> bool {
 #[cfg(test)]
 mod tests {
     use arrow::array::{Float64Array, Int32Array};
-    use datafusion::common::ScalarValue;
     use datafusion::common::config::ConfigOptions;
 
     use super::*;

@@ -3,24 +3,24 @@
 //! DataFusion computes both sides for all rows of a batch. Where the right one may fail, it is put into a CASE, which does
 //! not. The left one stays beside it: conditions that files and joins know are those of a plain AND.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::common::{DFSchema, ScalarValue, TableReference};
+use datafusion::common::{DFSchema, ExprSchema, ScalarValue};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
-use datafusion::logical_expr::utils::{conjunction, disjunction, split_binary, split_conjunction};
+use datafusion::logical_expr::utils::{conjunction, disjunction, split_conjunction};
 use datafusion::logical_expr::{BinaryExpr, Case, Cast, Expr, ExprSchemable, Filter, LogicalPlan, Operator, lit};
 use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRule};
 use lake_engine_functions::is_time;
 
 /// Functions that fail for some values, by their names in plans.
-const FAILING: [&str; 12] = [
+const FAILING: [&str; 13] = [
+    "spark_cast_interval",
     "spark_converted",
     "spark_divide_interval",
     "spark_element_at",
@@ -41,16 +41,17 @@ const DIVIDING: [&str; 2] = ["lake_divide", "lake_remainder"];
 /// Those that fail for texts that are no times.
 const READING: [&str; 3] = ["spark_to_date", "spark_to_timestamp", "spark_to_timestamp_ntz"];
 
-/// The right side of an AND or OR, computed only where the left one leaves it open; `None` where it never fails.
-pub(super) fn guarded(left: &Expr, op: Operator, right: &Expr, schema: &DFSchema) -> Option<Expr> {
+/// An operand of AND or OR, computed only where those before it leave the result open; `None` where it never fails.
+pub(crate) fn guarded<'a>(
+    before: impl Iterator<Item = &'a Expr>,
+    op: Operator,
+    right: &Expr,
+    schema: &dyn ExprSchema,
+) -> Option<Expr> {
     if !may_fail(right, schema) || !is_of_one_row(right) {
         return None;
     }
-    let tables = tables(right);
-    let decides = |condition: &&Expr| {
-        is_of_one_row(condition) && !may_fail(condition, schema) && self::tables(condition).is_subset(&tables)
-    };
-    let before = split_binary(left, op).into_iter().filter(decides).cloned();
+    let before = before.filter(|condition| is_of_one_row(condition) && !may_fail(condition, schema)).cloned();
     let (is_open, otherwise) = match op {
         Operator::And => (Expr::IsNotFalse(Box::new(conjunction(before)?)), false),
         _ => (Expr::IsNotTrue(Box::new(disjunction(before)?)), true),
@@ -80,18 +81,18 @@ impl OptimizerRule for JoinedFilters {
 
     fn rewrite(&self, plan: LogicalPlan, _: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
         let LogicalPlan::Filter(filter) = &plan else { return Ok(Transformed::no(plan)) };
-        let mut is_changed = false;
-        let both = |before: Expr, condition: Expr| {
-            let is_guarded = matches!(condition, Expr::Case(_));
-            let safe =
-                if is_guarded { None } else { guarded(&before, Operator::And, &condition, filter.input.schema()) };
-            is_changed |= safe.is_some();
-            before.and(safe.unwrap_or(condition))
-        };
+        let schema: &DFSchema = filter.input.schema();
         // The optimizer has changed their order, so all that cannot fail come first.
-        let mut conditions = split_conjunction(&filter.predicate);
-        conditions.sort_by_key(|condition| may_fail(condition, filter.input.schema()));
-        match conditions.into_iter().cloned().reduce(both) {
+        let (failing, safe): (Vec<&Expr>, Vec<&Expr>) =
+            split_conjunction(&filter.predicate).into_iter().partition(|condition| may_fail(condition, schema));
+        let (mut conditions, mut is_changed) = (safe.iter().copied().cloned().collect::<Vec<Expr>>(), false);
+        for condition in failing {
+            let is_guarded = matches!(condition, Expr::Case(_));
+            let new = if is_guarded { None } else { guarded(safe.iter().copied(), Operator::And, condition, schema) };
+            is_changed |= new.is_some();
+            conditions.push(new.unwrap_or_else(|| condition.clone()));
+        }
+        match conjunction(conditions) {
             Some(all) if is_changed => {
                 Ok(Transformed::yes(LogicalPlan::Filter(Filter::try_new(all, filter.input.clone())?)))
             }
@@ -132,7 +133,7 @@ impl FunctionRewrite for Choices {
 
 /// Whether the value cannot be computed for each row. What can is left as it is, because files are left out by plain conditions
 /// alone.
-pub(super) fn may_fail(value: &Expr, schema: &DFSchema) -> bool {
+pub(super) fn may_fail(value: &Expr, schema: &dyn ExprSchema) -> bool {
     exists(value, |node| match node {
         Expr::BinaryExpr(BinaryExpr { op: Operator::Divide | Operator::Modulo, right, .. }) => {
             !is_other_than_zero(right)
@@ -188,8 +189,4 @@ fn is_of_one_row(value: &Expr) -> bool {
 
 fn exists(value: &Expr, is_it: impl Fn(&Expr) -> bool) -> bool {
     value.exists(|node| Ok(is_it(node))).unwrap_or(true)
-}
-
-fn tables(value: &Expr) -> HashSet<Option<TableReference>> {
-    value.column_refs().into_iter().map(|column| column.relation.clone()).collect()
 }

@@ -1,0 +1,193 @@
+//! Casts, written and implicit. Pure.
+//!
+//! Most are casts of DataFusion, which the optimizer knows. Where Spark computes them in another way, `spark/casts.rs` replaces them.
+
+use arrow::compute::can_cast_types;
+use arrow::datatypes::DataType;
+use datafusion::common::ScalarValue;
+use datafusion::error::{DataFusionError, Result};
+use datafusion::logical_expr::{Expr, cast, lit, try_cast, when};
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::zone::Zone;
+use lake_engine_functions::interval_units::{MAX_TIME_PRECISION, is_interval, time_metadata};
+use lake_engine_functions::legacy::{self, cast_depends_on_mode};
+use lake_engine_functions::{convert_constant, is_converted, timestamp, variant_type, with_field_names};
+use lake_syntax::{self as ast, NodeId};
+
+use super::operand::{OnError, Operand, typed_null};
+use super::types::{TIME, interval_units};
+use crate::resolver::state::Resolver;
+
+impl Resolver<'_> {
+    /// An implicit cast. Fields of structs go by position.
+    pub(in crate::resolver) fn cast(&mut self, at: NodeId, value: Expr, to: &DataType) -> Result<Expr> {
+        self.coerce_operand(at, self.operand(value)?, to)
+    }
+
+    pub(in crate::resolver) fn try_cast(&mut self, at: NodeId, value: Expr, to: &DataType) -> Result<Expr> {
+        self.convert_operand(at, self.operand(value)?, to, OnError::Null)
+    }
+
+    /// As `CAST(value AS to)`.
+    pub(in crate::resolver) fn explicit_cast(&mut self, at: NodeId, value: Expr, to: &DataType) -> Result<Expr> {
+        self.cast_to_arrow_type(at, value, to, self.on_error())
+    }
+
+    pub(super) fn written_cast(
+        &mut self,
+        at: NodeId,
+        value: Expr,
+        to: &ast::DataType,
+        on_error: OnError,
+    ) -> Result<Expr> {
+        let data_type = self.arrow_type(at, to)?;
+        match to {
+            ast::DataType::Interval(Some(fields)) => {
+                self.interval_cast(at, self.operand(value)?, &data_type, Some(interval_units(*fields)), on_error)
+            }
+            ast::DataType::Time { precision } => {
+                let mut time = self.cast_to_arrow_type(at, value, &data_type, on_error)?;
+                if *precision < MAX_TIME_PRECISION {
+                    time = self.kernel("time_floor", vec![time, lit(10_i64.pow(9 - u32::from(*precision)))])?;
+                }
+                self.with_type_metadata(time, Some(time_metadata(MAX_TIME_PRECISION.min(*precision))))
+            }
+            _ => self.cast_to_arrow_type(at, value, &data_type, on_error),
+        }
+    }
+
+    fn cast_to_arrow_type(&mut self, at: NodeId, value: Expr, to: &DataType, on_error: OnError) -> Result<Expr> {
+        if let Some(special) = self.special_datetime(at, &value, to)? {
+            return self.cast(at, special, to);
+        }
+        if matches!(&value, Expr::ScalarFunction(call) if call.name() == "spark_fields_by_name") {
+            return Ok(if on_error == OnError::Null { try_cast(value, to.clone()) } else { cast(value, to.clone()) });
+        }
+        Ok(match self.convert_operand(at, self.operand(value)?, to, on_error)? {
+            // Beside a decimal, a literal has fewer digits than its type.
+            literal @ Expr::Literal(..) if to.is_integer() => cast(literal, to.clone()),
+            other => other,
+        })
+    }
+
+    /// `'today'` and its like.
+    fn special_datetime(&mut self, at: NodeId, value: &Expr, to: &DataType) -> Result<Option<Expr>> {
+        let (Expr::Literal(constant, _), DataType::Date32 | DataType::Timestamp(..)) = (value, to) else {
+            return Ok(None);
+        };
+        let days: i32 = match constant.try_as_str().flatten().unwrap_or_default().trim().to_lowercase().as_str() {
+            "epoch" if *to == timestamp() => return Ok(Some(lit("1970-01-01 00:00:00Z"))),
+            "epoch" => return Ok(Some(lit("1970-01-01"))),
+            "now" => return self.function(at, "now", Vec::new()).map(Some),
+            "yesterday" => -1,
+            "today" => 0,
+            "tomorrow" => 1,
+            _ => return Ok(None),
+        };
+        let today = self.function(at, "current_date", Vec::new())?;
+        self.kernel("date_add", vec![today, lit(days)]).map(Some)
+    }
+
+    pub(super) fn coerce_operand(&self, at: NodeId, operand: Operand, to: &DataType) -> Result<Expr> {
+        // DataFusion's common type of the two.
+        if operand.data_type.is_integer() && *to == DataType::Date32 {
+            return self.kernel("date_from_unix_date", vec![operand.value]);
+        }
+        self.convert_operand(at, operand, to, self.on_error())
+    }
+
+    pub(super) fn convert_operand(
+        &self,
+        at: NodeId,
+        operand: Operand,
+        to: &DataType,
+        on_error: OnError,
+    ) -> Result<Expr> {
+        if operand.data_type == *to {
+            return Ok(operand.value);
+        }
+        if !operand.data_type.is_null() && (is_interval(&operand.data_type) || is_interval(to)) {
+            return self.interval_cast(at, operand, to, None, on_error);
+        }
+        let Operand { value, data_type: from } = operand;
+        if let Expr::Literal(constant, _) = &value
+            && let Some(folded) = self.fold_cast(constant, to)
+        {
+            return Ok(lit(folded));
+        }
+        let is_variant = from == variant_type();
+        let may_fail = if on_error == OnError::Fail { on_error } else { OnError::Null };
+        if from.is_string() && *to == TIME {
+            return self.fallible_kernel("to_time", vec![value], may_fail);
+        }
+        if *to == variant_type() && !from.is_null() {
+            let array = self.kernel("to_variant_object", vec![self.kernel("array", vec![value.clone()])?])?;
+            self.data_type(&array).map_err(|_| self.invalid_cast(at, &from, to))?;
+            let variant = self.kernel("variant_get", vec![array, lit("$[0]")])?;
+            return when(value.is_not_null(), variant).end();
+        }
+        if on_error == OnError::Legacy && !is_variant && cast_depends_on_mode(&from, to) {
+            return legacy::cast(value, to);
+        }
+        if !is_variant && !is_castable(&from, to) {
+            return Err(self.invalid_cast(at, &from, to));
+        }
+        // DataFusion would pair the fields by name.
+        if with_field_names(&from, to) != from {
+            return self.fallible_kernel("converted", vec![value, typed_null(to)?], on_error);
+        }
+        let is_try = on_error == OnError::Null || is_variant && on_error == OnError::Legacy;
+        Ok(if is_try { try_cast(value, to.clone()) } else { cast(value, to.clone()) })
+    }
+
+    /// `None` where the cast fails, which it must do only if a row gets to it.
+    pub(super) fn fold_cast(&self, constant: &ScalarValue, to: &DataType) -> Option<ScalarValue> {
+        let from = constant.data_type();
+        if from.is_null() {
+            return ScalarValue::try_from(to).ok();
+        }
+        let is_datetime = |data_type: &DataType| matches!(data_type, DataType::Date32 | DataType::Timestamp(..));
+        let is_plain = (from.is_numeric() || from.is_string()) && (to.is_numeric() || to.is_string())
+            || (from.is_string() || is_datetime(&from)) && is_datetime(to);
+        if !is_plain {
+            return None;
+        }
+        // Arrow divides two doubles, which rounds twice.
+        if from.is_decimal() && to.is_floating() {
+            return constant.cast_to(&DataType::Utf8).and_then(|digits| digits.cast_to(to)).ok();
+        }
+        convert_constant(constant, to, Zone::find(&self.dialect.time_zone)?).ok()
+    }
+
+    pub(super) fn invalid_cast(&self, at: NodeId, from: &DataType, to: &DataType) -> DataFusionError {
+        let message = match (from, to) {
+            (DataType::Date32, _) if to.is_numeric() => {
+                "a date is no number: write unix_date(value) for its days since 1970"
+            }
+            (_, DataType::Date32) if from.is_numeric() => {
+                "a number is no date: write date_from_unix_date(value) for days since 1970"
+            }
+            _ => {
+                let message = format!("cannot cast {} to {}", sql_type(from), sql_type(to));
+                return self.error(at, "DATATYPE_MISMATCH.CAST_WITHOUT_SUGGESTION", message);
+            }
+        };
+        self.error(at, "DATATYPE_MISMATCH.CAST_WITH_FUNC_SUGGESTION", message)
+    }
+}
+
+fn is_castable(from: &DataType, to: &DataType) -> bool {
+    match (from, to) {
+        (DataType::List(from), DataType::List(to)) | (DataType::Map(from, _), DataType::Map(to, _)) => {
+            is_castable(from.data_type(), to.data_type())
+        }
+        // To another number of fields, DataFusion casts by name.
+        (DataType::Struct(from), DataType::Struct(to)) => {
+            from.len() != to.len()
+                || from.iter().zip(to).all(|(from, to)| is_castable(from.data_type(), to.data_type()))
+        }
+        (DataType::Date32, other) | (other, DataType::Date32) if other.is_numeric() => false,
+        (DataType::Boolean, other) | (other, DataType::Boolean) if other.is_numeric() => true,
+        _ => to.is_string() || is_converted(from, to) || can_cast_types(from, to),
+    }
+}

@@ -1,0 +1,178 @@
+//! Conditions, AND, OR and CASE. Pure.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use arrow::datatypes::DataType;
+use datafusion::error::Result;
+use datafusion::logical_expr::utils::split_binary;
+use datafusion::logical_expr::{BinaryExpr, Case, Expr, Operator, binary_expr, lit};
+use lake_engine_base::sql_type::sql_type;
+use lake_syntax::{self as ast, BinaryOp, ExprId, NodeId};
+
+use super::operand::Operand;
+use crate::resolver::scope::{Layer, Scope};
+use crate::resolver::state::Resolver;
+use crate::spark::guard::guarded;
+
+/// Longer chains of AND or OR become balanced trees, because DataFusion walks expressions by recursion.
+const MAX_CHAIN: usize = 32;
+
+impl Resolver<'_> {
+    /// The condition of a filter or a join.
+    ///
+    /// Its parts are guarded so that each can still move to its table or become the key of a join. Those that stay in a filter
+    /// get their guards from the optimizer.
+    pub(in crate::resolver) fn condition(&mut self, id: ExprId, scope: &Scope) -> Result<Expr> {
+        let mut parts: Vec<Expr> = Vec::new();
+        for part in self.chain_operands(id, BinaryOp::And, scope)? {
+            let before = parts.iter().filter(|other| tables(other, scope).is_subset(&tables(&part, scope)));
+            let safe =
+                if may_be_join_key(&part, scope) { None } else { guarded(before, Operator::And, &part, &self.columns) };
+            parts.push(safe.unwrap_or(part));
+        }
+        Ok(join(parts, Operator::And))
+    }
+
+    pub(super) fn logical_chain(&mut self, id: ExprId, op: BinaryOp, scope: &Scope) -> Result<Expr> {
+        let operator = if op == BinaryOp::And { Operator::And } else { Operator::Or };
+        let mut parts: Vec<Expr> = Vec::new();
+        for part in self.chain_operands(id, op, scope)? {
+            let safe = guarded(parts.iter(), operator, &part, &self.columns);
+            parts.push(safe.unwrap_or(part));
+        }
+        Ok(join(parts, operator))
+    }
+
+    fn chain_operands(&mut self, id: ExprId, wanted: BinaryOp, scope: &Scope) -> Result<Vec<Expr>> {
+        let (mut pending, mut operands) = (vec![id], Vec::new());
+        while let Some(id) = pending.pop() {
+            match self.tree[id] {
+                ast::Expr::Binary { left, op, right } if op == wanted => pending.extend([right, left]),
+                _ => {
+                    let operand = self.expression(id, scope)?;
+                    operands.push(self.boolean_operand(id.into(), operand)?);
+                }
+            }
+        }
+        Ok(operands)
+    }
+
+    pub(super) fn logical_operation(&self, at: NodeId, [left, right]: [Operand; 2], op: Operator) -> Result<Operand> {
+        let (left, right) = (self.boolean_operand(at, left.value)?, self.boolean_operand(at, right.value)?);
+        let safe = guarded(split_binary(&left, op).into_iter(), op, &right, &self.columns);
+        Ok(Operand::new(binary_expr(left, op, safe.unwrap_or(right)), DataType::Boolean))
+    }
+
+    pub(super) fn boolean_operand(&self, at: NodeId, value: Expr) -> Result<Expr> {
+        let operand = self.operand(value)?;
+        if !matches!(operand.data_type, DataType::Boolean | DataType::Null) && !operand.data_type.is_string() {
+            let message = format!("a condition must be a boolean, found {}", sql_type(&operand.data_type));
+            return Err(self.error(at, "DATATYPE_MISMATCH.FILTER_NOT_BOOLEAN", message));
+        }
+        self.coerce_operand(at, operand, &DataType::Boolean)
+    }
+
+    pub(super) fn case_expression(
+        &mut self,
+        at: NodeId,
+        operand: Option<ExprId>,
+        branches: &[(ExprId, ExprId)],
+        otherwise: Option<ExprId>,
+        scope: &Scope,
+    ) -> Result<Expr> {
+        let operand = operand.map(|operand| self.expression(operand, scope)).transpose()?;
+        let mut resolved = Vec::with_capacity(branches.len());
+        for (when, then) in branches {
+            let mut condition = self.expression(*when, scope)?;
+            if let Some(operand) = &operand {
+                condition = self.binary((*when).into(), operand.clone(), BinaryOp::Eq, condition)?;
+            }
+            resolved.push((condition, self.expression(*then, scope)?));
+        }
+        let otherwise = otherwise.map(|otherwise| self.expression(otherwise, scope)).transpose()?;
+        let mut value = self.case(at, resolved, otherwise)?;
+        if let (Some(_), Expr::Case(case)) = (operand, &mut value) {
+            self.share_case_operand(case)?;
+        }
+        Ok(value)
+    }
+
+    /// Has `CASE value WHEN …` compute its value once, if all branches compare it in one type.
+    fn share_case_operand(&self, case: &mut Case) -> Result<()> {
+        let operand =
+            |when: &Expr| if let Expr::BinaryExpr(equality) = when { Some(equality.left.clone()) } else { None };
+        let Some(first) = case.when_then_expr.first().and_then(|(when, _)| operand(when)) else { return Ok(()) };
+        let data_type = self.data_type(&first)?;
+        let is_shared = case.when_then_expr.iter().all(|(when, _)| operand(when).as_ref() == Some(&first));
+        // That form compares bits, so -0.0 would not be 0.0.
+        if is_shared && !data_type.is_floating() && !data_type.is_nested() {
+            for (when, _) in &mut case.when_then_expr {
+                if let Expr::BinaryExpr(equality) = when.as_ref() {
+                    *when = equality.right.clone();
+                }
+            }
+            case.expr = Some(first);
+        }
+        Ok(())
+    }
+
+    pub(in crate::resolver) fn case(
+        &mut self,
+        at: NodeId,
+        branches: Vec<(Expr, Expr)>,
+        otherwise: Option<Expr>,
+    ) -> Result<Expr> {
+        let (conditions, mut results): (Vec<Expr>, Vec<Expr>) = branches.into_iter().unzip();
+        results.extend(otherwise);
+        // Spark would fail at each row that gets to the 'n/a' beside a number.
+        if results.iter().any(is_word) {
+            for result in &mut results {
+                if self.data_type(result)?.is_numeric() {
+                    *result = self.cast(at, std::mem::take(result), &DataType::Utf8)?;
+                }
+            }
+        }
+        let results = self.unify(at, results)?;
+        let metadata = results.first().map(|result| self.type_metadata(result)).transpose()?.flatten();
+        let mut results = results.into_iter().map(Box::new);
+        let mut when_then_expr = Vec::with_capacity(conditions.len());
+        for (condition, result) in conditions.into_iter().zip(results.by_ref()) {
+            when_then_expr.push((Box::new(self.cast(at, condition, &DataType::Boolean)?), result));
+        }
+        self.with_type_metadata(Expr::Case(Case { expr: None, when_then_expr, else_expr: results.next() }), metadata)
+    }
+}
+
+/// Whether it is a string literal that is no number.
+fn is_word(value: &Expr) -> bool {
+    let Expr::Literal(constant, _) = value else { return false };
+    constant.try_as_str().flatten().is_some_and(|string| string.trim().parse::<f64>().is_err())
+}
+
+fn join(mut parts: Vec<Expr>, op: Operator) -> Expr {
+    if parts.len() > MAX_CHAIN {
+        let second = parts.split_off(parts.len() / 2);
+        return binary_expr(join(parts, op), op, join(second, op));
+    }
+    parts.into_iter().reduce(|left, right| binary_expr(left, op, right)).unwrap_or_else(|| lit(op == Operator::And))
+}
+
+fn may_be_join_key(condition: &Expr, scope: &Scope) -> bool {
+    let Expr::BinaryExpr(BinaryExpr { left, op: Operator::Eq | Operator::IsNotDistinctFrom, right }) = condition else {
+        return false;
+    };
+    left.any_column_refs() && right.any_column_refs() && tables(left, scope).is_disjoint(&tables(right, scope))
+}
+
+/// The qualifiers of the columns that have one.
+fn tables(value: &Expr, scope: &Scope) -> BTreeSet<Rc<[String]>> {
+    let (columns, mut tables) = (value.column_refs(), BTreeSet::new());
+    for layer in scope.layers() {
+        if let Layer::Columns(attributes) = layer {
+            let used = attributes.iter().filter(|attribute| columns.contains(&attribute.column));
+            tables.extend(used.map(|attribute| attribute.qualifier.clone()).filter(|name| !name.is_empty()));
+        }
+    }
+    tables
+}

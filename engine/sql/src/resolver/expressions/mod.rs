@@ -1,0 +1,104 @@
+//! Resolves expressions other than names, calls and subqueries. Pure.
+//!
+//! Never here: what a cast or an operator computes (`lake-engine-functions`).
+
+mod arithmetic;
+mod casts;
+mod coercion;
+mod constants;
+mod datetime;
+mod decimals;
+mod extraction;
+mod intervals;
+mod logic;
+mod operand;
+mod operators;
+mod predicates;
+mod types;
+
+use arrow::datatypes::{DataType, TimeUnit};
+use datafusion::error::Result;
+use datafusion::logical_expr::expr::Placeholder;
+use datafusion::logical_expr::{Expr, cast};
+use lake_syntax::{self as ast, BinaryOp, ExprId, NodeId};
+
+use self::operand::OnError;
+use super::scope::Scope;
+use super::state::Resolver;
+
+impl Resolver<'_> {
+    /// An alias gives its value.
+    pub(in crate::resolver) fn expression(&mut self, id: ExprId, scope: &Scope) -> Result<Expr> {
+        let (tree, at) = (self.tree, NodeId::from(id));
+        match &tree[id] {
+            ast::Expr::Literal(literal) => self.literal_value(at, literal),
+            ast::Expr::Column { parts, frame } => self.column(id, parts, *frame, scope).map(|named| named.expr),
+            ast::Expr::Ordinal(position) => self.ordinal(id, *position, scope).map(|named| named.expr),
+            ast::Expr::Parameter(name) => Ok(Expr::Placeholder(Placeholder::new_with_field(name.clone(), None))),
+            ast::Expr::Alias { value, .. } => self.expression(*value, scope),
+            ast::Expr::Unary { op, value } => {
+                self.expression(*value, scope).and_then(|value| self.unary(at, *op, value))
+            }
+            ast::Expr::Binary { op: op @ (BinaryOp::And | BinaryOp::Or), .. } => self.logical_chain(id, *op, scope),
+            ast::Expr::Binary { .. } => self.operator_chain(id, scope),
+            ast::Expr::Between { value, low, high } => {
+                self.resolve_each([*value, *low, *high], scope).and_then(|values| self.between(at, values))
+            }
+            ast::Expr::InList { value, list } => {
+                let value = self.expression(*value, scope)?;
+                let list = list.iter().map(|item| self.expression(*item, scope)).collect::<Result<_>>()?;
+                self.in_list(at, value, list)
+            }
+            ast::Expr::Like { kind, value, pattern, escape } => self
+                .resolve_each([*value, *pattern], scope)
+                .and_then(|[value, pattern]| self.like(at, *kind, value, pattern, *escape)),
+            ast::Expr::Case { operand, branches, otherwise } => {
+                self.case_expression(at, *operand, branches, *otherwise, scope)
+            }
+            ast::Expr::Cast { value, data_type, is_try } => {
+                let on_error = if *is_try { OnError::Null } else { self.on_error() };
+                self.expression(*value, scope).and_then(|value| self.written_cast(at, value, data_type, on_error))
+            }
+            ast::Expr::Collate { value, collation } => {
+                self.check_collation(at, collation).and_then(|()| self.expression(*value, scope))
+            }
+            ast::Expr::AtTimeZone { value, zone } => {
+                self.resolve_each([*value, *zone], scope).and_then(|[value, zone]| self.at_time_zone(at, value, &zone))
+            }
+            ast::Expr::Extract { value, key } => {
+                self.resolve_each([*value, *key], scope).and_then(|[value, key]| self.extract(at, value, key))
+            }
+            ast::Expr::VariantPath { value, path } => {
+                self.expression(*value, scope).and_then(|value| self.variant_path(at, value, path))
+            }
+            ast::Expr::UpdateField { value, path, replacement } => {
+                self.update_field(at, *value, path, *replacement, scope)
+            }
+            ast::Expr::Row(fields) => self.row(id, fields, scope),
+            ast::Expr::Call(call) => self.call(id, call, scope),
+            ast::Expr::Subquery { kind, plan } => self.subquery(id, kind, *plan, scope),
+            ast::Expr::Star(_) => {
+                Err(self.error(at, "INVALID_USAGE_OF_STAR_OR_REGEX", "'*' is not allowed here: name a column"))
+            }
+            ast::Expr::Lambda { .. } => {
+                let message = "a lambda function must be an argument of a function that takes one, such as transform";
+                Err(self.error(at, "INVALID_LAMBDA_FUNCTION_CALL.NON_HIGHER_ORDER_FUNCTION", message))
+            }
+        }
+    }
+
+    fn resolve_each<const COUNT: usize>(&mut self, ids: [ExprId; COUNT], scope: &Scope) -> Result<[Expr; COUNT]> {
+        let mut values = ids.map(|_| Expr::default());
+        for (value, id) in values.iter_mut().zip(ids) {
+            *value = self.expression(id, scope)?;
+        }
+        Ok(values)
+    }
+
+    fn at_time_zone(&self, at: NodeId, value: Expr, zone: &Expr) -> Result<Expr> {
+        match self.evaluate(zone)?.as_ref().and_then(|zone| zone.try_as_str().flatten()) {
+            Some(zone) => Ok(cast(value, DataType::Timestamp(TimeUnit::Nanosecond, Some(zone.into())))),
+            None => Err(self.unsupported(at, "AT TIME ZONE takes a constant: write to_utc_timestamp(time, zone)")),
+        }
+    }
+}

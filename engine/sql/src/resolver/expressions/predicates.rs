@@ -1,0 +1,172 @@
+//! Comparisons, BETWEEN, IN and LIKE. Pure.
+//!
+//! Where the answer is the same, a constant gets the type of the other side, because scans leave out files by plain columns alone.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field};
+use datafusion::error::Result;
+use datafusion::logical_expr::binary::comparison_coercion;
+use datafusion::logical_expr::{Expr, Like, Operator, binary_expr, lit};
+use lake_engine_base::dialect::EvalMode;
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_functions::interval_units::CALENDAR;
+use lake_engine_functions::{timestamp, wall_clock, with_field_names};
+use lake_syntax::{LikeKind, NodeId};
+
+use super::coercion::wider_type;
+use super::decimals::Decimal;
+use super::operand::Operand;
+use crate::resolver::state::Resolver;
+
+impl Resolver<'_> {
+    /// Both sides as `=` compares them.
+    pub(in crate::resolver) fn comparable(&mut self, at: NodeId, left: Expr, right: Expr) -> Result<(Expr, Expr)> {
+        self.comparison_sides(at, [self.operand(left)?, self.operand(right)?])
+    }
+
+    /// What to group, deduplicate, partition and sort by. It has the type of the value.
+    pub(in crate::resolver) fn comparison_key(&mut self, value: Expr) -> Result<Expr> {
+        let data_type = self.data_type(&value)?;
+        self.normalized(value, &data_type)
+    }
+
+    fn normalized(&self, value: Expr, data_type: &DataType) -> Result<Expr> {
+        if data_type.is_nested() && has_several_forms(data_type) {
+            self.kernel("comparison_key", vec![value])
+        } else {
+            Ok(value)
+        }
+    }
+
+    pub(super) fn comparison(&self, at: NodeId, sides: [Operand; 2], op: Operator) -> Result<Operand> {
+        let (left, right) = self.comparison_sides(at, sides)?;
+        Ok(Operand::new(binary_expr(left, op, right), DataType::Boolean))
+    }
+
+    fn comparison_sides(&self, at: NodeId, [mut left, mut right]: [Operand; 2]) -> Result<(Expr, Expr)> {
+        infer_parameter(&mut left, &right.data_type);
+        infer_parameter(&mut right, &left.data_type);
+        let by_position = with_field_names(&right.data_type, &left.data_type);
+        let common = (left.data_type == right.data_type)
+            .then(|| left.data_type.clone())
+            .or_else(|| self.compared_type(&left, &right))
+            .or_else(|| self.compared_type(&right, &left))
+            .or_else(|| wider_type(&left.data_type, &by_position, self.dialect.mode))
+            .or_else(|| comparison_coercion(&left.data_type, &by_position));
+        let Some(common) = common else {
+            let (left, right) = (sql_type(&left.data_type), sql_type(&right.data_type));
+            let message = format!("cannot compare {left} with {right}: CAST one side to the type of the other");
+            return Err(self.error(at, "DATATYPE_MISMATCH.BINARY_OP_DIFF_TYPES", message));
+        };
+        Ok((self.compared_value(at, left, &common)?, self.compared_value(at, right, &common)?))
+    }
+
+    /// The type in which `one` is compared with `other`, where that is not their common type.
+    fn compared_type(&self, one: &Operand, other: &Operand) -> Option<DataType> {
+        let is_legacy = self.dialect.mode == EvalMode::Legacy;
+        match (&one.data_type, &other.data_type) {
+            (own, _) if self.is_exact_constant(&other.value, own) => Some(own.clone()),
+            (own, integer) if own.is_decimal() && integer.is_integer() => {
+                Some(Decimal::from_type(own)?.wider(Decimal::from_operand(other)?))
+            }
+            (DataType::Date32 | DataType::Timestamp(_, None), instant)
+                if *instant == timestamp() && &*self.dialect.time_zone == "UTC" && !other.value.any_column_refs() =>
+            {
+                Some(wall_clock())
+            }
+            (own, DataType::Boolean) if is_legacy && own.is_numeric() => Some(DataType::Float64),
+            // So `'3.7' = 3` is true.
+            (own, string) if is_legacy && string.is_string() => match own {
+                _ if own.is_signed_integer() || own.is_floating() => Some(own.clone()),
+                _ => wider_type(own, string, EvalMode::Ansi),
+            },
+            _ => None,
+        }
+    }
+
+    /// Whether the value is a literal that a cast to the type leaves equal to itself, in any mode.
+    fn is_exact_constant(&self, value: &Expr, to: &DataType) -> bool {
+        let Expr::Literal(constant, _) = value else { return false };
+        let from = constant.data_type();
+        let is_exact = |data_type: &DataType| data_type.is_integer() || data_type.is_decimal();
+        let is_alike = is_exact(&from) && is_exact(to)
+            || from.is_integer() && *to == DataType::Float32
+            || from.is_string() && (to.is_string() || *to == DataType::Date32 || to.is_integer());
+        let round_trip = || self.fold_cast(constant, to)?.cast_to(&from).ok();
+        from == *to || is_alike && round_trip().as_ref() == Some(constant)
+    }
+
+    fn compared_value(&self, at: NodeId, operand: Operand, common: &DataType) -> Result<Expr> {
+        let value = self.coerce_operand(at, operand, common)?;
+        if *common == CALENDAR { self.kernel("in_days", vec![value]) } else { self.normalized(value, common) }
+    }
+
+    pub(super) fn between(&mut self, at: NodeId, [value, low, high]: [Expr; 3]) -> Result<Expr> {
+        let (above, low) = self.comparable(at, value.clone(), low)?;
+        let (below, high) = self.comparable(at, value, high)?;
+        Ok(if above == below { above.between(low, high) } else { above.gt_eq(low).and(below.lt_eq(high)) })
+    }
+
+    /// All values get one type. So without ANSI mode `'07' IN (7)` is false.
+    pub(in crate::resolver) fn in_list(&mut self, at: NodeId, value: Expr, list: Vec<Expr>) -> Result<Expr> {
+        let mut value = self.operand(value)?;
+        let mut list = list.into_iter().map(|item| self.operand(item)).collect::<Result<Vec<_>>>()?;
+        let Some(first) = list.first() else { return Ok(lit(false)) };
+        infer_parameter(&mut value, &first.data_type);
+        list.iter_mut().for_each(|item| infer_parameter(item, &value.data_type));
+        let mut types = vec![value.data_type.clone()];
+        if !list.iter().all(|item| self.is_exact_constant(&item.value, &value.data_type)) {
+            types.extend(list.iter().map(|item| with_field_names(&item.data_type, &value.data_type)));
+        }
+        let common = self.common_type(&types).ok_or_else(|| self.different_types(at, &types))?;
+        let list = list.into_iter().map(|item| self.compared_value(at, item, &common)).collect::<Result<_>>()?;
+        Ok(self.compared_value(at, value, &common)?.in_list(list, false))
+    }
+
+    pub(in crate::resolver) fn like(
+        &mut self,
+        at: NodeId,
+        kind: LikeKind,
+        value: Expr,
+        pattern: Expr,
+        escape: Option<char>,
+    ) -> Result<Expr> {
+        let (value, pattern) = (self.operand(value)?, self.operand(pattern)?);
+        if let Some(nested) = [&value, &pattern].into_iter().find(|side| side.data_type.is_nested()) {
+            let message = format!("LIKE takes strings, found {}", sql_type(&nested.data_type));
+            return Err(self.error(at, "DATATYPE_MISMATCH.UNEXPECTED_INPUT_TYPE", message));
+        }
+        let string = if value.data_type.is_string() { value.data_type.clone() } else { DataType::Utf8 };
+        let value = Box::new(self.coerce_operand(at, value, &string)?);
+        let mut pattern = self.coerce_operand(at, pattern, &string)?;
+        if kind == LikeKind::SimilarTo {
+            return Ok(Expr::SimilarTo(Like::new(false, value, Box::new(pattern), escape, false)));
+        }
+        // DataFusion knows no other escape than the backslash.
+        if let Some(escape) = escape.filter(|escape| *escape != '\\') {
+            pattern = self.kernel("like_pattern", vec![pattern, lit(escape.to_string())])?;
+        }
+        Ok(Expr::Like(Like::new(false, value, Box::new(pattern), None, kind == LikeKind::ILike)))
+    }
+}
+
+/// A parameter gets no cast, so that a value of a wider type is not rounded.
+fn infer_parameter(operand: &mut Operand, data_type: &DataType) {
+    if let Expr::Placeholder(parameter) = &mut operand.value
+        && parameter.field.is_none()
+        && !data_type.is_null()
+    {
+        parameter.field = Some(Arc::new(Field::new("", data_type.clone(), true)));
+        operand.data_type = data_type.clone();
+    }
+}
+
+/// Whether equal values of the type may have different bytes.
+fn has_several_forms(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::List(item) => has_several_forms(item.data_type()),
+        DataType::Struct(fields) => fields.iter().any(|field| has_several_forms(field.data_type())),
+        other => matches!(other, DataType::Map(..) | DataType::Float32 | DataType::Float64),
+    }
+}
