@@ -20,8 +20,8 @@ use lake_proto::quantity::counted;
 use serde_json::json;
 
 use super::commands::done;
-use super::ddl::Alteration;
 use super::describing::quoted;
+use super::grammar::Alteration;
 use super::session::Session;
 use super::transaction::Sight;
 use super::{Answer, properties, writes};
@@ -37,6 +37,9 @@ impl Session {
         otherwise: Otherwise,
     ) -> Result<Answer> {
         self.check_not_own(name)?;
+        if let Some(answer) = Box::pin(self.alter_view(name, alteration)).await? {
+            return Ok(answer);
+        }
         for attempt in 1.. {
             let sight = self.sight().await?;
             let table = match writes::open(&self.warehouse, &sight, name).await {

@@ -106,14 +106,15 @@ impl Session {
     pub(super) async fn hold(&self, asked: &Asked) -> Result<Option<Hold>> {
         let is_in_transaction = self.transaction().is_some();
         let name: &TableName = match asked {
-            Asked::NewTable { name, is_temporary: false, .. }
-            | Asked::MoreRows { name, is_overwrite: true, .. }
-            | Asked::Truncate(name) => name,
+            Asked::NewTable { name, is_temporary: false, .. } | Asked::Truncate(name) => name,
             Asked::Write { name, write, .. } if write.mode != SaveMode::Append => name,
             Asked::Rework(change) => &change.table,
             Asked::Delta(command) => &command.table,
             // Later statements of the transaction change the version that the first one has seen.
-            Asked::MoreRows { name, .. } | Asked::Alter { name, .. } if is_in_transaction => name,
+            Asked::MoreRows { insert, .. } if is_in_transaction || insert.write.mode != SaveMode::Append => {
+                &insert.table
+            }
+            Asked::Alter { name, .. } if is_in_transaction => name,
             _ => return Ok(None),
         };
         let sight = self.sight().await?;

@@ -14,8 +14,7 @@ use datafusion::common::tree_node::{TreeNode as _, TreeNodeRecursion};
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{Expr, LogicalPlan, Volatility};
 use datafusion::prelude::SessionContext;
-use datafusion::sql::sqlparser::ast::{Query, Statement};
-use lake_engine_base::{EngineError, Result, titles};
+use lake_engine_base::Result;
 use lake_engine_delta::DeltaTableProvider;
 use lake_engine_files::spark::FileTable;
 use lake_engine_tables::catalog::Edit;
@@ -26,6 +25,7 @@ pub(crate) use self::rows::CachedTable;
 use self::rows::RowSlot;
 use super::file_tables::FileStorage;
 use super::names::Names;
+use super::query::Query;
 use super::session::Session;
 use super::statement::Asked;
 use super::view::{self, Behind};
@@ -37,14 +37,14 @@ const ORDER_SENSITIVE: [&str; 4] = ["first_value", "last_value", "spark_collect_
 /// What a session has cached under one name.
 pub(super) struct CacheEntry {
     /// The query, with the settings and functions that the session had then. `None` for a view, which has its own.
-    query: Option<(SessionContext, Box<Query>)>,
+    query: Option<(SessionContext, Query)>,
     slot: Mutex<Arc<RowSlot>>,
     /// Views may still name a query that is no longer cached.
     is_enabled: AtomicBool,
 }
 
 impl CacheEntry {
-    fn new(query: Option<(SessionContext, Box<Query>)>) -> Arc<Self> {
+    fn new(query: Option<(SessionContext, Query)>) -> Arc<Self> {
         Arc::new(Self { query, slot: Mutex::default(), is_enabled: AtomicBool::new(true) })
     }
 
@@ -69,7 +69,7 @@ impl CacheEntry {
         let Some((context, query)) = &self.query else { return Box::pin(names.find_uncached(name)).await };
         let context = SessionContext::new_with_state(context.state());
         let mut planned = Box::pin(view::plan(context, names, query)).await?;
-        planned.plan = view::with_columns(titles::write(planned.plan, query)?, &[])?;
+        planned.plan = view::with_columns(planned.plan, &[])?;
         view::unnamed(Language::Spark, planned).map(Some)
     }
 
@@ -80,16 +80,13 @@ impl CacheEntry {
 }
 
 impl Session {
-    /// Makes a query in Spark's SQL a table of this session, which keeps the rows of its first scan. Returns `false`, and does
+    /// Makes a query a table of this session, which keeps the rows of its first scan. Returns `false`, and does
     /// nothing, for a query that gives the same rows again anyway.
     ///
     /// # Errors
     /// As [`Self::relation`].
-    pub async fn cache_query(&self, name: TableName, text: &str) -> Result<bool> {
-        let Statement::Query(query) = self.parsed(text)? else {
-            return Err(EngineError::invalid("sql-plan", "expected a query, found another statement"));
-        };
-        let entry = CacheEntry::new(Some((SessionContext::new_with_state(self.context.state()), query)));
+    pub async fn cache_query(&self, name: TableName, query: lake_syntax::Query) -> Result<bool> {
+        let entry = CacheEntry::new(Some((SessionContext::new_with_state(self.context.state()), query.into())));
         let names = self.names().await?;
         let table = Box::pin(entry.table(&names, &name)).await?;
         let is_cached = table.is_some_and(|table| table.is::<CachedTable>());

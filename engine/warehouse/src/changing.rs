@@ -6,10 +6,11 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Fields};
+use datafusion::common::tree_node::TreeNode as _;
 use datafusion::common::{Column, ScalarValue};
 use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::{
-    Expr, ExprFunctionExt, ExprSchemable as _, LogicalPlan, LogicalPlanBuilder, cast, ident, lit,
+    Case, Expr, ExprFunctionExt, ExprSchemable as _, LogicalPlan, LogicalPlanBuilder, cast, ident, lit,
 };
 use datafusion::prelude::SessionContext;
 use lake_engine_base::{EngineError, Result};
@@ -23,7 +24,7 @@ use lake_proto::quantity::counted;
 use lake_proto::v1::RowChanges;
 
 use super::byte_texts::stored;
-use super::changes::{self, NUMBERED, RowChange};
+use super::changes::{NUMBERED, RowChange, When};
 use super::char_types::fit_lengths;
 use super::names::Names;
 use super::rounding::rounded;
@@ -32,7 +33,7 @@ use super::statement::refused;
 use super::view::{Planned, plan};
 use super::writes;
 use super::writes::nested::{FieldOrder, cast_nested, missing_field};
-use super::writes::schema_merge::{MergedSchema, Widening};
+use super::writes::schema_merge::{MergedSchema, Widening, find};
 
 /// Counts the partners of a row of the table.
 const MATCH_NUMBER: &str = "_lake_match";
@@ -60,30 +61,35 @@ impl Found {
         names.hold(&change.table, Arc::new(names.sight.rows(&table)));
         let (mut change, before) = (change.clone(), table.schema().clone());
         let computes = session.language == Language::Spark && table.computed_columns().next().is_some();
-        if (change.evolves_schema || session.merges_schemas())
+        let (evolves, mut has_defaults) = (change.evolves_schema || session.merges_schemas(), change.has_defaults());
+        if (evolves || computes || has_defaults)
             && let Some(query) = change.source_query("*")?
         {
             let source = Box::pin(plan(context.clone(), &names, &query)).await?.plan;
             let source = planning::columns(&context, &source)?;
-            let widening = Widening { small_integers: false, by_protocol: true };
-            let merged = MergedSchema::new(&table, &change.evolving_columns(source.fields()), widening)?;
-            table = merged.apply(table)?;
-            change.qualify_new_columns(&merged.added);
-            change = change.expand_stars(source.fields(), table.schema().fields())?;
-        } else if computes && let Some(query) = change.source_query("*")? {
-            let source = Box::pin(plan(context.clone(), &names, &query)).await?.plan;
-            change = change.without_generated_stars(planning::columns(&context, &source)?.fields(), &table)?;
+            has_defaults &= find(source.fields(), "default").is_none();
+            if evolves {
+                let widening = Widening { small_integers: false, by_protocol: true };
+                let merged = MergedSchema::new(&table, &change.evolving_columns(source.fields()), widening)?;
+                table = merged.apply(table)?;
+                change.qualify_new_columns(&merged.added);
+                change = change.expand_stars(source.fields(), table.schema().fields());
+            } else {
+                change = change.without_generated_stars(source.fields(), &table);
+            }
         }
         let is_evolved = *table.schema() != before;
-        let change = change.assign_whole_columns(table.schema().fields())?;
+        let mut change = change.assign_whole_columns(table.schema().fields())?;
+        // A column of that name comes first.
+        if has_defaults && find(table.schema().fields(), "default").is_none() {
+            change.assign_defaults(&table)?;
+        }
         let change = if computes { change.assign_computed(&table)? } else { change };
         let numbered = DeltaTableProvider::numbered(&table, files.iter().enumerate())?;
         names.hold(&TableName { schema: String::new(), table: NUMBERED.to_owned() }, Arc::new(numbered));
-        let computed: Vec<&str> = table.computed_columns().collect();
-        let column = |name| changes::Column { name, is_computed: computed.contains(&name) };
-        let columns: Vec<_> = table.schema().fields().iter().map(|field| column(field.name().as_str())).collect();
-        let query = change.query(&columns)?;
-        let qualified = change.qualified(&columns).map(|change| change.query(&columns)).transpose()?;
+        let columns: Vec<&str> = table.schema().fields().iter().map(|field| field.name().as_str()).collect();
+        let query = change.query(&table)?;
+        let qualified = change.qualified(&columns).map(|change| change.query(&table)).transpose()?;
         let planned = Box::pin(plan(context.clone(), &names, qualified.as_ref().unwrap_or(&query))).await;
         let planned = match planned {
             // A name may also be a unit of time, or a column that only the other side has, which is NULL.
@@ -119,13 +125,22 @@ impl Found {
             && let Some(deleted) = files.iter().map(stats::live_rows).sum::<Option<u64>>()
         {
             let emptied =
-                Uncommitted::new(Written::default(), Change { operation: change.command, ..Change::overwrite() });
+                Uncommitted::new(Written::default(), Change { operation: change.command(), ..Change::overwrite() });
             Uncommitted { changes: Some(RowChanges { deleted, ..RowChanges::default() }), ..emptied }
         } else {
-            let decisions = decisions(bound(query)?, table.schema().fields(), change, session.language)?;
-            let mut decisions = fit_lengths(rounded(decisions, &context.state())?, &table)?;
+            let query = match (bound(query)?, session.language) {
+                (query, _) if !change.has_values() => query,
+                (query, _) if has_volatile_outcome(&query)? => {
+                    return Err(refused(
+                        "a condition of MERGE gives another answer each time: put random() into the source",
+                    ));
+                }
+                (query, Language::Spark) => typed_as_spark(&context, query, table.schema().fields(), change)?,
+                (query, Language::DataFusion) => typed(query, table.schema().fields())?,
+            };
+            let decisions = decisions(query, table.schema().fields(), change, session.language)?;
+            let decisions = fit_lengths(rounded(decisions, &context.state())?, &table)?;
             if session.language == Language::Spark {
-                decisions = cast_nested(&context, decisions, table.schema().fields(), FieldOrder::Name)?;
                 let missing = missing_field(table.schema().fields(), decisions.schema().fields());
                 if let Some(field) = missing.filter(|_| !change.evolves_schema && !session.merges_schemas()) {
                     let message =
@@ -137,7 +152,7 @@ impl Found {
                 Some(query) => Some(bound(Box::pin(plan(context.clone(), &names, &query)).await?.plan)?),
                 None => None,
             };
-            Box::pin(writing.change(&table, &files, &decisions, source_rows, change.command)).await?
+            Box::pin(writing.change(&table, &files, &decisions, source_rows, change.command())).await?
         };
         let changes = rows.changes.unwrap_or_default();
         if changes.inserted + changes.updated + changes.deleted > 0 || is_evolved || transaction.is_some() {
@@ -155,7 +170,6 @@ impl Found {
 /// What the query of a change gives, as decisions: the columns of the table, what becomes of the row, its file, how many rows it
 /// stands for, and its number in the file.
 fn decisions(plan: LogicalPlan, fields: &Fields, change: &RowChange, language: Language) -> Result<LogicalPlan> {
-    let plan = if change.has_values() { typed(plan, fields, language)? } else { plan };
     let given = plan.schema().iter().map(|(table, field)| Column::new(table.cloned(), field.name()));
     let given: Vec<Expr> = given.map(Expr::Column).collect();
     let [outcome, values @ .., file, row, is_unmatched] = given.as_slice() else {
@@ -173,7 +187,7 @@ fn decisions(plan: LogicalPlan, fields: &Fields, change: &RowChange, language: L
     columns.push(file.clone().alias(FILE));
     columns.push(lit(1_i64).alias(ROWS));
     columns.push(row.clone().alias(ROW_NUMBER));
-    if change.has_rows_of_table() {
+    if change.has_clause(When::NotMatchedBySource) {
         columns.push(is_unmatched.clone().alias(UNMATCHED));
     }
     let mut decided = LogicalPlanBuilder::from(plan).filter(outcome.clone().is_not_null())?;
@@ -184,35 +198,51 @@ fn decisions(plan: LogicalPlan, fields: &Fields, change: &RowChange, language: L
     Ok(decided.project(columns)?.build()?)
 }
 
-/// The plan with the types of the table for all new values.
-fn typed(plan: LogicalPlan, fields: &Fields, language: Language) -> Result<LogicalPlan> {
+/// The conditions of the clauses are computed for each column anew, so they must give the same answer each time.
+fn has_volatile_outcome(plan: &LogicalPlan) -> Result<bool> {
+    let is_volatile = |item: &Expr| matches!(item, Expr::Alias(alias) if alias.name == OUTCOME && item.is_volatile());
+    Ok(plan.exists(|node| Ok(matches!(node, LogicalPlan::Projection(items) if items.expr.iter().any(is_volatile))))?)
+}
+
+/// The plan with one new value for each column, in the types of the table. See [`RowChange::value_count`].
+fn typed_as_spark(
+    context: &SessionContext,
+    plan: LogicalPlan,
+    fields: &Fields,
+    change: &RowChange,
+) -> Result<LogicalPlan> {
+    let repeated = fields.iter().flat_map(|field| std::iter::repeat_n(field, change.value_count(field.data_type())));
+    let wanted: Fields = plan.schema().fields().iter().take(1).chain(repeated).cloned().collect();
+    let plan = cast_nested(context, plan, &wanted, FieldOrder::Name)?;
+    let mut given = plan.schema().columns().into_iter().map(Expr::Column);
+    let mut columns: Vec<Expr> = given.next().into_iter().collect();
+    for field in fields {
+        let values = given.by_ref().take(change.value_count(field.data_type()));
+        let values = values.filter(|value| !value.get_type(plan.schema()).is_ok_and(|kind| kind.is_null()));
+        let value = values.reduce(|earlier, value| {
+            let branch = (Box::new(value.clone().is_not_null()), Box::new(value));
+            Expr::Case(Case::new(None, vec![branch], Some(Box::new(earlier))))
+        });
+        let value = value.unwrap_or(lit(ScalarValue::try_from(field.data_type())?));
+        columns.push(as_type(value, field.data_type(), Language::Spark).alias(field.name()));
+    }
+    columns.extend(given);
+    Ok(LogicalPlanBuilder::from(plan).project(columns)?.build()?)
+}
+
+/// The same in PostgreSQL's language, whose plan has not found one type for the clauses yet.
+fn typed(plan: LogicalPlan, fields: &Fields) -> Result<LogicalPlan> {
     let LogicalPlan::Projection(projection) = plan else {
         return Err(EngineError::internal("a change was planned as something else than a SELECT"));
     };
     let mut columns = projection.expr;
-    // It is computed for each column anew.
-    if columns.first().is_some_and(Expr::is_volatile) {
-        return Err(refused("a condition of MERGE gives another answer each time: put random() into the source"));
-    }
-    let has_clauses = columns.first().is_some_and(|outcome| !outcome.column_refs().is_empty());
     for (column, field) in columns.iter_mut().skip(1).zip(fields) {
         // Nested values get their types later, by the names of their fields, which NULL does not have.
         if field.data_type().is_nested() && column.get_type(projection.input.schema()).is_ok_and(|kind| kind.is_null())
         {
             *column = lit(ScalarValue::try_from(field.data_type())?);
         }
-        if let Expr::ScalarFunction(mut case) = column.clone().unalias()
-            && has_clauses
-            && case.func.name() == "spark_case"
-            && !field.data_type().is_nested()
-        {
-            // Its arguments are an operand, and then a condition and a value for each clause.
-            for value in case.args.iter_mut().skip(2).step_by(2) {
-                *value = stored(value.clone(), field.data_type(), language);
-            }
-            *column = Expr::ScalarFunction(case);
-        }
-        *column = as_type(column.clone().unalias(), field.data_type(), language).alias(field.name());
+        *column = as_type(column.clone().unalias(), field.data_type(), Language::DataFusion).alias(field.name());
     }
     Ok(LogicalPlanBuilder::from(Arc::unwrap_or_clone(projection.input)).project(columns)?.build()?)
 }

@@ -7,8 +7,9 @@ use lake_engine_delta::char_type::{CHAR_TYPE, CharType};
 use lake_engine_delta::definition::TableDefinition;
 use lake_engine_functions::fit_blanks;
 use lake_job::Language;
+use lake_syntax::DataType;
 
-use super::ddl::ColumnClauses;
+use super::grammar::{ColumnClauses, ColumnType};
 use super::session::Session;
 use super::statement::refused;
 
@@ -17,11 +18,16 @@ const AS_STRING: &str = "spark.sql.legacy.charVarcharAsString";
 impl Session {
     /// Notes the lengths of new columns.
     pub(super) fn declare_lengths(&self, columns: &[ColumnClauses], definition: &mut TableDefinition) -> Result<()> {
-        if self.language != Language::Spark || self.has_setting(AS_STRING, "true") {
+        if self.has_setting(AS_STRING, "true") {
             return Ok(());
         }
         for ColumnClauses { parent, name, data_type, .. } in columns {
-            let kind = data_type.to_string().to_lowercase().replace("character(", "char(");
+            let kind = match data_type {
+                ColumnType::Spark(DataType::Char(length), _) => format!("char({length})"),
+                ColumnType::Spark(DataType::Varchar(length), _) => format!("varchar({length})"),
+                ColumnType::Spark(_, text) => text.to_lowercase().replace(" (", "(").replace("character(", "char("),
+                ColumnType::Postgres(_) => continue,
+            };
             if !kind.contains("char(") {
                 continue;
             }

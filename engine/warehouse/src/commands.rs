@@ -6,19 +6,18 @@ use datafusion::common::ScalarValue;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::CONFLICT;
-use lake_engine_tables::catalog::{Edit, Grant, Otherwise, Outside, Scope, User, View, name_taken};
+use lake_engine_tables::catalog::{Edit, Grant, Otherwise, Outside, Scope, User, name_taken};
 use lake_job::TableName;
-use lake_proto::ErrorClass;
 
 use super::changes::RowChange;
 use super::changing::Found;
 use super::file_tables::FileStorage;
-use super::inserts::Partition;
+use super::inserts::Insert;
 use super::session::Session;
-use super::statement::refused;
+use super::statement::{Asked, refused};
 use super::transaction::Sight;
 use super::view::Planned;
-use super::writes::{self, SaveMode, TableWrite, Writing};
+use super::writes::{self, Matching, SaveMode, Writing};
 use super::{Answer, Entry, EntryKind, dependents, mistakes};
 
 impl Session {
@@ -42,18 +41,17 @@ impl Session {
         Ok(made(command, Some(count)))
     }
 
-    pub(super) async fn insert(
-        &self,
-        name: &TableName,
-        planned: Planned,
-        columns: &[String],
-        partition: Option<&Partition>,
-        is_overwrite: bool,
-    ) -> Result<Answer> {
+    pub(super) async fn insert(&self, insert: &Insert, planned: Planned) -> Result<Answer> {
+        let (name, mut write) = (&insert.table, insert.write.clone());
         self.check_not_own(name)?;
         let sight = self.sight().await?;
-        let write =
-            TableWrite::insert(if is_overwrite { SaveMode::Overwrite } else { SaveMode::Append }, columns.to_vec());
+        if insert.is_by_name {
+            let columns = planned.plan.schema().fields().iter().map(|field| field.name().clone());
+            write.matching = Matching::ByPosition(columns.collect());
+        }
+        // dbt lists the partition columns of its model, which the table need not have.
+        let is_lenient = self.answers_as_delta() && write.mode == SaveMode::Overwrite;
+        let partition = insert.partition.as_ref().filter(|partition| !is_lenient || partition.fixed().next().is_some());
         if let Some((storage, stored)) = FileStorage::find(&sight.objects, name) {
             return Box::pin(self.write_files(&storage, &stored, planned, &write, partition))
                 .await
@@ -62,6 +60,25 @@ impl Session {
         let writing = self.writing(name, &planned.context, &sight);
         let table = writes::open(&self.warehouse, &sight, name).await?;
         Box::pin(writing.save_into(table, planned.plan, &write, partition)).await.map(writes::inserted)
+    }
+
+    /// All queries are planned before the first table is written, so that none reads what another has added.
+    pub(super) async fn insert_all(&self, inserts: &[Asked]) -> Result<Answer> {
+        let (mut plans, mut total) = (Vec::with_capacity(inserts.len()), 0);
+        for asked in inserts {
+            let Asked::MoreRows { insert, query } = asked else { continue };
+            Box::pin(self.permit(asked)).await?;
+            self.check_there(&self.sight().await?, &insert.table).await?;
+            plans.push((asked, insert, Box::pin(self.plan_statement(asked, query)).await?));
+        }
+        for (asked, insert, planned) in plans {
+            let _held = Box::pin(self.hold(asked)).await?;
+            if let Answer::Done { rows: Some(rows), .. } = Box::pin(self.insert(insert, planned)).await? {
+                total += rows;
+            }
+            self.invalidate_caches(asked, Box::pin(self.changed_location(asked)).await.as_deref());
+        }
+        Ok(writes::inserted(total))
     }
 
     /// Changes rows that are there. When others have written the table meanwhile, it is done again on what they have left.
@@ -75,7 +92,7 @@ impl Session {
                 Err(error) => return Err(error),
                 Ok(changes) => {
                     let rows = Some(changes.inserted + changes.updated + changes.deleted);
-                    return Ok(Answer::Done { command: change.command.to_owned(), rows, changes: Some(changes) });
+                    return Ok(Answer::Done { command: change.command().to_owned(), rows, changes: Some(changes) });
                 }
             }
         }
@@ -162,40 +179,6 @@ impl Session {
             return Err(refused(&message));
         }
         Ok(())
-    }
-
-    pub(super) async fn make_view(
-        &self,
-        name: &TableName,
-        view: View,
-        otherwise: Otherwise,
-        is_temporary: bool,
-    ) -> Result<Answer> {
-        if is_temporary {
-            let mut views = self.views.lock();
-            if otherwise == Otherwise::Fail && views.contains_key(name) {
-                let message = format!("there is a temporary view {name} already: CREATE OR REPLACE takes its place");
-                return Err(EngineError::new(ErrorClass::Conflict, "view-exists", message));
-            }
-            if otherwise != Otherwise::Leave || !views.contains_key(name) {
-                views.insert(name.clone(), view);
-            }
-            return Ok(done("CREATE VIEW"));
-        }
-        // Rights are stored as comments on the columns of such a name, so a view would let its owner grant anything.
-        if name.schema.starts_with('.') {
-            let message = format!("'{name}' is no name for a view: expected a schema that begins with a letter or '_'");
-            return Err(EngineError::invalid("sql-plan", message));
-        }
-        let sight = self.sight().await?;
-        if sight.open(&self.warehouse.tables, name).await?.is_some()
-            || FileStorage::find(&sight.objects, name).is_some()
-        {
-            let message = format!("there is a table {name}: give the view another name");
-            return Err(EngineError::new(ErrorClass::Conflict, "view-exists", message));
-        }
-        let owner = self.owner(&sight);
-        self.change(&Edit::CreateView { name: name.clone(), view, otherwise, owner }, "CREATE VIEW").await
     }
 
     /// Whose is what this client makes. Until rights are granted, all belongs to the administrators.

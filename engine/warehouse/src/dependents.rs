@@ -3,13 +3,11 @@
 //! Views find tables by name. Such a statement is not refused, because tools such as dbt rename a table and then give its name to
 //! another one, which the views are to read.
 
-use datafusion::sql::sqlparser::ast::Statement;
 use lake_engine_tables::catalog::{Edit, Objects, View};
 use lake_job::TableName;
 
-use super::mistakes::relations;
 use super::statement::Reading;
-use super::view::default_schema;
+use super::view::{default_schema, parse};
 
 /// Names that a warning lists.
 const SHOWN: usize = 10;
@@ -46,9 +44,9 @@ fn reads(view: &View, name: &TableName) -> bool {
     if !view.definition.to_lowercase().contains(&name.table.to_lowercase()) {
         return false;
     }
-    let Ok(Statement::CreateView(parsed)) = lake_job::parse_statement(view.language, &view.definition) else {
+    let Ok((query, _)) = parse(view.language, &view.definition) else {
         return false;
     };
     let reading = Reading { language: view.language, schema: default_schema(view) };
-    relations(&parsed.query).iter().any(|relation| reading.table(relation).is_ok_and(|read| read == *name))
+    query.tables().iter().any(|table| reading.table(&table.name).is_ok_and(|read| read == *name))
 }

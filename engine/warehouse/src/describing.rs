@@ -7,10 +7,10 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::ledger::describe;
 use lake_engine_tables::catalog::View;
-use lake_job::TableName;
+use lake_job::{Language, TableName};
 
 use super::session::Session;
-use super::statement::{PUBLIC, Reading};
+use super::statement::{Asked, PUBLIC, Reading};
 use super::{shown, writes};
 
 impl Session {
@@ -74,6 +74,15 @@ fn of_table(kind: &str, name: &TableName, columns: &Schema, partition_by: &[Stri
 /// As it was written, but with the name that the view has now.
 fn of_view(name: &TableName, view: &View) -> String {
     let reading = Reading { language: view.language, schema: PUBLIC };
+    if view.language == Language::Spark {
+        let mut text = view.definition.clone();
+        if let Ok(Asked::NewView { name: first, clauses, .. }) = reading.parse(&text)
+            && first != *name
+        {
+            text.replace_range(clauses.name_span, &format!("{} ", parts(name).collect::<Vec<_>>().join(".")));
+        }
+        return text;
+    }
     match lake_job::parse_statement(view.language, &view.definition) {
         Ok(Statement::CreateView(mut parsed)) if reading.table(&parsed.name).is_ok_and(|first| first != *name) => {
             parsed.name = ObjectName::from(parts(name).map(Ident::new).collect::<Vec<_>>());

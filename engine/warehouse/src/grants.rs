@@ -141,11 +141,11 @@ impl Asked {
     pub(super) fn written_table(&self) -> Option<&TableName> {
         match self {
             Self::NewTable { name, is_temporary: false, .. }
-            | Self::MoreRows { name, .. }
             | Self::Alter { name, .. }
             | Self::Register { name, .. }
             | Self::Change { edit: Edit::CommentOnTable { name, .. } | Edit::CommentOnColumn { name, .. }, .. }
             | Self::Truncate(name) => Some(name),
+            Self::MoreRows { insert, .. } => Some(&insert.table),
             Self::Write { name, .. } => Some(name),
             Self::Rework(change) => Some(&change.table),
             Self::Delta(command) => Some(&command.table),
@@ -164,6 +164,9 @@ impl Asked {
             | Self::Schemas
             | Self::Views { .. }
             | Self::Columns(_)
+            | Self::QueryColumns(_)
+            // Each of them is permitted by itself.
+            | Self::MultiInsert(_)
             | Self::Definition(_)
             | Self::Detail(_)
             | Self::Refresh(_)
@@ -184,10 +187,7 @@ impl Asked {
             Self::Register { name, .. } => vec![(Right::Create, schema(name))],
             Self::NewSchema(_) => vec![(Right::Create, Scope::Warehouse)],
             Self::Rename { from, to, .. } => vec![(Right::Own, table(from)), (Right::Create, schema(to))],
-            Self::MoreRows { name, is_overwrite, .. } => {
-                let removed = is_overwrite.then(|| (Right::Delete, table(name)));
-                std::iter::once((Right::Insert, table(name))).chain(removed).collect()
-            }
+            Self::MoreRows { insert, .. } => insert.write.rights(&insert.table),
             Self::Write { name, write, .. } => write.rights(name),
             Self::Rework(change) => change.rights().into_iter().map(|right| (right, table(&change.table))).collect(),
             Self::Truncate(name) => vec![(Right::Delete, table(name))],

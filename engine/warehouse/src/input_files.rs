@@ -19,8 +19,8 @@ impl Session {
     ///
     /// # Errors
     /// As [`Self::relation`]; `invalid-job` for a view on a shared gateway, whose user may have no right to its tables.
-    pub async fn input_files(&self, text: &str) -> Result<BTreeSet<String>> {
-        let (mut files, mut views) = (BTreeSet::new(), vec![(self.relation(text).await?, Vec::<Expr>::new())]);
+    pub async fn input_files(&self, query: lake_syntax::Query) -> Result<BTreeSet<String>> {
+        let (mut files, mut views) = (BTreeSet::new(), vec![(self.relation(query).await?, Vec::<Expr>::new())]);
         while let Some((view, filters)) = views.pop() {
             let Some(view) = view.downcast_ref::<Behind>() else { continue };
             let plan = filters

@@ -6,18 +6,33 @@ use arrow::datatypes::Schema;
 use datafusion::common::DFSchema;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr;
-use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, Insert, Query, SetExpr, Statement, TableObject, UnaryOperator, Value,
-};
+use datafusion::sql::sqlparser::ast::{self as sql, TableObject};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
 use lake_engine_sql::spark_sql;
-use lake_job::Language;
+use lake_job::TableName;
+use lake_syntax::{self as ast, Expr, ExprId, Literal, Plan, Tree};
 
+use super::changes::Predicate;
+use super::query::Query;
 use super::statement::{Asked, Reading, refused};
-use super::trees::template;
+use super::trees::{Build as _, add_formula, is_default};
+use super::writes::schema_merge::find;
+use super::{Matching, SaveMode, TableWrite};
+
+pub(super) const INSERT_USAGE: &str = "INSERT INTO only adds rows: MERGE INTO changes those with a key that is there";
+
+/// What an INSERT says besides its query.
+#[derive(Debug, Clone)]
+pub(super) struct Insert {
+    pub(super) table: TableName,
+    pub(super) write: TableWrite,
+    pub(super) partition: Option<Partition>,
+    /// The columns of the query take the place of a list.
+    pub(super) is_by_name: bool,
+}
 
 /// The columns after PARTITION, each with its value as text. The query gives those without one.
 #[derive(Debug, Clone)]
@@ -30,19 +45,19 @@ enum Constant {
 }
 
 impl Reading<'_> {
-    /// What an INSERT asks for.
+    /// What an INSERT in PostgreSQL's language asks for.
     ///
     /// # Errors
     /// `invalid-job` (code `sql-unsupported`).
-    pub(super) fn more_rows(self, insert: Insert) -> Result<Asked> {
-        let Insert { or, ignore, table, columns, overwrite, source, partitioned, on, returning, replace_into, .. } =
-            insert;
+    pub(super) fn more_rows(self, insert: sql::Insert) -> Result<Asked> {
+        let sql::Insert {
+            or, ignore, table, columns, overwrite, source, partitioned, on, returning, replace_into, ..
+        } = insert;
         let (TableObject::TableName(name), Some(query)) = (table, source) else {
             return Err(refused("INSERT INTO takes a table, and VALUES or a SELECT"));
         };
         if or.is_some() || ignore || on.is_some() || returning.is_some() || replace_into {
-            let what = "INSERT INTO only adds rows: MERGE INTO changes those with a key that is there";
-            return Err(refused(what));
+            return Err(refused(INSERT_USAGE));
         }
         let mut into = Vec::with_capacity(columns.len());
         for column in &columns {
@@ -51,53 +66,78 @@ impl Reading<'_> {
                 _ => return Err(refused(&format!("'{column}' is no column to insert into"))),
             }
         }
-        let partition = partitioned.map(|items| self.partition(&items)).transpose()?;
-        Ok(Asked::MoreRows { name: self.table(&name)?, query, columns: into, partition, is_overwrite: overwrite })
-    }
-
-    /// A query, or the INSERT, UPDATE, DELETE or MERGE behind its WITH.
-    pub(super) fn query_or_change(self, query: Box<Query>, text: &str) -> Result<Asked> {
-        let statement: Statement = match query.body.as_ref() {
-            SetExpr::Insert(inner) | SetExpr::Update(inner) | SetExpr::Delete(inner) | SetExpr::Merge(inner) => {
-                inner.clone()
-            }
-            _ => return Ok(Asked::Rows(query)),
-        };
-        let mut asked = self.asked(statement, text)?;
-        match &mut asked {
-            Asked::Rework(change) => change.ctes = query.with,
-            Asked::MoreRows { query: rows, .. } => {
-                let (mut outer, _) = template("SELECT 1")?;
-                (outer.with, *outer.body) = (query.with, SetExpr::Query(rows.clone()));
-                *rows = outer;
-            }
-            _ => return Err(refused("WITH takes a SELECT, INSERT, UPDATE, DELETE or MERGE")),
-        }
-        Ok(asked)
-    }
-
-    fn partition(self, items: &[Expr]) -> Result<Partition> {
-        if self.language != Language::Spark {
+        if partitioned.is_some() {
             return Err(refused("PARTITION is Spark's SQL: give its columns their values in the query"));
         }
-        let mut columns = Vec::with_capacity(items.len());
-        for item in items {
-            let wrong =
-                || refused(&format!("PARTITION takes columns and constants, as in (day = '2026-03-01'), not {item}"));
-            let (column, value) = match item {
-                Expr::BinaryOp { left, op: BinaryOperator::Eq, right } => {
-                    (left.as_ref(), Some(constant(right).ok_or_else(wrong)?))
-                }
-                column => (column, None),
-            };
-            let Expr::Identifier(column) = column else { return Err(wrong()) };
-            columns.push((self.named(column), value));
-        }
-        Ok(Partition(columns))
+        let write = TableWrite::insert(if overwrite { SaveMode::Overwrite } else { SaveMode::Append }, into);
+        let insert = Box::new(Insert { table: self.table(&name)?, write, partition: None, is_by_name: false });
+        Ok(Asked::MoreRows { insert, query: Query::Postgres(query) })
     }
 }
 
+impl Insert {
+    /// The columns that it names; none for all.
+    pub(super) fn columns(&self) -> &[String] {
+        if let Matching::ByPosition(columns) = &self.write.matching { columns } else { &[] }
+    }
+
+    /// The query with the default of its column in the place of each DEFAULT. That of a generated column stays, and is refused.
+    pub(super) fn with_defaults(&self, query: &ast::Query, table: &Snapshot) -> Result<Query> {
+        let (mut tree, fields, mut columns) = (query.tree.clone(), table.schema().fields(), self.columns().to_vec());
+        if columns.is_empty() && !self.is_by_name {
+            columns.extend(fields.iter().map(|field| field.name().clone()));
+            columns.retain(|name| {
+                !self.partition.iter().flat_map(Partition::fixed).any(|fixed| fixed.eq_ignore_ascii_case(name))
+            });
+        }
+        for (index, id) in written_values(query).filter(|(_, id)| is_default(&query.tree[*id])) {
+            let column = columns.get(index).and_then(|name| find(fields, name));
+            if let Some(column) = column.filter(|column| table.generation_expression(column.name()).is_none()) {
+                let value = match table.default_expression(column.name()) {
+                    Some(text) => add_formula(&mut tree, text).map(|value| tree.cast_to(value, column.data_type()))?,
+                    None => tree.constant(Literal::Null),
+                };
+                tree[id] = tree[value].clone();
+            }
+        }
+        Ok(Query::spark(tree, query.root))
+    }
+}
+
+/// The values of VALUES or of a SELECT without FROM, each with its position in its row.
+pub(super) fn written_values(query: &ast::Query) -> impl Iterator<Item = (usize, ExprId)> {
+    let mut plan = query.root;
+    while let Plan::With { body: input, .. } | Plan::Alias { input, .. } = &query.tree[plan] {
+        plan = *input;
+    }
+    let rows: &[Vec<ExprId>] = match &query.tree[plan] {
+        Plan::Values(rows) => rows,
+        Plan::Select(select) if query.tree[select.input] == Plan::OneRow => std::slice::from_ref(&select.items),
+        _ => &[],
+    };
+    rows.iter().flat_map(|row| row.iter().copied().enumerate())
+}
+
 impl Partition {
+    /// # Errors
+    /// `invalid-job` (code `sql-unsupported`) for a value that has to be computed.
+    pub(super) fn new(tree: &Tree, columns: Vec<(String, Option<Predicate>)>) -> Result<Self> {
+        let mut constants = Vec::with_capacity(columns.len());
+        for (column, value) in columns {
+            let value = value.map(|Predicate { expr, text }| {
+                let usage = "PARTITION takes columns and constants, as in (day = '2026-03-01')";
+                constant(&tree[expr], &text).ok_or_else(|| refused(&format!("{usage}, not {column} = {text}")))
+            });
+            constants.push((column, value.transpose()?));
+        }
+        Ok(Self(constants))
+    }
+
+    /// The columns that have a value here.
+    pub(super) fn fixed(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter(|(_, value)| value.is_some()).map(|(column, _)| column.as_str())
+    }
+
     /// The columns of `table` that have a value here, with these values.
     ///
     /// # Errors
@@ -163,24 +203,16 @@ impl Partition {
 }
 
 /// `None` for what has to be computed.
-fn constant(value: &Expr) -> Option<Constant> {
-    let (sign, value) = match value {
-        Expr::UnaryOp { op: UnaryOperator::Minus, expr } => ("-", expr.as_ref()),
-        value => ("", value),
-    };
-    let value = match value {
-        Expr::Value(value) => &value.value,
-        Expr::TypedString(typed) => &typed.value.value,
-        _ => return None,
-    };
-    match value {
-        Value::Number(digits, _) => Some(Constant::Text(format!("{sign}{digits}"))),
-        _ if !sign.is_empty() => None,
-        Value::Null => Some(Constant::Null),
+fn constant(value: &Expr, written: &str) -> Option<Constant> {
+    let Expr::Literal(value) = value else { return None };
+    Some(match value {
+        Literal::Null => Constant::Null,
         // Delta reads an empty value of a partition as NULL.
-        Value::SingleQuotedString(text) if text.is_empty() => Some(Constant::Null),
-        Value::SingleQuotedString(text) => Some(Constant::Text(text.clone())),
-        Value::Boolean(flag) => Some(Constant::Text(flag.to_string())),
-        _ => None,
-    }
+        Literal::String(text) if text.is_empty() => Constant::Null,
+        Literal::String(text) | Literal::Typed { value: text, .. } => Constant::Text(text.clone()),
+        Literal::Boolean(flag) => Constant::Text(flag.to_string()),
+        Literal::Binary(_) | Literal::Interval { .. } => return None,
+        // A number keeps its zeros, for a column of strings.
+        _ => Constant::Text(written.replace([' ', '(', ')'], "").trim_end_matches(char::is_alphabetic).to_owned()),
+    })
 }

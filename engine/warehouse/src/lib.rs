@@ -3,7 +3,7 @@
 //! A process opens one [`Warehouse`]; each client has a [`Session`] in it, which prepares statements and runs them. `statement`
 //! says what one asks for, `names` what its names mean while it runs, `older` those of older versions, `view` plans what stands
 //! behind a view, `shown` makes the answers of SHOW and DESCRIBE, `writes` puts rows into tables, `changes` makes queries of
-//! UPDATE and its like, which `changing` applies, `ddl` reads definitions of tables, `delta_lake` those that no parser has,
+//! UPDATE and its like, which `changing` applies, `grammar` reads statements, `delta_lake` those that no parser has,
 //! `properties` checks what they are written with, `trees` makes parts of queries, `commands` is what a session does with all of
 //! them, `transaction` what it keeps from BEGIN to COMMIT, which are in `block`, `grants` says who may run what, `mistakes`
 //! explains what went wrong, at its place. `cluster` has large queries run on workers, `journal` knows what runs and has run,
@@ -34,7 +34,6 @@ mod cluster;
 mod column_metadata;
 mod commands;
 mod creating;
-mod ddl;
 mod delta_lake;
 mod dependents;
 mod describing;
@@ -42,6 +41,7 @@ mod doubles;
 mod dropping;
 mod eval_mode;
 mod file_tables;
+mod grammar;
 mod grants;
 mod input_files;
 mod inserts;
@@ -61,6 +61,7 @@ mod parts;
 mod placement;
 mod program;
 mod properties;
+mod query;
 mod queue;
 mod remembered;
 mod rounding;
@@ -85,7 +86,6 @@ use std::time::Duration;
 
 use arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::physical_plan::SendableRecordBatchStream;
-use datafusion::sql::sqlparser::ast::Statement;
 pub use lake_engine_functions::ColumnPattern;
 pub use lake_engine_session::runner::{Masters, ProgramOptions};
 pub use lake_engine_sql::overflow::ADDEND;
@@ -96,17 +96,19 @@ use lake_proto::Fault;
 use lake_proto::channel::Way;
 use lake_proto::v1::RowChanges;
 
+pub use self::changes::{ChangeClause, ChangeStatement, Predicate, RowAction, When};
 pub use self::file_tables::{FileStorage, ResolveOptions};
 pub use self::journal::{Journal, Recorded};
 pub use self::lineage::ProgramLineage;
 pub use self::mistakes::place;
 pub use self::parts::Part;
+use self::query::Query;
 pub use self::remembered::AnswerCounts;
-pub use self::session::Session;
+pub use self::session::{Session, TreeStatement};
 use self::statement::Asked;
 pub use self::upkeep::{Upkeep, Work};
 pub use self::warehouse::Warehouse;
-pub use self::writes::{Creation, Matching, SaveMode, TableWrite, parse_transaction};
+pub use self::writes::{Creation, Matching, REPLACE_WHERE_MISMATCH, SaveMode, TableWrite, parse_transaction};
 
 /// The key under which the columns of a view have the statement that made it.
 const DEFINITION: &str = "lake.definition";
@@ -180,10 +182,19 @@ impl Entry {
         let text = self.columns.metadata().get(DEFINITION)?;
         // Its language is not known here. What only one of them can read has the same parts in the other.
         let mut languages = [Language::DataFusion, Language::Spark].into_iter();
-        match languages.find_map(|language| lake_job::parse_statement(language, text).ok()) {
-            Some(Statement::CreateView(view)) => Some(view.query.to_string()),
-            _ => Some(text.clone()),
+        match languages.find_map(|language| view::parse(language, text).ok()) {
+            Some((Query::Postgres(query), _)) => Some(query.to_string()),
+            Some((Query::Spark(_), clauses)) => text.get(clauses.query_start..).map(str::to_owned),
+            None => Some(text.clone()),
         }
+    }
+
+    /// The TBLPROPERTIES of a view.
+    pub fn view_properties(&self) -> BTreeMap<String, String> {
+        let metadata = self.columns.metadata().iter();
+        metadata
+            .filter_map(|(key, value)| Some((key.strip_prefix(view::PROPERTY)?.to_owned(), value.clone())))
+            .collect()
     }
 }
 

@@ -16,7 +16,7 @@ use url::Url;
 
 use super::Answer;
 use super::commands::done;
-use super::ddl::NewSchema;
+use super::grammar::NewSchema;
 use super::session::Session;
 use super::statement::refused;
 use super::transaction::Sight;

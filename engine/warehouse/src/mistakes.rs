@@ -1,17 +1,15 @@
 //! What is wrong with a statement, with its place, and for a table that is not there the one that was probably meant. Edge: it
 //! asks which tables there are.
 
-use std::ops::ControlFlow;
-
 use datafusion::common::utils::datafusion_strsim::levenshtein;
 use datafusion::error::DataFusionError;
-use datafusion::sql::sqlparser::ast::{ObjectName, ObjectNamePart, Query, Spanned, TableFactor, Visitor};
+use datafusion::sql::sqlparser::ast::ObjectName;
 use lake_engine_base::{EngineError, places};
 use lake_engine_tables::catalog::{Outside, named};
-use lake_job::walk::walk;
-use lake_job::{TableName, older, streamed};
+use lake_job::TableName;
 
 use super::names::Names;
+use super::query::{Query, TableReference};
 use super::statement::PUBLIC;
 use super::{Entry, EntryKind};
 
@@ -41,68 +39,20 @@ fn at(position: Option<(u32, u32)>, error: EngineError) -> EngineError {
 /// Why `query` does not plan.
 pub(super) async fn explained(names: &Names, query: &Query, error: DataFusionError) -> EngineError {
     let missing = names.missing();
-    let mut relations = Relations::default();
-    let _ = walk(query, &mut relations);
-    if let Some(stream) = &relations.stream {
+    let tables = query.tables();
+    if let Some(stream) = tables.iter().find(|table| table.is_stream) {
         let message =
             "stream(…) gives what is new since the last run of a job, and here is none: read the table itself";
-        return at(position(stream), EngineError::invalid("sql-unsupported", message));
+        return at(stream.position, EngineError::invalid("sql-unsupported", message));
     }
-    let is_missing = |relation: &&ObjectName| missing.iter().any(|missing| is_named(relation, missing));
-    let Some(relation) = relations.tables.iter().find(is_missing) else { return located(error) };
+    let is_missing = |relation: &&TableReference| missing.iter().any(|missing| is_named(&relation.name, missing));
+    let Some(relation) = tables.iter().find(is_missing) else { return located(error) };
     // What went wrong with the names is less than what is known already.
     let entries = names.warehouse.entries().await.unwrap_or_default();
     let wanted: Vec<&str> =
-        relation.0.iter().filter_map(|part| part.as_ident()).map(|part| part.value.as_str()).collect();
+        relation.name.0.iter().filter_map(|part| part.as_ident()).map(|part| part.value.as_str()).collect();
     let message = no_table(&wanted.join("."), &entries);
-    at(position(relation), EngineError::not_found("table", message))
-}
-
-/// The tables and views that a query names.
-pub(super) fn relations(query: &Query) -> Vec<ObjectName> {
-    let mut found = Relations::default();
-    let _ = walk(query, &mut found);
-    found.tables
-}
-
-/// Line and column of a name, where the parser has kept them.
-fn position(name: &ObjectName) -> Option<(u32, u32)> {
-    let start = name.span().start;
-    let position = u32::try_from(start.line).ok().zip(u32::try_from(start.column).ok());
-    position.filter(|(line, _)| *line > 0)
-}
-
-/// What a query names after FROM, in the order of the text.
-#[derive(Default)]
-struct Relations {
-    tables: Vec<ObjectName>,
-    /// The first `stream(…)`.
-    stream: Option<ObjectName>,
-}
-
-impl Visitor for Relations {
-    type Break = ();
-
-    fn pre_visit_table_factor(&mut self, factor: &TableFactor) -> ControlFlow<()> {
-        match factor {
-            TableFactor::Table { name, args: None, .. } => self.tables.push(newest(name)),
-            TableFactor::Table { name, .. } if streamed(factor).is_some() => {
-                self.stream.get_or_insert_with(|| name.clone());
-            }
-            _ => {}
-        }
-        ControlFlow::Continue(())
-    }
-}
-
-/// The name of a table without the version that it asks for.
-fn newest(name: &ObjectName) -> ObjectName {
-    let mut newest = name.clone();
-    let table = older(name).and_then(|(mut parts, _)| parts.pop());
-    if let (Some(table), Some(ObjectNamePart::Identifier(last))) = (table, newest.0.last_mut()) {
-        last.value = table;
-    }
-    newest
+    at(relation.position, EngineError::not_found("table", message))
 }
 
 fn is_named(relation: &ObjectName, (schema, table): &(String, String)) -> bool {

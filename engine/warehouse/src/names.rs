@@ -7,7 +7,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -18,12 +17,11 @@ use datafusion::catalog::{
 use datafusion::config::{ConfigOptions, MapKeyDedupPolicy};
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::ScalarUDF;
-use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Query, TableFactor, VisitorMut};
 use lake_engine_base::{Result, older_versions};
 use lake_engine_tables::catalog::{Right, User, View};
 use lake_engine_tables::write::Staged;
 use lake_job::TableName;
-use lake_job::walk::walk_mut;
+use lake_syntax::{Plan, Query};
 use parking_lot::Mutex;
 
 use super::cache::CacheEntry;
@@ -150,9 +148,15 @@ impl Names {
     }
 
     /// Puts names with a schema into [`STORED`] where a temporary view has their last part: in Spark `default.v` is never that view.
-    pub(super) fn bypass_temporary_views(&self, query: &mut Query) {
-        if self.own.view_schema.is_some() && !self.own.views.is_empty() {
-            let _ = walk_mut(query, &mut Bypass(self));
+    pub(super) fn bypass_temporary_views(&self, query: &mut Arc<Query>) {
+        for id in query.tree.tables(query.root) {
+            if let Plan::Table { name, version: None, is_stream: false } = &query.tree[id]
+                && let [.., schema, table] = name.as_slice()
+                && self.temporary_view(&table.to_lowercase()).is_some()
+            {
+                let name = vec![STORED.to_owned(), schema.clone(), table.clone()];
+                Arc::make_mut(query).tree[id] = Plan::Table { name, version: None, is_stream: false };
+            }
         }
     }
 
@@ -288,23 +292,6 @@ impl Names {
             self.miss(schema.to_owned(), table.to_owned());
         }
         Ok(found)
-    }
-}
-
-struct Bypass<'a>(&'a Names);
-
-impl VisitorMut for Bypass<'_> {
-    type Break = ();
-
-    fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<()> {
-        if let TableFactor::Table { name, args: None, .. } = factor
-            && let [.., schema, table] = name.0.as_slice()
-            && let (Some(schema), Some(table)) = (schema.as_ident(), table.as_ident())
-            && self.0.temporary_view(&table.value.to_lowercase()).is_some()
-        {
-            *name = ObjectName::from(vec![Ident::new(STORED), schema.clone(), table.clone()]);
-        }
-        ControlFlow::Continue(())
     }
 }
 

@@ -6,8 +6,11 @@ use arrow::datatypes::{DataType, FieldRef, Schema};
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::expr::{Cast, Placeholder, ScalarFunction};
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
-use datafusion::sql::sqlparser::ast::{Expr as Sql, Query, SetExpr, Value, ValueWithSpan};
+use datafusion::sql::sqlparser::ast::{Expr as Sql, SetExpr, Value, ValueWithSpan};
 use lake_engine_base::{EngineError, Result};
+
+use super::inserts::written_values;
+use super::query::Query;
 
 /// Types of `$1` and so on, in their order; `None` where the statement does not say.
 ///
@@ -74,14 +77,25 @@ fn stated(plan: &LogicalPlan) -> Result<BTreeMap<String, DataType>> {
 
 /// Gives parameters in the VALUES of an INSERT the types of the columns that they go into: those named in `into`, or all.
 pub(super) fn insert(types: &mut [Option<DataType>], query: &Query, into: &[String], table: &Schema) {
-    let SetExpr::Values(values) = &*query.body else { return };
     let column = |at: usize| match into.get(at) {
         Some(name) => table.fields().iter().find(|field| field.name().eq_ignore_ascii_case(name)),
         None => table.fields().get(at).filter(|_| into.is_empty()),
     };
-    for row in &values.rows {
-        for (at, value) in row.content.iter().enumerate() {
-            give(types, value, column(at));
+    match query {
+        Query::Postgres(query) => {
+            let SetExpr::Values(values) = &*query.body else { return };
+            for (at, value) in values.rows.iter().flat_map(|row| row.content.iter().enumerate()) {
+                if let Sql::Value(ValueWithSpan { value: Value::Placeholder(name), .. }) = value {
+                    give(types, name, column(at));
+                }
+            }
+        }
+        Query::Spark(query) => {
+            for (at, value) in written_values(query) {
+                if let lake_syntax::Expr::Parameter(name) = &query.tree[value] {
+                    give(types, name, column(at));
+                }
+            }
         }
     }
 }
@@ -89,7 +103,7 @@ pub(super) fn insert(types: &mut [Option<DataType>], query: &Query, into: &[Stri
 /// Gives parameters that are the new values of columns the types of these.
 pub(super) fn assigned<'a>(
     types: &mut [Option<DataType>],
-    values: impl Iterator<Item = (&'a str, &'a Sql)>,
+    values: impl Iterator<Item = (&'a str, &'a str)>,
     table: &Schema,
 ) {
     for (column, value) in values {
@@ -97,10 +111,9 @@ pub(super) fn assigned<'a>(
     }
 }
 
-/// Gives a value that is a parameter without a type that of its column.
-fn give(types: &mut [Option<DataType>], value: &Sql, column: Option<&FieldRef>) {
-    if let Sql::Value(ValueWithSpan { value: Value::Placeholder(name), .. }) = value
-        && let Some(kind) = place(name).and_then(|place| types.get_mut(place))
+/// Gives a parameter without a type that of its column.
+fn give(types: &mut [Option<DataType>], name: &str, column: Option<&FieldRef>) {
+    if let Some(kind) = place(name).and_then(|place| types.get_mut(place))
         && kind.is_none()
     {
         *kind = column.map(|field| field.data_type().clone());
@@ -145,7 +158,7 @@ mod tests {
             ),
         ] {
             let mut types = [None, Some(DataType::Utf8), None];
-            insert(&mut types, &query, &into, &table);
+            insert(&mut types, &Query::Postgres(query.clone()), &into, &table);
             assert_eq!(types, expected);
         }
     }

@@ -12,7 +12,6 @@ use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
-use datafusion::sql::sqlparser::ast::Query;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaTableProvider, LiveFile, Snapshot, Wanted, as_it_was};
 use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
@@ -20,6 +19,7 @@ use lake_proto::ErrorClass;
 
 use super::Prepared;
 use super::names::Names;
+use super::query::Query;
 use super::session::Session;
 use super::statement::Asked;
 use super::view::{Planned, plan};

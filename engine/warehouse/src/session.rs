@@ -1,5 +1,6 @@
 //! One client's view of a warehouse: its language, settings and temporary views. Edge.
 
+mod frames;
 mod settings;
 
 use std::collections::BTreeMap;
@@ -9,15 +10,14 @@ use std::sync::{Arc, OnceLock, Weak};
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, Schema, SchemaRef};
 use chrono::Utc;
-use datafusion::catalog::TableProvider;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, ScalarUDF};
 use datafusion::physical_plan::execute_stream;
 use datafusion::physical_plan::memory::MemoryStream;
 use datafusion::prelude::SessionContext;
-use datafusion::sql::sqlparser::ast::{Query, Statement};
+use datafusion::sql::sqlparser::ast::Statement;
 use lake_engine_base::dialect::EvalMode;
-use lake_engine_base::{EngineError, Result, titles};
+use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::CONFLICT;
 use lake_engine_session::operators;
 use lake_engine_session::planning::{self, physical_plan};
@@ -28,21 +28,25 @@ use lake_job::{Language, TableName};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+pub use self::frames::TreeStatement;
 use super::cache::CacheEntry;
 use super::column_metadata::annotated;
 use super::commands::done;
 use super::file_tables::ResolveOptions;
+use super::inserts::written_values;
 use super::journal::Watch;
 use super::legacy_times::POLICY;
 use super::names::{Names, Own, ReaderSettings};
+use super::query::Query;
 use super::queue::Place;
 use super::rounding::rounded;
 use super::rows::check_columns;
-use super::statement::{Asked, PUBLIC, Reading, refused};
+use super::statement::{Asked, PUBLIC, Reading};
 use super::transaction::Transaction;
-use super::view::{self, Planned, plan, with_columns};
+use super::trees::is_default;
+use super::view::{Planned, plan};
 use super::warehouse::Warehouse;
-use super::{Answer, Prepared, mistakes, parameters, shown, unread, writes};
+use super::{Answer, Prepared, parameters, shown, unread, writes};
 
 const CLAMPS_CHANGES: &str = "spark.databricks.delta.changeDataFeed.timestampOutOfRange.enabled";
 
@@ -159,18 +163,6 @@ impl Session {
         self.functions.lock().remove(name);
     }
 
-    /// The rows of a query as a table, over the tables as they are now. Each scan runs the query.
-    ///
-    /// # Errors
-    /// As [`Self::prepare`]; `invalid-job` for what is no query.
-    pub async fn relation(&self, text: &str) -> Result<Arc<dyn TableProvider>> {
-        let asked = self.asked(self.parsed(text)?, text)?;
-        let Some(query) = asked.query().filter(|_| matches!(asked, Asked::Rows(_))) else {
-            return Err(EngineError::invalid("sql-plan", "expected a query, found another statement"));
-        };
-        view::unnamed(self.language, Box::pin(self.planned(&asked, query)).await?)
-    }
-
     /// Exactly one statement, planned over the tables as they are now.
     ///
     /// # Errors
@@ -180,8 +172,10 @@ impl Session {
             return Ok(prepared);
         }
         let schema = self.schema();
-        let definition = Reading { language: self.language, schema: &schema }.parse_ddl(text)?;
-        let asked = definition.map_or_else(|| self.asked(self.parsed(text)?, text), Ok)?;
+        let mut asked = Reading { language: self.language, schema: &schema }.parse(text)?;
+        if let Asked::NewView { name, clauses, is_temporary, .. } = &mut asked {
+            *is_temporary |= clauses.must_exist && self.views.lock().contains_key(name);
+        }
         self.prepare_asked(asked, text).await
     }
 
@@ -194,39 +188,33 @@ impl Session {
         if self.language != Language::DataFusion {
             return Err(EngineError::internal("a parsed statement is in PostgreSQL's language"));
         }
-        let text = statement.to_string();
-        let prepared = self.prepare_asked(self.asked(statement, &text)?, &text).await?;
+        let (text, schema) = (statement.to_string(), self.schema());
+        let asked = Reading { language: self.language, schema: &schema }.asked(statement, &text)?;
+        let prepared = self.prepare_asked(asked, &text).await?;
         Ok(Prepared { text: written.into(), ..prepared })
-    }
-
-    pub(super) fn parsed(&self, text: &str) -> Result<Statement> {
-        lake_job::parse_statement(self.language, text).map_err(|error| mistakes::located(error.into()))
-    }
-
-    pub(super) fn asked(&self, statement: Statement, text: &str) -> Result<Asked> {
-        let schema = self.schema();
-        Reading { language: self.language, schema: &schema }.asked(statement, text)
     }
 
     async fn prepare_asked(&self, asked: Asked, text: &str) -> Result<Prepared> {
         let planned = match (&asked, asked.query()) {
             (Asked::Rework(change), _) => Some(Box::pin(self.found(change)).await?.planned),
-            (_, Some(query)) => Some(Box::pin(self.planned(&asked, query)).await?),
+            (_, Some(query)) => Some(Box::pin(self.plan_statement(&asked, query)).await?),
             (_, None) => None,
         };
         let mut parameters =
             planned.as_ref().map_or_else(|| Ok(Vec::new()), |planned| parameters::types(&planned.plan))?;
-        if let Asked::MoreRows { name, query, columns, partition: None, .. } = &asked
+        if let Asked::MoreRows { insert, query } = &asked
+            && insert.partition.is_none()
+            && !insert.is_by_name
             && parameters.contains(&None)
-            && let Some(table) = self.sight().await?.open(&self.warehouse.tables, name).await?
+            && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &insert.table).await?
         {
-            parameters::insert(&mut parameters, query, columns, table.schema());
+            parameters::insert(&mut parameters, query, insert.columns(), table.schema());
         }
         if let Asked::Rework(change) = &asked
             && parameters.contains(&None)
             && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &change.table).await?
         {
-            parameters::assigned(&mut parameters, change.assigned(), table.schema());
+            parameters::assigned(&mut parameters, change.assigned_parameters(), table.schema());
         }
         let columns = match (&asked, &planned) {
             (Asked::Rows(_), Some(planned)) if self.language == Language::Spark => {
@@ -237,7 +225,7 @@ impl Session {
             (Asked::Tables { .. } | Asked::Views { .. }, _) => shown::texts(shown::TABLES),
             (Asked::Definition(_), _) => shown::texts(shown::DEFINITION),
             (Asked::Schemas, _) => shown::texts(shown::SCHEMAS),
-            (Asked::Columns(_), _) => shown::texts(shown::COLUMNS),
+            (Asked::Columns(_) | Asked::QueryColumns(_), _) => shown::texts(shown::COLUMNS),
             _ => Arc::new(Schema::empty()),
         };
         let is_checked = matches!(asked, Asked::Rows(_)) && !parameters.is_empty();
@@ -293,7 +281,7 @@ impl Session {
     async fn plan_and_run(&self, prepared: &Prepared, parameters: Vec<ScalarValue>, watch: &Watch) -> Result<Answer> {
         let planned = match prepared.asked.query() {
             Some(query) => {
-                let mut planned = Box::pin(self.planned(&prepared.asked, query)).await?;
+                let mut planned = Box::pin(self.plan_statement(&prepared.asked, query)).await?;
                 if !parameters.is_empty() {
                     if prepared.fingerprint.is_some_and(|before| before != fingerprint(&planned)) {
                         // Before the values are in it, because these may give its columns other types.
@@ -324,27 +312,16 @@ impl Session {
                 let plan = Box::pin(physical_plan(&context, &plan)).await?;
                 Ok(Answer::Rows(execute_stream(operators::substitute(plan)?, self.task_context(&context))?))
             }
-            Asked::NewView { name, columns, otherwise, is_temporary, comment, definition, .. } => {
-                let plan = with_columns(planned.plan, columns)?;
-                // A door may write a statement in another way than it was sent.
-                lake_job::parse_statement(self.language, definition).map_err(|error| {
-                    let hint = "an older version of a table is named by its number here, VERSION AS OF 12";
-                    refused(&format!("the view could not be read again: {hint}: {error}"))
-                })?;
-                let view = View {
-                    definition: definition.clone(),
-                    language: self.language,
-                    columns: view::with_settings(
-                        planning::columns(&planned.context, &plan)?.as_ref(),
-                        &self.context,
-                        *is_temporary,
-                    ),
-                    comment: comment.clone(),
-                };
-                self.make_view(name, view, *otherwise, *is_temporary).await
+            Asked::QueryColumns(_) => stream(shown::columns(&planning::columns(&planned.context, &planned.plan)?)?),
+            Asked::NewView { name, clauses, otherwise, is_temporary, .. } => {
+                let view = self.define_view(planned, clauses, *is_temporary)?;
+                match is_temporary {
+                    true => self.make_temporary_view(name, view, *otherwise),
+                    false => Box::pin(self.make_view(name, view, clauses, *otherwise)).await,
+                }
             }
             Asked::NewTable { name, query, clauses, otherwise, is_temporary, command } => {
-                writes::check_names(self.language, query, name, &planned.plan)?;
+                writes::check_names(query, &clauses.unnamed, name, &planned.plan)?;
                 if !clauses.ignored.is_empty() {
                     *self.warning.lock() =
                         Some(format!("{} has no effect on a Delta table: leave it out", clauses.ignored.join(", ")));
@@ -358,9 +335,7 @@ impl Session {
                 let added = planning::columns(&planned.context, &planned.plan)?;
                 Box::pin(self.alter(name, alteration, &added, *otherwise)).await
             }
-            Asked::MoreRows { name, columns, partition, is_overwrite, .. } => {
-                self.insert(name, planned, columns, partition.as_ref(), *is_overwrite).await
-            }
+            Asked::MoreRows { insert, .. } => Box::pin(self.insert(insert, planned)).await,
             _ => Err(EngineError::internal("a command was planned")),
         }
     }
@@ -387,6 +362,7 @@ impl Session {
                 }
                 shown::trial(&words)?
             }
+            Asked::MultiInsert(inserts) => return Box::pin(self.insert_all(inserts)).await,
             Asked::Truncate(name) => return Box::pin(self.truncate(name)).await,
             Asked::DropTable { name, otherwise, is_purge } => {
                 return Box::pin(self.drop_table(name, *otherwise, *is_purge)).await;
@@ -418,19 +394,26 @@ impl Session {
         stream(batch)
     }
 
-    pub(super) async fn planned(&self, asked: &Asked, query: &Query) -> Result<Planned> {
+    /// Plans the query of a statement.
+    pub(super) async fn plan_statement(&self, asked: &Asked, query: &Query) -> Result<Planned> {
+        if let (Asked::MoreRows { insert, .. }, Query::Spark(query)) = (asked, query)
+            && written_values(query).any(|(_, value)| is_default(&query.tree[value]))
+        {
+            Box::pin(self.permit(asked)).await?;
+            let table = writes::open(&self.warehouse, &self.sight().await?, &insert.table).await?;
+            return Box::pin(self.planned(&insert.with_defaults(query, &table)?)).await;
+        }
+        Box::pin(self.planned(query)).await
+    }
+
+    pub(super) async fn planned(&self, query: &Query) -> Result<Planned> {
         let names = self.names().await?;
         let context = SessionContext::new_with_state(self.context.state());
-        let mut planned = Box::pin(plan(context, &names, query)).await?;
+        let planned = Box::pin(plan(context, &names, query)).await?;
         if self.answers_as_delta() && has_reordered_structs(&planned.plan)? {
             let message =
                 "structs that must have one type have their fields in different orders: write them in one order";
             self.tolerate(EngineError::invalid("sql-plan", message), "pairs the fields by name")?;
-        }
-        // PostgreSQL's names are given by the door.
-        let is_for_people = matches!(asked, Asked::Rows(_)) && self.language == Language::Spark;
-        if is_for_people {
-            planned.plan = titles::write(planned.plan, query)?;
         }
         Ok(planned)
     }

@@ -2,7 +2,7 @@
 //! Pure.
 
 use datafusion::sql::sqlparser::ast::{
-    CommentObject, CreateView, Expr, Ident, ObjectName, ObjectType, Query, Set, ShowCreateObject, ShowStatementIn,
+    CommentObject, CreateView, Expr, Ident, ObjectName, ObjectType, Set, ShowCreateObject, ShowStatementIn,
     ShowStatementOptions, Statement, Truncate, Use, Value, ValueWithSpan,
 };
 use lake_engine_base::{EngineError, Result};
@@ -11,14 +11,16 @@ use lake_job::{Language, TableName, older};
 
 use super::Upkeep;
 use super::changes::RowChange;
-use super::ddl::{Alteration, NewSchema, TableClauses};
 use super::delta_lake::DeltaCommand;
-use super::inserts::Partition;
+use super::grammar::{Alteration, NewSchema, TableClauses, ViewClauses};
+use super::inserts::Insert;
+use super::query::Query;
 use super::writes::TableWrite;
 
 /// The schema of names without one, until a client chooses another: tables right below the root of the warehouse.
 pub(super) const PUBLIC: &str = "public";
 
+pub(super) const MATERIALIZED: &str = "a view with rows of its own is a table that a job fills: write it into job.toml";
 const SUPPORTED: &str = "SELECT, EXPLAIN, SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS, SHOW VIEWS, SHOW CREATE TABLE, \
                          DESCRIBE, INSERT INTO, UPDATE, DELETE, MERGE INTO, TRUNCATE, COMMENT ON, USE, ALTER TABLE, GRANT, \
                          REVOKE, OPTIMIZE, VACUUM, RESTORE, and CREATE and DROP of a TABLE, VIEW or SCHEMA are";
@@ -26,9 +28,9 @@ const SUPPORTED: &str = "SELECT, EXPLAIN, SHOW TABLES, SHOW SCHEMAS, SHOW COLUMN
 /// What one statement asks for.
 #[derive(Debug, Clone)]
 pub(super) enum Asked {
-    Rows(Box<Query>),
+    Rows(Query),
     Explanation {
-        query: Box<Query>,
+        query: Query,
         verbose: bool,
         analyze: bool,
     },
@@ -40,6 +42,7 @@ pub(super) enum Asked {
     },
     Schemas,
     Columns(TableName),
+    QueryColumns(Query),
     /// The statement that makes a table or view.
     Definition(TableName),
     /// The place and the size of a table.
@@ -51,19 +54,16 @@ pub(super) enum Asked {
     },
     Upkeep(Upkeep),
     Delta(Box<DeltaCommand>),
-    /// `definition` is the whole statement.
     NewView {
         name: TableName,
-        query: Box<Query>,
-        columns: Vec<String>,
+        query: Query,
+        clauses: Box<ViewClauses>,
         otherwise: Otherwise,
         is_temporary: bool,
-        comment: Option<String>,
-        definition: String,
     },
     NewTable {
         name: TableName,
-        query: Box<Query>,
+        query: Query,
         clauses: Box<TableClauses>,
         otherwise: Otherwise,
         is_temporary: bool,
@@ -90,24 +90,22 @@ pub(super) enum Asked {
     Alter {
         name: TableName,
         alteration: Alteration,
-        query: Option<Box<Query>>,
+        query: Option<Query>,
         otherwise: Otherwise,
     },
     /// Only its name is checked, because each statement reads a table as it is.
     Refresh(TableName),
     NewSchema(NewSchema),
-    /// Into these columns; into all when there are none.
     MoreRows {
-        name: TableName,
-        query: Box<Query>,
-        columns: Vec<String>,
-        partition: Option<Partition>,
-        is_overwrite: bool,
+        insert: Box<Insert>,
+        query: Query,
     },
+    /// Several [`Self::MoreRows`], each with its own commit.
+    MultiInsert(Vec<Asked>),
     /// The rows of a data frame.
     Write {
         name: TableName,
-        query: Box<Query>,
+        query: Query,
         write: Box<TableWrite>,
     },
     /// Rows that are there change.
@@ -140,6 +138,7 @@ impl Asked {
             Self::Explanation { analyze: true, .. }
                 | Self::NewTable { .. }
                 | Self::MoreRows { .. }
+                | Self::MultiInsert(_)
                 | Self::Write { .. }
                 | Self::Rework(_)
                 | Self::Upkeep(_)
@@ -151,6 +150,7 @@ impl Asked {
     pub(super) fn query(&self) -> Option<&Query> {
         match self {
             Self::Rows(query)
+            | Self::QueryColumns(query)
             | Self::Explanation { query, .. }
             | Self::NewView { query, .. }
             | Self::NewTable { query, .. }
@@ -176,10 +176,9 @@ impl Reading<'_> {
     /// `invalid-job` (code `sql-unsupported`).
     pub(super) fn asked(self, statement: Statement, text: &str) -> Result<Asked> {
         Ok(match statement {
-            Statement::Query(query) if self.language == Language::Spark => self.query_or_change(query, text)?,
-            Statement::Query(query) => Asked::Rows(query),
+            Statement::Query(query) => Asked::Rows(Query::Postgres(query)),
             Statement::Explain { statement, verbose, analyze, .. } => match *statement {
-                Statement::Query(query) => Asked::Explanation { query, verbose, analyze },
+                Statement::Query(query) => Asked::Explanation { query: Query::Postgres(query), verbose, analyze },
                 _ => return Err(refused("EXPLAIN takes a SELECT")),
             },
             Statement::ExplainTable { table_name, .. } => Asked::Columns(self.table(&table_name)?),
@@ -205,7 +204,7 @@ impl Reading<'_> {
                 let head = format!("{table}{}", if select.is_some() { " AS SELECT 1" } else { "" });
                 let mut asked = self.parse_ddl(&head)?.ok_or_else(unsupported)?;
                 if let (Asked::NewTable { query, .. }, Some(select)) = (&mut asked, select) {
-                    *query = select;
+                    *query = Query::Postgres(select);
                 }
                 asked
             }
@@ -249,9 +248,9 @@ impl Reading<'_> {
                 Asked::Schema(self.one(&name)?)
             }
             Statement::Set(Set::SetTimeZone { value, .. }) => Asked::TimeZone(text_of(&value)?),
-            Statement::Delete(delete) => Asked::Rework(Box::new(RowChange::delete(self, delete)?)),
-            Statement::Update(update) => Asked::Rework(Box::new(RowChange::update(self, update)?)),
-            Statement::Merge(merge) => Asked::Rework(Box::new(RowChange::merge(self, merge)?)),
+            Statement::Delete(delete) => Asked::Rework(Box::new(self.delete(delete)?)),
+            Statement::Update(update) => Asked::Rework(Box::new(self.update(update)?)),
+            Statement::Merge(merge) => Asked::Rework(Box::new(self.merge(merge)?)),
             Statement::Truncate(truncate) => self.truncate(&truncate)?,
             Statement::Grant(grant) => self.grant(&grant)?,
             Statement::Revoke(revoke) => self.revoke(&revoke)?,
@@ -267,7 +266,7 @@ impl Reading<'_> {
     /// A table by its name; a catalogue before it is the warehouse by another name.
     pub(super) fn table(self, name: &ObjectName) -> Result<TableName> {
         if older(name).is_some() {
-            return Err(refused(&format!("'{name}' is an older version, which only a query can read: name the table")));
+            return Err(older_version(&name.to_string()));
         }
         let mut parts = self.parts(name)?;
         let table = parts.pop().unwrap_or_default();
@@ -313,18 +312,14 @@ impl Reading<'_> {
     fn view(self, view: CreateView, text: &str) -> Result<Asked> {
         let CreateView { or_replace, materialized, name, columns, query, comment, if_not_exists, temporary, .. } = view;
         if materialized {
-            return Err(refused("a view with rows of its own is a table that a job fills: write it into job.toml"));
+            return Err(refused(MATERIALIZED));
         }
         let otherwise = if or_replace { Otherwise::Replace } else { unless(if_not_exists) };
-        Ok(Asked::NewView {
-            name: self.table(&name)?,
-            query,
-            columns: columns.iter().map(|column| self.named(&column.name)).collect(),
-            otherwise,
-            is_temporary: temporary,
-            comment,
-            definition: text.trim().trim_end_matches(';').to_owned(),
-        })
+        let columns = columns.iter().map(|column| self.named(&column.name)).collect();
+        let definition = text.trim().trim_end_matches(';').to_owned();
+        let clauses = Box::new(ViewClauses { definition, columns, comment, ..ViewClauses::default() });
+        let (name, query) = (self.table(&name)?, Query::Postgres(query));
+        Ok(Asked::NewView { name, query, clauses, otherwise, is_temporary: temporary })
     }
 
     fn truncate(self, truncate: &Truncate) -> Result<Asked> {
@@ -359,7 +354,11 @@ fn text_of(value: &Expr) -> Result<String> {
     }
 }
 
-fn unsupported() -> EngineError {
+pub(super) fn older_version(name: &str) -> EngineError {
+    refused(&format!("'{name}' is an older version, which only a query can read: name the table"))
+}
+
+pub(super) fn unsupported() -> EngineError {
     refused(&format!("this statement is not supported: {SUPPORTED}"))
 }
 
@@ -372,6 +371,9 @@ mod tests {
     use super::*;
 
     fn asked(language: Language, text: &str) -> Result<Asked> {
+        if language == Language::Spark {
+            return Reading { language, schema: PUBLIC }.parse(text);
+        }
         let statement = lake_job::parse_statement(language, text).unwrap_or_else(|error| panic!("{text}: {error}"));
         Reading { language, schema: PUBLIC }.asked(statement, text)
     }

@@ -1,109 +1,84 @@
-//! Parts of SQL as the parser has them, for queries that no client has written. Pure.
+//! Nodes for queries that no client has written, in the trees of both parsers. Pure.
 
-use std::ops::ControlFlow;
-
-use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
-use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, CaseWhen, Expr, Ident, Query, Select, SelectItem, SetExpr, Statement, TableAlias, TableFactor,
-    TableWithJoins, VisitorMut,
-};
+use arrow::datatypes::DataType;
+use datafusion::sql::sqlparser::ast::{Expr, Ident, Query, Select, SelectItem, SetExpr, Statement};
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
+use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
-use lake_job::walk::walk_mut;
+use lake_syntax::{self as ast, ExprId, FrameId, Literal, Origin, Plan, PlanId, Tree};
 
-/// The value of the first clause whose condition holds.
-pub(super) fn chosen<'a>(values: impl Iterator<Item = (&'a Option<Expr>, &'a Expr)>) -> Expr {
-    let mut conditions = Vec::new();
-    for (when, value) in values {
-        match when {
-            Some(condition) => {
-                conditions.push(CaseWhen { condition: condition.clone(), result: value.clone() });
-            }
-            None => return value.clone(),
+/// The queries of a WITH, and whether it is recursive.
+pub(super) type Ctes = (Vec<ast::Cte>, bool);
+
+/// Adds nodes without an origin to a tree.
+pub(super) trait Build {
+    fn new_expr(&mut self, expr: ast::Expr) -> ExprId;
+
+    fn new_plan(&mut self, plan: Plan) -> PlanId;
+
+    fn constant(&mut self, value: Literal) -> ExprId {
+        self.new_expr(ast::Expr::Literal(value))
+    }
+
+    fn column_of(&mut self, frame: FrameId, path: &[&str]) -> ExprId {
+        self.new_expr(ast::Expr::Column {
+            parts: path.iter().copied().map(str::to_owned).collect(),
+            frame: Some(frame),
+        })
+    }
+
+    fn test_column(&mut self, frame: FrameId, path: &[&str], op: ast::UnaryOp) -> ExprId {
+        let value = self.column_of(frame, path);
+        self.new_expr(ast::Expr::Unary { op, value })
+    }
+
+    fn aliased(&mut self, value: ExprId, name: &str) -> ExprId {
+        self.new_expr(ast::Expr::Alias { value, names: vec![name.to_owned()], metadata: None })
+    }
+
+    /// The value as it is where SQL has no name for the type.
+    fn cast_to(&mut self, value: ExprId, to: &DataType) -> ExprId {
+        let Ok(data_type) = ast::parse_data_type(&sql_type(to)) else { return value };
+        self.new_expr(ast::Expr::Cast { value, data_type, is_try: false })
+    }
+
+    fn with(&mut self, (ctes, is_recursive): &Ctes, body: PlanId) -> PlanId {
+        if ctes.is_empty() {
+            body
+        } else {
+            self.new_plan(Plan::With { ctes: ctes.clone(), is_recursive: *is_recursive, body })
         }
     }
-    let (case_token, end_token) = (AttachedToken::empty(), AttachedToken::empty());
-    Expr::Case { case_token, end_token, operand: None, conditions, else_result: None }
 }
 
-/// Both conditions.
-pub(super) fn both(left: Expr, right: Expr) -> Expr {
-    Expr::BinaryOp { left: Box::new(left), op: BinaryOperator::And, right: Box::new(right) }
-}
-
-/// A column with exactly this name.
-pub(super) fn of(alias: &Ident, column: &str) -> Expr {
-    Expr::CompoundIdentifier(vec![alias.clone(), Ident::with_quote('"', column)])
-}
-
-/// A column with this name in any spelling.
-pub(super) fn spelled(alias: &Ident, column: &str) -> Expr {
-    let is_word = |character: char| character.is_ascii_alphanumeric() || character == '_';
-    let is_plain = column.chars().all(is_word) && !column.starts_with(|first: char| first.is_ascii_digit());
-    let column = if is_plain { Ident::new(column) } else { Ident::with_quote('"', column) };
-    Expr::CompoundIdentifier(vec![alias.clone(), column])
-}
-
-/// Writes `alias` before each of these columns that stands alone; whether there was one. Subqueries and lambdas have names of
-/// their own, and stay as they are.
-pub(super) fn qualify(value: &mut Expr, alias: &Ident, columns: &[&str]) -> bool {
-    let mut visitor = Qualified { alias, columns, depth: 0, has_changed: false };
-    let _ = walk_mut(value, &mut visitor);
-    visitor.has_changed
-}
-
-struct Qualified<'a> {
-    alias: &'a Ident,
-    columns: &'a [&'a str],
-    /// The subqueries and lambdas around what is visited.
-    depth: usize,
-    has_changed: bool,
-}
-
-impl VisitorMut for Qualified<'_> {
-    type Break = ();
-
-    fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<()> {
-        self.depth += 1;
-        ControlFlow::Continue(())
+impl Build for Tree {
+    fn new_expr(&mut self, expr: ast::Expr) -> ExprId {
+        self.add_expr(expr, Origin::Unknown)
     }
 
-    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<()> {
-        self.depth -= 1;
-        ControlFlow::Continue(())
+    fn new_plan(&mut self, plan: Plan) -> PlanId {
+        self.add_plan(plan, Origin::Unknown)
     }
+}
 
-    fn pre_visit_expr(&mut self, node: &mut Expr) -> ControlFlow<()> {
-        self.depth += usize::from(matches!(node, Expr::Lambda(_)));
-        ControlFlow::Continue(())
-    }
+/// Adds the default or the formula of a column, which a table keeps in Spark's SQL.
+pub(super) fn add_formula(tree: &mut Tree, text: &str) -> Result<ExprId> {
+    let Ok(parsed) = ast::parse_expression(text) else {
+        let message = format!("the formula '{text}' of a column cannot be computed: give it a value");
+        return Err(EngineError::invalid("delta-constraint", message));
+    };
+    Ok(tree.graft_expr(&parsed.tree, parsed.root))
+}
 
-    fn post_visit_expr(&mut self, node: &mut Expr) -> ControlFlow<()> {
-        self.depth -= usize::from(matches!(node, Expr::Lambda(_)));
-        if let Expr::Identifier(name) = node
-            && self.depth == 0
-            && self.columns.iter().any(|column| column.eq_ignore_ascii_case(&name.value))
-        {
-            *node = Expr::CompoundIdentifier(vec![self.alias.clone(), name.clone()]);
-            self.has_changed = true;
-        }
-        ControlFlow::Continue(())
-    }
+/// Whether it is the word DEFAULT, which the parser reads as a column.
+pub(super) fn is_default(value: &ast::Expr) -> bool {
+    matches!(value, ast::Expr::Column { parts, frame: None } if parts.join(".").eq_ignore_ascii_case("default"))
 }
 
 /// A column of a SELECT list.
 pub(super) fn named(expr: Expr, name: &str) -> SelectItem {
     SelectItem::ExprWithAlias { expr, alias: Ident::with_quote('"', name) }
-}
-
-/// The rows of a source, each with a value in a further column.
-pub(super) fn given(source: &TableFactor, alias: &Ident, column: &str) -> Result<TableFactor> {
-    let (mut query, mut select) = template(&format!("SELECT *, TRUE AS {column} FROM a"))?;
-    select.from = vec![TableWithJoins { relation: source.clone(), joins: Vec::new() }];
-    query.body = Box::new(SetExpr::Select(select));
-    let alias = TableAlias { explicit: true, name: alias.clone(), columns: Vec::new(), at: None };
-    Ok(TableFactor::Derived { lateral: false, subquery: query, alias: Some(alias), sample: None })
 }
 
 /// A query to put other parts into, and its SELECT.

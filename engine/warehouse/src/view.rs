@@ -2,6 +2,9 @@
 //!
 //! It is a plan of its own below the scan, because the rules of one language would change the meaning of the other.
 
+mod create;
+mod old_names;
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -18,7 +21,6 @@ use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::SessionContext;
-use datafusion::sql::sqlparser::ast::Query;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::moment::{Moment, asks_for_time};
 use lake_engine_base::{EngineError, Result};
@@ -26,6 +28,7 @@ use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models::scores;
 use lake_engine_session::planning;
 use lake_engine_session::session::{for_workers, is_for_cluster};
+use lake_engine_sql::resolver::resolve_query;
 use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::View;
 use lake_job::{Language, TableName};
@@ -34,18 +37,24 @@ use super::byte_texts::with_bytes;
 use super::delta_lake::with_feeds;
 use super::doubles::beside_doubles;
 use super::file_tables::FileStorage;
+use super::grammar::ViewClauses;
 use super::legacy_times::mark_patterns;
 use super::local_times::in_zone;
 use super::mistakes;
 use super::names::{Catalogs, Names, Own};
 use super::partition_order::{is_serial, serial};
+use super::query::Query;
 use super::rounding::rounded;
-use super::statement::{Asked, PUBLIC, Reading};
+use super::statement::{Asked, PUBLIC, Reading, unsupported};
 
 /// The key among the metadata of a view's columns that has its mode. Older releases keep it when they write the catalogue.
 const ANSI: &str = "spark.sql.ansi.enabled";
 const TIME_ZONE: &str = "spark.sql.session.timeZone";
 const SCHEMA: &str = "lake.view.schema";
+/// Marks a view whose unnamed columns have Spark's names.
+const SPARK_NAMES: &str = "lake.view.sparkNames";
+/// Stands before the key of each of its TBLPROPERTIES.
+pub(super) const PROPERTY: &str = "lake.view.property.";
 
 /// A query that was planned, with the session that understands it.
 pub(super) struct Planned {
@@ -64,10 +73,18 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     context.register_catalog_list(Arc::new(catalogs));
     Moment(names.moment).set_for_expressions(&context);
     let state = context.state();
-    let mut resolved = Box::pin(with_feeds(names, state.config_options(), query)).await?;
-    lake_job::check_query(&resolved).map_err(|error| mistakes::located(error.into()))?;
-    names.bypass_temporary_views(&mut resolved);
-    match Box::pin(spark_sql::plan(&state, resolved)).await {
+    let planned = match Box::pin(with_feeds(names, state.config_options(), query)).await? {
+        Query::Spark(mut query) => {
+            names.bypass_temporary_views(&mut query);
+            Box::pin(resolve_query(&state, &query)).await
+        }
+        Query::Postgres(_) if spark_sql::language(&state) == Language::Spark => return Err(unsupported()),
+        Query::Postgres(query) => {
+            lake_job::check_query(&query).map_err(|error| mistakes::located(error.into()))?;
+            Box::pin(spark_sql::plan(&state, query)).await
+        }
+    };
+    match planned {
         Ok(plan) => {
             let plan = Box::pin(scores::answer(plan, &context, || Ok(context.clone()))).await?;
             let has_time = asks_for_time(&plan)?;
@@ -115,13 +132,14 @@ pub(super) fn with_columns(plan: LogicalPlan, names: &[String]) -> Result<Logica
 }
 
 /// The columns of a new view with the mode, zone and schema of its session. As in Spark, the view has these for every reader.
-pub(super) fn with_settings(columns: &Schema, context: &SessionContext, is_temporary: bool) -> SchemaRef {
+fn with_settings(columns: &Schema, context: &SessionContext, is_temporary: bool) -> SchemaRef {
     let (mut metadata, state) = (columns.metadata().clone(), context.state());
     if EvalMode::from_config(state.config()) == EvalMode::Legacy {
         metadata.insert(ANSI.to_owned(), false.to_string());
     }
     if spark_sql::language(&state) == Language::Spark {
         let options = state.config_options();
+        metadata.insert(SPARK_NAMES.to_owned(), true.to_string());
         // A stored view without a zone counts in UTC for Spark's SQL, and in the reader's zone for PostgreSQL's.
         let zone = options.execution.time_zone.clone().filter(|zone| is_temporary || zone != "UTC");
         metadata.extend(zone.map(|zone| (TIME_ZONE.to_owned(), zone)));
@@ -135,6 +153,15 @@ pub(super) fn with_settings(columns: &Schema, context: &SessionContext, is_tempo
 /// The schema of the names without one in the query of a view.
 pub(super) fn default_schema(view: &View) -> &str {
     view.columns.metadata().get(SCHEMA).map_or(PUBLIC, String::as_str)
+}
+
+/// Reads the definition of a view. That of a data frame is only a query.
+pub(super) fn parse(language: Language, definition: &str) -> Result<(Query, Box<ViewClauses>)> {
+    match (Reading { language, schema: PUBLIC }).parse(definition)? {
+        Asked::NewView { query, clauses, .. } => Ok((query, clauses)),
+        Asked::Rows(query) => Ok((query, Box::default())),
+        _ => Err(EngineError::internal("its definition is no CREATE VIEW")),
+    }
 }
 
 fn mode(view: &View) -> EvalMode {
@@ -158,12 +185,7 @@ pub(super) async fn planned(
     if names.is_above(name) {
         return Err(within(EngineError::invalid("sql-unsupported", "it reads itself")));
     }
-    let statement = lake_job::parse_statement(view.language, &view.definition);
-    let statement = statement.map_err(|error| within(mistakes::located(error.into())))?;
-    let reading = Reading { language: view.language, schema: PUBLIC };
-    let Asked::NewView { query, columns, .. } = reading.asked(statement, &view.definition).map_err(within)? else {
-        return Err(within(EngineError::internal("its definition is no CREATE VIEW")));
-    };
+    let (query, clauses) = parse(view.language, &view.definition).map_err(within)?;
     let zone = view.columns.metadata().get(TIME_ZONE).map(String::as_str).or(names.time_zone());
     let context = names.warehouse.context(view.language, zone, mode(view))?;
     default_schema(view).clone_into(&mut context.state_ref().write().config_mut().options_mut().catalog.default_schema);
@@ -173,6 +195,10 @@ pub(super) async fn planned(
     }
     let planned = Box::pin(plan(context, &names.below(name, own), &query)).await.map_err(within)?;
     let Planned { context, plan, has_time } = planned;
+    let mut columns = clauses.columns;
+    if columns.is_empty() && view.language == Language::Spark && !view.columns.metadata().contains_key(SPARK_NAMES) {
+        columns = old_names::stored_names(view.columns.fields(), plan.schema().fields());
+    }
     let plan = with_columns(plan, &columns).map_err(within)?;
     let schema = planning::columns(&context, &plan).map_err(within)?;
     // What a plan gives may be NULL in fewer places than it says.

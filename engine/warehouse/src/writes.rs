@@ -19,7 +19,6 @@ use arrow::datatypes::{Int64Type, Schema};
 use chrono::{DateTime, Utc};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{DataFrame, SessionContext};
-use datafusion::sql::sqlparser::ast::Query;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::TableDefinition;
 use lake_engine_delta::{
@@ -30,11 +29,12 @@ use lake_engine_session::planning::{self, physical_plan};
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
 use lake_engine_tables::write::target::{self, Destination, Target};
 use lake_engine_tables::write::{self, Placed, Rows, Staged, Uncommitted, Writer};
-use lake_job::{Evolution, Language, Origin, Table, TableInput, TableName, WriteMode, unnamed_columns};
+use lake_job::{Evolution, Language, Origin, Table, TableInput, TableName, Unnamed, WriteMode, unnamed_columns};
 use url::Url;
 
 pub(crate) use self::conform::spelled;
 pub use self::request::{Creation, Matching, SaveMode, TableWrite};
+pub use self::save::REPLACE_WHERE_MISMATCH;
 pub(crate) use self::save::inserted;
 pub(crate) use self::settings::is_applied;
 pub use self::settings::parse_transaction;
@@ -42,6 +42,7 @@ use super::file_tables::FileStorage;
 use super::mistakes;
 use super::own_reads::reads_target;
 use super::placement::Placement;
+use super::query::Query;
 use super::session::Session;
 use super::transaction::Sight;
 use super::warehouse::Warehouse;
@@ -51,13 +52,17 @@ pub(super) const ATTEMPTS: usize = 50;
 /// The transaction by which a statement knows its own commit.
 const TRANSACTION: &str = "lake/sql";
 
-/// Refuses columns whose names would come from how an expression is written: a table keeps them.
+/// Refuses columns whose names would come from how an expression is written: a table keeps them. In Spark's SQL they are
+/// the `unnamed` ones.
 ///
 /// # Errors
 /// `invalid-job` (code `delta-column`).
-pub(super) fn check_names(language: Language, query: &Query, table: &TableName, plan: &LogicalPlan) -> Result<()> {
+pub(super) fn check_names(query: &Query, unnamed: &[Unnamed], table: &TableName, plan: &LogicalPlan) -> Result<()> {
     let is_column = |name: &String| plan.schema().fields().iter().any(|field| field.name().eq_ignore_ascii_case(name));
-    let unnamed = unnamed_columns(language, &query.to_string());
+    let unnamed = match query {
+        Query::Postgres(query) => unnamed_columns(Language::DataFusion, &query.to_string()),
+        Query::Spark(_) => unnamed.to_vec(),
+    };
     match unnamed.iter().find(|found| !found.column.as_ref().is_some_and(is_column)) {
         Some(found) => {
             let expression = &found.expression;

@@ -11,8 +11,9 @@ use datafusion::common::ScalarValue;
 use datafusion::sql::sqlparser::ast::Statement;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{LiveFile, Snapshot};
-use lake_engine_warehouse::{Answer, Entry, Grants, Part, Prepared, Session, User, Warehouse};
+use lake_engine_warehouse::{Answer, Entry, Grants, Part, Prepared, Session, TreeStatement, User, Warehouse};
 use lake_job::TableName;
+use lake_job::syntax::Query;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
@@ -36,13 +37,26 @@ pub async fn prepare_statement(session: &Held<Session>, statement: Statement, wr
     apart(move || async move { session.prepare_statement(statement, &written).await.map(Held::new) }).await
 }
 
+/// Understands a statement over data frames.
+///
+/// # Errors
+/// As [`Session::prepare_tree`].
+pub async fn prepare_tree(
+    session: &Held<Session>,
+    statement: TreeStatement,
+    description: &str,
+) -> Result<Held<Prepared>> {
+    let (session, description) = (session.clone(), description.to_owned());
+    apart(move || async move { session.prepare_tree(statement, &description).await.map(Held::new) }).await
+}
+
 /// The rows of a query as a table.
 ///
 /// # Errors
 /// As [`Session::relation`].
-pub async fn relation(session: &Held<Session>, text: &str) -> Result<Arc<dyn TableProvider>> {
-    let (session, text) = (session.clone(), text.to_owned());
-    apart(move || async move { session.relation(&text).await }).await
+pub async fn relation(session: &Held<Session>, query: Query) -> Result<Arc<dyn TableProvider>> {
+    let session = session.clone();
+    apart(move || async move { session.relation(query).await }).await
 }
 
 /// Starts a statement. Its rows come by a stream, which needs no thread of its own.

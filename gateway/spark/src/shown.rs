@@ -70,7 +70,10 @@ pub(super) async fn answer(client: &Client, shown: &Shown) -> Result<Rows, Fault
             rows([("col_name", texts(columns.fields().iter().map(|field| Some(field.name().clone()))))])
         }
         Shown::Properties { table: parts, key } => properties(client, parts, key.as_deref()).await,
-        Shown::Table { table: parts, is_extended } => described(client, parts, *is_extended).await,
+        Shown::Table { table: parts, is_extended } => {
+            described(client, &columns(client, parts).await?, entry(client, parts).await?, *is_extended).await
+        }
+        Shown::Query(query) => described(client, &client.columns(query).await?, None, false).await,
         Shown::Schema(schema) => {
             if !schemas(client).await?.contains(schema) {
                 return Err(no_schema(schema));
@@ -258,13 +261,16 @@ fn facts(entry: &Entry, catalog: &Objects) -> Vec<(&'static str, String)> {
     facts
 }
 
-async fn described(client: &Client, parts: &[String], is_extended: bool) -> Result<Rows, Fault> {
-    let columns = columns(client, parts).await?;
+async fn described(
+    client: &Client,
+    columns: &SchemaRef,
+    entry: Option<Entry>,
+    is_extended: bool,
+) -> Result<Rows, Fault> {
     let row = |name: &str, value: &str, comment: Option<String>| (name.to_owned(), value.to_owned(), comment);
     let of_column = |field: &Arc<Field>| row(field.name(), &sql_type(&plain(field.data_type())), comment(field));
     let mut found: Vec<(String, String, Option<String>)> = columns.fields().iter().map(of_column).collect();
     let none = || Some(String::new());
-    let entry = entry(client, parts).await?;
     let partitions = partition_columns(client, entry.as_ref()).await?;
     if !partitions.is_empty() {
         found.push(row("# Partition Information", "", none()));
@@ -326,8 +332,10 @@ async fn definition(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
 async fn properties(client: &Client, parts: &[String], key: Option<&str>) -> Result<Rows, Fault> {
     // For the error that names what is there.
     columns(client, parts).await?;
-    let table = opened(client, entry(client, parts).await?.as_ref()).await?;
+    let entry = entry(client, parts).await?;
+    let table = opened(client, entry.as_ref()).await?;
     let mut found = table.as_ref().map(|table| table.properties().clone()).unwrap_or_default();
+    found.extend(entry.iter().flat_map(Entry::view_properties));
     // Delta Lake shows the protocol among them. A shared gateway lists what is stored, and gives the protocol by its keys.
     if let Some(table) = table.filter(|_| key.is_some() || client.warehouse.is_private()) {
         let (reader, writer) = table.protocol_versions();

@@ -4,8 +4,6 @@ use lake_gateway_base::schemas::PUBLIC;
 use lake_job::TableName;
 
 use super::cache_commands::CacheCommand;
-use super::comments;
-use super::inserts::Insert;
 use super::part::Asked;
 use super::reader::Reader;
 use super::settings::SettingCommand;
@@ -24,19 +22,8 @@ pub(super) enum Statement {
     Set(SettingCommand),
     Cache(CacheCommand),
     Schema(String),
-    /// Rows take the place of those of a table.
-    Overwrite {
-        table: String,
-        columns: Vec<String>,
-        query: String,
-    },
-    Insert(Box<Insert>),
-    /// For the engine, in its words.
-    Other {
-        text: String,
-        /// What follows it: statements for comments.
-        then: Vec<String>,
-    },
+    /// For the engine.
+    Other(String),
 }
 
 /// What SHOW and DESCRIBE ask for.
@@ -59,6 +46,8 @@ pub(super) enum Shown {
         table: Vec<String>,
         is_extended: bool,
     },
+    /// The columns of a query.
+    Query(String),
     Schema(String),
     Known(Asked),
     /// The statement that makes a table.
@@ -86,7 +75,7 @@ pub(super) fn read(text: &str) -> Statement {
     }
     let shown = match statement.first() {
         Some("show") => show(&mut statement),
-        Some("describe" | "desc") => describe(&mut statement),
+        Some("describe" | "desc") => describe(text, &mut statement),
         Some("use") => {
             let _ = statement.take("schema") || statement.take("database") || statement.take("namespace");
             match statement.name().as_deref() {
@@ -94,23 +83,14 @@ pub(super) fn read(text: &str) -> Statement {
                 _ => None,
             }
         }
-        Some("insert") => {
-            if let Some(insert) = Insert::parse(text) {
-                return Statement::Insert(Box::new(insert));
-            }
-            return overwritten(text, &mut statement).unwrap_or_else(|| other(&with_missing(text, &statement.tokens)));
-        }
-        Some("create" | "alter") => {
-            let (text, then) = comments::apart(text);
-            return Statement::Other { text, then };
-        }
+        Some("insert") => return Statement::Other(with_missing(text, &statement.tokens)),
         _ => None,
     };
     shown.filter(|_| statement.is_at_end()).map_or_else(|| other(text), Statement::Shown)
 }
 
 fn other(text: &str) -> Statement {
-    Statement::Other { text: text.to_owned(), then: Vec::new() }
+    Statement::Other(text.to_owned())
 }
 
 /// The name of the temporary view that `text` makes, if it makes one.
@@ -122,9 +102,13 @@ pub(super) fn temporary_view(text: &str) -> Option<String> {
 pub(super) fn temporary(text: &str, kind: &str) -> Option<(String, bool)> {
     let mut statement = Reader::of(text);
     let is_made = statement.take("create") && (!statement.take("or") || statement.take("replace"));
+    let is_global = is_made && statement.take("global") && kind == "view";
     let is_made = is_made && (statement.take("temporary") || statement.take("temp")) && statement.take(kind);
     let stays = is_made && statement.take("if") && statement.take("not") && statement.take("exists");
     let mut parts = statement.name().filter(|_| is_made)?;
+    if is_global {
+        parts = vec![GLOBAL.to_owned(), parts.pop()?];
+    }
     Some((global(&parts).or_else(|| parts.pop())?, stays))
 }
 
@@ -271,7 +255,16 @@ fn table_or_path(statement: &mut Reader<'_>) -> Option<String> {
     statement.text().map(|path| by_path(&path)).or_else(|| Some(joined(statement.name()?, ".")))
 }
 
-fn describe(statement: &mut Reader<'_>) -> Option<Shown> {
+fn describe(text: &str, statement: &mut Reader<'_>) -> Option<Shown> {
+    let first = match statement.rest() {
+        [word, first, ..] if word.is("query") && is_query(first) => Some(*first),
+        [first, _, ..] if is_query(first) && !first.is("table") => Some(*first),
+        _ => None,
+    };
+    if let Some(first) = first {
+        statement.at = statement.tokens.len();
+        return Some(Shown::Query(text.get(first.start..)?.to_owned()));
+    }
     if statement.take("database") || statement.take("schema") || statement.take("namespace") {
         statement.take("extended");
         return statement.name()?.pop().map(|schema| Shown::Schema(schema.to_lowercase()));
@@ -292,46 +285,24 @@ fn describe(statement: &mut Reader<'_>) -> Option<Shown> {
     Some(Shown::Table { table: statement.name()?, is_extended })
 }
 
-/// `INSERT OVERWRITE t PARTITION (d) SELECT …`. A statement with values for partitions is for the engine.
-fn overwritten(text: &str, statement: &mut Reader<'_>) -> Option<Statement> {
-    if !statement.take("overwrite") {
-        return None;
-    }
-    statement.take("table");
-    let table = joined(statement.name()?, ".");
-    if statement.take("partition") {
-        if !statement.take("(") {
-            return None;
-        }
-        while !statement.take(")") {
-            statement.part()?;
-            statement.take(",");
-        }
-    }
-    let mut columns = Vec::new();
-    if statement.tokens.get(statement.at + 1).is_some_and(|inner| !is_query(inner)) && statement.take("(") {
-        while !statement.take(")") {
-            columns.push(statement.part()?);
-            statement.take(",");
-        }
-    }
-    let (first, last) = (statement.tokens.get(statement.at)?, statement.tokens.last()?);
-    let query = text.get(first.start..last.end())?.to_owned();
-    Some(Statement::Overwrite { table, columns, query })
+/// Whether tables that Spark keeps can have this format. Here all are Delta tables, which read and write the same.
+pub(super) fn is_format(word: &str) -> bool {
+    ["delta", "parquet", "csv", "json", "orc", "text"].iter().any(|format| word.eq_ignore_ascii_case(format))
 }
 
-/// Whether a text is a query, by its first word. A WITH may also stand before a change.
+/// Whether a text is a query, by its first word. WITH and FROM may also stand before a change.
 pub(super) fn begins_query(text: &str) -> bool {
     let words = words(text);
     let begins_change = |three: &[Word<'_>]| {
         let [close, verb, next] = three else { return false };
-        close.is(")")
-            && ((verb.is("merge") && (next.is("into") || next.is("with")))
-                || (verb.is("insert") && (next.is("into") || next.is("overwrite")))
-                || (verb.is("delete") && next.is("from"))
-                || (verb.is("update") && words.iter().any(|word| word.is("set"))))
+        (verb.is("insert") && (next.is("into") || next.is("overwrite") || next.is("with")))
+            || close.is(")")
+                && ((verb.is("merge") && (next.is("into") || next.is("with")))
+                    || (verb.is("delete") && next.is("from"))
+                    || (verb.is("update") && words.iter().any(|word| word.is("set"))))
     };
-    words.first().is_some_and(|first| is_query(first) && !(first.is("with") && words.windows(3).any(begins_change)))
+    let is_change = |first: &Word<'_>| (first.is("with") || first.is("from")) && words.windows(3).any(begins_change);
+    words.first().is_some_and(|first| is_query(first) && !is_change(first))
 }
 
 fn is_query(word: &Word<'_>) -> bool {
@@ -389,14 +360,6 @@ mod tests {
         let setting = SettingCommand::Set("spark.sql.sources.partitionOverwriteMode".to_owned(), "DYNAMIC".to_owned());
         assert_eq!(read("set spark.sql.sources.partitionOverwriteMode = DYNAMIC\n"), Statement::Set(setting));
         assert_eq!(read("use Gold"), Statement::Schema("gold".to_owned()));
-        for (text, columns, query) in [
-            ("insert overwrite table gold.t\n partition (d) select a, d from new;", &[][..], "select a, d from new"),
-            ("insert overwrite gold.t (a, `b`) select 1, 2", &["a", "b"][..], "select 1, 2"),
-            ("insert overwrite gold.t (select 1)", &[][..], "(select 1)"),
-        ] {
-            let (table, columns, query) = ("`gold`.`t`".to_owned(), names(columns), query.to_owned());
-            assert_eq!(read(text), Statement::Overwrite { table, columns, query });
-        }
     }
 
     #[test]

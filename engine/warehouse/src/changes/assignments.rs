@@ -1,13 +1,11 @@
 //! Assignments that depend on the types of columns: to fields of structs, and in a MERGE with schema evolution. Pure.
 
 use arrow::datatypes::{DataType, FieldRef, Fields};
-use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Value,
-};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::Result;
+use lake_syntax::{BinaryOp, Call, Expr, ExprId, Literal, Tree, UnaryOp};
 
-use super::{ColumnPath, Deed, RowChange, With, wrong_columns};
-use crate::trees::{chosen, expression, qualify};
+use super::{RowAction, RowChange, SOURCE, TARGET, wrong_columns};
+use crate::trees::Build as _;
 use crate::writes::schema_merge::find;
 
 impl RowChange {
@@ -15,58 +13,35 @@ impl RowChange {
     pub(crate) fn evolving_columns(&self, source: &Fields) -> Vec<FieldRef> {
         let is_assigned = |field: &&FieldRef| {
             let is_it = |name: &String| name.eq_ignore_ascii_case(field.name());
-            self.clauses.iter().any(|clause| match &clause.deed {
-                Deed::Delete => false,
-                Deed::UpdateAll | Deed::InsertAll => true,
-                Deed::Insert(columns, _) => columns.iter().any(is_it),
-                Deed::Update(assigned) => {
-                    assigned.iter().any(|(path, _)| self.without_alias(path).first().is_some_and(is_it))
-                }
+            self.clauses.iter().any(|clause| {
+                matches!(clause.action, RowAction::UpdateAll | RowAction::InsertAll)
+                    || clause
+                        .action
+                        .assignments()
+                        .iter()
+                        .any(|(path, _)| self.without_alias(path).first().is_some_and(is_it))
             })
         };
         source.iter().filter(is_assigned).filter(|field| !field.data_type().is_null()).cloned().collect()
     }
 
-    /// Puts the source before the names of these columns, which only it had when the statement was written.
-    pub(crate) fn qualify_new_columns(&mut self, added: &[String]) {
-        let With::Source { alias, on, .. } = &mut self.with else { return };
-        let names: Vec<&str> = added.iter().map(String::as_str).collect();
-        qualify(on, alias, &names);
-        for clause in &mut self.clauses {
-            if let Some(condition) = &mut clause.condition {
-                qualify(condition, alias, &names);
-            }
-            if let Deed::Update(assigned) = &mut clause.deed {
-                for (_, value) in assigned {
-                    qualify(value, alias, &names);
-                }
-            }
-        }
-    }
-
     /// The statement with the columns of the source in place of each star. What only the table has keeps its value.
-    pub(crate) fn expand_stars(mut self, source: &Fields, table: &Fields) -> Result<Self> {
-        let With::Source { alias, .. } = &self.with else { return Ok(self) };
-        let mut assigned: Vec<(String, Expr)> = Vec::new();
+    pub(crate) fn expand_stars(mut self, source: &Fields, table: &Fields) -> Self {
+        let mut assigned = Vec::new();
         for column in table {
             if let Some(given) = find(source, column.name()) {
-                let value = copy_field(std::slice::from_ref(alias), given, std::slice::from_ref(&self.alias), column)?;
-                assigned.push((column.name().clone(), value));
+                assigned.push((vec![column.name().clone()], copy_field(&mut self.tree, &[], given, &[], column)));
             }
         }
         for clause in &mut self.clauses {
-            clause.deed = match clause.deed {
-                Deed::UpdateAll => {
-                    Deed::Update(assigned.iter().cloned().map(|(name, value)| (vec![name], value)).collect())
-                }
-                Deed::InsertAll => {
-                    let (columns, values) = assigned.iter().cloned().unzip();
-                    Deed::Insert(columns, values)
-                }
+            clause.action = match clause.action {
+                RowAction::UpdateAll => RowAction::Update(assigned.clone()),
+                // Without a common column all rows would be empty. The star reports what the source lacks.
+                RowAction::InsertAll if !assigned.is_empty() => RowAction::Insert(assigned.clone()),
                 _ => continue,
             };
         }
-        Ok(self)
+        self
     }
 
     /// The statement in which each assignment is to a whole column. One to a field builds its struct anew.
@@ -76,8 +51,14 @@ impl RowChange {
     pub(crate) fn assign_whole_columns(&self, table: &Fields) -> Result<Self> {
         let mut change = self.clone();
         for clause in &mut change.clauses {
-            let Deed::Update(assigned) = &mut clause.deed else { continue };
-            let (mut whole, mut nested) = (Vec::<(ColumnPath, Expr)>::new(), Vec::<(&[String], &Expr)>::new());
+            if let RowAction::Insert(assigned) = &clause.action
+                && assigned.iter().all(|(path, _)| path.is_empty())
+            {
+                let columns = table.iter().map(|column| vec![column.name().clone()]).collect();
+                clause.action = RowAction::insert(columns, assigned.iter().map(|(_, value)| *value).collect())?;
+            }
+            let RowAction::Update(assigned) = &mut clause.action else { continue };
+            let (mut whole, mut nested) = (Vec::new(), Vec::new());
             for (path, value) in assigned.iter() {
                 let mut path = self.without_alias(path);
                 // What stands before the column names the table.
@@ -87,10 +68,10 @@ impl RowChange {
                 {
                     path = rest;
                 }
-                if path.len() > 1 { nested.push((path, value)) } else { whole.push((path.to_vec(), value.clone())) }
+                if path.len() > 1 { nested.push((path, *value)) } else { whole.push((path.to_vec(), *value)) }
             }
             for column in table {
-                if let Some(value) = assign_field(std::slice::from_ref(&self.alias), column, &nested)? {
+                if let Some(value) = assign_field(&mut change.tree, &[], column, &nested)? {
                     whole.push((vec![column.name().clone()], value));
                 }
             }
@@ -101,15 +82,20 @@ impl RowChange {
 
     fn without_alias<'a>(&self, path: &'a [String]) -> &'a [String] {
         match path {
-            [first, rest @ ..] if !rest.is_empty() && first.eq_ignore_ascii_case(&self.alias.value) => rest,
+            [first, rest @ ..] if !rest.is_empty() && first.eq_ignore_ascii_case(&self.alias) => rest,
             _ => path,
         }
     }
 }
 
 /// The new value of `field`, which is below `above`; `None` when no assignment begins with its name.
-fn assign_field(above: &[Ident], field: &FieldRef, assigned: &[(&[String], &Expr)]) -> Result<Option<Expr>> {
-    let mut inside: Vec<(&[String], &Expr)> = Vec::new();
+fn assign_field(
+    tree: &mut Tree,
+    above: &[&str],
+    field: &FieldRef,
+    assigned: &[(&[String], ExprId)],
+) -> Result<Option<ExprId>> {
+    let mut inside: Vec<(&[String], ExprId)> = Vec::new();
     for (path, value) in assigned {
         if let Some((first, rest)) = path.split_first()
             && first.eq_ignore_ascii_case(field.name())
@@ -120,7 +106,7 @@ fn assign_field(above: &[Ident], field: &FieldRef, assigned: &[(&[String], &Expr
     let name = field.name();
     let children = match (inside.as_slice(), field.data_type()) {
         ([], _) => return Ok(None),
-        ([([], value)], _) => return Ok(Some(Expr::clone(value))),
+        ([([], value)], _) => return Ok(Some(*value)),
         (_, DataType::Struct(children)) => children.clone(),
         _ => Fields::empty(),
     };
@@ -136,46 +122,41 @@ fn assign_field(above: &[Ident], field: &FieldRef, assigned: &[(&[String], &Expr
     let here = below(above, field);
     let mut values = Vec::with_capacity(children.len());
     for child in &children {
-        let kept = || Expr::CompoundIdentifier(below(&here, child));
-        values.push(assign_field(&here, child, &inside)?.unwrap_or_else(kept));
+        let value = assign_field(tree, &here, child, &inside)?;
+        values.push(value.unwrap_or_else(|| tree.column_of(TARGET, &below(&here, child))));
     }
-    named_struct(&children, values).map(Some)
+    Ok(Some(named_struct(tree, &children, values)))
 }
 
 /// The value of `given` in the shape of `stored`. Fields that it lacks are taken from the table, which has NULL for a new row.
-fn copy_field(source: &[Ident], given: &FieldRef, target: &[Ident], stored: &FieldRef) -> Result<Expr> {
+fn copy_field(tree: &mut Tree, source: &[&str], given: &FieldRef, target: &[&str], stored: &FieldRef) -> ExprId {
     let (source, target) = (below(source, given), below(target, stored));
     let (DataType::Struct(given), DataType::Struct(stored)) = (given.data_type(), stored.data_type()) else {
-        return Ok(Expr::CompoundIdentifier(source));
+        return tree.column_of(SOURCE, &source);
     };
-    let mut has_value = Expr::IsNotNull(Box::new(Expr::CompoundIdentifier(source.clone())));
+    let mut has_value = tree.test_column(SOURCE, &source, UnaryOp::IsNotNull);
     let mut values = Vec::with_capacity(stored.len());
     for child in stored {
         values.push(match find(given, child.name()) {
-            Some(given) => copy_field(&source, given, &target, child)?,
+            Some(given) => copy_field(tree, &source, given, &target, child),
             None => {
-                let kept = Expr::CompoundIdentifier(below(&target, child));
-                let right = Box::new(Expr::IsNotNull(Box::new(kept.clone())));
-                has_value = Expr::BinaryOp { left: Box::new(has_value), op: BinaryOperator::Or, right };
-                kept
+                let right = tree.test_column(TARGET, &below(&target, child), UnaryOp::IsNotNull);
+                has_value = tree.new_expr(Expr::Binary { left: has_value, op: BinaryOp::Or, right });
+                tree.column_of(TARGET, &below(&target, child))
             }
         });
     }
-    let (condition, value) = (Some(has_value), named_struct(stored, values)?);
-    Ok(chosen(std::iter::once((&condition, &value))))
+    let branches = vec![(has_value, named_struct(tree, stored, values))];
+    tree.new_expr(Expr::Case { operand: None, branches, otherwise: None })
 }
 
-fn below(above: &[Ident], field: &FieldRef) -> Vec<Ident> {
-    above.iter().cloned().chain([Ident::with_quote('"', field.name())]).collect()
+fn below<'a>(above: &[&'a str], field: &'a FieldRef) -> Vec<&'a str> {
+    above.iter().copied().chain([field.name().as_str()]).collect()
 }
 
-fn named_struct(fields: &Fields, values: Vec<Expr>) -> Result<Expr> {
-    let wrong = || EngineError::internal("a template is no call");
-    let Expr::Function(mut call) = expression("named_struct()")? else { return Err(wrong()) };
-    let FunctionArguments::List(list) = &mut call.args else { return Err(wrong()) };
-    for (field, value) in fields.iter().zip(values) {
-        let name = Expr::value(Value::SingleQuotedString(field.name().clone()));
-        list.args.extend([name, value].map(|argument| FunctionArg::Unnamed(FunctionArgExpr::Expr(argument))));
-    }
-    Ok(Expr::Function(call))
+fn named_struct(tree: &mut Tree, fields: &Fields, values: Vec<ExprId>) -> ExprId {
+    let pairs = fields.iter().zip(values);
+    let arguments =
+        pairs.flat_map(|(field, value)| [tree.constant(Literal::String(field.name().clone())), value]).collect();
+    tree.new_expr(Expr::Call(Box::new(Call::new("named_struct", arguments))))
 }

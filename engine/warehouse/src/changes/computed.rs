@@ -2,31 +2,25 @@
 //!
 //! Such a column is assigned its formula, in which each column stands for the value that the same clause gives it.
 
-use std::ops::ControlFlow;
-
-use arrow::datatypes::{FieldRef, Fields};
-use datafusion::sql::sqlparser::ast::{Expr, Ident, SelectItem, SetExpr, Statement, Value};
+use arrow::datatypes::{DataType, Fields};
+use lake_engine_base::Result;
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
-use lake_job::Language;
-use lake_job::walk::each_expression_mut;
+use lake_syntax::{Expr, ExprId, Literal, Tree};
 
-use super::{Deed, RowChange, last_name};
-use crate::trees::of;
+use super::sides::free_columns;
+use super::{RowAction, RowChange, TARGET, assigned, last_name};
+use crate::trees::{Build as _, add_formula, is_default};
 use crate::writes::schema_merge::find;
-
-/// Stands for a value in a template.
-const PLACEHOLDER: &str = "_lake_value";
 
 impl RowChange {
     /// The statement without stars, if generated columns are all that its source lacks.
-    pub(crate) fn without_generated_stars(self, source: &Fields, table: &Snapshot) -> Result<Self> {
+    pub(crate) fn without_generated_stars(self, source: &Fields, table: &Snapshot) -> Self {
         let columns = table.schema().fields();
         let mut missing = columns.iter().filter(|column| find(source, column.name()).is_none()).peekable();
         let lacks_generated =
             missing.peek().is_some() && missing.all(|column| table.generation_expression(column.name()).is_some());
-        if lacks_generated { self.expand_stars(source, columns) } else { Ok(self) }
+        if lacks_generated { self.expand_stars(source, columns) } else { self }
     }
 
     /// The statement with values for these columns. It is in Spark's SQL, and assigns whole columns.
@@ -34,92 +28,75 @@ impl RowChange {
     /// # Errors
     /// `invalid-job` (code `delta-constraint`) for a formula that does not parse.
     pub(crate) fn assign_computed(mut self, table: &Snapshot) -> Result<Self> {
-        let (columns, alias) = (table.schema().fields(), self.alias.clone());
-        let defaults = table.computed_columns().filter_map(|name| Some((name, table.default_expression(name)?)));
-        let generated = table.computed_columns().filter_map(|name| Some((name, table.generation_expression(name)?)));
-        let (defaults, generated): (Vec<_>, Vec<_>) = (defaults.collect(), generated.collect());
+        let (columns, tree) = (table.schema().fields(), &mut self.tree);
         for clause in &mut self.clauses {
-            match &mut clause.deed {
-                Deed::Update(assigned) => {
-                    for (name, formula) in &generated {
-                        let given = |name: &str| {
-                            let found = assigned.iter().find(|(path, _)| last_name(path).eq_ignore_ascii_case(name));
-                            found.map(|(_, value)| value.clone())
-                        };
-                        if given(name).is_none() {
-                            let value =
-                                substituted(formula, columns, |name| given(name).unwrap_or_else(|| of(&alias, name)))?;
-                            assigned.push((vec![(*name).to_owned()], value));
-                        }
-                    }
+            let is_insert = matches!(clause.action, RowAction::Insert(_));
+            let (RowAction::Update(assignments) | RowAction::Insert(assignments)) = &mut clause.action else {
+                continue;
+            };
+            let defaults = table.computed_columns().filter_map(|name| Some((name, table.default_expression(name)?)));
+            let generated =
+                table.computed_columns().filter_map(|name| Some((name, table.generation_expression(name)?)));
+            for (name, formula) in defaults.filter(|_| is_insert).chain(generated) {
+                if assigned(assignments, name).is_some() {
+                    continue;
                 }
-                Deed::Insert(names, values) if names.len() == values.len() => {
-                    for (name, formula) in defaults.iter().chain(&generated) {
-                        let given = |name: &str| {
-                            values.get(names.iter().position(|given| given.eq_ignore_ascii_case(name))?).cloned()
-                        };
-                        if given(name).is_none() {
-                            let value = substituted(formula, columns, |name| {
-                                given(name).unwrap_or_else(|| Expr::value(Value::Null))
-                            })?;
-                            names.push((*name).to_owned());
-                            values.push(value);
-                        }
-                    }
+                let formula = add_formula(tree, formula)?;
+                for id in free_columns(tree, formula, |_| false) {
+                    let Expr::Column { parts, .. } = tree[id].clone() else { continue };
+                    let [first, fields @ ..] = parts.as_slice() else { continue };
+                    let Some(column) = find(columns, first) else { continue };
+                    let value = match assigned(assignments, first) {
+                        Some(value) => value,
+                        None if is_insert => tree.constant(Literal::Null),
+                        None => tree.column_of(TARGET, &[column.name().as_str()]),
+                    };
+                    let stored = as_stored(tree, value, column.data_type(), fields);
+                    tree[id] = tree[stored].clone();
                 }
-                Deed::Insert(..) | Deed::Delete | Deed::UpdateAll | Deed::InsertAll => {}
+                assignments.push((vec![name.to_owned()], formula));
             }
         }
         Ok(self)
     }
-}
 
-/// A formula with the value of each column in its place.
-fn substituted(formula: &str, columns: &Fields, value: impl Fn(&str) -> Expr) -> Result<Expr> {
-    let mut formula = parsed(formula)?;
-    let walked = each_expression_mut(&mut formula, |node| {
-        let path = match node {
-            Expr::Identifier(name) => vec![name.clone()],
-            Expr::CompoundIdentifier(path) => path.clone(),
-            _ => Vec::new(),
-        };
-        if let Some((name, fields)) = path.split_first()
-            && let Some(column) = find(columns, &name.value)
-        {
-            match as_stored(&value(column.name()), column, fields) {
-                Ok(stored) => *node = stored,
-                Err(error) => return ControlFlow::Break(error),
+    /// Whether a column is assigned DEFAULT.
+    pub(crate) fn has_defaults(&self) -> bool {
+        let mut assignments = self.clauses.iter().flat_map(|clause| clause.action.assignments());
+        self.others.is_empty() && assignments.any(|(_, value)| is_default(&self.tree[*value]))
+    }
+
+    /// Replaces each DEFAULT. A generated column loses its assignment, and so is computed.
+    pub(crate) fn assign_defaults(&mut self, table: &Snapshot) -> Result<()> {
+        for clause in &mut self.clauses {
+            let (RowAction::Update(assignments) | RowAction::Insert(assignments)) = &mut clause.action else {
+                continue;
+            };
+            for (path, mut value) in std::mem::take(assignments) {
+                if is_default(&self.tree[value])
+                    && let Some(column) = find(table.schema().fields(), last_name(&path))
+                {
+                    if table.generation_expression(column.name()).is_some() {
+                        continue;
+                    }
+                    value = add_formula(&mut self.tree, table.default_expression(column.name()).unwrap_or("NULL"))?;
+                }
+                assignments.push((path, value));
             }
         }
-        ControlFlow::Continue(())
-    });
-    walked.break_value().map_or(Ok(formula), Err)
-}
-
-/// A value in the type of its column, or a field of that.
-fn as_stored(value: &Expr, column: &FieldRef, fields: &[Ident]) -> Result<Expr> {
-    let fields: Vec<String> = fields.iter().map(|field| format!(".`{}`", field.value)).collect();
-    let by_name = if column.data_type().is_nested() { "fields_by_name" } else { "" };
-    let mut stored =
-        parsed(&format!("(CAST({by_name}({PLACEHOLDER}) AS {})){}", sql_type(column.data_type()), fields.concat()))?;
-    let _ = each_expression_mut(&mut stored, |node| {
-        if matches!(node, Expr::Identifier(name) if name.value == PLACEHOLDER) {
-            *node = value.clone();
-        }
-        ControlFlow::<()>::Continue(())
-    });
-    Ok(stored)
-}
-
-fn parsed(text: &str) -> Result<Expr> {
-    if let Ok(Statement::Query(query)) = lake_job::parse_statement(Language::Spark, &format!("SELECT {text}\nAS v"))
-        && let SetExpr::Select(select) = query.body.as_ref()
-        && let [SelectItem::ExprWithAlias { expr, .. }] = select.projection.as_slice()
-    {
-        return Ok(expr.clone());
+        Ok(())
     }
-    Err(EngineError::invalid(
-        "delta-constraint",
-        format!("the formula '{text}' of a column cannot be computed: give it a value"),
-    ))
+}
+
+/// A value in the type of its column, or a field of that. Structs are not cast, because that would pair their fields by position.
+fn as_stored(tree: &mut Tree, mut value: ExprId, data_type: &DataType, path: &[String]) -> ExprId {
+    if tree[value] == Expr::Literal(Literal::Null) || !sql_type(data_type).contains("struct<") {
+        value = tree.cast_to(value, data_type);
+    }
+    let [name, rest @ ..] = path else { return value };
+    let key = tree.constant(Literal::String(name.clone()));
+    let value = tree.new_expr(Expr::Extract { value, key });
+    let unknown = DataType::Struct(Fields::empty());
+    let field = if let DataType::Struct(fields) = data_type { find(fields, name) } else { None };
+    as_stored(tree, value, field.map_or(&unknown, |field| field.data_type()), rest)
 }

@@ -8,17 +8,20 @@ use std::sync::Arc;
 use datafusion::catalog::TableProvider;
 use datafusion::config::ConfigOptions;
 use datafusion::sql::sqlparser::ast::{
-    Expr, FunctionArg, FunctionArgExpr, Ident, ObjectName, Query, TableAlias, TableFactor, Value, VisitorMut,
+    Expr, FunctionArg, FunctionArgExpr, Ident, ObjectName, TableAlias, TableFactor, Value, VisitorMut,
 };
 use lake_engine_base::{EngineError, Result, older_versions};
 use lake_engine_delta::ledger::describe;
 use lake_engine_delta::{ChangesProvider, Feed, Snapshot, Wanted, elsewhere};
 use lake_job::walk::walk_mut;
 use lake_job::{AsOf, Language, TableName};
+use lake_syntax::{self as ast, Literal, NodeId, Plan};
 
 use super::{ident, timestamp};
 use crate::names::Names;
+use crate::query::{Query, object_name};
 use crate::statement::{Reading, refused};
+use crate::trees::Build as _;
 use crate::writes;
 
 const FUNCTION: &str = "table_changes";
@@ -29,9 +32,14 @@ const USAGE: &str = "table_changes takes the name of a table, a first version or
 ///
 /// # Errors
 /// `invalid-job` for other arguments; `denied` for a table that may not be read; as [`Feed::between`].
-pub(crate) async fn with_feeds(names: &Names, options: &ConfigOptions, query: &Query) -> Result<Box<Query>> {
-    let (mut query, mut calls) = (Box::new(query.clone()), Calls(Vec::new()));
-    let _ = walk_mut(query.as_mut(), &mut calls);
+pub(crate) async fn with_feeds(names: &Names, options: &ConfigOptions, query: &Query) -> Result<Query> {
+    let (mut query, mut calls) = (query.clone(), Calls(Vec::new()));
+    match &mut query {
+        Query::Postgres(query) => {
+            let _ = walk_mut(query.as_mut(), &mut calls);
+        }
+        Query::Spark(query) => calls.replace_all(query),
+    }
     for (id, arguments) in calls.0 {
         names.hold(&feed_key(&id), Box::pin(open(names, options, &arguments)).await?);
     }
@@ -43,8 +51,8 @@ pub(crate) fn feed_key(id: &str) -> TableName {
     TableName { schema: "table changes".to_owned(), table: id.to_owned() }
 }
 
-async fn open(names: &Names, options: &ConfigOptions, arguments: &[FunctionArg]) -> Result<Arc<dyn TableProvider>> {
-    let wanted = |argument: &FunctionArg| Wanted::of(bound(argument)?, options.execution.time_zone.as_deref());
+async fn open(names: &Names, options: &ConfigOptions, arguments: &[Argument]) -> Result<Arc<dyn TableProvider>> {
+    let wanted = |argument: &Argument| Wanted::of(bound(argument)?, options.execution.time_zone.as_deref());
     let (table, start, end) = match arguments {
         [table, start] => (table, wanted(start)?, None),
         [table, start, end] => (table, wanted(start)?, Some(wanted(end)?)),
@@ -90,40 +98,84 @@ async fn is_after_last_commit(table: &Snapshot, bound: Option<Wanted>) -> Result
     Ok(describe(table, table.version()).await?.is_some_and(|commit| at_ms > commit.committed_at_ms))
 }
 
-fn expression(argument: &FunctionArg) -> Result<&Expr> {
-    match argument {
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => Ok(value),
-        _ => Err(refused(USAGE)),
+enum Argument {
+    Name(ObjectName),
+    Number(String),
+    String(String),
+    Other,
+}
+
+impl Argument {
+    fn from_postgres(argument: FunctionArg) -> Self {
+        let FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) = argument else { return Self::Other };
+        let constant = match value {
+            Expr::Identifier(part) => return Self::Name(ObjectName::from(vec![part])),
+            Expr::CompoundIdentifier(parts) => return Self::Name(ObjectName::from(parts)),
+            Expr::Value(constant) => constant.value,
+            Expr::TypedString(constant) => constant.value.value,
+            _ => return Self::Other,
+        };
+        match constant {
+            Value::Number(digits, _) => Self::Number(digits),
+            other => other.into_string().map_or(Self::Other, Self::String),
+        }
+    }
+
+    fn from_spark(argument: &ast::Expr) -> Self {
+        match argument {
+            ast::Expr::Column { parts, .. } => Self::Name(object_name(parts)),
+            ast::Expr::Literal(Literal::Int(number)) => Self::Number(number.to_string()),
+            ast::Expr::Literal(Literal::BigInt(number)) => Self::Number(number.to_string()),
+            ast::Expr::Literal(Literal::String(text) | Literal::Typed { value: text, .. }) => {
+                Self::String(text.clone())
+            }
+            _ => Self::Other,
+        }
     }
 }
 
-fn table_name(argument: &FunctionArg) -> Result<ObjectName> {
-    let parts: Vec<Ident> = match expression(argument)? {
-        Expr::Identifier(part) => vec![part.clone()],
-        Expr::CompoundIdentifier(parts) => parts.clone(),
-        Expr::Value(text) => {
-            text.value.clone().into_string().ok_or_else(|| refused(USAGE))?.split('.').map(ident).collect()
-        }
-        _ => return Err(refused(USAGE)),
-    };
-    Ok(ObjectName::from(parts))
+fn table_name(argument: &Argument) -> Result<ObjectName> {
+    match argument {
+        Argument::Name(name) => Ok(name.clone()),
+        Argument::String(text) => Ok(ObjectName::from(text.split('.').map(ident).collect::<Vec<_>>())),
+        Argument::Number(_) | Argument::Other => Err(refused(USAGE)),
+    }
 }
 
 /// A number is a version, and a string a timestamp.
-fn bound(argument: &FunctionArg) -> Result<AsOf> {
-    let value = match expression(argument)? {
-        Expr::Value(constant) => constant.value.clone(),
-        Expr::TypedString(constant) => constant.value.value.clone(),
-        _ => return Err(refused(USAGE)),
-    };
-    match value {
-        Value::Number(digits, _) => digits.parse().map(AsOf::Version).map_err(|_| refused(USAGE)),
-        other => timestamp(&other.into_string().ok_or_else(|| refused(USAGE))?),
+fn bound(argument: &Argument) -> Result<AsOf> {
+    match argument {
+        Argument::Number(digits) => digits.parse().map(AsOf::Version).map_err(|_| refused(USAGE)),
+        Argument::String(text) => timestamp(text),
+        Argument::Name(_) | Argument::Other => Err(refused(USAGE)),
     }
 }
 
 /// The id and the arguments of each call.
-struct Calls(Vec<(String, Vec<FunctionArg>)>);
+struct Calls(Vec<(String, Vec<Argument>)>);
+
+impl Calls {
+    fn add(&mut self, arguments: impl Iterator<Item = Argument>) -> String {
+        let id = uuid::Uuid::new_v4().simple().to_string();
+        self.0.push((id.clone(), arguments.collect()));
+        id
+    }
+
+    fn replace_all(&mut self, query: &mut Arc<ast::Query>) {
+        for node in query.tree.descendants(query.root) {
+            if let NodeId::Plan(plan) = node
+                && let Plan::TableFunction(call) = &query.tree[plan]
+                && call.name == FUNCTION
+            {
+                let arguments = call.arguments.iter().map(|id| Argument::from_spark(&query.tree[*id]));
+                let id = self.add(arguments.chain(call.named_arguments.iter().map(|_| Argument::Other)));
+                let (tree, name) = (&mut Arc::make_mut(query).tree, vec![older_versions::SCHEMA.to_owned(), id]);
+                let input = tree.new_plan(Plan::Table { name, version: None, is_stream: false });
+                tree[plan] = Plan::Alias { input, name: Some(FUNCTION.to_owned()), columns: Vec::new() };
+            }
+        }
+    }
+}
 
 impl VisitorMut for Calls {
     type Break = ();
@@ -132,7 +184,7 @@ impl VisitorMut for Calls {
         if let TableFactor::Table { name, alias, args, .. } = factor
             && let Some(arguments) = args.take_if(|_| name.to_string().eq_ignore_ascii_case(FUNCTION))
         {
-            let id = uuid::Uuid::new_v4().simple().to_string();
+            let id = self.add(arguments.args.into_iter().map(Argument::from_postgres));
             *name = ObjectName::from(vec![Ident::with_quote('"', older_versions::SCHEMA), Ident::with_quote('"', &id)]);
             alias.get_or_insert_with(|| TableAlias {
                 explicit: true,
@@ -140,7 +192,6 @@ impl VisitorMut for Calls {
                 columns: Vec::new(),
                 at: None,
             });
-            self.0.push((id, arguments.args));
         }
         ControlFlow::Continue(())
     }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::TableProvider as _;
-use datafusion::sql::sqlparser::ast::Query;
 use lake_engine_base::batches::plain;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_connectors::export::{Found, has_delta_table};
@@ -21,10 +20,11 @@ use super::{FileStorage, ResolveOptions};
 use crate::Answer;
 use crate::commands::done;
 use crate::creating::comment_edits;
-use crate::ddl::TableClauses;
+use crate::grammar::TableClauses;
 use crate::locations::not_empty;
+use crate::query::Query;
 use crate::session::Session;
-use crate::statement::{Asked, refused};
+use crate::statement::refused;
 use crate::view::Planned;
 use crate::writes::schema_merge::find;
 use crate::writes::{Creation, Matching, SaveMode, TableWrite, check_name, inserted, spelled};
@@ -79,7 +79,6 @@ impl Session {
     /// Writes a data frame into a table of plain files; `None` when it goes into a Delta table.
     pub(crate) async fn save_file_table(
         &self,
-        asked: &Asked,
         name: &TableName,
         query: &Query,
         write: &TableWrite,
@@ -104,7 +103,7 @@ impl Session {
                 return Err(name_taken("table", name));
             }
         }
-        let planned = Box::pin(self.planned(asked, query)).await?;
+        let planned = Box::pin(self.planned(query)).await?;
         match (&found, write.mode) {
             (Some(_), SaveMode::Ignore) => {}
             (Some(_), SaveMode::ErrorIfExists) => return Err(name_taken("table", name)),

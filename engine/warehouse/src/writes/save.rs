@@ -1,12 +1,10 @@
 //! Carries out a [`TableWrite`]: the rows of a data frame or of an INSERT, in one commit. Edge.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 
 use arrow::datatypes::Schema;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::sql::sqlparser::ast::Query;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::{TableDefinition, is_protocol_property};
 use lake_engine_delta::{CONFLICT, Change, LiveFile, Removes, Snapshot};
@@ -19,11 +17,15 @@ use lake_proto::ErrorClass;
 use super::conform::{Input, LOSSY_CAST, declare, spelled};
 use super::request::{Creation, Matching, SaveMode, TableWrite};
 use super::schema_merge::find;
-use super::{ATTEMPTS, Writing, check_name, check_names, history, is_applied, open};
+use super::{ATTEMPTS, Writing, check_name, history, is_applied, open};
 use crate::inserts::Partition;
+use crate::query::Query;
 use crate::session::Session;
 use crate::statement::{Asked, refused};
-use crate::{Answer, Prepared, properties};
+use crate::{Answer, properties};
+
+/// How the message begins for a row outside of `replaceWhere`.
+pub const REPLACE_WHERE_MISMATCH: &str = "a new row does not fulfil the condition of those that it replaces";
 
 /// The rows that make room for the new ones.
 #[derive(Debug, PartialEq, Eq)]
@@ -36,21 +38,6 @@ enum Overwritten {
 }
 
 impl Session {
-    /// The statement that writes the rows of `query` into `table`. Both are SQL.
-    ///
-    /// # Errors
-    /// `invalid-job` when they do not parse. All else is found when it runs.
-    pub fn prepare_write(&self, table: &str, query: &str, write: TableWrite) -> Result<Prepared> {
-        let (text, target) = (format!("-- written into {table}\n{query}"), format!("INSERT INTO {table} SELECT 1"));
-        let parts = (self.asked(self.parsed(&target)?, &target)?, self.asked(self.parsed(query)?, query)?);
-        let (Asked::MoreRows { name, .. }, Asked::Rows(query)) = parts else {
-            return Err(refused("only the rows of a query can be written into a table"));
-        };
-        let (asked, columns) =
-            (Arc::new(Asked::Write { name, query, write: Box::new(write) }), Arc::new(Schema::empty()));
-        Ok(Prepared { asked, text: text.into(), columns, parameters: Vec::new(), fingerprint: None, part: None })
-    }
-
     /// Writes the rows of `query`. When others have written or created the table meanwhile, it is done again on what they have left.
     pub(crate) async fn save_rows(
         &self,
@@ -63,7 +50,7 @@ impl Session {
             self.check_not_own(name)?;
         }
         if write.creation != Creation::AtPath
-            && let Some(answer) = Box::pin(self.save_file_table(asked, name, query, write)).await?
+            && let Some(answer) = Box::pin(self.save_file_table(name, query, write)).await?
         {
             return Ok(answer);
         }
@@ -83,10 +70,7 @@ impl Session {
                 Creation::Never => Some(open(&self.warehouse, &sight, name).await?),
                 Creation::AtPath | Creation::InCatalog => sight.open(&self.warehouse.tables, name).await?,
             };
-            let planned = Box::pin(self.planned(asked, query)).await?;
-            if write.creation != Creation::Never && (found.is_none() || write.mode != SaveMode::Append) {
-                check_names(self.language, query, name, &planned.plan)?;
-            }
+            let planned = Box::pin(self.planned(query)).await?;
             let writing = Writing { options: Some(write), ..self.writing(name, &planned.context, &sight) };
             // Rights were checked for a name without a table, so one that another client has made since is not written.
             if found.is_some() && placement.is_new && placement.edits.is_empty() && attempt < ATTEMPTS {
@@ -186,7 +170,14 @@ impl Writing<'_> {
             *self.session.warning.lock() =
                 Some(format!("only a new table gets {key} from an option: use ALTER TABLE … SET TBLPROPERTIES"));
         }
-        let (target, mut rows) = Box::pin(self.write_over(&table, input, &overwritten)).await?;
+        let written = Box::pin(self.write_over(&table, input, &overwritten)).await;
+        let (target, mut rows) = written.map_err(|error| match &write.replace_where {
+            Some(condition) if error.code() == "constraint" && error.to_string().contains("replace_where (") => {
+                let remedy = "leave it out, or replace more rows; nothing was written";
+                EngineError::invalid("sql-runtime", format!("{REPLACE_WHERE_MISMATCH}, {condition}: {remedy}"))
+            }
+            _ => error,
+        })?;
         history::describe_save(&mut rows, write, &target);
         rows.states.extend(transaction);
         if write.is_rearranging {

@@ -2,15 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use datafusion::sql::sqlparser::ast::{CastKind, DataType, Expr, Query, SetExpr};
+use datafusion::sql::sqlparser::ast::{CastKind, Expr, SetExpr};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::constraints::CONSTRAINT;
 use lake_engine_delta::definition::{COMMENT, ColumnPosition, DEFAULT, GENERATED, TableDefinition};
 use lake_engine_tables::catalog::Otherwise;
+use lake_job::Unnamed;
+use lake_syntax::{self as ast, Literal, Plan, Select, Tree};
 
-use super::cursor::Cursor;
+use super::cursor::{ColumnType, Cursor};
+use crate::query::Query;
 use crate::statement::{Asked, refused, unless};
-use crate::trees::{expression, named, template};
+use crate::trees::{Build as _, expression, named, template};
 
 const USAGE: &str = "CREATE TABLE takes columns, USING delta, PARTITIONED BY, CLUSTER BY, LOCATION, COMMENT, TBLPROPERTIES, \
                      OPTIONS and AS SELECT";
@@ -66,6 +69,8 @@ pub(crate) struct TableClauses {
     pub(crate) is_delta: bool,
     /// One of [`FILE_FORMATS`].
     pub(crate) file_format: Option<String>,
+    /// The columns without a name of a query in Spark's SQL.
+    pub(crate) unnamed: Vec<Unnamed>,
     /// Those of its files.
     pub(crate) options: BTreeMap<String, String>,
 }
@@ -76,7 +81,7 @@ pub(crate) struct ColumnClauses {
     /// The structs around it.
     pub(crate) parent: Vec<String>,
     pub(crate) name: String,
-    pub(crate) data_type: DataType,
+    pub(crate) data_type: ColumnType,
     /// What a program attaches to it, as a JSON object.
     pub(crate) annotations: Option<String>,
     pub(crate) is_required: bool,
@@ -105,6 +110,9 @@ impl Cursor<'_> {
         let select = if self.take("AS") || !self.is_at_end() { Some(self.query()?) } else { None };
         self.expect_end()?;
         clauses.check()?;
+        if let Some(Query::Spark(query)) = &select {
+            clauses.unnamed = lake_job::unnamed_columns_of(query, self.text);
+        }
         if is_external && clauses.location.is_none() {
             clauses.ignored.push("EXTERNAL without LOCATION");
         }
@@ -186,7 +194,10 @@ impl Cursor<'_> {
     /// The clauses before the query, in any order.
     fn table_clauses(&mut self, clauses: &mut TableClauses) -> Result<()> {
         let mut seen = BTreeSet::new();
-        while !self.is_at_end() && !self.is_next("( SELECT") && !QUERY_STARTS.iter().any(|word| self.is_next(word)) {
+        while !self.is_at_end()
+            && !self.is_next("AS")
+            && (!self.is_at_query() || self.is_next("WITH SERDEPROPERTIES") || self.is_next("WITH ("))
+        {
             let Some(clause) = CLAUSES.into_iter().chain(LAYOUT_CLAUSES).find(|clause| self.take(clause)) else {
                 return Err(self.unsupported(USAGE));
             };
@@ -313,16 +324,34 @@ impl TableClauses {
 }
 
 /// The columns as a query without rows.
-pub(super) fn without_rows(columns: &[ColumnClauses]) -> Result<Box<Query>> {
-    let (mut query, mut select) = template("SELECT 1 WHERE FALSE")?;
-    select.projection.clear();
+pub(super) fn without_rows(columns: &[ColumnClauses]) -> Result<Query> {
+    let (mut tree, mut items, mut projection) = (Tree::default(), Vec::new(), Vec::new());
     for ColumnClauses { parent, name, data_type, .. } in columns {
-        let (kind, expr, data_type) = (CastKind::Cast, Box::new(expression("NULL")?), data_type.clone());
-        let path: Vec<&str> = parent.iter().chain([name]).map(String::as_str).collect();
-        select
-            .projection
-            .push(named(Expr::Cast { kind, expr, data_type, array: false, format: None }, &path.join(".")));
+        let path = [parent.as_slice(), std::slice::from_ref(name)].concat().join(".");
+        match data_type.clone() {
+            ColumnType::Postgres(data_type) => {
+                let (kind, expr) = (CastKind::Cast, Box::new(expression("NULL")?));
+                projection.push(named(Expr::Cast { kind, expr, data_type, array: false, format: None }, &path));
+            }
+            ColumnType::Spark(data_type, _) => {
+                let value = tree.constant(Literal::Null);
+                let value = tree.new_expr(ast::Expr::Cast { value, data_type, is_try: false });
+                items.push(tree.aliased(value, &path));
+            }
+        }
     }
-    query.body = Box::new(SetExpr::Select(select));
-    Ok(query)
+    if items.is_empty() {
+        let (mut query, mut select) = template("SELECT 1 WHERE FALSE")?;
+        select.projection = projection;
+        *query.body = SetExpr::Select(select);
+        return Ok(Query::Postgres(query));
+    }
+    Ok(select_nothing(tree, Plan::OneRow, items))
+}
+
+fn select_nothing(mut tree: Tree, from: Plan, items: Vec<ast::ExprId>) -> Query {
+    let (input, condition) = (tree.new_plan(from), tree.constant(Literal::Boolean(false)));
+    let input = tree.new_plan(Plan::Filter { input, condition });
+    let root = tree.new_plan(Plan::Select(Box::new(Select::new(input, items))));
+    Query::spark(tree, root)
 }

@@ -1,13 +1,16 @@
-//! The grammar of CREATE and ALTER for tables and schemas, in both languages. Pure.
+//! The grammar of CREATE and ALTER for tables and schemas in both languages, and of all statements with a query in Spark's. Pure.
 //!
 //! The general parser lacks many of Spark's clauses, and reads many others that nothing here would follow. So each clause is read by
-//! name, and what has no branch is refused. `cursor` reads tokens, `create` and `alter` have the statements about tables.
+//! name, and what has no branch is refused. `cursor` reads tokens, `create` and `alter` have the statements about tables, `views`
+//! those about views, and `dml` those about rows.
 //!
 //! Never here: what the statements do.
 
 mod alter;
 mod create;
 mod cursor;
+mod dml;
+mod views;
 
 use std::collections::BTreeMap;
 
@@ -17,9 +20,12 @@ use lake_job::Language;
 
 pub(super) use self::alter::Alteration;
 pub(super) use self::create::{ColumnClauses, TableClauses};
-use self::cursor::Cursor;
+pub(super) use self::cursor::ColumnType;
+use self::cursor::{Cursor, spark_syntax, syntax};
+pub(super) use self::views::ViewClauses;
 use super::statement::{Asked, Reading, refused, unless};
 
+const VERBS: [&str; 8] = ["CREATE", "REPLACE", "ALTER", "DROP", "REFRESH", "ANALYZE", "MSCK", "REPAIR"];
 const SCHEMA_WORDS: [&str; 3] = ["SCHEMA", "DATABASE", "NAMESPACE"];
 
 /// What CREATE SCHEMA says.
@@ -34,23 +40,49 @@ pub(super) struct NewSchema {
 }
 
 impl Reading<'_> {
-    /// What a statement of this grammar asks for; `None` for any other.
+    /// What the one statement in `text` asks for.
+    ///
+    /// # Errors
+    /// As [`Self::parse_ddl`].
+    pub(super) fn parse(self, text: &str) -> Result<Asked> {
+        if self.language == Language::Spark {
+            if lake_syntax::Query::is_encoded(text) {
+                return Ok(Asked::Rows(lake_syntax::parse_query(text).map_err(spark_syntax)?.into()));
+            }
+            if let Some(asked) = Cursor::new(self, text)?.dml()? {
+                return Ok(asked);
+            }
+        }
+        match self.parse_ddl(text)? {
+            Some(asked) => Ok(asked),
+            None => self.asked(lake_job::parse_statement(self.language, text).map_err(syntax)?, text),
+        }
+    }
+
+    /// What a definition asks for; `None` for any other.
     ///
     /// # Errors
     /// `invalid-job`: code `sql-syntax` with the place, code `sql-unsupported` for a clause that would not be followed.
     pub(super) fn parse_ddl(self, text: &str) -> Result<Option<Asked>> {
-        let verb = first_word(text).to_ascii_uppercase();
-        if !["CREATE", "REPLACE", "ALTER", "DROP", "REFRESH", "ANALYZE", "MSCK", "REPAIR"].contains(&verb.as_str()) {
+        let is_spark = self.language == Language::Spark;
+        if !is_spark && !VERBS.contains(&first_word(text).to_ascii_uppercase().as_str()) {
             return Ok(None);
         }
         let mut cursor = Cursor::new(self, text)?;
-        cursor.take(&verb);
-        let asked = match verb.as_str() {
-            "CREATE" if self.language != Language::Spark && cursor.is_next("DATABASE") => {
+        let verb = VERBS.into_iter().find(|verb| cursor.take(verb)).unwrap_or_default();
+        if is_spark
+            && verb == "CREATE"
+            && let Some(view) = cursor.create_view()?
+        {
+            return Ok(Some(view));
+        }
+        let asked = match verb {
+            "ALTER" if is_spark && cursor.take("VIEW") => cursor.alter_view()?,
+            "CREATE" if !is_spark && cursor.is_next("DATABASE") => {
                 return Err(refused("the warehouse is the only database: write CREATE SCHEMA"));
             }
             "CREATE" if cursor.take_any(&SCHEMA_WORDS) => cursor.create_schema()?,
-            "CREATE" | "REPLACE" => return cursor.create_table(&verb),
+            "CREATE" | "REPLACE" => return cursor.create_table(verb),
             "ALTER" if cursor.take("TABLE") => cursor.alter_table()?,
             "ALTER" if cursor.take_any(&SCHEMA_WORDS) => cursor.alter_schema()?,
             "DROP" if cursor.take("NAMESPACE") => {

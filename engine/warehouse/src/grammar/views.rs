@@ -1,0 +1,126 @@
+//! CREATE VIEW and ALTER VIEW in Spark's SQL. Pure.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use lake_engine_base::Result;
+use lake_engine_tables::catalog::Otherwise;
+
+use super::create::without_rows;
+use super::cursor::Cursor;
+use crate::statement::{Asked, MATERIALIZED, refused, unless};
+
+/// The schema of global temporary views.
+const GLOBAL: &str = "global_temp";
+
+/// What CREATE VIEW says besides the name and the query.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ViewClauses {
+    /// The whole statement, or an encoded data frame.
+    pub(crate) definition: String,
+    /// Where the definition has the name, and where its query begins. Only in Spark's SQL.
+    pub(crate) name_span: Range<usize>,
+    pub(crate) query_start: usize,
+    pub(crate) columns: Vec<String>,
+    pub(crate) column_comments: BTreeMap<String, String>,
+    pub(crate) comment: Option<String>,
+    pub(crate) properties: BTreeMap<String, String>,
+    /// ALTER VIEW makes no new one.
+    pub(crate) must_exist: bool,
+}
+
+impl Cursor<'_> {
+    /// What follows CREATE; `None`, with nothing taken, when it makes no view.
+    pub(super) fn create_view(&mut self) -> Result<Option<Asked>> {
+        let start = self.spark()?.mark();
+        let replaces = self.take_any(&["OR REPLACE", "OR ALTER"]);
+        let is_global = !self.take_any(&["LOCAL", "TRANSIENT"]) && self.take("GLOBAL");
+        let is_temporary = self.take_any(&["TEMPORARY", "TEMP"]);
+        if self.is_next("MATERIALIZED VIEW") {
+            return Err(refused(MATERIALIZED));
+        }
+        if !self.take_any(&["VIEW", "SECURE VIEW"]) {
+            self.spark()?.reset(start);
+            return Ok(None);
+        }
+        let (stays, name_start) = (self.take("IF NOT EXISTS"), self.offset()?);
+        let mut name = self.reading.table(&self.object_name()?)?;
+        if is_global && is_temporary {
+            GLOBAL.clone_into(&mut name.schema);
+        }
+        let definition = self.text.trim().trim_end_matches(';').to_owned();
+        let mut clauses = ViewClauses { definition, name_span: name_start..self.offset()?, ..ViewClauses::default() };
+        let otherwise = unless(stays || self.take("IF NOT EXISTS"));
+        let otherwise = if replaces { Otherwise::Replace } else { otherwise };
+        let columns_start = self.spark()?.mark();
+        self.skip_until(&["AS", "USING"]);
+        let is_over_files = is_temporary && self.is_next("USING");
+        self.spark()?.reset(columns_start);
+        let query = if is_over_files {
+            // Without a path it has no rows. A gateway reads those with one.
+            let columns = self.list(|cursor| cursor.identifier().and_then(|name| cursor.column(name)))?;
+            self.expect("USING")?;
+            self.identifier()?;
+            self.expect_end()?;
+            without_rows(&columns)?
+        } else {
+            self.view_clauses(&mut clauses)?;
+            clauses.query_start = self.offset()?;
+            self.query()?
+        };
+        Ok(Some(Asked::NewView { name, query, clauses: Box::new(clauses), otherwise, is_temporary }))
+    }
+
+    /// From the columns to AS.
+    fn view_clauses(&mut self, clauses: &mut ViewClauses) -> Result<()> {
+        if self.is_next("(") {
+            clauses.columns = self.list(|cursor| {
+                let column = cursor.identifier()?;
+                if cursor.take("COMMENT") {
+                    clauses.column_comments.insert(column.clone(), cursor.string()?);
+                }
+                cursor.take_any(&["NOT NULL", "NULL"]);
+                Ok(column)
+            })?;
+        }
+        loop {
+            if self.take("COMMENT") {
+                clauses.comment = Some(self.string()?);
+            } else if self.take("WITH SCHEMA") {
+                if !self.take("EVOLUTION") {
+                    return Err(
+                        self.unsupported("a view follows the columns of its tables: write WITH SCHEMA EVOLUTION")
+                    );
+                }
+            } else if self.take_any(&["TBLPROPERTIES", "WITH"]) {
+                clauses.properties.extend(self.properties()?);
+            } else if self.take("CLUSTER BY") {
+                self.cluster_columns()?;
+            } else {
+                return self.expect("AS");
+            }
+        }
+    }
+
+    /// What follows ALTER VIEW.
+    pub(super) fn alter_view(&mut self) -> Result<Asked> {
+        let (start, name_start) = (self.spark()?.mark(), self.offset()?);
+        let name = self.reading.table(&self.object_name()?)?;
+        if ["RENAME TO", "OWNER TO", "SET TBLPROPERTIES", "UNSET TBLPROPERTIES"].iter().any(|words| self.is_next(words))
+        {
+            self.spark()?.reset(start);
+            return self.alter_table();
+        }
+        if self.take("WITH SCHEMA EVOLUTION") {
+            return Ok(Asked::Refresh(name));
+        }
+        let written = self.text.get(name_start..self.offset()?).unwrap_or_default();
+        if !self.take("AS") && !self.is_at_query() {
+            return Err(self.unsupported("ALTER VIEW takes AS and a query, RENAME TO, and SET or UNSET TBLPROPERTIES"));
+        }
+        let rest = self.text.get(self.offset()?..).unwrap_or_default().trim_end().trim_end_matches(';');
+        let definition = format!("CREATE VIEW {written}AS {rest}");
+        let clauses = Box::new(ViewClauses { definition, must_exist: true, ..ViewClauses::default() });
+        Ok(Asked::NewView { name, query: self.query()?, clauses, otherwise: Otherwise::Replace, is_temporary: false })
+    }
+}

@@ -1,0 +1,90 @@
+//! The query of a statement, as the parser of its language gives it. Pure.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use datafusion::sql::sqlparser::ast::{self as sql, Ident, ObjectName, ObjectNamePart, Spanned, TableFactor, Visitor};
+use lake_job::walk::walk;
+use lake_job::{older, streamed};
+use lake_syntax::{self as ast, Plan, PlanId, Tree};
+
+#[derive(Debug, Clone)]
+pub(super) enum Query {
+    Postgres(Box<sql::Query>),
+    Spark(Arc<ast::Query>),
+}
+
+/// A table or view that a query names.
+pub(super) struct TableReference {
+    /// Without the version that it asks for.
+    pub(super) name: ObjectName,
+    /// Line and column, where the parser has kept them.
+    pub(super) position: Option<(u32, u32)>,
+    pub(super) is_stream: bool,
+}
+
+impl From<ast::Query> for Query {
+    fn from(query: ast::Query) -> Self {
+        Self::Spark(Arc::new(query))
+    }
+}
+
+impl Query {
+    pub(super) fn spark(tree: Tree, root: PlanId) -> Self {
+        ast::Query { tree, root }.into()
+    }
+
+    /// What it reads, in the order of the text.
+    pub(super) fn tables(&self) -> Vec<TableReference> {
+        let mut found = References(Vec::new());
+        match self {
+            Self::Postgres(query) => {
+                let _ = walk(query.as_ref(), &mut found);
+            }
+            Self::Spark(query) => {
+                for id in query.tree.tables(query.root) {
+                    let Plan::Table { name, is_stream, .. } = &query.tree[id] else { continue };
+                    let position = query.tree.span(id).and_then(|span| position(span.start.line, span.start.column));
+                    found.0.push(TableReference { name: object_name(name), position, is_stream: *is_stream });
+                }
+                found.0.sort_by_key(|table| table.position);
+            }
+        }
+        found.0
+    }
+}
+
+/// A name in Spark's SQL, where quotes make no difference.
+pub(super) fn object_name(parts: &[String]) -> ObjectName {
+    ObjectName::from(parts.iter().map(Ident::new).collect::<Vec<_>>())
+}
+
+struct References(Vec<TableReference>);
+
+impl Visitor for References {
+    type Break = ();
+
+    fn pre_visit_table_factor(&mut self, factor: &TableFactor) -> ControlFlow<()> {
+        if let TableFactor::Table { name, args, .. } = factor
+            && (args.is_none() || streamed(factor).is_some())
+        {
+            let start = name.span().start;
+            let position = position(start.line, start.column);
+            self.0.push(TableReference { name: without_version(name), position, is_stream: args.is_some() });
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+fn position(line: u64, column: u64) -> Option<(u32, u32)> {
+    u32::try_from(line).ok().filter(|line| *line > 0).zip(u32::try_from(column).ok())
+}
+
+fn without_version(name: &ObjectName) -> ObjectName {
+    let mut newest = name.clone();
+    let table = older(name).and_then(|(mut parts, _)| parts.pop());
+    if let (Some(table), Some(ObjectNamePart::Identifier(last))) = (table, newest.0.last_mut()) {
+        last.value = table;
+    }
+    newest
+}

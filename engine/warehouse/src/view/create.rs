@@ -1,0 +1,120 @@
+//! CREATE VIEW and ALTER VIEW. Edge.
+
+use std::sync::Arc;
+
+use arrow::datatypes::Schema;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::definition::COMMENT;
+use lake_engine_session::planning;
+use lake_engine_tables::catalog::{Edit, Otherwise, View};
+use lake_job::{Language, TableName};
+use lake_proto::ErrorClass;
+
+use super::{PROPERTY, Planned, with_columns, with_settings};
+use crate::Answer;
+use crate::commands::done;
+use crate::file_tables::FileStorage;
+use crate::grammar::{Alteration, ViewClauses};
+use crate::session::Session;
+use crate::statement::refused;
+
+impl Session {
+    /// The view that a statement describes.
+    pub(crate) fn define_view(&self, planned: Planned, clauses: &ViewClauses, is_temporary: bool) -> Result<View> {
+        let plan = with_columns(planned.plan, &clauses.columns)?;
+        // A door may write a statement in another way than it was sent.
+        if self.language == Language::DataFusion {
+            lake_job::parse_statement(self.language, &clauses.definition).map_err(|error| {
+                let hint = "an older version of a table is named by its number here, VERSION AS OF 12";
+                refused(&format!("the view could not be read again: {hint}: {error}"))
+            })?;
+        }
+        let mut columns = Schema::clone(&*planning::columns(&planned.context, &plan)?);
+        columns
+            .metadata
+            .extend(clauses.properties.iter().map(|(key, value)| (format!("{PROPERTY}{key}"), value.clone())));
+        Ok(View {
+            definition: clauses.definition.clone(),
+            language: self.language,
+            columns: with_settings(&columns, &self.context, is_temporary),
+            comment: clauses.comment.clone(),
+        })
+    }
+
+    pub(crate) fn make_temporary_view(&self, name: &TableName, view: View, otherwise: Otherwise) -> Result<Answer> {
+        let mut views = self.views.lock();
+        if otherwise == Otherwise::Fail && views.contains_key(name) {
+            let message = format!("there is a temporary view {name} already: CREATE OR REPLACE takes its place");
+            return Err(EngineError::new(ErrorClass::Conflict, "view-exists", message));
+        }
+        if otherwise != Otherwise::Leave || !views.contains_key(name) {
+            views.insert(name.clone(), view);
+        }
+        Ok(done("CREATE VIEW"))
+    }
+
+    pub(crate) async fn make_view(
+        &self,
+        name: &TableName,
+        mut view: View,
+        clauses: &ViewClauses,
+        otherwise: Otherwise,
+    ) -> Result<Answer> {
+        // Rights are stored as comments on the columns of such a name, so a view would let its owner grant anything.
+        if name.schema.starts_with('.') {
+            let message = format!("'{name}' is no name for a view: expected a schema that begins with a letter or '_'");
+            return Err(EngineError::invalid("sql-plan", message));
+        }
+        let sight = self.sight().await?;
+        if sight.open(&self.warehouse.tables, name).await?.is_some()
+            || FileStorage::find(&sight.objects, name).is_some()
+        {
+            let message = format!("there is a table {name}: give the view another name");
+            return Err(EngineError::new(ErrorClass::Conflict, "view-exists", message));
+        }
+        let older = sight.objects.views.get(name);
+        if clauses.must_exist {
+            let Some(older) = older else { return Err(self.no_table(name).await) };
+            let properties = older.columns.metadata().clone().into_iter().filter(|(key, _)| key.starts_with(PROPERTY));
+            Arc::make_mut(&mut view.columns).metadata.extend(properties);
+        }
+        let command = if clauses.must_exist { "ALTER VIEW" } else { "CREATE VIEW" };
+        self.change(&Edit::CreateView { name: name.clone(), view, otherwise, owner: self.owner(&sight) }, command)
+            .await?;
+        if !clauses.column_comments.is_empty() && (older.is_none() || otherwise != Otherwise::Leave) {
+            let edit = |(column, text)| Edit::CommentOnColumn { name: name.clone(), column, comment: Some(text) };
+            Box::pin(self.edit_all(clauses.column_comments.clone().into_iter().map(edit).collect())).await?;
+            self.warehouse.forget_names().await;
+        }
+        Ok(done(command))
+    }
+
+    /// Changes the properties of a stored view; `None` for any other name or alteration.
+    pub(crate) async fn alter_view(&self, name: &TableName, alteration: &Alteration) -> Result<Option<Answer>> {
+        let sight = self.sight().await?;
+        let view = sight.objects.views.get(name).filter(|view| FileStorage::parse(&view.definition).is_none());
+        let Some(mut view) = view.cloned() else { return Ok(None) };
+        // A job may have made a table of this name, which hides the view.
+        if sight.open(&self.warehouse.tables, name).await?.is_some() {
+            return Ok(None);
+        }
+        let metadata = &mut Arc::make_mut(&mut view.columns).metadata;
+        match alteration {
+            Alteration::SetProperties(properties) => {
+                let mut properties = properties.clone();
+                view.comment = properties.remove(COMMENT);
+                metadata.extend(properties.into_iter().map(|(key, value)| (format!("{PROPERTY}{key}"), value)));
+            }
+            Alteration::UnsetProperties(keys) => {
+                metadata
+                    .retain(|stored, _| !keys.iter().any(|key| stored.strip_prefix(PROPERTY) == Some(key.as_str())));
+            }
+            _ => return Ok(None),
+        }
+        let edit =
+            Edit::CreateView { name: name.clone(), view, otherwise: Otherwise::Replace, owner: self.owner(&sight) };
+        Box::pin(self.edit(edit)).await?;
+        self.warehouse.forget_names().await;
+        Ok(Some(done("ALTER VIEW")))
+    }
+}
