@@ -312,7 +312,9 @@ impl Session {
                 let plan = Box::pin(physical_plan(&context, &plan)).await?;
                 Ok(Answer::Rows(execute_stream(operators::substitute(plan)?, self.task_context(&context))?))
             }
-            Asked::QueryColumns(_) => stream(shown::columns(&planning::columns(&planned.context, &planned.plan)?)?),
+            Asked::QueryColumns(_) => {
+                stream(shown::columns(planning::columns(&planned.context, &planned.plan)?.as_ref())?)
+            }
             Asked::NewView { name, clauses, otherwise, is_temporary, .. } => {
                 let view = self.define_view(planned, clauses, *is_temporary)?;
                 match is_temporary {

@@ -114,9 +114,7 @@ impl<'a> Cursor<'a> {
             Tokens::Postgres(parser) => parser.peek_token_ref().token.to_string(),
             Tokens::Spark(parser) if parser.is_at_end() => Token::EOF.to_string(),
             Tokens::Spark(parser) => {
-                let (mark, start) = (parser.mark(), parser.position());
-                parser.advance();
-                let token = parser.text_since(start).to_owned();
+                let (mark, token) = (parser.mark(), parser.advance().to_owned());
                 parser.reset(mark);
                 token
             }

@@ -45,7 +45,7 @@ impl Cursor<'_> {
 
     /// One INSERT, or several after a FROM that they share; `None` for a query that begins with FROM.
     fn inserts(&mut self, ctes: &Ctes) -> Result<Option<Asked>> {
-        let source = if self.take("FROM") { Some(self.read(Parser::relation)?) } else { None };
+        let source = if self.take("FROM") { Some(self.read(Parser::relations)?) } else { None };
         let mut parsed = Vec::new();
         while (source.is_some() || parsed.is_empty()) && self.take("INSERT") {
             parsed.push((self.insert()?, self.read(Parser::query)?));
@@ -209,7 +209,7 @@ impl Cursor<'_> {
     }
 
     fn predicate(&mut self) -> Result<Predicate> {
-        let (expr, text) = self.read_with_text(Parser::expression)?;
+        let (expr, text) = self.read_with_text(Parser::condition)?;
         Ok(Predicate { expr, text })
     }
 }
