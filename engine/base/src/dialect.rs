@@ -15,6 +15,12 @@ use lake_job::walk::{Tree, each_expression_mut};
 /// DataFusion has it, for scans of its own. Ours answer it in sessions that have a rule of this name.
 pub const FILE_NAME: &str = "input_file_name";
 
+/// The function that gives Spark's hidden column `_metadata`.
+pub const FILE_METADATA: &str = "input_file_metadata";
+
+/// The key under which an Arrow field has the metadata of a Spark column, as a JSON object.
+pub const COLUMN_METADATA: &str = "lake.spark.metadata";
+
 /// Functions whose arguments after the first are patterns of dates.
 const WITH_PATTERNS: [&str; 4] = ["date_format", "to_date", "to_timestamp", "try_to_timestamp"];
 

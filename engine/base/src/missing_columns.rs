@@ -1,8 +1,11 @@
-//! Columns that a query names and that are not there, or there several times, as DataFusion's errors have them. Pure.
+//! Columns that a query names and that are not there, as errors have them. Pure.
 
 use datafusion::common::{Column, DataFusionError, Location, SchemaError};
 
-/// A column that is not there.
+/// The context of the resolver's error about a column that is not there.
+pub const UNRESOLVED: &str = "unresolved column";
+
+/// A column that DataFusion's planner has not found.
 pub struct Missing<'a> {
     pub wanted: &'a Column,
     pub place: Option<Location>,
@@ -21,12 +24,9 @@ pub fn missing(error: &DataFusionError) -> Vec<Missing<'_>> {
     found
 }
 
-/// A name that may mean several columns, with its place if that is known.
-pub fn ambiguous(error: &DataFusionError) -> Option<(&str, Option<Location>)> {
-    about_columns(error).into_iter().find_map(|(error, place)| match error {
-        SchemaError::AmbiguousReference { field } => Some((field.name.as_str(), place)),
-        _ => None,
-    })
+/// Whether the resolver has not found a column.
+pub fn is_unresolved(error: &DataFusionError) -> bool {
+    matches!(error, DataFusionError::Context(context, _) if context == UNRESOLVED)
 }
 
 fn about_columns(error: &DataFusionError) -> Vec<(&SchemaError, Option<Location>)> {

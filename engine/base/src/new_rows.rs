@@ -15,7 +15,12 @@ const SCHEMA: &str = "new rows";
 
 /// The name under which a session has the new rows of a table or source.
 pub fn reference(name: &TableName) -> TableReference {
-    TableReference::partial(SCHEMA, name.to_string().to_lowercase())
+    written(&name.to_string())
+}
+
+/// The same for a name as a query has it.
+pub fn written(name: &str) -> TableReference {
+    TableReference::partial(SCHEMA, name.to_lowercase())
 }
 
 /// The name that a table of a plan has in the job, in small letters.

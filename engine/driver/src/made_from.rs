@@ -9,7 +9,7 @@ use datafusion::prelude::SessionContext;
 use lake_engine_base::sql_type;
 use lake_engine_delta::change::COMPACTION;
 use lake_engine_delta::{Snapshot, Written, history, last_change, reads_metric};
-use lake_engine_sql::spark;
+use lake_engine_sql::spark_sql;
 use lake_job::{Origin, Pipeline, Read, SourceInput, Table, TableInput, WriteMode, tokens};
 
 use super::inputs::{Pinned, digest};
@@ -80,11 +80,12 @@ fn is_settled(pipeline: &Pipeline, table: &Table, session: &SessionContext) -> b
     }
     let state = session.state();
     let is_settled = match &table.input {
-        TableInput::Sql { text, .. } => spark::is_settled_query(&state, text),
+        TableInput::Sql { text, .. } => spark_sql::is_settled_query(&state, text),
         TableInput::From(_) => true,
         TableInput::Replay(_) => false,
     };
-    is_settled && table.expectations.iter().all(|expectation| spark::is_settled_expression(&state, &expectation.check))
+    is_settled
+        && table.expectations.iter().all(|expectation| spark_sql::is_settled_expression(&state, &expectation.check))
 }
 
 /// Digest of what decides which rows the step gives. `None` when something that it reads does not say what it holds.

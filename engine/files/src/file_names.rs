@@ -18,13 +18,11 @@ use datafusion::logical_expr::{
 };
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::prelude::SessionContext;
+pub use lake_engine_base::dialect::FILE_METADATA;
 use lake_engine_base::dialect::{self, FILE_NAME};
 
 use super::provider::FilesProvider;
 use super::spark::{FileTable, metadata_type};
-
-/// The function that gives Spark's hidden column `_metadata`.
-pub const FILE_METADATA: &str = "input_file_metadata";
 
 /// What a query asks about the file of a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

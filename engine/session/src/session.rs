@@ -41,9 +41,9 @@ use lake_engine_optimizer::workarounds::written_decimals::WrittenDecimals;
 use lake_engine_optimizer::workarounds::{
     chance_rows, late_conditions, lossy_casts, null_safe_joins, summed_sums, zoned_times,
 };
-use lake_engine_sql::spark::{self, CountedSets};
+use lake_engine_sql::spark;
 use lake_engine_sql::spark_sql;
-use lake_engine_sql::version1::{Correlated, MarkedRows};
+use lake_engine_sql::version1::{Correlated, CountedSets, MarkedRows};
 use lake_engine_stores::Stores;
 use lake_job::Language;
 use lake_proto::{QueryId, v1};
@@ -187,10 +187,7 @@ pub fn builder(
     builder.aggregate_functions().get_or_insert_default().extend(models::drifts());
     builder.aggregate_functions().get_or_insert_default().push(models::mllib::aggregate_function());
     builder.relation_planners().get_or_insert_default().insert(0, Arc::new(KeylessTables));
-    builder
-        .relation_planners()
-        .get_or_insert_default()
-        .push(Arc::new(CountedSets(Language::DataFusion, EvalMode::Ansi)));
+    builder.relation_planners().get_or_insert_default().push(Arc::new(CountedSets));
     *builder.analyzer() = Some(analyzer);
     let mut optimizer = lossy_casts::optimizer();
     late_conditions::guard(&mut optimizer);

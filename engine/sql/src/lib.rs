@@ -1,13 +1,17 @@
 //! From SQL to a logical plan. Pure, but for the tables that a plan looks up.
 //!
 //! ```text
-//! SQL ─► spark_sql ─┬─ Spark's dialect ─► spark ─┬─► DataFusion's planner ─► LogicalPlan
-//!                   └─ version 1 ────────────────┘
+//! SQL ─► spark_sql ─┬─ Spark's dialect ─► tree ─► resolver ─► unnest ─┬─► LogicalPlan
+//!                   └─ version1 ─► DataFusion's planner ──────────────┘
 //! ```
+//!
+//! Data frames arrive as trees. `spark` has the sessions whose plans the resolver makes, with their rules.
 //!
 //! Never here: what functions compute, stores, where a plan runs.
 
 pub mod overflow;
+pub mod recursion;
+pub mod resolver;
 pub mod spark;
 pub mod spark_sql;
 pub mod token_cursor;

@@ -20,13 +20,9 @@ const COLUMNS_SHOWN: usize = 30;
 const MEMORY_CONSUMERS: [(&str, &str); 5] =
     [("Join", "a join"), ("SMJ", "a join"), ("Sort", "a sort"), ("TopK", "a sort"), ("Aggregat", "an aggregation")];
 
-/// Context of an error whose statement has names in backticks.
-pub const IN_BACKTICKS: &str = "names in backticks";
-
 /// What DataFusion says. Of several mistakes in one statement, all.
 pub(crate) fn of_datafusion(error: &DataFusionError) -> String {
     match error {
-        DataFusionError::Context(text, inner) if text == IN_BACKTICKS => of_datafusion(inner).replace('"', "`"),
         DataFusionError::Context(_, inner) | DataFusionError::Diagnostic(_, inner) => of_datafusion(inner),
         DataFusionError::Shared(inner) => of_datafusion(inner),
         DataFusionError::Collection(errors) => {

@@ -5,14 +5,12 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
+pub use lake_engine_base::dialect::COLUMN_METADATA;
 use serde_json::{Map, Value};
 
 use super::Snapshot;
 use crate::char_type;
 use crate::definition::{COMMENT, DEFAULT};
-
-/// The key under which an Arrow field has the metadata of a Spark column, as a JSON object.
-pub const COLUMN_METADATA: &str = "lake.spark.metadata";
 
 impl Snapshot {
     /// What programs have attached to a column, as a JSON object; `None` when there is nothing.

@@ -11,8 +11,7 @@ use datafusion::datasource::MemTable;
 use datafusion::error::Result;
 use datafusion::physical_plan::collect;
 use datafusion::prelude::SessionContext;
-use lake_engine_sql::spark::{expression, is_settled_expression, is_settled_query};
-use lake_engine_sql::spark_sql;
+use lake_engine_sql::spark_sql::{self, expression, is_settled_expression, is_settled_query};
 use lake_engine_stores::{Profiles, Stores};
 use tempfile::TempDir;
 

@@ -37,3 +37,12 @@ impl ExprSchema for ColumnTable {
         self.fields.get(&column.name).ok_or_else(|| internal_datafusion_err!("the column {column} has no id"))
     }
 }
+
+/// Whether the column was added under this name, in any case.
+pub(super) fn is_id_of(column: &Column, name: &str) -> bool {
+    let is_suffix = |rest: &str| rest.is_empty() || rest.starts_with('#');
+    column
+        .name
+        .split_at_checked(name.len())
+        .is_some_and(|(start, rest)| start.eq_ignore_ascii_case(name) && is_suffix(rest))
+}

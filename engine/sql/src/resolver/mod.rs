@@ -7,17 +7,23 @@
 
 mod calls;
 mod columns;
+mod ctes;
 mod entry;
 mod expressions;
 mod names;
 mod output_names;
 mod plans;
+mod provenance;
 mod relation;
 mod routines;
 mod scope;
 mod select;
+mod stars;
 mod state;
 mod subqueries;
 mod transforms;
 
+pub(crate) use self::calls::is_deterministic;
+pub(crate) use self::entry::resolve_job_query;
 pub use self::entry::{resolve_expression, resolve_query};
+pub use self::routines::{Variable, Variables};

@@ -1,9 +1,10 @@
 //! A logical plan with the names that users have for its columns. Pure.
 
 use std::rc::Rc;
+use std::sync::Arc;
 
-use datafusion::common::Column;
-use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::common::{Column, DFSchema};
+use datafusion::logical_expr::{EmptyRelation, Expr, LogicalPlan};
 
 /// A resolved plan.
 ///
@@ -19,9 +20,31 @@ impl Relation {
         Self { plan, attributes }
     }
 
+    /// The input of a SELECT without FROM.
+    pub(super) fn one_row() -> Self {
+        let row = EmptyRelation { produce_one_row: true, schema: Arc::new(DFSchema::empty()) };
+        Self::new(LogicalPlan::EmptyRelation(row), Vec::new())
+    }
+
     /// What `*` stands for.
     pub(super) fn visible(&self) -> impl Iterator<Item = &Attribute> {
-        self.attributes.iter().filter(|attribute| attribute.visibility == Visibility::Visible)
+        self.attributes.iter().filter(|attribute| attribute.is_visible())
+    }
+
+    /// The first visible attribute of this name.
+    pub(super) fn find(&self, name: &str) -> Option<&Attribute> {
+        self.visible().find(|attribute| same_name(&attribute.name, name))
+    }
+
+    /// One for each attribute, visible or not.
+    pub(super) fn items(&self) -> Vec<NamedExpr> {
+        self.attributes.iter().map(NamedExpr::from).collect()
+    }
+
+    /// Whether the plan has just the attributes, in their order.
+    pub(super) fn is_exact(&self) -> bool {
+        let ids = self.plan.schema().fields().iter().map(|field| field.name());
+        ids.eq(self.attributes.iter().map(|attribute| &attribute.column.name))
     }
 }
 
@@ -42,6 +65,10 @@ impl Attribute {
     /// A visible one without a qualifier.
     pub(super) fn new(column: Column, name: &str) -> Self {
         Self { column, name: name.into(), qualifier: Rc::default(), visibility: Visibility::Visible, metadata: None }
+    }
+
+    pub(super) fn is_visible(&self) -> bool {
+        self.visibility == Visibility::Visible
     }
 
     pub(super) fn expr(&self) -> Expr {
@@ -79,4 +106,9 @@ impl From<&Attribute> for NamedExpr {
         let Attribute { name, qualifier, metadata, .. } = attribute.clone();
         Self { expr: attribute.expr(), name, qualifier, metadata }
     }
+}
+
+/// Whether two names are the same, in any case.
+pub(super) fn same_name(one: &str, other: &str) -> bool {
+    one.eq_ignore_ascii_case(other) || (!one.is_ascii() && one.to_lowercase() == other.to_lowercase())
 }

@@ -109,9 +109,9 @@ impl Resolver<'_> {
         resolve: impl FnOnce(&mut Self, &Scope) -> Result<T>,
     ) -> Result<T> {
         let mode = std::mem::replace(&mut self.dialect.mode, EvalMode::from_ansi(function.is_ansi));
-        let empty = Scope::empty();
+        let (ctes, empty) = (self.ctes.take(), Scope::empty());
         let resolved = resolve(self, &empty.with_values(parameters));
-        self.dialect.mode = mode;
+        (self.dialect.mode, self.ctes) = (mode, ctes);
         resolved
     }
 

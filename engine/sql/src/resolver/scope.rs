@@ -36,6 +36,23 @@ impl<'s> Scope<'s> {
         Self { layer: Layer::Boundary, parent: Some(self) }
     }
 
+    /// The columns of the input of the innermost query.
+    pub(super) fn input(&self) -> &'s [Attribute] {
+        match self.layers().find(|layer| !matches!(layer, Layer::Values(_))) {
+            Some(&Layer::Columns(attributes)) => attributes,
+            _ => &[],
+        }
+    }
+
+    pub(super) fn depth(&self) -> usize {
+        self.layers().count()
+    }
+
+    /// The scope with so many layers that this one was made from.
+    pub(super) fn ancestor(&self, depth: usize) -> &Self {
+        std::iter::successors(Some(self), |scope| scope.parent).nth(self.depth().saturating_sub(depth)).unwrap_or(self)
+    }
+
     pub(super) fn layers(&self) -> impl Iterator<Item = &Layer<'s>> {
         std::iter::successors(Some(self), |scope| scope.parent).map(|scope| &scope.layer)
     }

@@ -1,24 +1,45 @@
 //! What the resolver has while it works on one query, and its errors. Pure.
 
+use std::collections::HashMap;
 use std::fmt::Display;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, FieldRef};
-use datafusion::common::{Diagnostic, Location, Span};
+use datafusion::common::{Diagnostic, Location, Span, TableReference};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::{Expr, ExprSchemable};
+use datafusion::logical_expr::{Expr, ExprSchemable, TableSource};
 use lake_engine_base::EngineError;
 use lake_engine_base::dialect::EvalMode;
-use lake_syntax::{NodeId, Origin, Position, Tree};
+use lake_syntax::{NodeId, Origin, PlanId, Position, Tree};
 
 use super::columns::ColumnTable;
+use super::ctes::CteScope;
+use super::provenance::Provenance;
+use super::relation::Relation;
+pub(super) use super::relation::same_name;
 
 pub(super) struct Resolver<'a> {
     pub(super) session: &'a SessionState,
     pub(super) tree: &'a Tree,
     pub(super) dialect: Dialect,
     pub(super) columns: ColumnTable,
+    pub(super) tables: HashMap<TableReference, Arc<dyn TableSource>>,
+    pub(super) ctes: CteScope,
+    pub(super) provenance: Provenance,
+    pub(super) walk: Walk,
+}
+
+/// Where the resolver is among the plans of the tree.
+#[derive(Debug, Default)]
+pub(super) struct Walk {
+    /// The first input of the node that is being resolved.
+    pub(super) resolved_input: Option<(PlanId, Relation)>,
+    pub(super) nesting: usize,
+    /// The data frames above the node.
+    pub(super) frame_depth: usize,
+    /// How many plans were resolved.
+    pub(super) nodes: usize,
 }
 
 /// The settings that decide what a tree means.
@@ -28,14 +49,48 @@ pub(super) struct Dialect {
     pub(super) time_zone: Arc<str>,
     /// Whether NULL comes first in ascending order.
     pub(super) nulls_are_least: bool,
+    pub(super) naming: Naming,
 }
 
-/// Whether two names are the same, in any case.
-pub(super) fn same_name(one: &str, other: &str) -> bool {
-    one.eq_ignore_ascii_case(other) || (!one.is_ascii() && one.to_lowercase() == other.to_lowercase())
+/// What columns are called where a query does not say.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Naming {
+    Spark,
+    /// The tables that jobs write have these names: `column1` for VALUES, and a column in the spelling of its table.
+    Job,
 }
 
-impl Resolver<'_> {
+impl Naming {
+    /// `number` is from 1.
+    pub(super) fn values_column(self, number: usize) -> String {
+        match self {
+            Self::Spark => format!("col{number}"),
+            Self::Job => format!("column{number}"),
+        }
+    }
+}
+
+impl<'a> Resolver<'a> {
+    pub(super) fn new(session: &'a SessionState, tree: &'a Tree) -> Self {
+        let options = session.config_options();
+        let dialect = Dialect {
+            mode: EvalMode::from_config(session.config()),
+            time_zone: options.execution.time_zone.as_deref().unwrap_or("UTC").into(),
+            nulls_are_least: true,
+            naming: Naming::Spark,
+        };
+        Self {
+            session,
+            tree,
+            dialect,
+            columns: ColumnTable::default(),
+            tables: HashMap::new(),
+            ctes: None,
+            provenance: Provenance::default(),
+            walk: Walk::default(),
+        }
+    }
+
     pub(super) fn field(&self, expr: &Expr) -> Result<FieldRef> {
         Ok(expr.to_field(&self.columns)?.1)
     }

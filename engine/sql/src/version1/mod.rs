@@ -3,7 +3,11 @@
 //! Never here: Spark's SQL.
 
 mod correlated;
+mod counted_sets;
+pub(crate) mod planner;
 mod subqueries;
+mod using_joins;
 
 pub use self::correlated::Correlated;
+pub use self::counted_sets::CountedSets;
 pub use self::subqueries::MarkedRows;

@@ -16,7 +16,7 @@ use datafusion::functions_aggregate::expr_fn::count;
 use datafusion::logical_expr::{Expr, LogicalPlan, ident, lit};
 use datafusion::prelude::DataFrame;
 use futures::TryStreamExt;
-use lake_engine_base::missing_columns::missing;
+use lake_engine_base::missing_columns::is_unresolved;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::ledger::describe;
@@ -202,7 +202,7 @@ impl<'a> Trial<'a> {
         let plan = match Box::pin(resolve_query(&session.state(), &self.query)).await {
             Ok(plan) => plan,
             // Nothing was wrong with a column before the table had it.
-            Err(error) if version != self.to && !missing(&error).is_empty() => return Ok(Answer::default()),
+            Err(error) if version != self.to && is_unresolved(&error) => return Ok(Answer::default()),
             Err(error) => return Err(error.into()),
         };
         if let Some(field) = plan.schema().fields().iter().find(|field| *field.data_type() != DataType::Boolean) {

@@ -4,7 +4,6 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{Expr as Sql, Ident, Query, VisitorMut};
 use datafusion::sql::sqlparser::tokenizer::Span;
-use lake_job::Language;
 
 use super::shown::{Shown, is_called};
 
@@ -16,7 +15,6 @@ pub(super) struct Inner {
 
 /// Puts what keys stand for in the place of their names. Lambda functions have names of their own.
 pub(super) struct Meanings<'a> {
-    language: Language,
     keys: &'a [Shown],
     inner: &'a mut Vec<Inner>,
     depth: usize,
@@ -25,8 +23,8 @@ pub(super) struct Meanings<'a> {
 }
 
 impl<'a> Meanings<'a> {
-    pub(super) const fn of(language: Language, keys: &'a [Shown], inner: &'a mut Vec<Inner>) -> Self {
-        Self { language, keys, inner, depth: 0, parameters: Vec::new() }
+    pub(super) const fn of(keys: &'a [Shown], inner: &'a mut Vec<Inner>) -> Self {
+        Self { keys, inner, depth: 0, parameters: Vec::new() }
     }
 }
 
@@ -46,16 +44,6 @@ impl VisitorMut for Meanings<'_> {
     fn pre_visit_expr(&mut self, node: &mut Sql) -> ControlFlow<()> {
         if let Sql::Lambda(lambda) = node {
             self.parameters.extend(lambda.params.iter().map(|parameter| parameter.name.clone()));
-        }
-        // A field of `struct(id)` keeps the key's name. In version 1 it is called by its place.
-        if let Sql::Struct { values, .. } = node
-            && self.language == Language::Spark
-        {
-            for value in values {
-                if let Sql::Identifier(name) = value {
-                    *value = Sql::Named { name: name.clone(), expr: Box::new(Sql::Identifier(name.clone())) };
-                }
-            }
         }
         ControlFlow::Continue(())
     }

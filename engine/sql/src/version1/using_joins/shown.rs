@@ -1,17 +1,17 @@
 //! The columns that joined tables show: each key once. Pure.
 
-use datafusion::common::Column;
-use datafusion::error::Result;
+use datafusion::common::{Column, Diagnostic, Span};
+use datafusion::error::{DataFusionError, Result};
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, ExcludeSelectItem, Expr as Sql, Ident, JoinConstraint, JoinOperator, ObjectName, Select,
-    SelectItem, SelectItemQualifiedWildcardKind, TableFactor, TableWithJoins, WildcardAdditionalOptions,
+    BinaryOperator, ExcludeSelectItem, Expr as Sql, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList,
+    FunctionArguments, Ident, JoinConstraint, JoinOperator, Select, SelectItem, TableFactor, TableWithJoins,
+    WildcardAdditionalOptions,
 };
-use lake_job::Language;
+use datafusion::sql::sqlparser::tokenizer::Span as Place;
+use lake_engine_base::EngineError;
 use lake_job::walk::walk_mut;
 
 use super::meanings::{Inner, Meanings};
-use crate::spark::expressions::{call, operation};
-use crate::spark::syntax::{alias, refused};
 
 /// A column of `*`.
 #[derive(Clone)]
@@ -82,7 +82,6 @@ pub(super) fn is_called(name: &Ident, column: &str) -> bool {
 
 /// The tables of a SELECT.
 pub(super) struct Tables<'a> {
-    pub(super) language: Language,
     /// Of all of them.
     pub(super) columns: &'a [Column],
 }
@@ -102,7 +101,7 @@ impl Tables<'_> {
             };
             if let JoinConstraint::On(condition) = constraint {
                 let both = [left.as_slice(), right.as_slice()].concat();
-                let _ = walk_mut(condition, &mut Meanings::of(self.language, &both, inner));
+                let _ = walk_mut(condition, &mut Meanings::of(&both, inner));
             }
             left = self.join(left, right, constraint, kept)?;
         }
@@ -115,8 +114,12 @@ impl Tables<'_> {
             TableFactor::Table { name, alias: None, .. } => {
                 name.0.iter().filter_map(|part| part.as_ident().cloned()).collect()
             }
-            TableFactor::UNNEST { alias, .. } => alias.iter().map(|alias| alias.name.clone()).collect(),
-            other => alias(other).map(|alias| alias.name.clone()).into_iter().collect(),
+            TableFactor::Table { alias, .. }
+            | TableFactor::Derived { alias, .. }
+            | TableFactor::Function { alias, .. }
+            | TableFactor::NestedJoin { alias, .. }
+            | TableFactor::UNNEST { alias, .. } => alias.iter().map(|alias| alias.name.clone()).collect(),
+            _ => Vec::new(),
         };
         let is_its = |column: &&Column| {
             let table = column.relation.as_ref().map(|table| table.to_vec()).unwrap_or_default();
@@ -136,7 +139,7 @@ impl Tables<'_> {
         let pairs = self.pairs(&left, &right, by)?;
         let split = left.len();
         let mut all: Vec<Option<Shown>> = left.into_iter().chain(right).map(Some).collect();
-        let (mut first, mut equal) = (Vec::new(), Vec::new());
+        let mut equal = Vec::new();
         for (ours_at, theirs_at) in pairs.into_iter().map(|(ours, theirs)| (ours, split + theirs)) {
             let mut take = |at: usize| all.get_mut(at).and_then(Option::take);
             let (Some(ours), Some(theirs)) = (take(ours_at), take(theirs_at)) else { continue };
@@ -144,16 +147,13 @@ impl Tables<'_> {
             let value = match kept {
                 Kept::Both | Kept::Left | Kept::OnlyLeft => ours.value,
                 Kept::Right => theirs.value,
-                Kept::Either => call("coalesce", vec![ours.value, theirs.value]),
+                Kept::Either => coalesce([ours.value, theirs.value]),
             };
-            // DataFusion shows a key among the columns of the table whose name sorts first, and Spark before all others.
-            let is_theirs =
-                self.language == Language::DataFusion && kept != Kept::OnlyLeft && theirs.column < ours.column;
+            // DataFusion shows a key among the columns of the table whose name sorts first.
+            let is_theirs = kept != Kept::OnlyLeft && theirs.column < ours.column;
             let (at, column) = if is_theirs { (theirs_at, theirs.column) } else { (ours_at, ours.column) };
-            let key = Shown { column, value, is_key: true };
-            match all.get_mut(at) {
-                Some(place) if self.language == Language::DataFusion => *place = Some(key),
-                _ => first.push(key),
+            if let Some(place) = all.get_mut(at) {
+                *place = Some(Shown { column, value, is_key: true });
             }
         }
         if is_named(by) {
@@ -163,8 +163,7 @@ impl Tables<'_> {
         if kept == Kept::OnlyLeft {
             all.truncate(split);
         }
-        first.extend(all.into_iter().flatten());
-        Ok(first)
+        Ok(all.into_iter().flatten().collect())
     }
 
     /// The places of each key on both sides.
@@ -175,10 +174,7 @@ impl Tables<'_> {
                 names.map(|name| Ok((place(left, name, "left")?, place(right, name, "right")?))).collect()
             }
             JoinConstraint::Natural => {
-                let is_same = |one: &Shown, other: &Shown| match self.language {
-                    Language::DataFusion => one.column.name == other.column.name,
-                    Language::Spark => one.column.name.eq_ignore_ascii_case(&other.column.name),
-                };
+                let is_same = |one: &Shown, other: &Shown| one.column.name == other.column.name;
                 let pair = |(at, ours)| Some((at, right.iter().position(|theirs| is_same(ours, theirs))?));
                 Ok(left.iter().enumerate().filter_map(pair).collect())
             }
@@ -205,11 +201,7 @@ fn place(columns: &[Shown], name: &Ident, side: &str) -> Result<usize> {
 pub(super) fn write_list(select: &mut Select, all: &[Shown]) -> Result<()> {
     for item in std::mem::take(&mut select.projection) {
         match item {
-            SelectItem::Wildcard(options) => {
-                select.projection.extend(star(all.to_vec(), options)?);
-                let views = select.lateral_views.iter().map(|view| all_of(&view.lateral_view_name));
-                select.projection.extend(views);
-            }
+            SelectItem::Wildcard(options) => select.projection.extend(star(all.to_vec(), options)?),
             SelectItem::UnnamedExpr(Sql::Identifier(name)) => {
                 let key = all.iter().find(|shown| shown.is_key && is_called(&name, &shown.column.name));
                 select.projection.push(key.map_or(SelectItem::UnnamedExpr(Sql::Identifier(name)), Shown::item));
@@ -249,8 +241,26 @@ fn star(mut all: Vec<Shown>, options: WildcardAdditionalOptions) -> Result<Vec<S
     Ok(all.iter().map(Shown::item).collect())
 }
 
-/// `table.*`
-fn all_of(table: &ObjectName) -> SelectItem {
-    let table = SelectItemQualifiedWildcardKind::ObjectName(table.clone());
-    SelectItem::QualifiedWildcard(table, WildcardAdditionalOptions::default())
+fn operation(left: Sql, op: BinaryOperator, right: Sql) -> Sql {
+    Sql::Nested(Box::new(Sql::BinaryOp { left: Box::new(left), op, right: Box::new(right) }))
+}
+
+fn coalesce(values: [Sql; 2]) -> Sql {
+    let args = values.map(|value| FunctionArg::Unnamed(FunctionArgExpr::Expr(value))).into();
+    Sql::Function(Function {
+        name: Ident::new("coalesce").into(),
+        uses_odbc_syntax: false,
+        parameters: FunctionArguments::None,
+        args: FunctionArguments::List(FunctionArgumentList { duplicate_treatment: None, args, clauses: Vec::new() }),
+        filter: None,
+        null_treatment: None,
+        over: None,
+        within_group: Vec::new(),
+    })
+}
+
+fn refused(place: Place, message: impl Into<String>) -> DataFusionError {
+    let message = message.into();
+    let diagnostic = Diagnostic::new_error(message.clone(), Span::try_from_sqlparser_span(place));
+    DataFusionError::from(EngineError::invalid("sql-unsupported", message)).with_diagnostic(diagnostic)
 }

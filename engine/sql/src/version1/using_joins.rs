@@ -1,4 +1,4 @@
-//! Joins with USING, and NATURAL ones, written with ON, in the SQL of both versions. Pure.
+//! Joins with USING, and NATURAL ones, written with ON. Pure.
 //!
 //! After `a FULL JOIN b USING (id)`, `id` is that of either side, and after RIGHT JOIN that of the right one. To DataFusion
 //! it is always that of the left side, and in `*` that of the table whose name sorts first: NULL where that one has no row.
@@ -15,7 +15,6 @@ use datafusion::sql::sqlparser::ast::{
     TableWithJoins, Value, VisitorMut,
 };
 use lake_engine_base::missing_columns::missing;
-use lake_job::Language;
 use lake_job::walk::{Tree, each_expression_mut, walk_mut};
 
 use self::meanings::{Inner, Meanings};
@@ -28,8 +27,8 @@ mod shown;
 const QUESTION: &str = "\u{2063}joined_";
 
 /// Writes the joins of one query.
-pub(crate) struct UsingJoins {
-    language: Language,
+#[derive(Default)]
+pub(super) struct UsingJoins {
     /// Names of keys inside subqueries, where they may mean a column of these. The innermost join's come last.
     inner: Vec<Inner>,
     /// How many tables have got a name here.
@@ -37,16 +36,12 @@ pub(crate) struct UsingJoins {
 }
 
 impl UsingJoins {
-    pub(crate) const fn new(language: Language) -> Self {
-        Self { language, inner: Vec::new(), named: 0 }
-    }
-
     /// The copy to plan, whose error is for [`Self::write`]; `None` when all joins are written.
-    pub(crate) fn question<T: Tree + Clone>(&mut self, sql: &mut T) -> Option<T> {
+    pub(super) fn question<T: Tree + Clone>(&mut self, sql: &mut T) -> Option<T> {
         let mut naming = Naming { joins: self, has_any: false };
         let _ = walk_mut(sql, &mut naming);
         let mut copy = naming.has_any.then(|| sql.clone())?;
-        let _ = walk_mut(&mut copy, &mut Asking { language: self.language, count: 0 });
+        let _ = walk_mut(&mut copy, &mut Asking { count: 0 });
         Some(copy)
     }
 
@@ -54,7 +49,7 @@ impl UsingJoins {
     ///
     /// # Errors
     /// `answer`, if it is about something else; `invalid-job` for a key that a side does not have.
-    pub(crate) fn write(&mut self, sql: &mut dyn Tree, answer: DataFusionError) -> Result<()> {
+    pub(super) fn write(&mut self, sql: &mut dyn Tree, answer: DataFusionError) -> Result<()> {
         let answered = missing(&answer).into_iter().find_map(|missing| {
             let number: usize = missing.wanted.name.strip_prefix(QUESTION)?.parse().ok()?;
             Some((number, missing.columns.to_vec()))
@@ -69,7 +64,7 @@ impl UsingJoins {
     }
 
     /// Whether a name that a subquery has no column for means the key of a join around it now.
-    pub(crate) fn resolve(&self, sql: &mut dyn Tree, error: &DataFusionError) -> bool {
+    pub(super) fn resolve(&self, sql: &mut dyn Tree, error: &DataFusionError) -> bool {
         let missing = missing(error);
         let is_missing = |name: &Ident| {
             let place = Location::from(name.span.start);
@@ -89,8 +84,8 @@ impl UsingJoins {
     }
 }
 
-/// Whether DataFusion may give the SELECT other keys than it has in the language, or in another order.
-fn is_to_write(select: &mut Select, language: Language) -> bool {
+/// Whether DataFusion may give the SELECT other keys than it has.
+fn is_to_write(select: &mut Select) -> bool {
     let has_star = select.projection.iter().any(|item| matches!(item, SelectItem::Wildcard(_)));
     let mut found = false;
     each_part(&mut select.from, &mut |_, operator| {
@@ -98,8 +93,8 @@ fn is_to_write(select: &mut Select, language: Language) -> bool {
         found |= is_named(constraint)
             && match kept {
                 Kept::Right | Kept::Either => true,
-                Kept::Left => has_star || language == Language::Spark,
-                Kept::Both | Kept::OnlyLeft => language == Language::Spark,
+                Kept::Left => has_star,
+                Kept::Both | Kept::OnlyLeft => false,
             };
     });
     found
@@ -128,7 +123,7 @@ impl VisitorMut for Naming<'_> {
     type Break = ();
 
     fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
-        if !is_to_write(select, self.joins.language) {
+        if !is_to_write(select) {
             return ControlFlow::Continue(());
         }
         self.has_any = true;
@@ -151,7 +146,6 @@ impl VisitorMut for Naming<'_> {
 
 /// Lets each such SELECT join all rows with all, and ask for the column with its number.
 struct Asking {
-    language: Language,
     count: usize,
 }
 
@@ -159,7 +153,7 @@ impl VisitorMut for Asking {
     type Break = ();
 
     fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
-        if !is_to_write(select, self.language) {
+        if !is_to_write(select) {
             return ControlFlow::Continue(());
         }
         each_part(&mut select.from, &mut |_, operator| {
@@ -190,7 +184,7 @@ struct Writing<'a> {
 impl Writing<'_> {
     /// Gives the keys that the list does not show: ORDER BY finds the others by their names there.
     fn write(&mut self, select: &mut Select) -> Result<Vec<Shown>> {
-        let tables = Tables { language: self.joins.language, columns: self.columns };
+        let tables = Tables { columns: self.columns };
         // Names in joins are written already when the others are.
         let mut from = std::mem::take(&mut select.from);
         let mut all = Vec::new();
@@ -199,7 +193,7 @@ impl Writing<'_> {
         }
         let mut keys: Vec<Shown> = all.iter().filter(|column| column.is_key).cloned().collect();
         shown::write_list(select, &all)?;
-        let _ = walk_mut(select, &mut Meanings::of(self.joins.language, &keys, &mut self.joins.inner));
+        let _ = walk_mut(select, &mut Meanings::of(&keys, &mut self.joins.inner));
         select.from = from;
         keys.retain(|key| !select.projection.iter().any(|item| key.is_shown_by(item)));
         Ok(keys)
@@ -215,7 +209,7 @@ impl VisitorMut for Writing<'_> {
     }
 
     fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<Self::Break> {
-        if !is_to_write(select, self.joins.language) {
+        if !is_to_write(select) {
             return ControlFlow::Continue(());
         }
         if self.count == self.wanted {
@@ -234,7 +228,7 @@ impl VisitorMut for Writing<'_> {
             return ControlFlow::Continue(());
         };
         if matches!(query.body.as_ref(), SetExpr::Select(_)) {
-            let _ = walk_mut(&mut query.order_by, &mut Meanings::of(self.joins.language, &keys, &mut self.joins.inner));
+            let _ = walk_mut(&mut query.order_by, &mut Meanings::of(&keys, &mut self.joins.inner));
         }
         ControlFlow::Break(Ok(()))
     }

@@ -1,0 +1,311 @@
+//! Which column, alias or parameter a name means. Pure.
+
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::utils::datafusion_strsim::levenshtein;
+use datafusion::error::{DataFusionError, Result};
+use datafusion::logical_expr::{Expr, lit};
+use lake_engine_base::dialect::FILE_METADATA;
+use lake_engine_base::missing_columns::UNRESOLVED;
+use lake_syntax::{ExprId, FrameId, NodeId, Origin};
+
+use super::relation::{Attribute, NamedExpr, Visibility};
+use super::scope::{Layer, Scope};
+use super::state::{Naming, Resolver, same_name};
+
+/// Catalogue, schema and table.
+const MAX_QUALIFIER_PARTS: usize = 3;
+const MAX_LISTED_COLUMNS: usize = 30;
+
+/// What the first parts of a name mean, and the number of its qualifiers.
+type Match = (NamedExpr, usize);
+
+impl Resolver<'_> {
+    /// All that a name can mean in an expression.
+    pub(super) fn column(
+        &mut self,
+        at: ExprId,
+        parts: &[String],
+        frame: Option<FrameId>,
+        scope: &Scope,
+    ) -> Result<NamedExpr> {
+        if let Some(found) = self.find_column(at, parts, frame, scope)? {
+            return Ok(found);
+        }
+        if let Some(found) = self.find_former_column(at, parts, frame, scope)? {
+            return Ok(found);
+        }
+        if let [name] = parts
+            && let Some(call) = self.niladic_call(at, name)?
+        {
+            return Ok(NamedExpr::new(call, &format!("{}()", name.to_lowercase())));
+        }
+        if let Some(variable) = self.variable(at, parts)? {
+            return Ok(variable);
+        }
+        if parts.first().is_some_and(|name| name == "_metadata")
+            && let Some(function) = self.session.scalar_functions().get(FILE_METADATA)
+        {
+            let metadata = NamedExpr::new(function.call(Vec::new()), "_metadata");
+            return self.with_fields(at.into(), (metadata, 0), parts);
+        }
+        Err(self.unresolved_column(at.into(), parts, scope.input()))
+    }
+
+    /// What a name means in the scope. A column of a data frame is found only as long as that very column is there.
+    pub(super) fn find_column(
+        &mut self,
+        at: ExprId,
+        parts: &[String],
+        frame: Option<FrameId>,
+        scope: &Scope,
+    ) -> Result<Option<NamedExpr>> {
+        let at = NodeId::from(at);
+        let origins = self.frame_columns(at, parts, frame)?;
+        self.search(at, parts, scope, &|resolver, layer| match layer {
+            Layer::Columns(attributes) if origins.is_empty() => resolver.match_attribute(at, parts, attributes),
+            Layer::Columns(attributes) => resolver.match_frame_column(at, parts, &origins, attributes, 1),
+            Layer::Values(values) if origins.is_empty() => resolver.match_value(at, parts, values),
+            Layer::Values(_) | Layer::Boundary => Ok(None),
+        })
+    }
+
+    /// The visible column at a position, from 0.
+    pub(super) fn ordinal(&mut self, at: ExprId, position: usize, scope: &Scope) -> Result<NamedExpr> {
+        let visible = || scope.input().iter().filter(|attribute| attribute.is_visible());
+        visible().nth(position).map(NamedExpr::from).ok_or_else(|| {
+            let message = format!("there is no column {}: expected 1 to {}", position + 1, visible().count());
+            self.error(at, "COLUMN_ORDINAL_OUT_OF_BOUNDS", message)
+        })
+    }
+
+    /// The column among `attributes` that a name starts with.
+    pub(super) fn match_attribute(
+        &self,
+        at: NodeId,
+        parts: &[String],
+        attributes: &[Attribute],
+    ) -> Result<Option<Match>> {
+        for is_visible in [true, false] {
+            for (qualifiers, name) in parts.iter().enumerate().take(MAX_QUALIFIER_PARTS + 1).rev() {
+                let candidates = attributes.iter().filter(|attribute| {
+                    attribute.is_visible() == is_visible
+                        && same_name(&attribute.name, name)
+                        && (qualifiers > 0 || attribute.visibility != Visibility::Qualified)
+                        && has_qualifier(&attribute.qualifier, &parts[..qualifiers])
+                });
+                if let Some(found) = self.only(at, &parts[..=qualifiers], candidates.map(NamedExpr::from).collect())? {
+                    return Ok(Some((found, qualifiers)));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Takes the fields out of a match that the rest of the name has.
+    pub(super) fn with_fields(&mut self, at: NodeId, found: Match, parts: &[String]) -> Result<NamedExpr> {
+        let (mut value, qualifiers) = found;
+        if let Some(written) = parts.get(qualifiers)
+            && (self.dialect.naming == Naming::Spark || !self.is_sql(at))
+        {
+            value.name = written.as_str().into();
+        }
+        for field in parts.iter().skip(qualifiers + 1) {
+            value = NamedExpr::new(self.extract(at, value.expr, lit(field.as_str()))?, field);
+        }
+        Ok(value)
+    }
+
+    /// An expression of a query, as one of its subqueries sees it.
+    pub(super) fn as_outer_reference(&self, value: Expr) -> Result<Expr> {
+        let outer = value.transform_up(|node| match &node {
+            Expr::Column(column) => {
+                Ok(Transformed::yes(Expr::OuterReferenceColumn(self.field(&node)?, column.clone())))
+            }
+            _ => Ok(Transformed::no(node)),
+        });
+        Ok(outer?.data)
+    }
+
+    /// The attributes with the qualifiers that they had inside a subquery without a name.
+    pub(super) fn with_former_qualifiers(&self, attributes: &[Attribute]) -> Vec<Attribute> {
+        let restored = |attribute: &Attribute| {
+            let qualifier = self.provenance.former_qualifiers.get(&attribute.column.name)?.clone();
+            attribute.qualifier.is_empty().then(|| Attribute { qualifier, ..attribute.clone() })
+        };
+        attributes.iter().filter_map(restored).collect()
+    }
+
+    /// The error for a name that is not among `attributes`, with the nearest one that is.
+    pub(super) fn unresolved_column(&self, at: NodeId, parts: &[String], attributes: &[Attribute]) -> DataFusionError {
+        let mut message = format!("there is no column '{}'", parts.join("."));
+        // Statements that change rows know their places by columns of our own.
+        let is_listed = |attribute: &&Attribute| attribute.is_visible() && !attribute.name.starts_with("_lake_");
+        let listed: Vec<&Attribute> = attributes.iter().filter(is_listed).collect();
+        let (Some(first), Some((wanted, written))) = (listed.first(), parts.split_last()) else {
+            return self.error(at, "UNRESOLVED_COLUMN.WITHOUT_SUGGESTION", message).context(UNRESOLVED);
+        };
+        let shows_tables = !has_qualifier(&first.qualifier, written)
+            || listed.iter().any(|attribute| attribute.qualifier != first.qualifier);
+        let shown = |attribute: &&Attribute| {
+            let table = attribute.qualifier.last().filter(|_| shows_tables).map(String::as_str);
+            table.into_iter().chain([&*attribute.name]).map(quote_if_needed).collect::<Vec<_>>().join(".")
+        };
+        let mut names: Vec<String> = listed.iter().take(MAX_LISTED_COLUMNS).map(shown).collect();
+        if listed.len() > MAX_LISTED_COLUMNS {
+            names.push(format!("and {} more", listed.len() - MAX_LISTED_COLUMNS));
+        }
+        message.push_str(&format!(": expected one of {}", names.join(", ")));
+        let distance = |name: &str| levenshtein(&wanted.to_lowercase(), &name.to_lowercase());
+        if let Some(nearest) = listed.iter().min_by_key(|attribute| distance(&attribute.name))
+            && distance(&nearest.name) * 2 <= wanted.chars().count().max(nearest.name.chars().count())
+        {
+            message.push_str(&format!("; did you mean '{}'?", shown(nearest)));
+        }
+        self.error(at, "UNRESOLVED_COLUMN.WITH_SUGGESTION", message).context(UNRESOLVED)
+    }
+
+    /// Names that Spark refuses, and that stored queries and programs may have.
+    fn find_former_column(
+        &mut self,
+        at: ExprId,
+        parts: &[String],
+        frame: Option<FrameId>,
+        scope: &Scope,
+    ) -> Result<Option<NamedExpr>> {
+        let at = NodeId::from(at);
+        let origins = self.frame_columns(at, parts, frame)?;
+        let synonym: Vec<String> = parts.iter().map(|part| self.values_synonym(part).unwrap_or(part.clone())).collect();
+        self.search(at, parts, scope, &|resolver, layer| {
+            let Layer::Columns(attributes) = layer else { return Ok(None) };
+            if let Some(found) = resolver.match_frame_column(at, parts, &origins, attributes, usize::MAX)? {
+                return Ok(Some(found));
+            }
+            let former = resolver.with_former_qualifiers(attributes);
+            for (name, among) in [(parts, *attributes), (parts, former.as_slice()), (synonym.as_slice(), *attributes)] {
+                if let Some((found, qualifiers)) = resolver.match_attribute(at, name, among)? {
+                    return Ok(Some((NamedExpr { name: parts[qualifiers].as_str().into(), ..found }, qualifiers)));
+                }
+            }
+            Ok(None)
+        })
+    }
+
+    /// `col1` for `column1`, and in jobs the other way round.
+    pub(super) fn values_synonym(&self, name: &str) -> Option<String> {
+        let name = name.to_ascii_lowercase();
+        let number: usize = name.strip_prefix("column").or_else(|| name.strip_prefix("col"))?.parse().ok()?;
+        Some(self.dialect.naming.values_column(number))
+    }
+
+    fn search(
+        &mut self,
+        at: NodeId,
+        parts: &[String],
+        scope: &Scope,
+        in_layer: &dyn Fn(&Self, &Layer) -> Result<Option<Match>>,
+    ) -> Result<Option<NamedExpr>> {
+        let mut is_outer = false;
+        for layer in scope.layers() {
+            is_outer |= matches!(layer, Layer::Boundary);
+            if let Some((mut value, qualifiers)) = in_layer(self, layer)? {
+                if is_outer {
+                    value.expr = self.as_outer_reference(value.expr)?;
+                }
+                return self.with_fields(at, (value, qualifiers), parts).map(Some);
+            }
+        }
+        Ok(None)
+    }
+
+    fn match_value(&self, at: NodeId, parts: &[String], values: &[NamedExpr]) -> Result<Option<Match>> {
+        for (qualifiers, name) in parts.iter().enumerate().take(MAX_QUALIFIER_PARTS + 1).rev() {
+            let is_meant = |value: &&NamedExpr| {
+                same_name(&value.name, name) && has_qualifier(&value.qualifier, &parts[..qualifiers])
+            };
+            if let Some(found) =
+                self.only(at, &parts[..=qualifiers], values.iter().filter(is_meant).cloned().collect())?
+            {
+                return Ok(Some((found, qualifiers)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// What a name means in each occurrence of a data frame, with the depth of that.
+    fn frame_columns(&self, at: NodeId, parts: &[String], frame: Option<FrameId>) -> Result<Vec<(usize, Match)>> {
+        let mut found = Vec::new();
+        for occurrence in frame.and_then(|frame| self.provenance.frames.get(&frame)).into_iter().flatten() {
+            let column = self.match_attribute(at, parts, &occurrence.attributes)?;
+            found.extend(column.map(|column| (occurrence.depth, column)));
+        }
+        found.sort_by_key(|(depth, _)| *depth);
+        Ok(found)
+    }
+
+    /// The nearest occurrence counts: `a.join(a.filter(…), …)` has the columns of `a` on either side. So many `generations` of each
+    /// column stand for it.
+    fn match_frame_column(
+        &self,
+        at: NodeId,
+        parts: &[String],
+        origins: &[(usize, Match)],
+        attributes: &[Attribute],
+        generations: usize,
+    ) -> Result<Option<Match>> {
+        for equally_near in origins.chunk_by(|one, other| one.0 == other.0) {
+            let (mut candidates, mut qualifiers) = (Vec::<&Attribute>::new(), 0);
+            for (_, (origin, count)) in equally_near {
+                let Expr::Column(column) = &origin.expr else { continue };
+                let mut ids = self.provenance.lineage(column).take(generations);
+                candidates.extend(ids.find_map(|id| attributes.iter().find(|other| other.column.name == *id)));
+                qualifiers = *count;
+            }
+            if candidates.iter().any(|candidate| candidate.is_visible()) {
+                candidates.retain(|candidate| candidate.is_visible());
+            }
+            if let Some(found) = self.only(at, parts, candidates.into_iter().map(NamedExpr::from).collect())? {
+                return Ok(Some((found, qualifiers)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The one value that the candidates are. In SQL, the spelling decides between names that differ in case.
+    fn only(&self, at: NodeId, name: &[String], mut candidates: Vec<NamedExpr>) -> Result<Option<NamedExpr>> {
+        let is_spelt = |candidate: &NamedExpr| name.last().is_some_and(|name| name.as_str() == &*candidate.name);
+        if self.is_sql(at) && candidates.iter().any(is_spelt) {
+            candidates.retain(is_spelt);
+        }
+        candidates.dedup_by(|one, other| one.expr == other.expr);
+        if candidates.len() < 2 {
+            return Ok(candidates.pop());
+        }
+        let remedy = if self.is_sql(at) {
+            "it may be one of several tables: put the name of its table before it, or rename one with AS"
+        } else {
+            "several have this name: take it from its data frame, as in people.id, or give each data frame an alias"
+        };
+        let message = format!("the column '{}' is ambiguous, because {remedy}", name.join("."));
+        Err(self.error(at, "AMBIGUOUS_REFERENCE", message))
+    }
+
+    fn is_sql(&self, at: NodeId) -> bool {
+        matches!(self.tree.origin(at), Origin::Sql(_))
+    }
+}
+
+/// Whether a qualifier ends with what is written before a name.
+pub(super) fn has_qualifier(qualifier: &[String], written: &[String]) -> bool {
+    let mut pairs = qualifier.iter().rev().zip(written.iter().rev()).enumerate();
+    written.len() <= qualifier.len()
+        && pairs.all(|(level, (own, written))| match level {
+            1 if own == "public" && same_name(written, "default") => true,
+            2 if same_name(written, "spark_catalog") => true,
+            _ => same_name(own, written),
+        })
+}
+
+fn quote_if_needed(name: &str) -> String {
+    let is_plain = name.chars().all(|character| character.is_ascii_alphanumeric() || character == '_');
+    if is_plain { name.to_owned() } else { format!("`{}`", name.replace('`', "``")) }
+}

@@ -1,0 +1,188 @@
+//! Joins, and the columns that they show. Pure.
+
+use std::sync::Arc;
+
+use datafusion::common::{JoinConstraint, JoinType, NullEquality};
+use datafusion::error::Result;
+use datafusion::logical_expr::{Expr, Filter, Join, LogicalPlan, lit};
+use lake_syntax::{self as ast, JoinKind, PlanId};
+
+use crate::resolver::relation::{Attribute, NamedExpr, Relation, Visibility};
+use crate::resolver::scope::Scope;
+use crate::resolver::state::{Resolver, same_name};
+
+impl Resolver<'_> {
+    pub(super) fn join(&mut self, at: PlanId, left: Relation, join: &ast::Join, outer: &Scope) -> Result<Relation> {
+        if let Some((call, above)) = lateral_call(self.tree, join).filter(|(call, _)| self.is_generator(call)) {
+            return self.join_generator(left, join, call, &above, outer);
+        }
+        let lateral = outer.with_columns(&left.attributes);
+        let lateral = lateral.for_subquery();
+        let right = self.plan(join.right, if join.is_lateral { &lateral } else { outer })?;
+        match join.as_of {
+            Some(condition) => self.as_of_join([left, right], condition, &join.constraint, outer),
+            None => self.join_sides(at, [left, right], join, outer),
+        }
+    }
+
+    pub(super) fn join_plans(
+        &mut self,
+        sides: [LogicalPlan; 2],
+        kind: JoinType,
+        on: Option<Expr>,
+    ) -> Result<LogicalPlan> {
+        let [left, right] = sides.map(Arc::new);
+        let on = on.or_else(|| (kind != JoinType::Inner).then(|| lit(true)));
+        let nulls = NullEquality::NullEqualsNothing;
+        let join = Join::try_new(left, right, Vec::new(), on, kind, JoinConstraint::On, nulls, false)?;
+        self.columns.update(&join.schema);
+        Ok(LogicalPlan::Join(join))
+    }
+
+    fn join_sides(&mut self, at: PlanId, sides: [Relation; 2], join: &ast::Join, outer: &Scope) -> Result<Relation> {
+        let [left, right] = sides;
+        let keys = self.common_keys(at, &left, &right, &join.constraint)?;
+        let both = [left.attributes.as_slice(), right.attributes.as_slice()].concat();
+        let mut conditions = Vec::from_iter(self.join_condition(&join.constraint, &outer.with_columns(&both))?);
+        for (one, other) in &keys {
+            conditions.push(self.binary(at.into(), one.expr(), ast::BinaryOp::Eq, other.expr())?);
+        }
+        let (kind, attributes) = match join.kind {
+            JoinKind::Inner => (JoinType::Inner, both),
+            JoinKind::Left => (JoinType::Left, both),
+            JoinKind::Right => (JoinType::Right, both),
+            JoinKind::Full => (JoinType::Full, both),
+            JoinKind::LeftSemi => (JoinType::LeftSemi, left.attributes),
+            JoinKind::LeftAnti => (JoinType::LeftAnti, left.attributes),
+            JoinKind::RightSemi => (JoinType::RightSemi, right.attributes),
+            JoinKind::RightAnti => (JoinType::RightAnti, right.attributes),
+        };
+        let on = conditions.into_iter().reduce(Expr::and);
+        let plan = if join.is_lateral {
+            self.lateral_join(at, left.plan, right.plan, kind, on)?
+        } else {
+            self.join_plans([left.plan, right.plan], kind, on)?
+        };
+        let rows = Relation::new(plan, attributes);
+        if keys.is_empty() { Ok(rows) } else { self.merge_keys(at, rows, &keys, join.kind) }
+    }
+
+    fn join_condition(&mut self, constraint: &ast::JoinConstraint, scope: &Scope) -> Result<Option<Expr>> {
+        let ast::JoinConstraint::On(id) = constraint else { return Ok(None) };
+        let condition = self.condition(*id, scope)?;
+        self.require_row_wise(*id, &condition, "the condition of a join")?;
+        Ok(Some(condition))
+    }
+
+    /// The columns that USING or NATURAL pairs. Of several with one name, the first counts.
+    fn common_keys(
+        &self,
+        at: PlanId,
+        left: &Relation,
+        right: &Relation,
+        constraint: &ast::JoinConstraint,
+    ) -> Result<Vec<(Attribute, Attribute)>> {
+        let names: Vec<&str> = match constraint {
+            ast::JoinConstraint::Using(names) => names.iter().map(String::as_str).collect(),
+            ast::JoinConstraint::Natural => {
+                left.visible().map(|attribute| &*attribute.name).filter(|name| right.find(name).is_some()).collect()
+            }
+            ast::JoinConstraint::None | ast::JoinConstraint::On(_) => Vec::new(),
+        };
+        let key = |rows: &Relation, side: &str, name: &str| {
+            rows.find(name).or_else(|| rows.find(&self.values_synonym(name)?)).cloned().ok_or_else(|| {
+                let names = rows.visible().map(|attribute| &*attribute.name).collect::<Vec<_>>().join(", ");
+                let message = format!("the {side} side of the join has no column '{name}': it has {names}");
+                self.error(at, "UNRESOLVED_USING_COLUMN_FOR_JOIN", message)
+            })
+        };
+        let mut keys: Vec<(Attribute, Attribute)> = Vec::new();
+        for name in names {
+            if !keys.iter().any(|(earlier, _)| same_name(&earlier.name, name)) {
+                keys.push((key(left, "left", name)?, key(right, "right", name)?));
+            }
+        }
+        Ok(keys)
+    }
+
+    /// Shows each key once, before the other columns. The name of its table still finds that of either side.
+    fn merge_keys(
+        &mut self,
+        at: PlanId,
+        mut rows: Relation,
+        keys: &[(Attribute, Attribute)],
+        kind: JoinKind,
+    ) -> Result<Relation> {
+        let merged: Vec<Attribute> = match kind {
+            JoinKind::Full => {
+                let (mut items, count) = (rows.items(), rows.attributes.len());
+                for (left, right) in keys {
+                    let either = self.function(at.into(), "coalesce", vec![left.expr(), right.expr()])?;
+                    items.push(NamedExpr::new(either, &left.name));
+                }
+                rows = self.replace_columns(rows, items)?;
+                rows.attributes.split_off(count)
+            }
+            JoinKind::Right | JoinKind::RightSemi | JoinKind::RightAnti => {
+                keys.iter().map(|key| key.1.clone()).collect()
+            }
+            _ => keys.iter().map(|key| key.0.clone()).collect(),
+        };
+        let mut attributes = Vec::with_capacity(rows.attributes.len());
+        for ((left, right), merged) in keys.iter().zip(merged) {
+            for side in [left, right] {
+                self.provenance.add_successor(&side.column, &merged.column);
+                let count = rows.attributes.len();
+                rows.attributes.retain(|attribute| attribute.column != side.column);
+                if rows.attributes.len() < count && side.column != merged.column {
+                    attributes.push(Attribute { visibility: Visibility::Qualified, ..side.clone() });
+                }
+            }
+            attributes.push(merged);
+        }
+        attributes.append(&mut rows.attributes);
+        Ok(Relation::new(rows.plan, attributes))
+    }
+
+    /// A lateral generator needs no join: it adds its columns to the rows of the left side.
+    fn join_generator(
+        &mut self,
+        left: Relation,
+        join: &ast::Join,
+        call: &ast::Call,
+        above: &[PlanId],
+        outer: &Scope,
+    ) -> Result<Relation> {
+        let (tree, kept) = (self.tree, left.attributes.len());
+        let mut rows = self.generate(join.right.into(), left, call, join.kind == JoinKind::Left, outer)?;
+        for &at in above.iter().rev() {
+            if let ast::Plan::Alias { name, columns, .. } = &tree[at] {
+                rows = self.alias_generated(at, rows, kept, call, (name.as_deref(), columns))?;
+            } else if let ast::Plan::Frame { id, .. } = &tree[at] {
+                self.record_frame(*id, &rows, kept);
+            }
+        }
+        if let Some(condition) = self.join_condition(&join.constraint, &outer.with_columns(&rows.attributes))? {
+            rows.plan = LogicalPlan::Filter(Filter::try_new(condition, Arc::new(rows.plan))?);
+        }
+        Ok(rows)
+    }
+}
+
+/// The table function of a lateral join whose condition can be a filter, with the aliases and data frames above it.
+fn lateral_call<'t>(tree: &'t ast::Tree, join: &ast::Join) -> Option<(&'t ast::Call, Vec<PlanId>)> {
+    let can_filter = match (&join.constraint, join.kind) {
+        (ast::JoinConstraint::None, JoinKind::Inner | JoinKind::Left)
+        | (ast::JoinConstraint::On(_), JoinKind::Inner) => true,
+        (ast::JoinConstraint::On(id), JoinKind::Left) => tree[*id] == ast::Expr::Literal(ast::Literal::Boolean(true)),
+        _ => false,
+    };
+    let (mut id, mut above) = (join.right, Vec::new());
+    while let ast::Plan::Alias { input, .. } | ast::Plan::Frame { input, .. } = &tree[id] {
+        above.push(std::mem::replace(&mut id, *input));
+    }
+    match &tree[id] {
+        ast::Plan::TableFunction(call) if join.is_lateral && join.as_of.is_none() && can_filter => Some((call, above)),
+        _ => None,
+    }
+}

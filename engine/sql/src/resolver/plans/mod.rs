@@ -1,0 +1,165 @@
+//! Plans other than SELECT: what stands in FROM, set operations, WITH and LIMIT. Pure.
+
+mod as_of_joins;
+mod joins;
+mod projections;
+mod set_operations;
+mod struct_alignment;
+mod tables;
+mod values;
+mod with;
+
+use std::sync::Arc;
+
+use arrow::datatypes::DataType;
+use datafusion::common::{ScalarValue, internal_err};
+use datafusion::error::Result;
+use datafusion::logical_expr::{Expr, Limit, LogicalPlan, lit};
+use lake_engine_base::sql_type::sql_type;
+use lake_syntax::{self as ast, ExprId, PlanId};
+
+use super::provenance::FrameOccurrence;
+use super::relation::Relation;
+use super::scope::Scope;
+use super::state::Resolver;
+
+/// Right sides, subqueries and CTEs inside each other. Each level takes room on the stack.
+const MAX_NESTING: usize = 1_000;
+/// A CTE counts for each of its uses, so a short query can have very many.
+const MAX_NODES: usize = 200_000;
+
+impl Resolver<'_> {
+    /// Resolves a plan in which the names of `outer` can be used besides its own.
+    pub(in crate::resolver) fn plan(&mut self, id: PlanId, outer: &Scope) -> Result<Relation> {
+        if let Some((_, input)) = self.walk.resolved_input.take_if(|(resolved, _)| *resolved == id) {
+            return Ok(input);
+        }
+        if self.walk.nesting >= MAX_NESTING || self.walk.nodes >= MAX_NODES {
+            let message = format!(
+                "the query has more than {MAX_NODES} steps, or more than {MAX_NESTING} queries inside each other: write a \
+                 part of it to a table"
+            );
+            return Err(self.unsupported(id, message));
+        }
+        self.walk.nesting += 1;
+        let resolved = self.chain(id, outer);
+        self.walk.nesting -= 1;
+        resolved
+    }
+
+    /// Follows the first inputs in a loop, because a data frame may have thousands of steps.
+    fn chain(&mut self, mut id: PlanId, outer: &Scope) -> Result<Relation> {
+        let tree = self.tree;
+        let mut above = Vec::new();
+        while let Some(input) = first_input(&tree[id]) {
+            self.walk.frame_depth += usize::from(matches!(tree[id], ast::Plan::Frame { .. }));
+            above.push(std::mem::replace(&mut id, input));
+        }
+        self.walk.nodes += above.len() + 1;
+        let mut rows = match &tree[id] {
+            ast::Plan::Table { name, .. } => self.table(id, name, outer),
+            ast::Plan::TableFunction(call) => self.table_function(id, call, outer),
+            ast::Plan::Values(rows) => self.values(id, rows, outer),
+            ast::Plan::With { ctes, is_recursive, body } => {
+                self.with_ctes(ctes, *is_recursive, outer, &mut |resolver| resolver.plan(*body, outer))
+            }
+            _ => Ok(Relation::one_row()),
+        }?;
+        while let Some(next) = above.pop() {
+            rows = self.over_input(next, rows, outer)?;
+        }
+        Ok(rows)
+    }
+
+    fn over_input(&mut self, at: PlanId, input: Relation, outer: &Scope) -> Result<Relation> {
+        let tree = self.tree;
+        match &tree[at] {
+            ast::Plan::Alias { name, columns, .. } => self.alias_relation(at, input, 0, name.as_deref(), columns),
+            ast::Plan::Frame { id, .. } => {
+                self.walk.frame_depth -= 1;
+                self.record_frame(*id, &input, 0);
+                Ok(input)
+            }
+            ast::Plan::Limit { offset, limit, .. } => {
+                let (skip, fetch) =
+                    (self.row_count("OFFSET", *offset, outer)?, self.row_count("LIMIT", *limit, outer)?);
+                let plan = LogicalPlan::Limit(Limit { skip, fetch, input: Arc::new(input.plan) });
+                Ok(Relation::new(plan, input.attributes))
+            }
+            ast::Plan::Join(join) => self.join(at, input, join, outer),
+            ast::Plan::SetOperation { op, right, is_all, columns, .. } => {
+                let other = self.plan(*right, outer)?;
+                let sides = self.align_sides(at, [input, other], *op, *columns, *right)?;
+                if *is_all { self.bag_operation(sides, *op) } else { self.set_operation(sides, *op) }
+            }
+            ast::Plan::Generate { generator, is_outer, name, columns, .. } => {
+                let ast::Expr::Call(call) = &tree[*generator] else { return internal_err!("a generator is no call") };
+                let kept = input.attributes.len();
+                let rows = self.generate((*generator).into(), input, call, *is_outer, outer)?;
+                self.alias_generated(at, rows, kept, call, (name.as_deref(), columns))
+            }
+            ast::Plan::Transform { transform, .. } => self.transform(at, input, transform, outer),
+            other => {
+                self.walk.resolved_input = first_input(other).map(|id| (id, input));
+                match other {
+                    ast::Plan::Select(select) => self.select(at, select, outer),
+                    ast::Plan::Filter { input, condition } => self.filter(*input, *condition, outer),
+                    ast::Plan::Sort { input, order } => self.sort(*input, order, outer),
+                    ast::Plan::Pivot(pivot) => self.pivot(at, pivot, outer),
+                    ast::Plan::Unpivot(unpivot) => self.unpivot(at, unpivot, outer),
+                    _ => internal_err!("a leaf of the plan has an input"),
+                }
+            }
+        }
+    }
+
+    /// Notes that the attributes from `first` on are those of a data frame.
+    fn record_frame(&mut self, frame: ast::FrameId, rows: &Relation, first: usize) {
+        if let Some(occurrences) = self.provenance.frames.get_mut(&frame) {
+            let attributes = rows.attributes.iter().skip(first).cloned().collect();
+            occurrences.push(FrameOccurrence { depth: self.walk.frame_depth, attributes });
+        }
+    }
+
+    /// NULL is the same as no such clause.
+    fn row_count(&mut self, clause: &str, id: Option<ExprId>, outer: &Scope) -> Result<Option<Box<Expr>>> {
+        let Some(id) = id else { return Ok(None) };
+        let value = self.expression(id, outer)?;
+        let data_type = self.data_type(&value)?;
+        let (reason, found) = if data_type.is_integer() || data_type.is_null() {
+            let value = self.cast(id.into(), value, &DataType::Int64)?;
+            match self.evaluate(&value)? {
+                Some(ScalarValue::Int64(Some(count))) if count < 0 => ("IS_NEGATIVE", count.to_string()),
+                Some(count) => return Ok((!count.is_null()).then(|| Box::new(lit(count)))),
+                None => ("IS_UNFOLDABLE", "no constant".to_owned()),
+            }
+        } else {
+            ("DATA_TYPE", sql_type(&data_type))
+        };
+        let message = format!("{clause} takes a constant integer that is not negative, found {found}");
+        Err(self.error(id, &format!("INVALID_LIMIT_LIKE_EXPRESSION.{reason}"), message))
+    }
+}
+
+/// The input that is resolved before all else of a node, in the same scope.
+fn first_input(plan: &ast::Plan) -> Option<PlanId> {
+    match plan {
+        ast::Plan::OneRow
+        | ast::Plan::Table { .. }
+        | ast::Plan::TableFunction(_)
+        | ast::Plan::Values(_)
+        | ast::Plan::With { .. } => None,
+        ast::Plan::Alias { input, .. }
+        | ast::Plan::Frame { input, .. }
+        | ast::Plan::Filter { input, .. }
+        | ast::Plan::Sort { input, .. }
+        | ast::Plan::Limit { input, .. }
+        | ast::Plan::Generate { input, .. }
+        | ast::Plan::Transform { input, .. }
+        | ast::Plan::SetOperation { left: input, .. } => Some(*input),
+        ast::Plan::Select(select) => Some(select.input),
+        ast::Plan::Join(join) => Some(join.left),
+        ast::Plan::Pivot(pivot) => Some(pivot.input),
+        ast::Plan::Unpivot(unpivot) => Some(unpivot.input),
+    }
+}

@@ -1,0 +1,39 @@
+//! Where columns have come from, for references that do not go by the names in scope. Pure.
+
+use std::collections::HashMap;
+use std::rc::Rc;
+
+use datafusion::common::Column;
+use lake_syntax::FrameId;
+
+use super::relation::Attribute;
+
+#[derive(Debug, Default)]
+pub(super) struct Provenance {
+    /// Has a key for each data frame that the query refers to. A self join has several occurrences of one.
+    pub(super) frames: HashMap<FrameId, Vec<FrameOccurrence>>,
+    /// By the id of a column, the qualifier that a subquery without a name has taken from it.
+    pub(super) former_qualifiers: HashMap<String, Rc<[String]>>,
+    /// By the id of a column, the id of the one that has taken its place under another name or type, or with NULL replaced.
+    successors: HashMap<String, String>,
+}
+
+#[derive(Debug)]
+pub(super) struct FrameOccurrence {
+    /// The number of data frames above it.
+    pub(super) depth: usize,
+    pub(super) attributes: Vec<Attribute>,
+}
+
+impl Provenance {
+    pub(super) fn add_successor(&mut self, old: &Column, new: &Column) {
+        if old.name != new.name {
+            self.successors.insert(old.name.clone(), new.name.clone());
+        }
+    }
+
+    /// The id of a column, and those of its successors.
+    pub(super) fn lineage<'p>(&'p self, column: &'p Column) -> impl Iterator<Item = &'p String> {
+        std::iter::successors(Some(&column.name), |id| self.successors.get(*id)).take(self.successors.len() + 1)
+    }
+}

@@ -1,0 +1,129 @@
+//! Operations that add, replace, rename and drop columns. Pure.
+
+use datafusion::common::{ScalarValue, internal_err};
+use datafusion::error::Result;
+use datafusion::logical_expr::lit;
+use lake_syntax::{self as ast, ExprId, PlanId};
+
+use crate::resolver::relation::{NamedExpr, Relation, Visibility};
+use crate::resolver::scope::Scope;
+use crate::resolver::state::{Resolver, same_name};
+
+impl Resolver<'_> {
+    pub(super) fn with_columns(&mut self, input: Relation, aliases: &[ExprId], outer: &Scope) -> Result<Relation> {
+        let (input, values) = self.new_values(input, aliases, outer)?;
+        let mut items = input.items();
+        for value in values {
+            let mut is_new = true;
+            for (position, item) in items.iter_mut().enumerate() {
+                if same_name(&item.name, &value.name)
+                    && input.attributes.get(position).is_none_or(|old| old.is_visible())
+                {
+                    (*item, is_new) = (value.clone(), false);
+                }
+            }
+            items.extend(is_new.then_some(value));
+        }
+        self.replace_columns(input, items)
+    }
+
+    pub(super) fn with_columns_renamed(&mut self, input: Relation, pairs: &[(String, String)]) -> Result<Relation> {
+        let mut items = input.items();
+        for (item, _) in items.iter_mut().zip(&input.attributes).filter(|(_, attribute)| attribute.is_visible()) {
+            for (old, new) in pairs {
+                if same_name(&item.name, old) {
+                    item.name = new.as_str().into();
+                }
+            }
+        }
+        self.replace_columns(input, items)
+    }
+
+    pub(super) fn drop_columns(
+        &mut self,
+        mut input: Relation,
+        names: &[String],
+        columns: &[ExprId],
+    ) -> Result<Relation> {
+        let (tree, outer, mut dropped) = (self.tree, Scope::empty(), Vec::new());
+        for id in columns {
+            if let ast::Expr::Column { parts, frame } = &tree[*id] {
+                let found = self.find_column(*id, parts, *frame, &outer.with_columns(&input.attributes))?;
+                dropped.extend(found.map(|found| found.expr));
+            }
+        }
+        input.attributes.retain(|attribute| {
+            !names.iter().any(|name| same_name(name, &attribute.name))
+                && !dropped.iter().any(|value| value.try_as_col() == Some(&attribute.column))
+        });
+        let items = input.items();
+        self.replace_columns(input, items)
+    }
+
+    /// `df.to(schema)`: the columns of a schema by their names, with its types.
+    pub(super) fn conform_to_schema(
+        &mut self,
+        at: PlanId,
+        input: Relation,
+        fields: &[ast::StructField],
+    ) -> Result<Relation> {
+        let mut items = Vec::with_capacity(fields.len());
+        for field in fields {
+            let wanted = self.arrow_type(at.into(), &field.data_type)?;
+            let name = std::slice::from_ref(&field.name);
+            let old = match self.match_attribute(at.into(), name, &input.attributes)? {
+                Some((found, _)) => found,
+                None if field.is_nullable => NamedExpr::new(lit(ScalarValue::Null), &field.name),
+                None => return Err(self.unresolved_column(at.into(), name, &input.attributes)),
+            };
+            let arranged = self.arrange_fields(old.expr, &wanted)?;
+            let expr = self.explicit_cast(at.into(), arranged, &wanted)?;
+            let metadata = field.metadata.as_deref().filter(|json| *json != "{}").map(Into::into).or(old.metadata);
+            items.push(NamedExpr { expr, name: field.name.as_str().into(), qualifier: old.qualifier, metadata });
+        }
+        self.project(input.plan, items)
+    }
+
+    pub(super) fn pipe_extend(&mut self, input: Relation, ids: &[ExprId], outer: &Scope) -> Result<Relation> {
+        let (input, values) = self.new_values(input, ids, outer)?;
+        let items = [input.items(), values].concat();
+        self.replace_columns(input, items)
+    }
+
+    pub(super) fn pipe_set(&mut self, input: Relation, name: &String, id: ExprId, outer: &Scope) -> Result<Relation> {
+        let name = std::slice::from_ref(name);
+        let Some((old, _)) = self.match_attribute(id.into(), name, &input.attributes)? else {
+            return Err(self.unresolved_column(id.into(), name, &input.attributes));
+        };
+        let (input, values) = self.new_values(input, &[id], outer)?;
+        let Some(value) = values.into_iter().next() else { return internal_err!("SET has no value") };
+        let new = NamedExpr::new(value.expr, &old.name);
+        let items =
+            input.visible().map(NamedExpr::from).map(|item| if item.expr == old.expr { new.clone() } else { item });
+        let items = items.collect();
+        self.project_keeping_tables(input, items)
+    }
+
+    pub(super) fn pipe_drop(&mut self, at: PlanId, input: Relation, names: &[Vec<String>]) -> Result<Relation> {
+        let names: Vec<&[String]> = names.iter().map(Vec::as_slice).collect();
+        let items = self.except(at.into(), input.visible().map(NamedExpr::from).collect(), &names)?;
+        self.project_keeping_tables(input, items)
+    }
+
+    /// The items, beside which the name of a table still finds all columns that it had.
+    fn project_keeping_tables(&mut self, mut input: Relation, items: Vec<NamedExpr>) -> Result<Relation> {
+        input.attributes.retain(|attribute| !attribute.qualifier.is_empty());
+        input.attributes.iter_mut().for_each(|attribute| attribute.visibility = Visibility::Qualified);
+        let unqualified = items.into_iter().map(|item| NamedExpr { qualifier: Default::default(), ..item });
+        let items = input.items().into_iter().chain(unqualified).collect();
+        self.replace_columns(input, items)
+    }
+
+    /// Plain expressions, and the attributes of the input over a plan that has all that these read.
+    fn new_values(&mut self, input: Relation, ids: &[ExprId], outer: &Scope) -> Result<(Relation, Vec<NamedExpr>)> {
+        let count = input.attributes.len();
+        let (mut input, values) = self.extend(input, ids, outer)?;
+        input.attributes.truncate(count);
+        Ok((input, values))
+    }
+}
