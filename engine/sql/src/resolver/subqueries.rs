@@ -7,7 +7,7 @@ use datafusion::error::Result;
 use datafusion::functions::core::expr_fn::r#struct;
 use datafusion::logical_expr::expr::{Exists, InSubquery, SetComparison, SetQuantifier};
 use datafusion::logical_expr::registry::FunctionRegistry;
-use datafusion::logical_expr::{BinaryExpr, Expr, Join, LogicalPlan, Operator, Projection, Subquery, lit};
+use datafusion::logical_expr::{Expr, Join, LogicalPlan, Operator, Projection, Subquery, lit};
 use lake_syntax as ast;
 use lake_syntax::{ExprId, PlanId};
 
@@ -120,14 +120,7 @@ impl Resolver<'_> {
             if let Some(common) = self.common_type(&[self.data_type(&value)?, self.data_type(&key)?]) {
                 (value, key) = (self.cast(at.into(), value, &common)?, self.cast(at.into(), key, &common)?);
             }
-            let (value, key) = match self.binary(at.into(), value.clone(), op, key.clone())? {
-                Expr::BinaryExpr(BinaryExpr { left, op, right })
-                    if op == operator && right.column_refs() == key.column_refs() =>
-                {
-                    (*left, *right)
-                }
-                _ => (self.comparison_key(value)?, self.comparison_key(key)?),
-            };
+            let (value, key) = self.comparable(at.into(), value, key)?;
             values.push(value);
             keys.push(key);
         }

@@ -100,16 +100,14 @@ pub(super) fn null_when_empty(mut plan: &LogicalPlan) -> Option<(&Aggregate, Exp
 }
 
 /// What `node` gives when its input has no rows. It has no outer references.
-pub(super) fn over_empty_input(node: &Aggregate) -> Result<LogicalPlan> {
-    let closed = |exprs: &[Expr]| {
-        let mut null = |part: &Expr| match part {
-            Expr::OuterReferenceColumn(field, _) => Some(cast(lit(ScalarValue::Null), field.data_type().clone())),
-            _ => None,
-        };
-        exprs.iter().map(|expr| replace(expr.clone(), &mut null)).collect::<Result<Vec<Expr>>>()
+fn over_empty_input(node: &Aggregate) -> Result<LogicalPlan> {
+    let mut null = |part: &Expr| match part {
+        Expr::OuterReferenceColumn(field, _) => Some(cast(lit(ScalarValue::Null), field.data_type().clone())),
+        _ => None,
     };
+    let calls = node.aggr_expr.iter().map(|call| replace(call.clone(), &mut null)).collect::<Result<_>>()?;
     let empty = EmptyRelation { produce_one_row: false, schema: Arc::clone(node.input.schema()) };
-    aggregate(LogicalPlan::EmptyRelation(empty), closed(&node.group_expr)?, closed(&node.aggr_expr)?)
+    aggregate(LogicalPlan::EmptyRelation(empty), Vec::new(), calls)
 }
 
 /// The results of the usual functions for an empty input. What a function declares as its default is not always that.

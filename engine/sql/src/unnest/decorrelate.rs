@@ -10,11 +10,11 @@ use datafusion::common::{Column, DFSchema, JoinType, not_impl_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::{conjunction, disjunction, split_binary, split_conjunction};
 use datafusion::logical_expr::{
-    Aggregate, BinaryExpr, Distinct, DistinctOn, Expr, ExprSchemable, GroupingSet, Join, LogicalPlan, Operator, Window,
+    Aggregate, BinaryExpr, Distinct, DistinctOn, Expr, ExprSchemable, Union, Join, LogicalPlan, Operator, Window,
     binary_expr, lit, when,
 };
 
-use super::aggregates::{join_groups, over_empty_input};
+use super::aggregates::join_groups;
 use super::builders::{
     NameGenerator, aggregate, as_left_join, columns, filter, join, join_conditions, named_as, null_safe_eq, one_row,
     project, replace, union, values_as_union, with_input,
@@ -79,9 +79,6 @@ impl<'a> Decorrelator<'a> {
         match plan {
             LogicalPlan::Filter(node) => self.filter(self.decorrelate(&node.input)?, factored(&node.predicate)),
             LogicalPlan::Projection(node) => self.project(self.decorrelate(&node.input)?, node.expr.clone()),
-            LogicalPlan::SubqueryAlias(node) => {
-                self.project(self.decorrelate(&node.input)?, named_as(columns(&node.input), &node.schema))
-            }
             LogicalPlan::Aggregate(node) => self.aggregate(node),
             LogicalPlan::Window(node) => self.window(node),
             LogicalPlan::Join(node) => self.join(node),
@@ -105,10 +102,7 @@ impl<'a> Decorrelator<'a> {
                 let rows = self.project(self.decorrelate(&node.input)?, columns(&node.input))?;
                 Ok(Decorrelated { plan: with_input(plan.clone(), &rows.plan)?, ..rows })
             }
-            LogicalPlan::Union(node) => {
-                let inputs = node.inputs.iter().map(|input| Ok((self.decorrelate(input)?, columns(input))));
-                self.union(inputs.collect::<Result<_>>()?, &node.schema)
-            }
+            LogicalPlan::Union(node) => self.union(node),
             _ => not_impl_err!("a recursive query or a table function that uses the query around it: write a JOIN"),
         }
     }
@@ -215,21 +209,13 @@ impl<'a> Decorrelator<'a> {
 
     fn aggregate(&self, node: &Aggregate) -> Result<Decorrelated> {
         let groups = self.group(self.decorrelate(&node.input)?, node)?;
-        match node.group_expr.as_slice() {
-            [] => {
-                let domain = self.domain()?;
-                let on = domain.substitute(groups.conditions)?;
-                Ok(Decorrelated { plan: join_groups(domain.plan, groups.plan, on, node, self.names)?, ..domain })
-            }
-            [Expr::GroupingSet(GroupingSet::GroupingSets(sets))] if !sets.iter().any(Vec::is_empty) => Ok(groups),
-            [Expr::GroupingSet(_)] => {
-                let input = project(node.input.as_ref().clone(), Vec::new())?;
-                let totals = join(over_empty_input(node)?, input, JoinType::LeftAnti, Vec::new())?;
-                let output = columns(&totals);
-                self.union(vec![(groups, output.clone()), (self.decorrelate(&totals)?, output)], &node.schema)
-            }
-            _ => Ok(groups),
+        // In Spark, not even the empty grouping set has a row for an empty input.
+        if !node.group_expr.is_empty() {
+            return Ok(groups);
         }
+        let domain = self.domain()?;
+        let on = domain.substitute(groups.conditions)?;
+        Ok(Decorrelated { plan: join_groups(domain.plan, groups.plan, on, node, self.names)?, ..domain })
     }
 
     fn window(&self, node: &Window) -> Result<Decorrelated> {
@@ -255,13 +241,12 @@ impl<'a> Decorrelator<'a> {
         self.decorrelate(&project(filter(rows, [number.eq(lit(1_u64))])?, node.select_expr.clone())?)
     }
 
-    /// Each input comes with its values for the columns of `schema`.
-    fn union(&self, inputs: Vec<(Decorrelated, Vec<Expr>)>, schema: &DFSchema) -> Result<Decorrelated> {
-        let mut plans = Vec::new();
+    fn union(&self, node: &Union) -> Result<Decorrelated> {
+        let (schema, mut plans) = (&node.schema, Vec::new());
         let output: Vec<Column> =
             (0..schema.fields().len() + self.references.len()).map(|_| self.names.next()).collect();
-        for (rows, mut items) in inputs {
-            let rows = self.join_domain(rows)?;
+        for input in &node.inputs {
+            let (rows, mut items) = (self.join_domain(self.decorrelate(input)?)?, columns(input));
             items.extend(rows.sides().map(|(column, _)| column.clone()));
             plans.push(project(
                 rows.plan,

@@ -240,8 +240,7 @@ fn simplify_existence(plan: &LogicalPlan, on: Option<Expr>) -> Result<(LogicalPl
     match on {
         Some(on) if reads_only(&on, plan.schema()) && !on.is_volatile() => Ok((filter(plan.clone(), [on])?, None)),
         Some(on) => Ok((plan.clone(), Some(on))),
-        // Without the projection, the columns inside a view could meet outer ones of the same name.
-        None => Ok((project(for_existence(plan).clone(), Vec::new())?, None)),
+        None => Ok((for_existence(plan).clone(), None)),
     }
 }
 

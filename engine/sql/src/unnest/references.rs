@@ -38,7 +38,7 @@ pub(super) fn outer_references(plan: &LogicalPlan) -> Vec<Expr> {
                 found.push(reference);
             }
         }
-        nodes.extend(inputs);
+        nodes.extend(inputs.into_iter().filter(|input| !matches!(input, LogicalPlan::SubqueryAlias(_))));
     }
     found
 }

@@ -37,7 +37,12 @@ impl Unnester {
         if !plan.exists(|node| Ok(is_nested(node)))? {
             return Ok(plan);
         }
-        let unnested = plan.transform_down_up(filter_before_joins, |node| {
+        let enter = |node: LogicalPlan| match node {
+            // A view is a finished plan with names of its own, perhaps of DataFusion's planner.
+            LogicalPlan::SubqueryAlias(_) => Ok(Transformed::new(node, false, TreeNodeRecursion::Jump)),
+            _ => filter_before_joins(node),
+        };
+        let unnested = plan.transform_down_up(enter, |node| {
             if !is_nested(&node) {
                 return Ok(Transformed::no(node));
             }
