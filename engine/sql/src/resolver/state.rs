@@ -8,7 +8,7 @@ use arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::{Diagnostic, Location, Span, TableReference};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::{Expr, ExprSchemable, TableSource};
+use datafusion::logical_expr::{Expr, ExprSchemable, Subquery, TableSource};
 use lake_engine_base::EngineError;
 use lake_engine_base::dialect::EvalMode;
 use lake_syntax::{NodeId, Origin, PlanId, Position, Tree};
@@ -28,6 +28,8 @@ pub(super) struct Resolver<'a> {
     pub(super) ctes: CteScope,
     pub(super) provenance: Provenance,
     pub(super) walk: Walk,
+    /// The different subqueries so far.
+    pub(super) subqueries: Vec<Subquery>,
 }
 
 /// Where the resolver is among the plans of the tree.
@@ -88,6 +90,7 @@ impl<'a> Resolver<'a> {
             ctes: None,
             provenance: Provenance::default(),
             walk: Walk::default(),
+            subqueries: Vec::new(),
         }
     }
 

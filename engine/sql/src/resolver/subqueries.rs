@@ -14,7 +14,7 @@ use lake_syntax::{ExprId, PlanId};
 use super::relation::{Attribute, Relation};
 use super::scope::Scope;
 use super::state::Resolver;
-use crate::unnest::{subquery, unnest};
+use crate::unnest::{is_equivalent, subquery, unnest};
 
 const TOO_MANY_ROWS: &str = "a subquery that stands for one value has several rows [SCALAR_SUBQUERY_TOO_MANY_ROWS]";
 
@@ -29,7 +29,7 @@ impl Resolver<'_> {
         let rows = self.plan(plan, &scope.for_subquery())?;
         let (value, op, quantifier) = match kind {
             ast::SubqueryKind::Scalar => return self.scalar_subquery(at, rows),
-            ast::SubqueryKind::Exists => return Ok(Expr::Exists(Exists::new(subquery(rows.plan), false))),
+            ast::SubqueryKind::Exists => return Ok(Expr::Exists(Exists::new(self.intern_subquery(rows.plan), false))),
             ast::SubqueryKind::In(values) => {
                 let (value, _, keys) = self.subquery_operands(at, values, ast::BinaryOp::Eq, rows, scope)?;
                 return Ok(Expr::InSubquery(InSubquery::new(Box::new(value), keys, false)));
@@ -83,7 +83,7 @@ impl Resolver<'_> {
         let mut output = self.subquery_output(rows.plan, values)?;
         let fields = output.schema.fields().iter().map(|field| field.as_ref().clone().with_nullable(true)).collect();
         output.schema = Arc::new(DFSchema::from_unqualified_fields(fields, output.schema.metadata().clone())?);
-        Ok(Expr::ScalarSubquery(subquery(LogicalPlan::Projection(output))))
+        Ok(Expr::ScalarSubquery(self.intern_subquery(LogicalPlan::Projection(output))))
     }
 
     /// The two sides of IN, ANY or ALL, with types that the plain operator compares.
@@ -125,7 +125,20 @@ impl Resolver<'_> {
             keys.push(key);
         }
         let value = if values.len() == 1 { values.swap_remove(0) } else { r#struct(values) };
-        Ok((value, operator, subquery(LogicalPlan::Projection(self.subquery_output(rows.plan, keys)?))))
+        let output = self.subquery_output(rows.plan, keys)?;
+        Ok((value, operator, self.intern_subquery(LogicalPlan::Projection(output))))
+    }
+
+    /// A subquery that is written twice gives equal expressions, so that GROUP BY finds it in the SELECT list.
+    fn intern_subquery(&mut self, plan: LogicalPlan) -> Subquery {
+        let is_nullable = |plan: &LogicalPlan| plan.schema().fields().iter().all(|field| field.is_nullable());
+        let is_same = |known: &LogicalPlan| is_nullable(known) == is_nullable(&plan) && is_equivalent(known, &plan);
+        if let Some(known) = self.subqueries.iter().find(|known| is_same(&known.subquery)) {
+            return known.clone();
+        }
+        let new = subquery(plan);
+        self.subqueries.push(new.clone());
+        new
     }
 
     fn subquery_output(&mut self, input: LogicalPlan, values: Vec<Expr>) -> Result<Projection> {

@@ -18,7 +18,9 @@ pub(crate) fn is_equivalent(one: &LogicalPlan, other: &LogicalPlan) -> bool {
 fn matches(one: &LogicalPlan, other: &LogicalPlan, ids: &mut HashMap<Column, Column>) -> bool {
     let is_same = one.schema().fields().len() == other.schema().fields().len()
         && match (as_scan(one), as_scan(other)) {
-            (Some(LogicalPlan::TableScan(one)), Some(LogicalPlan::TableScan(other))) => Arc::ptr_eq(&one.source, &other.source),
+            (Some(LogicalPlan::TableScan(one)), Some(LogicalPlan::TableScan(other))) => {
+                Arc::ptr_eq(&one.source, &other.source)
+            }
             (Some(one), Some(other)) => one == other,
             _ => has_same_options(one, other) && has_same_parts(one, other, ids),
         };
@@ -46,7 +48,8 @@ fn has_same_options(one: &LogicalPlan, other: &LogicalPlan) -> bool {
         }
         (LogicalPlan::Sort(one), LogicalPlan::Sort(other)) => {
             let mut keys = one.expr.iter().zip(&other.expr);
-            one.fetch == other.fetch && keys.all(|(one, other)| one.asc == other.asc && one.nulls_first == other.nulls_first)
+            one.fetch == other.fetch
+                && keys.all(|(one, other)| one.asc == other.asc && one.nulls_first == other.nulls_first)
         }
         (LogicalPlan::Limit(one), LogicalPlan::Limit(other)) => one.skip == other.skip,
         (LogicalPlan::EmptyRelation(_), _) => one == other,
