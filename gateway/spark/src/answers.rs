@@ -23,6 +23,7 @@ use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::command::CommandType;
 use lake_spark_proto::execute_plan_response::ResponseType;
 use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePlanResponse};
+use lake_syntax::{Expr, NodeId, Plan};
 
 use self::sending::{send, send_relation};
 pub(super) use self::views::{as_drop_view, is_plain, make_again, note_temporary};
@@ -370,7 +371,20 @@ pub(super) async fn columns(client: &Client, plan: Option<Bytes>) -> Result<Sche
 /// What is wrong with it.
 pub(super) async fn semantic_key(client: &Client, plan: Option<Bytes>) -> Result<String, Fault> {
     let query = plan::query_of(client, plan.as_ref()).await?;
-    let (mut text, lent) = (query.to_tree()?.encode(), query.lent);
+    let (mut rows, lent) = (query.to_tree()?, query.lent.clone());
+    let columns = columns_of_query(client, query).await?;
+    // What the last step calls its columns does not count, only where they are.
+    let last = if let Plan::Frame { input, .. } = rows.tree[rows.root] { input } else { rows.root };
+    for node in rows.tree.children(last) {
+        if let NodeId::Expr(id) = node
+            && let Expr::Alias { names, .. } = &mut rows.tree[id]
+        {
+            names
+                .iter_mut()
+                .for_each(|name| *name = columns.index_of(name).map_or(name.clone(), |index| index.to_string()));
+        }
+    }
+    let mut text = rows.encode();
     for (table, lendable) in &lent {
         text.push_str(&format!("\n{table}: {}", lendable.written()?));
     }

@@ -4,17 +4,15 @@ use bytes::Bytes;
 use lake_engine_connectors::export::Found;
 use lake_engine_warehouse::{self as warehouse, Creation, Matching, TableWrite};
 use lake_proto::{ErrorClass, Fault};
-use lake_spark_proto::relation::RelType;
 use lake_spark_proto::write_operation::save_table::TableSaveMethod;
 use lake_spark_proto::write_operation::{SaveMode, SaveTable, SaveType};
 use lake_spark_proto::write_operation_v2::Mode;
-use lake_spark_proto::{Relation, WriteOperation, WriteOperationV2};
+use lake_spark_proto::{WriteOperation, WriteOperationV2};
 use lake_syntax::Expr;
 
 use super::buckets::BucketSpec;
 use super::databases::DatabaseWrite;
 use super::files::{FileWrite, path_option};
-use super::messages::decode;
 use super::part::Query;
 use super::problem::unsupported;
 use super::statement::is_format;
@@ -189,17 +187,14 @@ async fn save(
     mut target: Target,
 ) -> Result<Save, Fault> {
     let Some(input) = input else { return Err(unsupported("writing nothing", INSTEAD)) };
-    if let Target::Table(write) = &mut target
-        && let Some(RelType::Repartition(rows)) = decode::<Relation>(input)?.rel_type
-        && rows.shuffle == Some(true)
-    {
-        write.file_count = usize::try_from(rows.num_partitions).ok();
-    }
     let mut rows = translator.relation(Some(input)).await?;
-    if let Target::Files(files, _) = &target
-        && !files.partition_by.is_empty()
-    {
-        rows.plan = translator.sort_stably(rows.plan, &files.partition_by);
+    match &mut target {
+        Target::Table(write) => write.file_count = translator.file_count(rows.plan),
+        Target::Files(files, _) if files.partition_by.is_empty() => {
+            rows.plan = Box::pin(translator.number_files(rows.plan)).await?
+        }
+        Target::Files(files, _) => rows.plan = translator.sort_stably(rows.plan, &files.partition_by),
+        Target::Database(..) => {}
     }
     Ok(Save { query: translator.finish(rows).await?, table, target, buckets: None })
 }

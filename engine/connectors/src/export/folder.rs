@@ -28,6 +28,9 @@ use super::files::{Layout, NO_VALUE};
 /// The option that switches the file `_SUCCESS` off.
 pub const SUCCESS_OPTION: &str = "mapreduce.fileoutputcommitter.marksuccessfuljobs";
 
+/// A last column of this name is not written. A new file begins where its value changes.
+pub const FILE_NUMBER: &str = "_lake_file_number";
+
 /// The folder by which a Delta table is known.
 const LOG: &str = "_delta_log";
 
@@ -167,15 +170,28 @@ async fn write_parts(
     root: &str,
     mut rows: SendableRecordBatchStream,
 ) -> Result<usize> {
-    let columns = plain_columns(&rows.schema());
+    let numbers = rows.schema().index_of(FILE_NUMBER).ok();
+    let written: Vec<usize> = (0..numbers.unwrap_or(rows.schema().fields().len())).collect();
+    let (columns, mut number) = (plain_columns(&rows.schema().project(&written)?), None);
     if to.options.strictness == Strictness::Spark {
         check_names(columns.fields().iter().map(|field| field.name().as_str()), "the data frame")?;
     }
     let (layout, zone, mut count) = (Layout::new(&to.partition_by, &columns)?, to.options.zone()?, 0);
     while let Some(batch) = rows.try_next().await? {
         count += batch.num_rows();
-        for (folder, part) in divide(&shaped(&batch, &columns)?, &layout, root, zone)? {
-            files.write(&folder, part).await?;
+        let values = shaped(&batch.project(&written)?, &columns)?;
+        let Some(numbers) = numbers.map(|index| batch.column(index)) else {
+            for (folder, part) in divide(&values, &layout, root, zone)? {
+                files.write(&folder, part).await?;
+            }
+            continue;
+        };
+        for range in partition(std::slice::from_ref(numbers))?.ranges() {
+            let next = Some(numbers.slice(range.start, 1).to_data());
+            if std::mem::replace(&mut number, next) != number {
+                files.close().await?;
+            }
+            files.write(root, values.slice(range.start, range.len())).await?;
         }
     }
     if count == 0 && layout.folders.is_empty() {

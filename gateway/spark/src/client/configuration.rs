@@ -85,9 +85,9 @@ impl Client {
             self.tolerate(unsupported("a random value in agg()", "add it with withColumn(), before or after"))?;
         }
         if triggers.contains(READS_PARTITION_ID) {
-            let remedy = "divide rows by F.pmod(F.hash(column), n)";
+            let remedy = "call it right after repartition(n), or divide rows by F.pmod(F.hash(column), n)";
             if triggers.contains(REPARTITION) {
-                self.tolerate(unsupported("spark_partition_id() with several partitions", remedy))?;
+                self.tolerate(unsupported("spark_partition_id() after this step", remedy))?;
             }
             self.warn(format!("spark_partition_id() is 0 for all rows: {remedy}"));
         }

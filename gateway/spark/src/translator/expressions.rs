@@ -20,7 +20,6 @@ use crate::columns::{of_json, of_value};
 use crate::messages::decode;
 use crate::problem::{syntax_error, unsupported};
 use crate::python::split_argument;
-use crate::settings::READS_PARTITION_ID;
 use crate::types::type_name;
 
 /// Expressions are read by recursion, and the stack has an end.
@@ -178,8 +177,12 @@ impl Translator<'_> {
         let id = self.tree.graft_expr(&parsed.tree, parsed.root);
         self.foreign_tables.extend(self.tree.tables(id));
         self.texts.insert(id, text.to_owned());
-        if text.to_lowercase().contains("spark_partition_id") {
-            self.triggers.insert(READS_PARTITION_ID.to_owned());
+        for node in self.tree.descendants(id) {
+            if let ast::NodeId::Expr(id) = node
+                && matches!(&self.tree[id], Expr::Call(call) if call.name == "spark_partition_id")
+            {
+                self.partition_ids.push(id);
+            }
         }
         Ok(id)
     }
@@ -254,8 +257,9 @@ impl Translator<'_> {
                 Expr::Call(call)
             }
             ("spark_partition_id", ..) => {
-                self.triggers.insert(READS_PARTITION_ID.to_owned());
-                Expr::Call(call)
+                let id = self.expr(Expr::Call(call));
+                self.partition_ids.push(id);
+                return Ok(id);
             }
             _ => Expr::Call(call),
         };

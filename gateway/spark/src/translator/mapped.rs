@@ -2,7 +2,7 @@
 
 use lake_proto::Fault;
 use lake_spark_proto::{CommonInlineUserDefinedFunction, GroupMap, MapPartitions};
-use lake_syntax::{Call, Expr, ExprId, PlanId, Window};
+use lake_syntax::{Call, Expr, ExprId, PlanId};
 
 use super::Translator;
 use super::nodes::ascending;
@@ -60,10 +60,9 @@ impl Translator<'_> {
     pub(super) async fn map_groups(&mut self, map: &GroupMap, input: PlanId) -> Result<PlanId, Fault> {
         let function = function_of_kind(Kind::Groups, map.func.as_ref())?;
         let keys = self.values(&map.grouping_expressions)?;
-        let window = Some(Window { order_by: ascending(&keys), ..Window::default() });
         let group = match keys.is_empty() {
             true => self.formula("1", &[])?,
-            false => self.expr(Expr::Call(Box::new(Call { window, ..Call::new("dense_rank", Vec::new()) }))),
+            false => self.ranking("dense_rank", ascending(&keys)),
         };
         let mut items = vec![self.alias(group, "_lake_group")];
         items.extend(keys.iter().enumerate().map(|(index, key)| self.alias(*key, &format!("_lake_key_{index}"))));

@@ -1,8 +1,9 @@
 //! Turns the messages of a data frame into the unresolved tree, from the leaves up. Edge: a few steps ask the session for the
 //! columns or values of their input.
 //!
-//! `relations` has the steps, `sources` and `sql_files` what they read, `statistics` and `mapped` those that are no node of the
-//! tree, `expressions` and `literals` their arguments. `seeds` makes random values repeatable, `cache` reads cached data frames,
+//! `relations` has the steps, `sources` and `sql_files` what they read, `statistics`, `nearest_joins` and `mapped` those that are
+//! no node of the tree, `partitioning` what `repartition` decides,
+//! `expressions` and `literals` their arguments. `seeds` makes random values repeatable, `cache` reads cached data frames,
 //! `text` describes a data frame to people, and `parameters` fills in those of `spark.sql`.
 //!
 //! Never here: which column a name means, or what a column is called. That is the resolver's.
@@ -11,8 +12,10 @@ mod cache;
 mod expressions;
 mod literals;
 mod mapped;
+mod nearest_joins;
 mod nodes;
 mod parameters;
+mod partitioning;
 pub(crate) mod refused;
 mod relations;
 mod seeds;
@@ -66,6 +69,12 @@ pub(crate) struct Translator<'a> {
     foreign_tables: Vec<PlanId>,
     /// The seeds of random calls, until they are known to stand where a seed counts.
     seeds: BTreeMap<ExprId, ExprId>,
+    /// The steps that divide rows into a number of partitions.
+    schemes: BTreeMap<PlanId, (partitioning::Scheme, i32)>,
+    /// Whether a step so far may have made several.
+    has_partitions: bool,
+    /// The calls of `spark_partition_id()` in the step at hand.
+    partition_ids: Vec<ExprId>,
     step: Step,
     /// That of the expression at hand, and how many it is within.
     origin: Origin,
@@ -125,6 +134,9 @@ impl<'a> Translator<'a> {
             texts: BTreeMap::new(),
             foreign_tables: Vec::new(),
             seeds: BTreeMap::new(),
+            schemes: BTreeMap::new(),
+            has_partitions: false,
+            partition_ids: Vec::new(),
             step: Step::default(),
             origin: Origin::Unknown,
             depth: 0,

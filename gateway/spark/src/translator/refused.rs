@@ -14,8 +14,6 @@ pub(crate) fn refusal(kind: &RelType) -> Fault {
         RelType::CommonInlineUserDefinedDataSource(_) => {
             ("a data source in Python", "send its rows with spark.createDataFrame(…)")
         }
-        RelType::AsOfJoin(_) => ("a join with the nearest row", INSTEAD),
-        RelType::NearestByJoin(_) => ("nearestByJoin()", "join the data frames, and rank the rows with row_number()"),
         RelType::Zip(_) => ("zip()", "join the data frames by a key"),
         RelType::Parse(_) => ("reading CSV, JSON or XML from a data frame of texts", "read the files"),
         RelType::ApplyInPandasWithState(_) => ("applyInPandasWithState()", "keep the state in a table"),

@@ -15,12 +15,14 @@ use lake_syntax::{
 };
 
 use super::expressions::split_name;
+use super::nearest_joins::Sides;
+use super::partitioning::Scheme;
 use super::refused::refusal;
 use super::{INSTEAD, Translated, Translator, empty_frame};
 use crate::messages::decode;
 use crate::part::{Asked, Lendable, Observed};
 use crate::problem::{syntax_error, unsupported};
-use crate::settings::{READS_PARTITION_ID, REPARTITION, SPELLING};
+use crate::settings::SPELLING;
 use crate::types::type_name;
 
 /// The data frames that a step reads, each with whether it is a subquery of the others.
@@ -37,6 +39,10 @@ pub(super) fn inputs(kind: &RelType) -> Vec<(Option<Bytes>, bool)> {
         RelType::Project(project) if project.input.is_none() => Vec::new(),
         RelType::Join(join) => vec![(join.left.clone(), false), (join.right.clone(), false)],
         RelType::LateralJoin(join) => vec![(join.left.clone(), false), (join.right.clone(), true)],
+        RelType::AsOfJoin(bytes) | RelType::NearestByJoin(bytes) => {
+            let Sides { left, right } = decode(bytes).unwrap_or_default();
+            vec![(left, false), (right, false)]
+        }
         RelType::SetOp(both) => vec![(both.left_input.clone(), false), (both.right_input.clone(), false)],
         RelType::WithRelations(query) => {
             let are_subqueries = !is_sql(query);
@@ -54,7 +60,6 @@ pub(super) fn inputs(kind: &RelType) -> Vec<(Option<Bytes>, bool)> {
 impl Translator<'_> {
     /// `inputs` are those of [`inputs`].
     pub(super) async fn add_step(&mut self, kind: &RelType, mut inputs: Vec<Translated>) -> Result<Translated, Fault> {
-        self.note_partitions(kind);
         let Some(mut last) = inputs.pop() else { return Box::pin(self.source(kind)).await };
         if let RelType::WithRelations(query) = kind {
             return Ok(self.with_references(query, inputs, last));
@@ -67,6 +72,9 @@ impl Translator<'_> {
             return Ok(Translated { plan, description });
         }
         let plan = Box::pin(self.unary_step(kind, &last)).await?;
+        if !self.partition_ids.is_empty() {
+            Box::pin(self.fill_partition_ids(last.plan)).await?;
+        }
         if plan != last.plan {
             self.describe_step(plan, None, &mut last.description);
         }
@@ -95,8 +103,10 @@ impl Translator<'_> {
                 let keys = self.sort_keys(&sort.order)?;
                 let values: Vec<ExprId> = keys.iter().map(|key| key.value).collect();
                 self.seed_by_values(&values, input).await?;
-                // Rows that are sorted as a whole are sorted in each file, however they are divided.
-                Plan::Sort { input: self.input_with_columns(input, &values), order: Order { keys, is_global: true } }
+                Plan::Sort {
+                    input: self.input_with_columns(input, &values),
+                    order: Order { keys, is_global: sort.is_global != Some(false) },
+                }
             }
             RelType::Limit(step) => {
                 self.limit_history(input, step.limit);
@@ -116,6 +126,10 @@ impl Translator<'_> {
                 self.observed.push(Observed { name: step.name.clone(), query, description });
                 return Ok(input);
             }
+            RelType::Repartition(step) if step.shuffle() => {
+                return Ok(self.repartition(input, Scheme::RoundRobin, Some(step.num_partitions)));
+            }
+            RelType::RepartitionByExpression(step) => return self.repartition_by(step, input),
             RelType::SampleBy(step) => return self.sample_by(step, input).await,
             RelType::MapPartitions(step) => return self.map_partitions(step, input).await,
             RelType::GroupMap(step) => return self.map_groups(step, input).await,
@@ -141,7 +155,7 @@ impl Translator<'_> {
                 Transform::Drop { names: step.column_names.clone(), columns: self.expressions(&step.columns)? }
             }
             RelType::Deduplicate(step) => Transform::Deduplicate {
-                columns: chosen(&step.column_names),
+                columns: (!step.all_columns_as_keys()).then(|| step.column_names.clone()),
                 is_within_watermark: step.within_watermark(),
             },
             RelType::FillNa(step) => {
@@ -169,15 +183,10 @@ impl Translator<'_> {
             RelType::Repartition(step) => Transform::Repartition {
                 partitions: step.num_partitions.try_into().ok(),
                 keys: Vec::new(),
-                shuffles: step.shuffle(),
-            },
-            RelType::RepartitionByExpression(step) => Transform::Repartition {
-                partitions: step.num_partitions.and_then(|count| count.try_into().ok()),
-                keys: self.partition_keys(&step.partition_exprs)?,
-                shuffles: true,
+                shuffles: false,
             },
             RelType::Hint(step) => {
-                Transform::Hint { name: step.name.to_lowercase(), parameters: self.partition_keys(&step.parameters)? }
+                Transform::Hint { name: step.name.to_lowercase(), parameters: self.hint_parameters(&step.parameters)? }
             }
             RelType::WithWatermark(step) => Transform::Watermark {
                 column: self.expr(Expr::Column { parts: split_name(&step.event_time), frame: None }),
@@ -187,23 +196,27 @@ impl Translator<'_> {
         }))
     }
 
-    /// The values by which rows are divided, by hash, by range or by number.
-    fn partition_keys(&mut self, list: &[Bytes]) -> Result<Vec<ExprId>, Fault> {
-        let mut keys = Vec::new();
+    /// A string among them is a column.
+    fn hint_parameters(&mut self, list: &[Bytes]) -> Result<Vec<ExprId>, Fault> {
+        let mut parameters = Vec::new();
         for bytes in list {
-            let value = match decode::<Expression>(bytes)?.expr_type {
-                Some(ExprType::SortOrder(order)) => order.child,
-                Some(ExprType::DirectShufflePartitionId(wrapper)) => Some(decode::<Bytes>(&wrapper)?),
-                _ => Some(bytes.clone()),
+            let id = match decode::<Expression>(bytes)?.expr_type {
+                Some(ExprType::SortOrder(order)) => self.value(order.child.as_ref())?,
+                _ => self.value(Some(bytes))?,
             };
-            keys.push(self.value(value.as_ref())?);
+            if let Expr::Literal(Literal::String(name)) = &self.tree[id] {
+                self.tree[id] = Expr::Column { parts: split_name(name), frame: None };
+            }
+            parameters.push(id);
         }
-        Ok(keys)
+        Ok(parameters)
     }
 
     fn binary_step(&mut self, kind: &RelType, left: PlanId, right: PlanId) -> Result<PlanId, Fault> {
         let (join_type, condition, using, is_lateral) = match kind {
             RelType::SetOp(step) => return Ok(self.plan(set_operation(step, left, right)?)),
+            RelType::AsOfJoin(bytes) => return self.as_of_join(bytes, left, right),
+            RelType::NearestByJoin(bytes) => return self.nearest_by_join(bytes, left, right),
             RelType::Join(join) => (join.join_type(), &join.join_condition, join.using_columns.clone(), false),
             RelType::LateralJoin(join) => (join.join_type(), &join.join_condition, Vec::new(), true),
             other => return Err(refusal(other)),
@@ -305,19 +318,6 @@ impl Translator<'_> {
             && name.last() == Some(&*table)
         {
             *most = usize::try_from(limit).ok();
-        }
-    }
-
-    /// Notes that the program has asked for several partitions before a `spark_partition_id()`.
-    fn note_partitions(&mut self, kind: &RelType) {
-        let has_several = match kind {
-            RelType::Repartition(step) => step.shuffle() && step.num_partitions > 1,
-            RelType::RepartitionByExpression(step) => step.num_partitions != Some(1),
-            RelType::Range(range) => range.num_partitions > Some(1),
-            _ => false,
-        };
-        if has_several && !self.triggers.contains(READS_PARTITION_ID) {
-            self.triggers.insert(REPARTITION.to_owned());
         }
     }
 

@@ -5,12 +5,12 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use arrow::datatypes::DataType;
+use arrow::datatypes::{DataType, Schema};
 use lake_job::MAKE_ROWS;
 use lake_proto::Fault;
 use lake_spark_proto::{Sample, StatSampleBy};
 use lake_syntax::{
-    Expr, ExprId, FrameBound, FrameUnits, Literal, NodeId, Plan, PlanId, Transform, Window, WindowFrame,
+    Expr, ExprId, FrameBound, FrameUnits, Literal, NodeId, Plan, PlanId, SortKey, Transform, Window, WindowFrame,
 };
 
 use super::nodes::ascending;
@@ -108,8 +108,8 @@ impl Translator<'_> {
         seeded
     }
 
-    async fn order_by_values(&mut self, calls: Vec<ExprId>, input: PlanId) -> Result<(), Fault> {
-        let (columns, mut keys) = (Box::pin(self.columns(input)).await?, Vec::new());
+    pub(super) fn all_sort_keys(&mut self, columns: &Schema) -> Result<Vec<SortKey>, Fault> {
+        let mut keys = Vec::new();
         for (index, field) in
             columns.fields().iter().enumerate().filter(|(_, field)| *field.data_type() != DataType::Null)
         {
@@ -121,10 +121,16 @@ impl Translator<'_> {
                 column
             });
         }
-        let window = Window { partition_by: Vec::new(), order_by: ascending(&keys), frame: Some(TIES_ONLY) };
+        Ok(ascending(&keys))
+    }
+
+    async fn order_by_values(&mut self, calls: Vec<ExprId>, input: PlanId) -> Result<(), Fault> {
+        let columns = Box::pin(self.columns(input)).await?;
+        let window =
+            Window { partition_by: Vec::new(), order_by: self.all_sort_keys(&columns)?, frame: Some(TIES_ONLY) };
         for id in calls {
             if let Expr::Call(call) = &mut self.tree[id] {
-                call.window = (!keys.is_empty()).then(|| window.clone());
+                call.window = (!window.order_by.is_empty()).then(|| window.clone());
             }
         }
         Ok(())

@@ -11,6 +11,7 @@ use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{ChunkedCachedLocalRelation, LocalRelation, Read};
 use lake_syntax::{Call, Expr, Literal, Plan, PlanId};
 
+use super::partitioning::Scheme;
 use super::refused::refusal;
 use super::sql_files::with_streams;
 use super::{Streams, Translated, Translator};
@@ -52,6 +53,10 @@ impl Translator<'_> {
                 let (start, end, step) = (range.start(), range.end, range.step);
                 let bounds = [start, end, step].map(|bound| self.constant(Literal::BigInt(bound)));
                 let rows = self.plan(Plan::TableFunction(Box::new(Call::new("range", bounds.to_vec()))));
+                if let Some(count @ 1..) = range.num_partitions {
+                    self.schemes.insert(rows, (Scheme::Slices { start, end, step }, count));
+                    self.has_partitions |= count > 1;
+                }
                 (rows, format!("range({start}, {end}, {step})"))
             }
             RelType::UnresolvedTableValuedFunction(function) => {

@@ -1,0 +1,231 @@
+//! The partitions that a program asks for, where it can see them: in `spark_partition_id()` and in the files of a write. Edge: asks
+//! for columns.
+//!
+//! The engine divides its work as it likes. The number of a row's partition is a value that is computed like any other.
+
+use bytes::Bytes;
+use lake_engine_connectors::export::FILE_NUMBER;
+use lake_job::MAKE_ROWS;
+use lake_proto::Fault;
+use lake_spark_proto::expression::ExprType;
+use lake_spark_proto::{Expression, RepartitionByExpression};
+use lake_syntax::{Call, Expr, ExprId, Literal, NodeId, Plan, PlanId, SortKey, Transform, Window};
+
+use super::Translator;
+use super::nodes::ascending;
+use crate::messages::decode;
+use crate::settings::{READS_PARTITION_ID, REPARTITION};
+
+/// Larger numbers tune Spark's tasks, and are left to the engine.
+const MAX_FILES: i32 = 32;
+
+/// Which partition a row is in.
+#[derive(Clone)]
+pub(super) enum Scheme {
+    RoundRobin,
+    Hash(Vec<ExprId>),
+    Ranges(Vec<SortKey>),
+    Number(ExprId),
+    /// Those of `spark.range`.
+    Slices {
+        start: i64,
+        end: i64,
+        step: i64,
+    },
+}
+
+/// The last step that has divided the rows, and what has happened to them since.
+struct Partitioning {
+    plan: PlanId,
+    scheme: Scheme,
+    count: i32,
+    /// What `coalesce` has left of them.
+    merged: i32,
+    /// The names of the columns that were set; `None` if others may have gone or moved.
+    new_columns: Option<Vec<String>>,
+    is_filtered: bool,
+}
+
+impl Translator<'_> {
+    /// `df.repartition(…)` by values, `repartitionByRange` and `repartitionById`.
+    pub(super) fn repartition_by(&mut self, step: &RepartitionByExpression, input: PlanId) -> Result<PlanId, Fault> {
+        let (mut keys, mut order) = (Vec::new(), Vec::new());
+        for bytes in &step.partition_exprs {
+            match decode::<Expression>(bytes)?.expr_type {
+                Some(ExprType::SortOrder(key)) => order.push(key),
+                Some(ExprType::DirectShufflePartitionId(wrapper)) => {
+                    let number = self.value(Some(&decode::<Bytes>(&wrapper)?))?;
+                    return Ok(self.repartition(input, Scheme::Number(number), step.num_partitions));
+                }
+                _ => keys.push(self.value(Some(bytes))?),
+            }
+        }
+        let scheme = if order.is_empty() { Scheme::Hash(keys) } else { Scheme::Ranges(self.sort_keys(&order)?) };
+        Ok(self.repartition(input, scheme, step.num_partitions))
+    }
+
+    /// Without a count, Spark chooses one by the size of the rows.
+    pub(super) fn repartition(&mut self, input: PlanId, scheme: Scheme, count: Option<i32>) -> PlanId {
+        let keys = if let Scheme::Hash(keys) = &scheme { keys.clone() } else { Vec::new() };
+        let partitions = count.and_then(|count| count.try_into().ok());
+        let plan = self.transform(input, Transform::Repartition { partitions, keys, shuffles: true });
+        self.has_partitions |= count != Some(1);
+        self.schemes.extend(count.filter(|count| *count > 0).map(|count| (plan, (scheme, count))));
+        plan
+    }
+
+    /// Gives the calls of `spark_partition_id()` in the step above `input` their values.
+    pub(super) async fn fill_partition_ids(&mut self, input: PlanId) -> Result<(), Fault> {
+        let calls = std::mem::take(&mut self.partition_ids);
+        let value = match self.partitioning(input).filter(|_| !self.step.is_correlated) {
+            Some(partitioning) => self.partition_id(&partitioning).await?,
+            None => None,
+        };
+        let Some(value) = value else {
+            self.triggers.insert(READS_PARTITION_ID.to_owned());
+            self.triggers.extend(self.has_partitions.then(|| REPARTITION.to_owned()));
+            return Ok(());
+        };
+        for call in calls {
+            self.tree[call] = Expr::Alias { value, names: vec!["SPARK_PARTITION_ID()".to_owned()], metadata: None };
+            self.texts.insert(call, "spark_partition_id()".to_owned());
+        }
+        Ok(())
+    }
+
+    /// The number of files that a program wants its rows in.
+    pub(crate) fn file_count(&self, plan: PlanId) -> Option<usize> {
+        let Partitioning { scheme, merged, .. } = self.partitioning(plan)?;
+        merged.try_into().ok().filter(|_| merged == 1 || matches!(scheme, Scheme::RoundRobin))
+    }
+
+    /// Adds the number of its file to each row, if the program wants several.
+    pub(crate) async fn number_files(&mut self, plan: PlanId) -> Result<PlanId, Fault> {
+        let is_wanted =
+            |found: &Partitioning| (2..=MAX_FILES).contains(&found.merged) && self.client.warehouse.is_private();
+        let Some(partitioning) = self.partitioning(plan).filter(is_wanted) else { return Ok(plan) };
+        let count = self.constant(Literal::Int(partitioning.merged));
+        let number = match partitioning.scheme {
+            Scheme::RoundRobin => Some(self.formula("monotonically_increasing_id() % $1", &[count])?),
+            _ => self.partition_id(&partitioning).await?,
+        };
+        // One file keeps the rows of a key together, too.
+        let Some(number) = number else { return Ok(plan) };
+        let number = self.alias(number, FILE_NUMBER);
+        let numbered = self.transform(plan, Transform::WithColumns(vec![number]));
+        Ok(self.sort_stably(numbered, &[FILE_NUMBER.to_owned()]))
+    }
+
+    fn partitioning(&self, mut plan: PlanId) -> Option<Partitioning> {
+        let (mut merged, mut new_columns, mut is_filtered) = (i32::MAX, Some(Vec::new()), false);
+        loop {
+            let division = self.schemes.get(&plan).cloned().or_else(|| self.hinted_scheme(plan));
+            if let Some((scheme, count)) = division.or((merged == 1).then_some((Scheme::RoundRobin, 1))) {
+                return Some(Partitioning { plan, scheme, count, merged: merged.min(count), new_columns, is_filtered });
+            }
+            match &self.tree[plan] {
+                Plan::Frame { .. } => {}
+                Plan::Sort { order, .. } if !order.is_global => {}
+                Plan::Filter { .. } => is_filtered = true,
+                Plan::Alias { .. } => new_columns = None,
+                Plan::Select(select)
+                    if select.grouping.is_none() && select.distinct.is_none() && select.order.is_none() =>
+                {
+                    new_columns = None
+                }
+                Plan::Transform { transform, .. } => match &**transform {
+                    Transform::Repartition { partitions, shuffles: false, .. } => {
+                        merged = merged.min((*partitions)?.try_into().ok()?)
+                    }
+                    Transform::Hint { name, parameters } if name == "coalesce" => {
+                        merged = merged.min(self.count_in(parameters)?)
+                    }
+                    Transform::Repartition { .. } | Transform::Deduplicate { .. } => return None,
+                    Transform::WithColumns(items) => {
+                        new_columns = new_columns.zip(self.plain_columns(items)).map(|(old, new)| [old, new].concat());
+                    }
+                    _ => new_columns = None,
+                },
+                _ => return None,
+            }
+            let NodeId::Plan(input) = *self.tree.children(plan).first()? else { return None };
+            plan = input;
+        }
+    }
+
+    /// `/*+ REPARTITION(4, key) */` and `df.hint("repartition", 4, "key")`.
+    fn hinted_scheme(&self, plan: PlanId) -> Option<(Scheme, i32)> {
+        let Plan::Transform { transform, .. } = &self.tree[plan] else { return None };
+        let Transform::Hint { name, parameters } = &**transform else { return None };
+        let scheme = match (name.as_str(), parameters.get(1..)?) {
+            ("repartition" | "rebalance", []) => Scheme::RoundRobin,
+            ("repartition" | "rebalance", keys) => Scheme::Hash(keys.to_vec()),
+            ("repartition_by_range", keys @ [_, ..]) => Scheme::Ranges(ascending(keys)),
+            _ => return None,
+        };
+        Some((scheme, self.count_in(parameters)?))
+    }
+
+    fn count_in(&self, parameters: &[ExprId]) -> Option<i32> {
+        match self.tree[*parameters.first()?] {
+            Expr::Literal(Literal::Int(count @ 1..)) => Some(count),
+            _ => None,
+        }
+    }
+
+    /// The names of new columns, unless one of them makes or moves rows.
+    fn plain_columns(&self, items: &[ExprId]) -> Option<Vec<String>> {
+        let mut found = Vec::new();
+        for node in items.iter().flat_map(|item| self.tree.descendants(*item)) {
+            let NodeId::Expr(id) = node else { return None };
+            match &self.tree[id] {
+                Expr::Call(call) if call.window.is_some() || MAKE_ROWS.contains(&call.name.as_str()) => return None,
+                Expr::Alias { names, .. } => found.extend(names.iter().map(|name| name.to_lowercase())),
+                _ => {}
+            }
+        }
+        Some(found)
+    }
+
+    /// `None` when the columns or rows that decide it are not there any more.
+    async fn partition_id(&mut self, partitioning: &Partitioning) -> Result<Option<ExprId>, Fault> {
+        if partitioning.merged == 1 {
+            return Ok(Some(self.constant(Literal::Int(0))));
+        }
+        let Some(new_columns) = &partitioning.new_columns else { return Ok(None) };
+        let schema = Box::pin(self.columns(partitioning.plan)).await?;
+        if schema.fields().iter().any(|field| new_columns.contains(&field.name().to_lowercase())) {
+            return Ok(None);
+        }
+        let [count, merged] =
+            [partitioning.count, partitioning.merged].map(|count| self.constant(Literal::BigInt(count.into())));
+        let id = match partitioning.scheme.clone() {
+            Scheme::RoundRobin | Scheme::Ranges(_) if partitioning.is_filtered => return Ok(None),
+            Scheme::RoundRobin => {
+                let keys = self.all_sort_keys(&schema)?;
+                let number = self.ranking("row_number", keys);
+                self.formula("($1 - 1) % $2", &[number, count])?
+            }
+            Scheme::Ranges(keys) => {
+                let rank = self.ranking("rank", keys);
+                self.formula("($1 - 1) * $2 DIV count(1) OVER ()", &[rank, count])?
+            }
+            Scheme::Hash(keys) => {
+                let hash = self.call("hash", keys);
+                self.formula("pmod($1, $2)", &[hash, count])?
+            }
+            Scheme::Number(number) => self.formula("pmod(coalesce($1, 0), $2)", &[number, count])?,
+            Scheme::Slices { start, end, step } => {
+                let rows = end.abs_diff(start).div_ceil(step.unsigned_abs().max(1)).max(1).cast_signed();
+                let [start, step, rows] = [start, step, rows].map(|number| self.constant(Literal::BigInt(number)));
+                self.formula("(((id - $1) DIV $2 + 1) * $3 - 1) DIV $4", &[start, step, count, rows])?
+            }
+        };
+        self.formula("CAST($1 * $2 DIV $3 AS INT)", &[id, merged, count]).map(Some)
+    }
+
+    pub(super) fn ranking(&mut self, function: &str, order_by: Vec<SortKey>) -> ExprId {
+        let window = Some(Window { order_by, ..Window::default() });
+        self.expr(Expr::Call(Box::new(Call { window, ..Call::new(function, Vec::new()) })))
+    }
+}
