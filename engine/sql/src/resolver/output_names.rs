@@ -4,7 +4,7 @@ mod functions;
 
 use arrow::datatypes::DataType;
 use lake_engine_functions::write_type;
-use lake_syntax::{self as ast, BinaryOp, ExprId, FrameBound, FrameId, Literal,  SubqueryKind, UnaryOp};
+use lake_syntax::{self as ast, BinaryOp, ExprId, FrameBound, FrameId, Literal, SubqueryKind, UnaryOp};
 
 use self::functions::{call_name, is_cast, row_frame};
 use super::scope::Scope;
@@ -20,7 +20,9 @@ impl Resolver<'_> {
             ast::Expr::Alias { names, .. } => names.join(", "),
             ast::Expr::Cast { value, .. } => match &tree[*value] {
                 ast::Expr::Alias { names, .. } => names.join(", "),
-                ast::Expr::Column { parts, frame } if parts.last() == Some(&printer.column(*value, parts, *frame)) => printer.text(*value),
+                ast::Expr::Column { parts, frame } if parts.last() == Some(&printer.column(*value, parts, *frame)) => {
+                    printer.text(*value)
+                }
                 ast::Expr::Ordinal(_) => printer.text(*value),
                 _ => printer.text(id),
             },
@@ -56,7 +58,9 @@ impl Printer<'_, '_> {
             ast::Expr::Binary { .. } => self.chain(id),
             ast::Expr::Between { value, low, high } => format!("between({})", self.list(&[*value, *low, *high])),
             ast::Expr::InList { value, list } => format!("({} IN ({}))", self.text(*value), self.list(list)),
-            ast::Expr::Like { kind: ast::LikeKind::ILike, value, pattern, .. } => format!("ilike({})", self.list(&[*value, *pattern])),
+            ast::Expr::Like { kind: ast::LikeKind::ILike, value, pattern, .. } => {
+                format!("ilike({})", self.list(&[*value, *pattern]))
+            }
             ast::Expr::Like { kind, value, pattern, escape } => {
                 let word = if *kind == ast::LikeKind::Like { "LIKE" } else { "SIMILAR TO" };
                 let escape = escape.filter(|escape| *escape != '\\').map(|escape| format!(" ESCAPE '{escape}'"));
@@ -68,15 +72,19 @@ impl Printer<'_, '_> {
                 None => self.text(*value),
             },
             ast::Expr::Collate { value, collation } => format!("collate({}, {collation})", self.text(*value)),
-            ast::Expr::AtTimeZone { value, zone } => format!("({} AT TIME ZONE {})", self.text(*value), self.text(*zone)),
+            ast::Expr::AtTimeZone { value, zone } => {
+                format!("({} AT TIME ZONE {})", self.text(*value), self.text(*zone))
+            }
             ast::Expr::Extract { value, key } => {
-                let is_field = matches!(tree[*key], ast::Expr::Literal(Literal::String(_))) && !matches!(self.data_type(*value), Some(DataType::Map(..)));
+                let is_field = matches!(tree[*key], ast::Expr::Literal(Literal::String(_)))
+                    && !matches!(self.data_type(*value), Some(DataType::Map(..)));
                 let (value, key) = (self.text(*value), self.text(*key));
                 if is_field { format!("{value}.{key}") } else { format!("{value}[{key}]") }
             }
             ast::Expr::VariantPath { value, path } => format!("variant_get({}, {path})", self.text(*value)),
             ast::Expr::UpdateField { value, replacement, .. } => {
-                let change = replacement.map_or("dropfield()".to_owned(), |new| format!("WithField({})", self.text(new)));
+                let change =
+                    replacement.map_or("dropfield()".to_owned(), |new| format!("WithField({})", self.text(new)));
                 format!("update_fields({}, {change})", self.text(*value))
             }
             ast::Expr::Row(fields) => self.row(fields),
@@ -138,7 +146,11 @@ impl Printer<'_, '_> {
             });
             is_map = matches!(self.resolver.data_type(&found.expr), Ok(DataType::Map(..)));
         }
-        text.unwrap_or_else(|| self.resolver.column(id, parts, frame, self.scope).map_or_else(|_| parts.join("."), |found| found.name.to_string()))
+        text.unwrap_or_else(|| {
+            self.resolver
+                .column(id, parts, frame, self.scope)
+                .map_or_else(|_| parts.join("."), |found| found.name.to_string())
+        })
     }
 
     fn literal(&mut self, id: ExprId, literal: &Literal) -> String {
@@ -146,7 +158,9 @@ impl Printer<'_, '_> {
             Literal::Null => return "NULL".to_owned(),
             Literal::Int(number) => return number.to_string(),
             Literal::String(string) => return string.clone(),
-            Literal::Binary(bytes) => return format!("X'{}'", bytes.iter().map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().concat()),
+            Literal::Binary(bytes) => {
+                return format!("X'{}'", bytes.iter().map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().concat());
+            }
             Literal::Interval { fields: None, .. } => Some("INTERVAL"),
             _ => match self.data_type(id) {
                 Some(DataType::Date32) => Some("DATE"),
@@ -174,8 +188,12 @@ impl Printer<'_, '_> {
             ast::DataType::Array(_) | ast::DataType::Map(..) | ast::DataType::Struct(_) => return None,
             ast::DataType::Variant => "VARIANT".to_owned(),
             ast::DataType::Time { precision } => format!("TIME({precision})"),
-            ast::DataType::Interval(Some(ast::IntervalFields { start, end })) if start == end => format!("INTERVAL {start:?}").to_uppercase(),
-            ast::DataType::Interval(Some(ast::IntervalFields { start, end })) => format!("INTERVAL {start:?} TO {end:?}").to_uppercase(),
+            ast::DataType::Interval(Some(ast::IntervalFields { start, end })) if start == end => {
+                format!("INTERVAL {start:?}").to_uppercase()
+            }
+            ast::DataType::Interval(Some(ast::IntervalFields { start, end })) => {
+                format!("INTERVAL {start:?} TO {end:?}").to_uppercase()
+            }
             other => write_type(&self.resolver.arrow_type(at.into(), other).ok()?),
         })
     }
@@ -195,7 +213,9 @@ impl Printer<'_, '_> {
         let mut parts = Vec::new();
         for (index, id) in fields.iter().enumerate() {
             parts.push(match &self.resolver.tree[*id] {
-                ast::Expr::Column { parts: names, .. } | ast::Expr::Alias { names, .. } => names.last().cloned().unwrap_or_default(),
+                ast::Expr::Column { parts: names, .. } | ast::Expr::Alias { names, .. } => {
+                    names.last().cloned().unwrap_or_default()
+                }
                 _ => format!("col{}", index + 1),
             });
             parts.push(self.text(*id));
@@ -209,14 +229,17 @@ impl Printer<'_, '_> {
         let name = call.name.split('#').next().unwrap_or_default();
         let mut arguments: Vec<String> = match call.arguments.as_slice() {
             [only] if is_cast(&call.name) => return self.text(*only),
-            [only] if name == "count" && !call.is_distinct && matches!(tree[*only], ast::Expr::Star(_)) => vec!["1".to_owned()],
+            [only] if name == "count" && !call.is_distinct && matches!(tree[*only], ast::Expr::Star(_)) => {
+                vec!["1".to_owned()]
+            }
             arguments => arguments.iter().map(|argument| self.text(*argument)).collect(),
         };
         arguments.extend(call.named_arguments.iter().map(|(name, value)| format!("{name} => {}", self.text(*value))));
         if let Some(first) = arguments.first_mut().filter(|_| call.is_distinct) {
             first.insert_str(0, "DISTINCT ");
         }
-        let mut text = if name == call.name { call_name(name, &arguments) } else { format!("{name}({})", arguments.join(", ")) };
+        let mut text =
+            if name == call.name { call_name(name, &arguments) } else { format!("{name}({})", arguments.join(", ")) };
         if let [key] = call.within_group.as_slice()
             && !matches!(name, "listagg" | "string_agg")
         {
@@ -237,7 +260,9 @@ impl Printer<'_, '_> {
 
     fn window(&mut self, window: &ast::Window, own_frame: Option<String>) -> String {
         let mut parts = Vec::new();
-        parts.extend((!window.partition_by.is_empty()).then(|| format!("PARTITION BY {}", self.list(&window.partition_by))));
+        parts.extend(
+            (!window.partition_by.is_empty()).then(|| format!("PARTITION BY {}", self.list(&window.partition_by))),
+        );
         parts.extend((!window.order_by.is_empty()).then(|| self.order(&window.order_by)));
         parts.push(match (window.frame, own_frame) {
             (Some(frame), _) => {
@@ -251,7 +276,9 @@ impl Printer<'_, '_> {
                 format!("{} BETWEEN {start} AND {end}", format!("{:?}", frame.units).to_uppercase())
             }
             (None, Some(frame)) => frame,
-            (None, None) if window.order_by.is_empty() => "ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING".to_owned(),
+            (None, None) if window.order_by.is_empty() => {
+                "ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING".to_owned()
+            }
             (None, None) => "RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW".to_owned(),
         });
         format!(" OVER ({})", parts.join(" "))

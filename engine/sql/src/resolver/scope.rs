@@ -7,6 +7,8 @@ use super::relation::{Attribute, NamedExpr};
 pub(super) struct Scope<'s> {
     layer: Layer<'s>,
     parent: Option<&'s Scope<'s>>,
+    /// The scope within aggregates and window functions, where that is another one.
+    aggregates: Option<&'s Scope<'s>>,
 }
 
 #[derive(Debug)]
@@ -20,20 +22,28 @@ pub(super) enum Layer<'s> {
 
 impl<'s> Scope<'s> {
     pub(super) fn empty() -> Self {
-        Self { layer: Layer::Boundary, parent: None }
+        Self { layer: Layer::Boundary, parent: None, aggregates: None }
     }
 
     pub(super) fn with_columns(&'s self, attributes: &'s [Attribute]) -> Self {
-        Self { layer: Layer::Columns(attributes), parent: Some(self) }
+        Self { layer: Layer::Columns(attributes), parent: Some(self), aggregates: None }
     }
 
     pub(super) fn with_values(&'s self, values: &'s [NamedExpr]) -> Self {
-        Self { layer: Layer::Values(values), parent: Some(self) }
+        Self { layer: Layer::Values(values), parent: Some(self), aggregates: None }
+    }
+
+    pub(super) fn with_aggregate_scope(self, scope: &'s Self) -> Self {
+        Self { aggregates: Some(scope), ..self }
+    }
+
+    pub(super) fn for_aggregate(&self) -> &Self {
+        self.aggregates.unwrap_or(self)
     }
 
     /// The scope around a subquery that stands in this one.
     pub(super) fn for_subquery(&'s self) -> Self {
-        Self { layer: Layer::Boundary, parent: Some(self) }
+        Self { layer: Layer::Boundary, parent: Some(self), aggregates: None }
     }
 
     /// The columns of the input of the innermost query.

@@ -11,12 +11,12 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, ExprSchemable, Subquery, TableSource};
 use lake_engine_base::EngineError;
 use lake_engine_base::dialect::EvalMode;
-use lake_syntax::{NodeId, Origin, PlanId, Position, Tree};
+use lake_syntax::{NodeId, Origin, Position, Tree};
 
 use super::columns::ColumnTable;
 use super::ctes::CteScope;
 use super::provenance::Provenance;
-use super::relation::Relation;
+
 pub(super) use super::relation::same_name;
 
 pub(super) struct Resolver<'a> {
@@ -35,8 +35,6 @@ pub(super) struct Resolver<'a> {
 /// Where the resolver is among the plans of the tree.
 #[derive(Debug, Default)]
 pub(super) struct Walk {
-    /// The first input of the node that is being resolved.
-    pub(super) resolved_input: Option<(PlanId, Relation)>,
     pub(super) nesting: usize,
     /// The data frames above the node.
     pub(super) frame_depth: usize,

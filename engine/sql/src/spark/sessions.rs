@@ -51,11 +51,8 @@ fn by_sessions(aggregate: Aggregate) -> Result<Transformed<LogicalPlan>> {
     if !spans.is_empty() {
         return plan_err!("a query groups by one session_window, not by several");
     }
-    if let [Expr::GroupingSet(_)] = aggregate.group_expr.as_slice() {
-        return plan_err!("session_window cannot be in ROLLUP, CUBE or GROUPING SETS");
-    }
     let is_key = |group: &&Expr| !group.exists(|node| Ok(*node == span)).unwrap_or_default();
-    let keys: Vec<Expr> = aggregate.group_expr.iter().filter(is_key).cloned().collect();
+    let keys: Vec<Expr> = aggregate.group_expr.iter().filter(is_key).cloned().map(Expr::unalias).collect();
     let input = with_sessions(aggregate.input, &span, &keys)?;
     let session = named_struct(vec![lit("start"), column(START), lit("end"), column(END)]);
     let in_session = |expression: Expr| {

@@ -12,7 +12,8 @@ use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, LogicalPlanBuilder,
 use datafusion::optimizer::AnalyzerRule;
 use lake_engine_functions::sliding_windows;
 
-use super::time_windows::FUNCTION;
+/// The function by its name in plans.
+pub const FUNCTION: &str = "spark_window";
 
 /// The column that comes and goes: the window in which a row is counted.
 const WINDOW: &str = "__window";
@@ -24,7 +25,7 @@ pub(super) struct SlidingWindows;
 impl AnalyzerRule for SlidingWindows {
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
         let rewritten = plan.transform_up_with_subqueries(|node| {
-            let Some(call) = call(&node)? else { return without_invalid_times(node) };
+            let Some(call) = call(&node)? else { return Ok(Transformed::no(node)) };
             let counted = match node {
                 LogicalPlan::Aggregate(Aggregate { input, group_expr, aggr_expr, .. }) => {
                     let input = Arc::new(in_windows(input, &call)?);
@@ -45,26 +46,6 @@ impl AnalyzerRule for SlidingWindows {
     fn name(&self) -> &str {
         "spark_sliding_windows"
     }
-}
-
-/// Without ANSI mode a string that is no time is cast to NULL, and so is in no window.
-fn without_invalid_times(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-    let mut has_time: Option<Expr> = None;
-    node.apply_expressions(|expression| {
-        expression.apply(|part| {
-            if let Expr::ScalarFunction(call) = part
-                && call.name() == FUNCTION
-                && let Some(time @ Expr::ScalarFunction(cast)) = call.args.first()
-                && cast.name().ends_with("legacy_cast")
-            {
-                has_time = Some(time.clone().is_not_null());
-            }
-            Ok(TreeNodeRecursion::Continue)
-        })
-    })?;
-    let makes_windows = matches!(node, LogicalPlan::Aggregate(_) | LogicalPlan::Projection(_));
-    let Some(has_time) = has_time.filter(|_| makes_windows) else { return Ok(Transformed::no(node)) };
-    node.map_children(|rows| LogicalPlanBuilder::from(rows).filter(has_time.clone())?.build().map(Transformed::yes))
 }
 
 /// The call of this node that gives several windows for a row.

@@ -20,7 +20,10 @@ impl Resolver<'_> {
             return Err(self.unknown_function(node, &format!("{}.{name}", call.qualifier.join("."))));
         }
         if self.has_aggregate(name) || self.has_window_function(name) {
-            return self.aggregate_call(node, call, scope);
+            return self.aggregate_call(node, call, scope.for_aggregate());
+        }
+        if matches!(name, "unnest" | "unnest_outer") {
+            return self.unnest_call(node, call, scope);
         }
         let is_seeded = has_seed(name, call.arguments.len());
         let has_clauses = call.is_distinct || call.filter.is_some() || !call.within_group.is_empty();

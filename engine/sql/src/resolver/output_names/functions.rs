@@ -17,7 +17,8 @@ const DEFAULTS: &[(&str, usize, &[&str])] = &[
     ("bround round st_geomfromwkb", 1, &["0"]),
     ("from_unixtime to_unix_timestamp unix_timestamp", 0, &["current_timestamp()", "yyyy-MM-dd HH:mm:ss"]),
     ("hll_sketch_agg theta_sketch_agg theta_union_agg", 1, &["12"]),
-    ("hll_union", 2, &["false"]),("hll_union_agg", 1, &["false"]),
+    ("hll_union", 2, &["false"]),
+    ("hll_union_agg", 1, &["false"]),
     ("hmac", 2, &["SHA-256"]),
     ("instr regexp_replace", 3, &["1"]),
     ("lag lead", 1, &["1", "NULL"]),
@@ -30,7 +31,8 @@ const DEFAULTS: &[(&str, usize, &[&str])] = &[
     ("mask", 1, &["X", "x", "n", "NULL"]),
     ("months_between", 2, &["true"]),
     ("overlay", 3, &["-1"]),
-    ("regexp_instr", 2, &["0"]),("replace sentences", 1, &["", ""]),
+    ("regexp_instr", 2, &["0"]),
+    ("replace sentences", 1, &["", ""]),
     ("sort_array", 1, &["true"]),
     ("split", 2, &["-1"]),
     ("st_asbinary", 1, &["NDR"]),
@@ -67,7 +69,8 @@ pub(super) fn call_name(name: &str, arguments: &[String]) -> String {
         _ => {
             let untyped = name.trim_end_matches("_double").trim_end_matches("_integer");
             let defaults = DEFAULTS.iter().find(|(names, ..)| is_among(untyped, names));
-            let missing = defaults.and_then(|(_, required, defaults)| defaults.get(arguments.len().checked_sub(*required)?..));
+            let missing =
+                defaults.and_then(|(_, required, defaults)| defaults.get(arguments.len().checked_sub(*required)?..));
             let mut all: Vec<&str> = arguments.iter().map(String::as_str).collect();
             all.extend_from_slice(missing.unwrap_or_default());
             format!("{name}({})", all.join(", "))
@@ -84,7 +87,9 @@ pub(super) fn is_cast(name: &str) -> bool {
 pub(super) fn row_frame(name: &str, arguments: &[String]) -> Option<String> {
     let offset = arguments.get(1).map_or("1", String::as_str);
     let offset = match name {
-        "dense_rank" | "ntile" | "percent_rank" | "rank" | "row_number" => return Some("ROWS BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW".to_owned()),
+        "dense_rank" | "ntile" | "percent_rank" | "rank" | "row_number" => {
+            return Some("ROWS BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW".to_owned());
+        }
         "lead" => offset.to_owned(),
         "lag" => offset.parse::<i32>().map_or_else(|_| format!("(- {offset})"), |rows| (-i64::from(rows)).to_string()),
         _ => return None,

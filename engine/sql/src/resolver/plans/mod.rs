@@ -21,6 +21,7 @@ use lake_syntax::{self as ast, ExprId, PlanId};
 use super::provenance::FrameOccurrence;
 use super::relation::Relation;
 use super::scope::Scope;
+use super::select::DroppedColumns;
 use super::state::Resolver;
 
 /// Right sides, subqueries and CTEs inside each other. Each level takes room on the stack.
@@ -31,9 +32,6 @@ const MAX_NODES: usize = 200_000;
 impl Resolver<'_> {
     /// Resolves a plan in which the names of `outer` can be used besides its own.
     pub(in crate::resolver) fn plan(&mut self, id: PlanId, outer: &Scope) -> Result<Relation> {
-        if let Some((_, input)) = self.walk.resolved_input.take_if(|(resolved, _)| *resolved == id) {
-            return Ok(input);
-        }
         if self.walk.nesting >= MAX_NESTING || self.walk.nodes >= MAX_NODES {
             let message = format!(
                 "the query has more than {MAX_NODES} steps, or more than {MAX_NESTING} queries inside each other: write a \
@@ -65,13 +63,20 @@ impl Resolver<'_> {
             }
             _ => Ok(Relation::one_row()),
         }?;
+        let last_reader =
+            above.iter().position(|id| matches!(tree[*id], ast::Plan::Filter { .. } | ast::Plan::Sort { .. }));
+        let mut dropped = DroppedColumns::default();
         while let Some(next) = above.pop() {
-            rows = self.over_input(next, rows, outer)?;
+            let may_drop = matches!(tree[next], ast::Plan::Select(_) | ast::Plan::Transform { .. });
+            let is_read = last_reader.is_some_and(|position| position < above.len());
+            let before = if may_drop && is_read { rows.attributes.clone() } else { Vec::new() };
+            rows = self.over_input(next, rows, &dropped, outer)?;
+            dropped.record(&tree[next], before, &rows.attributes);
         }
         Ok(rows)
     }
 
-    fn over_input(&mut self, at: PlanId, input: Relation, outer: &Scope) -> Result<Relation> {
+    fn over_input(&mut self, at: PlanId, input: Relation, dropped: &DroppedColumns, outer: &Scope) -> Result<Relation> {
         let tree = self.tree;
         match &tree[at] {
             ast::Plan::Alias { name, columns, .. } => self.alias_relation(at, input, 0, name.as_deref(), columns),
@@ -99,17 +104,12 @@ impl Resolver<'_> {
                 self.alias_generated(at, rows, kept, call, (name.as_deref(), columns))
             }
             ast::Plan::Transform { transform, .. } => self.transform(at, input, transform, outer),
-            other => {
-                self.walk.resolved_input = first_input(other).map(|id| (id, input));
-                match other {
-                    ast::Plan::Select(select) => self.select(at, select, outer),
-                    ast::Plan::Filter { input, condition } => self.filter(*input, *condition, outer),
-                    ast::Plan::Sort { input, order } => self.sort(*input, order, outer),
-                    ast::Plan::Pivot(pivot) => self.pivot(at, pivot, outer),
-                    ast::Plan::Unpivot(unpivot) => self.unpivot(at, unpivot, outer),
-                    _ => internal_err!("a leaf of the plan has an input"),
-                }
-            }
+            ast::Plan::Select(select) => self.select(at, select, input, outer),
+            ast::Plan::Filter { condition, .. } => self.filter(input, dropped, *condition, outer),
+            ast::Plan::Sort { order, .. } => self.sort(input, dropped, order, outer),
+            ast::Plan::Pivot(pivot) => self.pivot(at, pivot, input, outer),
+            ast::Plan::Unpivot(unpivot) => self.unpivot(at, unpivot, input, outer),
+            _ => internal_err!("a leaf of the plan has an input"),
         }
     }
 

@@ -4,9 +4,9 @@ use std::collections::HashSet;
 use std::mem::take;
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Schema};
+use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
-use datafusion::common::{Column, DFSchema, ScalarValue};
+use datafusion::common::{Column, ScalarValue};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::functions_aggregate::expr_fn::{count, first_value, grouping};
 use datafusion::logical_expr::expr::{Exists, InSubquery, SetComparison};
@@ -49,13 +49,21 @@ struct PlannedKey {
 
 impl Resolver<'_> {
     /// Aggregates the rows of the block. Its pending columns and `clauses` are about groups afterwards.
-    pub(super) fn aggregate_block(&mut self, source: Source, block: &mut Block, mut group_by: GroupBy, outputs: &[Column], clauses: Vec<&mut Expr>) -> Result<()> {
+    pub(super) fn aggregate_block(
+        &mut self,
+        source: Source,
+        block: &mut Block,
+        mut group_by: GroupBy,
+        outputs: &[Column],
+        clauses: Vec<&mut Expr>,
+    ) -> Result<()> {
         let condition = match (group_by.keys.is_empty(), group_by.is_all) {
             (true, true) => "UNRESOLVED_ALL_IN_GROUP_BY",
             (true, false) => "MISSING_GROUP_BY",
             (false, _) => "MISSING_AGGREGATION",
         };
-        let mut groups = Groups { source, condition, input_ids: column_ids(&block.plan), keys: Vec::new(), calls: Vec::new() };
+        let mut groups =
+            Groups { source, condition, input_ids: column_ids(&block.plan), keys: Vec::new(), calls: Vec::new() };
         let mut rows = Block::new(take(&mut block.plan));
         let group_expr = self.plan_keys(&mut groups, &mut rows, &mut group_by)?;
         let mut rewritten = Vec::new();
@@ -92,11 +100,22 @@ impl Resolver<'_> {
     }
 
     /// An aggregation with the further aggregates of `clause`, which is about its groups afterwards.
-    pub(super) fn extend_aggregate(&mut self, source: Source, aggregate: Aggregate, clause: &mut Expr) -> Result<LogicalPlan> {
+    pub(super) fn extend_aggregate(
+        &mut self,
+        source: Source,
+        aggregate: Aggregate,
+        clause: &mut Expr,
+    ) -> Result<LogicalPlan> {
         let mut keys = Vec::new();
-        for (key, column) in grouping_set_to_exprlist(&aggregate.group_expr)?.into_iter().zip(aggregate.schema.columns()) {
+        for (key, column) in
+            grouping_set_to_exprlist(&aggregate.group_expr)?.into_iter().zip(aggregate.schema.columns())
+        {
             let (value, is_absent) = (key.clone().unalias(), grouping(key.clone()));
-            keys.push(PlannedKey { key: Key { value, spellings: Vec::new() }, result: Expr::Column(column), is_absent });
+            keys.push(PlannedKey {
+                key: Key { value, spellings: Vec::new() },
+                result: Expr::Column(column),
+                is_absent,
+            });
         }
         let (condition, input_ids) = ("UNRESOLVED_COLUMN.WITH_SUGGESTION", column_ids(&aggregate.input));
         let mut groups = Groups { source, condition, input_ids, keys, calls: Vec::new() };
@@ -117,8 +136,15 @@ impl Resolver<'_> {
                 planned.push(None);
                 continue;
             }
-            if has_sets && contains(&key.value, |node| matches!(node, Expr::ScalarFunction(call) if call.name() == SESSION_WINDOW)) {
-                return Err(self.unsupported(groups.source.at, "session_window cannot be in ROLLUP, CUBE or GROUPING SETS"));
+            if has_sets
+                && contains(
+                    &key.value,
+                    |node| matches!(node, Expr::ScalarFunction(call) if call.name() == SESSION_WINDOW),
+                )
+            {
+                return Err(
+                    self.unsupported(groups.source.at, "session_window cannot be in ROLLUP, CUBE or GROUPING SETS")
+                );
             }
             let compared = self.comparison_key(key.value.clone())?;
             let is_itself = compared == key.value;
@@ -130,11 +156,7 @@ impl Resolver<'_> {
                 let column = self.column_for("group_key", &compared)?;
                 (compared.alias(&column.name), column)
             };
-            if has_sets {
-let field = self.field(&expr)?.as_ref().clone().with_nullable(true);
-self.columns.update(&DFSchema::try_from(Schema::new(vec![field]))?);
-}
-let is_absent = if has_sets { grouping(expr.clone()) } else { lit(0_i32) };
+            let is_absent = if has_sets { grouping(expr.clone()) } else { lit(0_i32) };
             let mut result = Expr::Column(column);
             if !is_itself {
                 result = self.aggregate_column(groups, first_value(key.value.clone(), Vec::new()))?;
@@ -148,8 +170,11 @@ let is_absent = if has_sets { grouping(expr.clone()) } else { lit(0_i32) };
         if !has_sets {
             return Ok(planned.into_iter().flatten().collect());
         }
-        let mut sets: Vec<Vec<Expr>> =
-            group_by.sets.iter().map(|set| set.iter().filter_map(|position| planned.get(*position)?.clone()).collect()).collect();
+        let mut sets: Vec<Vec<Expr>> = group_by
+            .sets
+            .iter()
+            .map(|set| set.iter().filter_map(|position| planned.get(*position)?.clone()).collect())
+            .collect();
         // Without any key DataFusion would make one row for all sets.
         if sets.iter().all(Vec::is_empty) {
             sets.fill(vec![Expr::Column(self.define_once(rows, lit(true))?)]);
@@ -176,7 +201,9 @@ let is_absent = if has_sets { grouping(expr.clone()) } else { lit(0_i32) };
         }
         match node {
             Expr::Column(column) if groups.input_ids.contains(&column.name) => Err(self.not_grouped(groups, column)),
-            Expr::AggregateFunction(call) if call.func.name() == "grouping" => self.grouping_bits(groups, block, &call.params.args).map(Some),
+            Expr::AggregateFunction(call) if call.func.name() == "grouping" => {
+                self.grouping_bits(groups, block, &call.params.args).map(Some)
+            }
             _ if is_aggregate(node) => {
                 let call = block.inline(node)?;
                 call.apply_children(|argument| {
@@ -194,7 +221,12 @@ let is_absent = if has_sets { grouping(expr.clone()) } else { lit(0_i32) };
     }
 
     /// If the node is a subquery, its references to the rows become references to the groups.
-    fn subquery_over_groups(&mut self, groups: &mut Groups, block: &Block, mut node: Expr) -> Result<Transformed<Expr>> {
+    fn subquery_over_groups(
+        &mut self,
+        groups: &mut Groups,
+        block: &Block,
+        mut node: Expr,
+    ) -> Result<Transformed<Expr>> {
         let (Expr::ScalarSubquery(subquery)
         | Expr::Exists(Exists { subquery, .. })
         | Expr::InSubquery(InSubquery { subquery, .. })
@@ -206,14 +238,19 @@ let is_absent = if has_sets { grouping(expr.clone()) } else { lit(0_i32) };
             return Ok(Transformed::no(node));
         }
         let mut rewrite = |part: Expr| -> Result<Transformed<Expr>> {
-            let is_ours = |column: &Column| groups.input_ids.contains(&column.name) || block.pending.contains_key(&column.name);
+            let is_ours =
+                |column: &Column| groups.input_ids.contains(&column.name) || block.pending.contains_key(&column.name);
             let Some(local) = as_local(&part, &is_ours)? else { return self.subquery_over_groups(groups, block, part) };
-            let Some(value) = self.group_value(groups, block, &local)? else { return self.subquery_over_groups(groups, block, part) };
-            
+            let Some(value) = self.group_value(groups, block, &local)? else {
+                return self.subquery_over_groups(groups, block, part);
+            };
+
             Ok(Transformed::new(self.as_outer_reference(value)?, true, TreeNodeRecursion::Jump))
         };
         let plan = subquery.subquery.as_ref().clone().transform_up(|operator| {
-            operator.map_expressions(|expr| expr.transform_down(&mut rewrite)).map(|mapped| Transformed::yes(mapped.data))
+            operator
+                .map_expressions(|expr| expr.transform_down(&mut rewrite))
+                .map(|mapped| Transformed::yes(mapped.data))
         })?;
         *subquery = crate::unnest::subquery(plan.data);
         Ok(Transformed::yes(node))
@@ -225,14 +262,21 @@ let is_absent = if has_sets { grouping(expr.clone()) } else { lit(0_i32) };
         for argument in arguments {
             let value = block.inline(argument)?;
             let Some(planned) = groups.keys.iter().find(|planned| planned.key.matches(&value)) else {
-                return Err(self.error(groups.source.at, "GROUPING_COLUMN_MISMATCH", "grouping and grouping_id take only keys of GROUP BY"));
+                return Err(self.error(
+                    groups.source.at,
+                    "GROUPING_COLUMN_MISMATCH",
+                    "grouping and grouping_id take only keys of GROUP BY",
+                ));
             };
             bits.push(planned.is_absent.clone());
         }
         if arguments.is_empty() {
             bits.extend(groups.keys.iter().map(|planned| planned.is_absent.clone()));
         }
-        let bits = bits.into_iter().map(|bit| Ok(cast(self.aggregate_column(groups, bit)?, DataType::Int64))).collect::<Result<Vec<_>>>()?;
+        let bits = bits
+            .into_iter()
+            .map(|bit| Ok(cast(self.aggregate_column(groups, bit)?, DataType::Int64)))
+            .collect::<Result<Vec<_>>>()?;
         Ok(bits.into_iter().reduce(|higher, bit| higher * lit(2_i64) + bit).unwrap_or(lit(0_i64)))
     }
 
@@ -240,7 +284,9 @@ let is_absent = if has_sets { grouping(expr.clone()) } else { lit(0_i32) };
     fn aggregate_column(&mut self, groups: &mut Groups, call: Expr) -> Result<Expr> {
         let Expr::AggregateFunction(function) = &call else { return Ok(call) };
         let hash = fingerprint(&call);
-        if let Some((.., column)) = groups.calls.iter().find(|known| known.0 == hash && known.1 == call && !call.is_volatile()) {
+        if let Some((.., column)) =
+            groups.calls.iter().find(|known| known.0 == hash && known.1 == call && !call.is_volatile())
+        {
             return Ok(Expr::Column(column.clone()));
         }
         let column = self.column_for(function.func.name(), &call)?;
@@ -251,8 +297,10 @@ let is_absent = if has_sets { grouping(expr.clone()) } else { lit(0_i32) };
     fn not_grouped(&self, groups: &Groups, column: &Column) -> DataFusionError {
         let Source { at, clauses, input } = groups.source;
         let attribute = input.iter().find(|attribute| attribute.column.name == column.name);
-        let name = attribute.map_or_else(|| column.name.split('#').next().unwrap_or_default(), |attribute| &*attribute.name);
-        let nodes = local_nodes(self.tree, clauses, &|node| matches!(node, ast::Expr::Call(call) if self.is_aggregate(call)));
+        let name =
+            attribute.map_or_else(|| column.name.split('#').next().unwrap_or_default(), |attribute| &*attribute.name);
+        let nodes =
+            local_nodes(self.tree, clauses, &|node| matches!(node, ast::Expr::Call(call) if self.is_aggregate(call)));
         let names_it = |id: &ExprId| matches!(&self.tree[*id], ast::Expr::Column { parts, .. } if parts.iter().any(|part| same_name(part, name)));
         let message = format!("the column '{name}' must be in GROUP BY or in an aggregate, such as any_value({name})");
         self.error(nodes.into_iter().find(names_it).map_or(at, NodeId::from), groups.condition, message)

@@ -8,7 +8,7 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{Column, NullHandling, RecursionUnnestOption, UnnestOptions, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::{compare_sort_expr, generate_sort_key};
-use datafusion::logical_expr::{Expr, Filter, LogicalPlan,  SortExpr, Unnest, Window};
+use datafusion::logical_expr::{Expr, Filter, LogicalPlan, SortExpr, Unnest, Window};
 
 use super::inspect::{contains, is_unnest, references};
 use crate::resolver::state::Resolver;
@@ -76,8 +76,6 @@ impl Block {
         columns.iter().filter_map(|column| self.pending.remove_entry(&column.name)).collect()
     }
 
-    
-
     /// One operator for each order. One that extends another comes first, so that the rows are sorted once for both.
     fn append_windows(&mut self, calls: Vec<(String, Expr)>) -> Result<()> {
         let mut windows: Vec<(WindowKeys, Vec<Expr>)> = Vec::new();
@@ -90,7 +88,8 @@ impl Block {
             }
         }
         windows.sort_by(|(one, _), (other, _)| {
-            let mut orders = one.iter().zip(other).map(|(one, other)| compare_sort_expr(&one.0, &other.0, self.plan.schema()));
+            let mut orders =
+                one.iter().zip(other).map(|(one, other)| compare_sort_expr(&one.0, &other.0, self.plan.schema()));
             orders.find(|order| order.is_ne()).unwrap_or(other.len().cmp(&one.len()))
         });
         for (_, calls) in windows {
@@ -172,7 +171,12 @@ impl Resolver<'_> {
     }
 
     /// Plans all generators, and then all windows: those of `clauses` and those that `outputs` need.
-    pub(super) fn compute_windows(&mut self, block: &mut Block, outputs: &[Column], clauses: Vec<&mut Expr>) -> Result<()> {
+    pub(super) fn compute_windows(
+        &mut self,
+        block: &mut Block,
+        outputs: &[Column],
+        clauses: Vec<&mut Expr>,
+    ) -> Result<()> {
         let generated = block.generators.concat();
         self.compute_columns(block, generated)?;
         let needed = block.needed(outputs.to_vec());
@@ -218,14 +222,14 @@ impl Resolver<'_> {
     }
 
     fn append_values(&mut self, block: &mut Block, values: Vec<(String, Expr)>) -> Result<()> {
-let mut items: Vec<Expr> = block.plan.schema().iter().map(Expr::from).collect();
-items.extend(values.into_iter().map(|(id, value)| value.alias(id)));
-block.plan = self.projection(take(&mut block.plan), items)?;
-self.columns.update(block.plan.schema());
-Ok(())
-}
+        let mut items: Vec<Expr> = block.plan.schema().iter().map(Expr::from).collect();
+        items.extend(values.into_iter().map(|(id, value)| value.alias(id)));
+        block.plan = self.projection(take(&mut block.plan), items)?;
+        self.columns.update(block.plan.schema());
+        Ok(())
+    }
 
-fn append_generator(&mut self, block: &mut Block, elements: &[Column]) -> Result<()> {
+    fn append_generator(&mut self, block: &mut Block, elements: &[Column]) -> Result<()> {
         let mut options = UnnestOptions::new().with_null_handling(NullHandling::Drop);
         let (mut arrays, mut inputs) = (Vec::new(), Vec::new());
         for (id, value) in block.take_values(elements) {
@@ -236,7 +240,11 @@ fn append_generator(&mut self, block: &mut Block, elements: &[Column]) -> Result
             let input_column = self.column_for("elements", &call.expr)?;
             arrays.push((input_column.name.clone(), *call.expr));
             inputs.push(input_column.clone());
-            options = options.with_recursions(RecursionUnnestOption { input_column, output_column: Column::from_name(id), depth: 1 });
+            options = options.with_recursions(RecursionUnnestOption {
+                input_column,
+                output_column: Column::from_name(id),
+                depth: 1,
+            });
         }
         self.append_values(block, arrays)?;
         block.plan = LogicalPlan::Unnest(Unnest::try_new(Arc::new(take(&mut block.plan)), inputs, options)?);
@@ -275,7 +283,7 @@ fn append_generator(&mut self, block: &mut Block, elements: &[Column]) -> Result
             }
         }
         let plan = self.projection(block.plan, items)?;
-// Grouping sets make a value nullable after its column has got its id.
+        // Grouping sets make a value nullable after its column has got its id.
         self.columns.update(plan.schema());
         Ok(plan)
     }

@@ -42,7 +42,13 @@ pub(super) fn sorted(plan: LogicalPlan, expr: Vec<SortExpr>) -> LogicalPlan {
 }
 
 impl Resolver<'_> {
-    pub(in crate::resolver) fn select(&mut self, at: PlanId, select: &ast::Select, input: Relation, outer: &Scope) -> Result<Relation> {
+    pub(in crate::resolver) fn select(
+        &mut self,
+        at: PlanId,
+        select: &ast::Select,
+        input: Relation,
+        outer: &Scope,
+    ) -> Result<Relation> {
         let (mut block, input) = (Block::new(input.plan), input.attributes);
         let no_grouping = ast::Grouping::default();
         let grouping = select.grouping.as_ref().unwrap_or(&no_grouping);
@@ -72,7 +78,8 @@ impl Resolver<'_> {
 
         let aliases = outer.with_columns(&outputs);
         let columns = aliases.with_columns(&input);
-        let mut clauses = self.select_clauses(select, &mut block, &group_by, (&input, &outputs), &columns.with_values(&values))?;
+        let mut clauses =
+            self.select_clauses(select, &mut block, &group_by, (&input, &outputs), &columns.with_values(&values))?;
         let columns = columns_of(&outputs);
         if select.grouping.is_some()
             || select.having.is_some()
@@ -80,7 +87,8 @@ impl Resolver<'_> {
             || clauses.expressions().iter().any(|clause| contains(clause, is_aggregate))
         {
             let order = select.order.iter().flat_map(|order| &order.keys).map(|key| key.value);
-            let written: Vec<ExprId> = select.items.iter().copied().chain(select.having).chain(select.qualify).chain(order).collect();
+            let written: Vec<ExprId> =
+                select.items.iter().copied().chain(select.having).chain(select.qualify).chain(order).collect();
             let source = Source { at: at.into(), clauses: &written, input: &input };
             self.aggregate_block(source, &mut block, group_by, &columns, clauses.expressions())?;
         }
@@ -89,24 +97,41 @@ impl Resolver<'_> {
 
     /// In `scope` a name is a column of the input before it is an item. That holds within aggregates and windows. Elsewhere items
     /// come first, in HAVING after the keys.
-    fn select_clauses(&mut self, select: &ast::Select, block: &mut Block, group_by: &GroupBy, (input, outputs): (&[Attribute], &[Attribute]), scope: &Scope) -> Result<Clauses> {
+    fn select_clauses(
+        &mut self,
+        select: &ast::Select,
+        block: &mut Block,
+        group_by: &GroupBy,
+        (input, outputs): (&[Attribute], &[Attribute]),
+        scope: &Scope,
+    ) -> Result<Clauses> {
         let mut clauses = Clauses::default();
-        let is_key = |column: &&Attribute| group_by.keys.iter().any(|key| key.value.try_as_col() == Some(&column.column));
+        let is_key =
+            |column: &&Attribute| group_by.keys.iter().any(|key| key.value.try_as_col() == Some(&column.column));
         if let Some(id) = select.having {
             let items = self.preferred_items(id, outputs, &input.iter().filter(is_key).cloned().collect::<Vec<_>>());
             // Unlike WHERE, HAVING casts its condition.
             let value = self.expression(id, &scope.with_values(&items).with_aggregate_scope(scope))?;
             if block.reaches(&value, is_window) {
-                return Err(self.error(id, "UNSUPPORTED_EXPR_FOR_OPERATOR", "window functions are not allowed in HAVING: write QUALIFY"));
+                return Err(self.error(
+                    id,
+                    "UNSUPPORTED_EXPR_FOR_OPERATOR",
+                    "window functions are not allowed in HAVING: write QUALIFY",
+                ));
             }
             clauses.having = Some(self.explicit_cast(id.into(), value, &DataType::Boolean)?);
         }
         if let Some(id) = select.qualify {
-            let columns: Vec<Attribute> = input.iter().filter(|column| select.grouping.is_none() || is_key(column)).cloned().collect();
+            let columns: Vec<Attribute> =
+                input.iter().filter(|column| select.grouping.is_none() || is_key(column)).cloned().collect();
             let items = self.preferred_items(id, outputs, &columns);
             clauses.qualify = Some(self.condition(id, &scope.with_values(&items).with_aggregate_scope(scope))?);
         }
-        let on = select.distinct.iter().flatten().map(|&value| ast::SortKey { value, is_ascending: true, nulls_first: None });
+        let on = select.distinct.iter().flatten().map(|&value| ast::SortKey {
+            value,
+            is_ascending: true,
+            nulls_first: None,
+        });
         let on: Vec<ast::SortKey> = on.collect();
         let order = select.order.as_ref().map(|order| order.keys.as_slice()).unwrap_or_default();
         for (keys, resolved) in [(on.as_slice(), &mut clauses.distinct_on), (order, &mut clauses.order)] {
@@ -114,7 +139,11 @@ impl Resolver<'_> {
                 let items = self.preferred_items(key.value, outputs, &[]);
                 let is_all = keys.len() == 1 && self.means_all(key.value, input) && self.means_all(key.value, outputs);
                 let scope = scope.with_values(&items).with_aggregate_scope(scope);
-                resolved.extend(if is_all { self.order_by_all(key, outputs)? } else { vec![self.order_key(key, outputs, &scope)?] });
+                resolved.extend(if is_all {
+                    self.order_by_all(key, outputs)?
+                } else {
+                    vec![self.order_key(key, outputs, &scope)?]
+                });
             }
         }
         for clause in clauses.expressions() {
@@ -128,12 +157,18 @@ impl Resolver<'_> {
     fn preferred_items(&mut self, clause: ExprId, items: &[Attribute], rivals: &[Attribute]) -> Vec<NamedExpr> {
         let (tree, empty) = (self.tree, Scope::empty());
         let nodes = local_nodes(tree, &[clause], &|_| false);
-        let indexed: Vec<ExprId> = nodes.iter().filter_map(|id| if let ast::Expr::Extract { value, .. } = tree[*id] { Some(value) } else { None }).collect();
+        let indexed: Vec<ExprId> = nodes
+            .iter()
+            .filter_map(|id| if let ast::Expr::Extract { value, .. } = tree[*id] { Some(value) } else { None })
+            .collect();
         let mut names: Vec<&String> = Vec::new();
         for id in nodes {
             let ast::Expr::Column { parts, frame: None } = &tree[id] else { continue };
-            let mut fits = |columns: &[Attribute]| match self.find_column(id, parts, None, &empty.with_columns(columns)) {
-                Ok(Some(found)) => !indexed.contains(&id) || self.data_type(&found.expr).is_ok_and(|found| found.is_nested()),
+            let mut fits = |columns: &[Attribute]| match self.find_column(id, parts, None, &empty.with_columns(columns))
+            {
+                Ok(Some(found)) => {
+                    !indexed.contains(&id) || self.data_type(&found.expr).is_ok_and(|found| found.is_nested())
+                }
                 _ => false,
             };
             if fits(items) && !fits(rivals) {
@@ -161,7 +196,14 @@ impl Resolver<'_> {
     }
 
     /// The operators above the aggregation.
-    fn plan_clauses(&mut self, at: PlanId, select: &ast::Select, mut block: Block, mut columns: Vec<Column>, mut clauses: Clauses) -> Result<LogicalPlan> {
+    fn plan_clauses(
+        &mut self,
+        at: PlanId,
+        select: &ast::Select,
+        mut block: Block,
+        mut columns: Vec<Column>,
+        mut clauses: Clauses,
+    ) -> Result<LogicalPlan> {
         if let Some(condition) = clauses.having.take() {
             self.filter_block(&mut block, condition)?;
         }
@@ -190,11 +232,16 @@ impl Resolver<'_> {
         }
         let all: Vec<Expr> = plan.schema().iter().map(Expr::from).collect();
         if !is_distinct {
-            let (on, order) = (distinct_on.into_iter().map(|key| key.expr).collect(), Some(order).filter(|keys| !keys.is_empty()));
+            let (on, order) =
+                (distinct_on.into_iter().map(|key| key.expr).collect(), Some(order).filter(|keys| !keys.is_empty()));
             return Ok(LogicalPlan::Distinct(Distinct::On(DistinctOn::try_new(on, all, order, Arc::new(plan))?)));
         }
         let keys = all.iter().map(|column| self.comparison_key(column.clone())).collect::<Result<Vec<_>>>()?;
-        let distinct = if keys == all { Distinct::All(Arc::new(plan)) } else { Distinct::On(DistinctOn::try_new(keys, all, None, Arc::new(plan))?) };
+        let distinct = if keys == all {
+            Distinct::All(Arc::new(plan))
+        } else {
+            Distinct::On(DistinctOn::try_new(keys, all, None, Arc::new(plan))?)
+        };
         Ok(sorted(LogicalPlan::Distinct(distinct), order))
     }
 }

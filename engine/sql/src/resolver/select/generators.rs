@@ -24,11 +24,19 @@ const WRONG_TYPE: &str = "DATATYPE_MISMATCH.UNEXPECTED_INPUT_TYPE";
 
 impl Resolver<'_> {
     pub(in crate::resolver) fn is_generator(&self, call: &ast::Call) -> bool {
-        MAKE_ROWS.contains(&call.name.as_str()) || matches!(call.name.trim_end_matches("_outer"), "unnest" | "variant_explode")
+        MAKE_ROWS.contains(&call.name.as_str())
+            || matches!(call.name.trim_end_matches("_outer"), "unnest" | "variant_explode")
     }
 
     /// The attributes of the input, and then the generated ones with their default names.
-    pub(in crate::resolver) fn generate(&mut self, at: NodeId, input: Relation, call: &ast::Call, is_outer: bool, outer: &Scope) -> Result<Relation> {
+    pub(in crate::resolver) fn generate(
+        &mut self,
+        at: NodeId,
+        input: Relation,
+        call: &ast::Call,
+        is_outer: bool,
+        outer: &Scope,
+    ) -> Result<Relation> {
         let (mut block, mut attributes) = (Block::new(input.plan), input.attributes);
         let generated = self.generated_columns(at, &mut block, call, is_outer, &outer.with_columns(&attributes))?;
         if block.pending.values().any(|value| contains(value, |node| matches!(node, Expr::AggregateFunction(_)))) {
@@ -43,7 +51,12 @@ impl Resolver<'_> {
     }
 
     /// The columns of an item that is a generator.
-    pub(super) fn generator_item(&mut self, block: &mut Block, id: ExprId, scope: &Scope) -> Result<Option<Vec<NamedExpr>>> {
+    pub(super) fn generator_item(
+        &mut self,
+        block: &mut Block,
+        id: ExprId,
+        scope: &Scope,
+    ) -> Result<Option<Vec<NamedExpr>>> {
         let (tree, mut value, mut aliases) = (self.tree, id, None);
         while let ast::Expr::Alias { value: inner, names, .. } = &tree[value] {
             (value, aliases) = (*inner, aliases.or(Some(names)));
@@ -72,12 +85,21 @@ impl Resolver<'_> {
     /// DataFusion's `unnest`, which may stand within an expression.
     pub(in crate::resolver) fn unnest_call(&mut self, at: NodeId, call: &ast::Call, scope: &Scope) -> Result<Expr> {
         match self.generator_arguments(at, call, scope)?.as_slice() {
-            [array] if self.data_type(array)?.is_list() => Ok(Expr::Unnest(Unnest { expr: Box::new(array.clone()), outer: call.name.ends_with("_outer") })),
+            [array] if self.data_type(array)?.is_list() => {
+                Ok(Expr::Unnest(Unnest { expr: Box::new(array.clone()), outer: call.name.ends_with("_outer") }))
+            }
             _ => Err(self.error(at, WRONG_TYPE, format!("{} takes one array", call.name))),
         }
     }
 
-    fn generated_columns(&mut self, at: NodeId, block: &mut Block, call: &ast::Call, is_outer: bool, scope: &Scope) -> Result<Vec<NamedExpr>> {
+    fn generated_columns(
+        &mut self,
+        at: NodeId,
+        block: &mut Block,
+        call: &ast::Call,
+        is_outer: bool,
+        scope: &Scope,
+    ) -> Result<Vec<NamedExpr>> {
         let (name, is_outer) = (call.name.trim_end_matches("_outer"), is_outer || call.name.ends_with("_outer"));
         let arguments = self.generator_arguments(at, call, scope)?;
         let types = arguments.iter().map(|argument| self.data_type(argument)).collect::<Result<Vec<_>>>()?;
@@ -93,18 +115,29 @@ impl Resolver<'_> {
                 vec![NamedExpr::new(map_keys(map.clone()), "key"), NamedExpr::new(map_values(map), "value")]
             }
             ("variant_explode", [variant], _) => {
-                let object = self.function(at, "try_variant_get", vec![variant.clone(), lit("$"), lit("map<string, variant>")])?;
-                let array = self.function(at, "try_variant_get", vec![variant.clone(), lit("$"), lit("array<variant>")])?;
+                let object =
+                    self.function(at, "try_variant_get", vec![variant.clone(), lit("$"), lit("map<string, variant>")])?;
+                let array =
+                    self.function(at, "try_variant_get", vec![variant.clone(), lit("$"), lit("array<variant>")])?;
                 let values = self.function(at, "coalesce", vec![map_values(object.clone()), array])?;
                 vec![NamedExpr::new(map_keys(object), "key"), NamedExpr::new(values, "value")]
             }
-            ("explode" | "posexplode" | "inline", [_], _) | ("unnest", [_, ..], _) if types.iter().all(DataType::is_list) => {
+            ("explode" | "posexplode" | "inline", [_], _) | ("unnest", [_, ..], _)
+                if types.iter().all(DataType::is_list) =>
+            {
                 arguments.iter().map(|array| NamedExpr::new(array.clone(), "col")).collect()
             }
             _ => {
-                let condition = if types.len() == 1 && name != "json_tuple" { WRONG_TYPE } else { "WRONG_NUM_ARGS.WITHOUT_SUGGESTION" };
+                let condition = if types.len() == 1 && name != "json_tuple" {
+                    WRONG_TYPE
+                } else {
+                    "WRONG_NUM_ARGS.WITHOUT_SUGGESTION"
+                };
                 let types = types.iter().map(sql_type).collect::<Vec<_>>().join(", ");
-                let message = format!("cannot call '{}({types})': rows come from explode, posexplode, inline, stack or json_tuple of an array, a map or JSON", call.name);
+                let message = format!(
+                    "cannot call '{}({types})': rows come from explode, posexplode, inline, stack or json_tuple of an array, a map or JSON",
+                    call.name
+                );
                 return Err(self.error(at, condition, message));
             }
         };
@@ -115,13 +148,20 @@ impl Resolver<'_> {
         }
         let elements = self.unnest_arrays(block, arrays, is_outer)?;
         match (name, elements.as_slice()) {
-            ("inline", [element]) => self.struct_columns(&element.expr)?.ok_or_else(|| self.error(at, WRONG_TYPE, "inline takes an array of structs")),
+            ("inline", [element]) => self
+                .struct_columns(&element.expr)?
+                .ok_or_else(|| self.error(at, WRONG_TYPE, "inline takes an array of structs")),
             _ => Ok(elements),
         }
     }
 
     /// The elements of one or more arrays, side by side. An `outer` generator has a row of NULLs where there are none.
-    pub(super) fn unnest_arrays(&mut self, block: &mut Block, arrays: Vec<NamedExpr>, outer: bool) -> Result<Vec<NamedExpr>> {
+    pub(super) fn unnest_arrays(
+        &mut self,
+        block: &mut Block,
+        arrays: Vec<NamedExpr>,
+        outer: bool,
+    ) -> Result<Vec<NamedExpr>> {
         let (mut generator, mut elements) = (Vec::new(), Vec::new());
         for array in arrays {
             let column = self.define(block, "element", Expr::Unnest(Unnest { expr: Box::new(array.expr), outer }))?;
@@ -134,13 +174,23 @@ impl Resolver<'_> {
 
     fn generator_arguments(&mut self, at: NodeId, call: &ast::Call, scope: &Scope) -> Result<Vec<Expr>> {
         if call.window.is_some() || call.filter.is_some() || call.is_distinct {
-            return Err(self.unsupported(at, format!("{} makes rows: leave out its OVER, FILTER or DISTINCT", call.name)));
+            return Err(
+                self.unsupported(at, format!("{} makes rows: leave out its OVER, FILTER or DISTINCT", call.name))
+            );
         }
-        let parameter = if matches!(call.name.trim_end_matches("_outer"), "explode" | "posexplode") { "collection" } else { "input" };
+        let parameter = if matches!(call.name.trim_end_matches("_outer"), "explode" | "posexplode") {
+            "collection"
+        } else {
+            "input"
+        };
         let mut ids = call.arguments.clone();
         for (name, id) in &call.named_arguments {
             if !same_name(name, parameter) || !ids.is_empty() {
-                return Err(self.error(*id, "UNRECOGNIZED_PARAMETER_NAME", format!("{} takes no argument '{name}' here", call.name)));
+                return Err(self.error(
+                    *id,
+                    "UNRECOGNIZED_PARAMETER_NAME",
+                    format!("{} takes no argument '{name}' here", call.name),
+                ));
             }
             ids.push(*id);
         }
@@ -150,18 +200,22 @@ impl Resolver<'_> {
     /// `stack(2, 'a', a, 'b')` fills two rows, so its columns have the elements of `('a', 'b')` and `(a, NULL)`.
     fn stacked_arrays(&mut self, at: NodeId, arguments: &[Expr]) -> Result<Vec<NamedExpr>> {
         let (rows, values) = match arguments {
-            [rows, values @ ..] if !values.is_empty() && self.data_type(rows)?.is_integer() => (self.evaluate(rows)?, values),
+            [rows, values @ ..] if !values.is_empty() && self.data_type(rows)?.is_integer() => {
+                (self.evaluate(rows)?, values)
+            }
             _ => (None, arguments),
         };
         let rows = rows.and_then(|rows| rows.to_string().parse::<usize>().ok());
         let Some(rows) = rows.filter(|rows| (1..=MAX_STACK_ROWS).contains(rows)) else {
-            let message = format!("stack takes how many rows it fills, a number up to {MAX_STACK_ROWS}, and their values");
+            let message =
+                format!("stack takes how many rows it fills, a number up to {MAX_STACK_ROWS}, and their values");
             return Err(self.error(at, WRONG_TYPE, message));
         };
         let width = values.len().div_ceil(rows);
         let mut arrays = Vec::with_capacity(width);
         for index in 0..width {
-            let elements = (0..rows).map(|row| values.get(row * width + index).cloned().unwrap_or(lit(ScalarValue::Null)));
+            let elements =
+                (0..rows).map(|row| values.get(row * width + index).cloned().unwrap_or(lit(ScalarValue::Null)));
             arrays.push(NamedExpr::new(self.function(at, "array", elements.collect())?, &format!("col{index}")));
         }
         Ok(arrays)
@@ -170,6 +224,11 @@ impl Resolver<'_> {
     /// `None` for what is no struct.
     fn struct_columns(&self, value: &Expr) -> Result<Option<Vec<NamedExpr>>> {
         let DataType::Struct(fields) = self.data_type(value)? else { return Ok(None) };
-        Ok(Some(fields.iter().map(|field| NamedExpr::new(get_field(value.clone(), field.name().as_str()), field.name())).collect()))
+        Ok(Some(
+            fields
+                .iter()
+                .map(|field| NamedExpr::new(get_field(value.clone(), field.name().as_str()), field.name()))
+                .collect(),
+        ))
     }
 }

@@ -54,7 +54,15 @@ pub(super) fn written_keys(grouping: &ast::Grouping) -> Vec<ExprId> {
 
 impl Resolver<'_> {
     /// `selected` has the columns of the keys that the grouping outputs itself.
-    pub(super) fn group_by(&mut self, at: NodeId, block: &mut Block, grouping: &ast::Grouping, selected: &[(ExprId, Vec<Attribute>)], (input, outputs): (&[Attribute], &[Attribute]), outer: &Scope) -> Result<GroupBy> {
+    pub(super) fn group_by(
+        &mut self,
+        at: NodeId,
+        block: &mut Block,
+        grouping: &ast::Grouping,
+        selected: &[(ExprId, Vec<Attribute>)],
+        (input, outputs): (&[Attribute], &[Attribute]),
+        outer: &Scope,
+    ) -> Result<GroupBy> {
         let (tree, written) = (self.tree, written_keys(grouping));
         if let ([GroupingElement::Keys(_)], [only]) = (grouping.elements.as_slice(), written.as_slice())
             && self.means_all(*only, input)
@@ -66,12 +74,14 @@ impl Resolver<'_> {
         }
         // Of several items with one name, the first is meant.
         let mut names = HashSet::new();
-        let aliases: Vec<Attribute> = outputs.iter().filter(|item| names.insert(item.name.to_lowercase())).cloned().collect();
+        let aliases: Vec<Attribute> =
+            outputs.iter().filter(|item| names.insert(item.name.to_lowercase())).cloned().collect();
         let aliases = outer.with_columns(&aliases);
         let scope = aliases.with_columns(input);
         let (mut values, mut origins) = (Vec::new(), Vec::new());
         for id in written {
-            let is_plain = |element: &GroupingElement| matches!(element, GroupingElement::Keys(keys) if keys.contains(&id));
+            let is_plain =
+                |element: &GroupingElement| matches!(element, GroupingElement::Keys(keys) if keys.contains(&id));
             let mut condition = "GROUP_BY_AGGREGATE";
             let keys: Vec<Expr> = match (selected.iter().find(|(key, _)| *key == id), &tree[id]) {
                 (Some((_, columns)), _) => columns.iter().map(Attribute::expr).collect(),
@@ -82,12 +92,18 @@ impl Resolver<'_> {
                 (_, ast::Expr::Row(fields)) if grouping.elements.iter().any(is_plain) => {
                     self.named_expressions(fields, &scope)?.into_iter().map(|field| field.expr).collect()
                 }
-                (_, ast::Expr::Star(star)) => self.star(id, star, &scope)?.into_iter().map(|field| field.expr).collect(),
+                (_, ast::Expr::Star(star)) => {
+                    self.star(id, star, &scope)?.into_iter().map(|field| field.expr).collect()
+                }
                 _ => vec![self.expression(id, &scope)?],
             };
             for key in keys {
                 if block.reaches(&key, |node| matches!(node, Expr::AggregateFunction(_)) || is_window(node)) {
-                    return Err(self.error(id, condition, "aggregates and window functions are not allowed in GROUP BY"));
+                    return Err(self.error(
+                        id,
+                        condition,
+                        "aggregates and window functions are not allowed in GROUP BY",
+                    ));
                 }
                 values.push(self.hoist_calls(block, key, is_unnest)?);
                 origins.push(id);
@@ -129,14 +145,18 @@ impl Resolver<'_> {
     /// Whether it is the word `ALL`, and none of these columns.
     pub(super) fn means_all(&self, id: ExprId, columns: &[Attribute]) -> bool {
         let ast::Expr::Column { parts, frame: None } = &self.tree[id] else { return false };
-        matches!(parts.as_slice(), [name] if same_name(name, "all")) && columns.iter().all(|column| !same_name(&column.name, "all"))
+        matches!(parts.as_slice(), [name] if same_name(name, "all"))
+            && columns.iter().all(|column| !same_name(&column.name, "all"))
     }
 
     /// The item at a position, from 1, in `GROUP` BY or `ORDER` BY.
     pub(super) fn item_at(&self, at: ExprId, clause: &str, position: i32, items: &[Attribute]) -> Result<Expr> {
         let item = usize::try_from(position).ok().and_then(|position| items.get(position.checked_sub(1)?));
         item.map(Attribute::expr).ok_or_else(|| {
-            let message = format!("{clause} BY {position} is not in the SELECT list: expected a position from 1 to {}", items.len());
+            let message = format!(
+                "{clause} BY {position} is not in the SELECT list: expected a position from 1 to {}",
+                items.len()
+            );
             self.error(at, &format!("{clause}_BY_POS_OUT_OF_RANGE"), message)
         })
     }
@@ -146,7 +166,9 @@ impl Resolver<'_> {
 fn expand(element: &GroupingElement, set: &dyn Fn(&[ExprId]) -> GroupingSet) -> Option<Vec<GroupingSet>> {
     match element {
         GroupingElement::Keys(keys) => Some(vec![set(keys)]),
-        GroupingElement::Rollup(lists) => (0..=lists.len()).rev().map(|length| Some(set(&lists.get(..length)?.concat()))).collect(),
+        GroupingElement::Rollup(lists) => {
+            (0..=lists.len()).rev().map(|length| Some(set(&lists.get(..length)?.concat()))).collect()
+        }
         GroupingElement::Cube(lists) => product(lists.iter().map(|keys| vec![set(keys), GroupingSet::new()]).collect()),
         GroupingElement::Sets(elements) => {
             elements.iter().map(|element| expand(element, set)).collect::<Option<Vec<_>>>().map(|sets| sets.concat())

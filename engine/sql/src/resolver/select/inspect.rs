@@ -103,7 +103,10 @@ fn canonical(expr: &Expr) -> Expr {
     use Operator::{And, BitwiseAnd, BitwiseOr, BitwiseXor, Multiply, Or, Plus};
     let ordered = expr.clone().transform_up(|node| {
         Ok(Transformed::yes(match node {
-            Expr::BinaryExpr(BinaryExpr { op: op @ (And | Or | Plus | Multiply | BitwiseAnd | BitwiseOr | BitwiseXor), .. }) => {
+            Expr::BinaryExpr(BinaryExpr {
+                op: op @ (And | Or | Plus | Multiply | BitwiseAnd | BitwiseOr | BitwiseXor),
+                ..
+            }) => {
                 let mut operands = split_binary_owned(node, op);
                 operands.sort_by_cached_key(fingerprint);
                 operands.into_iter().reduce(|left, right| binary_expr(left, op, right)).unwrap_or_default()

@@ -55,14 +55,20 @@ impl Resolver<'_> {
     }
 
     /// The input with the windows and generators of the items, and the items as plain expressions over it.
-    pub(in crate::resolver) fn extend(&mut self, input: Relation, items: &[ExprId], outer: &Scope) -> Result<(Relation, Vec<NamedExpr>)> {
+    pub(in crate::resolver) fn extend(
+        &mut self,
+        input: Relation,
+        items: &[ExprId],
+        outer: &Scope,
+    ) -> Result<(Relation, Vec<NamedExpr>)> {
         let mut block = Block::new(input.plan);
         self.time_windows(&mut block, items, &outer.with_columns(&input.attributes))?;
         let outputs = self.select_items(&mut block, items, &input.attributes, &[], outer)?;
         if let Some(at) = items.first()
             && block.pending.values().any(|value| contains(value, is_aggregate))
         {
-            let message = "an aggregate cannot stand beside the columns of each row: group the rows, or give it a window";
+            let message =
+                "an aggregate cannot stand beside the columns of each row: group the rows, or give it a window";
             return Err(self.error(*at, "MISSING_GROUP_BY", message));
         }
         let columns = columns_of(&outputs);
@@ -74,7 +80,14 @@ impl Resolver<'_> {
     }
 
     /// The columns of a list. A name in it is one of `values`, a column of the input, an earlier alias, or of the outer query.
-    pub(super) fn select_items(&mut self, block: &mut Block, items: &[ExprId], input: &[Attribute], values: &[NamedExpr], outer: &Scope) -> Result<Vec<Attribute>> {
+    pub(super) fn select_items(
+        &mut self,
+        block: &mut Block,
+        items: &[ExprId],
+        input: &[Attribute],
+        values: &[NamedExpr],
+        outer: &Scope,
+    ) -> Result<Vec<Attribute>> {
         let (mut outputs, mut aliases) = (Vec::new(), Vec::new());
         for &id in items {
             let lateral = outer.with_columns(&aliases);
@@ -82,7 +95,8 @@ impl Resolver<'_> {
             let scope = columns.with_values(values);
             let generated = self.generator_item(block, id, &scope)?;
             let is_alias = generated.is_some() || matches!(self.tree[id], ast::Expr::Alias { .. });
-            let is_name = matches!(self.tree[id], ast::Expr::Column { .. } | ast::Expr::Star(_) | ast::Expr::Ordinal(_));
+            let is_name =
+                matches!(self.tree[id], ast::Expr::Column { .. } | ast::Expr::Star(_) | ast::Expr::Ordinal(_));
             let named = match generated {
                 Some(generated) => generated,
                 None => self.named_expressions(&[id], &scope)?,
@@ -94,9 +108,14 @@ impl Resolver<'_> {
                 }
                 if contains(&expr, is_outer_aggregate) {
                     let message = "an aggregate of the columns of an outer query can stand only in WHERE and HAVING";
-                    return Err(self.error(id, "UNSUPPORTED_SUBQUERY_EXPRESSION_CATEGORY.CORRELATED_REFERENCE", message));
+                    return Err(self.error(
+                        id,
+                        "UNSUPPORTED_SUBQUERY_EXPRESSION_CATEGORY.CORRELATED_REFERENCE",
+                        message,
+                    ));
                 }
-                let is_field = matches!(&self.tree[id], ast::Expr::Column { parts, .. } if parts.len() > 1) && !expr.contains_outer();
+                let is_field = matches!(&self.tree[id], ast::Expr::Column { parts, .. } if parts.len() > 1)
+                    && !expr.contains_outer();
                 let expr = self.hoist_calls(block, expr, is_unnest)?;
                 let output = Attribute { metadata, ..Attribute::new(self.define(block, &name, expr)?, &name) };
                 if is_alias || is_field {
@@ -109,7 +128,12 @@ impl Resolver<'_> {
     }
 
     /// The columns `window` and `session_window`, if these functions are called. Rows without a time are in no window.
-    pub(super) fn time_windows(&mut self, block: &mut Block, roots: &[ExprId], scope: &Scope) -> Result<Vec<NamedExpr>> {
+    pub(super) fn time_windows(
+        &mut self,
+        block: &mut Block,
+        roots: &[ExprId],
+        scope: &Scope,
+    ) -> Result<Vec<NamedExpr>> {
         let tree = self.tree;
         let mut windows: Vec<NamedExpr> = Vec::new();
         for id in local_nodes(tree, roots, &|_| false) {

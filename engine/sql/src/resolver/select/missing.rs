@@ -42,6 +42,9 @@ impl DroppedColumns {
             }
         }
         let same = before.iter().zip(after).take_while(|(old, new)| old.column.name == new.column.name).count();
+        if same == before.len() {
+            return;
+        }
         let kept: HashSet<&str> = after.iter().skip(same).map(|attribute| attribute.column.name.as_str()).collect();
         before.drain(..same);
         before.retain(|attribute| !kept.contains(attribute.column.name.as_str()));
@@ -57,21 +60,39 @@ impl DroppedColumns {
 }
 
 impl Resolver<'_> {
-    pub(in crate::resolver) fn filter(&mut self, input: Relation, dropped: &DroppedColumns, id: ExprId, outer: &Scope) -> Result<Relation> {
-        let mut condition = self.in_step_scope(&input, dropped, id, outer, |resolver, scope| resolver.condition(id, scope))?;
+    pub(in crate::resolver) fn filter(
+        &mut self,
+        input: Relation,
+        dropped: &DroppedColumns,
+        id: ExprId,
+        outer: &Scope,
+    ) -> Result<Relation> {
+        let mut condition =
+            self.in_step_scope(&input, dropped, id, outer, |resolver, scope| resolver.condition(id, scope))?;
         if contains(&condition, |node| is_window(node) || is_unnest(node)) {
-            let message = "window functions and generators are not allowed in WHERE: write QUALIFY, or make a column of it first";
+            let message =
+                "window functions and generators are not allowed in WHERE: write QUALIFY, or make a column of it first";
             return Err(self.error(id, "INVALID_WHERE_CONDITION", message));
         }
         if !dropped.is_grouped && contains(&condition, is_aggregate) {
-            return Err(self.error(id, "INVALID_WHERE_CONDITION", "aggregate functions are not allowed in WHERE: write HAVING"));
+            return Err(self.error(
+                id,
+                "INVALID_WHERE_CONDITION",
+                "aggregate functions are not allowed in WHERE: write HAVING",
+            ));
         }
         let mut block = Block::new(self.with_missing_columns(id, &input, dropped, &mut condition)?);
         self.filter_block(&mut block, condition)?;
         Ok(Relation::new(block.plan, input.attributes))
     }
 
-    pub(in crate::resolver) fn sort(&mut self, mut input: Relation, dropped: &DroppedColumns, order: &ast::Order, outer: &Scope) -> Result<Relation> {
+    pub(in crate::resolver) fn sort(
+        &mut self,
+        mut input: Relation,
+        dropped: &DroppedColumns,
+        order: &ast::Order,
+        outer: &Scope,
+    ) -> Result<Relation> {
         let visible: Vec<Attribute> = input.visible().cloned().collect();
         if let [key] = order.keys.as_slice()
             && self.means_all(key.value, &visible)
@@ -81,7 +102,9 @@ impl Resolver<'_> {
         }
         let mut keys = Vec::with_capacity(order.keys.len());
         for key in &order.keys {
-            let mut resolved = self.in_step_scope(&input, dropped, key.value, outer, |resolver, scope| resolver.order_key(key, &visible, scope))?;
+            let mut resolved = self.in_step_scope(&input, dropped, key.value, outer, |resolver, scope| {
+                resolver.order_key(key, &visible, scope)
+            })?;
             input.plan = self.with_missing_columns(key.value, &input, dropped, &mut resolved.expr)?;
             keys.push(resolved);
         }
@@ -91,39 +114,63 @@ impl Resolver<'_> {
     }
 
     /// Columns that were left out come last, and within an aggregate first.
-    fn in_step_scope<T>(&mut self, input: &Relation, dropped: &DroppedColumns, id: ExprId, outer: &Scope, resolve: impl FnOnce(&mut Self, &Scope) -> Result<T>) -> Result<T> {
+    fn in_step_scope<T>(
+        &mut self,
+        input: &Relation,
+        dropped: &DroppedColumns,
+        id: ExprId,
+        outer: &Scope,
+        resolve: impl FnOnce(&mut Self, &Scope) -> Result<T>,
+    ) -> Result<T> {
         let below = outer.with_columns(&dropped.attributes);
         let scope = below.with_columns(&input.attributes);
         let aggregates = |node: &ExprId| matches!(&self.tree[*node], ast::Expr::Call(call) if self.is_aggregate(call));
         if dropped.is_grouped && local_nodes(self.tree, &[id], &|_| false).iter().any(aggregates) {
-            return resolve(self, &scope.with_values(&[]).with_aggregate_scope(&scope.with_columns(&dropped.attributes)));
+            return resolve(
+                self,
+                &scope.with_values(&[]).with_aggregate_scope(&scope.with_columns(&dropped.attributes)),
+            );
         }
         resolve(self, &scope)
     }
 
     /// The plan of the input with all that `clause` reads.
-    fn with_missing_columns(&mut self, at: ExprId, input: &Relation, dropped: &DroppedColumns, clause: &mut Expr) -> Result<LogicalPlan> {
+    fn with_missing_columns(
+        &mut self,
+        at: ExprId,
+        input: &Relation,
+        dropped: &DroppedColumns,
+        clause: &mut Expr,
+    ) -> Result<LogicalPlan> {
         let (mut plan, mut above) = (input.plan.clone(), Vec::new());
         let (used, has_aggregate) = (references(clause), contains(clause, is_aggregate));
-        let mut missing: Vec<&Attribute> = dropped.attributes.iter().filter(|known| used.contains(&known.column)).collect();
+        let mut missing: Vec<&Attribute> =
+            dropped.attributes.iter().filter(|known| used.contains(&known.column)).collect();
         loop {
             missing.retain(|attribute| !plan.schema().has_column(&attribute.column));
             if missing.is_empty() && !has_aggregate {
                 break;
             }
-            if dropped.is_grouped && let LogicalPlan::Aggregate(aggregate) = &plan {
+            if dropped.is_grouped
+                && let LogicalPlan::Aggregate(aggregate) = &plan
+            {
                 let source = Source { at: at.into(), clauses: &[at], input: &dropped.attributes };
                 plan = self.extend_aggregate(source, aggregate.clone(), clause)?;
                 break;
             }
             let below = match (&plan, plan.inputs().as_slice()) {
-                (LogicalPlan::Aggregate(_) | LogicalPlan::SubqueryAlias(_) | LogicalPlan::Extension(_), _) | (_, [] | [_, _, ..]) => None,
+                (LogicalPlan::Aggregate(_) | LogicalPlan::SubqueryAlias(_) | LogicalPlan::Extension(_), _)
+                | (_, [] | [_, _, ..]) => None,
                 (_, [only]) => Some((*only).clone()),
             };
             let Some(below) = below else {
                 return Err(match missing.first() {
                     Some(column) => self.unresolved_column(at.into(), &[column.name.to_string()], &input.attributes),
-                    None => self.error(at, "UNSUPPORTED_EXPR_FOR_OPERATOR", "an aggregate needs rows that were just grouped"),
+                    None => self.error(
+                        at,
+                        "UNSUPPORTED_EXPR_FOR_OPERATOR",
+                        "an aggregate needs rows that were just grouped",
+                    ),
                 });
             };
             above.push(std::mem::replace(&mut plan, below));
@@ -144,14 +191,23 @@ impl Resolver<'_> {
         Ok(match operator {
             LogicalPlan::Projection(projection) => self.projection(input, [projection.expr, added].concat())?,
             LogicalPlan::Window(window) => LogicalPlan::Window(Window::try_new(window.window_expr, Arc::new(input))?),
-            LogicalPlan::Unnest(unnest) => LogicalPlan::Unnest(Unnest::try_new(Arc::new(input), unnest.exec_columns, unnest.options)?),
+            LogicalPlan::Unnest(unnest) => {
+                LogicalPlan::Unnest(Unnest::try_new(Arc::new(input), unnest.exec_columns, unnest.options)?)
+            }
             // Further columns must not make rows different.
             LogicalPlan::Distinct(distinct) => {
                 let (keys, items) = match distinct {
                     Distinct::On(on) => (on.on_expr, on.select_expr),
-                    Distinct::All(rows) => rows.schema().iter().map(|column| (Expr::from(column), Expr::from(column))).unzip(),
+                    Distinct::All(rows) => {
+                        rows.schema().iter().map(|column| (Expr::from(column), Expr::from(column))).unzip()
+                    }
                 };
-                LogicalPlan::Distinct(Distinct::On(DistinctOn::try_new(keys, [items, added].concat(), None, Arc::new(input))?))
+                LogicalPlan::Distinct(Distinct::On(DistinctOn::try_new(
+                    keys,
+                    [items, added].concat(),
+                    None,
+                    Arc::new(input),
+                )?))
             }
             other => other.map_children(|_| Ok(Transformed::yes(take(&mut input))))?.data,
         })

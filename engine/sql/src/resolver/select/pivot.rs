@@ -21,8 +21,13 @@ use crate::resolver::scope::Scope;
 use crate::resolver::state::Resolver;
 
 impl Resolver<'_> {
-    pub(in crate::resolver) fn pivot(&mut self, at: PlanId, pivot: &ast::Pivot, input: Relation, outer: &Scope) -> Result<Relation> {
-        
+    pub(in crate::resolver) fn pivot(
+        &mut self,
+        at: PlanId,
+        pivot: &ast::Pivot,
+        input: Relation,
+        outer: &Scope,
+    ) -> Result<Relation> {
         let (mut block, input) = (Block::new(input.plan), input.attributes);
         let scope = outer.with_columns(&input);
         let column = self.expression(pivot.column, &scope)?;
@@ -50,7 +55,8 @@ impl Resolver<'_> {
                 outputs.push(Attribute::new(self.define(&mut block, &name, with_filter(value, &condition)?)?, &name));
             }
         }
-        let (source, columns) = (Source { at: at.into(), clauses: &pivot.aggregates, input: &input }, columns_of(&outputs));
+        let (source, columns) =
+            (Source { at: at.into(), clauses: &pivot.aggregates, input: &input }, columns_of(&outputs));
         self.aggregate_block(source, &mut block, group_by, &columns, Vec::new())?;
         self.compute_windows(&mut block, &columns, Vec::new())?;
         Ok(Relation::new(self.project_block(block, columns)?, outputs))
@@ -78,10 +84,16 @@ impl Resolver<'_> {
         Ok((self.binary(id.into(), column.clone(), ast::BinaryOp::NullSafeEq, value)?, label))
     }
 
-    pub(in crate::resolver) fn unpivot(&mut self, at: PlanId, unpivot: &ast::Unpivot, input: Relation, outer: &Scope) -> Result<Relation> {
-        
+    pub(in crate::resolver) fn unpivot(
+        &mut self,
+        at: PlanId,
+        unpivot: &ast::Unpivot,
+        input: Relation,
+        outer: &Scope,
+    ) -> Result<Relation> {
         let (mut block, input) = (Block::new(input.plan), input.attributes);
-        let mut outputs = self.select_items(&mut block, unpivot.ids.as_deref().unwrap_or_default(), &input, &[], outer)?;
+        let mut outputs =
+            self.select_items(&mut block, unpivot.ids.as_deref().unwrap_or_default(), &input, &[], outer)?;
         let width = unpivot.value_columns.len();
         let mut rows: Vec<(Vec<NamedExpr>, Option<String>)> = Vec::new();
         for (ids, label) in unpivot.values.iter().flatten() {
@@ -108,7 +120,8 @@ impl Resolver<'_> {
         }
         let joined = |values: &[NamedExpr]| values.iter().map(|value| &*value.name).collect::<Vec<_>>().join("_");
         let labels = rows.iter().map(|(values, label)| lit(label.clone().unwrap_or_else(|| joined(values))));
-        let mut arrays = vec![NamedExpr::new(self.function(at.into(), "array", labels.collect())?, &unpivot.name_column)];
+        let mut arrays =
+            vec![NamedExpr::new(self.function(at.into(), "array", labels.collect())?, &unpivot.name_column)];
         for (index, name) in unpivot.value_columns.iter().enumerate() {
             let values = rows.iter().filter_map(|(values, _)| values.get(index)).map(|value| value.expr.clone());
             arrays.push(NamedExpr::new(self.function(at.into(), "array", values.collect())?, name));
