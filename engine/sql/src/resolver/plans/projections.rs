@@ -57,7 +57,8 @@ impl Resolver<'_> {
             Expr::Column(column) => Ok((column.relation.clone(), self.columns.field_from_column(column)?.clone())),
             other => other.to_field(&self.columns),
         });
-        let schema = DFSchema::new_with_metadata(fields.collect::<Result<_>>()?, input.schema().metadata().clone())?;
+        let schema =
+            DFSchema::new_with_metadata(fields.collect::<Result<_>>()?, input.schema().as_arrow().metadata.clone())?;
         Ok(LogicalPlan::Projection(Projection::try_new_with_schema(exprs, Arc::new(input), Arc::new(schema))?))
     }
 

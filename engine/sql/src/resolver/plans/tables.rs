@@ -93,7 +93,7 @@ impl Resolver<'_> {
         if items.iter().all(|item| matches!(item, Expr::Column(_))) {
             return Ok(Relation::new(scan, attributes));
         }
-        let renamed = Arc::new(DFSchema::new_with_metadata(fields, schema.metadata().clone())?);
+        let renamed = Arc::new(DFSchema::new_with_metadata(fields, schema.as_arrow().metadata.clone())?);
         let projection = Projection::try_new_with_schema(items, Arc::new(scan), renamed)?;
         Ok(Relation::new(LogicalPlan::Projection(projection), attributes))
     }
