@@ -47,7 +47,7 @@ def test_only_a_shared_gateway_unifies_structs_whose_fields_are_in_other_orders(
 
 
 def test_what_depends_on_partitions_or_chance_is_refused_or_warned_of(spark, shared_spark):
-    for words, step in [("spark_partition_id", lambda frame: frame.repartition(2).groupBy(F.spark_partition_id()).count()),
+    for words, step in [("spark_partition_id", lambda frame: frame.repartition(2).distinct().groupBy(F.spark_partition_id()).count()),
                         ("random value", lambda frame: frame.agg(F.sum(F.rand())))]:
         with pytest.raises(Exception, match=words):
             step(spark.range(4)).collect()

@@ -1,0 +1,101 @@
+"""Names, subqueries, statistics and partitions of data frames, with the answers of Spark."""
+import datetime
+import functools
+import sys
+from decimal import Decimal
+
+import pytest
+from pyspark.errors import AnalysisException
+from pyspark.sql import Window
+from pyspark.sql import functions as F
+
+
+def rows(frame):
+    return sorted(map(tuple, frame.collect()), key=repr)
+
+
+def test_columns_are_found_by_their_data_frames_and_aliases(spark):
+    people = spark.createDataFrame([(1, None, "ann"), (2, 1, "bo")], "id int, boss int, `first name` string")
+    pay = spark.createDataFrame([(2, 20), (3, 30)], "id int, amount int")
+    assert rows(people.alias("a").join(pay.alias("b"), "id", "full").select("b.*")) == [(2, 20), (3, 30), (None, None)]
+    assert rows(people.select("first name").filter(F.col("id") == 1)) == [("ann",)]
+    assert rows(people.filter(F.expr("id = 1 OR id = 2") & F.col("boss").isNotNull()).select("id")) == [(2,)]
+    joined = people.alias("p").join(pay, people.id + 1 == pay.id).withColumn("key", F.expr("uuid()"))
+    for _ in range(2):
+        assert rows(joined.select(pay.id, people.id, "p.first name")) == [(2, 1, "ann"), (3, 2, "bo")]
+        with pytest.raises(AnalysisException) as failure:
+            joined.select("id").collect()
+        assert (failure.value.getCondition(), failure.value.getSqlState()) == ("AMBIGUOUS_REFERENCE", "42704")
+        joined.cache()
+    assert pay.withColumnsRenamed({"id": "a", "a": "b"}).columns == ["b", "amount"]
+    assert spark.createDataFrame([(1, 2)], ["a", "a"]).toDF("b", " c").select(" c").first()[0] == 2
+    unnamed = pay.select(F.sqrt(pay.id + 5), F.when(pay.id == 5, "x"), F.expr("amount*2"), F.udf(str)("id"), F.rand(7))
+    assert unnamed.columns == ["SQRT((id + 5))", "CASE WHEN (id = 5) THEN x END", "(amount * 2)", "str(id)", "rand(7)"]
+
+
+def test_an_error_names_the_line_of_the_program(shared_spark):
+    with pytest.raises(AnalysisException, match=r"test_data_frames.py:\d+.*no column 'idd'.*did you mean 'id'") as failure:
+        shared_spark.range(1).select(F.col("idd") + 1).collect()
+    assert failure.value.getCondition() == "UNRESOLVED_COLUMN.WITH_SUGGESTION"
+
+
+def test_values_and_parameters_arrive_whole(spark):
+    values = [Decimal("-1.25"), 1e-7, "it's \\", datetime.date(2026, 1, 31), datetime.datetime(2026, 1, 31, 1, 2, 3, 4),
+              datetime.timedelta(days=2, microseconds=1), 1 << 40, [1, 2]]
+    assert list(spark.range(1).select(*map(F.lit, values)).first()) == values
+    assert list(spark.sql("SELECT " + ", ".join("?" * 7), values[:7]).first()) == values[:7]
+
+
+def test_data_frames_are_subqueries(spark):
+    outer, inner = spark.range(3).toDF("a"), spark.range(1, 4).toDF("b")
+    below = inner.where(F.col("b") <= F.col("a").outer())
+    assert rows(outer.select("a", below.select(F.count("*")).scalar(), below.exists())) == [(0, 0, False), (1, 1, True), (2, 2, True)]
+    assert rows(outer.where(~F.col("a").isin(inner))) == [(0,)]
+    assert rows(outer.lateralJoin(below.orderBy(F.desc("b")).limit(1), how="left")) == [(0, None), (1, 1), (2, 2)]
+    assert rows(outer.nearestByJoin(inner, F.abs(outer.a * 2 - inner.b), 1, "exact", "distance")) == [(0, 1), (1, 2), (2, 3)]
+    assert rows(spark.sql("SELECT a FROM {x} JOIN {y} ON a = b", x=outer, y=inner)) == [(1,), (2,)]
+
+
+def test_statistics_and_reshaping(spark):
+    frame = spark.createDataFrame([("1", 8, 1.0), ("3", 10, float("nan")), ("3", None, None)], "k string, n int, x double")
+    assert frame.approxQuantile("x", [0.0, 1.0], 0) == [1.0, 1.0] and frame.limit(0).approxQuantile("x", [0.5], 0) == []
+    assert frame.dropna().count() == frame.dropDuplicates([]).count() == 1
+    assert rows(frame.limit(2).select("k", "n").summary("mean", "count_distinct")) == [("count_distinct", "2", "2"), ("mean", "2.0", "9.0")]
+    table = frame.crosstab("k", "n")
+    assert (table.columns, rows(table)) == (["k_n", "10", "8", "null"], [("1", 0, 1, 0), ("3", 1, 0, 1)])
+    pivot = frame.groupBy("k").pivot("n").count()
+    assert (pivot.columns, rows(pivot)) == (["k", "null", "8", "10"], [("1", None, 1, None), ("3", 1, None, 1)])
+    assert rows(frame.limit(1).unpivot("k", None, "what", "value")) == [("1", "n", 8.0), ("1", "x", 1.0)]
+    assert rows(frame.limit(1).transpose()) == [("n", 8.0), ("x", 1.0)]
+
+    @F.pandas_udf("long", F.PandasUDFType.GROUPED_AGG)
+    def size(values):
+        return len(values)
+
+    assert rows(frame.select("k", size("n").over(Window.partitionBy("k")))) == [("1", 1), ("3", 2), ("3", 2)]
+
+
+def test_partitions_decide_ids_and_files(spark, tmp_path):
+    def ids(frame):
+        return [row.p for row in frame.withColumn("p", F.spark_partition_id()).orderBy("id").collect()]
+
+    frame = spark.range(0, 8, 1, 3)
+    assert ids(frame) == [0, 0, 1, 1, 1, 2, 2, 2] and ids(frame.coalesce(1)) == [0] * 8
+    assert ids(frame.repartition(3, "id")) == [row[0] for row in frame.select(F.pmod(F.hash("id"), F.lit(3))).collect()]
+    assert ids(frame.repartitionByRange(2, F.desc("id"))) == [1] * 4 + [0] * 4
+    for number, (divided, count) in enumerate([(frame.repartition(2), 2), (frame.hint("repartition", 2, "id"), 2), (frame.coalesce(1), 1)]):
+        divided.sortWithinPartitions(F.desc("id")).write.csv(str(tmp_path / str(number)))
+        files = [file.read_text().split() for file in (tmp_path / str(number)).glob("part-*")]
+        assert len(files) == count and all(file == sorted(file, reverse=True) for file in files)
+        assert sorted(value for file in files for value in file) == list("01234567")
+
+
+def test_a_data_frame_has_any_number_of_steps(spark, request):
+    # The client builds its message by recursion.
+    request.addfinalizer(functools.partial(sys.setrecursionlimit, sys.getrecursionlimit()))
+    sys.setrecursionlimit(20_000)
+    frame = spark.range(3).withColumn("n", F.col("id"))
+    for _ in range(150):
+        frame = frame.withColumn("n", F.col("n") + 1).filter("id > 0")
+    assert rows(frame) == [(1, 151), (2, 152)]
+    assert functools.reduce(lambda one, other: one.union(other), [spark.range(2)] * 60).count() == 120
