@@ -7,7 +7,7 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
-use datafusion::common::{Column, plan_err};
+use datafusion::common::{Column, JoinType, plan_err};
 use datafusion::datasource::empty::EmptyTable;
 use datafusion::datasource::{MemTable, TableType, provider_as_source, source_as_provider};
 use datafusion::error::Result;
@@ -132,7 +132,18 @@ fn with_name(plan: LogicalPlan, call: FileCall) -> Result<LogicalPlan> {
                 union.inputs.into_iter().map(|input| with_name(Arc::unwrap_or_clone(input), call).map(Arc::new));
             Ok(LogicalPlan::Union(Union::try_new_with_loose_types(inputs.collect::<Result<Vec<_>>>()?)?))
         }
+        // Subqueries have become such joins.
+        LogicalPlan::Join(mut join)
+            if matches!(
+                join.join_type,
+                JoinType::Left | JoinType::LeftSemi | JoinType::LeftAnti | JoinType::LeftMark
+            ) =>
+        {
+            join.left = Arc::new(with_name(Arc::unwrap_or_clone(join.left), call)?);
+            LogicalPlan::Join(join).recompute_schema()
+        }
         LogicalPlan::Filter(_)
+        | LogicalPlan::Repartition(_)
         | LogicalPlan::Limit(_)
         | LogicalPlan::Sort(_)
         | LogicalPlan::SubqueryAlias(_)

@@ -137,10 +137,8 @@ fn answer(expression: Expr, models: &BTreeMap<String, Version>) -> Result<Transf
     let Some(version) = models.get(&model) else { return Ok(Transformed::no(expression)) };
     let known = &version.features;
     let is_known = |name: &str| known.iter().any(|feature| feature.eq_ignore_ascii_case(name));
-    let is_moved = |(given, feature): (&Expr, &String)| match given {
-        Expr::Column(Column { name, .. }) => is_known(name) && !name.eq_ignore_ascii_case(feature),
-        _ => false,
-    };
+    let is_moved =
+        |(given, feature): (&Expr, &String)| is_known(shown(given)) && !shown(given).eq_ignore_ascii_case(feature);
     if features.len() != known.len() || features.iter().zip(known).any(is_moved) {
         let given: Vec<&str> = features.iter().map(shown).collect();
         let message = format!(
@@ -164,7 +162,12 @@ fn answer(expression: Expr, models: &BTreeMap<String, Version>) -> Result<Transf
 /// What a message calls an argument. The plan's own text for a value has the names of Arrow's types.
 fn shown(argument: &Expr) -> &str {
     match argument {
-        Expr::Column(column) => &column.name,
+        // The resolver numbers columns of one name: `price#7`.
+        Expr::Column(column) => match column.name.rsplit_once('#') {
+            Some((name, number)) if number.parse::<usize>().is_ok() => name,
+            _ => &column.name,
+        },
+        Expr::Cast(cast) => shown(&cast.expr),
         _ => "a value",
     }
 }

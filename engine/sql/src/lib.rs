@@ -17,3 +17,5 @@ pub mod spark_sql;
 pub mod token_cursor;
 mod unnest;
 pub mod version1;
+
+pub use self::unnest::is_domain;

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
-use datafusion::common::{DFSchema, JoinType};
+use datafusion::common::{Column, DFSchema, JoinType};
 use datafusion::logical_expr::expr::InSubquery;
 use datafusion::logical_expr::{Distinct, Expr, Join, LogicalPlan};
 use lake_engine_base::new_rows::plain_name;
@@ -37,26 +37,42 @@ pub(crate) fn needed(query: &LogicalPlan) -> BTreeSet<Source> {
     let mut found: BTreeSet<Source> = origins(query).into_iter().flat_map(Origins::into_keys).collect();
     // The walks themselves have no errors.
     let _ = query.apply_with_subqueries(|node| {
-        if !is_star(node) {
-            found.extend(named_by(node));
-        }
+        found.extend(named_by(node));
         Ok(TreeNodeRecursion::Continue)
     });
     found
 }
 
-/// Whether the node passes on all columns as they are.
-fn is_star(node: &LogicalPlan) -> bool {
-    let LogicalPlan::Projection(projection) = node else { return false };
-    projection.expr.len() == projection.input.schema().fields().len()
-        && projection.expr.iter().all(|expression| matches!(expression, Expr::Column(_)))
+/// How many of the first items of a node just pass on all columns of its input, or of the left side of a join below it.
+fn star_width(node: &LogicalPlan) -> usize {
+    let LogicalPlan::Projection(projection) = node else { return 0 };
+    // The resolver numbers columns of one name: `price AS price#7`.
+    let is_passed = |(column, item): (Column, &Expr)| match item {
+        Expr::Alias(alias) => {
+            alias.expr.try_as_col() == Some(&column) && alias.name.starts_with(&format!("{}#", column.name))
+        }
+        other => other.try_as_col() == Some(&column),
+    };
+    let mut input = projection.input.as_ref();
+    loop {
+        let width = input.schema().fields().len();
+        if width <= projection.expr.len() && input.schema().columns().into_iter().zip(&projection.expr).all(is_passed) {
+            return width;
+        }
+        input = match input {
+            LogicalPlan::Join(join) => &join.left,
+            LogicalPlan::Filter(filter) => &filter.input,
+            LogicalPlan::Window(window) => &window.input,
+            _ => return 0,
+        };
+    }
 }
 
 /// What the expressions of one node are made of, with what they hand to subqueries and get from them.
 fn named_by(node: &LogicalPlan) -> Vec<Source> {
     let (mut columns, mut found) = (Vec::new(), Vec::new());
-    let _ = node.apply_expressions(|expression| {
-        expression.apply(|part| {
+    for expression in node.expressions().iter().skip(star_width(node)) {
+        let _ = expression.apply(|part| {
             let subquery = match part {
                 Expr::Column(column) => {
                     columns.push(column.clone());
@@ -75,8 +91,8 @@ fn named_by(node: &LogicalPlan) -> Vec<Source> {
                 }
             }
             Ok(TreeNodeRecursion::Continue)
-        })
-    });
+        });
+    }
     if columns.is_empty() {
         return found;
     }

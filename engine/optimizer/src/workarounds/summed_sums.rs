@@ -32,13 +32,14 @@ impl OptimizerRule for SameTypes {
     }
 
     fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
-        if matches!(&plan, LogicalPlan::Aggregate(aggregate) if aggregate.aggr_expr.iter().any(has_several_arguments)) {
-            return Ok(Transformed::no(plan));
-        }
-        let before = Arc::clone(plan.schema());
-        let changed = self.0.rewrite(plan, config)?;
+        let LogicalPlan::Aggregate(aggregate) = &plan else { return Ok(Transformed::no(plan)) };
+        let Some(calls) = bare_calls(&aggregate.aggr_expr) else { return Ok(Transformed::no(plan)) };
+        // The rule takes the names of its result from the schema.
+        let (before, mut bare) = (Arc::clone(plan.schema()), aggregate.clone());
+        bare.aggr_expr = calls;
+        let changed = self.0.rewrite(LogicalPlan::Aggregate(bare), config)?;
         let (true, LogicalPlan::Projection(projection)) = (changed.transformed, &changed.data) else {
-            return Ok(changed);
+            return Ok(Transformed::no(plan));
         };
         let mut columns: Vec<Expr> = projection.expr.clone();
         for ((column, found), (table, field)) in columns.iter_mut().zip(projection.schema.fields()).zip(before.iter()) {
@@ -52,7 +53,20 @@ impl OptimizerRule for SameTypes {
     }
 }
 
-/// DataFusion takes `corr(DISTINCT x, x)` for a call with one argument, and then fails.
-fn has_several_arguments(call: &Expr) -> bool {
-    matches!(call, Expr::AggregateFunction(call) if call.params.args.len() > 1)
+/// The calls without their aliases, through which DataFusion does not look. `None` where it has nothing to do, or would fail: it
+/// takes `corr(DISTINCT x, x)` for a call with one argument, and would give two calls of one function the same name.
+fn bare_calls(calls: &[Expr]) -> Option<Vec<Expr>> {
+    let (mut bare, mut distinct) = (Vec::new(), Vec::new());
+    for mut call in calls {
+        while let Expr::Alias(alias) = call {
+            call = &alias.expr;
+        }
+        let Expr::AggregateFunction(function) = call else { return None };
+        if function.params.args.len() > 1 || (function.params.distinct && distinct.contains(&function.func.name())) {
+            return None;
+        }
+        distinct.extend(function.params.distinct.then(|| function.func.name()));
+        bare.push(call);
+    }
+    (!distinct.is_empty()).then(|| bare.into_iter().cloned().collect())
 }

@@ -13,6 +13,8 @@ use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, WindowFrameUnits};
 use super::builders::{NameGenerator, aggregate, as_left_join, columns, filter, join, join_conditions, named, project};
 use super::references::{has_subquery, node_contains};
 
+const SUFFIX: &str = "_domain";
+
 /// A plan with one new column for each of `wanted`.
 pub(super) fn domain(outer: &LogicalPlan, wanted: &[Column], names: &NameGenerator) -> Result<LogicalPlan> {
     let Some(rows) = superset(outer, wanted) else {
@@ -21,9 +23,17 @@ pub(super) fn domain(outer: &LogicalPlan, wanted: &[Column], names: &NameGenerat
              rand(), row_number() or a sum of doubles: write those rows to a table first"
         );
     };
-    let rows = project(rows, wanted.iter().map(|column| named(Expr::Column(column.clone()), &names.next())).collect())?;
+    let key = |column: &Column| Expr::Column(column.clone()).alias(names.next().name + SUFFIX);
+    let rows = project(rows, wanted.iter().map(key).collect())?;
     let keys = columns(&rows);
     aggregate(rows, keys, Vec::new())
+}
+
+/// Whether the node is a domain. What it reads is read elsewhere in the plan, too, and it adds no rows to the result.
+pub fn is_domain(node: &LogicalPlan) -> bool {
+    let is_key = |item: &Expr| matches!(item, Expr::Alias(alias) if alias.name.starts_with("__") && alias.name.ends_with(SUFFIX));
+    let LogicalPlan::Aggregate(distinct) = node else { return false };
+    matches!(distinct.input.as_ref(), LogicalPlan::Projection(keys) if !keys.expr.is_empty() && keys.expr.iter().all(is_key))
 }
 
 /// Whether the plan is known to give the same rows each time.

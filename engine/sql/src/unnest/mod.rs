@@ -22,6 +22,7 @@ mod predicates;
 mod references;
 mod rewrite;
 
+pub use self::domain::is_domain;
 pub(crate) use self::equivalence::is_equivalent;
 pub(crate) use self::references::subquery;
 pub(crate) use self::rewrite::unnest;

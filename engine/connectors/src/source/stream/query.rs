@@ -16,6 +16,7 @@ use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::{Expr, LogicalPlan, Window};
 use lake_engine_base::new_rows::plain_name;
 use lake_engine_base::{EngineError, Result, places};
+use lake_engine_sql::is_domain;
 use lake_job::{Keyed, OnChange, Table, change};
 
 pub use self::groups::Whole;
@@ -99,6 +100,9 @@ struct Check<'a> {
 impl Check<'_> {
     /// What the rows of `plan` are made from; `keys` are the keys of the table, as expressions over its columns.
     fn rows(&self, plan: &LogicalPlan, keys: Option<&[Expr]>) -> Result<Rows, Refusal> {
+        if is_domain(plan) {
+            return Ok(Rows::Whole);
+        }
         if let Some(of) = self.in_subquery(plan) {
             return refused(
                 of,
@@ -153,7 +157,7 @@ impl Check<'_> {
                 found = Some(plain_name(&scan.table_name));
                 return Ok(TreeNodeRecursion::Stop);
             }
-            Ok(TreeNodeRecursion::Continue)
+            Ok(if is_domain(node) { TreeNodeRecursion::Jump } else { TreeNodeRecursion::Continue })
         });
         walked.ok().and(found)
     }
@@ -176,6 +180,10 @@ fn refused<T>(of: String, why: &str) -> Result<T, Refusal> {
 /// Rows of a join each need a new row on one side, whose partners on the other side are all there.
 fn joined(kind: JoinType, inputs: &[Rows], of: String) -> Result<Rows, Refusal> {
     match (inputs, kind) {
+        ([_, Rows::New], JoinType::LeftSemi | JoinType::LeftAnti | JoinType::LeftMark) => refused(
+            of,
+            "a subquery, or a semi or anti join, would miss the others for the rows of its other side: make it an inner join",
+        ),
         ([Rows::New, Rows::New], _) => refused(
             of,
             "rows of this JOIN that arrive in different runs would never meet: read one side whole, or make it the inner \

@@ -93,6 +93,12 @@ impl Resolver<'_> {
         block.pending = rewritten.into_iter().collect();
         block.hoisted.clear();
         self.columns.update(block.plan.schema());
+        if group_by.sets.len() > 1 {
+            // The analyzer takes this column away again.
+            let kept = block.plan.schema().iter().filter(|(_, field)| field.name() != Aggregate::INTERNAL_GROUPING_ID);
+            let kept = kept.map(Expr::from).collect();
+            block.plan = self.projection(take(&mut block.plan), kept)?;
+        }
         match row_count.filter(|_| has_totals) {
             Some(row_count) => self.filter_block(block, row_count.gt(lit(0_i64))),
             None => Ok(()),

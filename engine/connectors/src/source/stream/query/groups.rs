@@ -22,7 +22,7 @@ use lake_engine_sql::spark;
 use lake_job::{Merge, NullKeys, OnChange, Table, WriteMode, change};
 
 use super::parts::{above, in_place_of, lowest, scan_of, with_table};
-use super::{below, times};
+use super::{bare, below, times};
 
 /// A table of which a step reads the changes, or the new rows.
 #[derive(Debug)]
@@ -92,8 +92,8 @@ impl Grouping<'_> {
     fn anew(&self) -> PlanResult<LogicalPlan> {
         let Aggregate { input: changes, group_expr, aggr_expr, .. } = self.aggregate;
         let all = with_table(changes, |scan| self.whole_table(scan))?;
-        let groups: Vec<(usize, &Expr)> =
-            group_expr.iter().enumerate().filter(|(_, group)| !is_session(group)).collect();
+        let keys: Vec<Expr> = group_expr.iter().cloned().map(bare).collect();
+        let groups: Vec<(usize, &Expr)> = keys.iter().enumerate().filter(|(_, group)| !is_session(group)).collect();
         if groups.is_empty() {
             let anew = Aggregate::try_new(Arc::new(all), group_expr.clone(), aggr_expr.clone())?;
             return above(self.query, &LogicalPlan::Aggregate(anew));
@@ -185,7 +185,7 @@ impl Grouping<'_> {
         let own = rows.schema();
         let mut are_near = Vec::new();
         for group in &self.aggregate.group_expr {
-            let (mut plan, mut group) = (self.aggregate.input.as_ref(), group.clone());
+            let (mut plan, mut group) = (self.aggregate.input.as_ref(), bare(group.clone()));
             while let Some(input) = plan.inputs().first().copied() {
                 (group, plan) = (below(plan, 0, &group), input);
             }
