@@ -61,7 +61,7 @@ impl Session {
         if self.warehouse.is_private() {
             rows = Box::pin(self.warehouse.program_rows(context, query, &plan, &prepared.text)).await?;
         } else if let Some(cluster) = self.warehouse.cluster.get() {
-            let text = prepared.asked.query().map(ToString::to_string).unwrap_or_default();
+            let text = prepared.text.to_string();
             rows = Box::pin(cluster.rows(context, query, &plan, &text)).await?;
         }
         let rows = match rows {
