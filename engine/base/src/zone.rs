@@ -18,22 +18,35 @@ const LAST_LISTED_YEAR: i32 = 2099;
 const WEEKDAY_CYCLE_YEARS: i32 = 12;
 
 /// Short names that Java knows and the database of time zones does not, or knows as something else.
-const SHORT_NAMES: [(&str, &str); 16] = [
+const SHORT_NAMES: [(&str, &str); 29] = [
+    ("ACT", "Australia/Darwin"),
     ("AET", "Australia/Sydney"),
+    ("AGT", "America/Argentina/Buenos_Aires"),
     ("ART", "Africa/Cairo"),
     ("AST", "America/Anchorage"),
     ("BET", "America/Sao_Paulo"),
     ("BST", "Asia/Dhaka"),
+    ("CAT", "Africa/Harare"),
+    ("CNT", "America/St_Johns"),
     ("CST", "America/Chicago"),
     ("CTT", "Asia/Shanghai"),
+    ("EAT", "Africa/Addis_Ababa"),
     ("ECT", "Europe/Paris"),
     ("EST", "-05:00"),
     ("HST", "-10:00"),
+    ("IET", "America/Indiana/Indianapolis"),
     ("IST", "Asia/Kolkata"),
     ("JST", "Asia/Tokyo"),
+    ("MIT", "Pacific/Apia"),
     ("MST", "-07:00"),
+    ("NET", "Asia/Yerevan"),
     ("NST", "Pacific/Auckland"),
+    ("PLT", "Asia/Karachi"),
+    ("PNT", "America/Phoenix"),
+    ("PRT", "America/Puerto_Rico"),
     ("PST", "America/Los_Angeles"),
+    ("SST", "Pacific/Guadalcanal"),
+    ("VST", "Asia/Ho_Chi_Minh"),
     ("Z", "UTC"),
 ];
 
@@ -72,10 +85,14 @@ impl Zone {
         }
     }
 
-    /// `+1`, `+01`, `+0130`, `+1:30` or `+01:30`.
+    /// `+1`, `+01`, `+0130`, `+1:30` or `+01:30`, also with `00` seconds.
     fn at_offset(text: &str) -> Option<Self> {
         let sign = text.get(..1)?;
-        let digits = text.get(1..)?;
+        let digits = match text.get(1..)? {
+            digits if digits.len() == 8 => digits.strip_suffix(":00")?,
+            digits if digits.len() == 6 => digits.strip_suffix("00")?,
+            digits => digits,
+        };
         let (hours, minutes) = match digits.split_once(':') {
             Some(parts) => parts,
             None if digits.len() == 4 => digits.split_at_checked(2)?,

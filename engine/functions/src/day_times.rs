@@ -121,7 +121,7 @@ fn read(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
     day_times(call, |row| {
         let Some(text) = texts.get(row) else { return Ok(None) };
         let local = match &patterns {
-            None => written::local(&format!("1970-01-01 {}", text.trim())),
+            None => written::time(text).map(|time| (time, None)),
             Some(patterns) => {
                 let Some(pattern) = patterns.get(row) else { return Ok(None) };
                 last.get(pattern, Pattern::new)?.read(text)

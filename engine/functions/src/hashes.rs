@@ -74,7 +74,7 @@ fn hasher(array: &dyn Array) -> Result<Hasher> {
             let values = as_int32_array(&cast(array, &DataType::Int32)?)?.clone();
             of_values(values, |values, row, seed| of_int(values.value(row), seed))
         }
-        DataType::Int64 | DataType::Timestamp(..) => {
+        DataType::Int64 | DataType::Timestamp(..) | DataType::Duration(_) | DataType::Time64(_) => {
             let values = as_int64_array(&cast(array, &DataType::Int64)?)?.clone();
             of_values(values, |values, row, seed| of_long(values.value(row), seed))
         }

@@ -100,9 +100,16 @@ fn part(call: &Call<'_>) -> Result<ArrayRef> {
     let Some(Units { first: unit, .. }) = call.texts(1)?.get(0).and_then(Units::read) else {
         return plan_err!("an interval has no such field");
     };
-    let intervals = to_calendar(&call.array(0)?)?;
-    let count = |value: IntervalMonthDayNano| if unit < DAY { Some(i64::from(value.months)) } else { micros(value) };
-    let counts = intervals.as_primitive::<IntervalMonthDayNanoType>().unary_opt::<_, Int64Type>(count);
+    let intervals = call.array(0)?;
+    let intervals = if *intervals.data_type() == CALENDAR { intervals } else { to_calendar(&intervals)? };
+    let counts = intervals.as_primitive::<IntervalMonthDayNanoType>().unary_opt::<_, Int64Type>(|value| {
+        let time = value.nanoseconds / NANOS_PER_MICRO;
+        match unit {
+            0 | 1 => Some(i64::from(value.months)),
+            DAY => (i64::from(value.days) + time / MICROS_PER_DAY).checked_mul(MICROS_PER_DAY),
+            _ => Some(time),
+        }
+    });
     if unit == SECOND {
         let seconds = counts.unary::<_, Decimal128Type>(|micros| i128::from(micros % LENGTHS[SECOND - 1]));
         return Ok(cast(&seconds.with_precision_and_scale(8, 6)?, call.gives())?);

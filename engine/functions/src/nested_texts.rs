@@ -9,6 +9,7 @@ use datafusion::error::Result;
 use lake_engine_base::ml_vector;
 
 use crate::string_casts;
+use crate::variant::{Variants, variant_type};
 
 /// Whether values of this type are written here.
 pub(super) fn is_nested(kind: &DataType) -> bool {
@@ -32,6 +33,10 @@ pub(super) fn written(values: &ArrayRef, zone: &str) -> Result<Option<StringArra
             let (keys, items) = (parts(maps.keys())?, parts(maps.values())?);
             let entry = |place| format!("{} -> {}", part(&keys, place), part(&items, place));
             each(values, rows(maps.offsets()).map(|places| format!("{{{}}}", joined(places.map(entry)))))
+        }
+        DataType::Struct(_) if *values.data_type() == variant_type() => {
+            let variants = Variants::new(values.as_ref())?;
+            (0..values.len()).map(|row| variants.json(row)).collect()
         }
         DataType::Struct(_) => {
             let fields: Vec<StringArray> = values.as_struct().columns().iter().map(parts).collect::<Result<_>>()?;

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use arrow::compute::{DatePart, date_part};
-use arrow::datatypes::{DataType, Decimal128Type};
-use datafusion::common::plan_err;
+use arrow::datatypes::{DataType, Decimal128Type, TimestampMicrosecondType};
+use datafusion::common::{exec_err, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use lake_engine_base::zone::MICROS_PER_SECOND;
 
 use super::arguments::{Kind, takes};
 use super::function::{function, gives, rising};
-use super::ranges;
+use super::{ranges, written};
 
 /// Seconds with their fraction, as `extract` gives them.
 const SECONDS: DataType = DataType::Decimal128(8, 6);
@@ -37,6 +37,21 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let times = call.array(0)?;
             Ok(match times.data_type() {
                 DataType::Time64(_) => date_part(&times, part)?,
+                // A time of day needs no date here.
+                string if string.is_string() => {
+                    let (strings, zone) = (call.texts(0)?, call.zone()?);
+                    let local = |string: &str| match written::instant(
+                        written::time_with_date(string).as_deref().unwrap_or(string),
+                        &zone,
+                    ) {
+                        Some(instant) => Ok(zone.local(instant)),
+                        None => exec_err!("cannot read '{string}' as a timestamp; try_to_timestamp gives NULL for it"),
+                    };
+                    date_part(
+                        &call.compute::<TimestampMicrosecondType>(|row| strings.get(row).map(local).transpose())?,
+                        part,
+                    )?
+                }
                 _ => date_part(call.locals(0)?.values(), part)?,
             })
         })

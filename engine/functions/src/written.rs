@@ -39,6 +39,20 @@ pub(super) fn time_with_date(text: &str) -> Option<String> {
     has_hour.then(|| format!("1970-01-01 {time}")).filter(|dated| is_time(dated))
 }
 
+/// Microseconds since midnight by `8:30`, `T08:30:00.5` or `8:30:00 PM`.
+pub(super) fn time(text: &str) -> Option<i64> {
+    const NOON: i64 = MICROS_PER_DAY / 2;
+    let text = text.trim();
+    let (time, rest) = any_time(text.strip_prefix('T').or_else(|| text.contains(':').then_some(text))?)?;
+    let is_on_dial = (1..=12).contains(&(time / (NOON / 12)));
+    match rest.trim_start().to_ascii_uppercase().as_str() {
+        "" => Some(time),
+        "AM" if is_on_dial => Some(time % NOON),
+        "PM" if is_on_dial => Some(time % NOON + NOON),
+        _ => None,
+    }
+}
+
 /// What a clock shows by a text such as `2026-01-05 8:30:00.5`, and the zone that it names.
 pub(super) fn local(text: &str) -> Option<(i64, Option<Zone>)> {
     let (day, rest) = day(text.trim())?;

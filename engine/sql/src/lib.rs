@@ -19,3 +19,4 @@ mod unnest;
 pub mod version1;
 
 pub use self::unnest::is_domain;
+pub use lake_engine_functions::{interval_units, variant_type};

@@ -8,6 +8,8 @@ pub(super) use lake_engine_base::batches::{plain, plain_columns};
 use lake_engine_base::ml_vector::{self, is_vector};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::COLUMN_METADATA;
+use lake_engine_sql::interval_units::{CALENDAR, DAY, Units, qualified_type_name, time_precision};
+use lake_engine_sql::variant_type;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::DataType as SparkType;
 use lake_spark_proto::data_type::{self as kinds, Kind};
@@ -39,7 +41,7 @@ pub(super) fn with_metadata(columns: &Schema, metadata: &[Option<String>]) -> Sc
 fn of_fields(fields: &Fields) -> Kind {
     let field = |field: &FieldRef| kinds::StructField {
         name: field.name().clone(),
-        data_type: Some(of_value(field.data_type())),
+        data_type: Some(of_field(field)),
         nullable: field.is_nullable(),
         metadata: field.metadata().get(COLUMN_METADATA).cloned(),
     };
@@ -48,6 +50,11 @@ fn of_fields(fields: &Fields) -> Kind {
 
 /// One type as Spark's message.
 pub(super) fn of_value(kind: &DataType) -> Bytes {
+    of_field(&Field::new("", kind.clone(), true))
+}
+
+fn of_field(field: &Field) -> Bytes {
+    let kind = field.data_type();
     let kind = match plain(kind) {
         DataType::Boolean => Kind::Boolean(kinds::Boolean::default()),
         DataType::Int8 => Kind::Byte(kinds::Byte::default()),
@@ -69,16 +76,12 @@ pub(super) fn of_value(kind: &DataType) -> Bytes {
         DataType::Binary => Kind::Binary(kinds::Binary::default()),
         DataType::Date32 => Kind::Date(kinds::Date::default()),
         DataType::Time32(_) | DataType::Time64(_) => {
-            Kind::Time(kinds::Time { precision: Some(6), ..kinds::Time::default() })
+            Kind::Time(kinds::Time { precision: Some(time_precision(field).into()), ..kinds::Time::default() })
         }
         DataType::Timestamp(_, Some(_)) => Kind::Timestamp(kinds::Timestamp::default()),
         DataType::Timestamp(_, None) => Kind::TimestampNtz(kinds::TimestampNtz::default()),
-        DataType::Duration(_) => Kind::DayTimeInterval(kinds::DayTimeInterval {
-            start_field: Some(0),
-            end_field: Some(3),
-            ..kinds::DayTimeInterval::default()
-        }),
-        DataType::Interval(_) => Kind::CalendarInterval(kinds::CalendarInterval::default()),
+        DataType::Duration(_) | DataType::Interval(_) => of_interval(field),
+        plain if plain == variant_type() => Kind::Variant(kinds::Variant::default()),
         DataType::List(item) => Kind::Array(kinds::Array {
             element_type: Some(of_value(item.data_type())),
             contains_null: item.is_nullable(),
@@ -109,6 +112,18 @@ pub(super) fn of_value(kind: &DataType) -> Bytes {
     encode(&SparkType { kind: Some(kind) })
 }
 
+fn of_interval(field: &Field) -> Kind {
+    let Some(units) = Units::from_field(field) else {
+        return Kind::CalendarInterval(kinds::CalendarInterval::default());
+    };
+    let [start_field, end_field] =
+        [units.first, units.last].map(|unit| i32::try_from(unit.checked_sub(DAY).unwrap_or(unit)).ok());
+    if units.last < DAY {
+        return Kind::YearMonthInterval(kinds::YearMonthInterval { start_field, end_field, ..Default::default() });
+    }
+    Kind::DayTimeInterval(kinds::DayTimeInterval { start_field, end_field, ..Default::default() })
+}
+
 /// What `printSchema` and `SHOW TABLE EXTENDED` print: a line for each column, and for each field of a column.
 pub(super) fn tree(columns: &Schema) -> String {
     let mut text = String::from("root\n");
@@ -118,12 +133,13 @@ pub(super) fn tree(columns: &Schema) -> String {
 
 fn branches(text: &mut String, fields: &Fields, indent: &str) {
     for field in fields {
-        branch(text, field.name(), field.data_type(), &format!("nullable = {}", field.is_nullable()), indent);
+        branch(text, field.name(), field, &format!("nullable = {}", field.is_nullable()), indent);
     }
 }
 
-fn branch(text: &mut String, name: &str, kind: &DataType, what: &str, indent: &str) {
-    let kind = plain(kind);
+fn branch(text: &mut String, name: &str, field: &Field, what: &str, indent: &str) {
+    let kind = plain(field.data_type());
+    let is_variant = kind == variant_type();
     let word = match &kind {
         DataType::Int8 => "byte".to_owned(),
         DataType::Int16 => "short".to_owned(),
@@ -131,24 +147,25 @@ fn branch(text: &mut String, name: &str, kind: &DataType, what: &str, indent: &s
         DataType::Int64 => "long".to_owned(),
         DataType::List(_) => "array".to_owned(),
         DataType::Struct(_) if is_vector(&kind) => "vector".to_owned(),
+        DataType::Struct(_) if is_variant => "variant".to_owned(),
         DataType::Struct(_) => "struct".to_owned(),
         DataType::Map(..) => "map".to_owned(),
-        other => sql_type(other),
+        other => qualified_type_name(field).unwrap_or_else(|| sql_type(other)),
     };
     text.push_str(&format!("{indent} |-- {name}: {word} ({what})\n"));
     let indent = format!("{indent} |   ");
     match &kind {
         DataType::List(item) => {
-            branch(text, "element", item.data_type(), &format!("containsNull = {}", item.is_nullable()), &indent);
+            branch(text, "element", item, &format!("containsNull = {}", item.is_nullable()), &indent);
         }
-        DataType::Struct(fields) if !is_vector(&kind) => branches(text, fields, &indent),
+        DataType::Struct(fields) if !is_vector(&kind) && !is_variant => branches(text, fields, &indent),
         DataType::Map(entries, _) => {
             if let DataType::Struct(pair) = entries.data_type()
                 && let [key, value] = &**pair
             {
                 text.push_str(&format!("{indent} |-- key: {}\n", sql_type(key.data_type())));
                 let what = format!("valueContainsNull = {}", value.is_nullable());
-                branch(text, "value", value.data_type(), &what, &indent);
+                branch(text, "value", value, &what, &indent);
             }
         }
         _ => {}
@@ -227,6 +244,9 @@ fn named(name: &str, zone: &str) -> Option<DataType> {
         "date" => DataType::Date32,
         "timestamp" => DataType::Timestamp(TimeUnit::Microsecond, Some(zone.into())),
         "timestamp_ntz" => DataType::Timestamp(TimeUnit::Microsecond, None),
+        "interval" => CALENDAR,
+        _ if name.starts_with("interval ") => Units::read(&name.strip_prefix("interval ")?.to_uppercase())?.data_type(),
+        _ if name.starts_with("time(") => DataType::Time64(TimeUnit::Nanosecond),
         _ => {
             let (precision, scale) = name.strip_prefix("decimal(")?.strip_suffix(')')?.split_once(',')?;
             DataType::Decimal128(precision.trim().parse().ok()?, scale.trim().parse().ok()?)

@@ -1,8 +1,11 @@
 //! Rows as Spark's clients take and send them: streams of Arrow with one batch each. Pure.
 
-use std::io::Cursor;
+mod encoding;
 
-use arrow::array::{Array as _, ArrayRef, RecordBatch};
+use std::io::Cursor;
+use std::sync::Arc;
+
+use arrow::array::{Array as _, ArrayRef, AsArray as _, RecordBatch, StructArray};
 use arrow::datatypes::{Schema, SchemaRef};
 use arrow::error::ArrowError;
 use arrow::ipc::reader::StreamReader;
@@ -96,7 +99,8 @@ impl Rows {
 /// # Errors
 /// `internal` when a value does not fit into the type that Spark has for it.
 pub(super) fn messages(batch: &RecordBatch) -> Result<Vec<(usize, Bytes)>, EngineError> {
-    let batch = shaped(batch, &plain_columns(&batch.schema()))?;
+    let rows: ArrayRef = Arc::new(StructArray::from(shaped(batch, &plain_columns(&batch.schema()))?));
+    let batch = RecordBatch::from(encoding::encode(&rows)?.as_struct());
     let bytes: usize = batch.columns().iter().map(size).sum();
     let parts = bytes.div_ceil(MESSAGE_BYTES).max(1);
     let length = batch.num_rows().div_ceil(parts).max(1);
@@ -117,8 +121,6 @@ fn size(array: &ArrayRef) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use arrow::array::{Int64Array, StringArray, StringViewArray};
     use arrow::datatypes::{DataType, Field};
 

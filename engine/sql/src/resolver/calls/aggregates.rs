@@ -19,6 +19,9 @@ use crate::resolver::state::Resolver;
 /// Digits that the type of a sum has more than its decimals.
 const SUM_DIGITS: u8 = 10;
 
+/// They give one of their values, so an interval keeps its fields.
+const CHOOSING: &str = "any_value first first_value lag last last_value lead max max_by min min_by mode nth_value";
+
 /// What a call says besides its arguments.
 #[derive(Clone, Default)]
 pub(super) struct Clauses {
@@ -70,7 +73,10 @@ impl Resolver<'_> {
             }
             _ => {}
         }
-        self.aggregate_function(at, name, arguments, clauses)
+        let chosen = arguments.first().filter(|_| CHOOSING.split(' ').any(|known| known == name));
+        let metadata = chosen.map(|value| self.type_metadata(value)).transpose()?.flatten();
+        let result = self.aggregate_function(at, name, arguments, clauses)?;
+        self.with_type_metadata(result, metadata)
     }
 
     pub(super) fn aggregate_function(

@@ -18,7 +18,7 @@ pub(super) const NILADIC: [&str; 4] = ["current_date", "current_time", "current_
 /// Functions that only the resolver knows, because it replaces their calls.
 const REPLACED: &str = "assert_true bigint binary boolean collation curdate current_catalog current_database current_schema \
     date decimal div double extract float forall ilike int like localtimestamp mod monotonically_increasing_id randn smallint \
-    spark_partition_id string time time_bucket timestamp tinyint uniform";
+    spark_partition_id string time time_bucket timestamp tinyint try_divide try_mod uniform";
 
 /// Names that people know from elsewhere, or that mean nothing here, each with what to write.
 const INSTEAD: [(&str, &str); 17] = [

@@ -47,6 +47,27 @@ impl Resolver<'_> {
         Ok(unified)
     }
 
+    /// The same for CASE and UNION, where numbers become strings beside a string that may be no number. In ANSI mode Spark casts
+    /// the string, and fails at a row with 'n/a' or 'Total'.
+    pub(in crate::resolver) fn unify_keeping_strings(
+        &mut self,
+        at: NodeId,
+        mut values: Vec<Expr>,
+    ) -> Result<Vec<Expr>> {
+        let types = values.iter().map(|value| self.data_type(value)).collect::<Result<Vec<_>>>()?;
+        let Some(common) = self.common_type(&types).filter(DataType::is_numeric) else { return self.unify(at, values) };
+        let is_number =
+            |value: &Expr| value.as_literal().is_some_and(|constant| self.fold_cast(constant, &common).is_some());
+        let string = types
+            .iter()
+            .zip(&values)
+            .find_map(|(data_type, value)| (data_type.is_string() && !is_number(value)).then_some(data_type));
+        if let Some(string) = string {
+            values = values.into_iter().map(|value| self.cast(at, value, string)).collect::<Result<_>>()?;
+        }
+        self.unify(at, values)
+    }
+
     pub(super) fn different_types(&self, at: NodeId, types: &[DataType]) -> DataFusionError {
         let mut names: Vec<String> = Vec::new();
         for name in types.iter().filter(|data_type| !data_type.is_null()).map(sql_type) {

@@ -71,11 +71,11 @@ impl Resolver<'_> {
                 let common = left.data_type.clone();
                 self.numeric_operation(at, [left, right], op, &common, on_error)?.value
             }
-            (Date, Plus | Minus, Integer | Null) => {
+            (Date, Plus | Minus, Integer) => {
                 let days = self.convert_operand(at, right, &DataType::Int32, on_error)?;
                 self.kernel(if op == Plus { "date_add" } else { "date_sub" }, vec![left.value, days])?
             }
-            (Timestamp | Date | Time, Plus | Minus, Interval) | (Timestamp | Time, Plus, Null) => {
+            (Timestamp | Date | Time, Plus | Minus, Interval) | (Timestamp | Date | Time, Plus, Null) => {
                 self.add_to_datetime(at, left, op, right, on_error)?
             }
             (String, Plus | Minus, Interval) => {
@@ -86,7 +86,7 @@ impl Resolver<'_> {
             (Timestamp, Minus, Timestamp | Date | String | Null) | (Date | String | Null, Minus, Timestamp) => {
                 self.subtract_timestamps(at, [left, right], on_error)?
             }
-            (Date, Minus, Date | String) | (String | Null, Minus, Date) => {
+            (Date, Minus, Date | String | Null) | (String | Null, Minus, Date) => {
                 let [end, start] =
                     [left, right].map(|side| self.convert_operand(at, side, &DataType::Date32, on_error));
                 let days = self.operand(self.kernel("datediff", vec![end?, start?])?)?;
@@ -150,9 +150,10 @@ impl Resolver<'_> {
         interval: Operand,
         on_error: OnError,
     ) -> Result<Expr> {
+        let units = Units::from_field(self.field(&interval.value)?.as_ref());
         let has_hours = match &interval.value {
             Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(constant)), _) => constant.nanoseconds != 0,
-            value => Units::from_field(self.field(value)?.as_ref()).is_some_and(|units| units.last > DAY),
+            _ => interval.data_type.is_null() || units.is_some_and(|units| units.last > DAY),
         };
         let result = match &start.data_type {
             DataType::Time32(_) | DataType::Time64(_) => TIME,
@@ -174,8 +175,8 @@ impl Resolver<'_> {
             return Ok(cast(self.kernel("try_add_interval", vec![cast(start, wall_clock()), interval])?, result));
         }
         let sum = self.fallible_kernel("add_interval", vec![start, interval], on_error)?;
-        // The cast takes the precision of a time away.
-        Ok(if result == TIME { cast(sum, TIME) } else { sum })
+        // Seconds may have a fraction. The cast takes the precision of the time away.
+        Ok(if result == TIME && units.is_none_or(|units| units.last == SECOND) { cast(sum, TIME) } else { sum })
     }
 
     /// The difference is counted on the clocks of the session.

@@ -11,7 +11,7 @@ use datafusion::error::Result;
 use datafusion::logical_expr::{Cast, Expr, lit};
 use lake_engine_base::zone::Zone;
 use lake_engine_functions::interval_units::{
-    CALENDAR, DAY, NAMES, SECOND, Units, common_metadata, is_interval, qualified_type_name,
+    CALENDAR, DAY, NAMES, SECOND, Units, common_metadata, is_interval, qualified_type_name, time_precision,
 };
 use lake_engine_functions::{convert_constant, string_casts};
 use lake_syntax::{BinaryOp, NodeId};
@@ -88,7 +88,9 @@ impl Resolver<'_> {
         let result = match unit {
             SECOND if is_time => {
                 let seconds = self.kernel("time_to_seconds", vec![value])?;
-                return self.binary(at, seconds, BinaryOp::Modulo, lit(60_i32));
+                let (seconds, digits) =
+                    (self.binary(at, seconds, BinaryOp::Modulo, lit(60_i32))?, time_precision(field));
+                return self.cast(at, seconds, &DataType::Decimal128(2 + digits, digits.cast_signed()));
             }
             _ if is_time => return self.kernel(FIELDS[unit][0], vec![value]),
             SECOND => SECONDS,
@@ -156,17 +158,17 @@ impl Resolver<'_> {
     }
 
     /// The fields of an interval, or the precision of a time.
-    pub(super) fn type_metadata(&self, value: &Expr) -> Result<Option<FieldMetadata>> {
+    pub(in crate::resolver) fn type_metadata(&self, value: &Expr) -> Result<Option<FieldMetadata>> {
         let data_type = self.data_type(value)?;
         Ok(if data_type.is_temporal() { common_metadata(&data_type, &[self.field(value)?]) } else { None })
     }
 
-    pub(super) fn with_type_metadata(&self, value: Expr, metadata: Option<FieldMetadata>) -> Result<Expr> {
+    pub(in crate::resolver) fn with_type_metadata(&self, value: Expr, metadata: Option<FieldMetadata>) -> Result<Expr> {
         let Some(metadata) = metadata else { return Ok(value) };
         if let Expr::Literal(constant, _) = value {
             return Ok(Expr::Literal(constant, Some(metadata)));
         }
-        if self.type_metadata(&value)?.as_ref() == Some(&metadata) {
+        if self.type_metadata(&value)?.is_none_or(|own| own == metadata) {
             return Ok(value);
         }
         let field = metadata.add_to_field(Field::new("", self.data_type(&value)?, true));

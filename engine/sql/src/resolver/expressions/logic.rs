@@ -125,15 +125,7 @@ impl Resolver<'_> {
     ) -> Result<Expr> {
         let (conditions, mut results): (Vec<Expr>, Vec<Expr>) = branches.into_iter().unzip();
         results.extend(otherwise);
-        // Spark would fail at each row that gets to the 'n/a' beside a number.
-        if results.iter().any(is_word) {
-            for result in &mut results {
-                if self.data_type(result)?.is_numeric() {
-                    *result = self.cast(at, std::mem::take(result), &DataType::Utf8)?;
-                }
-            }
-        }
-        let results = self.unify(at, results)?;
+        let results = self.unify_keeping_strings(at, results)?;
         let metadata = results.first().map(|result| self.type_metadata(result)).transpose()?.flatten();
         let mut results = results.into_iter().map(Box::new);
         let mut when_then_expr = Vec::with_capacity(conditions.len());
@@ -142,12 +134,6 @@ impl Resolver<'_> {
         }
         self.with_type_metadata(Expr::Case(Case { expr: None, when_then_expr, else_expr: results.next() }), metadata)
     }
-}
-
-/// Whether it is a string literal that is no number.
-fn is_word(value: &Expr) -> bool {
-    let Expr::Literal(constant, _) = value else { return false };
-    constant.try_as_str().flatten().is_some_and(|string| string.trim().parse::<f64>().is_err())
 }
 
 fn join(mut parts: Vec<Expr>, op: Operator) -> Expr {

@@ -77,7 +77,8 @@ impl Resolver<'_> {
                 let message = format!("the column '{name}' is {left} on one side and {right} on the other: CAST one");
                 return Err(self.error(at, "INCOMPATIBLE_COLUMN_TYPE", message));
             }
-            let unified = <[Expr; 2]>::try_from(self.unify(at.into(), vec![first, second])?);
+            let unify = if is_union { Self::unify_keeping_strings } else { Self::unify };
+            let unified = <[Expr; 2]>::try_from(unify(self, at.into(), vec![first, second])?);
             [one.expr, other.expr] = unified.map_err(|_| internal_datafusion_err!("a side has lost its column"))?;
         }
         let before: Vec<_> = left.visible().map(|attribute| attribute.column.clone()).collect();
