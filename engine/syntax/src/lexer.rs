@@ -65,12 +65,14 @@ impl Position {
     }
 }
 
-/// The tokens of `text` from `start` on. The last one is [`Kind::End`].
-pub(crate) fn tokenize(text: &str, mut start: Position) -> Vec<Token<'_>> {
+/// At most `limit` tokens of `text` from `start` on, and then [`Kind::End`].
+pub(crate) fn tokenize(text: &str, mut start: Position, limit: usize) -> Vec<Token<'_>> {
     let (mut tokens, mut open): (Vec<Token<'_>>, Vec<usize>) = (Vec::new(), Vec::new());
     let mut last_end = start;
     let mut rest = text.get(start.offset..).unwrap_or_default();
-    while let Some(first) = rest.chars().next() {
+    while let Some(first) = rest.chars().next()
+        && tokens.len() < limit
+    {
         let (kind, length) = scan(rest, first, &tokens);
         let (text, after) = rest.split_at(length);
         let span = Span { start, end: start.after(text) };

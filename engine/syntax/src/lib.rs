@@ -8,6 +8,7 @@ mod intervals;
 mod lexer;
 mod literals;
 mod parser;
+mod statements;
 #[cfg(test)]
 mod tests;
 mod tree;
@@ -17,4 +18,5 @@ pub use self::error::ParseError;
 pub use self::intervals::parse_interval;
 pub use self::literals::quote_name;
 pub use self::parser::{Parser, parse_data_type, parse_expression, parse_name, parse_query, parse_schema};
+pub use self::statements::*;
 pub use self::tree::*;

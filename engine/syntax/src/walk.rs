@@ -92,6 +92,21 @@ impl Tree {
         ExprId(self.exprs.len() - 1)
     }
 
+    /// Makes a call mean a function of another tree. Its nodes are copied, with the call as their origin. Gives their roots.
+    pub fn link_function(&mut self, call: NodeId, from: &Self, mut function: Function) -> Vec<NodeId> {
+        let (plans, exprs, origin) = (self.plans.len(), self.exprs.len(), self.origin(call).clone());
+        for default in function.parameters.iter_mut().flat_map(|parameter| &mut parameter.default) {
+            *default = self.graft_expr(from, *default);
+        }
+        match &mut function.body {
+            FunctionBody::Scalar { value, .. } => *value = self.graft_expr(from, *value),
+            FunctionBody::Table { plan, .. } => *plan = self.graft_plan(from, *plan),
+        }
+        self.plans[plans..].iter_mut().for_each(|(_, own)| own.clone_from(&origin));
+        self.exprs[exprs..].iter_mut().for_each(|(_, own)| own.clone_from(&origin));
+        self.functions.entry(call).or_insert(function).roots()
+    }
+
     fn graft(&mut self, from: &Self, root: NodeId) {
         let (mut plans, mut exprs) = (BTreeMap::new(), BTreeMap::new());
         for node in from.post_order(root) {
@@ -139,7 +154,7 @@ impl Tree {
 
 impl Function {
     /// Its body and the defaults of its parameters.
-    pub fn roots(&self) -> Vec<NodeId> {
+    fn roots(&self) -> Vec<NodeId> {
         let body = match self.body {
             FunctionBody::Scalar { value, .. } => NodeId::Expr(value),
             FunctionBody::Table { plan, .. } => NodeId::Plan(plan),

@@ -95,6 +95,14 @@ impl Session {
         for view in sight.objects.views.keys().filter(|view| view.schema == name) {
             folders.extend(self.folder_of_files(&sight, view)?);
         }
+        for function in sight.objects.functions.keys().filter(|function| function.schema == name) {
+            if !cascade {
+                let message =
+                    format!("schema {name} has the function {function}: DROP SCHEMA {name} CASCADE drops it, too");
+                return Err(EngineError::invalid("schema-filled", message));
+            }
+            edits.push(self.drop_function(function.clone(), true));
+        }
         edits.push(Edit::DropSchema { name: name.to_owned(), cascade });
         // In a transaction a mistake is found now, and not at its end.
         sight.objects.after_all(&edits)?;

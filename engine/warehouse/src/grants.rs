@@ -175,6 +175,7 @@ impl Asked {
             | Self::NewView { is_temporary: true, .. }
             | Self::NewTable { is_temporary: true, .. }
             // The warehouse looks itself.
+            | Self::Function(..)
             | Self::History { .. }
             | Self::Upkeep(_) => Vec::new(),
             Self::NewView { name, otherwise, .. } | Self::NewTable { name, otherwise, .. } => {

@@ -20,6 +20,7 @@
 //! `cache` keeps the rows of queries for a session, and `legacy_times` follows Spark's legacy policy for patterns of times.
 //! `creating` makes tables, `locations` finds their places, and `altering` changes their metadata.
 //! `file_tables` has the tables that are no Delta tables, and `input_files` lists what a query reads.
+//! `routines` has variables, scripts and functions written in SQL, and `conditions` Spark's names for errors.
 //! Never here: protocols of clients, how an answer is printed.
 
 mod altering;
@@ -33,6 +34,7 @@ mod char_types;
 mod cluster;
 mod column_metadata;
 mod commands;
+pub mod conditions;
 mod creating;
 mod delta_lake;
 mod dependents;
@@ -65,6 +67,7 @@ mod query;
 mod queue;
 mod remembered;
 mod rounding;
+mod routines;
 mod rows;
 mod session;
 mod shown;
@@ -104,7 +107,9 @@ pub use self::mistakes::place;
 pub use self::parts::Part;
 use self::query::Query;
 pub use self::remembered::AnswerCounts;
+pub use self::routines::{Interpretation, LocalVariables, ResultSet};
 pub use self::session::{Session, TreeStatement};
+pub use self::shown::matches_pattern;
 use self::statement::Asked;
 pub use self::upkeep::{Upkeep, Work};
 pub use self::warehouse::Warehouse;

@@ -27,6 +27,7 @@ use parking_lot::Mutex;
 use super::cache::CacheEntry;
 use super::changes::NUMBERED;
 use super::older::Older;
+use super::routines::{LocalVariables, Routines};
 use super::statement::PUBLIC;
 use super::transaction::Sight;
 use super::view;
@@ -35,7 +36,7 @@ use super::warehouse::Warehouse;
 /// The catalogue in which names are that say none.
 const CATALOG: &str = "datafusion";
 /// The catalogue in which temporary views hide nothing.
-const STORED: &str = "lake_stored";
+pub(super) const STORED: &str = "lake_stored";
 
 type Rows = Arc<dyn TableProvider>;
 
@@ -49,7 +50,7 @@ pub(super) struct Names {
     /// With whose rights tables and views are read.
     user: User,
     /// What the session has besides the warehouse.
-    own: Own,
+    pub(super) own: Own,
     /// Views whose queries are being planned, the outermost first.
     above: Vec<TableName>,
     /// By name, for the statement and all views below it.
@@ -66,6 +67,9 @@ pub(super) struct Own {
     pub(super) tables: BTreeMap<TableName, Arc<Staged>>,
     pub(super) caches: BTreeMap<TableName, Arc<CacheEntry>>,
     pub(super) functions: BTreeMap<String, Arc<ScalarUDF>>,
+    pub(super) routines: Arc<Routines>,
+    /// No view sees them.
+    pub(super) locals: LocalVariables,
     /// For a client of Spark, the schema under which `views` has those that are in none.
     pub(super) view_schema: Option<String>,
     pub(super) reader: ReaderSettings,
@@ -93,6 +97,8 @@ impl Own {
             tables: BTreeMap::new(),
             caches: BTreeMap::new(),
             functions: BTreeMap::new(),
+            routines: Arc::default(),
+            locals: LocalVariables::default(),
             view_schema: None,
             reader: ReaderSettings::default(),
         }
@@ -126,7 +132,7 @@ impl Names {
         let is_temporary = own.views.contains_key(view);
         let user = if is_temporary { self.user.clone() } else { sight.objects.grants.owner(view) };
         let (moment, missing) = (self.moment, Mutex::default());
-        let own = Own { reader: self.own.reader.clone(), ..own };
+        let own = Own { reader: self.own.reader.clone(), locals: LocalVariables::default(), ..own };
         Arc::new(Self { warehouse, moment, sight, user, own, above, opened, missing })
     }
 
@@ -161,7 +167,7 @@ impl Names {
     }
 
     /// The temporary view that a client of Spark means by a name without a schema.
-    fn temporary_view(&self, table: &str) -> Option<TableName> {
+    pub(super) fn temporary_view(&self, table: &str) -> Option<TableName> {
         let name = TableName { schema: self.own.view_schema.clone()?, table: table.to_owned() };
         self.own.views.contains_key(&name).then_some(name)
     }

@@ -40,6 +40,7 @@ use super::names::{Names, Own, ReaderSettings};
 use super::query::Query;
 use super::queue::Place;
 use super::rounding::rounded;
+use super::routines::{LocalVariables, Routines};
 use super::rows::check_columns;
 use super::statement::{Asked, PUBLIC, Reading};
 use super::transaction::Transaction;
@@ -68,6 +69,7 @@ pub struct Session {
     pub(super) caches: Mutex<BTreeMap<TableName, Arc<CacheEntry>>>,
     /// Functions that its client has made, which its temporary views call, too.
     pub(super) functions: Mutex<BTreeMap<String, Arc<ScalarUDF>>>,
+    pub(super) routines: Mutex<Arc<Routines>>,
     /// What was changed since BEGIN.
     pub(super) transaction: Mutex<Option<Transaction>>,
     /// Of its last statement that had to wait.
@@ -99,6 +101,7 @@ impl Session {
             tables,
             caches: Mutex::default(),
             functions,
+            routines: Mutex::default(),
             transaction,
             queue_number,
             shared_place,
@@ -168,6 +171,10 @@ impl Session {
     /// # Errors
     /// What is wrong with it; the message begins with the place where that is known, see [`super::place`].
     pub async fn prepare(&self, text: &str) -> Result<Prepared> {
+        let text = &*self.expand_identifiers(text)?;
+        if let Some(asked) = self.parse_function_statement(text)? {
+            return self.prepare_asked(asked, text).await;
+        }
         if let Some(prepared) = self.prepare_upkeep(text)? {
             return Ok(prepared);
         }
@@ -315,7 +322,10 @@ impl Session {
             Asked::QueryColumns(_) => {
                 stream(shown::columns(planning::columns(&planned.context, &planned.plan)?.as_ref())?)
             }
-            Asked::NewView { name, clauses, otherwise, is_temporary, .. } => {
+            Asked::NewView { name, query, clauses, otherwise, is_temporary, .. } => {
+                if !is_temporary {
+                    Box::pin(self.check_stored_query(query)).await?;
+                }
                 let view = self.define_view(planned, clauses, *is_temporary)?;
                 match is_temporary {
                     true => self.make_temporary_view(name, view, *otherwise),
@@ -365,6 +375,7 @@ impl Session {
                 shown::trial(&words)?
             }
             Asked::MultiInsert(inserts) => return Box::pin(self.insert_all(inserts)).await,
+            Asked::Function(statement, text) => return Box::pin(self.run_function_statement(statement, text)).await,
             Asked::Truncate(name) => return Box::pin(self.truncate(name)).await,
             Asked::DropTable { name, otherwise, is_purge } => {
                 return Box::pin(self.drop_table(name, *otherwise, *is_purge)).await;
@@ -441,7 +452,8 @@ impl Session {
         let clamps_changes = self.has_setting(CLAMPS_CHANGES, "true");
         let map_keys = state.read().config_options().spark.map_key_dedup_policy;
         let reader = ReaderSettings { time_zone, has_legacy_times, clamps_changes, map_keys };
-        Own { catalogs, views, tables, caches, functions, view_schema, reader }
+        let (routines, locals) = (self.routines.lock().clone(), LocalVariables::current());
+        Own { routines, locals, catalogs, views, tables, caches, functions, view_schema, reader }
     }
 
     pub(super) fn schema(&self) -> String {

@@ -111,6 +111,24 @@ pub(super) fn schemas(names: &[String]) -> Result<RecordBatch> {
     rows(SCHEMAS, &names.iter().map(|name| vec![Some(name.clone())]).collect::<Vec<_>>())
 }
 
+/// Whether a name fits a pattern of SHOW: `*` is any text, `|` separates patterns, and case does not count.
+pub fn matches_pattern(text: &str, pattern: Option<&str>) -> bool {
+    let text = text.to_lowercase();
+    pattern.is_none_or(|pattern| pattern.to_lowercase().split('|').any(|pattern| is_like(&text, pattern.trim())))
+}
+
+fn is_like(text: &str, pattern: &str) -> bool {
+    let Some((head, rest)) = pattern.split_once('*') else { return text == pattern };
+    let (middle, tail) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let inner = text.strip_prefix(head).and_then(|text| text.strip_suffix(tail));
+    let Some(mut inner) = inner else { return false };
+    for piece in middle.split('*') {
+        let Some(at) = inner.find(piece) else { return false };
+        inner = inner.get(at + piece.len()..).unwrap_or_default();
+    }
+    true
+}
+
 /// The columns of a table.
 pub(super) fn columns(table: &Schema) -> Result<RecordBatch> {
     let row = |field: &Arc<Field>| {

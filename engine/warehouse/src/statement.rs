@@ -29,6 +29,8 @@ const SUPPORTED: &str = "SELECT, EXPLAIN, SHOW TABLES, SHOW SCHEMAS, SHOW COLUMN
 #[derive(Debug, Clone)]
 pub(super) enum Asked {
     Rows(Query),
+    /// With its text.
+    Function(lake_syntax::FunctionStatement, String),
     Explanation {
         query: Query,
         verbose: bool,

@@ -72,9 +72,11 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     let catalogs = Catalogs::new(names.clone(), context.copied_config().options());
     context.register_catalog_list(Arc::new(catalogs));
     Moment(names.moment).set_for_expressions(&context);
-    let state = context.state();
+    let mut state = context.state();
+    state.config_mut().set_extension(names.own.routines.visible(&names.own.locals));
     let planned = match Box::pin(with_feeds(names, state.config_options(), query)).await? {
         Query::Spark(mut query) => {
+            names.link_functions(&state, &mut query)?;
             names.bypass_temporary_views(&mut query);
             Box::pin(resolve_query(&state, &query)).await
         }

@@ -11,7 +11,9 @@ use datafusion::common::ScalarValue;
 use datafusion::sql::sqlparser::ast::Statement;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{LiveFile, Snapshot};
-use lake_engine_warehouse::{Answer, Entry, Grants, Part, Prepared, Session, TreeStatement, User, Warehouse};
+use lake_engine_warehouse::{
+    Answer, Entry, Grants, LocalVariables, Part, Prepared, Session, TreeStatement, User, Warehouse,
+};
 use lake_job::TableName;
 use lake_job::syntax::Query;
 use tokio::runtime::Handle;
@@ -142,10 +144,11 @@ where
 {
     let (runtime, dropped) = (Handle::current(), CancellationToken::new());
     let _guard = dropped.clone().drop_guard();
+    let locals = LocalVariables::current();
     let working = tokio::task::spawn_blocking(move || {
         runtime.block_on(async move {
             tokio::select! {
-                done = work() => Some(done),
+                done = locals.scope(work()) => Some(done),
                 () = dropped.cancelled() => None,
             }
         })

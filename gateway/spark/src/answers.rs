@@ -1,5 +1,6 @@
 //! What a plan gives: rows as a stream, and the effects of commands. Edge.
 
+mod scripts;
 mod sending;
 mod views;
 
@@ -415,6 +416,13 @@ async fn sql_command(client: &Client, text: &str, relation: Bytes) -> Result<Byt
 
 /// Runs a statement that is no query.
 async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
+    if client.session.is_interpreted(text) {
+        return Box::pin(scripts::interpret(client, text)).await;
+    }
+    Box::pin(plain_statement(client, text)).await
+}
+
+async fn plain_statement(client: &Client, text: &str) -> Result<Rows, Fault> {
     match read(text) {
         Statement::Shown(asked) => shown::answer(client, &asked).await,
         Statement::Set(command) => client.run_setting_command(command),

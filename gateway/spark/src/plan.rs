@@ -253,7 +253,7 @@ async fn source(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Sour
         Some(RelType::Sql(query)) => {
             let query = translator.substitute(&query)?;
             let text = translator.with_values(&query)?;
-            if !matches!(read(&text), Statement::Other(_)) {
+            if client.session.is_interpreted(&text) || !matches!(read(&text), Statement::Other(_)) {
                 return Ok(Source::Statement(text));
             }
             let text = translator.with_files(&text)?;

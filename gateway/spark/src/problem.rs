@@ -1,9 +1,8 @@
 //! Refusals as Spark's clients read them: `google.rpc.ErrorInfo` with the names of Spark's exceptions, by which Python chooses
 //! its own. Pure.
 
-mod conditions;
-
 use bytes::Bytes;
+use lake_engine_warehouse::conditions::{DELTA_PACKAGE, SPARK, Thrown, classify};
 use lake_engine_warehouse::{Outside, place};
 use lake_proto::{ErrorClass, Fault};
 use lake_syntax::ParseError;
@@ -11,7 +10,6 @@ use prost::Message;
 use serde_json::json;
 use tonic::{Code, Status};
 
-use self::conditions::{DELTA_PACKAGE, SPARK, Thrown, thrown, with_condition};
 use super::statement::DEFAULT;
 
 const INFO: &str = "type.googleapis.com/google.rpc.ErrorInfo";
@@ -41,9 +39,6 @@ struct ErrorInfo {
     metadata: std::collections::BTreeMap<String, String>,
 }
 
-/// How the message of a row begins that would be written in the place of others, and is none of their kind.
-pub(super) const MISMATCH: &str = "a new row does not fulfil the condition of those that it replaces";
-
 /// The refusal of something that only Spark has; `what` names it, `instead` what works here.
 pub(super) fn unsupported(what: &str, instead: &str) -> Fault {
     Fault::new(ErrorClass::InvalidJob, "spark-unsupported", format!("{what} is not supported here: {instead}"))
@@ -67,22 +62,12 @@ pub(super) fn unknown_handle(class: &'static str, message: &str) -> Status {
 /// The status of a failure. It is never one that clients try again by themselves.
 pub(super) fn refusal(fault: &Fault) -> Status {
     let code = format!("{}/{}", fault.class, fault.code);
-    let (message, condition) = split_condition(&fault.message);
+    let (message, thrown) = classify(fault);
     let message = match place(message) {
         Some(((line, column), message)) => format!("{message}; line {line} pos {}", column.saturating_sub(1)),
         None => message.to_owned(),
     };
-    let thrown = condition.map_or_else(|| thrown(fault), |condition| with_condition(fault, condition));
     status(thrown, &format!("{} ({code})", Outside::with_urls(&message)))
-}
-
-/// A message without the `[CONDITION]` at its end, and that condition.
-fn split_condition(message: &str) -> (&str, Option<&str>) {
-    let is_part = |letter: char| letter.is_ascii_uppercase() || letter.is_ascii_digit() || "_.".contains(letter);
-    match message.strip_suffix(']').and_then(|rest| rest.rsplit_once(" [")) {
-        Some((text, condition)) if condition.contains('_') && condition.chars().all(is_part) => (text, Some(condition)),
-        _ => (message, None),
-    }
 }
 
 fn status((exception, class, state): Thrown<'_>, message: &str) -> Status {
@@ -116,7 +101,8 @@ pub(super) fn no_schema(name: &str) -> Fault {
 
 #[cfg(test)]
 mod tests {
-    use super::conditions::{ANALYSIS, PARSE, UNSUPPORTED};
+    use lake_engine_warehouse::conditions::{ANALYSIS, PARSE, UNSUPPORTED};
+
     use super::*;
 
     #[test]

@@ -1,5 +1,6 @@
 //! Statements of Spark that our parser does not have, or whose answers have other columns there. Pure.
 
+pub(super) use lake_engine_warehouse::matches_pattern as fits;
 use lake_gateway_base::schemas::PUBLIC;
 use lake_job::TableName;
 
@@ -169,24 +170,6 @@ fn column(text: &str, words: &[Word<'_>]) -> Option<String> {
     let kind = kind.get(..kind.windows(2).position(is_end).unwrap_or(kind.len()))?;
     let (first, last) = (kind.first()?, kind.last()?);
     Some(format!("CAST(NULL AS {}) AS {}", text.get(first.start..last.end())?, name(&unquoted(column.text))))
-}
-
-/// Whether a name fits a pattern of SHOW: `*` is any text, `|` separates patterns, and case does not count.
-pub(super) fn fits(text: &str, pattern: Option<&str>) -> bool {
-    let text = text.to_lowercase();
-    pattern.is_none_or(|pattern| pattern.to_lowercase().split('|').any(|pattern| is_like(&text, pattern.trim())))
-}
-
-fn is_like(text: &str, pattern: &str) -> bool {
-    let Some((head, rest)) = pattern.split_once('*') else { return text == pattern };
-    let (middle, tail) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let inner = text.strip_prefix(head).and_then(|text| text.strip_suffix(tail));
-    let Some(mut inner) = inner else { return false };
-    for piece in middle.split('*') {
-        let Some(at) = inner.find(piece) else { return false };
-        inner = inner.get(at + piece.len()..).unwrap_or_default();
-    }
-    true
 }
 
 fn show(statement: &mut Reader<'_>) -> Option<Shown> {

@@ -1,6 +1,7 @@
 //! Writes the rows of data frames into tables and folders. Edge.
 
 use datafusion::physical_plan::SendableRecordBatchStream;
+use lake_engine_warehouse::conditions::MISMATCH;
 use lake_engine_warehouse::{Answer, Matching, TableWrite};
 use lake_proto::{ErrorClass, Fault};
 
@@ -8,7 +9,7 @@ use super::answers::lend;
 use super::buckets::MAX_BUCKETS_KEY;
 use super::client::Client;
 use super::part::Query;
-use super::problem::{MISMATCH, unsupported};
+use super::problem::unsupported;
 use super::saved::{Save, Target, of_tables};
 
 /// The format of a writer that names none.

@@ -196,9 +196,8 @@ impl Client<'_> {
 
     async fn answer(&self, statement: Statement<'_>) -> Result<(), Fault> {
         let started = Instant::now();
-        let prepared = Box::pin(self.session.prepare(statement.text)).await?;
         let time = || duration(started.elapsed());
-        let answer = progress::during(started, Box::pin(self.session.run(&prepared, Vec::new()))).await?;
+        let answer = progress::during(started, Box::pin(self.session.execute(statement.text))).await?;
         if let Some(warning) = self.session.take_warning() {
             note(&format!("warning: {}\n", lines(&warning)));
         }
@@ -215,9 +214,9 @@ impl Client<'_> {
                     self.options.max_rows.unwrap_or(if format == Format::Table { ROWS_OF_TABLES } else { u64::MAX });
                 let sink = Sink::new(format, out, width(target.is_some()));
                 // Later rows may be printed as they come, where the line would be in their way.
-                let mut rows = rows.peekable();
+                let (columns, mut rows) = (rows.schema(), rows.peekable());
                 let _ = progress::during(started, Pin::new(&mut rows).peek()).await;
-                let Written { rows, has_more } = rows::write(rows, prepared.columns(), most, sink).await?;
+                let Written { rows, has_more } = rows::write(rows, &columns, most, sink).await?;
                 if let Some(target) = target {
                     target.finish()?;
                 } else if format != Format::Table {

@@ -1,9 +1,10 @@
 //! Where the statements of a text begin and end. Pure.
 //!
-//! Only quotes and comments matter for that; everything else is for the parser. A line that begins with a backslash is a command
+//! Only quotes, comments and BEGIN … END matter for that; everything else is for the parser. A line that begins with a backslash is a command
 //! of the shell.
 
 use lake_job::Language;
+use lake_job::syntax::Parser;
 
 /// One statement, or a command of the shell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +43,7 @@ impl<'a> Script<'a> {
                 // What has no end goes on to that of the text.
                 let length = length(rest, language).unwrap_or(rest.len());
                 let piece = rest.get(..length).unwrap_or_default();
-                if piece == ";" {
+                if piece == ";" && !begin.is_some_and(|begin| is_within_block(&text[begin..at], language)) {
                     script.statements.extend(begin.take().map(|begin| statement(begin, at)));
                 } else if begin.is_none() && !piece.trim().is_empty() && !is_comment(piece) {
                     begin = Some(at);
@@ -59,6 +60,12 @@ impl<'a> Script<'a> {
     pub(super) fn all(self) -> impl Iterator<Item = Statement<'a>> {
         self.statements.into_iter().chain(self.rest)
     }
+}
+
+fn is_within_block(statement: &str, language: Language) -> bool {
+    language == Language::Spark
+        && Parser::head(statement).is_at_script()
+        && Parser::new(statement).is_unfinished_script()
 }
 
 fn is_comment(text: &str) -> bool {
@@ -127,6 +134,11 @@ mod tests {
         let spark = Language::Spark;
         for (text, statements, rest) in [
             ("select 1", &[][..], Some("select 1")),
+            (
+                "begin begin select 1; end; end; begin; begin a;",
+                &["begin begin select 1; end; end", "begin"],
+                Some("begin a;"),
+            ),
             ("select 1; select 2;\n", &["select 1", "select 2"], None),
             ("select ';', \";\", `;` -- ;\n; select 2", &["select ';', \";\", `;` -- ;"], Some("select 2")),
             ("select 'it''s;' /* ; /* ; */ ; */;", &["select 'it''s;' /* ; /* ; */ ; */"], None),

@@ -26,4 +26,4 @@ mod transforms;
 pub(crate) use self::calls::is_deterministic;
 pub(crate) use self::entry::resolve_job_query;
 pub use self::entry::{resolve_expression, resolve_query};
-pub use self::routines::{Variable, Variables};
+pub use self::routines::{Variable, Variables, builtin_functions, evaluate_constant};

@@ -1,8 +1,11 @@
 //! Variables, and calls of functions written in SQL, whose bodies are resolved in place. Pure.
 
+use std::collections::BTreeSet;
+
 use datafusion::common::ScalarValue;
 use datafusion::common::metadata::FieldMetadata;
 use datafusion::error::Result;
+use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::Expr;
 use lake_engine_base::dialect::EvalMode;
 use lake_syntax::{self as ast, ExprId, NodeId, PlanId};
@@ -34,6 +37,28 @@ impl Variable {
     }
 }
 
+/// The value of an expression over constants and variables; `None` for any other.
+///
+/// # Errors
+/// `invalid-job` for one that cannot be resolved or computed.
+pub fn evaluate_constant(session: &SessionState, expression: &ast::Expression) -> Result<Option<ScalarValue>> {
+    let ast::Expression { tree, root } = expression;
+    if tree.descendants(*root).iter().any(|node| matches!(node, NodeId::Plan(_))) {
+        return Ok(None);
+    }
+    let mut resolver = Resolver::new(session, tree);
+    let value = resolver.expression(*root, &Scope::empty())?;
+    resolver.evaluate(&value)
+}
+
+/// The names of the functions that are not written in SQL.
+pub fn builtin_functions(session: &SessionState) -> BTreeSet<String> {
+    let tree = ast::Tree::default();
+    let mut names: BTreeSet<String> = Resolver::new(session, &tree).function_names().map(str::to_owned).collect();
+    names.extend(session.table_functions().keys().cloned().chain(lake_job::MAKE_ROWS.map(str::to_owned)));
+    names
+}
+
 impl Resolver<'_> {
     /// The value of a variable, or of a field in one.
     pub(super) fn variable(&mut self, at: ExprId, parts: &[String]) -> Result<Option<NamedExpr>> {
@@ -59,6 +84,7 @@ impl Resolver<'_> {
                 format!("{} gives a table: call it in FROM", call.name),
             ));
         };
+        self.check_one_row(function, *value)?;
         let parameters = self.bind_parameters(at, function, call, scope)?;
         self.in_function_body(function, &parameters, |resolver, scope| {
             let value = resolver.expression(*value, scope)?;
@@ -99,6 +125,24 @@ impl Resolver<'_> {
             attribute.qualifier = vec![call.name.clone()].into();
         }
         Ok(Some(rows))
+    }
+
+    /// An aggregate or window function in a body would become one of the query that calls it.
+    fn check_one_row(&self, function: &ast::Function, body: ExprId) -> Result<()> {
+        let defaults = function.parameters.iter().filter_map(|parameter| parameter.default);
+        let (mut pending, mut seen): (Vec<NodeId>, _) =
+            (defaults.chain([body]).map(NodeId::Expr).collect(), BTreeSet::new());
+        while let Some(node) = pending.pop() {
+            let NodeId::Expr(id) = node else { continue };
+            if let ast::Expr::Call(call) = &self.tree[id]
+                && (call.window.is_some() || self.is_aggregate(call))
+            {
+                let message = format!("a function of one row can have {} only in a query with FROM", call.name);
+                return Err(self.error(id, "USER_DEFINED_FUNCTIONS.CANNOT_CONTAIN_COMPLEX_FUNCTIONS", message));
+            }
+            pending.extend(self.tree.children(id).into_iter().filter(|child| seen.insert(*child)));
+        }
+        Ok(())
     }
 
     /// A body sees its parameters and nothing of its caller, and has the mode that it was made in.

@@ -8,6 +8,7 @@ use crate::tree::{Call, Expr, ExprId, Literal, NodeId, Origin, Plan, PlanId, Pos
 const MAX_NESTING: usize = 200;
 /// Levels of the tree, to which each operator of a chain adds one. DataFusion walks and frees its plans by recursion.
 const MAX_HEIGHT: usize = 10_000;
+const HEAD_TOKENS: usize = 8;
 const MAX_SHOWN_CHARACTERS: usize = 60;
 
 /// Words that begin other statements than queries.
@@ -39,7 +40,15 @@ impl<'t> Parser<'t> {
 
     /// A parser at a byte of `text`. Positions count from the beginning of the text.
     pub fn starting_at(text: &'t str, offset: usize) -> Self {
-        let tokens = tokenize(text, Position::START.after(text.get(..offset).unwrap_or(text)));
+        Self::with_tokens(text, tokenize(text, Position::START.after(text.get(..offset).unwrap_or(text)), usize::MAX))
+    }
+
+    /// A parser of the first few tokens, which say what kind of statement a long text is.
+    pub fn head(text: &'t str) -> Self {
+        Self::with_tokens(text, tokenize(text, Position::START, HEAD_TOKENS))
+    }
+
+    fn with_tokens(text: &'t str, tokens: Vec<Token<'t>>) -> Self {
         Self { text, tokens, next: 0, depth: 0, tree: Tree::default(), window_references: Vec::new() }
     }
 

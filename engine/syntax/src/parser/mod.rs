@@ -10,13 +10,16 @@ mod constants;
 mod cursor;
 mod data_types;
 mod entry;
+mod functions;
 mod joins;
 mod names;
 mod operators;
 mod primaries;
 mod queries;
 mod relations;
+mod scripts;
 mod select;
+mod variables;
 mod windows;
 
 pub use self::cursor::Parser;

@@ -151,7 +151,7 @@ impl Parser<'_> {
         let mut hints = Vec::new();
         while self.ahead(0).kind == Kind::Hint {
             let (text, span, after) = (self.text, self.ahead(0).span, self.next + 1);
-            let inner = tokenize(&text[..span.end.offset - "*/".len()], span.start.after("/*+"));
+            let inner = tokenize(&text[..span.end.offset - "*/".len()], span.start.after("/*+"), usize::MAX);
             let outer = std::mem::replace(&mut self.tokens, inner);
             self.next = 0;
             while let (start, Ok(hint)) = (self.position(), self.hint()) {

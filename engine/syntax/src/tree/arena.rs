@@ -35,7 +35,7 @@ pub struct Tree {
     pub(crate) exprs: Vec<(Expr, Origin)>,
     /// By the nodes that call them. They are linked just before a tree is resolved, and are not grafted or encoded.
     #[serde(skip)]
-    functions: BTreeMap<NodeId, Function>,
+    pub(crate) functions: BTreeMap<NodeId, Function>,
 }
 
 /// A node of either kind.
@@ -58,11 +58,6 @@ impl Tree {
     pub fn add_expr(&mut self, expr: Expr, origin: Origin) -> ExprId {
         self.exprs.push((expr, origin));
         ExprId(self.exprs.len() - 1)
-    }
-
-    /// Makes a call mean a function whose nodes are in this tree.
-    pub fn link_function(&mut self, call: NodeId, function: Function) {
-        self.functions.insert(call, function);
     }
 
     /// The function written in SQL that a node calls.

@@ -11,7 +11,8 @@ use lake_proto::ErrorClass;
 use serde::{Deserialize, Serialize};
 
 /// For whom statements run.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum User {
     /// May do everything.
     Administrator,

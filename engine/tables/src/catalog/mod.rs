@@ -7,6 +7,7 @@
 
 mod claims;
 mod dropped;
+mod functions;
 mod grants;
 mod objects;
 mod outside;
@@ -24,6 +25,7 @@ use lake_job::{Pipeline, Read, Table, TableName, location_under};
 use lake_proto::ErrorClass;
 
 pub use self::dropped::{remove_files, remove_table};
+pub use self::functions::{FunctionEdit, SqlFunction, function_exists, no_function};
 pub use self::grants::{Grant, Grantee, Grants, Right, Scope, User, denied};
 pub use self::objects::{Edit, Objects, Otherwise, Place, SchemaOptions, View, folder_path, name_taken, schema_exists};
 pub use self::outside::{Outside, table_url};

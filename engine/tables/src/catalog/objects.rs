@@ -10,6 +10,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_job::{Language, TableName};
 use lake_proto::ErrorClass;
 
+use super::functions::{FunctionEdit, SqlFunction};
 use super::grants::{Grant, Grants, Right, Scope, User};
 use super::outside::is_within;
 
@@ -21,6 +22,7 @@ pub struct Objects {
     /// Of those schemas that have a location or properties.
     pub schema_options: BTreeMap<String, SchemaOptions>,
     pub views: BTreeMap<TableName, View>,
+    pub functions: BTreeMap<TableName, SqlFunction>,
     /// Of tables.
     pub comments: BTreeMap<TableName, String>,
     /// Of columns, by the names of tables and views.
@@ -168,6 +170,7 @@ pub enum Edit {
         name: String,
         comment: Option<String>,
     },
+    Function(FunctionEdit),
     Grant(Grant),
     /// Of a table or view.
     Own {
@@ -308,6 +311,7 @@ impl Objects {
             Edit::CommentOnSchema { name, comment } => {
                 next.schemas.insert(name, comment);
             }
+            Edit::Function(edit) => edit.apply(&mut next.functions, &next.grants)?,
             Edit::Grant(grant) => Arc::make_mut(&mut next.grants).change(&grant)?,
             Edit::Own { name, owner } => Arc::make_mut(&mut next.grants).own(&name, &owner),
         }

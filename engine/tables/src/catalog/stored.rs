@@ -48,6 +48,8 @@ const DROPPED: &str = "dropped";
 /// Rights are comments on columns of a table that cannot be, because versions that do not know them keep such comments and refuse
 /// what is of another kind. What a right is to, and whose it is, stands in the place of the column's name.
 const GRANTS: (&str, &str) = (".lake", "grants");
+/// Functions are stored in the same way, so that older versions still open the warehouse.
+const FUNCTIONS: (&str, &str) = (".lake", "functions");
 
 /// The catalogue table of one warehouse, there or not.
 pub struct Stored {
@@ -222,6 +224,10 @@ fn rows(objects: &Objects) -> Result<RecordBatch> {
         let (whose, rights) = (json(whose)?, json(rights)?);
         rows.push([text(COLUMN), text(GRANTS.0), text(GRANTS.1), Some(whose), None, None, Some(rights)]);
     }
+    for (name, function) in &objects.functions {
+        let (name, function) = (json(name)?, json(function)?);
+        rows.push([text(COLUMN), text(FUNCTIONS.0), text(FUNCTIONS.1), Some(name), None, None, Some(function)]);
+    }
     for (name, place) in &objects.places {
         let (kind, path) = match place {
             Place::At(path) => (PLACE, text(path)),
@@ -244,6 +250,10 @@ fn rows(objects: &Objects) -> Result<RecordBatch> {
 
 fn json(value: &impl Serialize) -> Result<String> {
     serde_json::to_string(value).map_err(|error| EngineError::internal(error.to_string()))
+}
+
+fn from_json<T: serde::de::DeserializeOwned>(text: Option<String>, what: &str) -> Result<T> {
+    serde_json::from_str(&text.unwrap_or_default()).map_err(|error| damaged(&format!("{what}: {error}")))
 }
 
 fn add(objects: &mut Objects, batch: &RecordBatch) -> Result<()> {
@@ -280,10 +290,11 @@ fn add(objects: &mut Objects, batch: &RecordBatch) -> Result<()> {
                 objects.views.insert(name, view);
             }
             COLUMN if (name.schema.as_str(), name.table.as_str()) == GRANTS => {
-                let wrong = |error: serde_json::Error| damaged(&format!("a right: {error}"));
-                let whose = serde_json::from_str(&definition.unwrap_or_default()).map_err(wrong)?;
-                let rights = serde_json::from_str(&comment.unwrap_or_default()).map_err(wrong)?;
+                let (whose, rights) = (from_json(definition, "a right")?, from_json(comment, "a right")?);
                 Arc::make_mut(&mut objects.grants).0.insert(whose, rights);
+            }
+            COLUMN if (name.schema.as_str(), name.table.as_str()) == FUNCTIONS => {
+                objects.functions.insert(from_json(definition, "a function")?, from_json(comment, "a function")?);
             }
             COLUMN => {
                 let comments = objects.columns.entry(name).or_default();

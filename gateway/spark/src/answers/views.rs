@@ -5,7 +5,7 @@ use lake_engine_warehouse::TreeStatement;
 use lake_proto::Fault;
 
 use super::{lend, sql_command, statement};
-use crate::client::Client;
+use crate::client::{Client, Lent};
 use crate::part::{Lendable, Query};
 use crate::plan::{self, Work};
 use crate::problem::unsupported;
@@ -71,7 +71,7 @@ pub(crate) fn note_temporary(client: &Client, text: &str) {
     }
 }
 
-/// Runs `spark.sql(…)` with the files that it names. A temporary view that it makes keeps them.
+/// Runs `spark.sql(…)` with the files that it names.
 pub(super) async fn sql_over_files(
     client: &Client,
     text: &str,
@@ -79,9 +79,19 @@ pub(super) async fn sql_over_files(
     relation: Bytes,
 ) -> Result<Bytes, Fault> {
     let lent = Box::pin(lend(client, &files)).await?;
+    keep_files(client, text, lent, Box::pin(sql_command(client, text, relation))).await
+}
+
+/// Runs a statement. A temporary view that it makes keeps the files that are lent to it.
+pub(super) async fn keep_files<T>(
+    client: &Client,
+    text: &str,
+    lent: Vec<Lent>,
+    running: impl Future<Output = Result<T, Fault>>,
+) -> Result<T, Fault> {
     let view = if lent.is_empty() { None } else { temporary(text, "view") };
     let view = view.filter(|(view, stays)| !stays || !client.has_view(view));
-    let answer = Box::pin(sql_command(client, text, relation)).await?;
+    let answer = running.await?;
     if let Some((view, _)) = view {
         client.add_view(&view, lent);
     }

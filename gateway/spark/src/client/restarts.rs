@@ -20,6 +20,7 @@ impl Client {
         left_out.extend(self.named_functions().keys().map(|function| format!("the function {function}")));
         left_out.extend(self.tables().values().cloned());
         left_out.extend(self.streams().keys().map(|run| format!("the handle of the stream {run} (which goes on)")));
+        left_out.extend(self.session.temporary_routines());
         left_out.sort();
         left_out.dedup();
         let settings = without_secrets(self.settings().own());

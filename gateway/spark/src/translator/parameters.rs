@@ -30,7 +30,8 @@ impl Translator<'_> {
         }
         let placed = [self.literals(&query.pos_args)?, self.values(&query.pos_arguments)?].concat();
         let named = named.into_iter().map(|(name, value)| (name, self.describe(value))).collect();
-        fill_in(&query.query, &named, placed.into_iter().map(|value| self.describe(value)).collect())
+        let text = fill_in(&query.query, &named, placed.into_iter().map(|value| self.describe(value)).collect())?;
+        Ok(self.client.session.expand_identifiers(&text)?.into_owned())
     }
 }
 

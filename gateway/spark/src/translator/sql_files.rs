@@ -16,6 +16,10 @@ impl Translator<'_> {
     /// # Errors
     /// As for `spark.read`; `invalid-job` (code `spark-unsupported`) for a stored view, which would outlive these tables.
     pub(crate) fn with_files(&mut self, text: &str) -> Result<String, Fault> {
+        // Each statement of a script gets its files when it runs.
+        if self.client.session.is_interpreted(text) {
+            return Ok(text.to_owned());
+        }
         if let Some((head, source)) = view_using(text) {
             return Ok(format!("{head} AS SELECT * FROM {}", self.data_source(&source, Streams::AllRows)?));
         }

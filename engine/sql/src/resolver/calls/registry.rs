@@ -98,7 +98,7 @@ impl Resolver<'_> {
         }
     }
 
-    pub(super) fn function_names(&self) -> impl Iterator<Item = &str> {
+    pub(in crate::resolver) fn function_names(&self) -> impl Iterator<Item = &str> {
         let session = self.session;
         let of_one_row = session.scalar_functions().keys().chain(session.higher_order_functions().keys());
         let of_many_rows = session.aggregate_functions().keys().chain(session.window_functions().keys());

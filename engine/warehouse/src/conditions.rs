@@ -5,23 +5,24 @@
 
 use lake_proto::{ErrorClass, Fault};
 
-use super::MISMATCH;
+/// How the message of a row begins that would be written in the place of others, and is none of their kind.
+pub const MISMATCH: &str = "a new row does not fulfil the condition of those that it replaces";
 
-pub(super) const ANALYSIS: &str = "org.apache.spark.sql.AnalysisException";
+pub const ANALYSIS: &str = "org.apache.spark.sql.AnalysisException";
 const ARGUMENT: &str = "java.lang.IllegalArgumentException";
 const ARITHMETIC: &str = "java.lang.ArithmeticException";
 const DATE_TIME: &str = "java.time.DateTimeException";
 const INDEX: &str = "java.lang.ArrayIndexOutOfBoundsException";
 const MISSING: &str = "org.apache.spark.SparkNoSuchElementException";
 const NUMBER_FORMAT: &str = "java.lang.NumberFormatException";
-pub(super) const PARSE: &str = "org.apache.spark.sql.catalyst.parser.ParseException";
+pub const PARSE: &str = "org.apache.spark.sql.catalyst.parser.ParseException";
 const PYTHON: &str = "org.apache.spark.api.python.PythonException";
 const RUNTIME: &str = "org.apache.spark.SparkRuntimeException";
-pub(super) const SPARK: &str = "org.apache.spark.SparkException";
-pub(super) const UNSUPPORTED: &str = "java.lang.UnsupportedOperationException";
+pub const SPARK: &str = "org.apache.spark.SparkException";
+pub const UNSUPPORTED: &str = "java.lang.UnsupportedOperationException";
 
 /// Only clients that have imported `delta` know the exceptions of this package.
-pub(super) const DELTA_PACKAGE: &str = "io.delta.exceptions.";
+pub const DELTA_PACKAGE: &str = "io.delta.exceptions.";
 const APPEND: &str = "io.delta.exceptions.ConcurrentAppendException";
 const DELETE: &str = "io.delta.exceptions.ConcurrentDeleteReadException";
 const METADATA: &str = "io.delta.exceptions.MetadataChangedException";
@@ -30,7 +31,7 @@ const TRANSACTION: &str = "io.delta.exceptions.ConcurrentTransactionException";
 const WRITE: &str = "io.delta.exceptions.ConcurrentWriteException";
 
 /// What Spark would throw: the name of the exception, its error condition and SQLSTATE.
-pub(super) type Thrown<'a> = (&'static str, &'a str, &'static str);
+pub type Thrown<'a> = (&'static str, &'a str, &'static str);
 
 /// Our code, a part of the message, and what Spark throws. The first row that fits counts, and an empty string fits all.
 const CONDITIONS: &[(&str, &str, Thrown<'static>)] = &[
@@ -141,8 +142,23 @@ const STATES: &str = "\
     UNSUPPORTED_GENERATOR; 42K0K INVALID_WITHIN_GROUP_EXPRESSION; 42P01 TABLE_OR_VIEW_NOT_FOUND; 42P20 \
     MISSING_WINDOW_SPECIFICATION; 54001 FAILED_TO_PARSE_TOO_COMPLEX; HY000 INVALID_HANDLE";
 
+/// The message of an error without its condition, and what Spark throws for it.
+pub fn classify(fault: &Fault) -> (&str, Thrown<'_>) {
+    let (message, condition) = split_condition(&fault.message);
+    (message, condition.map_or_else(|| thrown(fault), |condition| with_condition(fault, condition)))
+}
+
+/// A message without the `[CONDITION]` at its end, and that condition.
+fn split_condition(message: &str) -> (&str, Option<&str>) {
+    let is_part = |letter: char| letter.is_ascii_uppercase() || letter.is_ascii_digit() || "_.".contains(letter);
+    match message.strip_suffix(']').and_then(|rest| rest.rsplit_once(" [")) {
+        Some((text, condition)) if condition.contains('_') && condition.chars().all(is_part) => (text, Some(condition)),
+        _ => (message, None),
+    }
+}
+
 /// For a message that names its condition.
-pub(super) fn with_condition<'a>(fault: &Fault, condition: &'a str) -> Thrown<'a> {
+fn with_condition<'a>(fault: &Fault, condition: &'a str) -> Thrown<'a> {
     let class = condition.split('.').next();
     let known = CONDITIONS.iter().map(|(.., thrown)| *thrown).find(|(_, other, _)| other.split('.').next() == class);
     let (exception, _, state) = thrown(fault);
@@ -156,7 +172,7 @@ pub(super) fn with_condition<'a>(fault: &Fault, condition: &'a str) -> Thrown<'a
     (known.filter(|_| is_general).map_or(exception, |(exception, ..)| exception), condition, state)
 }
 
-pub(super) fn thrown(fault: &Fault) -> Thrown<'static> {
+fn thrown(fault: &Fault) -> Thrown<'static> {
     for (code, part, thrown) in CONDITIONS {
         if (code.is_empty() || fault.code == *code) && fault.message.contains(*part) {
             return *thrown;

@@ -1,0 +1,205 @@
+//! CREATE, DROP, DESCRIBE and SHOW of functions written in SQL. Edge.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, RecordBatch, StringArray};
+use chrono::Utc;
+use datafusion::prelude::SessionContext;
+use lake_engine_base::dialect::EvalMode;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_sql::resolver::builtin_functions;
+use lake_engine_tables::catalog::{Edit, FunctionEdit, SqlFunction, function_exists, no_function};
+use lake_job::{Language, TableName};
+use lake_syntax::{CreateFunction, FunctionBody, FunctionStatement, Parser, parse_query, quote_name};
+
+use super::interpreter::without_place;
+use super::link::{parse_definition, stored_name};
+use super::state::{LocalVariables, invalid, is_session_qualifier, syntax};
+use crate::commands::done;
+use crate::names::{Names, Own};
+use crate::query::Query;
+use crate::session::{Session, stream};
+use crate::shown::matches_pattern;
+use crate::statement::{Asked, PUBLIC};
+use crate::transaction::Sight;
+use crate::{Answer, view};
+
+impl Session {
+    /// `None` for a statement that is not about functions.
+    pub(crate) fn parse_function_statement(&self, text: &str) -> Result<Option<Asked>> {
+        if self.language != Language::Spark || matches!(Parser::head(text).function_statement(), Ok(None)) {
+            return Ok(None);
+        }
+        let statement = Parser::new(text).function_statement().map_err(syntax)?;
+        Ok(statement.map(|statement| Asked::Function(statement, text.to_owned())))
+    }
+
+    pub(crate) async fn run_function_statement(&self, statement: &FunctionStatement, text: &str) -> Result<Answer> {
+        match statement {
+            FunctionStatement::Create(create) => Box::pin(self.create_function(create, text)).await,
+            FunctionStatement::Drop { name, is_temporary: true, if_exists } => {
+                let name = temporary_name(name)?;
+                let was_there = Arc::make_mut(&mut self.routines.lock()).functions.remove(&name).is_some();
+                if was_there || *if_exists { Ok(done("DROP FUNCTION")) } else { Err(no_function(&name)) }
+            }
+            FunctionStatement::Drop { name, if_exists, .. } => {
+                Box::pin(self.change(&self.drop_function(self.function_name(name), *if_exists), "DROP FUNCTION")).await
+            }
+            FunctionStatement::Describe(name) => {
+                strings("function_desc", Box::pin(self.describe_function(name)).await?)
+            }
+            FunctionStatement::Show { has_builtin, has_user, schema, pattern } => {
+                let mut names = if *has_builtin { builtin_functions(&self.context.state()) } else { BTreeSet::new() };
+                if *has_user {
+                    let (sight, schema) =
+                        (self.sight().await?, stored_name(schema.as_slice(), "", &self.schema()).schema);
+                    names.extend(sight.objects.functions.keys().filter(|name| name.schema == schema).map(full_name));
+                    names.extend(self.routines.lock().functions.keys().cloned());
+                    names.extend(self.functions.lock().keys().cloned());
+                }
+                names.retain(|name| matches_pattern(name.rsplit('.').next().unwrap_or_default(), pattern.as_deref()));
+                strings("function", names.into_iter().collect())
+            }
+        }
+    }
+
+    pub(crate) fn drop_function(&self, name: TableName, is_optional: bool) -> Edit {
+        Edit::Function(FunctionEdit { name, function: None, replaces: false, is_optional, user: self.user.clone() })
+    }
+
+    /// Refuses the query of a stored view that needs a variable or a temporary function.
+    pub(crate) async fn check_stored_query(&self, query: &Query) -> Result<()> {
+        if self.temporary_routines().is_empty() && LocalVariables::current().0.is_empty() {
+            return Ok(());
+        }
+        let own = Own { routines: Arc::default(), locals: LocalVariables::default(), ..self.own() };
+        let names = Names::new(self.warehouse.clone(), self.sight().await?, self.user.clone(), own, Utc::now());
+        let planned = Box::pin(view::plan(SessionContext::new_with_state(self.context.state()), &names, query)).await;
+        planned.map(drop).map_err(|error| match error.code() {
+            "sql-plan" => {
+                invalid("INVALID_TEMP_OBJ_REFERENCE", "a stored view cannot use variables or temporary functions")
+            }
+            _ => error,
+        })
+    }
+
+    async fn create_function(&self, create: &CreateFunction, text: &str) -> Result<Answer> {
+        let (mut sight, name) = (self.sight().await?, self.function_name(&create.name));
+        let is_ansi = EvalMode::from_config(&self.context.copied_config()) == EvalMode::Ansi;
+        let function =
+            SqlFunction { definition: text.to_owned(), schema: self.schema(), is_ansi, owner: self.owner(&sight) };
+        let is_builtin = builtin_functions(&self.context.state()).contains(&name.table);
+        if is_builtin && (create.is_temporary || create.name.len() == 1) {
+            let message = format!("there is a built-in or Python function {}: choose another name", name.table);
+            return Err(invalid("ROUTINE_ALREADY_EXISTS", message));
+        }
+        if create.is_temporary {
+            return Box::pin(self.create_temporary_function(create, function, sight)).await;
+        }
+        if !name.schema.is_empty() && !Box::pin(self.has_schema(&sight, &name.schema)).await? {
+            return Err(EngineError::not_found("schema", format!("there is no schema {}", name.schema)));
+        }
+        let (replaces, is_optional) = (create.replaces, create.if_not_exists);
+        if is_optional && sight.objects.functions.contains_key(&name) {
+            return Ok(done("CREATE FUNCTION"));
+        }
+        let schema = if name.schema.is_empty() { PUBLIC } else { name.schema.as_str() };
+        let called = format!("{}.{}", quote_name(schema), quote_name(&name.table));
+        let edit = Edit::Function(FunctionEdit {
+            name,
+            function: Some(function),
+            replaces,
+            is_optional,
+            user: self.user.clone(),
+        });
+        sight.objects = Arc::new(sight.objects.after(edit.clone())?);
+        let context = self.warehouse.context(Language::Spark, None, EvalMode::from_ansi(is_ansi))?;
+        Box::pin(self.check_function(create, &called, context, sight, Own::nothing())).await?;
+        Box::pin(self.change(&edit, "CREATE FUNCTION")).await
+    }
+
+    async fn create_temporary_function(
+        &self,
+        create: &CreateFunction,
+        function: SqlFunction,
+        sight: Sight,
+    ) -> Result<Answer> {
+        let (name, mut own) = (temporary_name(&create.name)?, self.own());
+        if Arc::make_mut(&mut own.routines).functions.insert(name.clone(), function.clone()).is_some()
+            && !create.replaces
+        {
+            return if create.if_not_exists { Ok(done("CREATE FUNCTION")) } else { Err(function_exists(&name)) };
+        }
+        own.locals = LocalVariables::default();
+        let context = SessionContext::new_with_state(self.context.state());
+        Box::pin(self.check_function(create, &quote_name(&name), context, sight, own)).await?;
+        Arc::make_mut(&mut self.routines.lock()).functions.insert(name, function);
+        Ok(done("CREATE FUNCTION"))
+    }
+
+    /// Plans a call of a new function, which takes all of its defaults.
+    async fn check_function(
+        &self,
+        create: &CreateFunction,
+        name: &str,
+        context: SessionContext,
+        sight: Sight,
+        own: Own,
+    ) -> Result<()> {
+        let required = create.function.parameters.iter().filter(|parameter| parameter.default.is_none()).count();
+        let query = match create.function.body {
+            FunctionBody::Scalar { .. } => {
+                format!("SELECT {name}({}) FROM VALUES NULL AS t (a)", vec!["a"; required].join(", "))
+            }
+            FunctionBody::Table { .. } => format!("SELECT * FROM {name}({})", vec!["NULL"; required].join(", ")),
+        };
+        let query = Query::from(parse_query(&query).map_err(syntax)?);
+        let names = Names::new(self.warehouse.clone(), sight, self.user.clone(), own, Utc::now());
+        Box::pin(view::plan(context, &names, &query))
+            .await
+            .map(drop)
+            .map_err(|error| EngineError(without_place(error.into())))
+    }
+
+    async fn describe_function(&self, parts: &[String]) -> Result<Vec<String>> {
+        let (sight, name) = (self.sight().await?, self.function_name(parts));
+        if parts.len() == 1 && builtin_functions(&self.context.state()).contains(&name.table) {
+            return Ok(vec![format!("Function: {}", name.table)]);
+        }
+        let temporary = temporary_name(parts).ok().and_then(|name| self.routines.lock().functions.get(&name).cloned());
+        let shown = if temporary.is_some() { name.table.clone() } else { full_name(&name) };
+        let function = temporary.as_ref().or(sight.objects.functions.get(&name)).ok_or_else(|| no_function(&name))?;
+        let is_scalar = matches!(parse_definition(function)?.function.body, FunctionBody::Scalar { .. });
+        let kind = if is_scalar { "SCALAR" } else { "TABLE" };
+        Ok(vec![
+            format!("Function: {shown}"),
+            format!("Type:     {kind}"),
+            format!("Definition: {}", function.definition.trim()),
+        ])
+    }
+
+    fn function_name(&self, parts: &[String]) -> TableName {
+        let (qualifier, name) = parts.split_at(parts.len().saturating_sub(1));
+        stored_name(qualifier, &name.concat(), &self.schema())
+    }
+}
+
+fn temporary_name(parts: &[String]) -> Result<String> {
+    match parts.split_last() {
+        Some((name, qualifier)) if is_session_qualifier(qualifier) => Ok(name.to_lowercase()),
+        _ => Err(invalid(
+            "INVALID_SQL_SYNTAX.MULTI_PART_NAME",
+            "expected the name of a temporary function without a schema",
+        )),
+    }
+}
+
+fn full_name(name: &TableName) -> String {
+    format!("spark_catalog.{}.{}", if name.schema.is_empty() { "default" } else { name.schema.as_str() }, name.table)
+}
+
+fn strings(column: &str, values: Vec<String>) -> Result<Answer> {
+    let values: ArrayRef = Arc::new(StringArray::from(values));
+    stream(RecordBatch::try_from_iter([(column, values)])?)
+}
