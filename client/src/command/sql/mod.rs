@@ -21,6 +21,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Instant;
 
+use arrow::datatypes::SchemaRef;
 use console::Term;
 use futures::StreamExt as _;
 use lake_engine_warehouse::{
@@ -197,7 +198,7 @@ impl Client<'_> {
     async fn answer(&self, statement: Statement<'_>) -> Result<(), Fault> {
         let started = Instant::now();
         let time = || duration(started.elapsed());
-        let answer = progress::during(started, Box::pin(self.session.execute(statement.text))).await?;
+        let (answer, columns) = progress::during(started, Box::pin(self.start(statement.text))).await?;
         if let Some(warning) = self.session.take_warning() {
             note(&format!("warning: {}\n", lines(&warning)));
         }
@@ -214,7 +215,7 @@ impl Client<'_> {
                     self.options.max_rows.unwrap_or(if format == Format::Table { ROWS_OF_TABLES } else { u64::MAX });
                 let sink = Sink::new(format, out, width(target.is_some()));
                 // Later rows may be printed as they come, where the line would be in their way.
-                let (columns, mut rows) = (rows.schema(), rows.peekable());
+                let (columns, mut rows) = (columns.unwrap_or_else(|| rows.schema()), rows.peekable());
                 let _ = progress::during(started, Pin::new(&mut rows).peek()).await;
                 let Written { rows, has_more } = rows::write(rows, &columns, most, sink).await?;
                 if let Some(target) = target {
@@ -231,6 +232,16 @@ impl Client<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The answer of a statement, and its columns if they are known before it runs.
+    async fn start(&self, text: &str) -> Result<(Answer, Option<SchemaRef>), Fault> {
+        if self.session.is_interpreted(text) {
+            return Ok((Box::pin(self.session.run_script(text)).await?, None));
+        }
+        let prepared = Box::pin(self.session.prepare(text)).await?;
+        let columns = Some(prepared.columns().clone()).filter(|columns| !columns.fields().is_empty());
+        Ok((Box::pin(self.session.run(&prepared, Vec::new())).await?, columns))
     }
 
     /// Where the rows of the next query go.

@@ -109,10 +109,10 @@ pub(super) fn reads(Query { tree, root }: &Query, text: &str) -> Result<Vec<Refe
     }
 }
 
-/// Tokens for an encoded query: all of it as one, and before that the streams and the words of the filters, as SQL has them.
+/// Tokens for an encoded query: all of it as one, and then the streams and the words of the filters, as SQL has them.
 pub(super) fn encoded_tokens(text: &str) -> Option<Vec<String>> {
     let Query { tree, root } = lake_syntax::parse_query(text).ok()?;
-    let mut tokens = Vec::new();
+    let mut tokens = vec![text.trim().to_owned()];
     for node in tree.descendants(root) {
         let NodeId::Plan(id) = node else { continue };
         match &tree[id] {
@@ -124,7 +124,6 @@ pub(super) fn encoded_tokens(text: &str) -> Option<Vec<String>> {
             _ => {}
         }
     }
-    tokens.extend(["SELECT", text.trim()].map(str::to_owned));
     Some(tokens)
 }
 

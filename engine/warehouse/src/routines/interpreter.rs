@@ -60,14 +60,11 @@ pub(super) struct Frame {
 }
 
 impl Session {
-    /// Runs any statement without parameters, also a script.
+    /// [`Self::interpret`] for a door that has no statements of its own.
     ///
     /// # Errors
     /// As [`Self::prepare`] and [`Self::run`].
-    pub async fn execute(&self, text: &str) -> Result<Answer> {
-        if !self.is_interpreted(text) {
-            return Box::pin(self.prepare_and_run(text)).await;
-        }
+    pub async fn run_script(&self, text: &str) -> Result<Answer> {
         let run = |text: String| async move { ResultSet::collect(Box::pin(self.prepare_and_run(&text)).await?).await };
         Ok(match self.interpret(text).run(run).await? {
             Some(ResultSet { columns, batches }) => {
