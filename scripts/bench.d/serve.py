@@ -67,6 +67,14 @@ def serve(arguments: argparse.Namespace, scratch: pathlib.Path, peer: Peer, tpch
     return {**figures, **queried(place, tpch), "runs": place.runs}
 
 
+def planning(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
+    """The section planning."""
+    python_with(PYTHON, MODULES, PACKAGES)
+    with Gateway(scratch / "gateway", scratch / "warehouse", "--result-cache", 0) as lake:
+        done = run([PYTHON, JOBS / "planning.py", lake.ports["connect"], arguments.runs], stdout=subprocess.PIPE)
+    return {"what": "data frames of 1,000 steps or 2,000 columns; a growth of 2 is linear", **json.loads(done.stdout)}
+
+
 def looked_up(place: Place) -> Figures:
     """One row by its key: for one client, and for many at once."""
     rows, figures = place.arguments.rows, Figures()

@@ -7,13 +7,17 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use ballista_core::serde::BallistaPhysicalExtensionCodec;
+use datafusion::common::tree_node::TreeNode;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::TaskContext;
 use datafusion::logical_expr::ScalarUDF;
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::streaming::StreamingTableExec;
 use datafusion_proto::physical_plan::{
-    ComposedPhysicalExtensionCodec, PhysicalExtensionCodec, PhysicalProtoConverterExtension,
+    AsExecutionPlan, ComposedPhysicalExtensionCodec, PhysicalExtensionCodec, PhysicalProtoConverterExtension,
 };
+use datafusion_proto::protobuf::PhysicalPlanNode;
+use lake_engine_base::EngineError;
 use lake_engine_base::wire_node::{Expressions, WireNode};
 pub use lake_engine_base::wire_node::{decode_plan, encode_plan};
 use lake_engine_delta::keyed::{HistoryExec, MergeExec};
@@ -23,6 +27,8 @@ use lake_engine_kafka::KafkaScanExec;
 use lake_engine_operators::python::{Called, PythonMapExec, Task};
 use lake_engine_operators::ranges::RangeExec;
 use lake_engine_postgres::PostgresScanExec;
+
+use crate::planning::recursion::MAX_CARRIED_BYTES;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
 pub const VERSION: u32 = 13;
@@ -73,6 +79,30 @@ pub fn of_task(python: Option<Task>) -> Arc<dyn PhysicalExtensionCodec> {
         Arc::new(LakeCodec { python }),
         Arc::new(BallistaPhysicalExtensionCodec::default()),
     ]))
+}
+
+/// The bytes of a whole query for a master.
+///
+/// # Errors
+/// `invalid-job` for a query that runs only in one process; as [`encode_plan`].
+pub(crate) fn encode_query(plan: &Arc<dyn ExecutionPlan>) -> lake_engine_base::Result<Vec<u8>> {
+    let refusal = |problem: &str| {
+        let message =
+            format!("{problem}, which a cluster cannot run: write a part of it to a table, or run it in one process");
+        EngineError::invalid("sql-unsupported", message)
+    };
+    if plan.exists(|node| Ok(node.is::<StreamingTableExec>()))? {
+        return Err(refusal(&format!(
+            "the query has a recursive CTE with more than {} MiB of rows",
+            MAX_CARRIED_BYTES >> 20
+        )));
+    }
+    let bytes = encode_plan(plan, codec().as_ref())?;
+    // Bytes that were just written fail only by the decoder's limit of nested messages.
+    if PhysicalPlanNode::try_decode(&bytes).is_err() {
+        return Err(refusal("the query has about 50 or more operators and expressions inside each other"));
+    }
+    Ok(bytes)
 }
 
 #[derive(Debug)]

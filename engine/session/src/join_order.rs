@@ -6,13 +6,14 @@
 //! - `region`: inner joins that stand on each other, taken apart and put together.
 //! - `graph`: the rows of any part of a region, and the search for the best order.
 //! - `estimate` and `conditions`: the rows and values of any node.
-//! - `sides`: which side is kept in memory, and whether all tasks share it.
+//! - `sides`: which side is kept in memory, and whether all tasks share it. `hints` overrules it.
 //! - `not_in`, `exchanges` and `sizes`: what else follows from the estimates.
 
 mod conditions;
 mod estimate;
 mod exchanges;
 mod graph;
+mod hints;
 mod not_in;
 mod region;
 mod sides;
@@ -35,6 +36,7 @@ use lake_engine_base::switches::Switches;
 
 use self::estimate::{Estimates, rows_of_scan};
 use self::exchanges::Exchanges;
+use self::hints::HintedJoins;
 use self::not_in::NotIn;
 use self::region::Region;
 
@@ -55,6 +57,7 @@ fn rules_with(rule: JoinOrder) -> Vec<Rule> {
     if let Some(position) = rules.iter().position(|rule| rule.name() == selection.name()) {
         rules.insert(position + 1, Arc::new(NotIn));
         rules.insert(position + 2, Arc::new(rule));
+        rules.insert(position + 3, Arc::new(HintedJoins));
     }
     if let Some(rule) = rules.iter_mut().find(|rule| rule.name() == Exchanges.name()) {
         *rule = Arc::new(Exchanges);

@@ -1,4 +1,7 @@
-//! Logical to physical plan: join strategy by what fits memory, and what the scans will read. Pure.
+//! Logical to physical plan: join strategy by what fits memory, and what the scans will read. Pure, but for `recursion`.
+
+mod barriers;
+pub(crate) mod recursion;
 
 use std::sync::Arc;
 
@@ -10,7 +13,7 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionContext;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, Result, dialect};
 use lake_engine_operators::spilling_joins::{MAX_BUILD_BYTES, can_spill, passes_order};
 
 pub use crate::join_order::sizes::{estimated_join_pairs, estimated_scan_bytes, estimated_sort_bytes, row_bytes};
@@ -21,21 +24,26 @@ use crate::session::is_for_cluster;
 /// # Errors
 /// `invalid-job` when the query does not plan.
 pub async fn physical_plan(session: &SessionContext, query: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>> {
-    if query.exists(|node| Ok(matches!(node, LogicalPlan::RecursiveQuery(_))))? {
-        return Err(EngineError::invalid("sql-unsupported", "WITH RECURSIVE that names itself is not supported"));
-    }
     let mut state = session.state();
+    let mut unrolled = None;
+    if recursion::is_recursive(query)? {
+        if !dialect::is_spoken(&state) {
+            return Err(EngineError::invalid("sql-unsupported", "WITH RECURSIVE that names itself is not supported"));
+        }
+        unrolled = Some(Box::new(recursion::with_scans(session, query.clone())?));
+    }
+    let query = unrolled.as_deref().unwrap_or(query);
     if is_for_cluster(state.config()) {
         // The node that this rule makes cannot travel, so workers apply the rule to the plans of their tasks.
         state.config_mut().options_mut().optimizer.enable_window_topn = false;
     }
-    let plan = state.create_physical_plan(query).await?;
+    let plan = Box::pin(barriers::create_physical_plan(&state, query)).await?;
     let must_merge = has_large_build_side(&plan)? || (is_for_cluster(state.config()) && joins_sorted_shuffle(&plan)?);
     if !must_merge {
         return Ok(plan);
     }
     state.config_mut().options_mut().optimizer.prefer_hash_join = false;
-    Ok(state.create_physical_plan(query).await?)
+    Ok(Box::pin(barriers::create_physical_plan(&state, query)).await?)
 }
 
 /// As [`physical_plan`], with joins of which each task has a part of both sides. A join that gives out rows of a side that all

@@ -9,6 +9,8 @@
 //!
 //! Never here: what functions compute, stores, where a plan runs.
 
+pub mod collapse;
+pub mod join_hints;
 pub mod overflow;
 pub mod recursion;
 pub mod resolver;

@@ -22,9 +22,11 @@ use datafusion::physical_plan::{
     PlanProperties, replace_children_if_necessary,
 };
 use lake_engine_base::wire_node::{only_input, properties};
+use lake_engine_sql::join_hints::JoinHint;
 
 use super::Plan;
 use super::estimate::Estimates;
+use super::hints::has_hint;
 use super::sides::{is_changeable, is_for_cluster, is_worth_broadcast};
 use super::sizes::{estimated_scan_bytes, exploding_pairs, output_bytes};
 
@@ -71,8 +73,9 @@ fn choose(node: Plan, estimates: &mut Estimates, config: &ConfigOptions) -> Resu
         return replace_children_if_necessary(node, sides).map(Transformed::yes);
     }
     let Some(join) = join else { return Ok(Transformed::no(node)) };
-    // The first test needs no estimates.
-    if is_worth_broadcast(estimated_scan_bytes(build) as f64, 0.0, config)
+    // The first two tests need no estimates.
+    if has_hint(build, probe, JoinHint::Broadcast)
+        || is_worth_broadcast(estimated_scan_bytes(build) as f64, 0.0, config)
         || is_worth_broadcast(output_bytes(build, estimates), output_bytes(probe, estimates), config)
     {
         return Ok(Transformed::no(node));

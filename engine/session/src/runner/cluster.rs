@@ -123,7 +123,7 @@ impl ClusterRunner {
             driver: Some(self.driver.clone()),
             query_id: String::new(),
             label: query.label.clone(),
-            plan: codec::encode_plan(&query.plan, codec::codec().as_ref())?.into(),
+            plan: codec::encode_query(&query.plan)?.into(),
             codec_version: codec::VERSION,
             settings: settings.into_iter().filter_map(setting).chain(explicit.0.iter().cloned()).collect(),
             profiles: profiles.into(),

@@ -19,6 +19,12 @@ use lake_syntax as ast;
 use super::relation::{Attribute, Relation};
 use super::scope::Scope;
 use super::state::{Naming, Resolver};
+use crate::collapse::collapse;
+
+/// Joins, aggregates, windows and their like on top of each other. DataFusion plans and runs them recursively.
+const MAX_OPERATORS: usize = 500;
+/// The same with projections and filters, most of which are merged.
+const MAX_HEIGHT: usize = 5_000;
 
 type Tables = HashMap<TableReference, Arc<dyn TableSource>>;
 
@@ -105,7 +111,21 @@ fn resolve(session: &SessionState, query: &ast::Query, tables: Tables, naming: N
         resolver.provenance.frames.extend(frame.map(|frame| (frame, Vec::new())));
     }
     let mut rows = resolver.plan(query.root, &Scope::empty())?;
-    rows.plan = resolver.unnest_subqueries(rows.plan)?;
+    let check_height = |plan: &LogicalPlan, is_counted: fn(&LogicalPlan) -> bool, limit: usize| {
+        if height(plan, is_counted) <= limit {
+            return Ok(());
+        }
+        let message =
+            format!("the query has more than {limit} operators on top of each other: write a part of it to a table");
+        Err(resolver.unsupported(query.root, message))
+    };
+    check_height(
+        &rows.plan,
+        |node| !matches!(node, LogicalPlan::Projection(_) | LogicalPlan::Filter(_)),
+        MAX_OPERATORS,
+    )?;
+    check_height(&rows.plan, |_| true, MAX_HEIGHT)?;
+    rows.plan = resolver.unnest_subqueries(collapse(rows.plan)?)?;
     resolver.output(rows)
 }
 
@@ -129,4 +149,15 @@ impl Resolver<'_> {
         }
         self.projection(rows.plan, items)
     }
+}
+
+/// The most nodes of a kind between the root and a leaf.
+fn height(plan: &LogicalPlan, is_counted: fn(&LogicalPlan) -> bool) -> usize {
+    let (mut pending, mut most) = (vec![(plan, 0)], 0);
+    while let Some((node, above)) = pending.pop() {
+        let count = above + usize::from(is_counted(node));
+        most = count.max(most);
+        pending.extend(node.inputs().into_iter().map(|input| (input, count)));
+    }
+    most
 }

@@ -10,6 +10,7 @@ mod columns;
 mod ctes;
 mod entry;
 mod expressions;
+mod hints;
 mod names;
 mod output_names;
 mod plans;

@@ -8,7 +8,7 @@ use lake_engine_base::dialect::FILE_METADATA;
 use lake_engine_base::missing_columns::UNRESOLVED;
 use lake_syntax::{ExprId, FrameId, NodeId, Origin};
 
-use super::relation::{Attribute, NamedExpr, Visibility};
+use super::relation::{Attribute, NamedExpr};
 use super::scope::{Layer, Scope};
 use super::state::{Naming, Resolver, same_name};
 
@@ -90,7 +90,7 @@ impl Resolver<'_> {
                 let candidates = attributes.iter().filter(|attribute| {
                     attribute.is_visible() == is_visible
                         && same_name(&attribute.name, name)
-                        && (qualifiers > 0 || attribute.visibility != Visibility::Qualified)
+                        && (qualifiers > 0 || is_visible)
                         && has_qualifier(&attribute.qualifier, &parts[..qualifiers])
                 });
                 if let Some(found) = self.only(at, &parts[..=qualifiers], candidates.map(NamedExpr::from).collect())? {

@@ -81,8 +81,6 @@ pub(super) enum Visibility {
     Visible,
     /// Found by `t.a` and `t.*` only, as the keys of a join with USING.
     Qualified,
-    /// Found by its name where no other column has that, and by no star.
-    Hidden,
 }
 
 /// An expression with the name that it has as a column, a field or a parameter.

@@ -9,7 +9,7 @@ use lake_engine_functions::ColumnPattern;
 use lake_syntax::{self as ast, ExprId, FrameId, NodeId};
 
 use super::names::has_qualifier;
-use super::relation::{Attribute, NamedExpr, Visibility};
+use super::relation::{Attribute, NamedExpr};
 use super::scope::{Layer, Scope};
 use super::state::{Resolver, same_name};
 
@@ -86,9 +86,7 @@ impl Resolver<'_> {
     /// The columns of a table, or the fields of a struct.
     fn qualified_star(&mut self, at: ExprId, star: &ast::Star, scope: &Scope) -> Result<Vec<NamedExpr>> {
         let of_table = |attributes: &[Attribute]| -> Vec<NamedExpr> {
-            let is_meant = |attribute: &&Attribute| {
-                attribute.visibility != Visibility::Hidden && has_qualifier(&attribute.qualifier, &star.qualifier)
-            };
+            let is_meant = |attribute: &&Attribute| has_qualifier(&attribute.qualifier, &star.qualifier);
             attributes.iter().filter(is_meant).map(NamedExpr::from).collect()
         };
         let mut is_outer = false;

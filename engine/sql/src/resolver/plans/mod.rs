@@ -27,18 +27,11 @@ use super::state::Resolver;
 /// Right sides, subqueries and CTEs inside each other. Each level takes room on the stack.
 const MAX_NESTING: usize = 1_000;
 /// A CTE counts for each of its uses, so a short query can have very many.
-const MAX_NODES: usize = 200_000;
+const MAX_NODES: usize = 50_000;
 
 impl Resolver<'_> {
     /// Resolves a plan in which the names of `outer` can be used besides its own.
     pub(in crate::resolver) fn plan(&mut self, id: PlanId, outer: &Scope) -> Result<Relation> {
-        if self.walk.nesting >= MAX_NESTING || self.walk.nodes >= MAX_NODES {
-            let message = format!(
-                "the query has more than {MAX_NODES} steps, or more than {MAX_NESTING} queries inside each other: write a \
-                 part of it to a table"
-            );
-            return Err(self.unsupported(id, message));
-        }
         self.walk.nesting += 1;
         let resolved = self.chain(id, outer);
         self.walk.nesting -= 1;
@@ -54,6 +47,14 @@ impl Resolver<'_> {
             above.push(std::mem::replace(&mut id, input));
         }
         self.walk.nodes += above.len() + 1;
+        if self.walk.nesting > MAX_NESTING || self.walk.nodes > MAX_NODES {
+            let message = format!(
+                "the query has more than {MAX_NODES} parts, or more than {MAX_NESTING} queries inside each other: write a \
+                 part of it to a table"
+            );
+            return Err(self.unsupported(id, message));
+        }
+        above.iter().chain([&id]).for_each(|node| self.columns.hints.enter(tree, *node));
         let mut rows = match &tree[id] {
             ast::Plan::Table { name, .. } => self.table(id, name, outer),
             ast::Plan::TableFunction(call) => self.table_function(id, call, outer),
@@ -63,6 +64,7 @@ impl Resolver<'_> {
             }
             _ => Ok(Relation::one_row()),
         }?;
+        self.columns.hints.leave(id);
         let last_reader =
             above.iter().position(|id| matches!(tree[*id], ast::Plan::Filter { .. } | ast::Plan::Sort { .. }));
         let mut dropped = DroppedColumns::default();
@@ -71,6 +73,7 @@ impl Resolver<'_> {
             let is_read = last_reader.is_some_and(|position| position < above.len());
             let before = if may_drop && is_read { rows.attributes.clone() } else { Vec::new() };
             rows = self.over_input(next, rows, &dropped, outer)?;
+            self.columns.hints.leave(next);
             dropped.record(&tree[next], before, &rows.attributes);
         }
         Ok(rows)

@@ -12,7 +12,6 @@ use datafusion::logical_expr::{
 };
 use lake_syntax::{self as ast, PlanId};
 
-use crate::resolver::columns::is_id_of;
 use crate::resolver::relation::{Attribute, NamedExpr, Relation, Visibility};
 use crate::resolver::state::Resolver;
 
@@ -23,7 +22,7 @@ impl Resolver<'_> {
         let mut kept = HashSet::with_capacity(items.len());
         for NamedExpr { expr, name, qualifier, metadata } in items {
             let column = match expr {
-                Expr::Column(column) if is_id_of(&column, &name) => {
+                Expr::Column(column) if self.columns.is_named(&column, &name) => {
                     if kept.insert(column.name.clone()) {
                         exprs.push(Expr::Column(column.clone()));
                     }
@@ -31,7 +30,7 @@ impl Resolver<'_> {
                 }
                 value => {
                     let field = self.field(&value)?;
-                    let column = self.columns.add(&name, &field);
+                    let column = self.columns.add_computed(&name, &field);
                     exprs.push(value.alias(&column.name));
                     column
                 }

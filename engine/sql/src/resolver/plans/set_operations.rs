@@ -113,7 +113,7 @@ impl Resolver<'_> {
                 Some(column) => (column, expr),
                 None => {
                     let field = self.field(&expr)?;
-                    let column = self.columns.add(&name, &field);
+                    let column = self.columns.add_computed(&name, &field);
                     (column.clone(), expr.alias(column.name))
                 }
             };

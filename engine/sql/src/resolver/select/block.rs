@@ -104,11 +104,10 @@ pub(super) fn column_ids(plan: &LogicalPlan) -> HashSet<String> {
 }
 
 impl Resolver<'_> {
-    /// An id for a value. It is a plain word, because DataFusion takes an expression for the column that is named like its text.
+    /// An id for a value.
     pub(super) fn column_for(&mut self, name: &str, value: &Expr) -> Result<Column> {
-        let is_word = !name.is_empty() && name.chars().all(|letter| letter.is_alphanumeric() || letter == '_');
         let field = self.field(value)?;
-        Ok(self.columns.add(if is_word { name } else { "expr" }, &field))
+        Ok(self.columns.add_computed(name, &field))
     }
 
     pub(super) fn define(&mut self, block: &mut Block, name: &str, value: Expr) -> Result<Column> {

@@ -1,0 +1,222 @@
+//! Keeps DataFusion's optimizers from making one expression of a long run of projections and filters. Pure.
+//!
+//! They put the value of a column in the place of its name without a limit. That takes cubic time, and exponential time where
+//! each step reads the column twice. A barrier exists only while a plan is optimized.
+
+use std::collections::{HashMap, HashSet};
+use std::fmt;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use datafusion::catalog::Session;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::{DFSchemaRef, Statistics, internal_datafusion_err};
+use datafusion::error::Result;
+use datafusion::execution::session_state::SessionState;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
+use datafusion::logical_expr::{self, Expr, Extension, LogicalPlan, UserDefinedLogicalNodeCore};
+use datafusion::physical_expr::PhysicalExprRef;
+use datafusion::physical_plan::{
+    ChildStats, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, StatisticsArgs,
+};
+use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
+use lake_engine_base::wire_node::only_input;
+use lake_engine_sql::collapse::{MAX_INLINED_NODES, count_nodes};
+
+/// Filters that may become one.
+const MAX_FILTERS: usize = 32;
+/// Runs with fewer nodes get no barrier.
+const MIN_RUN: usize = 5;
+
+type Plan = Arc<dyn ExecutionPlan>;
+
+/// As [`SessionState::create_physical_plan`].
+pub(super) async fn create_physical_plan(state: &SessionState, query: &LogicalPlan) -> Result<Plan> {
+    if !query.exists(|node| Ok(std::iter::successors(Some(node), |node| step_input(node)).nth(MIN_RUN).is_some()))? {
+        return state.create_physical_plan(query).await;
+    }
+    let optimized = state.optimize(&with_barriers(query.clone())?)?;
+    let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(BarrierPlanner)]);
+    let plan = planner.create_physical_plan(&optimized, state).await?;
+    let opened = plan.transform_up(|node| match node.downcast_ref::<BarrierExec>() {
+        Some(barrier) => Ok(Transformed::yes(Arc::clone(&barrier.0))),
+        None => Ok(Transformed::no(node)),
+    });
+    opened.data()
+}
+
+fn step_input(node: &LogicalPlan) -> Option<&LogicalPlan> {
+    match node {
+        LogicalPlan::Projection(projection) => Some(&projection.input),
+        LogicalPlan::Filter(filter) => Some(&filter.input),
+        _ => None,
+    }
+}
+
+/// The steps below a node, since the last barrier.
+#[derive(Default)]
+struct Run {
+    /// The nodes that the value of each computed column would have.
+    sizes: HashMap<String, usize>,
+    filters: usize,
+}
+
+impl Run {
+    fn nodes(&self, expr: &Expr) -> (usize, usize) {
+        count_nodes(expr, &|name| self.sizes.get(name).copied())
+    }
+}
+
+/// A node with one input is visited right after that.
+fn with_barriers(plan: LogicalPlan) -> Result<LogicalPlan> {
+    let (mut run, mut length, mut stops_all) = (Run::default(), 0, false);
+    let guarded = plan.transform_up(|mut node| {
+        let (exprs, input, is_filter) = match &mut node {
+            LogicalPlan::Projection(projection) => (projection.expr.as_slice(), &mut projection.input, false),
+            LogicalPlan::Filter(filter) => (std::slice::from_ref(&filter.predicate), &mut filter.input, true),
+            _ => {
+                (run, length, stops_all) = (Run::default(), 0, false);
+                return Ok(Transformed::no(node));
+            }
+        };
+        length += 1;
+        stops_all |= length > MAX_FILTERS && run.filters > 1;
+        let grows = |expr: &Expr| !matches!(expr, Expr::Column(_)) && run.nodes(expr).1 > MAX_INLINED_NODES;
+        if run.filters >= MAX_FILTERS || (length >= MIN_RUN && exprs.iter().any(grows)) {
+            let names = input.schema().fields().iter().map(|field| field.name());
+            let computed = names.filter(|name| stops_all || run.sizes.contains_key(*name)).cloned().collect();
+            let barrier = Barrier { input: Arc::clone(input), computed };
+            *input = Arc::new(LogicalPlan::Extension(Extension { node: Arc::new(barrier) }));
+            run = Run::default();
+        }
+        run.filters += usize::from(is_filter);
+        for expr in exprs {
+            if let Expr::Alias(alias) = expr {
+                let (own, gained) = run.nodes(expr);
+                run.sizes.insert(alias.name.clone(), own.saturating_add(gained));
+            }
+        }
+        Ok(Transformed::yes(node))
+    });
+    guarded.data()
+}
+
+/// Unused columns are still left out below it.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Hash)]
+struct Barrier {
+    input: Arc<LogicalPlan>,
+    /// Conditions on other columns pass, so that scans leave out files.
+    computed: Vec<String>,
+}
+
+impl UserDefinedLogicalNodeCore for Barrier {
+    fn name(&self) -> &str {
+        "Barrier"
+    }
+
+    fn inputs(&self) -> Vec<&LogicalPlan> {
+        vec![&self.input]
+    }
+
+    fn schema(&self) -> &DFSchemaRef {
+        self.input.schema()
+    }
+
+    fn expressions(&self) -> Vec<Expr> {
+        Vec::new()
+    }
+
+    fn prevent_predicate_push_down_columns(&self) -> HashSet<String> {
+        self.computed.iter().cloned().collect()
+    }
+
+    fn fmt_for_explain(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Barrier")
+    }
+
+    fn with_exprs_and_inputs(&self, _: Vec<Expr>, mut inputs: Vec<LogicalPlan>) -> Result<Self> {
+        let input = inputs.pop().ok_or_else(|| internal_datafusion_err!("a barrier has no input"))?;
+        Ok(Self { input: Arc::new(input), computed: self.computed.clone() })
+    }
+
+    fn necessary_children_exprs(&self, output_columns: &[usize]) -> Option<Vec<Vec<usize>>> {
+        Some(vec![output_columns.to_vec()])
+    }
+
+    fn supports_limit_pushdown(&self) -> bool {
+        true
+    }
+}
+
+struct BarrierPlanner;
+
+#[async_trait]
+impl ExtensionPlanner for BarrierPlanner {
+    async fn plan_extension(
+        &self,
+        _: &dyn PhysicalPlanner,
+        node: &dyn logical_expr::UserDefinedLogicalNode,
+        _: &[&LogicalPlan],
+        inputs: &[Plan],
+        _: &dyn Session,
+        _: &PhysicalPlanningContext,
+    ) -> Result<Option<Plan>> {
+        let input = inputs.first().filter(|_| node.as_any().is::<Barrier>());
+        Ok(input.map(|input| Arc::new(BarrierExec(Arc::clone(input))) as Plan))
+    }
+}
+
+#[derive(Debug)]
+struct BarrierExec(Plan);
+
+impl DisplayAs for BarrierExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl ExecutionPlan for BarrierExec {
+    fn name(&self) -> &'static str {
+        "BarrierExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.0.properties()
+    }
+
+    fn children(&self) -> Vec<&Plan> {
+        vec![&self.0]
+    }
+
+    fn maintains_input_order(&self) -> Vec<bool> {
+        vec![true]
+    }
+
+    fn benefits_from_input_partitioning(&self) -> Vec<bool> {
+        vec![false]
+    }
+
+    fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
+        vec![ChildStats::At(partition)]
+    }
+
+    fn statistics_from_inputs(&self, inputs: &[Arc<Statistics>], _: &StatisticsArgs) -> Result<Arc<Statistics>> {
+        Ok(inputs.first().cloned().unwrap_or_else(|| Arc::new(Statistics::new_unknown(&self.0.schema()))))
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&PhysicalExprRef) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {
+        Ok(Arc::new(Self(only_input(self.name(), &children)?)))
+    }
+
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
+        self.0.execute(partition, context)
+    }
+}

@@ -1,0 +1,189 @@
+//! Runs recursive CTEs: each level is a query of its own over the rows of the last one, as in Spark. Edge.
+//!
+//! DataFusion's operator reads the last level only once and has no limit of levels. The levels run in the process that plans the
+//! query. A plan for the cluster gets their rows as constants.
+
+use std::fmt;
+use std::sync::Arc;
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::SchemaRef;
+use async_trait::async_trait;
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
+use datafusion::common::{Column, TableReference};
+use datafusion::datasource::memory::MemorySourceConfig;
+use datafusion::datasource::{MemTable, provider_as_source};
+use datafusion::error::Result;
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection, RecursiveQuery, TableType};
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
+use datafusion::physical_plan::{ExecutionPlan, execute_stream};
+use datafusion::prelude::SessionContext;
+use futures::{TryStreamExt, stream};
+use lake_engine_base::EngineError;
+use lake_engine_base::batches::shaped;
+use lake_engine_base::config::is_for_cluster;
+use lake_engine_sql::recursion::max_level;
+
+use super::physical_plan;
+use crate::operators;
+
+/// Of the rows that a plan for the cluster carries.
+pub(crate) const MAX_CARRIED_BYTES: usize = 8 << 20;
+
+pub(super) fn is_recursive(plan: &LogicalPlan) -> Result<bool> {
+    let search = plan.apply_with_subqueries(|node| {
+        Ok(if matches!(node, LogicalPlan::RecursiveQuery(_)) {
+            TreeNodeRecursion::Stop
+        } else {
+            TreeNodeRecursion::Continue
+        })
+    });
+    Ok(search? == TreeNodeRecursion::Stop)
+}
+
+/// The plan with a scan in the place of each recursion.
+pub(super) fn with_scans(session: &SessionContext, plan: LogicalPlan) -> Result<LogicalPlan> {
+    let replaced = plan.transform_down_with_subqueries(|node| {
+        let LogicalPlan::RecursiveQuery(query) = node else { return Ok(Transformed::no(node)) };
+        let name = TableReference::bare("recursion");
+        let items = query.schema.iter().map(|(table, field)| {
+            Expr::Column(Column::new(Some(name.clone()), field.name())).alias_qualified(table.cloned(), field.name())
+        });
+        let items: Vec<Expr> = items.collect();
+        let source = provider_as_source(Arc::new(Recursion { session: session.clone(), query, limit: None }));
+        let scan = LogicalPlanBuilder::scan(name, source, None)?.build()?;
+        Ok(Transformed::yes(LogicalPlan::Projection(Projection::try_new(items, Arc::new(scan))?)))
+    });
+    replaced.data()
+}
+
+#[derive(Clone)]
+struct Recursion {
+    session: SessionContext,
+    query: RecursiveQuery,
+    /// No level starts after so many rows.
+    limit: Option<usize>,
+}
+
+impl fmt::Debug for Recursion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Recursion({})", self.query.name)
+    }
+}
+
+#[async_trait]
+impl TableProvider for Recursion {
+    fn schema(&self) -> SchemaRef {
+        self.query.schema.inner().clone()
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Temporary
+    }
+
+    async fn scan(
+        &self,
+        session: &dyn Session,
+        projection: Option<&Vec<usize>>,
+        _: &[Expr],
+        limit: Option<usize>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let (levels, schema) = (Self { limit, ..self.clone() }, self.query.schema.inner().clone());
+        if is_for_cluster(session.config())
+            && let Some(batches) = collect_few(levels.execute(session.task_ctx())).await?
+        {
+            return Ok(MemorySourceConfig::try_new_exec(&[batches], schema, projection.cloned())?);
+        }
+        Ok(Arc::new(StreamingTableExec::try_new(schema, vec![Arc::new(levels)], projection, [], false, limit)?))
+    }
+}
+
+impl PartitionStream for Recursion {
+    fn schema(&self) -> &SchemaRef {
+        self.query.schema.inner()
+    }
+
+    fn execute(&self, context: Arc<TaskContext>) -> SendableRecordBatchStream {
+        let memory = MemoryConsumer::new("Recursion").register(context.memory_pool());
+        let start = Levels { recursion: self.clone(), context, memory, last: Vec::new(), level: 0, rows: 0 };
+        let levels = stream::try_unfold(start, |levels| Box::pin(levels.advance()));
+        let batches =
+            levels.map_ok(|batches| stream::iter(batches.into_iter().map(Result::<RecordBatch>::Ok))).try_flatten();
+        Box::pin(RecordBatchStreamAdapter::new(self.query.schema.inner().clone(), batches))
+    }
+}
+
+struct Levels {
+    recursion: Recursion,
+    context: Arc<TaskContext>,
+    memory: MemoryReservation,
+    last: Vec<RecordBatch>,
+    /// How many have run.
+    level: u32,
+    rows: usize,
+}
+
+impl Levels {
+    /// The rows of the next level, if it has any.
+    async fn advance(mut self) -> Result<Option<(Vec<RecordBatch>, Self)>> {
+        let Recursion { session, query, limit } = &self.recursion;
+        let is_enough = |rows: usize| limit.is_some_and(|limit| rows >= limit);
+        if is_enough(self.rows) {
+            return Ok(None);
+        }
+        let max_level = max_level(&query.name);
+        if self.level > max_level {
+            let message = format!(
+                "a recursive CTE has more than {max_level} levels: end it with a condition, or write MAX RECURSION LEVEL and a \
+                 number before its AS [RECURSION_LEVEL_LIMIT_EXCEEDED]"
+            );
+            return Err(EngineError::invalid("sql-runtime", message).into());
+        }
+        let plan = if self.level == 0 { query.static_term.as_ref().clone() } else { next_level(query, &self.last)? };
+        let plan = operators::substitute(Box::pin(physical_plan(session, &plan)).await?)?;
+        let (mut rows, mut batches) = (execute_stream(plan, self.context.clone())?, Vec::new());
+        let memory = self.memory.new_empty();
+        while !is_enough(self.rows) {
+            let Some(batch) = rows.try_next().await? else { break };
+            if batch.num_rows() > 0 {
+                memory.try_grow(batch.get_array_memory_size())?;
+                self.rows += batch.num_rows();
+                batches.push(shaped(&batch, query.schema.inner())?);
+            }
+        }
+        (self.last, self.memory, self.level) = (batches.clone(), memory, self.level.saturating_add(1));
+        Ok((!batches.is_empty()).then_some((batches, self)))
+    }
+}
+
+fn next_level(query: &RecursiveQuery, last: &[RecordBatch]) -> Result<LogicalPlan> {
+    let replaced = query.recursive_term.as_ref().clone().transform_up_with_subqueries(|node| match node {
+        LogicalPlan::TableScan(mut scan) if scan.table_name.table() == query.name => {
+            let schema = scan.source.schema();
+            let batches = last.iter().map(|batch| shaped(batch, &schema)).collect::<Result<_, _>>()?;
+            scan.source = provider_as_source(Arc::new(MemTable::try_new(schema, vec![batches])?));
+            Ok(Transformed::yes(LogicalPlan::TableScan(scan)))
+        }
+        other => Ok(Transformed::no(other)),
+    });
+    replaced.data()
+}
+
+/// `None` for more than a plan can carry.
+async fn collect_few(mut rows: SendableRecordBatchStream) -> Result<Option<Vec<RecordBatch>>> {
+    let (mut batches, mut bytes) = (Vec::new(), 0);
+    while let Some(batch) = rows.try_next().await? {
+        for column in batch.columns() {
+            bytes += column.to_data().get_slice_memory_size()?;
+        }
+        if bytes > MAX_CARRIED_BYTES {
+            return Ok(None);
+        }
+        batches.push(batch);
+    }
+    Ok(Some(batches))
+}

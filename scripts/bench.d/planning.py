@@ -1,0 +1,60 @@
+"""The client of the section planning: long and wide data frames over one row, at half their size and in full.
+
+    python planning.py ADDRESS RUNS [SHAPE…]
+
+Prints JSON. A time is that of `collect`, less what the client needs to build its message.
+"""
+import json
+import statistics
+import sys
+import threading
+import time
+
+from pyspark.sql import SparkSession
+from pyspark.sql import functions as F
+
+STEPS, COLUMNS = 1000, 2000
+# What the step with a number does with a data frame.
+SHAPES = {
+    "added": lambda frame, n: frame.withColumn(f"c{n + 1}", F.col("c0") + n),
+    "replaced": lambda frame, n: frame.withColumn("c0", F.col("c0") + n),
+    "filtered": lambda frame, n: frame.filter(F.col("c0") != -n) if n % 2 else frame.withColumn("c0", F.col("c0") + 1),
+    "renamed": lambda frame, n: frame.withColumnRenamed(f"c{n}", f"c{n + 1}"),
+    "united": lambda frame, n: frame.union(frame.sparkSession.range(n, n + 1)),
+}
+
+
+def build(session, shape, share):
+    frame = session.range(1).toDF("c0")
+    if shape == "wide":
+        numbers = range(int(COLUMNS * share))
+        frame = frame.select([(F.col("c0") + n).alias(f"c{n}") for n in numbers])
+        return frame.filter("C1 > 0").select([F.col(f"C{n}") * 2 for n in numbers])
+    for number in range(int(STEPS * share)):
+        frame = SHAPES[shape](frame, number)
+    return frame
+
+
+def seconds(frame):
+    started = time.monotonic()
+    frame._plan.to_proto(frame.sparkSession.client)
+    built = time.monotonic()
+    frame.collect()
+    return time.monotonic() - built - (built - started)
+
+
+def main(address, runs, *shapes):
+    session, figures = SparkSession.builder.remote(f"sc://{address}").getOrCreate(), {}
+    for shape in shapes or [*SHAPES, "wide"]:
+        half, full = (statistics.median(seconds(build(session, shape, share)) for _ in range(int(runs))) for share in (0.5, 1))
+        figures |= {f"{shape}_s": full, f"{shape}_growth": full / half}
+    print(json.dumps(figures))
+
+
+if __name__ == "__main__":
+    # The client builds its message recursively.
+    sys.setrecursionlimit(100_000)
+    threading.stack_size(256 << 20)
+    thread = threading.Thread(target=main, args=sys.argv[1:])
+    thread.start()
+    thread.join()
