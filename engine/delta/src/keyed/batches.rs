@@ -3,7 +3,9 @@
 use std::cell::OnceCell;
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, ArrowPrimitiveType, AsArray, RecordBatch, new_empty_array, new_null_array};
+use arrow::array::{
+    Array, ArrayRef, ArrowPrimitiveType, AsArray, RecordBatch, StringArray, new_empty_array, new_null_array,
+};
 use arrow::compute::{cast, interleave};
 use arrow::datatypes::{DataType, Int8Type, Int32Type, Int64Type, Schema};
 use arrow::row::{Row, RowConverter, Rows, SortField};
@@ -175,8 +177,11 @@ impl Batches {
             return Ok(None);
         }
         if made.get().is_none() {
-            let columns = columns.iter().map(|column| part.columns.get(*column).cloned());
-            let columns = columns.collect::<Option<Vec<_>>>().ok_or_else(missing)?;
+            let comparable = |column: &usize| {
+                let values = part.columns.get(*column).ok_or_else(missing)?;
+                if self.plan.char_keys.contains(column) { without_padding(values) } else { Ok(values.clone()) }
+            };
+            let columns = columns.iter().map(comparable).collect::<Result<Vec<_>>>()?;
             // Nothing else can have set it.
             let _ = made.set(converter.convert_columns(&columns)?);
         }
@@ -292,4 +297,11 @@ impl Batches {
 
 pub(crate) fn missing() -> EngineError {
     EngineError::internal("rows that are to be decided lack a column")
+}
+
+fn without_padding(values: &ArrayRef) -> Result<ArrayRef> {
+    let strings = cast(values, &DataType::Utf8)?;
+    let trimmed: StringArray =
+        strings.as_string::<i32>().iter().map(|string| Some(string?.trim_end_matches(' '))).collect();
+    Ok(cast(&trimmed, values.data_type())?)
 }

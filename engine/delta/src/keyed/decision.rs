@@ -99,6 +99,9 @@ pub struct Plan {
     pub table: String,
     /// Columns that identify a row.
     pub keys: Vec<usize>,
+    /// Those of them that are a `CHAR`, whose trailing blanks do not count.
+    #[serde(default)]
+    pub char_keys: Vec<usize>,
     /// Columns that say which change is newer; empty = nothing does.
     pub sequence: Vec<usize>,
     /// Columns that make two rows different.

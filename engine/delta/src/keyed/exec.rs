@@ -7,8 +7,9 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::Schema;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::functions::string::rtrim;
 use datafusion::physical_expr::expressions::Column;
-use datafusion::physical_expr::{LexOrdering, PhysicalExpr, PhysicalSortExpr};
+use datafusion::physical_expr::{LexOrdering, PhysicalExpr, PhysicalSortExpr, ScalarFunctionExpr};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
@@ -84,7 +85,15 @@ impl<P: Decisions> DecideExec<P> {
         tasks: usize,
     ) -> lake_engine_base::Result<Arc<dyn ExecutionPlan>> {
         let schema = input.schema();
-        let column = |index: usize| Arc::new(Column::new(schema.field(index).name(), index)) as Arc<dyn PhysicalExpr>;
+        let mut columns: Vec<Arc<dyn PhysicalExpr>> = Vec::with_capacity(schema.fields().len());
+        for (index, field) in schema.fields().iter().enumerate() {
+            let mut value: Arc<dyn PhysicalExpr> = Arc::new(Column::new(field.name(), index));
+            if plan.common().char_keys.contains(&index) {
+                value = Arc::new(ScalarFunctionExpr::try_new(rtrim(), vec![value], &schema, Arc::default())?);
+            }
+            columns.push(value);
+        }
+        let column = |index: usize| columns[index].clone();
         let keys = plan.common().keys.iter().map(|key| column(*key)).collect();
         let by = |by: SortedBy| {
             let options = arrow::compute::SortOptions { descending: by.is_descending, nulls_first: !by.is_descending };

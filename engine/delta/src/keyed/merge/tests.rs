@@ -29,6 +29,7 @@ fn plan(has_sequence: bool) -> Plan {
         sequence: if has_sequence { vec![1] } else { vec![] },
         compared: vec![0, 1, 2],
         kept: vec![],
+        char_keys: Vec::new(),
         is_whole: false,
     }
 }

@@ -39,6 +39,7 @@ fn plan(late: Late) -> Plan {
         sequence: vec![1, 2],
         compared: vec![0, 1, 2, 3, 4],
         kept: vec![5, 6],
+        char_keys: Vec::new(),
         is_whole: false,
     };
     Plan { common, from: 5, to: 6, tracked: vec![3], fresh: Vec::new(), later: Vec::new(), late, moment: 0 }

@@ -24,7 +24,7 @@ use lake_proto::ErrorClass;
 use lake_proto::v1::RowChanges;
 
 use super::deleted::{self, Deletions};
-use super::queries::{NEW, became, joined, planned};
+use super::queries::{KeyEquality, NEW, became, joined, planned};
 use super::tally::{Tally, tally};
 use super::touched::{Reworked, Touched};
 use super::{ByKeys, Rule, named};
@@ -61,7 +61,7 @@ struct Applied {
 impl<R: Rule> Applying<'_, R> {
     pub(super) async fn write(&self, taken: Written, constraints: Vec<Check>) -> Result<Uncommitted> {
         let keys = self.names(&self.mode.keyed.keys);
-        let (files, reads) = self.candidates(&keys).await?;
+        let (files, reads) = self.candidates(&self.char_and_exact_keys().1).await?;
         if self.mode.is_whole() && taken.output_rows == 0 && (!files.is_empty() || self.replaces_rows().await?) {
             let (effect, remedy) = R::EMPTY;
             let (missing, name) = (self.mode.rule.missing().name(), &self.mode.table.name);
@@ -296,7 +296,17 @@ impl<R: Rule> Applying<'_, R> {
     }
 
     fn with_keys_of_input(&self, rows: DataFrame, keys: &[String]) -> Result<DataFrame> {
-        joined(rows, self.input.read(self.writer.session)?, JoinType::LeftSemi, keys, self.mode.keyed.null_keys)
+        joined(rows, self.input.read(self.writer.session)?, JoinType::LeftSemi, keys, &self.equality())
+    }
+
+    fn equality(&self) -> KeyEquality {
+        KeyEquality::new(self.mode.keyed.null_keys, self.table.or(self.replaced))
+    }
+
+    /// The keys that are a `CHAR`, and the others.
+    fn char_and_exact_keys(&self) -> (Vec<String>, Vec<String>) {
+        let padded = self.equality().char_columns;
+        self.names(&self.mode.keyed.keys).into_iter().partition(|key| padded.contains(key))
     }
 
     fn plan(&self) -> Result<R::Plan> {
@@ -315,6 +325,7 @@ impl<R: Rule> Applying<'_, R> {
         let common = Plan {
             table: self.mode.table.name.to_string(),
             keys: positions(&self.names(&self.mode.keyed.keys))?,
+            char_keys: positions(&self.char_and_exact_keys().0)?,
             sequence,
             compared,
             kept: kept.into_iter().map(|(column, _)| column).collect(),

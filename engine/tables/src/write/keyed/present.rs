@@ -13,7 +13,7 @@ use lake_engine_delta::{Check, CheckKind, DeltaTableProvider, Snapshot, Written}
 use lake_engine_session::planning::{divided_plan, physical_plan};
 use lake_job::{OnChange, change};
 
-use super::queries::joined;
+use super::queries::{KeyEquality, joined};
 use super::{ByKeys, Rule, named};
 use crate::write::staged::Staged;
 use crate::write::target::Target;
@@ -67,8 +67,9 @@ impl<R: Rule> ByKeys<'_, R> {
         table: &Snapshot,
         writer: &Writer<'_>,
     ) -> Result<Staged> {
+        let equality = KeyEquality::new(self.keyed.null_keys, Some(table));
         let (session, keys) = (writer.session, self.named_keys(writer.spec.schema()));
-        let bad = joined(all.read(session)?, input.read(session)?, JoinType::LeftAnti, &keys, self.keyed.null_keys)?;
+        let bad = joined(all.read(session)?, input.read(session)?, JoinType::LeftAnti, &keys, &equality)?;
         let mut there = session.read_table(Arc::new(DeltaTableProvider::new(table.clone())))?;
         // Of several versions the current one has no end.
         if let Some(end) = R::ADDED.last() {
@@ -82,7 +83,7 @@ impl<R: Rule> ByKeys<'_, R> {
             })
         });
         let columns = columns.collect::<Result<Vec<Expr>>>()?;
-        let kept = joined(there, bad, JoinType::LeftSemi, &keys, self.keyed.null_keys)?.select(columns)?;
+        let kept = joined(there, bad, JoinType::LeftSemi, &keys, &equality)?.select(columns)?;
         Ok(input.and(staged(kept, checked, writer).await?))
     }
 
@@ -94,6 +95,7 @@ impl<R: Rule> ByKeys<'_, R> {
         checked: &SchemaRef,
         writer: &Writer<'_>,
     ) -> Result<Staged> {
+        let equality = KeyEquality::new(self.keyed.null_keys, None);
         let (session, mut by) = (writer.session, self.named_keys(writer.spec.schema()));
         let (sequence, op) = (named(checked, change::SEQUENCE), named(checked, change::OP));
         if checked.field_with_name(&sequence).is_err() || checked.field_with_name(&op).is_err() {
@@ -106,10 +108,10 @@ impl<R: Rule> ByKeys<'_, R> {
         if !by.contains(&sequence) {
             by.push(sequence);
         }
-        let bad = joined(all.read(session)?, input.read(session)?, JoinType::LeftAnti, &by, self.keyed.null_keys)?
-            .select(columns)?;
+        let bad =
+            joined(all.read(session)?, input.read(session)?, JoinType::LeftAnti, &by, &equality)?.select(columns)?;
         by.push(op);
-        let left = joined(input.read(session)?, bad, JoinType::LeftAnti, &by, self.keyed.null_keys)?;
+        let left = joined(input.read(session)?, bad, JoinType::LeftAnti, &by, &equality)?;
         staged(left, checked, writer).await
     }
 

@@ -13,7 +13,7 @@ use lake_engine_delta::{DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot
 use lake_engine_session::planning::physical_plan;
 use lake_job::NullKeys;
 
-use super::queries::{GONE, NEW, became, joined, joined_with, planned};
+use super::queries::{GONE, KeyEquality, NEW, became, joined, joined_with, planned};
 use crate::write::hiding::{self, Gone, MOST_HIDDEN};
 use crate::write::staged::Staged;
 use crate::write::{Rows, Writer, feed};
@@ -28,7 +28,7 @@ pub(super) struct Touched<'a> {
     gone: &'a BTreeMap<usize, Gone>,
     /// Columns that say which row of the table a decision is about.
     identity: Vec<String>,
-    nulls: NullKeys,
+    equality: KeyEquality,
 }
 
 /// What became of the files.
@@ -60,7 +60,7 @@ impl<'a> Touched<'a> {
         let files = gone.keys().filter_map(file).collect();
         let has_places = gone.values().all(|gone| gone.numbered == gone.rows);
         let identity = if has_places { vec![FILE.to_owned(), ROW_NUMBER.to_owned()] } else { keys };
-        Self { table, writer, decided, files, gone, identity, nulls }
+        Self { table, writer, decided, files, gone, identity, equality: KeyEquality::new(nulls, Some(table)) }
     }
 
     /// Takes the rows out that are gone.
@@ -90,7 +90,7 @@ impl<'a> Touched<'a> {
             return Ok(Written::default());
         }
         let columns = self.writer.spec.schema().fields().iter().map(|field| ident(field.name().clone()));
-        let rows = joined(self.rows(&files)?, self.gone()?, JoinType::LeftAnti, &self.identity, self.nulls)?;
+        let rows = joined(self.rows(&files)?, self.gone()?, JoinType::LeftAnti, &self.identity, &self.equality)?;
         let rows = rows.select(columns.collect::<Vec<_>>())?;
         let plan = planned(self.writer.session, rows.logical_plan(), bytes(&files), self.decided).await?;
         self.writer.write(Rows { query: rows.logical_plan(), plan, checks: Vec::new() }).await
@@ -107,7 +107,8 @@ impl<'a> Touched<'a> {
 
         let files = self.numbered();
         let outcome = vec![ident(OUTCOME).alias(OUTCOME)];
-        let old = joined_with(self.rows(&files)?, self.gone()?, JoinType::Inner, &self.identity, self.nulls, outcome)?;
+        let old =
+            joined_with(self.rows(&files)?, self.gone()?, JoinType::Inner, &self.identity, &self.equality, outcome)?;
         let old = feed::changed(self.writer, old, either(&[Outcome::Deleted], feed::DELETE, feed::BEFORE)?)?;
         let plan = planned(self.writer.session, old.logical_plan(), bytes(&files), self.decided).await?;
         let rows = Rows { query: old.logical_plan(), plan, checks: Vec::new() };
