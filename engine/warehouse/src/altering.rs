@@ -3,27 +3,34 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arrow::datatypes::Schema;
+use arrow::datatypes::{DataType, Schema};
+use datafusion::common::DFSchema;
 use datafusion::logical_expr::Expr;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::moment::Moment;
+use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::char_type::CHAR_TYPE;
 use lake_engine_delta::columns::Mapping;
 use lake_engine_delta::constraints::{self, CONSTRAINT};
-use lake_engine_delta::definition::{CLUSTER_BY, COMMENT, MAPPING_MODE, TableDefinition};
-use lake_engine_delta::{CONFLICT, Change, Reads, Snapshot, Written, clustered};
+use lake_engine_delta::definition::{CLUSTER_BY, COMMENT, DEFAULT, MAPPING_MODE, TableDefinition};
+use lake_engine_delta::{CONFLICT, Change, Reads, Snapshot, Written, clustered, table_schema};
+use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside};
 use lake_engine_tables::write::Uncommitted;
-use lake_job::{TableName, property_spelling};
+use lake_job::{Language, TableName, property_spelling};
 use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
 use serde_json::json;
 
+use super::char_types::check_lengths;
 use super::commands::done;
 use super::describing::quoted;
-use super::grammar::Alteration;
+use super::grammar::{Alteration, ColumnClauses};
 use super::session::Session;
+use super::statement::refused;
 use super::transaction::Sight;
+use super::writes::schema_merge::find;
 use super::{Answer, properties, writes};
 
 impl Session {
@@ -74,7 +81,12 @@ impl Session {
             None => table.description().is_some(),
         };
         let is_read_by_path = Outside::location(name).is_some() || sight.objects.location(name).is_some();
-        if !is_in_log && !is_read_by_path && !self.warehouse.is_private() {
+        // The log finds a column in any spelling.
+        let is_respelled = self.language == Language::Spark
+            && column.is_some_and(|column| {
+                find(table.schema().fields(), column).is_some_and(|field| field.name() != column)
+            });
+        if !is_in_log && !is_read_by_path && !is_respelled && !self.warehouse.is_private() {
             return Ok(None);
         }
         let (alteration, left) = match column {
@@ -106,10 +118,14 @@ impl Session {
             }
             *self.warning.lock() = Some(message);
         }
-        apply(alteration, &mut definition, added)?;
-        if let Alteration::AddColumns(columns) = alteration {
-            self.declare_lengths(columns, &mut definition)?;
+        for part in alteration.parts() {
+            if let Alteration::SetDefault { column, value: Some(value) } = part {
+                self.check_default(table, column, value)?;
+            }
         }
+        apply(alteration, &mut definition, added)?;
+        self.declare_lengths(&alteration.typed_columns(), &mut definition)?;
+        check_lengths(table, &definition, alteration)?;
         check_mapping(table.columns().mapping, definition.mapping()?)?;
         let mut reads = Reads::Nothing;
         for (key, condition) in &definition.properties {
@@ -130,6 +146,18 @@ impl Session {
             Some(edits) => Box::pin(self.edit_all(edits)).await,
             None => Ok(()),
         }
+    }
+
+    fn check_default(&self, table: &Snapshot, column: &[String], value: &str) -> Result<()> {
+        let is_generated = find(table.schema().fields(), &column.concat())
+            .is_some_and(|field| table.generation_expression(field.name()).is_some());
+        let is_volatile = spark_sql::expression(&self.context.state(), value, &DFSchema::empty())?.is_volatile();
+        if is_generated || is_volatile || column.len() > 1 {
+            return Err(refused(
+                "SET DEFAULT takes a whole column that is not generated, and a value that is not random",
+            ));
+        }
+        Ok(())
     }
 
     /// Refuses a constraint that rows of the table violate.
@@ -180,6 +208,11 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
                 }
             }
         }
+        Alteration::ChangeColumn(column) => change_column(column, definition, added)?,
+        Alteration::SetDefault { column, value } => {
+            definition.set_column_metadata(column, DEFAULT, value.as_deref())?
+        }
+        Alteration::Columns(parts) => parts.iter().try_for_each(|part| apply(part, definition, added))?,
         Alteration::RenameColumn { column, to } => definition.rename_column(column, to)?,
         Alteration::MoveColumn { column, position } => definition.move_column(column, position)?,
         Alteration::CommentOnColumn { column, comment } => {
@@ -219,6 +252,26 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
     Ok(())
 }
 
+/// Files keep their values, so of its type only the length of a string can change.
+fn change_column(column: &ColumnClauses, definition: &mut TableDefinition, typed: &Schema) -> Result<()> {
+    let path = column.path();
+    definition.set_column_metadata(&path, CHAR_TYPE, None)?;
+    let row = DataType::Struct(definition.schema()?.fields);
+    let stored = path.iter().try_fold(&row, |parent, name| match parent {
+        DataType::Struct(fields) => find(fields, name).map(|field| field.data_type()),
+        _ => None,
+    });
+    let wanted = table_schema(typed)?;
+    if stored.map(sql_type) != find(wanted.fields(), &path.join(".")).map(|field| sql_type(field.data_type())) {
+        let remedy = "CREATE OR REPLACE TABLE … AS SELECT gives a column another type";
+        return Err(refused(&format!("the files have column '{}' in its present type: {remedy}", path.join("."))));
+    }
+    if let Some(comment) = column.get(COMMENT) {
+        definition.set_column_metadata(&path, COMMENT, Some(comment))?;
+    }
+    column.position.as_ref().map_or(Ok(()), |position| definition.move_column(&path, position))
+}
+
 fn not_null_key(column: &[String]) -> String {
     format!("{CONSTRAINT}{}_not_null", column.join("_").to_lowercase())
 }
@@ -249,7 +302,12 @@ fn operation(alteration: &Alteration) -> (&'static str, Vec<(&'static str, Strin
             let new: Vec<&str> = parent.chain([to]).map(String::as_str).collect();
             ("RENAME COLUMN", vec![("oldColumnPath", column.join(".")), ("newColumnPath", new.join("."))])
         }
+        Alteration::ChangeColumn(column) => {
+            ("CHANGE COLUMN", vec![("column", json!({ "name": column.name }).to_string())])
+        }
+        Alteration::Columns(_) => ("CHANGE COLUMNS", Vec::new()),
         Alteration::MoveColumn { column, .. }
+        | Alteration::SetDefault { column, .. }
         | Alteration::CommentOnColumn { column, .. }
         | Alteration::SetNotNull(column)
         | Alteration::DropNotNull(column) => {
@@ -273,8 +331,14 @@ fn operation(alteration: &Alteration) -> (&'static str, Vec<(&'static str, Strin
 /// The edits by which the `comments` that the catalogue has of a table's columns follow these.
 fn moved_comments(name: &TableName, alteration: &Alteration, comments: &BTreeMap<String, String>) -> Vec<Edit> {
     let (gone, to) = match alteration {
-        Alteration::DropColumns { columns, .. } => (columns.as_slice(), None),
-        Alteration::RenameColumn { column, to } => (std::slice::from_ref(column), Some(to)),
+        Alteration::DropColumns { columns, .. } => (columns.clone(), None),
+        Alteration::RenameColumn { column, to } => (vec![column.clone()], Some(to)),
+        // It would hide the new one in the log.
+        Alteration::CommentOnColumn { column, .. } => (vec![column.clone()], None),
+        Alteration::ChangeColumn(column) if column.get(COMMENT).is_some() => (vec![column.path()], None),
+        Alteration::Columns(parts) => {
+            return parts.iter().flat_map(|part| moved_comments(name, part, comments)).collect();
+        }
         _ => return Vec::new(),
     };
     let edit = |column: &String, comment| Edit::CommentOnColumn { name: name.clone(), column: column.clone(), comment };

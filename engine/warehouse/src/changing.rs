@@ -62,7 +62,7 @@ impl Found {
         let (mut change, before) = (change.clone(), table.schema().clone());
         let computes = session.language == Language::Spark && table.computed_columns().next().is_some();
         let (evolves, mut has_defaults) = (change.evolves_schema || session.merges_schemas(), change.has_defaults());
-        if (evolves || computes || has_defaults)
+        if (evolves || has_defaults || (session.language == Language::Spark && change.has_stars()))
             && let Some(query) = change.source_query("*")?
         {
             let source = Box::pin(plan(context.clone(), &names, &query)).await?.plan;
@@ -77,6 +77,7 @@ impl Found {
             } else {
                 change = change.without_generated_stars(source.fields(), &table);
             }
+            change.check_stars(source.fields(), table.schema().fields())?;
         }
         let is_evolved = *table.schema() != before;
         let mut change = change.assign_whole_columns(table.schema().fields())?;

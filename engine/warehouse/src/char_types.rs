@@ -9,9 +9,10 @@ use lake_engine_functions::fit_blanks;
 use lake_job::Language;
 use lake_syntax::DataType;
 
-use super::grammar::{ColumnClauses, ColumnType};
+use super::grammar::{Alteration, ColumnClauses, ColumnType};
 use super::session::Session;
 use super::statement::refused;
+use super::writes::schema_merge::find;
 
 const AS_STRING: &str = "spark.sql.legacy.charVarcharAsString";
 
@@ -40,6 +41,23 @@ impl Session {
         }
         Ok(())
     }
+}
+
+/// Refuses a new length of a column that its values may not have.
+pub(super) fn check_lengths(table: &Snapshot, definition: &TableDefinition, alteration: &Alteration) -> Result<()> {
+    for ColumnClauses { name, .. } in alteration.typed_columns() {
+        let declared = |definition: &TableDefinition| -> Result<Option<Option<CharType>>> {
+            Ok(find(definition.schema()?.fields(), &name)
+                .map(|field| CharType::parse(field.metadata().get(CHAR_TYPE)?)))
+        };
+        let (Some(old), Some(Some(new))) = (declared(&table.definition()?)?, declared(definition)?) else { continue };
+        if !old.is_some_and(|old| old == new || (!new.is_padded && new.length >= old.length)) {
+            return Err(refused(&format!(
+                "the values of column '{name}' may not fit: write a longer VARCHAR, or STRING"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Removes the lengths that the columns of a replaced table had.

@@ -6,12 +6,12 @@ use arrow::datatypes::{FieldRef, Schema};
 use datafusion::common::DFSchema;
 use lake_engine_base::sql_type::{self, sql_type};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::definition::{COMMENT, DEFAULT, GENERATED, TableDefinition, is_protocol_property};
+use lake_engine_delta::definition::{CLUSTER_BY, COMMENT, DEFAULT, GENERATED, TableDefinition, is_protocol_property};
 use lake_engine_delta::{Snapshot, table_schema};
 use lake_engine_session::planning;
 use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
-use lake_job::TableName;
+use lake_job::{SENSITIVE, TableName};
 
 use super::altering::{set_clustering, set_properties};
 use super::char_types::forget_lengths;
@@ -46,6 +46,10 @@ impl Session {
             self.warn_of_delta(name, format);
         }
         let mut arranged = Box::new(clauses.clone());
+        let model = match clauses.like.as_ref().filter(|model| self.check_not_own(model).is_ok()) {
+            Some(model) => placement.sight.open(&self.warehouse.tables, model).await?,
+            None => None,
+        };
         if otherwise != Otherwise::Replace && self.has_partitions_last(name, clauses) {
             (planned.plan, arranged.columns) =
                 partition_columns::move_last(planned.plan, &clauses.columns, &clauses.partition_by)?;
@@ -72,8 +76,12 @@ impl Session {
             }
             _ => {}
         }
-        let definition = self.define(&columns, clauses, found.as_ref())?;
-        let operation = match (otherwise, has_query) {
+        let definition = match (model, &found) {
+            (Some(model), None) => defined_like(&model, clauses)?,
+            (Some(_), Some(_)) => return Err(refused("LIKE replaces no table: DROP TABLE first")),
+            (None, _) => self.define(&columns, clauses, found.as_ref())?,
+        };
+        let operation = match (otherwise, has_query && clauses.like.is_none()) {
             (_, true) if clauses.must_exist => "REPLACE TABLE AS SELECT",
             (_, false) if clauses.must_exist => "REPLACE TABLE",
             (Otherwise::Replace, true) => "CREATE OR REPLACE TABLE AS SELECT",
@@ -97,7 +105,7 @@ impl Session {
         let is_delta = clauses.is_delta
             || Outside::location(name).is_some()
             || (clauses.file_format.is_none() && self.has_setting("spark.sql.sources.default", "delta"));
-        self.warehouse.is_private() && !is_delta && !clauses.partition_by.is_empty()
+        self.warehouse.is_private() && !is_delta && clauses.like.is_none() && !clauses.partition_by.is_empty()
     }
 
     /// Gives a name to the table at a location, which has its own columns.
@@ -242,6 +250,23 @@ impl Session {
         }
         Ok(())
     }
+}
+
+/// As in Delta Lake, the new table has the columns, partitioning, comment and properties of `model`, unless the statement has others.
+fn defined_like(model: &Snapshot, clauses: &TableClauses) -> Result<TableDefinition> {
+    let mut definition = model.definition()?;
+    // What a statement cannot set belongs to the files or the jobs of that table.
+    definition.properties.retain(|key, value| {
+        [CLUSTER_BY, SENSITIVE].contains(&key.as_str())
+            || properties::normalize(&[(key.clone(), value.clone())].into()).is_ok()
+    });
+    if !clauses.partition_by.is_empty() || !clauses.cluster_by.is_empty() {
+        definition.partition_by = writes::spelled(&clauses.partition_by, model.schema().fields());
+        set_clustering(&mut definition, &clauses.cluster_by)?;
+    }
+    definition.description = clauses.comment.clone().or(definition.description);
+    set_properties(&mut definition, &clauses.properties)?;
+    Ok(definition)
 }
 
 /// Refuses declared columns that the table does not have just so. Their order does not count.

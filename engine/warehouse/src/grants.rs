@@ -173,6 +173,7 @@ impl Asked {
             | Self::Schema(_)
             | Self::TimeZone(_)
             | Self::NewView { is_temporary: true, .. }
+            | Self::Rename { is_temporary: true, .. }
             | Self::NewTable { is_temporary: true, .. }
             // The warehouse looks itself.
             | Self::Function(..)

@@ -180,9 +180,7 @@ impl Session {
         }
         let schema = self.schema();
         let mut asked = Reading { language: self.language, schema: &schema }.parse(text)?;
-        if let Asked::NewView { name, clauses, is_temporary, .. } = &mut asked {
-            *is_temporary |= clauses.must_exist && self.views.lock().contains_key(name);
-        }
+        self.find_altered_view(&mut asked);
         self.prepare_asked(asked, text).await
     }
 
@@ -333,7 +331,9 @@ impl Session {
                 }
             }
             Asked::NewTable { name, query, clauses, otherwise, is_temporary, command } => {
-                writes::check_names(query, &clauses.unnamed, name, &planned.plan)?;
+                if !self.answers_as_delta() {
+                    writes::check_names(query, &clauses.unnamed, name, &planned.plan)?;
+                }
                 if !clauses.ignored.is_empty() {
                     *self.warning.lock() =
                         Some(format!("{} has no effect on a Delta table: leave it out", clauses.ignored.join(", ")));
@@ -380,7 +380,8 @@ impl Session {
             Asked::DropTable { name, otherwise, is_purge } => {
                 return Box::pin(self.drop_table(name, *otherwise, *is_purge)).await;
             }
-            Asked::Rename { from, to, otherwise } => return Box::pin(self.rename(from, to, *otherwise)).await,
+            Asked::Rename { from, to, is_temporary: true, .. } => return self.rename_temporary_view(from, to),
+            Asked::Rename { from, to, otherwise, .. } => return Box::pin(self.rename(from, to, *otherwise)).await,
             Asked::Alter { name, alteration, otherwise, .. } => {
                 return Box::pin(self.alter(name, alteration, &Schema::empty(), *otherwise)).await;
             }

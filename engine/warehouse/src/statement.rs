@@ -81,6 +81,8 @@ pub(super) enum Asked {
         from: TableName,
         to: TableName,
         otherwise: Otherwise,
+        /// Of a temporary view. The grammar says whether the name can mean one, and the session whether it does.
+        is_temporary: bool,
     },
     /// CREATE TABLE without columns, for a table that exists.
     Register {

@@ -129,6 +129,15 @@ pub(super) fn dropped(text: &str, kind: &str) -> Option<String> {
     if parts.len() == 1 { parts.pop() } else { global(&parts) }
 }
 
+/// What a session would call the temporary view of an ALTER, and the rest of that statement.
+pub(super) fn altered(text: &str) -> Option<(String, Reader<'_>)> {
+    let mut statement = Reader::of(text);
+    let is_altered = statement.take("alter") && (statement.take("view") || statement.take("table"));
+    statement.take_all(&["if", "exists"]);
+    let mut parts = statement.name().filter(|_| is_altered)?;
+    Some((if parts.len() == 1 { parts.pop() } else { global(&parts) }?, statement))
+}
+
 /// What a session calls a global temporary view, if these parts name one.
 fn global(parts: &[String]) -> Option<String> {
     let [.., schema, view] = parts else { return None };

@@ -3,7 +3,7 @@
 use datafusion::physical_plan::SendableRecordBatchStream;
 use lake_engine_warehouse::conditions::MISMATCH;
 use lake_engine_warehouse::{Answer, Matching, TableWrite};
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::Fault;
 
 use super::answers::lend;
 use super::buckets::MAX_BUCKETS_KEY;
@@ -45,14 +45,7 @@ async fn write_table(client: &Client, table: &str, query: &Query, mut write: Tab
     if write.file_format.is_none() && write.matching == Matching::LikeParquet {
         apply_default_format(client, &mut write)?;
     }
-    let condition = write.replace_where.clone();
-    client.write(table, query, write).await.map_err(|fault| match condition {
-        Some(condition) if fault.code == "constraint" && fault.message.contains("replace_where (") => {
-            let message = format!("{MISMATCH}, {condition}: leave it out, or replace more rows; nothing was written");
-            Fault::new(ErrorClass::InvalidJob, "sql-runtime", message)
-        }
-        _ => fault,
-    })
+    client.write(table, query, write).await
 }
 
 /// Completes a `saveAsTable` that names no format.

@@ -98,6 +98,7 @@ impl Parser<'_> {
     pub(super) fn is_at_column_alias(&self) -> bool {
         let (token, next) = (self.ahead(0), self.ahead(1));
         match token.kind {
+            Kind::Word if token.is("INSERT") => !next.is_any(&["INTO", "OVERWRITE"]),
             Kind::Word if token.is_any(&CLAUSES) => next.is_any(&[",", ")", ";", "", "FROM"]),
             Kind::Word => !token.is_any(&RESERVED),
             Kind::QuotedName | Kind::String => true,

@@ -1,7 +1,7 @@
 //! Assignments that depend on the types of columns: to fields of structs, and in a MERGE with schema evolution. Pure.
 
 use arrow::datatypes::{DataType, FieldRef, Fields};
-use lake_engine_base::Result;
+use lake_engine_base::{EngineError, Result};
 use lake_syntax::{BinaryOp, Call, Expr, ExprId, Literal, Tree, UnaryOp};
 
 use super::{RowAction, RowChange, SOURCE, TARGET, wrong_columns};
@@ -23,6 +23,21 @@ impl RowChange {
             })
         };
         source.iter().filter(is_assigned).filter(|field| !field.data_type().is_null()).cloned().collect()
+    }
+
+    pub(crate) fn has_stars(&self) -> bool {
+        self.clauses.iter().any(|clause| matches!(clause.action, RowAction::UpdateAll | RowAction::InsertAll))
+    }
+
+    /// Refuses a star whose source lacks a column. The resolver would take that of the target.
+    pub(crate) fn check_stars(&self, source: &Fields, table: &Fields) -> Result<()> {
+        let missing = table.iter().map(|column| column.name()).find(|name| find(source, name).is_none());
+        let Some(name) = missing.filter(|_| self.has_stars()) else { return Ok(()) };
+        let message = format!(
+            "there is no column '{name}' in the source, from which * takes all columns: select it, or assign columns by name \
+             [UNRESOLVED_COLUMN.WITH_SUGGESTION]"
+        );
+        Err(EngineError::invalid("sql-plan", message))
     }
 
     /// The statement with the columns of the source in place of each star. What only the table has keeps its value.

@@ -14,25 +14,68 @@ use crate::statement::{Asked, refused, unless};
 
 const USAGE: &str = "ALTER TABLE takes RENAME TO, OWNER TO, CLUSTER BY, SET or UNSET TBLPROPERTIES, ADD or DROP CONSTRAINT, and \
                      ADD, ALTER, RENAME or DROP COLUMN";
-const COLUMN_USAGE: &str = "ALTER COLUMN takes COMMENT, SET or DROP NOT NULL, FIRST and AFTER, and CREATE OR REPLACE TABLE … AS \
-                            SELECT gives a column another type";
+const COLUMN_USAGE: &str =
+    "ALTER COLUMN takes COMMENT, TYPE, SET or DROP NOT NULL, SET or DROP DEFAULT, FIRST and AFTER";
 
 /// A change of a table's metadata. A column is a path, which may lead into structs.
 #[derive(Debug, Clone)]
 pub(crate) enum Alteration {
     AddColumns(Vec<ColumnClauses>),
-    DropColumns { columns: Vec<Vec<String>>, if_exists: bool },
-    RenameColumn { column: Vec<String>, to: String },
-    MoveColumn { column: Vec<String>, position: ColumnPosition },
-    CommentOnColumn { column: Vec<String>, comment: Option<String> },
+    DropColumns {
+        columns: Vec<Vec<String>>,
+        if_exists: bool,
+    },
+    RenameColumn {
+        column: Vec<String>,
+        to: String,
+    },
+    MoveColumn {
+        column: Vec<String>,
+        position: ColumnPosition,
+    },
+    CommentOnColumn {
+        column: Vec<String>,
+        comment: Option<String>,
+    },
+    /// Its type, and as Hive writes it also its comment and position.
+    ChangeColumn(Box<ColumnClauses>),
+    SetDefault {
+        column: Vec<String>,
+        value: Option<String>,
+    },
+    /// Alterations of several columns.
+    Columns(Vec<Alteration>),
     SetNotNull(Vec<String>),
     DropNotNull(Vec<String>),
     Comment(Option<String>),
     SetProperties(BTreeMap<String, String>),
     UnsetProperties(Vec<String>),
-    AddConstraint { name: String, condition: String },
-    DropConstraint { name: String, if_exists: bool },
+    AddConstraint {
+        name: String,
+        condition: String,
+    },
+    DropConstraint {
+        name: String,
+        if_exists: bool,
+    },
     ClusterBy(Vec<String>),
+}
+
+impl Alteration {
+    /// Those that it consists of.
+    pub(crate) fn parts(&self) -> &[Self] {
+        if let Self::Columns(parts) = self { parts } else { std::slice::from_ref(self) }
+    }
+
+    /// The columns that it gives a type, in the order of its query.
+    pub(crate) fn typed_columns(&self) -> Vec<ColumnClauses> {
+        match self {
+            Self::AddColumns(columns) => columns.clone(),
+            Self::ChangeColumn(column) => vec![ColumnClauses::clone(column)],
+            Self::Columns(parts) => parts.iter().flat_map(Self::typed_columns).collect(),
+            _ => Vec::new(),
+        }
+    }
 }
 
 impl Cursor<'_> {
@@ -40,14 +83,14 @@ impl Cursor<'_> {
     pub(super) fn alter_table(&mut self) -> Result<Asked> {
         let otherwise = unless(self.take("IF EXISTS"));
         self.take("ONLY");
-        let name = self.reading.table(&self.object_name()?)?;
+        let (name, is_temporary) = self.altered_name()?;
         if self.take_any(&["RENAME TO", "RENAME AS"]) {
             let written = self.object_name()?;
             let mut to = self.reading.table(&written)?;
             if written.0.len() == 1 {
                 to = TableName { schema: name.schema.clone(), ..to };
             }
-            return Ok(Asked::Rename { from: name, to, otherwise });
+            return Ok(Asked::Rename { from: name, to, otherwise, is_temporary });
         }
         if self.take("RECOVER PARTITIONS") {
             return Ok(Asked::Refresh(name));
@@ -60,14 +103,14 @@ impl Cursor<'_> {
             return Ok(Asked::Change { edit, command: "ALTER TABLE" });
         }
         let alteration = self.alteration()?;
-        let query = match &alteration {
-            Alteration::AddColumns(columns) => Some(without_rows(columns)?),
-            Alteration::CommentOnColumn { column, comment } if column.len() == 1 => {
-                let edit = Edit::CommentOnColumn { name, column: column.concat(), comment: comment.clone() };
-                return Ok(Asked::Change { edit, command: "ALTER TABLE" });
-            }
-            _ => None,
-        };
+        if let Alteration::CommentOnColumn { column, comment } = &alteration
+            && column.len() == 1
+        {
+            let edit = Edit::CommentOnColumn { name, column: column.concat(), comment: comment.clone() };
+            return Ok(Asked::Change { edit, command: "ALTER TABLE" });
+        }
+        let typed = alteration.typed_columns();
+        let query = (!typed.is_empty()).then(|| without_rows(&typed)).transpose()?;
         Ok(Asked::Alter { name, alteration, query, otherwise })
     }
 
@@ -102,7 +145,10 @@ impl Cursor<'_> {
             Alteration::RenameColumn { column, to: self.identifier()? }
         } else if self.take_any(&["ALTER", "CHANGE"]) {
             self.take("COLUMN");
-            self.altered_column()?
+            match <[Alteration; 1]>::try_from(self.list(Self::altered_column)?) {
+                Ok([only]) => only,
+                Err(several) => Alteration::Columns(several),
+            }
         } else {
             return Err(self.unsupported(USAGE));
         })
@@ -137,9 +183,31 @@ impl Cursor<'_> {
             Alteration::SetNotNull(column)
         } else if self.take("DROP NOT NULL") {
             Alteration::DropNotNull(column)
+        } else if self.take("SET DEFAULT") {
+            Alteration::SetDefault { column, value: Some(self.expression()?) }
+        } else if self.take("DROP DEFAULT") {
+            Alteration::SetDefault { column, value: None }
+        } else if !self.is_at_end()
+            && (self.is_next("SET DATA") || !["FIRST", "AFTER", "SET", "DROP"].iter().any(|word| self.is_next(word)))
+        {
+            Alteration::ChangeColumn(Box::new(self.changed_column(column)?))
         } else {
             Alteration::MoveColumn { column, position: self.position()?.ok_or_else(|| self.unsupported(COLUMN_USAGE))? }
         })
+    }
+
+    /// `TYPE INT`, or Hive's `name INT COMMENT '…' AFTER other`.
+    fn changed_column(&mut self, mut parent: Vec<String>) -> Result<ColumnClauses> {
+        let name = parent.pop().unwrap_or_default();
+        if !self.take_any(&["TYPE", "SET DATA TYPE"]) && !self.identifier()?.eq_ignore_ascii_case(&name) {
+            return Err(refused(&format!("{COLUMN_USAGE}; RENAME COLUMN gives a column another name")));
+        }
+        let column = self.column(name)?;
+        if column.is_required || column.annotations.is_some() || column.metadata.iter().any(|(key, _)| *key != COMMENT)
+        {
+            return Err(refused(COLUMN_USAGE));
+        }
+        Ok(ColumnClauses { parent, position: self.position()?, ..column })
     }
 
     fn position(&mut self) -> Result<Option<ColumnPosition>> {

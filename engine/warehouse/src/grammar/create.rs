@@ -7,11 +7,11 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::constraints::CONSTRAINT;
 use lake_engine_delta::definition::{COMMENT, ColumnPosition, DEFAULT, GENERATED, TableDefinition};
 use lake_engine_tables::catalog::Otherwise;
-use lake_job::Unnamed;
+use lake_job::{Language, TableName, Unnamed};
 use lake_syntax::{self as ast, Literal, Plan, Select, Tree};
 
 use super::cursor::{ColumnType, Cursor};
-use crate::query::Query;
+use crate::query::{Query, object_name};
 use crate::statement::{Asked, refused, unless};
 use crate::trees::{Build as _, expression, named, template};
 
@@ -69,6 +69,8 @@ pub(crate) struct TableClauses {
     pub(crate) is_delta: bool,
     /// One of [`FILE_FORMATS`].
     pub(crate) file_format: Option<String>,
+    /// The table or view after LIKE.
+    pub(crate) like: Option<TableName>,
     /// The columns without a name of a query in Spark's SQL.
     pub(crate) unnamed: Vec<Unnamed>,
     /// Those of its files.
@@ -103,11 +105,16 @@ impl Cursor<'_> {
         let otherwise = unless(self.take("IF NOT EXISTS"));
         let otherwise = if replaces { Otherwise::Replace } else { otherwise };
         let name = self.reading.table(&self.object_name()?)?;
+        let like = if self.reading.language == Language::Spark && self.take("LIKE") {
+            Some(self.like(&mut clauses)?)
+        } else {
+            None
+        };
         if self.is_next("(") && !self.is_next("( SELECT") {
             self.list(|cursor| cursor.table_element(&mut clauses))?;
         }
         self.table_clauses(&mut clauses)?;
-        let select = if self.take("AS") || !self.is_at_end() { Some(self.query()?) } else { None };
+        let select = if like.is_none() && (self.take("AS") || !self.is_at_end()) { Some(self.query()?) } else { None };
         self.expect_end()?;
         clauses.check()?;
         if let Some(Query::Spark(query)) = &select {
@@ -119,8 +126,8 @@ impl Cursor<'_> {
         if is_temporary && (clauses.location.is_some() || !clauses.properties.is_empty()) {
             return Err(refused("a temporary table has no LOCATION, properties or constraints: leave out TEMPORARY"));
         }
-        let (query, command) = match (select, clauses.columns.is_empty()) {
-            (Some(query), true) => (query, "SELECT"),
+        let (query, command) = match (select.or(like), clauses.columns.is_empty()) {
+            (Some(query), true) => (query, if clauses.like.is_some() { "CREATE TABLE" } else { "SELECT" }),
             (Some(_), false) => return Err(refused("CREATE TABLE takes either columns with their types or AS SELECT")),
             (None, false) => (without_rows(&clauses.columns)?, "CREATE TABLE"),
             (None, true) if !is_temporary && !replaces => {
@@ -133,6 +140,14 @@ impl Cursor<'_> {
             }
         };
         Ok(Some(Asked::NewTable { name, query, clauses: Box::new(clauses), otherwise, is_temporary, command }))
+    }
+
+    /// The columns of the table after LIKE, as a query without rows.
+    fn like(&mut self, clauses: &mut TableClauses) -> Result<Query> {
+        let (name, mut tree) = (self.table_name()?, Tree::default());
+        clauses.like = Some(self.reading.table(&object_name(&name))?);
+        let items = vec![tree.new_expr(ast::Expr::Star(Box::default()))];
+        Ok(select_nothing(tree, Plan::Table { name, version: None, is_stream: false }, items))
     }
 
     /// A column or a constraint.
@@ -255,6 +270,10 @@ impl Cursor<'_> {
 }
 
 impl ColumnClauses {
+    pub(crate) fn path(&self) -> Vec<String> {
+        [self.parent.as_slice(), std::slice::from_ref(&self.name)].concat()
+    }
+
     /// An entry of its metadata.
     pub(crate) fn get(&self, key: &str) -> Option<&str> {
         self.metadata.iter().find(|(known, _)| *known == key).map(|(_, value)| value.as_str())
@@ -262,7 +281,7 @@ impl ColumnClauses {
 
     /// Gives its column in a definition what the clauses say.
     pub(crate) fn describe(&self, definition: &mut TableDefinition) -> Result<()> {
-        let path = [self.parent.as_slice(), std::slice::from_ref(&self.name)].concat();
+        let path = self.path();
         for (key, value) in &self.metadata {
             definition.set_column_metadata(&path, key, Some(value))?;
         }
@@ -326,9 +345,9 @@ impl TableClauses {
 /// The columns as a query without rows.
 pub(super) fn without_rows(columns: &[ColumnClauses]) -> Result<Query> {
     let (mut tree, mut items, mut projection) = (Tree::default(), Vec::new(), Vec::new());
-    for ColumnClauses { parent, name, data_type, .. } in columns {
-        let path = [parent.as_slice(), std::slice::from_ref(name)].concat().join(".");
-        match data_type.clone() {
+    for column in columns {
+        let path = column.path().join(".");
+        match column.data_type.clone() {
             ColumnType::Postgres(data_type) => {
                 let (kind, expr) = (CastKind::Cast, Box::new(expression("NULL")?));
                 projection.push(named(Expr::Cast { kind, expr, data_type, array: false, format: None }, &path));

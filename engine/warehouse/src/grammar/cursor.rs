@@ -183,9 +183,6 @@ impl<'a> Cursor<'a> {
 
     /// One name, in the case that its language gives to a column.
     pub(super) fn identifier(&mut self) -> Result<String> {
-        if self.reading.language == Language::Spark && self.peek().starts_with(['\'', '"']) {
-            return self.string();
-        }
         let Tokens::Postgres(parser) = &mut self.tokens else { return self.read(ast::Parser::identifier) };
         Ok(self.reading.named(&parser.parse_identifier().map_err(syntax)?))
     }
@@ -217,10 +214,7 @@ impl<'a> Cursor<'a> {
 
     /// An expression as it is written. Delta tables keep it in Spark's SQL.
     pub(super) fn expression(&mut self) -> Result<String> {
-        let start = self.spark()?.position();
-        // The parser would take `DEFAULT 0 NOT NULL` for one expression.
-        self.skip_until(&[",", ")", "NOT NULL", "COMMENT"]);
-        let text = self.spark()?.text_since(start).to_owned();
+        let (_, text) = self.read_with_text(ast::Parser::expression)?;
         lake_job::spark_expression(&text).map_err(syntax)?;
         Ok(text)
     }
@@ -228,7 +222,7 @@ impl<'a> Cursor<'a> {
     /// The same in parentheses, which are left out.
     pub(super) fn enclosed_expression(&mut self) -> Result<String> {
         self.expect("(")?;
-        let (_, text) = self.read_with_text(ast::Parser::expression)?;
+        let (_, text) = self.read_with_text(ast::Parser::condition)?;
         self.expect(")")?;
         Ok(text)
     }

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use lake_engine_base::Result;
 use lake_engine_tables::catalog::Otherwise;
+use lake_job::{Language, TableName};
 
 use super::create::without_rows;
 use super::cursor::Cursor;
@@ -102,10 +103,19 @@ impl Cursor<'_> {
         }
     }
 
+    /// The name after ALTER, and whether it can be that of a temporary view.
+    pub(super) fn altered_name(&mut self) -> Result<(TableName, bool)> {
+        let written = self.object_name()?;
+        let name = self.reading.table(&written)?;
+        let may_be_temporary =
+            self.reading.language == Language::Spark && (written.0.len() == 1 || name.schema == GLOBAL);
+        Ok((name, may_be_temporary))
+    }
+
     /// What follows ALTER VIEW.
     pub(super) fn alter_view(&mut self) -> Result<Asked> {
         let (start, name_start) = (self.spark()?.mark(), self.offset()?);
-        let name = self.reading.table(&self.object_name()?)?;
+        let (name, is_temporary) = self.altered_name()?;
         if ["RENAME TO", "OWNER TO", "SET TBLPROPERTIES", "UNSET TBLPROPERTIES"].iter().any(|words| self.is_next(words))
         {
             self.spark()?.reset(start);
@@ -121,6 +131,6 @@ impl Cursor<'_> {
         let rest = self.text.get(self.offset()?..).unwrap_or_default().trim_end().trim_end_matches(';');
         let definition = format!("CREATE VIEW {written}AS {rest}");
         let clauses = Box::new(ViewClauses { definition, must_exist: true, ..ViewClauses::default() });
-        Ok(Asked::NewView { name, query: self.query()?, clauses, otherwise: Otherwise::Replace, is_temporary: false })
+        Ok(Asked::NewView { name, query: self.query()?, clauses, otherwise: Otherwise::Replace, is_temporary })
     }
 }

@@ -6,7 +6,7 @@ use arrow::datatypes::Schema;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::COMMENT;
 use lake_engine_session::planning;
-use lake_engine_tables::catalog::{Edit, Otherwise, View};
+use lake_engine_tables::catalog::{Edit, Otherwise, View, name_taken};
 use lake_job::{Language, TableName};
 use lake_proto::ErrorClass;
 
@@ -16,7 +16,7 @@ use crate::commands::done;
 use crate::file_tables::FileStorage;
 use crate::grammar::{Alteration, ViewClauses};
 use crate::session::Session;
-use crate::statement::refused;
+use crate::statement::{Asked, refused};
 
 impl Session {
     /// The view that a statement describes.
@@ -51,6 +51,31 @@ impl Session {
             views.insert(name.clone(), view);
         }
         Ok(done("CREATE VIEW"))
+    }
+
+    /// Decides whether an ALTER whose name can be that of a temporary view is about one.
+    pub(crate) fn find_altered_view(&self, asked: &mut Asked) {
+        match asked {
+            Asked::NewView { clauses, .. } if !clauses.must_exist => {}
+            Asked::NewView { name, is_temporary, .. } | Asked::Rename { from: name, is_temporary, .. } => {
+                *is_temporary &= self.views.lock().contains_key(name);
+            }
+            _ => {}
+        }
+    }
+
+    pub(crate) fn rename_temporary_view(&self, from: &TableName, to: &TableName) -> Result<Answer> {
+        if from.schema != to.schema {
+            return Err(refused("a temporary view is in no schema: leave that out of its new name"));
+        }
+        let mut views = self.views.lock();
+        if views.contains_key(to) {
+            return Err(name_taken("temporary view", to));
+        }
+        let (view, cache) = (views.remove(from), self.caches.lock().remove(from));
+        views.extend(view.map(|view| (to.clone(), view)));
+        self.caches.lock().extend(cache.map(|cache| (to.clone(), cache)));
+        Ok(done("ALTER VIEW"))
     }
 
     pub(crate) async fn make_view(

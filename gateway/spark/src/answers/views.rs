@@ -11,7 +11,7 @@ use crate::plan::{self, Work};
 use crate::problem::unsupported;
 use crate::reader::Reader;
 use crate::record::View;
-use crate::statement::{GLOBAL, dropped, dropped_view, temporary, temporary_view};
+use crate::statement::{GLOBAL, altered, dropped, dropped_view, temporary, temporary_view};
 use crate::words::name;
 
 /// Makes a temporary view as the record of a session has it. Nothing else in a record is ever run.
@@ -64,10 +64,28 @@ pub(crate) fn note_temporary(client: &Client, text: &str) {
         }
     } else if let Some(view) = dropped_view(text) {
         client.forget_view(&view);
+    } else if let Some((view, rest)) = altered(text).filter(|(view, _)| client.has_view(view)) {
+        note_altered(client, &view, rest, text);
     } else if let Some((table, _)) = temporary(text, "table") {
         client.tables().insert(table.to_lowercase(), format!("the temporary table {table}"));
     } else if let Some(table) = dropped(text, "table") {
         client.tables().remove(&table.to_lowercase());
+    }
+}
+
+fn note_altered(client: &Client, view: &str, mut rest: Reader<'_>, text: &str) {
+    let (schema, own) = view.split_at(if view.starts_with(&format!("{GLOBAL}.")) { GLOBAL.len() + 1 } else { 0 });
+    if rest.take("rename") {
+        rest.take_next();
+        client.rename_view(
+            view,
+            &format!("{schema}{}", rest.name().and_then(|mut parts| parts.pop()).unwrap_or_default()),
+        );
+    } else if !rest.take_all(&["with", "schema"]) && !rest.take("recover") {
+        rest.take("as");
+        let query = rest.peek().and_then(|first| text.get(first.start..)).unwrap_or_default();
+        client.add_view(view, Vec::new());
+        client.add_source(view, format!("CREATE TEMPORARY VIEW {schema}{} AS {query}", name(own)), Bytes::new());
     }
 }
 

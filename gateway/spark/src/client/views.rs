@@ -30,6 +30,13 @@ impl Client {
         }
     }
 
+    /// The record of the session loses the view, because its statement has the old name.
+    pub(crate) fn rename_view(&self, from: &str, to: &str) {
+        let lent = self.views.lock().remove(&from.to_lowercase()).unwrap_or_default();
+        self.forget_view(from);
+        self.add_view(to, lent);
+    }
+
     /// Whether there was this temporary view; its rows are gone now.
     pub(crate) fn forget_view(&self, view: &str) -> bool {
         let view = view.to_lowercase();
