@@ -61,8 +61,7 @@ impl Session {
         if self.warehouse.is_private() {
             rows = Box::pin(self.warehouse.program_rows(context, query, &plan, &prepared.text)).await?;
         } else if let Some(cluster) = self.warehouse.cluster.get() {
-            let text = prepared.text.to_string();
-            rows = Box::pin(cluster.rows(context, query, &plan, &text)).await?;
+            rows = Box::pin(cluster.rows(context, query, &plan, &prepared.text)).await?;
         }
         let rows = match rows {
             Some(rows) => rows,
