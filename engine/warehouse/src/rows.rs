@@ -21,6 +21,7 @@ use lake_engine_session::planning::{self, physical_plan};
 use lake_proto::{ErrorClass, quantity};
 use parking_lot::Mutex;
 
+use super::grammar::without_leading_comments;
 use super::journal::Watch;
 use super::partition_order::{coalesce_in_order, execute_in_order, is_serial, is_small, mixes_rows, serial};
 use super::queue::{Place, needs_place};
@@ -61,7 +62,9 @@ impl Session {
         if self.warehouse.is_private() {
             rows = Box::pin(self.warehouse.program_rows(context, query, &plan, &prepared.text)).await?;
         } else if let Some(cluster) = self.warehouse.cluster.get() {
-            rows = Box::pin(cluster.rows(context, query, &plan, &prepared.text)).await?;
+            // Tools such as dbt begin each statement with a comment that would fill its label.
+            let text = Some(without_leading_comments(&prepared.text)).filter(|text| !text.is_empty());
+            rows = Box::pin(cluster.rows(context, query, &plan, text.unwrap_or(&prepared.text))).await?;
         }
         let rows = match rows {
             Some(rows) => rows,

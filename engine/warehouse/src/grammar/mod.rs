@@ -154,7 +154,11 @@ impl Cursor<'_> {
 }
 
 /// The first word behind comments. It spares long queries a second pass over their tokens.
-fn first_word(mut text: &str) -> &str {
+fn first_word(text: &str) -> &str {
+    without_leading_comments(text).split(|letter: char| !letter.is_ascii_alphabetic()).next().unwrap_or_default()
+}
+
+pub(super) fn without_leading_comments(mut text: &str) -> &str {
     loop {
         text = text.trim_start();
         let end = if text.starts_with("--") {
@@ -162,7 +166,7 @@ fn first_word(mut text: &str) -> &str {
         } else if text.starts_with("/*") {
             "*/"
         } else {
-            return text.split(|letter: char| !letter.is_ascii_alphabetic()).next().unwrap_or_default();
+            return text;
         };
         text = text.split_once(end).map_or("", |(_, rest)| rest);
     }
