@@ -95,6 +95,10 @@ impl Found {
         let planned = match planned {
             // A name may also be a unit of time, or a column that only the other side has, which is NULL.
             Err(error) if qualified.is_some() => Box::pin(plan(context, &names, &query)).await.map_err(|_| error)?,
+            // The place of a row is the first column outside the aggregate.
+            Err(error) if error.to_string().contains(&format!("'{FILE}' must be in GROUP BY")) => {
+                return Err(refused("a statement changes each row by itself: put the aggregate into a subquery"));
+            }
             planned => planned?,
         };
         Ok(Self { planned, table, files, names, is_evolved })

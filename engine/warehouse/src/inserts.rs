@@ -1,5 +1,6 @@
 //! What an INSERT asks for, with Spark's `PARTITION (day = '2026-03-01', country)`. Pure.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arrow::datatypes::Schema;
@@ -82,7 +83,8 @@ impl Insert {
     }
 
     /// The query with the default of its column in the place of each DEFAULT. That of a generated column stays, and is refused.
-    pub(super) fn with_defaults(&self, query: &ast::Query, table: &Snapshot) -> Result<Query> {
+    /// Where VALUES mixes strings with other constants, each is cast by itself: their common type would make 7 of `'007'`.
+    pub(super) fn fit_values(&self, query: &ast::Query, table: &Snapshot) -> Result<Query> {
         let (mut tree, fields, mut columns) = (query.tree.clone(), table.schema().fields(), self.columns().to_vec());
         if columns.is_empty() && !self.is_by_name {
             columns.extend(fields.iter().map(|field| field.name().clone()));
@@ -100,8 +102,35 @@ impl Insert {
                 tree[id] = tree[value].clone();
             }
         }
+        let mixed = mixed_columns(query);
+        for (index, id) in written_values(query).filter(|(index, _)| mixed.contains(index)) {
+            if let Some(column) =
+                columns.get(index).and_then(|name| find(fields, name)).filter(|column| column.data_type().is_string())
+            {
+                let value = tree.add_expr(tree[id].clone(), query.tree.origin(id).clone());
+                let value = tree.cast_to(value, column.data_type());
+                tree[id] = tree[value].clone();
+            }
+        }
         Ok(Query::spark(tree, query.root))
     }
+}
+
+/// Whether [`Insert::fit_values`] has something to do.
+pub(super) fn depends_on_table(query: &ast::Query) -> bool {
+    written_values(query).any(|(_, value)| is_default(&query.tree[value])) || !mixed_columns(query).is_empty()
+}
+
+fn mixed_columns(query: &ast::Query) -> BTreeSet<usize> {
+    let (mut strings, mut others) = (BTreeSet::new(), BTreeSet::new());
+    for (index, id) in written_values(query) {
+        match &query.tree[id] {
+            Expr::Literal(Literal::String(_)) => strings.insert(index),
+            Expr::Literal(value) if *value != Literal::Null => others.insert(index),
+            _ => continue,
+        };
+    }
+    &strings & &others
 }
 
 /// The values of VALUES or of a SELECT without FROM, each with its position in its row.

@@ -113,7 +113,7 @@ pub use self::shown::matches_pattern;
 use self::statement::Asked;
 pub use self::upkeep::{Upkeep, Work};
 pub use self::warehouse::Warehouse;
-pub use self::writes::{Creation, Matching, REPLACE_WHERE_MISMATCH, SaveMode, TableWrite, parse_transaction};
+pub use self::writes::{Creation, Matching, SaveMode, TableWrite, parse_transaction};
 
 /// The key under which the columns of a view have the statement that made it.
 const DEFINITION: &str = "lake.definition";

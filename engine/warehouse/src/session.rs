@@ -33,7 +33,7 @@ use super::cache::CacheEntry;
 use super::column_metadata::annotated;
 use super::commands::done;
 use super::file_tables::ResolveOptions;
-use super::inserts::written_values;
+use super::inserts::depends_on_table;
 use super::journal::Watch;
 use super::legacy_times::POLICY;
 use super::names::{Names, Own, ReaderSettings};
@@ -44,7 +44,6 @@ use super::routines::{LocalVariables, Routines};
 use super::rows::check_columns;
 use super::statement::{Asked, PUBLIC, Reading};
 use super::transaction::Transaction;
-use super::trees::is_default;
 use super::view::{Planned, plan};
 use super::warehouse::Warehouse;
 use super::{Answer, Prepared, parameters, shown, unread, writes};
@@ -411,11 +410,11 @@ impl Session {
     /// Plans the query of a statement.
     pub(super) async fn plan_statement(&self, asked: &Asked, query: &Query) -> Result<Planned> {
         if let (Asked::MoreRows { insert, .. }, Query::Spark(query)) = (asked, query)
-            && written_values(query).any(|(_, value)| is_default(&query.tree[value]))
+            && depends_on_table(query)
+            && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &insert.table).await?
         {
             Box::pin(self.permit(asked)).await?;
-            let table = writes::open(&self.warehouse, &self.sight().await?, &insert.table).await?;
-            return Box::pin(self.planned(&insert.with_defaults(query, &table)?)).await;
+            return Box::pin(self.planned(&insert.fit_values(query, &table)?)).await;
         }
         Box::pin(self.planned(query)).await
     }

@@ -34,7 +34,6 @@ use url::Url;
 
 pub(crate) use self::conform::spelled;
 pub use self::request::{Creation, Matching, SaveMode, TableWrite};
-pub use self::save::REPLACE_WHERE_MISMATCH;
 pub(crate) use self::save::inserted;
 pub(crate) use self::settings::is_applied;
 pub use self::settings::parse_transaction;

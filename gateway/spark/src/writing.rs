@@ -1,7 +1,6 @@
 //! Writes the rows of data frames into tables and folders. Edge.
 
 use datafusion::physical_plan::SendableRecordBatchStream;
-use lake_engine_warehouse::conditions::MISMATCH;
 use lake_engine_warehouse::{Answer, Matching, TableWrite};
 use lake_proto::Fault;
 

@@ -18,14 +18,12 @@ use super::conform::{Input, LOSSY_CAST, declare, spelled};
 use super::request::{Creation, Matching, SaveMode, TableWrite};
 use super::schema_merge::find;
 use super::{ATTEMPTS, Writing, check_name, history, is_applied, open};
+use crate::conditions::MISMATCH;
 use crate::inserts::Partition;
 use crate::query::Query;
 use crate::session::Session;
 use crate::statement::{Asked, refused};
 use crate::{Answer, properties};
-
-/// How the message begins for a row outside of `replaceWhere`.
-pub const REPLACE_WHERE_MISMATCH: &str = "a new row does not fulfil the condition of those that it replaces";
 
 /// The rows that make room for the new ones.
 #[derive(Debug, PartialEq, Eq)]
@@ -174,7 +172,7 @@ impl Writing<'_> {
         let (target, mut rows) = written.map_err(|error| match &write.replace_where {
             Some(condition) if error.code() == "constraint" && error.to_string().contains("replace_where (") => {
                 let remedy = "leave it out, or replace more rows; nothing was written";
-                EngineError::invalid("sql-runtime", format!("{REPLACE_WHERE_MISMATCH}, {condition}: {remedy}"))
+                EngineError::invalid("sql-runtime", format!("{MISMATCH}, {condition}: {remedy}"))
             }
             _ => error,
         })?;

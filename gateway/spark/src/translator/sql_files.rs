@@ -34,7 +34,8 @@ impl Translator<'_> {
                 continue;
             }
             let is_kept = words.first().is_some_and(|verb| {
-                verb.is("cache") || (verb.is("create") && words.iter().take(4).any(|word| word.is("view")))
+                verb.is("cache")
+                    || ((verb.is("create") || verb.is("alter")) && words.iter().take(4).any(|word| word.is("view")))
             });
             if is_kept && temporary_view(text).is_none() {
                 return Err(unsupported("a stored view or CACHE TABLE over files", "write CREATE TEMPORARY VIEW"));
