@@ -276,7 +276,11 @@ impl Resolver<'_> {
         if self.is_sql(at) && candidates.iter().any(is_spelt) {
             candidates.retain(is_spelt);
         }
-        candidates.dedup_by(|one, other| one.expr == other.expr);
+        let is_shadowed =
+            |value: &Expr| value.try_as_col().is_some_and(|id| self.provenance.shadowed.contains(&id.name));
+        candidates.dedup_by(|later, earlier| {
+            later.expr == earlier.expr || (later.qualifier == earlier.qualifier && is_shadowed(&later.expr))
+        });
         if candidates.len() < 2 {
             return Ok(candidates.pop());
         }
@@ -289,7 +293,7 @@ impl Resolver<'_> {
         Err(self.error(at, "AMBIGUOUS_REFERENCE", message))
     }
 
-    fn is_sql(&self, at: NodeId) -> bool {
+    pub(super) fn is_sql(&self, at: NodeId) -> bool {
         matches!(self.tree.origin(at), Origin::Sql(_))
     }
 }

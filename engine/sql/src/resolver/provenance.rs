@@ -1,6 +1,6 @@
 //! Where columns have come from, for references that do not go by the names in scope. Pure.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 
 use datafusion::common::Column;
@@ -14,6 +14,8 @@ pub(super) struct Provenance {
     pub(super) frames: HashMap<FrameId, Vec<FrameOccurrence>>,
     /// By the id of a column, the qualifier that a subquery without a name has taken from it.
     pub(super) former_qualifiers: HashMap<String, Rc<[String]>>,
+    /// The ids of columns whose name means an earlier column of their subquery.
+    pub(super) shadowed: HashSet<String>,
     /// By the id of a column, the id of the one that has taken its place under another name or type, or with NULL replaced.
     successors: HashMap<String, String>,
 }

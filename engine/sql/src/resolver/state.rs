@@ -56,7 +56,8 @@ pub(super) struct Dialect {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Naming {
     Spark,
-    /// The tables that jobs write have these names: `column1` for VALUES, and a column in the spelling of its table.
+    /// The tables that jobs write have these names: `column1` for VALUES, `id:1` for the second `id` of a subquery, and a column
+    /// in the spelling of its table.
     Job,
 }
 

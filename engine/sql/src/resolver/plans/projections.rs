@@ -1,6 +1,6 @@
 //! Nodes that choose, add and rename columns, and rows without duplicates. Pure.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use datafusion::logical_expr::{
 use lake_syntax::{self as ast, PlanId};
 
 use crate::resolver::relation::{Attribute, NamedExpr, Relation, Visibility};
-use crate::resolver::state::Resolver;
+use crate::resolver::state::{Naming, Resolver};
 
 impl Resolver<'_> {
     /// The items have no aggregates, window functions or generators. A column under its own name keeps its id.
@@ -108,7 +108,19 @@ impl Resolver<'_> {
         columns: &[String],
     ) -> Result<Relation> {
         let qualifier: Rc<[String]> = name.into_iter().map(str::to_owned).collect();
-        for attribute in rows.attributes.split_off(first).into_iter().filter(Attribute::is_visible) {
+        let mut counts: HashMap<_, usize> = HashMap::new();
+        for mut attribute in rows.attributes.split_off(first).into_iter().filter(Attribute::is_visible) {
+            // Spark calls a name ambiguous that a subquery has twice. Stored SQL may rely on the first one.
+            let earlier = counts
+                .entry((attribute.name.clone(), name.is_none().then(|| attribute.qualifier.clone())))
+                .or_default();
+            if *earlier > 0 && self.is_sql(at.into()) {
+                self.provenance.shadowed.insert(attribute.column.name.clone());
+                if self.dialect.naming == Naming::Job && name.is_some() {
+                    attribute.name = format!("{}:{earlier}", attribute.name).into();
+                }
+            }
+            *earlier += 1;
             if name.is_none() && !attribute.qualifier.is_empty() {
                 self.provenance.former_qualifiers.insert(attribute.column.name.clone(), attribute.qualifier.clone());
             }

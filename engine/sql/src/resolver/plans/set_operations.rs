@@ -114,6 +114,7 @@ impl Resolver<'_> {
                 None => {
                     let field = self.field(&expr)?;
                     let column = self.columns.add_computed(&name, &field);
+                    self.provenance.shadowed.extend(expr.try_as_col().map(|_| column.name.clone()));
                     (column.clone(), expr.alias(column.name))
                 }
             };

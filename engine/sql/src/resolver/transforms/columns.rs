@@ -5,7 +5,7 @@ use datafusion::error::Result;
 use datafusion::logical_expr::lit;
 use lake_syntax::{self as ast, ExprId, PlanId};
 
-use crate::resolver::relation::{NamedExpr, Relation, Visibility};
+use crate::resolver::relation::{NamedExpr, Relation};
 use crate::resolver::scope::Scope;
 use crate::resolver::state::{Resolver, same_name};
 
@@ -101,21 +101,19 @@ impl Resolver<'_> {
         let items =
             input.visible().map(NamedExpr::from).map(|item| if item.expr == old.expr { new.clone() } else { item });
         let items = items.collect();
-        self.project_keeping_tables(input, items)
+        self.replace_visible(input, items)
     }
 
     pub(super) fn pipe_drop(&mut self, at: PlanId, input: Relation, names: &[Vec<String>]) -> Result<Relation> {
         let names: Vec<&[String]> = names.iter().map(Vec::as_slice).collect();
         let items = self.except(at.into(), input.visible().map(NamedExpr::from).collect(), &names)?;
-        self.project_keeping_tables(input, items)
+        self.replace_visible(input, items)
     }
 
-    /// The items, beside which the name of a table still finds all columns that it had.
-    fn project_keeping_tables(&mut self, mut input: Relation, items: Vec<NamedExpr>) -> Result<Relation> {
-        input.attributes.retain(|attribute| !attribute.qualifier.is_empty());
-        input.attributes.iter_mut().for_each(|attribute| attribute.visibility = Visibility::Qualified);
-        let unqualified = items.into_iter().map(|item| NamedExpr { qualifier: Default::default(), ..item });
-        let items = input.items().into_iter().chain(unqualified).collect();
+    /// The items, beside which the name of a table still finds the keys of joins.
+    fn replace_visible(&mut self, mut input: Relation, items: Vec<NamedExpr>) -> Result<Relation> {
+        input.attributes.retain(|attribute| !attribute.is_visible());
+        let items = [input.items(), items].concat();
         self.replace_columns(input, items)
     }
 
