@@ -19,6 +19,7 @@ use super::call::{Call, OnError};
 use super::ddl;
 use super::formats::{Options, TimeReader};
 use super::function::{function, gives};
+use super::items::list_of;
 use super::json::{path, read, write};
 use super::last::Last;
 
@@ -44,6 +45,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         parsed("try_parse_json", OnError::Null),
         got("variant_get", OnError::Fail),
         got("try_variant_get", OnError::Null),
+        function("variant_values", takes_variant, gives(DataType::new_list(variant_type(), true)), values),
         function("is_variant_null", takes_variant, gives(DataType::Boolean), |call| {
             let variants = Variants::of(call, 0)?;
             Ok(call.check(|row| Some(variants.json(row) == Some("null"))))
@@ -67,6 +69,21 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             variants(texts.iter().map(sorted).collect::<Result<StringArray>>()?)
         }),
     ]
+}
+
+/// The elements of an array or the values of an object, for `variant_explode`.
+fn values(call: &Call<'_>) -> Result<ArrayRef> {
+    let (given, mut lengths, mut texts) = (Variants::of(call, 0)?, Vec::new(), Vec::new());
+    for row in 0..call.rows {
+        let values = match given.value(row)? {
+            Some(Value::Array(elements)) => elements,
+            Some(Value::Object(members)) => members.into_values().collect(),
+            _ => Vec::new(),
+        };
+        lengths.push(values.len());
+        texts.extend(values.iter().map(Value::to_string));
+    }
+    list_of(call.gives(), lengths, variants(StringArray::from(texts))?, None)
 }
 
 fn text_of(value: Option<Value>) -> Option<String> {

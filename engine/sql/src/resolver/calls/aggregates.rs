@@ -88,6 +88,8 @@ impl Resolver<'_> {
     ) -> Result<Expr> {
         match (name, arguments.as_slice()) {
             ("grouping", [_]) => return Ok(cast(grouping_udaf().call(arguments), DataType::Int8)),
+            // NULL stands for all keys, because a call without arguments has no type.
+            ("grouping_id", []) => return self.aggregate_function(at, name, vec![lit(ScalarValue::Null)], clauses),
             ("grouping" | "grouping_id", _) => return Ok(cast(grouping_udaf().call(arguments), DataType::Int64)),
             ("count", _) => arguments = vec![self.counted_value(at, arguments, &clauses)?],
             ("any_value" | "first" | "first_value" | "last" | "last_value", [_, flag])

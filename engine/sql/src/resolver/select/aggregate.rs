@@ -262,8 +262,9 @@ impl Resolver<'_> {
         Ok(Transformed::yes(node))
     }
 
-    /// `grouping` and `grouping_id`: a bit for each argument, or else for each key.
+    /// `grouping` and `grouping_id`: a bit for each argument, or for each key if the argument is NULL.
     fn grouping_bits(&mut self, groups: &mut Groups, block: &Block, arguments: &[Expr]) -> Result<Expr> {
+        let arguments = if matches!(arguments, [Expr::Literal(ScalarValue::Null, _)]) { &[] } else { arguments };
         let mut bits = Vec::new();
         for argument in arguments {
             let value = block.inline(argument)?;

@@ -72,19 +72,19 @@ impl Block {
         needed
     }
 
-    fn take_values(&mut self, columns: &[Column]) -> Vec<(String, Expr)> {
-        columns.iter().filter_map(|column| self.pending.remove_entry(&column.name)).collect()
+    fn take_values(&mut self, columns: &[Column]) -> Vec<(Column, Expr)> {
+        columns.iter().filter_map(|column| Some((column.clone(), self.pending.remove(&column.name)?))).collect()
     }
 
     /// One operator for each order. One that extends another comes first, so that the rows are sorted once for both.
-    fn append_windows(&mut self, calls: Vec<(String, Expr)>) -> Result<()> {
+    fn append_windows(&mut self, calls: Vec<(Column, Expr)>) -> Result<()> {
         let mut windows: Vec<(WindowKeys, Vec<Expr>)> = Vec::new();
-        for (id, call) in calls {
+        for (column, call) in calls {
             let Expr::WindowFunction(function) = &call else { continue };
             let keys = generate_sort_key(&function.params.partition_by, &function.params.order_by)?;
             match windows.iter_mut().find(|(known, _)| *known == keys) {
-                Some((_, calls)) => calls.push(call.alias(id)),
-                None => windows.push((keys, vec![call.alias(id)])),
+                Some((_, calls)) => calls.push(call.alias(column.name)),
+                None => windows.push((keys, vec![call.alias(column.name)])),
             }
         }
         windows.sort_by(|(one, _), (other, _)| {
@@ -220,9 +220,9 @@ impl Resolver<'_> {
         Ok(())
     }
 
-    fn append_values(&mut self, block: &mut Block, values: Vec<(String, Expr)>) -> Result<()> {
+    fn append_values(&mut self, block: &mut Block, values: Vec<(Column, Expr)>) -> Result<()> {
         let mut items: Vec<Expr> = block.plan.schema().iter().map(Expr::from).collect();
-        items.extend(values.into_iter().map(|(id, value)| value.alias(id)));
+        items.extend(values.into_iter().map(|(column, value)| value.alias_qualified(column.relation, column.name)));
         block.plan = self.projection(take(&mut block.plan), items)?;
         self.columns.update(block.plan.schema());
         Ok(())
@@ -231,19 +231,15 @@ impl Resolver<'_> {
     fn append_generator(&mut self, block: &mut Block, elements: &[Column]) -> Result<()> {
         let mut options = UnnestOptions::new().with_null_handling(NullHandling::Drop);
         let (mut arrays, mut inputs) = (Vec::new(), Vec::new());
-        for (id, value) in block.take_values(elements) {
+        for (output_column, value) in block.take_values(elements) {
             let Expr::Unnest(call) = value else { return internal_err!("a generator unnests arrays") };
             if call.outer {
                 options = options.with_null_handling(NullHandling::PreserveAndExpandEmpty);
             }
             let input_column = self.column_for("elements", &call.expr)?;
-            arrays.push((input_column.name.clone(), *call.expr));
+            arrays.push((input_column.clone(), *call.expr));
             inputs.push(input_column.clone());
-            options = options.with_recursions(RecursionUnnestOption {
-                input_column,
-                output_column: Column::from_name(id),
-                depth: 1,
-            });
+            options = options.with_recursions(RecursionUnnestOption { input_column, output_column, depth: 1 });
         }
         self.append_values(block, arrays)?;
         block.plan = LogicalPlan::Unnest(Unnest::try_new(Arc::new(take(&mut block.plan)), inputs, options)?);
@@ -276,7 +272,7 @@ impl Resolver<'_> {
         let mut items = Vec::with_capacity(columns.len());
         for column in columns {
             match block.pending.remove(&column.name) {
-                Some(value) => items.push(value.alias(column.name)),
+                Some(value) => items.push(value.alias_qualified(column.relation, column.name)),
                 None if unused.remove(&column.name) => items.push(Expr::Column(column)),
                 None => {}
             }

@@ -7,13 +7,12 @@ use arrow::datatypes::DataType;
 use datafusion::common::Column;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
-use datafusion::functions_aggregate::grouping::grouping_udaf;
-use datafusion::logical_expr::{Distinct, DistinctOn, Expr, LogicalPlan, Sort, SortExpr, cast};
+use datafusion::logical_expr::{Distinct, DistinctOn, Expr, LogicalPlan, Sort, SortExpr};
 use lake_syntax::{self as ast, ExprId, PlanId};
 
 use super::aggregate::Source;
 use super::block::{Block, column_ids};
-use super::grouping::{GroupBy, written_keys};
+use super::grouping::{GroupBy, first_of_each_name, written_keys};
 use super::inspect::{contains, is_aggregate, is_constant, is_unnest, is_window, local_nodes, references, semantic_eq};
 use super::items::columns_of;
 use crate::resolver::relation::{Attribute, NamedExpr, Relation};
@@ -55,7 +54,7 @@ impl Resolver<'_> {
         let (keys, rows) = (written_keys(grouping), outer.with_columns(&input));
         let mut values = self.time_windows(&mut block, &[keys.as_slice(), select.items.as_slice()].concat(), &rows)?;
         if select.grouping.is_some() {
-            values.push(NamedExpr::new(cast(grouping_udaf().call(Vec::new()), DataType::Int64), "grouping__id"));
+            values.push(NamedExpr::new(self.function(at.into(), "grouping_id", Vec::new())?, "grouping__id"));
         }
         // Only the window of a GROUP BY hides a column.
         let is_key = |value: &NamedExpr| !keys.is_empty() && !grouping.outputs_keys && value.name.ends_with("window");
@@ -76,7 +75,8 @@ impl Resolver<'_> {
             None => self.group_by_values(&mut block, Vec::new())?.0,
         };
 
-        let aliases = outer.with_columns(&outputs);
+        let aliases = first_of_each_name(&outputs);
+        let aliases = outer.with_columns(&aliases);
         let columns = aliases.with_columns(&input);
         let mut clauses =
             self.select_clauses(select, &mut block, &group_by, (&input, &outputs), &columns.with_values(&values))?;
@@ -184,7 +184,9 @@ impl Resolver<'_> {
 
     pub(super) fn order_key(&mut self, key: &ast::SortKey, items: &[Attribute], scope: &Scope) -> Result<SortExpr> {
         let value = match self.tree[key.value] {
-            ast::Expr::Literal(ast::Literal::Int(position)) => self.item_at(key.value, "ORDER", position, items)?,
+            ast::Expr::Literal(ast::Literal::Int(position @ 0..)) => {
+                self.item_at(key.value, "ORDER", position, items)?
+            }
             _ => self.expression(key.value, scope)?,
         };
         self.directed(key, value)

@@ -8,6 +8,7 @@ use datafusion::functions_nested::expr_fn::{array_length, map_keys, map_values, 
 use datafusion::logical_expr::expr::Unnest;
 use datafusion::logical_expr::{Expr, cast, lit};
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_functions::variant_type;
 use lake_job::MAKE_ROWS;
 use lake_proto::quantity::counted;
 use lake_syntax::{self as ast, ExprId, NodeId};
@@ -114,13 +115,12 @@ impl Resolver<'_> {
                 let map = Expr::Column(self.define_once(block, map.clone())?);
                 vec![NamedExpr::new(map_keys(map.clone()), "key"), NamedExpr::new(map_values(map), "value")]
             }
-            ("variant_explode", [variant], _) => {
-                let object =
-                    self.function(at, "try_variant_get", vec![variant.clone(), lit("$"), lit("map<string, variant>")])?;
-                let array =
-                    self.function(at, "try_variant_get", vec![variant.clone(), lit("$"), lit("array<variant>")])?;
-                let values = self.function(at, "coalesce", vec![map_values(object.clone()), array])?;
-                vec![NamedExpr::new(map_keys(object), "key"), NamedExpr::new(values, "value")]
+            ("variant_explode", [variant], [given]) if *given == variant_type() => {
+                let variant = Expr::Column(self.define_once(block, variant.clone())?);
+                let json = self.function(at, "to_json", vec![variant.clone()])?;
+                let keys = self.function(at, "json_object_keys", vec![json])?;
+                let values = self.function(at, "variant_values", vec![variant])?;
+                vec![NamedExpr::new(keys, "key"), NamedExpr::new(values, "value")]
             }
             ("explode" | "posexplode" | "inline", [_], _) | ("unnest", [_, ..], _)
                 if types.iter().all(DataType::is_list) =>

@@ -52,6 +52,12 @@ pub(super) fn written_keys(grouping: &ast::Grouping) -> Vec<ExprId> {
     keys.filter(|key| seen.insert(*key)).collect()
 }
 
+/// Of several items with one name, a clause means the first.
+pub(super) fn first_of_each_name(items: &[Attribute]) -> Vec<Attribute> {
+    let mut names = HashSet::new();
+    items.iter().filter(|item| names.insert(item.name.to_lowercase())).cloned().collect()
+}
+
 impl Resolver<'_> {
     /// `selected` has the columns of the keys that the grouping outputs itself.
     pub(super) fn group_by(
@@ -72,10 +78,7 @@ impl Resolver<'_> {
             let keys = outputs.iter().map(Attribute::expr).filter(is_key).collect();
             return Ok(GroupBy { is_all: true, ..self.group_by_values(block, keys)?.0 });
         }
-        // Of several items with one name, the first is meant.
-        let mut names = HashSet::new();
-        let aliases: Vec<Attribute> =
-            outputs.iter().filter(|item| names.insert(item.name.to_lowercase())).cloned().collect();
+        let aliases = first_of_each_name(outputs);
         let aliases = outer.with_columns(&aliases);
         let scope = aliases.with_columns(input);
         let (mut values, mut origins) = (Vec::new(), Vec::new());

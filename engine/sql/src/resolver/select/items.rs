@@ -1,5 +1,6 @@
 //! The items of a SELECT list: stars, aliases, lateral aliases, and the column of a time window. Pure.
 
+use std::collections::HashSet;
 use std::rc::Rc;
 
 use datafusion::common::Column;
@@ -11,7 +12,7 @@ use super::block::Block;
 use super::inspect::{contains, is_aggregate, is_outer_aggregate, is_unnest, local_nodes};
 use crate::resolver::relation::{Attribute, NamedExpr, Relation};
 use crate::resolver::scope::Scope;
-use crate::resolver::state::Resolver;
+use crate::resolver::state::{Resolver, same_name};
 
 pub(super) fn columns_of(attributes: &[Attribute]) -> Vec<Column> {
     attributes.iter().map(|attribute| attribute.column.clone()).collect()
@@ -79,7 +80,7 @@ impl Resolver<'_> {
         Ok((Relation::new(block.plan, input.attributes), items))
     }
 
-    /// The columns of a list. A name in it is one of `values`, a column of the input, an earlier alias, or of the outer query.
+    /// The columns of a list. A name in it is one of `values`, a column of the input, the latest alias, or of the outer query.
     pub(super) fn select_items(
         &mut self,
         block: &mut Block,
@@ -88,7 +89,7 @@ impl Resolver<'_> {
         values: &[NamedExpr],
         outer: &Scope,
     ) -> Result<Vec<Attribute>> {
-        let (mut outputs, mut aliases) = (Vec::new(), Vec::new());
+        let (mut outputs, mut aliases, mut names) = (Vec::new(), Vec::new(), HashSet::new());
         for &id in items {
             let lateral = outer.with_columns(&aliases);
             let columns = lateral.with_columns(input);
@@ -119,6 +120,9 @@ impl Resolver<'_> {
                 let expr = self.hoist_calls(block, expr, is_unnest)?;
                 let output = Attribute { metadata, ..Attribute::new(self.define(block, &name, expr)?, &name) };
                 if is_alias || is_field {
+                    if !names.insert(name.to_lowercase()) {
+                        aliases.retain(|earlier: &Attribute| !same_name(&earlier.name, &name));
+                    }
                     aliases.push(output.clone());
                 }
                 outputs.push(output);
