@@ -217,7 +217,10 @@ fn takes_item(types: &[DataType]) -> Result<Vec<DataType>> {
 /// Items in order; `is_ascending` says in which one for each row.
 fn sorted(call: &Call<'_>, nulls_first: bool, is_ascending: impl Fn(usize) -> Option<bool>) -> Result<ArrayRef> {
     let arrays = call.lists(0)?;
-    let compare = make_comparator(arrays.items(), arrays.items(), SortOptions { descending: false, nulls_first })?;
+    // Inside an item, NULL is always the least.
+    let by_value = make_comparator(arrays.items(), arrays.items(), SortOptions::default())?;
+    let is_last = |place: usize| !nulls_first && arrays.items().is_null(place);
+    let compare = |left, right| is_last(left).cmp(&is_last(right)).then_with(|| by_value(left, right));
     lists(call, arrays.items(), |row, places| {
         let (Some(range), Some(is_ascending)) = (arrays.range(row), is_ascending(row)) else { return Ok(false) };
         let mut items: Vec<usize> = range.collect();

@@ -16,7 +16,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     vec![function("comparison_key", takes(1, &[Kind::Any]), gives_type_of(0), |call| normalize(&call.array(0)?))]
 }
 
-fn normalize(values: &ArrayRef) -> Result<ArrayRef> {
+pub(super) fn normalize(values: &ArrayRef) -> Result<ArrayRef> {
     let normalized: ArrayRef = match values.data_type() {
         // -0.0 + 0.0 is 0.0.
         DataType::Float32 => {

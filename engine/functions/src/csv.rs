@@ -16,12 +16,21 @@ use lake_engine_base::sql_type::sql_type;
 use super::arguments::{Kind, takes};
 use super::call::{Call, range};
 use super::ddl;
-use super::formats::{Options, TimeReader, TimeWriter};
+use super::formats::{CORRUPT_RECORD, Options, TimeReader, TimeWriter};
 use super::function::{function, gives};
 use super::json::{gives_schema, takes_schema};
 
-const OPTIONS: [&str; 6] =
-    ["dateFormat", "delimiter", "ignoreLeadingWhiteSpace", "ignoreTrailingWhiteSpace", "sep", "timestampFormat"];
+const OPTIONS: [&str; 9] = [
+    CORRUPT_RECORD,
+    "dateFormat",
+    "delimiter",
+    "ignoreLeadingWhiteSpace",
+    "ignoreTrailingWhiteSpace",
+    "mode",
+    "nullValue",
+    "sep",
+    "timestampFormat",
+];
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     vec![
@@ -50,18 +59,27 @@ fn from_csv(call: &Call<'_>) -> Result<ArrayRef> {
     let (texts, times, format) = (call.texts(0)?, TimeReader::new(call, &options)?, Format::of(&options, false)?);
     let lines: Vec<Vec<Option<String>>> =
         (0..call.rows).map(|row| texts.get(row).map_or_else(Vec::new, |line| split(line, &format))).collect();
-    let mut columns = Vec::with_capacity(fields.len());
-    for (at, field) in fields.iter().enumerate() {
-        let values: Vec<Option<&str>> = lines.iter().map(|line| line.get(at)?.as_deref()).collect();
-        columns.push(read(&values, field.data_type(), &times)?);
+    let (mut columns, mut count, mut are_lost) = (Vec::with_capacity(fields.len()), 0, vec![false; call.rows]);
+    for field in fields {
+        let values: Vec<Option<&str>> = lines.iter().map(|line| line.get(count)?.as_deref()).collect();
+        let column = read(&values, field.data_type(), &times)?;
+        for (row, (is_lost, value)) in are_lost.iter_mut().zip(values).enumerate() {
+            *is_lost |= value.is_some() && column.is_null(row);
+        }
+        columns.push(column);
+        count += usize::from(field.name() != options.corrupt_record_field());
     }
     let nulls = (0..call.rows).map(|row| texts.get(row).is_some()).collect();
-    Ok(Arc::new(StructArray::try_new_with_length(fields.clone(), columns, Some(nulls), call.rows)?))
+    let rows: ArrayRef = Arc::new(StructArray::try_new_with_length(fields.clone(), columns, Some(nulls), call.rows)?);
+    options.report_malformed(call, &rows, |row| {
+        are_lost.get(row) == Some(&true) || lines.get(row).map(Vec::len) != Some(count)
+    })
 }
 
 /// What is between fields, and whether blanks around them belong to them.
 struct Format<'a> {
     separator: &'a str,
+    null: &'a str,
     trims_start: bool,
     trims_end: bool,
 }
@@ -75,7 +93,7 @@ impl<'a> Format<'a> {
             return exec_err!("the separator of CSV is empty");
         }
         let (trims_start, trims_end) = (flag("ignoreLeadingWhiteSpace"), flag("ignoreTrailingWhiteSpace"));
-        Ok(Self { separator, trims_start, trims_end })
+        Ok(Self { separator, null: options.get("nullValue").unwrap_or_default(), trims_start, trims_end })
     }
 
     fn trimmed<'t>(&self, field: &'t str) -> &'t str {
@@ -92,6 +110,8 @@ fn kind(field: Option<&str>) -> DataType {
         Some(field) if field.parse::<i64>().is_ok() => DataType::Int64,
         Some(field) if double(field).is_some() => DataType::Float64,
         Some(field) if field.eq_ignore_ascii_case("true") || field.eq_ignore_ascii_case("false") => DataType::Boolean,
+        Some(field) if field.len() == "2026-01-05".len() && crate::written::date(field).is_some() => DataType::Date32,
+        Some(field) if field.contains('-') && crate::written::local(field).is_some() => crate::times::timestamp(),
         _ => DataType::Utf8,
     }
 }
@@ -107,7 +127,7 @@ fn split(line: &str, format: &Format<'_>) -> Vec<Option<String>> {
                 Some((field, after)) => (format.trimmed(field).to_owned(), Some(after)),
                 None => (format.trimmed(text).to_owned(), None),
             });
-        fields.push(Some(field).filter(|field| !field.is_empty()));
+        fields.push(Some(field).filter(|field| !field.is_empty() && field != format.null));
         rest = after;
     }
     fields
@@ -149,6 +169,7 @@ fn read(values: &[Option<&str>], kind: &DataType, times: &TimeReader) -> Result<
         }
         DataType::Decimal128(..) => cast(&texts().collect::<StringArray>(), kind)?,
         DataType::Date32 => Arc::new(texts().map(|text| times.date(text?)).collect::<Date32Array>()),
+        DataType::Time64(_) | DataType::Timestamp(_, None) => times.local_times(&texts().collect(), kind),
         DataType::Timestamp(TimeUnit::Microsecond, zone) => {
             let moments = texts().map(|text| times.time(text?)).collect::<TimestampMicrosecondArray>();
             Arc::new(moments.with_timezone_opt(zone.clone()))
@@ -183,6 +204,8 @@ fn to_csv(call: &Call<'_>) -> Result<ArrayRef> {
             line.push_str(if at > 0 { format.separator } else { "" });
             if column.is_valid(row) {
                 push(format.trimmed(column.value(row)), format.separator, line);
+            } else {
+                line.push_str(format.null);
             }
         }
         Ok(Some(()))
@@ -202,7 +225,7 @@ fn written(column: &ArrayRef, times: &TimeWriter) -> Result<StringArray> {
             };
             Ok((0..lists.len()).map(list).collect())
         }
-        kind if kind.is_nested() || kind.is_binary() => not_impl_err!("{} as CSV", sql_type(kind)),
+        kind if kind.is_binary() => not_impl_err!("{} as CSV", sql_type(kind)),
         _ => times.texts(column),
     }
 }

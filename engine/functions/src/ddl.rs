@@ -7,7 +7,9 @@ use datafusion::common::plan_datafusion_err;
 use datafusion::error::Result;
 use lake_engine_base::sql_type::sql_type;
 
-use super::times::timestamp;
+use super::arguments::time_of_day;
+use super::times::{timestamp, wall_clock};
+use crate::variant_type;
 
 /// How many types may be within each other.
 const MOST_DEEP: usize = 200;
@@ -55,12 +57,23 @@ fn kind(rest: &mut &str) -> Option<DataType> {
         "binary" => DataType::Binary,
         "date" => DataType::Date32,
         "timestamp" | "timestamp_ltz" => timestamp(),
+        "timestamp_ntz" => wall_clock(),
+        "time" => {
+            *rest = rest.trim_start().trim_start_matches("(6)");
+            time_of_day()
+        }
+        "variant" => variant_type(),
         "decimal" | "dec" | "numeric" => decimal(rest)?,
         "array" => {
             let item = inside(rest, kind)?;
             DataType::new_list(item, true)
         }
-        "struct" => DataType::Struct(inside(rest, columns)?),
+        "struct" => {
+            DataType::Struct(inside(
+                rest,
+                |rest| if rest.starts_with('>') { Some(Fields::empty()) } else { columns(rest) },
+            )?)
+        }
         "map" => {
             let (key, value) = inside(rest, |rest| {
                 let key = kind(rest)?;
@@ -136,6 +149,7 @@ fn skip(rest: &mut &str, character: char) -> Option<()> {
 /// `STRUCT<a: BIGINT, b: ARRAY<STRING>>`
 pub fn write(kind: &DataType) -> String {
     match kind {
+        _ if *kind == variant_type() => "VARIANT".to_owned(),
         DataType::List(item) => format!("ARRAY<{}>", write(item.data_type())),
         DataType::Struct(fields) => {
             let fields: Vec<String> =

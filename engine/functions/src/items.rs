@@ -1,6 +1,5 @@
 //! Items of arrays and maps by their place, so that whole columns are put together at once. Pure.
 
-use std::slice::from_ref;
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, ListArray, MapArray, NullBufferBuilder, StructArray, UInt64Array};
@@ -12,6 +11,7 @@ use datafusion::common::internal_err;
 use datafusion::error::Result;
 
 use super::call::Call;
+use super::comparison_keys::normalize;
 
 /// Places that were picked for each row.
 struct Picked {
@@ -99,5 +99,5 @@ pub(super) fn values(
 /// Values of two columns of one type, so that they can be compared.
 pub(super) fn comparable(left: &ArrayRef, right: &ArrayRef) -> Result<(Rows, Rows)> {
     let converter = RowConverter::new(vec![SortField::new(left.data_type().clone())])?;
-    Ok((converter.convert_columns(from_ref(left))?, converter.convert_columns(from_ref(right))?))
+    Ok((converter.convert_columns(&[normalize(left)?])?, converter.convert_columns(&[normalize(right)?])?))
 }

@@ -9,7 +9,9 @@ use datafusion::error::Result;
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use datafusion_spark::function::json;
 use serde_json::Value;
+use serde_json::value::RawValue;
 
+use self::lenient::{BARE_NAMES, LEADING_ZEROS, Syntax};
 use super::arguments::{Kind, takes};
 use super::ddl;
 use super::formats::Options;
@@ -20,10 +22,8 @@ use super::renamed::renamed;
 mod lenient;
 pub(super) mod path;
 pub(super) mod read;
+pub(super) mod schema;
 pub(super) mod write;
-
-/// The option by which names have no quotes.
-const BARE_NAMES: &str = "allowUnquotedFieldNames";
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     let text = || gives(DataType::Utf8);
@@ -44,15 +44,16 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         function("to_json", takes(1, &[Kind::Any, Kind::Any]), text(), write::to_json),
         renamed("json_tuple", &json::json_tuple()),
         function("schema_of_json", takes(1, &[Kind::Text, Kind::Any]), text(), |call| {
-            let (texts, has_bare_names) = (call.texts(0)?, read::has_bare_names(&Options::of(call, 1, &[BARE_NAMES])?));
+            let options = Options::of(call, 1, &[BARE_NAMES, LEADING_ZEROS, "prefersDecimal", "primitivesAsString"])?;
+            let texts = call.texts(0)?;
             call.write_texts(|row, text| {
-                let schema = texts.get(row).and_then(|json| schema(json, has_bare_names));
+                let schema = texts.get(row).and_then(|json| schema_of(json, &options));
                 Ok(schema.map(|schema| text.push_str(&schema)))
             })
         }),
         function("json_array_length", takes(1, &[Kind::Text]), gives(DataType::Int32), |call| {
             let texts = call.texts(0)?;
-            let length = |row| match serde_json::from_str(texts.get(row)?) {
+            let length = |row| match lenient::parse(texts.get(row)?, Syntax::default()) {
                 Ok(Value::Array(items)) => i32::try_from(items.len()).ok(),
                 _ => None,
             };
@@ -66,7 +67,10 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
                 let texts = call.texts(0)?;
                 let mut keys = ListBuilder::new(StringBuilder::new());
                 for row in 0..call.rows {
-                    let members = texts.get(row).and_then(|json| serde_json::from_str::<read::Members<'_>>(json).ok());
+                    let json =
+                        texts.get(row).and_then(|json| lenient::parse::<Box<RawValue>>(json, Syntax::default()).ok());
+                    let members =
+                        json.as_ref().and_then(|json| serde_json::from_str::<read::Members<'_>>(json.get()).ok());
                     for (key, _) in members.iter().flat_map(|members| &members.0) {
                         keys.values().append_value(key);
                     }
@@ -78,8 +82,11 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     ]
 }
 
-fn schema(json: &str, has_bare_names: bool) -> Option<String> {
-    lenient::parse::<Value>(json, has_bare_names).ok().map(|json| ddl::write(&read::kind(&json)))
+fn schema_of(json: &str, options: &Options) -> Option<String> {
+    let json = lenient::parse::<Box<RawValue>>(json, Syntax::new(options)).ok()?;
+    // Only this limits the depth.
+    serde_json::from_str::<Value>(json.get()).ok()?;
+    Some(ddl::write(&schema::settled(schema::infer(&json, options))))
 }
 
 /// The schema stays as it is written: the type of the answer hangs on it.

@@ -24,6 +24,7 @@ mod bytes;
 mod call;
 mod charsets;
 mod ciphers;
+mod collations;
 mod column_patterns;
 mod comparison_keys;
 mod conditions;
@@ -32,6 +33,8 @@ mod csv;
 mod dates;
 mod day_times;
 mod ddl;
+mod decimal_format;
+mod exponentials;
 pub mod file_values;
 mod formats;
 mod function;
@@ -87,6 +90,7 @@ mod zone_names;
 
 pub use self::aggregates::{checked_sum, is_wide_decimal, rounded_average, try_average, try_sum};
 pub use self::arrays::sides as map_sides;
+pub use self::collations::Collation;
 pub use self::column_patterns::ColumnPattern;
 pub use self::conditions::{case, common_type};
 pub use self::converted::{convert_constant, is_converted, with_field_names};
@@ -138,6 +142,7 @@ pub fn all() -> Functions {
         comparison_keys::all(),
         bytes::all(),
         charsets::all(),
+        collations::all(),
         ticks::all(),
         base32::all(),
         ciphers::all(),

@@ -12,7 +12,6 @@ use super::arguments::{Kind, takes};
 use super::call::{Call, OnError};
 use super::function::{function, gives as gives_type};
 use super::last::Last;
-use super::rounding::{Middle, divide};
 use super::times::write_times;
 
 /// Digits after the point that a number other than a decimal has before it is written.
@@ -33,7 +32,13 @@ fn takes_written(types: &[DataType]) -> Result<Vec<DataType>> {
     match types {
         [number, _] if number.is_numeric() => {
             let format = takes(1, &[Kind::Text])(types.get(1..).unwrap_or_default())?;
-            let scale = if let DataType::Decimal128(_, scale @ 0..) = number { *scale } else { WRITTEN_SCALE };
+            let scale = if let DataType::Decimal128(_, scale @ 0..) = number {
+                *scale
+            } else if *number == DataType::Float32 {
+                7
+            } else {
+                WRITTEN_SCALE
+            };
             Ok([DataType::Decimal128(DECIMAL128_MAX_PRECISION, scale)].into_iter().chain(format).collect())
         }
         _ => takes(2, &[Kind::Time, Kind::Text])(types),
@@ -172,9 +177,9 @@ impl Format {
     fn write(&self, number: i128, scale: i8, text: &mut String) {
         let (known, wanted) = (usize::from(scale.unsigned_abs()), self.scale);
         let number = number.saturating_mul(power(wanted.saturating_sub(known)));
-        let number = divide(number, Some(power(known.saturating_sub(wanted))), Middle::AwayFromZero);
-        let written = format!("{:0width$}", number.unsigned_abs(), width = self.digits());
-        let has_room = written.len() == self.digits();
+        let unit = power(known.saturating_sub(wanted));
+        let written = format!("{:0width$}", (number / unit).unsigned_abs(), width = self.digits());
+        let has_room = written.len() == self.digits() && number % unit == 0;
         let mut digits = written.chars().map(|digit| if has_room { digit } else { '#' });
         let is_negative = number < 0;
 

@@ -13,7 +13,10 @@ use datafusion_spark::function::{bitwise, math};
 
 use super::arguments::{Kind, takes};
 use super::call::Call;
+use super::decimal_format::DecimalFormat;
+use super::exponentials;
 use super::function::{function, gives};
+use super::last::Last;
 use super::renamed::{renamed, renamed_with};
 use super::rounding::{Middle, divide};
 
@@ -46,12 +49,14 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         renamed("shiftright", &bitwise::shiftright()),
         renamed("shiftrightunsigned", &bitwise::shiftrightunsigned()),
         of_double("signum sign", |value| Some(if value == 0.0 { value } else { value.signum() })),
+        of_double("exp", |value| Some(exponentials::exp(value))),
+        of_double("cosh", |value| Some(exponentials::cosh(value))),
         // DataFusion's refuses what is below 0.
         of_double("sqrt", |value| Some(value.sqrt())),
         // Where a logarithm has no value, it is NULL.
         of_double("ln", |value| has_logarithm(&value).then(|| value.ln())),
         of_double("log10", |value| has_logarithm(&value).then(|| value.log10())),
-        of_double("log2", |value| has_logarithm(&value).then(|| value.log2())),
+        of_double("log2", |value| has_logarithm(&value).then(|| value.ln() / std::f64::consts::LN_2)),
         of_double("log1p", |value| (value > -1.0 || value.is_nan()).then(|| value.ln_1p())),
         function("log", takes(1, &[Kind::Double, Kind::Double]), gives(DataType::Float64), log),
         function("e", takes(0, &[]), gives(DataType::Float64), |call| {
@@ -166,7 +171,8 @@ fn convert(number: &str, from: i32, to: i32, on_overflow: Option<u64>, text: &mu
 }
 
 fn takes_formatted(types: &[DataType]) -> Result<Vec<DataType>> {
-    let wanted = takes(2, &[Kind::Number, Kind::Int])(types)?;
+    let has_pattern = types.get(1).is_some_and(DataType::is_string);
+    let wanted = takes(2, if has_pattern { &[Kind::Number, Kind::Text] } else { &[Kind::Number, Kind::Int] })(types)?;
     Ok(wanted
         .into_iter()
         .enumerate()
@@ -174,9 +180,14 @@ fn takes_formatted(types: &[DataType]) -> Result<Vec<DataType>> {
         .collect())
 }
 
-/// `1,234.57`: a number with commas and so many decimals.
+/// `1,234.57`: a number with commas and so many decimals, or by a pattern.
 fn format_number(call: &Call<'_>) -> Result<ArrayRef> {
-    let places = call.numbers::<Int32Type>(1)?;
+    let (formats, has_pattern, mut last) = (call.texts(1)?, call.is_text(1)?, Last::new());
+    let parse = |format: &str| match format.parse::<u8>() {
+        Ok(scale) if !has_pattern || !format.contains('0') => Ok(Some(DecimalFormat::with_scale(scale.into()))),
+        // NULL below 0, as in Spark, and for more than any number has.
+        _ => has_pattern.then(|| DecimalFormat::parse(format)).transpose(),
+    };
     let kind = call.array(0)?.data_type().clone();
     let write: Box<dyn Fn(usize, usize) -> Option<String>> = match kind {
         DataType::Int64 => {
@@ -195,32 +206,20 @@ fn format_number(call: &Call<'_>) -> Result<ArrayRef> {
         }
     };
     call.write_texts(|row, text| {
-        // NULL below 0, as in Spark, and for more than any number has.
-        let Some(places) = places.get(row).and_then(|places| u8::try_from(places).ok()) else { return Ok(None) };
-        Ok(write(row, usize::from(places)).map(|plain| group(&plain, text)))
+        let Some(format) = formats.get(row) else { return Ok(None) };
+        let Some(format) = last.get(format, parse)? else { return Ok(None) };
+        Ok(write(row, format.scale()).map(|plain| format.write(&plain, text)))
     })
 }
 
 /// An unscaled decimal as text with so many places.
 fn decimal(value: i128, scale: usize, places: usize) -> String {
+    let sign = if value < 0 { "-" } else { "" };
     let dropped = u32::try_from(scale.saturating_sub(places)).unwrap_or(u32::MAX);
     let value = if dropped > 0 { divide(value, 10_i128.checked_pow(dropped), Middle::ToEven) } else { value };
     let kept = scale.min(places);
     let digits = format!("{:0>width$}", value.unsigned_abs(), width = kept + 1);
     let (whole, fraction) = digits.split_at_checked(digits.len() - kept).unwrap_or((digits.as_str(), ""));
-    let sign = if value < 0 { "-" } else { "" };
     let point = if places > 0 { "." } else { "" };
     format!("{sign}{whole}{point}{fraction:0<places$}")
-}
-
-/// Writes a plain number with a comma after each three digits before the point.
-fn group(plain: &str, text: &mut String) {
-    let whole = plain.find('.').unwrap_or(plain.len());
-    for (at, character) in plain.char_indices() {
-        let is_between = at > 0 && at < whole && (whole - at).is_multiple_of(3) && !text.ends_with('-');
-        if is_between && character.is_ascii_digit() {
-            text.push(',');
-        }
-        text.push(character);
-    }
 }

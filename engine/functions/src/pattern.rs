@@ -39,7 +39,13 @@ enum Part {
         is_short: bool,
     },
     HalfDay,
-    Era,
+    Era {
+        is_short: bool,
+    },
+    /// `1st quarter`
+    QuarterName,
+    /// From 1 to 7, in weeks that begin on the first day of the month.
+    AlignedWeekday,
     /// Digits of a second's fraction.
     Fraction(usize),
     /// The letter, and how often it stands there.
@@ -77,6 +83,7 @@ struct Reading {
     year: Option<i32>,
     /// Whether a legacy pattern has read only two digits of the year.
     lacks_century: bool,
+    is_before_christ: bool,
     month: Option<u32>,
     day: Option<u32>,
     day_of_year: Option<u32>,
@@ -107,7 +114,9 @@ impl Pattern {
     pub(super) fn write(&self, instant: i64, zone: &Zone, text: &mut String) -> Option<()> {
         let local = zone.local(instant);
         let date = Date32Type::to_naive_date_opt(day_of(local))?;
-        write_all(&self.items, &Written { instant, zone, date, time: time_of(local) }, text)
+        let has_era = self.items.iter().any(|item| matches!(item, Item::Letters(Part::Era { .. })));
+        let year = if has_era && date.year() < 1 { 1 - date.year() } else { date.year() };
+        write_all(&self.items, &Written { instant, zone, date, year, time: time_of(local) }, text)
     }
 
     /// Whether it has the letter `z`.
@@ -129,7 +138,7 @@ impl Pattern {
 
 impl Reading {
     fn local(&self) -> Option<i64> {
-        let year = self.year.unwrap_or(1970);
+        let year = self.year.map_or(1970, |year| if self.is_before_christ { 1 - year } else { year });
         let date = match self.day_of_year {
             Some(day) => NaiveDate::from_yo_opt(year, day)?,
             None => NaiveDate::from_ymd_opt(year, self.month.unwrap_or(1), self.day.unwrap_or(1))?,
@@ -191,6 +200,8 @@ struct Written<'a> {
     instant: i64,
     zone: &'a Zone,
     date: NaiveDate,
+    /// That of the era, if the pattern has one.
+    year: i32,
     /// Microseconds since midnight.
     time: i64,
 }
@@ -203,7 +214,7 @@ impl Written<'_> {
             hour => hour,
         };
         match field {
-            Field::Year => i64::from(self.date.year()),
+            Field::Year => i64::from(self.year),
             Field::Quarter => i64::from(self.date.month0() / 3 + 1),
             Field::Month => i64::from(self.date.month()),
             Field::Day => i64::from(self.date.day()),
@@ -227,14 +238,21 @@ fn write_all(items: &[Item<Part>], moment: &Written<'_>, text: &mut String) -> O
 
 fn write_part(part: &Part, moment: &Written<'_>, text: &mut String) -> Option<()> {
     let written = match part {
-        Part::Number(Field::Year, 2) => write!(text, "{:02}", moment.field(Field::Year).rem_euclid(100)),
+        Part::Number(Field::Year, 2) => write!(text, "{:02}", moment.year.abs() % 100),
+        Part::Number(Field::Year, letters) if moment.year < 0 || (*letters == 4 && moment.year > 9999) => {
+            write!(text, "{:+0width$}", moment.year, width = letters + 1)
+        }
         Part::Number(field, letters) => write!(text, "{:0letters$}", moment.field(*field), letters = *letters),
         Part::MonthName { is_short: true } => write!(text, "{}", moment.date.format("%b")),
         Part::MonthName { is_short: false } => write!(text, "{}", moment.date.format("%B")),
         Part::DayName { is_short: true } => write!(text, "{}", moment.date.format("%a")),
         Part::DayName { is_short: false } => write!(text, "{}", moment.date.format("%A")),
         Part::HalfDay => text.write_str(if moment.time < MICROS_PER_DAY / 2 { "AM" } else { "PM" }),
-        Part::Era => text.write_str(if moment.date.year() > 0 { "AD" } else { "BC" }),
+        Part::Era { is_short } => text.write_str(eras(*is_short).get(usize::from(moment.date.year() > 0))?),
+        Part::QuarterName => {
+            write!(text, "{} quarter", ["1st", "2nd", "3rd", "4th"].get(moment.date.month0() as usize / 3)?)
+        }
+        Part::AlignedWeekday => write!(text, "{}", moment.date.day0() % 7 + 1),
         Part::Fraction(digits) => {
             let length = text.len() + digits;
             let written = write!(text, "{:06}000", moment.time % MICROS_PER_SECOND);
@@ -268,18 +286,33 @@ fn write_offset(letter: char, letters: usize, seconds: i32, text: &mut String) -
         ('O', 1) if minutes == 0 => write!(text, "{sign}{hours}"),
         ('O', 1) => write!(text, "{sign}{hours}:{minutes:02}"),
         ('X' | 'x', 1) if minutes == 0 => write!(text, "{sign}{hours:02}"),
-        ('X' | 'x', 1 | 2) | ('Z', 1..=3) => write!(text, "{sign}{hours:02}{minutes:02}"),
+        ('X' | 'x', 1 | 2 | 4) | ('Z', 1..=3) => write!(text, "{sign}{hours:02}{minutes:02}"),
         _ => write!(text, "{sign}{hours:02}:{minutes:02}"),
+    }?;
+    match (seconds.abs() % 60, letters) {
+        (rest @ 1.., _) if is_localized || letters == 5 => write!(text, ":{rest:02}"),
+        (rest @ 1.., 4) => write!(text, "{rest:02}"),
+        _ => Ok(()),
     }
 }
 
 /// Reads one part from the start of `text` and gives what follows.
 fn read_part<'a>(part: &Part, next: Option<&Item<Part>>, text: &'a str, reading: &mut Reading) -> Option<&'a str> {
     match part {
+        Part::Number(Field::Year, letters @ (1 | 3..))
+            if text.starts_with('-') || (*letters > 3 && text.starts_with('+')) =>
+        {
+            let is_negative = text.starts_with('-');
+            // Only a year with more digits than letters has a plus.
+            let (year, rest) = number(text.get(1..)?, letters + usize::from(!is_negative), 7)?;
+            reading.year = Some(i32::try_from(year).ok()? * if is_negative { -1 } else { 1 });
+            Some(rest)
+        }
         Part::Number(field, letters) => {
             // Numbers that nothing divides have as many digits as letters.
             let is_divided = !matches!(next, Some(Item::Letters(Part::Number(..))));
             let most = match (field, letters) {
+                (Field::DayOfYear, _) if is_divided => 3,
                 (_, 2) => 2,
                 (_, 3..) if !is_divided => *letters,
                 (Field::Year, _) => 7,
@@ -305,7 +338,12 @@ fn read_part<'a>(part: &Part, next: Option<&Item<Part>>, text: &'a str, reading:
             reading.is_afternoon = half.eq_ignore_ascii_case("PM");
             (reading.is_afternoon || half.eq_ignore_ascii_case("AM")).then_some(rest)
         }
-        Part::Era => text.strip_prefix("AD"),
+        Part::Era { is_short } => {
+            let [before, after] = eras(*is_short);
+            reading.is_before_christ = text.starts_with(before);
+            text.strip_prefix(if reading.is_before_christ { before } else { after })
+        }
+        Part::QuarterName | Part::AlignedWeekday => None,
         Part::Fraction(most) => {
             let length = text.bytes().take(*most).take_while(u8::is_ascii_digit).count();
             let (digits, rest) = text.split_at_checked(length).filter(|_| length > 0)?;
@@ -322,6 +360,10 @@ fn read_part<'a>(part: &Part, next: Option<&Item<Part>>, text: &'a str, reading:
             Some(rest)
         }
     }
+}
+
+fn eras(is_short: bool) -> [&'static str; 2] {
+    if is_short { ["BC", "AD"] } else { ["Before Christ", "Anno Domini"] }
 }
 
 /// The letters of a name at the start of a text.
@@ -349,6 +391,7 @@ fn part(letter: char, count: usize) -> std::result::Result<Part, String> {
         ('M' | 'L', 3 | 4) => Ok(Part::MonthName { is_short: count == SHORT_NAME }),
         ('M' | 'L', _) => number(Field::Month, 2),
         ('E', 1..=4) => Ok(Part::DayName { is_short: count <= SHORT_NAME }),
+        ('Q' | 'q', 4) => Ok(Part::QuarterName),
         ('Q' | 'q', _) => number(Field::Quarter, 2),
         ('d', _) => number(Field::Day, 2),
         ('D', _) => number(Field::DayOfYear, 3),
@@ -360,7 +403,8 @@ fn part(letter: char, count: usize) -> std::result::Result<Part, String> {
         ('s', _) => number(Field::Second, 2),
         ('S', 1..=9) => Ok(Part::Fraction(count)),
         ('a', 1) => Ok(Part::HalfDay),
-        ('G', 1..=3) => Ok(Part::Era),
+        ('G', 1..=4) => Ok(Part::Era { is_short: count <= SHORT_NAME }),
+        ('F', 1) => Ok(Part::AlignedWeekday),
         ('X' | 'x' | 'Z', 1..=5) | ('O', 1 | 4) => Ok(Part::Offset(letter, count)),
         ('V', 2) => Ok(Part::ZoneId),
         ('z', 1..=4) => Ok(Part::ZoneName { is_short: count <= SHORT_NAME }),

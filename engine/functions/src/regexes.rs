@@ -183,6 +183,10 @@ fn replace(call: &Call<'_>) -> Result<ArrayRef> {
         let Some(skipped) = usize::try_from(start).ok().and_then(|start| start.checked_sub(1)) else {
             return exec_err!("the position of regexp_replace is {start}, and counts from 1");
         };
+        if skipped > 0 && from.chars().count() <= skipped {
+            text.push_str(from);
+            return Ok(Some(()));
+        }
         let place = from.char_indices().nth(skipped).map_or(from.len(), |(place, _)| place);
         let (before, from) = from.split_at_checked(place).unwrap_or((from, ""));
         text.push_str(before);

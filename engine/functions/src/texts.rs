@@ -7,6 +7,7 @@ use arrow::compute::cast;
 use arrow::datatypes::{DataType, Int32Type, Int64Type};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use datafusion::common::exec_err;
 use datafusion::error::Result;
 use datafusion::functions::string;
 use datafusion::logical_expr::ScalarUDF;
@@ -61,13 +62,8 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let texts = call.texts(0)?;
             let mut lists = ListBuilder::new(ListBuilder::new(StringBuilder::new()));
             for row in 0..call.rows {
-                for sentence in texts.get(row).into_iter().flat_map(|text| text.split(['.', '!', '?'])) {
-                    let is_between = |character: char| !character.is_alphanumeric() && !matches!(character, '\'' | '-');
-                    let mut words = sentence.split(is_between).filter(|word| !word.is_empty()).peekable();
-                    if words.peek().is_some() {
-                        words.for_each(|word| lists.values().values().append_value(word));
-                        lists.values().append(true);
-                    }
+                for words in texts.get(row).into_iter().flat_map(sentences) {
+                    lists.values().append_value(words.into_iter().map(Some));
                 }
                 lists.append(texts.get(row).is_some());
             }
@@ -82,7 +78,10 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
                 Ok(Some(()))
             })
         }),
-        function("instr", takes(2, &[Kind::Text, Kind::Text]), int(), |call| {
+        function("instr", takes(2, &[Kind::Text, Kind::Text, Kind::Int, Kind::Int]), int(), |call| {
+            if call.len() > 2 {
+                return nth_position(call);
+            }
             let (texts, parts) = (call.texts(0)?, call.texts(1)?);
             Ok(call.find::<Int32Type>(|row| Some(position(texts.get(row)?, parts.get(row)?, 1))))
         }),
@@ -178,10 +177,53 @@ fn cut(text: &str, count: usize) -> (&str, &str) {
 /// Where a part begins at or after `start`; 0 where it is not.
 fn position(text: &str, part: &str, start: i32) -> i32 {
     let Some(skipped) = usize::try_from(start).ok().and_then(|start| start.checked_sub(1)) else { return 0 };
-    let (before, after) = cut(text, skipped);
+    let (before, after) = cut(text, if part.is_empty() { 0 } else { skipped });
     let Some(found) = after.find(part) else { return 0 };
     let characters = before.chars().count() + after.get(..found).map_or(0, |between| between.chars().count());
     i32::try_from(characters + 1).unwrap_or(i32::MAX)
+}
+
+/// `instr(string, part, start, occurrence)`. From a start below 0 it searches backwards.
+fn nth_position(call: &Call<'_>) -> Result<ArrayRef> {
+    let (strings, parts) = (call.texts(0)?, call.texts(1)?);
+    let (starts, occurrences) = (call.numbers::<Int32Type>(2)?, call.numbers_or::<Int32Type>(3, 1)?);
+    if occurrences.values().iter().flatten().any(|occurrence| occurrence < 1) {
+        return exec_err!("the occurrences of instr are counted from 1");
+    }
+    Ok(call.find::<Int32Type>(|row| {
+        let (string, part, start) = (strings.get(row)?, parts.get(row)?, i64::from(starts.get(row)?));
+        let mut places: Vec<(usize, i32)> = string.char_indices().map(|(offset, _)| offset).zip(1..).collect();
+        if start < 0 {
+            places.reverse();
+        }
+        let is_match = |offset: usize| start != 0 && string.get(offset..).is_some_and(|rest| rest.starts_with(part));
+        let mut found = places.into_iter().skip(length(start.abs() - 1)).filter(|place| is_match(place.0));
+        Some(found.nth(length(i64::from(occurrences.get(row)? - 1))).map_or(0, |place| place.1))
+    }))
+}
+
+/// The words of each sentence. A full stop ends none within a word, or before a small letter or a digit.
+fn sentences(string: &str) -> Vec<Vec<&str>> {
+    let (mut sentences, mut words, mut start) = (Vec::new(), Vec::new(), None);
+    let mut previous = ' ';
+    for (offset, character) in string.char_indices().chain([(string.len(), '!')]) {
+        let rest = string.get(offset + character.len_utf8()..).unwrap_or_default();
+        let is_between = |is_part: fn(char) -> bool| is_part(previous) && rest.starts_with(is_part);
+        let joins = ("'.-_".contains(character) && is_between(char::is_alphabetic))
+            || ("'.,".contains(character) && is_between(char::is_numeric));
+        if character.is_alphanumeric() || joins || ('\u{300}'..='\u{36f}').contains(&character) {
+            start.get_or_insert(offset);
+        } else {
+            words.extend(start.take().and_then(|start| string.get(start..offset)));
+            let is_end =
+                "!?。".contains(character) || (character == '.' && rest.trim_start().starts_with(char::is_uppercase));
+            if is_end && !words.is_empty() {
+                sentences.push(std::mem::take(&mut words));
+            }
+        }
+        previous = character;
+    }
+    sentences
 }
 
 /// Words begin after a blank, and only there.

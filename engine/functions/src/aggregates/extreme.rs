@@ -37,10 +37,17 @@ impl Accumulator for ByKey {
     fn update_batch(&mut self, columns: &[ArrayRef]) -> Result<()> {
         let [values, keys] = columns else { return internal_err!("it takes a value and a key") };
         let compare = make_comparator(keys, keys, SortOptions::default())?;
-        let better = |best: usize, row: usize| if compare(row, best) == self.wanted { row } else { best };
-        let Some(best) = (0..keys.len()).filter(|row| keys.is_valid(*row)).reduce(better) else { return Ok(()) };
+        let better = |best: usize, row: usize| if compare(best, row) == self.wanted { best } else { row };
+        let Some(best) =
+            (0..keys.len()).filter(|row| keys.is_valid(*row) && !keys.data_type().is_null()).reduce(better)
+        else {
+            return Ok(());
+        };
         let key = ScalarValue::try_from_array(keys, best)?;
-        if self.key.is_null() || key.partial_cmp(&self.key) == Some(self.wanted) {
+        // Of equal keys the last one counts.
+        if self.key.is_null()
+            || make_comparator(&self.key.to_array()?, keys, SortOptions::default())?(0, best) != self.wanted
+        {
             // A part of a batch would keep all of it.
             self.value = ScalarValue::try_from_array(values, best)?.compacted();
             self.key = key.compacted();

@@ -161,6 +161,7 @@ impl Parts {
             return ScalarValue::try_new_null(kind);
         };
         match found.as_slice() {
+            [] => ScalarValue::try_new_null(kind),
             [one] if !self.is_array => ScalarValue::from(*one).cast_to(kind),
             _ => list(found.iter().copied(), &DataType::Float64).cast_to(kind),
         }

@@ -24,6 +24,7 @@ use self::finish::{COUNTED, Finish, Measure};
 use self::moving::Moving;
 pub use self::wide::is_wide_decimal;
 use self::wide::{WideSum, WideSums};
+use super::sliding::sliding;
 use crate::arguments::{Kind, cast_type};
 use crate::call::OnError;
 
@@ -169,6 +170,12 @@ impl AggregateUDFImpl for Total {
     }
 
     fn create_sliding_accumulator(&self, arguments: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
+        if self.measure == Measure::Distinct {
+            return sliding(
+                Arc::new(|arguments: AccumulatorArgs<'_>| approx_count_distinct().accumulator(arguments)),
+                arguments,
+            );
+        }
         if *arguments.return_type() == DataType::Float64 && !arguments.is_distinct {
             return Ok(Box::new(Moving::new(self.measure)));
         }

@@ -8,8 +8,8 @@ use std::fmt::{self, Formatter};
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, BinaryArray, BooleanArray, Date32Array, Float64Array, Int64Array, ListArray, MapArray,
-    StringArray, StructArray, TimestampMicrosecondArray,
+    Array, ArrayRef, AsArray, BinaryArray, BooleanArray, Date32Array, Float64Array, Int64Array, ListArray, MapArray,
+    NullArray, StringArray, StructArray, TimestampMicrosecondArray,
 };
 use arrow::buffer::{NullBuffer, OffsetBuffer};
 use arrow::compute::cast;
@@ -24,10 +24,11 @@ use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
+use super::lenient::{self, BARE_NAMES, LEADING_ZEROS, Syntax};
 use super::path::write_compact;
-use super::{BARE_NAMES, lenient};
 use crate::call::{Call, range};
-use crate::formats::{Options, TimeReader};
+use crate::formats::{CORRUPT_RECORD, Options, TimeReader};
+use crate::variant_type;
 
 #[derive(Clone, Copy)]
 struct Rules<'a> {
@@ -55,29 +56,55 @@ impl Rules<'_> {
 
 /// A text that is no JSON is a row of NULLs.
 pub(super) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
-    let options = Options::of(call, 2, &[BARE_NAMES, "dateFormat", "timestampFormat"])?;
+    let options = Options::of(
+        call,
+        2,
+        &[BARE_NAMES, LEADING_ZEROS, CORRUPT_RECORD, "dateFormat", "mode", "multiLine", "timestampFormat"],
+    )?;
     let (texts, times) = (call.texts(0)?, TimeReader::new(call, &options)?);
-    let has_bare_names = has_bare_names(&options);
+    let syntax = Syntax::new(&options);
     let is_of_structs = matches!(call.gives(), DataType::List(item) if matches!(item.data_type(), DataType::Struct(_)));
     let parse = |row| {
-        let value = lenient::parse::<Box<RawValue>>(texts.get(row)?, has_bare_names).ok()?;
+        let value = lenient::parse::<Box<RawValue>>(texts.get(row)?, syntax).ok()?;
         // One object is an array of one.
         if is_of_structs && value.get().starts_with('{') { to_raw_value(&[value]).ok() } else { Some(value) }
     };
     let parsed: Vec<Option<Box<RawValue>>> = (0..call.rows).map(parse).collect();
     let rows: Vec<Option<&RawValue>> = parsed.iter().map(Option::as_deref).collect();
     let rules = Rules { times: &times, is_strict: true };
-    match call.gives() {
-        DataType::Struct(fields) => {
-            let nulls = (0..call.rows).map(|row| texts.get(row).is_some()).collect();
-            structs(&rows, fields, Some(nulls), rules)
+    let is_there = |row| texts.get(row).is_some_and(|json| !json.trim().is_empty());
+    let values = match call.gives() {
+        kind @ DataType::Struct(fields) if *kind != variant_type() => {
+            structs(&rows, fields, Some((0..call.rows).map(is_there).collect()), rules)?
         }
-        kind => column(&rows, kind, rules),
-    }
+        kind => column(&rows, kind, rules)?,
+    };
+    let is_whole = |row: usize| rows.get(row).copied().flatten().is_some_and(|json| is_read_whole(json, &values, row));
+    options.report_malformed(call, &values, |row| is_there(row) && !is_whole(row))
 }
 
-pub(super) fn has_bare_names(options: &Options) -> bool {
-    options.get(BARE_NAMES).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+/// Whether no part of the JSON has become NULL for not fitting its type.
+fn is_read_whole(json: &RawValue, values: &ArrayRef, row: usize) -> bool {
+    let members = || serde_json::from_str::<Members<'_>>(json.get()).map(|members| members.0);
+    let are_whole = |items: Vec<&RawValue>, read: &ArrayRef| {
+        items.into_iter().zip(0..read.len()).all(|(item, index)| is_read_whole(item, read, index))
+    };
+    match values.data_type() {
+        _ if values.is_null(row) => json.get() == "null",
+        kind if *kind == variant_type() => true,
+        DataType::Struct(_) => members().is_ok_and(|members| {
+            members.iter().all(|(name, member)| {
+                values.as_struct().column_by_name(name).is_none_or(|field| is_read_whole(member, field, row))
+            })
+        }),
+        DataType::List(_) => {
+            serde_json::from_str(json.get()).is_ok_and(|items| are_whole(items, &values.as_list::<i32>().value(row)))
+        }
+        DataType::Map(..) => members().is_ok_and(|members| {
+            are_whole(members.iter().map(|member| member.1).collect(), values.as_map().value(row).column(1))
+        }),
+        _ => true,
+    }
 }
 
 /// Values that were made of something else as a column.
@@ -102,11 +129,20 @@ fn column(values: &[Option<&RawValue>], kind: &DataType, rules: Rules<'_>) -> Re
         }
         DataType::Decimal128(..) => cast(&there().map(|value| value.map(digits)).collect::<StringArray>(), kind)?,
         DataType::Date32 => Arc::new(there().map(|value| rules.times.date(&string(value?)?)).collect::<Date32Array>()),
+        DataType::Time64(_) | DataType::Timestamp(_, None) => {
+            rules.times.local_times(&there().map(|value| string(value?)).collect(), kind)
+        }
+        DataType::Struct(fields) if *kind == variant_type() => {
+            let sorted = |value: &RawValue| Some(serde_json::from_str::<Value>(value.get()).ok()?.to_string());
+            let json: StringArray = values.iter().map(|value| sorted((*value)?)).collect();
+            let columns: Vec<ArrayRef> = vec![Arc::new(json.clone()), Arc::new(NullArray::new(json.len()))];
+            Arc::new(StructArray::try_new(fields.clone(), columns, json.nulls().cloned())?)
+        }
         DataType::Timestamp(TimeUnit::Microsecond, name) => {
             // A number is seconds since 1970.
             let moment = |value: &RawValue| match string(value) {
                 Some(text) => rules.times.time(&text),
-                None => value.get().parse::<i64>().ok().filter(|_| name.is_some())?.checked_mul(MICROS_PER_SECOND),
+                None => value.get().parse::<i64>().ok()?.checked_mul(MICROS_PER_SECOND),
             };
             let moments = there().map(|value| moment(value?));
             Arc::new(moments.collect::<TimestampMicrosecondArray>().with_timezone_opt(name.clone()))
@@ -217,42 +253,5 @@ fn double(value: &RawValue) -> Option<f64> {
         Some("-Infinity") => Some(f64::NEG_INFINITY),
         Some(_) => None,
         None => value.get().parse().ok(),
-    }
-}
-
-/// The type that an example has.
-pub(super) fn kind(value: &Value) -> DataType {
-    match value {
-        Value::Null | Value::String(_) => DataType::Utf8,
-        Value::Bool(_) => DataType::Boolean,
-        Value::Number(number) if number.is_f64() => DataType::Float64,
-        Value::Number(_) => DataType::Int64,
-        Value::Array(items) => {
-            let item = items.iter().filter(|item| !item.is_null()).map(kind).reduce(common);
-            DataType::new_list(item.unwrap_or(DataType::Utf8), true)
-        }
-        Value::Object(members) => {
-            let sorted: BTreeMap<&String, &Value> = members.iter().collect();
-            DataType::Struct(sorted.into_iter().map(|(name, value)| Field::new(name, kind(value), true)).collect())
-        }
-    }
-}
-
-/// The type for values of both; what has nothing in common is a string.
-pub(crate) fn common(left: DataType, right: DataType) -> DataType {
-    match (left, right) {
-        (left, right) if left == right => left,
-        (DataType::Int64, DataType::Float64) | (DataType::Float64, DataType::Int64) => DataType::Float64,
-        (DataType::Struct(left), DataType::Struct(right)) => {
-            let mut fields: BTreeMap<String, DataType> = BTreeMap::new();
-            for field in left.iter().chain(right.iter()) {
-                let known = fields.remove(field.name());
-                let kind =
-                    known.map_or_else(|| field.data_type().clone(), |known| common(known, field.data_type().clone()));
-                fields.insert(field.name().clone(), kind);
-            }
-            DataType::Struct(fields.into_iter().map(|(name, kind)| Field::new(name, kind, true)).collect())
-        }
-        _ => DataType::Utf8,
     }
 }

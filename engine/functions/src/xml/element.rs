@@ -113,7 +113,12 @@ impl Element {
         }
         match kind {
             DataType::List(item) => {
-                Value::Array(children.map(|child| child.value(item.data_type(), has_attributes)).collect())
+                // An item that does not fit is left out.
+                let read = |child: &Self| {
+                    Some(child.value(item.data_type(), has_attributes))
+                        .filter(|value| !value.is_null() || child.text.trim().is_empty())
+                };
+                Value::Array(children.filter_map(read).collect())
             }
             // The last one of several.
             _ => children.next_back().map_or(Value::Null, |child| child.value(kind, has_attributes)),

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use arrow::datatypes::{DataType, Field, FieldRef};
+use arrow::datatypes::{DataType, Field};
 
 use super::element::Element;
 use super::{ATTRIBUTE, TEXT};
 use crate::csv::double;
-use crate::json::read::common;
+use crate::json::schema::{common, settled};
 use crate::times::timestamp;
 use crate::{ddl, written};
 
@@ -41,7 +41,7 @@ fn kind(element: &Element, has_attributes: bool) -> DataType {
     }
     let field = |(name, kinds): (String, Vec<DataType>)| {
         let is_array = kinds.len() > 1;
-        let kind = kinds.into_iter().reduce(merged).unwrap_or(DataType::Null);
+        let kind = kinds.into_iter().reduce(common).unwrap_or(DataType::Null);
         Field::new(name, if is_array { DataType::new_list(kind, true) } else { kind }, true)
     };
     DataType::Struct(found.into_iter().map(field).collect())
@@ -57,25 +57,5 @@ fn plain(text: &str) -> DataType {
         text if text.len() == DATE && written::date(text).is_some() => DataType::Date32,
         text if text.len() > DATE && written::local(text).is_some() => timestamp(),
         _ => DataType::Utf8,
-    }
-}
-
-fn merged(left: DataType, right: DataType) -> DataType {
-    match (left, right) {
-        (DataType::Null, known) | (known, DataType::Null) => known,
-        (left, right) => common(left, right),
-    }
-}
-
-/// What has no example is a string.
-fn settled(kind: DataType) -> DataType {
-    match kind {
-        DataType::Null => DataType::Utf8,
-        DataType::List(item) => DataType::new_list(settled(item.data_type().clone()), true),
-        DataType::Struct(fields) => {
-            let settle = |field: &FieldRef| field.as_ref().clone().with_data_type(settled(field.data_type().clone()));
-            DataType::Struct(fields.iter().map(settle).collect())
-        }
-        other => other,
     }
 }

@@ -20,16 +20,23 @@ pub(super) fn to_xml(call: &Call<'_>) -> Result<ArrayRef> {
     if !matches!(rows.data_type(), DataType::Struct(_)) {
         return exec_err!("to_xml takes a struct, not {}", sql_type(rows.data_type()));
     }
-    let options = Options::of(call, 1, &["dateFormat", "rowTag", "timestampFormat"])?;
+    let options = Options::of(call, 1, &["dateFormat", "indent", "rowTag", "timestampFormat"])?;
     let (times, tag) = (TimeWriter::new(call, &options)?, options.get("rowTag").unwrap_or(DEFAULT_TAG));
     let column = Column::new(&rows, &times)?;
     call.write_texts(|row, text| {
         if rows.is_null(row) {
             return Ok(None);
         }
-        column.write(tag, row, 0, text);
+        column.write(tag, row, Depth { level: 0, indent: options.get("indent").unwrap_or(INDENT) }, text);
         Ok(Some(()))
     })
+}
+
+#[derive(Clone, Copy)]
+struct Depth<'a> {
+    level: usize,
+    /// Without one, all is on one line.
+    indent: &'a str,
 }
 
 /// A column whose values are elements.
@@ -71,7 +78,7 @@ impl Column {
     }
 
     /// Writes the elements of a row, which have this name. NULL has none.
-    fn write(&self, name: &str, row: usize, depth: usize, text: &mut String) {
+    fn write(&self, name: &str, row: usize, depth: Depth<'_>, text: &mut String) {
         match self {
             Self::Texts(values) => {
                 if values.is_valid(row) {
@@ -91,7 +98,7 @@ impl Column {
                 begin(name, depth, text);
                 text.push('>');
                 for entry in range(maps.value_offsets(), row).unwrap_or_default() {
-                    values.write(keys.value(entry), entry, depth + 1, text);
+                    values.write(keys.value(entry), entry, Depth { level: depth.level + 1, ..depth }, text);
                 }
                 indent(depth, text);
                 end(name, text);
@@ -110,7 +117,7 @@ impl Column {
     }
 }
 
-fn write_struct(fields: &[(String, Column)], name: &str, row: usize, depth: usize, text: &mut String) {
+fn write_struct(fields: &[(String, Column)], name: &str, row: usize, depth: Depth<'_>, text: &mut String) {
     begin(name, depth, text);
     let is_attribute = |field: &str| field != TEXT && field.starts_with(ATTRIBUTE);
     for (field, column) in fields.iter().filter(|(field, _)| is_attribute(field)) {
@@ -128,7 +135,7 @@ fn write_struct(fields: &[(String, Column)], name: &str, row: usize, depth: usiz
         if field == TEXT {
             text.push_str(&partial_escape(column.text(row).unwrap_or_default()));
         } else {
-            column.write(field, row, depth + 1, text);
+            column.write(field, row, Depth { level: depth.level + 1, ..depth }, text);
         }
     }
     if text.get(start..).is_some_and(|inside| inside.ends_with('>')) {
@@ -138,17 +145,17 @@ fn write_struct(fields: &[(String, Column)], name: &str, row: usize, depth: usiz
 }
 
 /// Each element but the first one stands on a line of its own.
-fn begin(name: &str, depth: usize, text: &mut String) {
-    if depth > 0 {
+fn begin(name: &str, depth: Depth<'_>, text: &mut String) {
+    if depth.level > 0 {
         indent(depth, text);
     }
     text.push('<');
     text.push_str(name);
 }
 
-fn indent(depth: usize, text: &mut String) {
-    text.push('\n');
-    text.extend(std::iter::repeat_n(INDENT, depth));
+fn indent(depth: Depth<'_>, text: &mut String) {
+    text.extend((!depth.indent.is_empty()).then_some('\n'));
+    text.extend(std::iter::repeat_n(depth.indent, depth.level));
 }
 
 fn end(name: &str, text: &mut String) {
