@@ -21,6 +21,9 @@ pub const FILE_METADATA: &str = "input_file_metadata";
 /// The key under which an Arrow field has the metadata of a Spark column, as a JSON object.
 pub const COLUMN_METADATA: &str = "lake.spark.metadata";
 
+/// The key of a column's metadata that has its collation, if that is not `UTF8_BINARY`.
+pub const COLLATION: &str = "lake.collation";
+
 /// Functions whose arguments after the first are patterns of dates.
 const WITH_PATTERNS: [&str; 4] = ["date_format", "to_date", "to_timestamp", "try_to_timestamp"];
 

@@ -11,6 +11,7 @@ use lake_engine_base::{EngineError, Result};
 use serde::{Deserialize, Serialize};
 
 use super::char_type::CharType;
+use super::types::collation_of;
 use super::types::scan_type;
 
 /// What a column is called in files, in the log.
@@ -67,7 +68,7 @@ pub struct TableColumn {
 /// The schemas of one table.
 #[derive(Debug, Clone)]
 pub struct Columns {
-    /// Table types, table names, no metadata: what writers cast to.
+    /// Table types, table names, no metadata but collations: what writers cast to.
     pub table: SchemaRef,
     /// As `table` with text and bytes as views: what scans give.
     pub scan: SchemaRef,
@@ -133,7 +134,7 @@ pub(super) fn physical_path(fields: &Fields, physical: &Fields, name: &str) -> O
 
 fn without_metadata(field: &Field) -> FieldRef {
     let kind = map_children(field.data_type(), &without_metadata);
-    Arc::new(Field::new(field.name(), kind, field.is_nullable()))
+    Arc::new(Field::new(field.name(), kind, field.is_nullable()).with_metadata(collation_of(field)))
 }
 
 fn physical_field(field: &Field) -> FieldRef {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef, TimeUnit};
 use lake_engine_base::batches::plain_value;
+use lake_engine_base::dialect::COLLATION;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 
@@ -33,7 +34,14 @@ pub fn table_schema(schema: &Schema) -> Result<SchemaRef> {
 }
 
 fn table_field(field: &Field, path: &str) -> Result<FieldRef> {
-    Ok(Arc::new(Field::new(field.name(), table_type(field.data_type(), path)?, true)))
+    Ok(Arc::new(
+        Field::new(field.name(), table_type(field.data_type(), path)?, true).with_metadata(collation_of(field)),
+    ))
+}
+
+/// The only metadata that is a part of a column's type.
+pub(crate) fn collation_of(field: &Field) -> HashMap<String, String> {
+    field.metadata().get(COLLATION).map(|name| (COLLATION.to_owned(), name.clone())).into_iter().collect()
 }
 
 fn is_stored_as_it_is(kind: &DataType) -> bool {

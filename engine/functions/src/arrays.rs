@@ -95,7 +95,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
 }
 
 /// The number of items of an array or a map.
-pub(super) fn size(names: &str) -> Arc<ScalarUDF> {
+fn size(names: &str) -> Arc<ScalarUDF> {
     function(names, takes(1, &[Kind::Any]), gives(DataType::Int32), |call| {
         let values = call.array(0)?;
         match values.data_type() {

@@ -4,8 +4,10 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Field, Int32Type};
-use datafusion::common::{exec_datafusion_err, exec_err, not_impl_err};
+use arrow::array::{ArrayRef, AsArray, ListArray, StringArray};
+use arrow::compute::cast;
+use arrow::datatypes::{DataType, Int32Type};
+use datafusion::common::{exec_datafusion_err, exec_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::ScalarUDF;
 
@@ -23,8 +25,6 @@ pub struct Collation {
 }
 
 impl Collation {
-    /// The key of a column's metadata that has the name of its collation.
-    pub const KEY: &str = "lake.collation";
     /// For the message about any other one.
     pub const SUPPORTED: &str = "UTF8_BINARY or UTF8_LCASE, each also with _RTRIM";
 
@@ -37,13 +37,19 @@ impl Collation {
             .then(|| Self { ignores_case: base == "UTF8_LCASE", ignores_trailing_blanks: base != name })
     }
 
-    /// That of a column of strings, or of arrays of them.
-    pub fn from_field(field: &Field) -> Self {
-        field.metadata().get(Self::KEY).and_then(|name| Self::parse(name)).unwrap_or_default()
-    }
-
     pub fn is_binary(self) -> bool {
         self == Self::default()
+    }
+
+    fn keys(self, values: &ArrayRef) -> Result<ArrayRef> {
+        if let Some(lists) = values.as_list_opt::<i32>() {
+            let (item, offsets, items, nulls) = lists.clone().into_parts();
+            return Ok(Arc::new(ListArray::try_new(item, offsets, self.keys(&items)?, nulls)?));
+        }
+        let strings = cast(values, &DataType::Utf8View)?;
+        let keys: StringArray =
+            strings.as_string_view().iter().map(|string| Some(self.folded(self.trimmed(string?)))).collect();
+        Ok(cast(&keys, values.data_type())?)
     }
 
     fn trimmed(self, string: &str) -> &str {
@@ -125,18 +131,13 @@ impl fmt::Display for Collation {
 
 /// `collated_f` is the function `f` with the name of a collation before its arguments.
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
-    // The resolver takes these out of the finished plan.
-    let marker = |name| {
-        function(name, takes(2, &[Kind::Any, Kind::Text]), gives_type_of(0), |_| not_impl_err!("COLLATE in this place"))
-    };
+    // Only the resolver reads their second argument.
+    let marker = |name| function(name, takes(2, &[Kind::Any, Kind::Text]), gives_type_of(0), |call| call.array(0));
     vec![
         marker("explicit_collation"),
         marker("implicit_collation"),
-        function("collation_key", takes(2, &[Kind::Text, Kind::Text]), gives(DataType::Utf8), |call| {
-            let (collation, strings) = (collation(call)?, call.texts(1)?);
-            call.write_texts(|row, key| {
-                Ok(strings.get(row).map(|string| *key = collation.folded(collation.trimmed(string))))
-            })
+        function("collation_key", takes(2, &[Kind::Text, Kind::Any]), gives_type_of(1), |call| {
+            collation(call)?.keys(&call.array(1)?)
         }),
         predicate("collated_contains", |_, _| true),
         predicate("collated_startswith", |found, _| found.start == 0),

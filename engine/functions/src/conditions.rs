@@ -1,4 +1,4 @@
-//! `CASE`, and functions that choose between their arguments. What they choose from has one type. Pure.
+//! Functions that choose between their arguments. What they choose from has one type. Pure.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use datafusion::error::Result;
 use datafusion::functions::core::expr_fn::{greatest, least};
 use datafusion::functions::math::expr_fn::isnan;
 use datafusion::logical_expr::binary::{BinaryTypeCoercer, type_union_resolution};
-use datafusion::logical_expr::{Case, Expr, Operator, ReturnFieldArgs, ScalarUDF, binary_expr, cast, lit, when};
+use datafusion::logical_expr::{Case, Expr, Operator, ScalarUDF, binary_expr, cast, when};
 use lake_engine_base::sql_type::sql_type;
 
 use super::arguments::{Kind, cast_type, takes};
@@ -26,8 +26,6 @@ use super::variant::variant_type;
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     let flag = || gives(DataType::Boolean);
     vec![
-        // DataFusion takes the type of a CASE from its first result, until a plan is complete.
-        rewritten("case", takes_results, gives_result, case),
         rewritten("coalesce", takes_alike, gives_type_of(0), first_known),
         rewritten("greatest", takes_alike, gives_type_of(0), |arguments| Ok(greatest(arguments))),
         rewritten("least", takes_alike, gives_type_of(0), |arguments| Ok(least(arguments))),
@@ -59,17 +57,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let [value] = exactly(arguments)?;
             Ok(value.is_not_null())
         }),
-        // A cast with a name of its own.
-        rewritten("typed", takes(2, &[Kind::Any, Kind::Text]), gives_type_of(0), |arguments| {
-            let [value, _] = exactly(arguments)?;
-            Ok(value)
-        }),
         rewritten("positive", takes_signed, gives_type_of(0), |arguments| {
-            let [value] = exactly(arguments)?;
-            Ok(value)
-        }),
-        // What aggregates take of texts.
-        rewritten("number", takes(1, &[Kind::Number]), gives_type_of(0), |arguments| {
             let [value] = exactly(arguments)?;
             Ok(value)
         }),
@@ -105,53 +93,6 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             exec_err!("{}", call.texts(0)?.get(0).unwrap_or("raise_error has no message"))
         }),
     ]
-}
-
-/// The CASE of a call. Its arguments are what conditions are compared with, or true; conditions and results by turns; and
-/// the result of all other rows, if there is one.
-pub fn case(arguments: Vec<Expr>) -> Result<Expr> {
-    let mut arguments = arguments.into_iter();
-    let expr = arguments.next().filter(|value| *value != lit(true)).map(Box::new);
-    let (mut when_then_expr, mut else_expr) = (Vec::new(), None);
-    while let Some(next) = arguments.next() {
-        match arguments.next() {
-            Some(result) => when_then_expr.push((Box::new(next), Box::new(result))),
-            None => else_expr = Some(Box::new(next)),
-        }
-    }
-    Ok(Expr::Case(Case { expr, when_then_expr, else_expr }))
-}
-
-/// Whether an argument of such a call is a result.
-pub(super) fn is_result(at: usize, count: usize) -> bool {
-    at > 0 && (at.is_multiple_of(2) || at + 1 == count)
-}
-
-fn results<T>(arguments: &[T]) -> impl Iterator<Item = &T> {
-    let count = arguments.len();
-    arguments.iter().enumerate().filter(move |(at, _)| is_result(*at, count)).map(|(_, argument)| argument)
-}
-
-fn takes_results(types: &[DataType]) -> Result<Vec<DataType>> {
-    let kinds: Vec<DataType> = results(types).cloned().collect();
-    // Numbers beside texts become texts when types are coerced.
-    let is_mixed = kinds.iter().any(DataType::is_string) && kinds.iter().any(DataType::is_numeric);
-    let common = if is_mixed { None } else { takes_alike(&kinds).ok().and_then(|kinds| kinds.into_iter().next()) };
-    let is_compared = |at| !is_result(at, types.len());
-    let has_double = types.iter().enumerate().any(|(at, kind)| is_compared(at) && kind.is_floating());
-    let has_moment = types.iter().enumerate().any(|(at, kind)| is_compared(at) && *kind == timestamp());
-    let taken = |(at, kind): (usize, &DataType)| match &common {
-        Some(common) if !is_compared(at) => common.clone(),
-        _ if has_moment && is_compared(at) && (kind.is_temporal() || kind.is_string()) => timestamp(),
-        _ if has_double && is_compared(at) && kind.is_decimal() => DataType::Float64,
-        _ => kind.clone(),
-    };
-    Ok(types.iter().enumerate().map(taken).collect())
-}
-
-fn gives_result(arguments: &ReturnFieldArgs<'_>) -> Result<DataType> {
-    let known = results(arguments.arg_fields).map(|field| field.data_type()).find(|kind| !kind.is_null());
-    Ok(known.cloned().unwrap_or(DataType::Null))
 }
 
 /// `coalesce`: the first argument that is not NULL.

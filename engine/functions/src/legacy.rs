@@ -9,20 +9,20 @@ use arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::{ScalarValue, internal_err};
 use datafusion::error::Result;
+use datafusion::logical_expr::type_coercion::functions::fields_with_udf;
 use datafusion::logical_expr::{
-    ColumnarValue, Expr, Operator, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility, lit,
+    ColumnarValue, Expr, Operator, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, TypeSignature, Volatility,
+    lit,
 };
 use datafusion_spark::function::{math, string};
 
-pub use self::coercion::{promoted_type, with_legacy_coercion};
 use crate::arguments::{Kind, takes};
 use crate::call::{Call, OnError};
 use crate::function::{function, gives, gives_type_of};
 pub use crate::legacy_casts::cast_depends_on_mode;
-use crate::{arrays, converted, dates, numbers, written};
+use crate::{converted, dates, numbers, written};
 
 mod arithmetic;
-mod coercion;
 
 /// The operators, with their names in plans.
 const OPERATORS: [(Operator, &str); 5] = [
@@ -45,7 +45,6 @@ pub fn all() -> Vec<Arc<ScalarUDF>> {
         without_ansi("legacy_negative", math::negative(), 0),
         without_ansi("legacy_pmod", math::pmod(), 0),
         without_ansi("legacy_elt", string::elt(), 1),
-        arrays::size("array_size"),
         numbers::conv("legacy_conv", Some(u64::MAX)),
         function("legacy_next_day", takes(2, &[Kind::Date, Kind::Text]), gives(DataType::Date32), |call| {
             dates::next_day(call, OnError::Null)
@@ -88,7 +87,7 @@ fn without_ansi(name: &str, inner: Arc<ScalarUDF>, typed_as: usize) -> Arc<Scala
     let coercing = inner.clone();
     function(
         name,
-        move |types| coercion::argument_types(&coercing, types),
+        move |types| argument_types(&coercing, types),
         gives_type_of(typed_as),
         move |call| {
             let mut args = Vec::with_capacity(call.len());
@@ -106,6 +105,15 @@ fn without_ansi(name: &str, inner: Arc<ScalarUDF>, typed_as: usize) -> Arc<Scala
             Ok(arrow::compute::cast(&values, call.gives())?)
         },
     )
+}
+
+/// The types that the function's arguments are cast to.
+fn argument_types(function: &ScalarUDF, types: &[DataType]) -> Result<Vec<DataType>> {
+    if function.signature().type_signature == TypeSignature::UserDefined {
+        return function.coerce_types(types);
+    }
+    let fields: Vec<FieldRef> = types.iter().cloned().map(field).collect();
+    Ok(fields_with_udf(&fields, function)?.iter().map(|field| field.data_type().clone()).collect())
 }
 
 fn field(kind: DataType) -> FieldRef {

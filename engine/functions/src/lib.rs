@@ -92,7 +92,7 @@ pub use self::aggregates::{checked_sum, is_wide_decimal, rounded_average, try_av
 pub use self::arrays::sides as map_sides;
 pub use self::collations::Collation;
 pub use self::column_patterns::ColumnPattern;
-pub use self::conditions::{case, common_type};
+pub use self::conditions::common_type;
 pub use self::converted::{convert_constant, is_converted, with_field_names};
 pub use self::ddl::{read as read_type, write as write_type};
 pub use self::lambdas::with_map_sides;

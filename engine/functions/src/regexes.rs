@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, BooleanBuilder, ListBuilder, StringBuilder};
-use arrow::datatypes::{DataType, Int32Type};
+use arrow::array::{ArrayRef, BooleanBuilder, ListBuilder, StringBuilder, StructArray};
+use arrow::datatypes::{DataType, Field, Fields, Int32Type};
 use datafusion::common::{exec_datafusion_err, exec_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::ScalarUDF;
@@ -14,6 +14,7 @@ use regex::Regex;
 use super::arguments::{Kind, takes};
 use super::call::Call;
 use super::function::{function, gives};
+use super::items::list_of;
 use super::java_regex;
 use super::last::Last;
 
@@ -38,6 +39,12 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             Ok(Arc::new(flags.finish()))
         }),
         function("split", with_group(), texts(), split),
+        function(
+            "split_entries",
+            takes(2, &[Kind::Text; 3]),
+            gives(DataType::new_list(DataType::Struct(entry_fields()), true)),
+            split_entries,
+        ),
         function("regexp_extract", with_group(), text(), |call| {
             let groups = groups(call)?;
             each(call, |regex, row, from, text| {
@@ -166,6 +173,33 @@ fn split(call: &Call<'_>) -> Result<ArrayRef> {
         parts.append_value(text.get(start..).unwrap_or(""));
         Ok(true)
     })
+}
+
+fn entry_fields() -> Fields {
+    ["key", "value"].into_iter().map(|name| Field::new(name, DataType::Utf8, true)).collect()
+}
+
+/// The entries of `str_to_map`, whose delimiters are regular expressions.
+fn split_entries(call: &Call<'_>) -> Result<ArrayRef> {
+    let (strings, outer, inner) = (call.texts(0)?, call.texts(1)?, call.texts_or(2, ":")?);
+    let (mut keys, mut values, mut last_outer, mut last_inner) =
+        (StringBuilder::new(), StringBuilder::new(), Last::new(), Last::new());
+    let (mut lengths, mut are_valid) = (Vec::new(), Vec::new());
+    for row in 0..call.rows {
+        let mut length = 0;
+        if let (Some(string), Some(outer), Some(inner)) = (strings.get(row), outer.get(row), inner.get(row)) {
+            for entry in last_outer.get(outer, regex)?.split(string) {
+                let mut sides = last_inner.get(inner, regex)?.splitn(entry, 2);
+                keys.append_value(sides.next().unwrap_or_default());
+                values.append_option(sides.next());
+                length += 1;
+            }
+        }
+        lengths.push(length);
+        are_valid.push(length > 0);
+    }
+    let entries = StructArray::try_new(entry_fields(), vec![Arc::new(keys.finish()), Arc::new(values.finish())], None)?;
+    list_of(call.gives(), lengths, Arc::new(entries), Some(are_valid.into()))
 }
 
 /// What takes the place of a match.

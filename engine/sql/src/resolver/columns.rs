@@ -6,6 +6,8 @@ use std::sync::Arc;
 use arrow::datatypes::FieldRef;
 use datafusion::common::{Column, DFSchema, ExprSchema, internal_datafusion_err};
 use datafusion::error::Result;
+use lake_engine_base::dialect::COLLATION;
+use lake_engine_functions::Collation;
 
 use super::hints::Hints;
 use super::relation::same_name;
@@ -19,6 +21,10 @@ pub(super) struct ColumnTable {
     /// By id, the name under which each was added.
     names: HashMap<String, String>,
     pub(super) hints: Hints,
+    /// They are beside the fields, because DataFusion compares metadata between its plans. `None` is indeterminate.
+    collations: HashMap<String, Option<Collation>>,
+    /// Whether any column or expression so far has one.
+    pub(super) has_collations: bool,
 }
 
 impl ColumnTable {
@@ -38,6 +44,10 @@ impl ColumnTable {
         column.name == name || self.names.get(&column.name).is_some_and(|own| same_name(own, name))
     }
 
+    pub(super) fn collation(&self, id: &str) -> Option<Collation> {
+        self.collations.get(id).copied().unwrap_or(Some(Collation::default()))
+    }
+
     /// Takes the fields of a plan that has made columns nullable, or has named columns itself.
     pub(super) fn update(&mut self, schema: &DFSchema) {
         self.fields.extend(schema.fields().iter().map(|field| (field.name().clone(), field.clone())));
@@ -50,7 +60,12 @@ impl ColumnTable {
             id = format!("{stem}#{number}{suffix}");
             number += 1;
         }
-        self.fields.insert(id.clone(), Arc::new(field.as_ref().clone().with_name(&id)));
+        let mut field = field.as_ref().clone().with_name(&id);
+        if let Some(name) = field.metadata_mut().remove(COLLATION) {
+            self.collations.insert(id.clone(), Collation::parse(&name));
+            self.has_collations = true;
+        }
+        self.fields.insert(id.clone(), Arc::new(field));
         self.names.insert(id.clone(), name.to_owned());
         Column::new_unqualified(id)
     }

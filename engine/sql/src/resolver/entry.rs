@@ -11,7 +11,7 @@ use datafusion::error::Result;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite as _;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableSource};
-use lake_engine_base::dialect::COLUMN_METADATA;
+use lake_engine_base::dialect::{COLLATION, COLUMN_METADATA};
 use lake_engine_base::moment::Moment;
 use lake_engine_functions::BY_SEED;
 use lake_syntax as ast;
@@ -139,8 +139,11 @@ impl Resolver<'_> {
         for (position, attribute) in rows.visible().enumerate() {
             // DataFusion takes equal names of different tables.
             let table = (!are_unique).then(|| TableReference::bare(format!("column_{position}")));
-            let entry = |json: &str| BTreeMap::from([(COLUMN_METADATA.to_owned(), json.to_owned())]);
-            let metadata = attribute.metadata.as_deref().map(entry).map(FieldMetadata::from);
+            let collation = self.columns.collation(&attribute.column.name).filter(|collation| !collation.is_binary());
+            let mut entries = BTreeMap::new();
+            entries.extend(collation.map(|collation| (COLLATION.to_owned(), collation.to_string())));
+            entries.extend(attribute.metadata.as_deref().map(|json| (COLUMN_METADATA.to_owned(), json.to_owned())));
+            let metadata = (!entries.is_empty()).then(|| FieldMetadata::from(entries));
             items.push(if are_unique && metadata.is_none() && attribute.column.name == *attribute.name {
                 attribute.expr()
             } else {

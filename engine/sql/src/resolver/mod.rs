@@ -6,6 +6,7 @@
 //! Never here: a decision that depends on an error of DataFusion, or SQL that is printed to be parsed again.
 
 mod calls;
+mod collations;
 mod columns;
 mod ctes;
 mod entry;

@@ -94,7 +94,7 @@ impl<'a> Resolver<'a> {
     }
 
     pub(super) fn field(&self, expr: &Expr) -> Result<FieldRef> {
-        Ok(expr.to_field(&self.columns)?.1)
+        self.with_collation(expr.to_field(&self.columns)?.1, expr)
     }
 
     pub(super) fn data_type(&self, expr: &Expr) -> Result<DataType> {

@@ -63,10 +63,7 @@ pub fn session_of(
     let mut builder = builder(config)
         .with_optimizer_rule(Arc::new(Sums(mode)))
         .with_physical_optimizer_rule(Arc::new(lambda_places::LambdaPlaces));
-    let mut functions = functions::all();
-    if mode == EvalMode::Legacy {
-        functions.scalar = functions::legacy::with_legacy_coercion(functions.scalar);
-    }
+    let functions = functions::all();
     let known = known::Known::new(&functions.scalar);
     if let Some(analyzer) = builder.analyzer() {
         let is_utc = time_zone == DEFAULT_ZONE;

@@ -6,6 +6,7 @@
 
 use std::ops::ControlFlow;
 
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Column, DFSchema, DataFusionError, Location, not_impl_err, plan_err};
 use datafusion::error::Result;
 use datafusion::execution::context::SQLOptions;
@@ -16,7 +17,7 @@ use datafusion::sql::sqlparser::ast::{Expr as Sql, Ident, Query, Statement as Pa
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::ParserError;
 use datafusion::sql::sqlparser::tokenizer::Tokenizer;
-use lake_engine_base::dialect::use_strftime;
+use lake_engine_base::dialect::{COLLATION, use_strftime};
 use lake_engine_base::missing_columns::{Missing, missing};
 use lake_engine_base::{new_rows, titles};
 use lake_engine_optimizer::workarounds::unique_keys;
@@ -106,6 +107,14 @@ async fn planned_as_written(state: &SessionState, mut parsed: Box<Parsed>, joins
 fn only_reading(plan: LogicalPlan) -> Result<LogicalPlan> {
     let only_reads = SQLOptions::new().with_allow_ddl(false).with_allow_dml(false).with_allow_statements(false);
     only_reads.verify_plan(&plan)?;
+    plan.apply_with_subqueries(|node| {
+        match node.schema().fields().iter().find(|field| field.metadata().contains_key(COLLATION)) {
+            Some(field) => {
+                not_impl_err!("the column '{}' has a collation: read its table in Spark's SQL", field.name())
+            }
+            None => Ok(TreeNodeRecursion::Continue),
+        }
+    })?;
     Ok(plan)
 }
 

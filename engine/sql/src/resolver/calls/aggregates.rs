@@ -1,8 +1,7 @@
 //! Calls of aggregates with their clauses, for groups and over windows. Pure.
 
-use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Field, IntervalUnit};
+use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
 use datafusion::common::ScalarValue;
-use datafusion::common::metadata::FieldMetadata;
 use datafusion::error::Result;
 use datafusion::functions_aggregate::grouping::grouping_udaf;
 use datafusion::logical_expr::expr::AggregateFunction;
@@ -25,11 +24,11 @@ const CHOOSING: &str = "any_value first first_value lag last last_value lead max
 /// What a call says besides its arguments.
 #[derive(Clone, Default)]
 pub(super) struct Clauses {
-    is_distinct: bool,
+    pub(super) is_distinct: bool,
     filter: Option<Expr>,
-    order_by: Vec<SortExpr>,
-    ignores_nulls: Option<bool>,
-    window: Option<WindowSpec>,
+    pub(super) order_by: Vec<SortExpr>,
+    pub(super) ignores_nulls: Option<bool>,
+    pub(super) window: Option<WindowSpec>,
 }
 
 impl Resolver<'_> {
@@ -105,85 +104,27 @@ impl Resolver<'_> {
                 arguments.pop();
             }
             ("listagg" | "string_agg", [_]) => arguments.push(lit("")),
-            ("max_by" | "min_by", [value, key, count]) => {
-                let pair =
-                    self.function(at, "named_struct", vec![lit("key"), key.clone(), lit("value"), value.clone()])?;
-                let pairs = self.aggregate_udf_call(
-                    at,
-                    "collect_list",
-                    vec![when(key.clone().is_not_null(), pair).end()?],
-                    clauses,
-                )?;
-                let sorted = self.scalar_call(at, "sort_array", vec![pairs, lit(name == "min_by")])?;
-                let first = self.scalar_call(at, "slice", vec![sorted, lit(1_i64), count.clone()])?;
-                return self.scalar_call(at, "get_fields", vec![first, lit("value")]);
-            }
-            ("regr_count", _) => {
-                return Ok(cast(self.aggregate_udf_call(at, name, arguments, clauses)?, DataType::Int64));
-            }
-            ("regr_avgx", [other, value]) | ("regr_avgy", [value, other]) if !clauses.is_distinct => {
-                let value = when(other.clone().is_not_null(), value.clone()).end()?;
-                return self.aggregate_udf_call(at, "avg", vec![value], clauses);
-            }
-            // Only these let values leave a frame.
-            ("any" | "bool_or" | "some" | "bool_and" | "every", [value]) if clauses.window.is_some() => {
-                let value = self.cast(at, value.clone(), &DataType::Boolean)?;
-                let name = if matches!(name, "bool_and" | "every") { "min" } else { "max" };
-                return self.aggregate_udf_call(at, name, vec![value], clauses);
-            }
             _ => {}
         }
-        if let Some(result) = self.temporal_aggregate(at, name, &arguments, &clauses)? {
+        if let Some(result) = self.composed_aggregate(at, name, &arguments, &clauses)? {
             return Ok(result);
         }
         // DataFusion's `any_value` leaves NULL out.
         let name = if name == "any_value" { "first_value" } else { name };
-        match clauses.window.take_if(|_| self.has_window_function(name)) {
+        let first = arguments.first().map(|value| self.type_metadata(value)).transpose()?.flatten();
+        let result = match clauses.window.take_if(|_| self.has_window_function(name)) {
             Some(_) if clauses.filter.is_some() || !clauses.order_by.is_empty() => {
                 Err(self.unsupported(at, format!("{name} over a window takes no FILTER and no order of its own")))
             }
             Some(window) => self.window_function(at, name, arguments, window, clauses.ignores_nulls),
             None => self.aggregate_udf_call(at, name, arguments, clauses),
+        }?;
+        // One of the intervals has their fields.
+        if first.is_some() && self.data_type(&result)?.is_temporal() {
+            self.with_type_metadata(result, first)
+        } else {
+            Ok(result)
         }
-    }
-
-    /// An aggregate of numbers over intervals, dates or timestamps.
-    fn temporal_aggregate(
-        &mut self,
-        at: NodeId,
-        name: &str,
-        arguments: &[Expr],
-        clauses: &Clauses,
-    ) -> Result<Option<Expr>> {
-        let is_total = matches!(name, "avg" | "mean" | "sum" | "try_avg" | "try_sum");
-        let is_estimate = matches!(name, "approx_percentile" | "histogram_numeric" | "percentile_approx");
-        let takes_numbers = is_total || is_estimate || name == "median" || name.starts_with("percentile");
-        let Some((value, others)) = arguments.split_first().filter(|_| takes_numbers) else { return Ok(None) };
-        let field = self.field(value)?;
-        let (given, is_try) = (field.data_type(), name.starts_with("try_"));
-        match given {
-            DataType::Duration(_) | DataType::Interval(IntervalUnit::YearMonth) => {}
-            DataType::Date32 | DataType::Time64(_) | DataType::Timestamp(..) if is_estimate => {}
-            DataType::Timestamp(_, Some(_)) if is_total && others.is_empty() => {
-                let seconds = self.cast(at, value.clone(), &DataType::Float64)?;
-                return self.aggregate_udf_call(at, name, vec![seconds], clauses.clone()).map(Some);
-            }
-            _ => return Ok(None),
-        }
-        let ticks = self.scalar_call(at, "to_ticks", vec![value.clone()])?;
-        // A sum of decimals does not wrap around in any mode.
-        let (inner, number) =
-            if is_total { ("sum", cast(ticks.clone(), DataType::Decimal128(20, 0))) } else { (name, ticks.clone()) };
-        let numbers = std::iter::once(number).chain(others.iter().cloned()).collect();
-        let result = self.aggregate_udf_call(at, inner, numbers, clauses.clone())?;
-        let fields = (is_total || is_estimate).then(|| FieldMetadata::new_from_field(&field));
-        let typed = Expr::Literal(ScalarValue::try_from(&with_values_of(&self.data_type(&result)?, given))?, fields);
-        let result = self.scalar_call(at, if is_try { "try_from_ticks" } else { "from_ticks" }, vec![result, typed])?;
-        if !is_total || name.ends_with("sum") {
-            return Ok(Some(result));
-        }
-        let count = self.aggregate_udf_call(at, "count", vec![ticks], clauses.clone())?;
-        self.try_binary(at, result, ast::BinaryOp::Divide, count).map(Some)
     }
 
     /// One value that is NULL where one of the arguments is.
@@ -204,7 +145,13 @@ impl Resolver<'_> {
         when(are_known, row).end()
     }
 
-    fn aggregate_udf_call(&mut self, at: NodeId, name: &str, arguments: Vec<Expr>, clauses: Clauses) -> Result<Expr> {
+    pub(super) fn aggregate_udf_call(
+        &mut self,
+        at: NodeId,
+        name: &str,
+        arguments: Vec<Expr>,
+        clauses: Clauses,
+    ) -> Result<Expr> {
         let Some(mut function) = self.session.aggregate_functions().get(name).cloned() else {
             let message = format!("{name} is a window function: write {name}(…) OVER (ORDER BY column)");
             return Err(self.error(at, "WINDOW_FUNCTION_WITHOUT_OVER_CLAUSE", message));
@@ -238,16 +185,5 @@ impl Resolver<'_> {
         let mut call = window.call(function.into(), arguments, nulls);
         (call.params.filter, call.params.distinct) = (filter, is_distinct);
         self.checked_call(at, Expr::from(call))
-    }
-}
-
-/// The type of one number, an array of them or a histogram, with `value` in the place of the numbers.
-fn with_values_of(result: &DataType, value: &DataType) -> DataType {
-    match result {
-        DataType::List(item) => DataType::new_list(with_values_of(item.data_type(), value), true),
-        DataType::Struct(_) => DataType::Struct(
-            vec![Field::new("x", value.clone(), true), Field::new("y", DataType::Float64, true)].into(),
-        ),
-        _ => value.clone(),
     }
 }

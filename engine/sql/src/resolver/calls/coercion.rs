@@ -33,8 +33,8 @@ enum Input {
 fn inputs(function: &str) -> &'static [Input] {
     use Input::{Any, Bits, Boolean, Bytes, Double, Int, Long, Numeric, Utf8};
     match function {
-        "acos" | "acosh" | "asin" | "asinh" | "atan" | "atan2" | "atanh" | "cbrt" | "cos" | "cosh" | "cot"
-        | "degrees" | "exp" | "radians" | "sin" | "sinh" | "tan" | "tanh" => &[Double],
+        "acos" | "acosh" | "asin" | "asinh" | "atan" | "atan2" | "atanh" | "cbrt" | "cos" | "cot" | "degrees"
+        | "radians" | "sin" | "sinh" | "tan" | "tanh" => &[Double],
         "covar_pop" | "covar_samp" | "stddev" | "stddev_pop" | "var" | "var_pop" => &[Double],
         _ if function.starts_with("regr_") => &[Double],
         "avg" | "sum" => &[Numeric],
@@ -116,7 +116,7 @@ impl Resolver<'_> {
     /// The call, if it has a type. That is where functions check their constants.
     pub(super) fn checked_call(&self, at: NodeId, call: Expr) -> Result<Expr> {
         match self.data_type(&call) {
-            Ok(_) => Ok(call),
+            Ok(_) => self.collated_call(at, call),
             Err(error @ DataFusionError::External(_)) => Err(error),
             Err(error) => Err(self.locate(at, "sql-plan", EngineError::from(error).0.message)),
         }

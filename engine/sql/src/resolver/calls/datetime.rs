@@ -29,6 +29,26 @@ impl Resolver<'_> {
                 leading.push(lit(self.dialect.time_zone.to_string()));
                 name
             }
+            ("date_format" | "to_char" | "to_varchar", [time, pattern])
+                if matches!(self.data_type(time)?, DataType::Time64(_)) =>
+            {
+                let written = self.constant_argument(at, "the pattern of a time", pattern)?.to_string();
+                if written
+                    .split('\'')
+                    .step_by(2)
+                    .flat_map(str::chars)
+                    .any(|letter| letter.is_ascii_alphabetic() && !"ahHkKmsS".contains(letter))
+                {
+                    return Err(self.error(
+                        at,
+                        "INVALID_PARAMETER_VALUE.PATTERN",
+                        format!("the pattern '{written}' has a field that a time of day lacks"),
+                    ));
+                }
+                let on_a_day =
+                    self.scalar_call(at, "timestamp_at", vec![lit(ScalarValue::Date32(Some(1))), time.clone()])?;
+                return self.scalar_call(at, "date_format", vec![on_a_day, pattern.clone()]).map(Some);
+            }
             ("curdate", []) => "current_date",
             ("time_bucket" | "date_bin", [size, others @ ..]) => {
                 let size = self.cast(at, size.clone(), &DataType::Interval(IntervalUnit::MonthDayNano))?;

@@ -10,7 +10,7 @@ use datafusion::logical_expr::expr::{HigherOrderFunction, Lambda, LambdaVariable
 use datafusion::logical_expr::type_coercion::functions::value_fields_with_higher_order_udf;
 use datafusion::logical_expr::{Expr, HigherOrderUDF, LambdaParametersProgress, ValueOrLambda, not};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_functions::with_field_names;
+use lake_engine_functions::{map_sides, with_field_names, with_map_sides};
 use lake_syntax::{self as ast, ExprId, NodeId};
 
 use crate::resolver::relation::NamedExpr;
@@ -73,6 +73,14 @@ impl Resolver<'_> {
         let given = self.argument_types(values)?;
         if let (Some(array), [DataType::Null]) = (values.first_mut(), given.as_slice()) {
             *array = self.cast(at, std::mem::take(array), &DataType::new_list(DataType::Null, true))?;
+        }
+        if let [left, right] = given.as_slice()
+            && let (Ok((one, _)), Ok((other, _)), "map_zip_with") = (map_sides(left), map_sides(right), name)
+            && let Some(key) = self.common_type(&[one.clone(), other.clone()])
+        {
+            for (map, own) in values.iter_mut().zip(&given) {
+                *map = self.cast(at, std::mem::take(map), &with_map_sides(own, &key, map_sides(own)?.1)?)?;
+            }
         }
         let mut fields: Vec<ValueOrLambda<FieldRef, Option<FieldRef>>> = Vec::new();
         for value in values.iter() {

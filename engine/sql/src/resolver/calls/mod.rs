@@ -7,6 +7,7 @@
 mod aggregates;
 mod arguments;
 mod coercion;
+mod composed_aggregates;
 mod datetime;
 mod dispatch;
 mod lambdas;

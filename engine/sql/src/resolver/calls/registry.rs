@@ -16,7 +16,7 @@ use crate::resolver::state::Resolver;
 pub(super) const NILADIC: [&str; 4] = ["current_date", "current_time", "current_timestamp", "localtimestamp"];
 
 /// Functions that only the resolver knows, because it replaces their calls.
-const REPLACED: &str = "assert_true bigint binary boolean collation curdate current_catalog current_database current_schema \
+const REPLACED: &str = "assert_true bigint binary boolean collate collation curdate current_catalog current_database current_schema \
     date decimal div double extract float forall ilike int like localtimestamp mod monotonically_increasing_id randn smallint \
     spark_partition_id string time time_bucket timestamp tinyint try_divide try_mod uniform";
 
@@ -67,6 +67,7 @@ fn may_change(session: &SessionState, name: &str, arguments: usize) -> bool {
         _ if has_seed(name, arguments) => false,
         "curdate" | "localtimestamp" | "monotonically_increasing_id" | "rand" | "randn" | "uniform" => true,
         "unix_timestamp" => arguments == 0,
+        "java_method" | "reflect" | "try_reflect" => arguments == 2,
         _ => {
             let scalar = session.scalar_functions().get(name).map(|function| function.signature());
             let aggregate = session.aggregate_functions().get(name).map(|function| function.signature());

@@ -11,6 +11,7 @@ use lake_engine_functions::timestamp;
 use lake_syntax::{BinaryOp, LikeKind, NodeId};
 
 use super::arguments::{empty_struct, string_literal};
+use crate::resolver::collations::Strength;
 use crate::resolver::state::Resolver;
 
 impl Resolver<'_> {
@@ -44,7 +45,7 @@ impl Resolver<'_> {
         let (branches, otherwise) = match (name, arguments) {
             ("isnull", [value]) => return Ok(Some(value.clone().is_null())),
             ("isnotnull", [value]) => return Ok(Some(value.clone().is_not_null())),
-            ("if", [condition, then, otherwise]) => {
+            ("if" | "iff", [condition, then, otherwise]) => {
                 (vec![(self.cast(at, condition.clone(), &DataType::Boolean)?, then.clone())], Some(otherwise.clone()))
             }
             ("assert_true", [condition, message]) => {
@@ -79,6 +80,9 @@ impl Resolver<'_> {
     }
 
     fn are_plainly_comparable(&self, one: &Expr, other: &Expr) -> Result<bool> {
+        if self.is_collated(one)? || self.is_collated(other)? {
+            return Ok(false);
+        }
         let (one, other) = (self.data_type(one)?, self.data_type(other)?);
         let is_same = sql_type(&one) == sql_type(&other) && !one.is_floating() && !one.is_temporal();
         Ok(is_same || (one.is_integer() && other.is_integer()))
@@ -93,7 +97,17 @@ impl Resolver<'_> {
             ("zeroifnull", [value]) if !self.data_type(value)?.is_string() => {
                 self.scalar_function(at, "coalesce", vec![value.clone(), lit(0_i32)])?
             }
-            ("collation", [_]) => lit("SYSTEM.BUILTIN.UTF8_BINARY"),
+            ("collate", [value, collation]) => {
+                let collation = self.constant_argument(at, "a collation", collation)?.to_string();
+                self.collate(at, value.clone(), &collation, Strength::Explicit)?
+            }
+            ("collation", [value]) => {
+                lit(self.collation(value)?.map_or("null".to_owned(), |found| format!("SYSTEM.BUILTIN.{found}")))
+            }
+            ("typeof", [value]) if self.is_collated(value)? => {
+                let string = format!("string collate {}", self.comparing_collation([value])?);
+                lit(sql_type(&self.data_type(value)?).replace("string", &string))
+            }
             ("current_catalog", []) => lit("spark_catalog"),
             ("current_database" | "current_schema", []) => {
                 match self.session.config_options().catalog.default_schema.as_str() {
@@ -121,7 +135,7 @@ impl Resolver<'_> {
         if last_wins || arguments.is_empty() {
             self.scalar_call(at, "map_from_arrays", sides)
         } else {
-            Ok(map_udf().call(sides))
+            self.checked_call(at, map_udf().call(sides))
         }
     }
 }

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use arrow::datatypes::DataType;
+use arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
-use datafusion::logical_expr::{Expr, ScalarUDF, lit};
+use datafusion::logical_expr::{Expr, ScalarUDF, cast, lit};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_functions::{map_sides, with_map_sides};
 use lake_syntax::{BinaryOp, NodeId};
@@ -50,6 +50,17 @@ impl Resolver<'_> {
             ("array" | "coalesce" | "greatest" | "least" | "map_concat" | "nvl", values)
             | ("array_except" | "array_intersect" | "array_union" | "arrays_overlap", values)
             | ("nvl2", [_, values @ ..]) => self.widen_together(at, values),
+            ("hash" | "xxhash64", values) => {
+                for value in values {
+                    let stored = match self.data_type(value)? {
+                        DataType::Duration(_) | DataType::Time64(_) => DataType::Int64,
+                        DataType::Interval(IntervalUnit::YearMonth) => DataType::Int32,
+                        _ => continue,
+                    };
+                    *value = cast(self.scalar_call(at, "to_ticks", vec![std::mem::take(value)])?, stored);
+                }
+                Ok(())
+            }
             ("concat", values) => {
                 let are_arrays = self.argument_types(values)?.iter().any(DataType::is_list);
                 if are_arrays { self.widen_together(at, values) } else { Ok(()) }

@@ -32,6 +32,21 @@ impl Resolver<'_> {
                 self.scalar_call(at, name, vec![value.clone(), characters.clone()])
             }
             ("substring" | "substr", [value]) => self.scalar_call(at, name, vec![value.clone(), lit(1_i64)]),
+            // A single character stands for itself, also a `|`.
+            ("str_to_map", [_, delimiters @ ..])
+                if delimiters.iter().any(|delimiter| string_literal(delimiter).is_none_or(|plain| plain.len() > 1)) =>
+            {
+                let entries = self.scalar_call(at, "split_entries", arguments.to_vec())?;
+                self.scalar_call(at, "map_from_entries", vec![entries])
+            }
+            ("array_join", [_, _, replacement]) if string_literal(replacement).is_none() => {
+                when(replacement.clone().is_not_null(), self.scalar_call(at, name, arguments.to_vec())?).end()
+            }
+            ("java_method" | "reflect" | "try_reflect", [class, method, others @ ..]) => {
+                let method =
+                    format!("{}.{}", string_literal(class).unwrap_or("?"), string_literal(method).unwrap_or("?"));
+                self.java_method(at, name, &method, others)
+            }
             ("overlay", [value, other, start]) => self.overlay(at, [value, other, start, &lit(-1_i64)]),
             ("overlay", [value, other, start, length]) => self.overlay(at, [value, other, start, length]),
             ("encode" | "decode", [_, format])
@@ -53,6 +68,36 @@ impl Resolver<'_> {
             _ => return Ok(None),
         };
         result.map(Some)
+    }
+
+    /// The methods that queries from Hive call, where it had no function for them.
+    fn java_method(&mut self, at: NodeId, function: &str, method: &str, arguments: &[Expr]) -> Result<Expr> {
+        let is_try = function == "try_reflect";
+        let is_utf8 = |charset: &Expr| string_literal(charset).is_some_and(|name| name.eq_ignore_ascii_case("UTF-8"));
+        match (method, arguments) {
+            ("java.util.UUID.randomUUID", []) => self.function(at, "uuid", Vec::new()),
+            ("java.util.UUID.fromString", [value]) => {
+                let lower = self.function(at, "lower", vec![value.clone()])?;
+                let is_valid = self.function(
+                    at,
+                    "rlike",
+                    vec![lower.clone(), lit("^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$")],
+                )?;
+                let failure =
+                    self.function(at, "raise_error", vec![lit("UUID.fromString takes 32 digits in 5 groups")])?;
+                self.case(at, vec![(is_valid, lower)], (!is_try).then_some(failure))
+            }
+            ("java.net.URLDecoder.decode", [value, charset @ ..]) if charset.iter().all(is_utf8) => {
+                self.function(at, if is_try { "try_url_decode" } else { "url_decode" }, vec![value.clone()])
+            }
+            ("java.net.URLEncoder.encode", [value, charset @ ..]) if charset.iter().all(is_utf8) => {
+                self.function(at, "url_encode", vec![value.clone()])
+            }
+            _ => Err(self.unsupported(
+                at,
+                format!("{function} of {method} is not supported, because there is no JVM: write a function of SQL"),
+            )),
+        }
     }
 
     fn are_binary(&self, values: &[Expr]) -> Result<bool> {

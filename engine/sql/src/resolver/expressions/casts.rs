@@ -16,6 +16,7 @@ use lake_syntax::{self as ast, NodeId};
 
 use super::operand::{OnError, Operand, typed_null};
 use super::types::{TIME, interval_units};
+use crate::resolver::collations::Strength;
 use crate::resolver::state::Resolver;
 
 impl Resolver<'_> {
@@ -40,6 +41,10 @@ impl Resolver<'_> {
         to: &ast::DataType,
         on_error: OnError,
     ) -> Result<Expr> {
+        if let ast::DataType::String { collation: Some(collation) } = to {
+            let string = self.written_cast(at, value, &ast::DataType::String { collation: None }, on_error)?;
+            return self.collate(at, string, collation, Strength::Implicit);
+        }
         let data_type = self.arrow_type(at, to)?;
         match to {
             ast::DataType::Interval(Some(fields)) => {
@@ -57,6 +62,8 @@ impl Resolver<'_> {
     }
 
     fn cast_to_arrow_type(&mut self, at: NodeId, value: Expr, to: &DataType, on_error: OnError) -> Result<Expr> {
+        let value =
+            if self.is_collated(&value)? { self.collate(at, value, "UTF8_BINARY", Strength::Implicit)? } else { value };
         if let Some(special) = self.special_datetime(at, &value, to)? {
             return self.cast(at, special, to);
         }

@@ -44,6 +44,7 @@ impl Resolver<'_> {
             };
             unified.push(self.with_type_metadata(value, metadata.clone())?);
         }
+        self.unify_collations(&mut unified)?;
         Ok(unified)
     }
 

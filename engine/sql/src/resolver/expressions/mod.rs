@@ -23,6 +23,7 @@ use datafusion::logical_expr::{Expr, cast};
 use lake_syntax::{self as ast, BinaryOp, ExprId, NodeId};
 
 use self::operand::OnError;
+use super::collations::Strength;
 use super::scope::Scope;
 use super::state::Resolver;
 
@@ -60,7 +61,7 @@ impl Resolver<'_> {
                 self.expression(*value, scope).and_then(|value| self.written_cast(at, value, data_type, on_error))
             }
             ast::Expr::Collate { value, collation } => {
-                self.check_collation(at, collation).and_then(|()| self.expression(*value, scope))
+                self.expression(*value, scope).and_then(|value| self.collate(at, value, collation, Strength::Explicit))
             }
             ast::Expr::AtTimeZone { value, zone } => {
                 self.resolve_each([*value, *zone], scope).and_then(|[value, zone]| self.at_time_zone(at, value, &zone))

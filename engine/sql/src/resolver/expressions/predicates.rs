@@ -28,7 +28,8 @@ impl Resolver<'_> {
     /// What to group, deduplicate, partition and sort by. It has the type of the value.
     pub(in crate::resolver) fn comparison_key(&mut self, value: Expr) -> Result<Expr> {
         let data_type = self.data_type(&value)?;
-        self.normalized(value, &data_type)
+        let collation = self.comparing_collation([&value])?;
+        self.normalized(self.collation_key(value, collation)?, &data_type)
     }
 
     fn normalized(&self, value: Expr, data_type: &DataType) -> Result<Expr> {
@@ -59,7 +60,9 @@ impl Resolver<'_> {
             let message = format!("cannot compare {left} with {right}: CAST one side to the type of the other");
             return Err(self.error(at, "DATATYPE_MISMATCH.BINARY_OP_DIFF_TYPES", message));
         };
-        Ok((self.compared_value(at, left, &common)?, self.compared_value(at, right, &common)?))
+        let (left, right) = (self.compared_value(at, left, &common)?, self.compared_value(at, right, &common)?);
+        let collation = self.comparing_collation([&left, &right])?;
+        Ok((self.collation_key(left, collation)?, self.collation_key(right, collation)?))
     }
 
     /// The type in which `one` is compared with `other`, where that is not their common type.
@@ -120,8 +123,11 @@ impl Resolver<'_> {
             types.extend(list.iter().map(|item| with_field_names(&item.data_type, &value.data_type)));
         }
         let common = self.common_type(&types).ok_or_else(|| self.different_types(at, &types))?;
-        let list = list.into_iter().map(|item| self.compared_value(at, item, &common)).collect::<Result<_>>()?;
-        Ok(self.compared_value(at, value, &common)?.in_list(list, false))
+        let list = list.into_iter().map(|item| self.compared_value(at, item, &common)).collect::<Result<Vec<_>>>()?;
+        let value = self.compared_value(at, value, &common)?;
+        let collation = self.comparing_collation(list.iter().chain([&value]))?;
+        let list = list.into_iter().map(|item| self.collation_key(item, collation)).collect::<Result<_>>()?;
+        Ok(self.collation_key(value, collation)?.in_list(list, false))
     }
 
     pub(in crate::resolver) fn like(
@@ -132,6 +138,11 @@ impl Resolver<'_> {
         pattern: Expr,
         escape: Option<char>,
     ) -> Result<Expr> {
+        let collation = self.comparing_collation([&value, &pattern])?;
+        if collation.ignores_trailing_blanks {
+            return Err(self.ignores_collation(at, "LIKE"));
+        }
+        let ignores_case = kind == LikeKind::ILike || collation.ignores_case;
         let (value, pattern) = (self.operand(value)?, self.operand(pattern)?);
         if let Some(nested) = [&value, &pattern].into_iter().find(|side| side.data_type.is_nested()) {
             let message = format!("LIKE takes strings, found {}", sql_type(&nested.data_type));
@@ -141,13 +152,13 @@ impl Resolver<'_> {
         let value = Box::new(self.coerce_operand(at, value, &string)?);
         let mut pattern = self.coerce_operand(at, pattern, &string)?;
         if kind == LikeKind::SimilarTo {
-            return Ok(Expr::SimilarTo(Like::new(false, value, Box::new(pattern), escape, false)));
+            return Ok(Expr::SimilarTo(Like::new(false, value, Box::new(pattern), escape, ignores_case)));
         }
         // DataFusion knows no other escape than the backslash.
         if let Some(escape) = escape.filter(|escape| *escape != '\\') {
             pattern = self.kernel("like_pattern", vec![pattern, lit(escape.to_string())])?;
         }
-        Ok(Expr::Like(Like::new(false, value, Box::new(pattern), None, kind == LikeKind::ILike)))
+        Ok(Expr::Like(Like::new(false, value, Box::new(pattern), None, ignores_case)))
     }
 }
 

@@ -77,11 +77,11 @@ impl Resolver<'_> {
         Ok(if is_wide { DataType::Decimal256(precision, scale) } else { DataType::Decimal128(precision, scale) })
     }
 
-    pub(super) fn check_collation(&self, at: NodeId, collation: &str) -> Result<()> {
+    fn check_collation(&self, at: NodeId, collation: &str) -> Result<()> {
         if collation.eq_ignore_ascii_case("UTF8_BINARY") {
             return Ok(());
         }
-        Err(self.unsupported(at, format!("COLLATE {collation} is not supported: write lower(value)")))
+        Err(self.unsupported(at, format!("COLLATE {collation} is not supported in this type: write it after a string")))
     }
 }
 

@@ -9,11 +9,12 @@ use datafusion::common::{Column, DFSchema, ExprSchema, ScalarValue, TableReferen
 use datafusion::datasource::provider_as_source;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection, lit};
-use lake_engine_base::dialect::COLUMN_METADATA;
+use lake_engine_base::dialect::{COLLATION, COLUMN_METADATA};
 use lake_engine_base::{new_rows, older_versions};
 use lake_job::AsOf;
 use lake_syntax::{self as ast, ExprId, PlanId};
 
+use crate::resolver::collations::Strength;
 use crate::resolver::relation::{Attribute, Relation};
 use crate::resolver::scope::Scope;
 use crate::resolver::state::Resolver;
@@ -80,7 +81,10 @@ impl Resolver<'_> {
         for (position, (table, field)) in schema.iter().enumerate() {
             let name: &str = names.get(position).map_or(field.name().as_str(), |name| name);
             let (mut column, own) = (self.columns.add(name, field), Column::from((table, field)));
-            if column.name == own.name {
+            if field.metadata().contains_key(COLLATION) {
+                let collation = (self.columns.collation(&column.name), Strength::Implicit);
+                items.push(self.marked(Expr::Column(own), collation)?.alias(&column.name));
+            } else if column.name == own.name {
                 column = own.clone();
                 items.push(Expr::Column(own));
             } else {

@@ -1,0 +1,125 @@
+//! Aggregates that are computed by other ones. Pure.
+
+use arrow::datatypes::{DataType, Field, IntervalUnit};
+use datafusion::common::ScalarValue;
+use datafusion::common::metadata::FieldMetadata;
+use datafusion::error::Result;
+use datafusion::logical_expr::{Expr, cast, lit, when};
+use lake_syntax::{self as ast, NodeId};
+
+use super::aggregates::Clauses;
+use crate::resolver::state::Resolver;
+
+impl Resolver<'_> {
+    pub(super) fn composed_aggregate(
+        &mut self,
+        at: NodeId,
+        name: &str,
+        arguments: &[Expr],
+        clauses: &Clauses,
+    ) -> Result<Option<Expr>> {
+        let aggregate = |resolver: &mut Self, name: &str, arguments: Vec<Expr>| {
+            resolver.aggregate_udf_call(at, name, arguments, clauses.clone())
+        };
+        let result = match (name, arguments) {
+            ("max_by" | "min_by", [value, key, count]) => {
+                let pair =
+                    self.function(at, "named_struct", vec![lit("key"), key.clone(), lit("value"), value.clone()])?;
+                let pairs = aggregate(self, "collect_list", vec![when(key.clone().is_not_null(), pair).end()?])?;
+                let sorted = self.scalar_call(at, "sort_array", vec![pairs, lit(name == "min_by")])?;
+                let first = self.scalar_call(at, "slice", vec![sorted, lit(1_i64), count.clone()])?;
+                self.scalar_call(at, "get_fields", vec![first, lit("value")])
+            }
+            // To DataFusion a NULL in an array is the greatest value.
+            ("max" | "min", [value]) if self.data_type(value)?.is_list() => {
+                aggregate(self, &format!("{name}_by"), vec![value.clone(); 2])
+            }
+            ("array_agg" | "collect_list" | "collect_set", [value]) if clauses.ignores_nulls == Some(false) => {
+                let (row, mut clauses) =
+                    (self.function(at, "named_struct", vec![lit("value"), value.clone()])?, clauses.clone());
+                clauses.ignores_nulls = None;
+                let rows = self.aggregate_udf_call(at, name, vec![row], clauses)?;
+                self.scalar_call(at, "get_fields", vec![rows, lit("value")])
+            }
+            // DataFusion would order distinct values only as the strings that they become.
+            ("listagg" | "string_agg", [value, delimiter])
+                if clauses.is_distinct && self.data_type(value)?.is_primitive() =>
+            {
+                let Some(key) = clauses.order_by.first().filter(|key| key.expr == *value) else { return Ok(None) };
+                let mut unordered = clauses.clone();
+                unordered.order_by.clear();
+                let values = self.aggregate_udf_call(at, "collect_set", vec![value.clone()], unordered)?;
+                let has_values = self.scalar_call(at, "size", vec![values.clone()])?.gt(lit(0_i32));
+                let sorted = self.scalar_call(at, "sort_array", vec![values, lit(key.asc)])?;
+                let delimiter = self.function(at, "nvl", vec![delimiter.clone(), lit("")])?;
+                when(has_values, self.scalar_call(at, "array_join", vec![sorted, delimiter])?).end()
+            }
+            ("regr_count", _) => Ok(cast(aggregate(self, name, arguments.to_vec())?, DataType::Int64)),
+            ("regr_avgx", [other, value]) | ("regr_avgy", [value, other]) if !clauses.is_distinct => {
+                aggregate(self, "avg", vec![when(other.clone().is_not_null(), value.clone()).end()?])
+            }
+            // A horizontal line fits perfectly. DataFusion gives NULL for it.
+            ("regr_r2", _) => {
+                let [fit, slope] = [name, "regr_slope"].map(|name| aggregate(self, name, arguments.to_vec()));
+                self.scalar_call(at, "nvl", vec![fit?, when(slope?.is_not_null(), lit(1.0_f64)).end()?])
+            }
+            // Only these let values leave a frame.
+            ("any" | "bool_or" | "some" | "bool_and" | "every", [value]) if clauses.window.is_some() => {
+                let value = self.cast(at, value.clone(), &DataType::Boolean)?;
+                aggregate(self, if matches!(name, "bool_and" | "every") { "min" } else { "max" }, vec![value])
+            }
+            _ => return self.temporal_aggregate(at, name, arguments, clauses),
+        };
+        result.map(Some)
+    }
+
+    /// An aggregate of numbers over intervals, dates or timestamps.
+    fn temporal_aggregate(
+        &mut self,
+        at: NodeId,
+        name: &str,
+        arguments: &[Expr],
+        clauses: &Clauses,
+    ) -> Result<Option<Expr>> {
+        let is_total = matches!(name, "avg" | "mean" | "sum" | "try_avg" | "try_sum");
+        let is_estimate = matches!(name, "approx_percentile" | "histogram_numeric" | "percentile_approx");
+        let takes_numbers = is_total || is_estimate || name == "median" || name.starts_with("percentile");
+        let Some((value, others)) = arguments.split_first().filter(|_| takes_numbers) else { return Ok(None) };
+        let field = self.field(value)?;
+        let (given, is_try) = (field.data_type(), name.starts_with("try_"));
+        match given {
+            DataType::Duration(_) | DataType::Interval(IntervalUnit::YearMonth) => {}
+            DataType::Date32 | DataType::Time64(_) | DataType::Timestamp(..) if is_estimate => {}
+            DataType::Timestamp(_, Some(_)) if is_total && others.is_empty() => {
+                let seconds = self.cast(at, value.clone(), &DataType::Float64)?;
+                return self.aggregate_udf_call(at, name, vec![seconds], clauses.clone()).map(Some);
+            }
+            _ => return Ok(None),
+        }
+        let ticks = self.scalar_call(at, "to_ticks", vec![value.clone()])?;
+        // A sum of decimals does not wrap around in any mode.
+        let (inner, number) =
+            if is_total { ("sum", cast(ticks.clone(), DataType::Decimal128(20, 0))) } else { (name, ticks.clone()) };
+        let numbers = std::iter::once(number).chain(others.iter().cloned()).collect();
+        let result = self.aggregate_udf_call(at, inner, numbers, clauses.clone())?;
+        let fields = (is_total || is_estimate).then(|| FieldMetadata::new_from_field(&field));
+        let typed = Expr::Literal(ScalarValue::try_from(&with_values_of(&self.data_type(&result)?, given))?, fields);
+        let result = self.scalar_call(at, if is_try { "try_from_ticks" } else { "from_ticks" }, vec![result, typed])?;
+        if !is_total || name.ends_with("sum") {
+            return Ok(Some(result));
+        }
+        let count = self.aggregate_udf_call(at, "count", vec![ticks], clauses.clone())?;
+        self.try_binary(at, result, ast::BinaryOp::Divide, count).map(Some)
+    }
+}
+
+/// The type of one number, an array of them or a histogram, with `value` in the place of the numbers.
+fn with_values_of(result: &DataType, value: &DataType) -> DataType {
+    match result {
+        DataType::List(item) => DataType::new_list(with_values_of(item.data_type(), value), true),
+        DataType::Struct(_) => DataType::Struct(
+            vec![Field::new("x", value.clone(), true), Field::new("y", DataType::Float64, true)].into(),
+        ),
+        _ => value.clone(),
+    }
+}
