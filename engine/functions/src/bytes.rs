@@ -51,6 +51,8 @@ fn read(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
         let (Some(string), Some(format)) = (strings.get(row), formats.get(row)) else { return Ok(None) };
         let value = match format.to_ascii_lowercase().as_str() {
             "hex" => from_hex(string),
+            // Nothing may stand within the padding.
+            "base64" if string.matches('=').count() > 1 && !string.contains("==") => None,
             "base64" => from_base64(string.bytes().filter(|byte| !byte.is_ascii_whitespace())),
             "utf-8" | "utf8" => Some(string.as_bytes().to_vec()),
             _ if on_error == OnError::Null => None,

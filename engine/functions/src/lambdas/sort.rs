@@ -56,7 +56,7 @@ fn compute(call: &LambdaCall<'_>) -> Result<ArrayRef> {
             let order = compared(call, arrays.values(), &places, &pairs)?;
             for (Pair { left, right, .. }, order) in pairs.iter().zip(order.values().iter()) {
                 // Equal items keep their order.
-                if *order > 0 || (*order == 0 && places.get(*left) > places.get(*right)) {
+                if *order < 0 || (*order == 0 && places.get(*left) > places.get(*right)) {
                     places.swap(*left, *right);
                 }
             }
@@ -84,12 +84,13 @@ fn pairs(lengths: &[usize], merged: usize, distance: usize) -> Vec<Pair> {
     pairs
 }
 
+/// As in Java, the question is whether the later item is less.
 fn compared(call: &LambdaCall<'_>, items: &ArrayRef, places: &[usize], pairs: &[Pair]) -> Result<Int64Array> {
     let side = |side: fn(&Pair) -> usize| {
         let places = indexes(pairs.iter().filter_map(|pair| places.get(side(pair)).copied()));
         take(items, &places, None)
     };
-    let parameters = [side(|pair| pair.left)?, side(|pair| pair.right)?];
+    let parameters = [side(|pair| pair.right)?, side(|pair| pair.left)?];
     let order = cast(&call.apply(1, &parameters, &indexes(pairs.iter().map(|pair| pair.row)))?, &DataType::Int64)?;
     if order.null_count() > 0 {
         return exec_err!("the lambda function of array_sort gives NULL for some items");
