@@ -8,6 +8,7 @@ use datafusion::logical_expr::type_coercion::functions::{UDFCoercionExt, fields_
 use datafusion::logical_expr::{Expr, TypeSignature};
 use lake_engine_base::EngineError;
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_functions::interval_units::{CALENDAR, is_interval};
 use lake_syntax::NodeId;
 
 use crate::resolver::state::Resolver;
@@ -27,6 +28,8 @@ enum Input {
     Utf8,
     /// A string or a binary value as it is.
     Bytes,
+    /// An interval of any kind becomes a calendar interval.
+    Step,
 }
 
 /// The last one repeats.
@@ -51,6 +54,7 @@ fn inputs(function: &str) -> &'static [Input] {
         "array_repeat" | "slice" => &[Any, Long],
         "bit_get" | "bround" | "ceil_to" | "floor_to" | "round" => &[Any, Int],
         "shiftleft" | "shiftright" | "shiftrightunsigned" => &[Bits, Int],
+        "generate_series" | "range" | "sequence" => &[Any, Any, Input::Step],
         _ => &[Any],
     }
 }
@@ -68,6 +72,7 @@ impl Input {
             Self::Numeric if is_untyped => DataType::Float64,
             Self::Utf8 if !given.is_nested() && !given.is_string() => DataType::Utf8,
             Self::Bytes if !given.is_nested() && !given.is_string() && !given.is_binary() => DataType::Utf8,
+            Self::Step if is_interval(given) => CALENDAR,
             _ => return None,
         })
     }
@@ -100,7 +105,7 @@ impl Resolver<'_> {
         for (index, (argument, given)) in arguments.into_iter().zip(&given).enumerate() {
             coerced.push(match wanted.get(index) {
                 // The analyzer chooses among the layouts of one type, because its rules may change them.
-                Some(wanted) if wanted != given && sql_type(wanted) != sql_type(given) => {
+                Some(wanted) if wanted != given && (is_interval(given) || sql_type(wanted) != sql_type(given)) => {
                     self.cast(at, argument, wanted)?
                 }
                 _ => argument,

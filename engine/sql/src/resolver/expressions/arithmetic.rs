@@ -8,7 +8,7 @@ use lake_engine_functions::legacy;
 use lake_syntax::NodeId;
 
 use super::coercion::wider_type;
-use super::decimals::{Decimal, MAX_PRECISION};
+use super::decimals::Decimal;
 use super::operand::{OnError, Operand};
 use crate::resolver::state::Resolver;
 use crate::spark::Operation;
@@ -20,7 +20,7 @@ pub(super) fn operand_type(left: &DataType, op: Operator, right: &DataType, mode
         DataType::UInt8 => Some(DataType::Int16),
         DataType::UInt16 => Some(DataType::Int32),
         DataType::UInt32 | DataType::UInt64 => Some(DataType::Int64),
-        DataType::Decimal256(..) => None,
+        DataType::Decimal256(..) if !left.is_floating() && !right.is_floating() => None,
         DataType::Dictionary(_, values) => values.is_numeric().then(|| values.as_ref().clone()),
         _ if data_type.is_string() && mode == EvalMode::Legacy => {
             Some(if is_integral { DataType::Int64 } else { DataType::Float64 })
@@ -90,14 +90,13 @@ impl Resolver<'_> {
         let types = digits[0].operation(op, digits[1]);
         let left = self.convert_operand(at, left, &types.left, OnError::Fail)?;
         let right = self.convert_operand(at, right, &types.right, OnError::Fail)?;
-        let is_full = |decimal: Decimal| decimal.precision == MAX_PRECISION;
-        let may_fail = types.needs_cast || Decimal::from_type(&types.result).is_some_and(is_full);
+        let may_fail = types.needs_cast || types.may_overflow;
         let op = kernel_operator(op);
         let value = if may_fail && on_error != OnError::Fail {
             legacy::operation(left, op, right, &types.result)?
         } else if types.needs_cast {
             cast(binary_expr(left, op, right), types.result.clone())
-        } else if may_fail && (op != Operator::Multiply || digits.into_iter().any(is_full)) {
+        } else if may_fail {
             self.kernel("check_overflow", vec![binary_expr(left, op, right)])?
         } else {
             binary_expr(left, op, right)

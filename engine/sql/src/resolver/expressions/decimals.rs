@@ -6,7 +6,7 @@ use datafusion::logical_expr::{Expr, Operator};
 
 use super::operand::Operand;
 
-pub(super) const MAX_PRECISION: i32 = DECIMAL128_MAX_PRECISION as i32;
+const MAX_PRECISION: i32 = DECIMAL128_MAX_PRECISION as i32;
 /// The scale that a quotient has at least, and that any result keeps where there is no room for all digits.
 const MIN_ADJUSTED_SCALE: i32 = 6;
 /// What Arrow adds to the scale of the dividend.
@@ -15,7 +15,7 @@ const QUOTIENT_DIGITS: i32 = 4;
 /// It may have more digits than a type can.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Decimal {
-    pub(super) precision: i32,
+    precision: i32,
     scale: i32,
 }
 
@@ -26,6 +26,7 @@ pub(super) struct DecimalOperation {
     pub(super) result: DataType,
     /// Whether Arrow's result has another type.
     pub(super) needs_cast: bool,
+    pub(super) may_overflow: bool,
 }
 
 impl Decimal {
@@ -90,7 +91,13 @@ impl Decimal {
         };
         let (left, right) = if is_wide { (left.wide(), right.wide()) } else { (left.narrow(), right.narrow()) };
         let result = if op == Operator::IntegerDivide { DataType::Int64 } else { result.narrow() };
-        DecimalOperation { left, right, result, needs_cast: is_wide || is_rounded || divides || op == Operator::Modulo }
+        DecimalOperation {
+            left,
+            right,
+            result,
+            needs_cast: is_wide || is_rounded || divides || op == Operator::Modulo,
+            may_overflow: exact.precision > MAX_PRECISION,
+        }
     }
 
     const fn integer_digits(self) -> i32 {

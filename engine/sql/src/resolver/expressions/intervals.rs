@@ -79,7 +79,7 @@ impl Resolver<'_> {
             return typed_null(&DataType::Float64);
         }
         let (name, is_time) = (part.to_string().to_lowercase(), *field.data_type() == TIME);
-        let units = Units::from_type(field.data_type());
+        let units = Units::from_field(field);
         let units = units.unwrap_or(Units { first: if is_time { DAY + 1 } else { 0 }, last: SECOND });
         let Some(unit) = (units.first..=units.last).find(|unit| FIELDS[*unit].contains(&name.as_str())) else {
             let message = format!("there is no field '{part}' to extract: write one from {units}");

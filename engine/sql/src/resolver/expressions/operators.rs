@@ -141,7 +141,9 @@ impl Resolver<'_> {
         let common = match self.common_type(&sides.each_ref().map(|side| side.data_type.clone())) {
             Some(DataType::Null) => DataType::Int32,
             Some(common) if common.is_integer() => common,
-            _ if sides.iter().all(|side| side.data_type.is_integer()) => DataType::Int64,
+            Some(common) if common.is_numeric() && sides.iter().any(|side| side.data_type.is_integer()) => {
+                DataType::Int64
+            }
             _ => return Err(self.invalid_operands(at, &sides, op)),
         };
         let [left, right] = sides.map(|side| self.coerce_operand(at, side, &common));
