@@ -7,9 +7,14 @@ use std::sync::Arc;
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use datafusion::common::tree_node::TreeNode;
 use datafusion::datasource::source_as_provider;
+use datafusion::execution::SendableRecordBatchStream;
 use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use futures::StreamExt as _;
+use lake_engine_base::batches::shaped;
 use lake_engine_delta::column_origin::column_origin;
 use lake_engine_delta::{COLUMN_METADATA, DeltaTableProvider};
+use lake_engine_sql::interval_units::qualified_type_name;
 use lake_job::TableName;
 
 use super::session::Session;
@@ -38,6 +43,23 @@ pub(super) fn annotated(columns: &Schema, plan: &LogicalPlan, given: &[Option<St
         }
     }
     Arc::new(Schema::new_with_metadata(fields, columns.metadata().clone()))
+}
+
+/// Gives intervals the fields, and times the precision, that `declared` has. The optimizer does not keep them.
+pub(super) fn with_declared_types(rows: SendableRecordBatchStream, declared: &Schema) -> SendableRecordBatchStream {
+    let mut fields: Vec<FieldRef> = rows.schema().fields().to_vec();
+    for (field, wanted) in fields.iter_mut().zip(declared.fields()) {
+        if field.data_type() == wanted.data_type() && qualified_type_name(field) != qualified_type_name(wanted) {
+            Arc::make_mut(field).set_metadata(wanted.metadata().clone());
+        }
+    }
+    let columns = Arc::new(Schema::new_with_metadata(fields, rows.schema().metadata().clone()));
+    if columns == rows.schema() {
+        return rows;
+    }
+    let schema = columns.clone();
+    let batches = rows.map(move |batch| batch.and_then(|batch| Ok(shaped(&batch, &columns)?)));
+    Box::pin(RecordBatchStreamAdapter::new(schema, batches))
 }
 
 fn trace(plan: &LogicalPlan, index: usize) -> Option<String> {

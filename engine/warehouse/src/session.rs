@@ -30,7 +30,7 @@ use tokio::sync::watch;
 
 pub use self::frames::TreeStatement;
 use super::cache::CacheEntry;
-use super::column_metadata::annotated;
+use super::column_metadata::{annotated, with_declared_types};
 use super::commands::done;
 use super::file_tables::ResolveOptions;
 use super::inserts::depends_on_table;
@@ -301,7 +301,10 @@ impl Session {
         };
         match planned {
             Some(planned) if matches!(*prepared.asked, Asked::Rows(_)) => {
-                Box::pin(self.rows(prepared, &planned, watch)).await
+                Ok(match Box::pin(self.rows(prepared, &planned, watch)).await? {
+                    Answer::Rows(rows) => Answer::Rows(with_declared_types(rows, &prepared.columns)),
+                    other => other,
+                })
             }
             Some(planned) => Box::pin(self.run_planned(&prepared.asked, planned)).await,
             None => Box::pin(self.run_command(&prepared.asked)).await,

@@ -1,5 +1,6 @@
 """Queries whose meaning in Spark is not that of standard SQL or of DataFusion."""
 import datetime
+import decimal
 
 import pytest
 from pyspark.errors import AnalysisException, ArithmeticException, PySparkException, UnsupportedOperationException
@@ -176,3 +177,18 @@ def test_sql_reads_files(spark, tmp_path):
     for text, words in [("CREATE VIEW s AS SELECT * FROM csv.`a.csv`", "TEMPORARY"), ("SELECT * FROM csv.`b.csv`", "does not exist")]:
         with pytest.raises(PySparkException, match=words):
             spark.sql(text)
+
+
+def test_intervals_and_times_reach_a_program_with_their_fields(spark):
+    frame = spark.sql("SELECT DATE '2024-03-01' - DATE '2024-02-01', CAST('10:30:00.129' AS TIME(2)), INTERVAL 1 YEAR")
+    assert [kind for _, kind in frame.dtypes] == ["interval day", "time(2)", "interval year"]
+    assert tuple(frame.toDF("a", "b", "c").drop("c").first()) == (datetime.timedelta(29), datetime.time(10, 30, 0, 120000))
+    spans = spark.createDataFrame([(datetime.timedelta(hours=3),)], ["span"])
+    assert spans.select(F.col("span") / 2 + datetime.timedelta(1)).first()[0] == datetime.timedelta(1, minutes=90)
+
+
+def test_a_variant_reaches_a_program_as_one(spark):
+    text = '{"b": [1, 2.5, null, "ä", {"b": true}], "a": 1e300}'
+    value, items = spark.sql(f"SELECT v, array(v:b[0], v:c) FROM (SELECT parse_json('{text}') AS v)").first()
+    assert value.toPython() == {"a": 1e300, "b": [1, decimal.Decimal("2.5"), None, "ä", {"b": True}]}
+    assert (items[0].toJson(), items[1]) == ("1", None)

@@ -25,10 +25,6 @@ impl Resolver<'_> {
         self.coerce_operand(at, self.operand(value)?, to)
     }
 
-    pub(in crate::resolver) fn try_cast(&mut self, at: NodeId, value: Expr, to: &DataType) -> Result<Expr> {
-        self.convert_operand(at, self.operand(value)?, to, OnError::Null)
-    }
-
     /// As `CAST(value AS to)`.
     pub(in crate::resolver) fn explicit_cast(&mut self, at: NodeId, value: Expr, to: &DataType) -> Result<Expr> {
         self.cast_to_arrow_type(at, value, to, self.on_error())
