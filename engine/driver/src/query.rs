@@ -5,6 +5,7 @@
 
 mod absent;
 pub(super) mod changes;
+mod former_names;
 mod widen;
 
 use std::sync::Arc;
@@ -172,6 +173,7 @@ async fn as_written(
         }
         None => frame,
     };
+    let frame = former_names::restore(table, frame, target)?;
     let frame = watermark::once(table, frame, target, session)?;
     let frame = Box::pin(script::made(step, session, frame)).await?;
     let frame = Box::pin(absent::mark(step, session, frame)).await?;
@@ -244,6 +246,7 @@ pub(super) async fn plan(planning: Planning<'_>, table: &Table, session: &Sessio
         Some(completed) => frame = completed,
         None => stream::check(table, frame.logical_plan(), &inputs.streams)?,
     }
+    let frame = former_names::restore(table, frame, found.as_ref())?;
     let frame = watermark::once(table, frame, found.as_ref(), session)?;
     let frame = script::planned(table, session, frame)?;
     let given = planning::columns(session, frame.logical_plan()).map_err(|error| places::in_query(table, error))?;

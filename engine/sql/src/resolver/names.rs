@@ -8,6 +8,7 @@ use lake_engine_base::dialect::FILE_METADATA;
 use lake_engine_base::missing_columns::UNRESOLVED;
 use lake_syntax::{ExprId, FrameId, NodeId, Origin};
 
+use super::former_names::is_former_name;
 use super::relation::{Attribute, NamedExpr};
 use super::scope::{Layer, Scope};
 use super::state::{Naming, Resolver, same_name};
@@ -174,7 +175,12 @@ impl Resolver<'_> {
     ) -> Result<Option<NamedExpr>> {
         let at = NodeId::from(at);
         let origins = self.frame_columns(at, parts, frame)?;
-        let synonym: Vec<String> = parts.iter().map(|part| self.values_synonym(part).unwrap_or(part.clone())).collect();
+        let unnamed = |part: &str| {
+            let mut found = scope.input().iter().filter(|attribute| is_former_name(part, &attribute.name));
+            found.next().filter(|_| found.next().is_none()).map(|attribute| attribute.name.to_string())
+        };
+        let synonym = |part: &String| self.values_synonym(part).or_else(|| unnamed(part)).unwrap_or(part.clone());
+        let synonym: Vec<String> = parts.iter().map(synonym).collect();
         self.search(at, parts, scope, &|resolver, layer| {
             let Layer::Columns(attributes) = layer else { return Ok(None) };
             if let Some(found) = resolver.match_frame_column(at, parts, &origins, attributes, usize::MAX)? {

@@ -180,7 +180,7 @@ impl Resolver<'_> {
 }
 
 /// Rules of the analyzer and scans know `NOT IN` and its like in their own form.
-fn negate_condition(mut condition: Expr) -> Expr {
+pub(in crate::resolver) fn negate_condition(mut condition: Expr) -> Expr {
     let negated = match &mut condition {
         Expr::InList(list) => &mut list.negated,
         Expr::Between(between) => &mut between.negated,

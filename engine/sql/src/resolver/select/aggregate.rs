@@ -10,13 +10,14 @@ use datafusion::common::{Column, ScalarValue};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::functions_aggregate::expr_fn::{count, first_value, grouping};
 use datafusion::logical_expr::expr::{Exists, InSubquery, SetComparison};
-use datafusion::logical_expr::utils::grouping_set_to_exprlist;
-use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, cast, grouping_set, lit, when};
+use datafusion::logical_expr::utils::{grouping_set_to_exprlist, split_binary};
+use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, binary_expr, cast, grouping_set, lit, not, when};
 use lake_syntax::{self as ast, ExprId, NodeId};
 
 use super::block::{Block, column_ids};
 use super::grouping::{GroupBy, Key};
 use super::inspect::{contains, fingerprint, is_aggregate, is_constant, is_unnest, is_window, local_nodes, references};
+use crate::resolver::expressions::negate_condition;
 use crate::resolver::relation::Attribute;
 use crate::resolver::state::{Resolver, same_name};
 use crate::spark::SESSION_WINDOW;
@@ -221,6 +222,29 @@ impl Resolver<'_> {
                     Ok(TreeNodeRecursion::Continue)
                 })?;
                 self.aggregate_column(groups, call).map(Some)
+            }
+            // These take a NOT into themselves.
+            Expr::InList(_) | Expr::Between(_) | Expr::Like(_) | Expr::InSubquery(_) | Expr::Exists(_) => {
+                let opposite = negate_condition(node.clone());
+                Ok(groups
+                    .keys
+                    .iter()
+                    .find(|planned| planned.key.matches(&opposite))
+                    .map(|planned| not(planned.result.clone())))
+            }
+            // Chains have lost their brackets.
+            Expr::BinaryExpr(chain) if chain.op.is_logic_operator() => {
+                let operands = split_binary(node, chain.op);
+                let found = groups.keys.iter().find_map(|planned| {
+                    let key = split_binary(&planned.key.value, chain.op);
+                    let start = operands.windows(key.len()).position(|part| key.len() > 1 && part == key.as_slice())?;
+                    Some((start..start + key.len(), planned.result.clone()))
+                });
+                let Some((range, result)) = found else { return Ok(None) };
+                let mut operands: Vec<Expr> = operands.into_iter().cloned().collect();
+                operands.splice(range, [result]);
+                let rest = operands.into_iter().reduce(|left, right| binary_expr(left, chain.op, right));
+                rest.map(|rest| self.over_groups(groups, block, rest)).transpose()
             }
             _ => Ok(None),
         }

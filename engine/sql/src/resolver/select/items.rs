@@ -12,7 +12,7 @@ use super::block::Block;
 use super::inspect::{contains, is_aggregate, is_outer_aggregate, is_unnest, local_nodes};
 use crate::resolver::relation::{Attribute, NamedExpr, Relation};
 use crate::resolver::scope::Scope;
-use crate::resolver::state::{Resolver, same_name};
+use crate::resolver::state::Resolver;
 
 pub(super) fn columns_of(attributes: &[Attribute]) -> Vec<Column> {
     attributes.iter().map(|attribute| attribute.column.clone()).collect()
@@ -80,7 +80,7 @@ impl Resolver<'_> {
         Ok((Relation::new(block.plan, input.attributes), items))
     }
 
-    /// The columns of a list. A name in it is one of `values`, a column of the input, the latest alias, or of the outer query.
+    /// The columns of a list. A name in it is one of `values`, a column of the input, an earlier alias, or of the outer query.
     pub(super) fn select_items(
         &mut self,
         block: &mut Block,
@@ -119,10 +119,7 @@ impl Resolver<'_> {
                     && !expr.contains_outer();
                 let expr = self.hoist_calls(block, expr, is_unnest)?;
                 let output = Attribute { metadata, ..Attribute::new(self.define(block, &name, expr)?, &name) };
-                if is_alias || is_field {
-                    if !names.insert(name.to_lowercase()) {
-                        aliases.retain(|earlier: &Attribute| !same_name(&earlier.name, &name));
-                    }
+                if (is_alias || is_field) && names.insert(name.to_lowercase()) {
                     aliases.push(output.clone());
                 }
                 outputs.push(output);

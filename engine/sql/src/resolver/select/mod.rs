@@ -10,6 +10,7 @@ mod generators;
 mod grouping;
 mod inspect;
 mod items;
+mod misplaced;
 mod missing;
 mod pivot;
 
