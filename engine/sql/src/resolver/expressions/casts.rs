@@ -6,6 +6,7 @@ use arrow::compute::can_cast_types;
 use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::FunctionRegistry as _;
 use datafusion::logical_expr::{Expr, cast, lit, try_cast, when};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::Zone;
@@ -60,9 +61,6 @@ impl Resolver<'_> {
     fn cast_to_arrow_type(&mut self, at: NodeId, value: Expr, to: &DataType, on_error: OnError) -> Result<Expr> {
         let value =
             if self.is_collated(&value)? { self.collate(at, value, "UTF8_BINARY", Strength::Implicit)? } else { value };
-        if let Some(special) = self.special_datetime(at, &value, to)? {
-            return self.cast(at, special, to);
-        }
         if matches!(&value, Expr::ScalarFunction(call) if call.name() == "spark_fields_by_name") {
             return Ok(if on_error == OnError::Null { try_cast(value, to.clone()) } else { cast(value, to.clone()) });
         }
@@ -74,20 +72,20 @@ impl Resolver<'_> {
     }
 
     /// `'today'` and its like.
-    fn special_datetime(&mut self, at: NodeId, value: &Expr, to: &DataType) -> Result<Option<Expr>> {
+    fn special_datetime(&self, value: &Expr, to: &DataType) -> Result<Option<Expr>> {
         let (Expr::Literal(constant, _), DataType::Date32 | DataType::Timestamp(..)) = (value, to) else {
             return Ok(None);
         };
         let days: i32 = match constant.try_as_str().flatten().unwrap_or_default().trim().to_lowercase().as_str() {
             "epoch" if *to == timestamp() => return Ok(Some(lit("1970-01-01 00:00:00Z"))),
             "epoch" => return Ok(Some(lit("1970-01-01"))),
-            "now" => return self.function(at, "now", Vec::new()).map(Some),
+            "now" => return Ok(Some(cast(self.session.udf("now")?.call(Vec::new()), timestamp()))),
             "yesterday" => -1,
             "today" => 0,
             "tomorrow" => 1,
             _ => return Ok(None),
         };
-        let today = self.function(at, "current_date", Vec::new())?;
+        let today = self.session.udf("current_date")?.call(Vec::new());
         self.kernel("date_add", vec![today, lit(days)]).map(Some)
     }
 
@@ -117,6 +115,9 @@ impl Resolver<'_> {
             && let Some(folded) = self.fold_cast(constant, to)
         {
             return Ok(lit(folded));
+        }
+        if let Some(special) = self.special_datetime(&value, to)? {
+            return self.convert_operand(at, self.operand(special)?, to, on_error);
         }
         let is_variant = from == variant_type();
         let may_fail = if on_error == OnError::Fail { on_error } else { OnError::Null };

@@ -61,14 +61,15 @@ impl Resolver<'_> {
         Err(self.error(at, "FIELD_NOT_FOUND", format!("the struct has no field '{name}'; {hint}")))
     }
 
-    pub(super) fn variant_path(&self, at: NodeId, value: Expr, path: &str) -> Result<Expr> {
+    pub(super) fn variant_path(&mut self, at: NodeId, id: ExprId, path: &str, scope: &Scope) -> Result<Expr> {
+        let value = self.expression(id, scope)?;
         let data_type = self.data_type(&value)?;
         if data_type == variant_type() || data_type.is_null() {
             return self.kernel("variant_get", vec![value, lit(path)]);
         }
-        let found = sql_type(&data_type);
+        let (found, name) = (sql_type(&data_type), self.output_name(id, scope));
         let message =
-            format!("a path after ':' needs a variant, found {found}: write get_json_object(value, '{path}')");
+            format!("a path after ':' needs a variant, found {found}: write get_json_object({name}, '{path}')");
         Err(self.error(at, "COLUMN_IS_NOT_VARIANT_TYPE", message))
     }
 

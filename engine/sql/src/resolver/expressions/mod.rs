@@ -70,9 +70,7 @@ impl Resolver<'_> {
             ast::Expr::Extract { value, key } => {
                 self.resolve_each([*value, *key], scope).and_then(|[value, key]| self.extract(at, value, key))
             }
-            ast::Expr::VariantPath { value, path } => {
-                self.expression(*value, scope).and_then(|value| self.variant_path(at, value, path))
-            }
+            ast::Expr::VariantPath { value, path } => self.variant_path(at, *value, path, scope),
             ast::Expr::UpdateField { value, path, replacement } => {
                 self.update_field(at, *value, path, *replacement, scope)
             }
