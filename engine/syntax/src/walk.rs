@@ -268,7 +268,7 @@ macro_rules! children {
                     | Transform::ToSchema(_)
                     | Transform::Deduplicate { .. }
                     | Transform::DropNa { .. }
-                    | Transform::Sample { .. }
+                    | Transform::Sample { .. } | Transform::Split { .. }
                     | Transform::PipeDrop(_) => {}
                 }
             }

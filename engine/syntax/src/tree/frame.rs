@@ -44,6 +44,12 @@ pub enum Transform {
         seed: Option<i64>,
         with_replacement: bool,
     },
+    /// A part of `randomSplit`, with bounds as those of a sample. Parts with one seed share no row.
+    Split {
+        lower: u64,
+        upper: u64,
+        seed: i64,
+    },
     /// `repartition`, DISTRIBUTE BY, and without a shuffle `coalesce`.
     Repartition {
         partitions: Option<usize>,

@@ -174,6 +174,15 @@ impl Translator<'_> {
                 }
                 Transform::Replace { columns: chosen(&step.cols), replacements }
             }
+            RelType::Sample(step)
+                if !step.with_replacement() && (step.deterministic_order || step.lower_bound > 0.0) =>
+            {
+                Transform::Split {
+                    lower: step.lower_bound.to_bits(),
+                    upper: step.upper_bound.to_bits(),
+                    seed: step.seed(),
+                }
+            }
             RelType::Sample(step) => Transform::Sample {
                 lower: step.lower_bound.to_bits(),
                 upper: step.upper_bound.to_bits(),

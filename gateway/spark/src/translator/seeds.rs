@@ -36,11 +36,7 @@ impl Translator<'_> {
         if calls.is_empty() { Ok(()) } else { self.order_by_values(calls, input).await }
     }
 
-    /// The parts of `randomSplit` share no row only if they have one seed.
     pub(super) fn sample_seed(&self, sample: &Sample) -> Option<i64> {
-        if sample.deterministic_order || sample.lower_bound > 0.0 {
-            return Some(sample.seed());
-        }
         sample.seed.or_else(|| self.default_seed(0)).filter(|_| self.keeps_seeds())
     }
 

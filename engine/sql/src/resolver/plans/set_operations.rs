@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use arrow::datatypes::DataType;
 use datafusion::common::{JoinConstraint, JoinType, NullEquality, ScalarValue, internal_datafusion_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Distinct, Expr, Join, LogicalPlan, Union, lit};
@@ -71,6 +72,13 @@ impl Resolver<'_> {
                 second = self.cast(at.into(), second, &with_field_names(right_type, left_type))?;
             } else if matching == ColumnMatching::ByNameAllowingMissing || (is_union && have_same_fields) {
                 (first, second) = (self.arrange_fields(first, &all)?, self.arrange_fields(second, &all)?);
+            }
+            // In ANSI mode Spark makes numbers of the strings. Stored queries may have strings that are none.
+            if is_union
+                && types.iter().any(DataType::is_numeric)
+                && let Some(string) = types.iter().find(|own| own.is_string())
+            {
+                (first, second) = (self.cast(at.into(), first, string)?, self.cast(at.into(), second, string)?);
             }
             if self.common_type(&[self.data_type(&first)?, self.data_type(&second)?]).is_none() {
                 let (name, [left, right]) = (&one.name, types.each_ref().map(sql_type));
@@ -172,7 +180,7 @@ impl Resolver<'_> {
         Ok(Relation::new(LogicalPlan::Union(union), attributes))
     }
 
-    fn row_keys(&mut self, rows: &Relation) -> Result<Vec<Expr>> {
+    pub(in crate::resolver) fn row_keys(&mut self, rows: &Relation) -> Result<Vec<Expr>> {
         rows.visible().map(|attribute| self.comparison_key(attribute.expr())).collect()
     }
 }

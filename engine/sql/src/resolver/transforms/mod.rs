@@ -47,6 +47,9 @@ impl Resolver<'_> {
             Transform::Sample { upper, seed, .. } => {
                 self.sample_with_replacement(at, input, f64::from_bits(*upper), *seed)
             }
+            Transform::Split { lower, upper, seed } => {
+                self.random_split(at, input, f64::from_bits(*lower)..f64::from_bits(*upper), *seed)
+            }
             // They change no row. A query has all of its rows, so none is late.
             Transform::Repartition { .. } | Transform::Hint { .. } | Transform::Watermark { .. } => Ok(input),
             Transform::Cached(rows) => self.cached(at, input, *rows, outer),

@@ -12,8 +12,9 @@ use datafusion::error::Result;
 use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::registry::FunctionRegistry;
 use datafusion::logical_expr::{
-    Expr, Filter, LogicalPlan, Unnest, WindowFrame, WindowFrameBound, WindowFrameUnits, lit,
+    Expr, Filter, LogicalPlan, Unnest, WindowFrame, WindowFrameBound, WindowFrameUnits, cast, lit,
 };
+use lake_engine_base::moment::asks_for_time;
 use lake_engine_functions::BY_SEED;
 use lake_syntax::PlanId;
 
@@ -26,6 +27,8 @@ const MAX_COPIES: f64 = 50.0;
 const MIN_PROBABILITY: f64 = 1e-9;
 /// The weights of a split add up to 1 only so far.
 const ROUNDING: f64 = 1e-6;
+/// Of these, each part of a split has a range.
+const BUCKETS: u32 = 1_000_000;
 
 impl Resolver<'_> {
     pub(super) fn sample(
@@ -41,6 +44,28 @@ impl Resolver<'_> {
         }
         let (rows, draw) = self.draw(at, input, seed)?;
         let is_chosen = draw.clone().gt_eq(lit(bounds.start)).and(draw.lt(lit(bounds.end)));
+        Ok(Relation::new(LogicalPlan::Filter(Filter::try_new(is_chosen, Arc::new(rows.plan))?), rows.attributes))
+    }
+
+    /// The hash of a row decides its part, so that no single task has to see all rows.
+    pub(super) fn random_split(
+        &mut self,
+        at: PlanId,
+        mut rows: Relation,
+        bounds: Range<f64>,
+        seed: i64,
+    ) -> Result<Relation> {
+        // Each part would hash another time. The order of the rows does not depend on it.
+        if asks_for_time(&rows.plan)? {
+            return self.sample(at, rows, bounds, Some(seed));
+        }
+        let mut values = self.row_keys(&rows)?;
+        let copy = self.append_row_number(&mut rows.plan, &values)?;
+        values.extend([cast(copy, DataType::Int32), lit(seed)]);
+        let remainder = self.function(at.into(), "xxhash64", values)? % lit(i64::from(BUCKETS));
+        let bucket = cast(self.function(at.into(), "abs", vec![remainder])?, DataType::Float64);
+        let [first, end] = [bounds.start, bounds.end].map(|bound| lit(bound * f64::from(BUCKETS)));
+        let is_chosen = bucket.clone().gt_eq(first).and(bucket.lt(end));
         Ok(Relation::new(LogicalPlan::Filter(Filter::try_new(is_chosen, Arc::new(rows.plan))?), rows.attributes))
     }
 

@@ -1,0 +1,50 @@
+"""Long data frames, hints for joins, and steps that depend on the columns of their input."""
+import pytest
+from pyspark.errors import AnalysisException
+from pyspark.sql import functions as F
+
+
+def rows(frame):
+    return sorted(map(tuple, frame.collect()), key=repr)
+
+
+def test_merged_steps_compute_what_each_would(spark):
+    frame, expected = spark.range(1, 4).withColumn("n", F.col("id")), [1, 2, 3]
+    # As one expression this would have 3^40 nodes.
+    for _ in range(40):
+        frame = frame.withColumn("n", F.when(F.col("n") % 2 == 0, F.col("n") + 3).otherwise(F.col("n") + 1))
+        expected = [n + (1 if n % 2 else 3) for n in expected]
+    assert rows(frame.filter(f"n > {expected[0]} AND id < 3")) == [(2, expected[1])]
+
+    frame = spark.sql("SELECT id, rand() AS r FROM range(3)").filter("id <> 1")
+    for number in range(10):
+        frame = frame.withColumn(f"r{number}", F.col("r") + 0).withColumn("q", F.expr("2 DIV (id - 1)")).filter("q <> 0")
+    assert rows(frame.select("q", F.col("r0") == F.col("r9"))) == [(-2, True), (2, True)]
+
+    ctes = ", ".join(f"t{n + 1} AS (SELECT * FROM t{n} LIMIT 1)" for n in range(501))
+    with pytest.raises(AnalysisException, match="more than 500 operators"):
+        spark.sql(f"WITH t0 AS (SELECT 1), {ctes} SELECT * FROM t501").collect()
+
+
+def test_hints_decide_how_the_sides_of_a_join_meet(spark, capsys):
+    def join_of(frame):
+        frame.explain()
+        [line] = [line for line in capsys.readouterr().out.splitlines() if "HashJoinExec" in line]
+        return line
+
+    few = spark.createDataFrame([(2,), (1,)], "k int")
+    more = spark.createDataFrame([(n,) for n in range(50)], "j int")
+    assert "CollectLeft, join_type=Inner, on=[(k" in join_of(few.join(more, few.k == more.j))
+    assert "CollectLeft, join_type=Inner, on=[(j" in join_of(few.join(F.broadcast(more), few.k == more.j))
+    assert "Partitioned" in join_of(few.hint("shuffle_hash").join(more, few.k == more.j))
+    assert rows(few.join(F.broadcast(more), few.k == more.j).drop(more.j)) == [(1,), (2,)]
+
+
+def test_steps_find_their_columns(spark):
+    a, b = spark.sql("SELECT * FROM VALUES (1, 2), (3, NULL) AS t(k, x)"), spark.sql("SELECT 1 AS k, 5 AS y")
+    assert a.dropDuplicates([]).count() == 1
+    assert a.join(b, "k").drop(b.k).columns == ["k", "x", "y"]
+    assert rows(a.join(b, "k", "left").withColumn("z", F.lit(1)).select(b.k)) == [(1,), (None,)]
+    assert rows(a.fillna({"x": "7", "k": 0})) == [(1, 2), (3, 7)]
+    one, other = spark.sql("SELECT named_struct('a', 1, 'b', 2) AS s"), spark.sql("SELECT named_struct('c', 3, 'A', 4) AS s")
+    assert rows(one.unionByName(other, allowMissingColumns=True).select("s.*")) == [(1, 2, None), (4, None, 3)]
