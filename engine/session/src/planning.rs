@@ -15,6 +15,7 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::{EngineError, Result, dialect};
 use lake_engine_operators::spilling_joins::{MAX_BUILD_BYTES, can_spill, passes_order};
+use lake_engine_sql::repeated_plans::align_repetitions;
 
 pub use crate::join_order::sizes::{estimated_join_pairs, estimated_scan_bytes, estimated_sort_bytes, row_bytes};
 use crate::session::is_for_cluster;
@@ -25,14 +26,16 @@ use crate::session::is_for_cluster;
 /// `invalid-job` when the query does not plan.
 pub async fn physical_plan(session: &SessionContext, query: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>> {
     let mut state = session.state();
-    let mut unrolled = None;
+    let mut rewritten = None;
     if recursion::is_recursive(query)? {
         if !dialect::is_spoken(&state) {
             return Err(EngineError::invalid("sql-unsupported", "WITH RECURSIVE that names itself is not supported"));
         }
-        unrolled = Some(Box::new(recursion::with_scans(session, query.clone())?));
+        rewritten = Some(Box::new(recursion::with_scans(session, query.clone())?));
+    } else if is_for_cluster(state.config()) && dialect::is_spoken(&state) {
+        rewritten = Some(Box::new(align_repetitions(query.clone())?));
     }
-    let query = unrolled.as_deref().unwrap_or(query);
+    let query = rewritten.as_deref().unwrap_or(query);
     if is_for_cluster(state.config()) {
         // The node that this rule makes cannot travel, so workers apply the rule to the plans of their tasks.
         state.config_mut().options_mut().optimizer.enable_window_topn = false;

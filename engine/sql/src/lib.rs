@@ -13,6 +13,7 @@ pub mod collapse;
 pub mod join_hints;
 pub mod overflow;
 pub mod recursion;
+pub mod repeated_plans;
 pub mod resolver;
 pub mod spark;
 pub mod spark_sql;

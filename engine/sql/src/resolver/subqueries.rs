@@ -14,7 +14,8 @@ use lake_syntax::{ExprId, PlanId};
 use super::relation::{Attribute, Relation};
 use super::scope::Scope;
 use super::state::Resolver;
-use crate::unnest::{is_equivalent, subquery, unnest};
+use crate::repeated_plans::is_equivalent;
+use crate::unnest::{subquery, unnest};
 
 const TOO_MANY_ROWS: &str = "a subquery that stands for one value has several rows [SCALAR_SUBQUERY_TOO_MANY_ROWS]";
 

@@ -16,13 +16,11 @@ mod builders;
 mod decorrelate;
 mod dependent_join;
 mod domain;
-mod equivalence;
 mod limits;
 mod predicates;
 mod references;
 mod rewrite;
 
 pub use self::domain::is_domain;
-pub(crate) use self::equivalence::is_equivalent;
 pub(crate) use self::references::subquery;
 pub(crate) use self::rewrite::unnest;

@@ -1,5 +1,6 @@
 //! Finds the subqueries of each node, and the input that they are joined to. Pure.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
@@ -8,7 +9,7 @@ use datafusion::error::Result;
 use datafusion::logical_expr::expr::{Exists, InSubquery, SetComparison};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
-use datafusion::logical_expr::{Expr, Join, LogicalPlan};
+use datafusion::logical_expr::{Expr, Join, LogicalPlan, Subquery};
 
 use super::aggregates::single_value;
 use super::builders::{
@@ -24,12 +25,14 @@ use super::references::{
 /// The plan with joins in the place of its subqueries. A lateral join has a `Subquery` node as its right side, and IN compares
 /// several columns with the arguments of a `struct`. `too_many_rows` raises the error of a scalar subquery.
 pub(crate) fn unnest(plan: LogicalPlan, too_many_rows: Expr) -> Result<LogicalPlan> {
-    Unnester { names: NameGenerator::default(), too_many_rows }.plan(plan)
+    Unnester { names: NameGenerator::default(), too_many_rows, scalars: RefCell::default() }.plan(plan)
 }
 
 struct Unnester {
     names: NameGenerator,
     too_many_rows: Expr,
+    /// Scalar subqueries before and after. Equal ones stay equal, so that they are computed once.
+    scalars: RefCell<Vec<(Arc<LogicalPlan>, Subquery)>>,
 }
 
 impl Unnester {
@@ -90,11 +93,18 @@ impl Unnester {
         else {
             return Ok(Transformed::no(expr));
         };
-        let mut plan = self.plan(subquery.subquery.as_ref().clone())?;
+        let original = Arc::clone(&subquery.subquery);
+        if let Some((_, known)) =
+            self.scalars.borrow().iter().find(|(plan, _)| Arc::ptr_eq(plan, &original) && is_scalar)
+        {
+            return Ok(Transformed::yes(Expr::ScalarSubquery(known.clone())));
+        }
+        let mut plan = self.plan(original.as_ref().clone())?;
         if is_scalar && !has_exactly_one_row(&plan) && (!is_single_row(&plan) || outer_references(&plan).is_empty()) {
             plan = single_value(plan, &self.too_many_rows, &self.names)?;
         }
         *subquery = references::subquery(plan);
+        self.scalars.borrow_mut().extend(is_scalar.then(|| (original, subquery.clone())));
         Ok(Transformed::yes(expr))
     }
 

@@ -128,3 +128,17 @@ async fn the_queries_of_tpch_have_the_same_operators_in_both_versions() {
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
+
+#[tokio::test]
+async fn both_uses_of_a_cte_have_the_same_first_stage_on_a_cluster() {
+    let config = session::cluster_config(4);
+    let session = session::spark_at(config, Arc::default(), Arc::default(), DateTime::UNIX_EPOCH, None).unwrap();
+    session.register_table("t", table(50_000, "k INT, v INT")).unwrap();
+    let query =
+        "WITH c AS (SELECT k, sum(v) AS s FROM t GROUP BY k) SELECT a.s, b.k FROM c AS a JOIN c AS b ON a.k < b.s";
+    let frame = spark_sql::query(&session, query).await.unwrap();
+    let plan = physical_plan(&session, frame.logical_plan()).await.unwrap();
+    let shown = datafusion::physical_plan::displayable(plan.as_ref()).indent(false).to_string();
+    let partial: Vec<&str> = shown.lines().map(str::trim).filter(|line| line.contains("mode=Partial,")).collect();
+    assert!(matches!(partial.as_slice(), [one, other] if one == other), "{shown}");
+}
