@@ -1,6 +1,7 @@
 //! One client's view of a warehouse: its language, settings and temporary views. Edge.
 
 mod frames;
+mod queries;
 mod settings;
 
 use std::collections::BTreeMap;
@@ -21,7 +22,6 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::CONFLICT;
 use lake_engine_session::operators;
 use lake_engine_session::planning::{self, physical_plan};
-use lake_engine_sql::spark::has_reordered_structs;
 use lake_engine_tables::catalog::{User, View};
 use lake_engine_tables::write::Staged;
 use lake_job::{Language, TableName};
@@ -33,18 +33,16 @@ use super::cache::CacheEntry;
 use super::column_metadata::{annotated, with_declared_types};
 use super::commands::done;
 use super::file_tables::ResolveOptions;
-use super::inserts::depends_on_table;
 use super::journal::Watch;
 use super::legacy_times::POLICY;
 use super::names::{Names, Own, ReaderSettings};
-use super::query::Query;
 use super::queue::Place;
 use super::rounding::rounded;
 use super::routines::{LocalVariables, Routines};
 use super::rows::check_columns;
 use super::statement::{Asked, PUBLIC, Reading};
 use super::transaction::Transaction;
-use super::view::{Planned, plan};
+use super::view::Planned;
 use super::warehouse::Warehouse;
 use super::{Answer, Prepared, parameters, shown, unread, writes};
 
@@ -180,6 +178,7 @@ impl Session {
         let schema = self.schema();
         let mut asked = Reading { language: self.language, schema: &schema }.parse(text)?;
         self.find_altered_view(&mut asked);
+        self.name_as_written(&mut asked, text);
         self.prepare_asked(asked, text).await
     }
 
@@ -408,30 +407,6 @@ impl Session {
             _ => return Err(EngineError::internal("a query was not planned")),
         };
         stream(batch)
-    }
-
-    /// Plans the query of a statement.
-    pub(super) async fn plan_statement(&self, asked: &Asked, query: &Query) -> Result<Planned> {
-        if let (Asked::MoreRows { insert, .. }, Query::Spark(query)) = (asked, query)
-            && depends_on_table(query)
-            && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &insert.table).await?
-        {
-            Box::pin(self.permit(asked)).await?;
-            return Box::pin(self.planned(&insert.fit_values(query, &table)?)).await;
-        }
-        Box::pin(self.planned(query)).await
-    }
-
-    pub(super) async fn planned(&self, query: &Query) -> Result<Planned> {
-        let names = self.names().await?;
-        let context = SessionContext::new_with_state(self.context.state());
-        let planned = Box::pin(plan(context, &names, query)).await?;
-        if self.answers_as_delta() && has_reordered_structs(&planned.plan)? {
-            let message =
-                "structs that must have one type have their fields in different orders: write them in one order";
-            self.tolerate(EngineError::invalid("sql-plan", message), "pairs the fields by name")?;
-        }
-        Ok(planned)
     }
 
     /// What names mean to a statement that begins now.

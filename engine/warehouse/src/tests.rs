@@ -74,7 +74,7 @@ async fn columns_may_have_no_name_or_share_one() {
     let Client { directory: _directory, session, .. } = client(Language::Spark).await;
     let prepared = session.prepare("SELECT 1, upper('a'), 1, 2 AS b").await.unwrap();
     let names: Vec<&String> = prepared.columns().fields().iter().map(|column| column.name()).collect();
-    assert_eq!(names, ["1", "upper(a)", "1", "b"]);
+    assert_eq!(names, ["1", "upper('a')", "1", "b"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -28,7 +28,7 @@ use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models::scores;
 use lake_engine_session::planning;
 use lake_engine_session::session::{for_workers, is_for_cluster};
-use lake_engine_sql::resolver::resolve_query;
+use lake_engine_sql::resolver::{resolve_job_query, resolve_query};
 use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::View;
 use lake_job::{Language, TableName};
@@ -56,6 +56,9 @@ const SPARK_NAMES: &str = "lake.view.sparkNames";
 /// Stands before the key of each of its TBLPROPERTIES.
 pub(super) const PROPERTY: &str = "lake.view.property.";
 
+/// Marks the session of a query whose columns are named as in a job.
+pub(super) struct JobNaming;
+
 /// A query that was planned, with the session that understands it.
 pub(super) struct Planned {
     pub(super) context: SessionContext,
@@ -78,7 +81,10 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
         Query::Spark(mut query) => {
             names.link_functions(&state, &mut query)?;
             names.bypass_temporary_views(&mut query);
-            Box::pin(resolve_query(&state, &query)).await
+            match state.config().get_extension::<JobNaming>() {
+                Some(_) => Box::pin(resolve_job_query(&state, &query)).await,
+                None => Box::pin(resolve_query(&state, &query)).await,
+            }
         }
         Query::Postgres(_) if spark_sql::language(&state) == Language::Spark => return Err(unsupported()),
         Query::Postgres(query) => {

@@ -38,7 +38,10 @@ pub async fn resolve_query(session: &SessionState, query: &ast::Query) -> Result
 }
 
 /// As [`resolve_query`], with the names of columns that the table of a job gets.
-pub(crate) async fn resolve_job_query(session: &SessionState, query: &ast::Query) -> Result<LogicalPlan> {
+///
+/// # Errors
+/// As [`resolve_query`].
+pub async fn resolve_job_query(session: &SessionState, query: &ast::Query) -> Result<LogicalPlan> {
     let tables = fetch_tables(session, query).await?;
     resolve(session, query, tables, Naming::Job)
 }

@@ -27,7 +27,6 @@ mod subqueries;
 mod transforms;
 
 pub(crate) use self::calls::is_deterministic;
-pub(crate) use self::entry::resolve_job_query;
-pub use self::entry::{resolve_expression, resolve_query};
+pub use self::entry::{resolve_expression, resolve_job_query, resolve_query};
 pub use self::former_names::is_former_name;
 pub use self::routines::{Variable, Variables, builtin_functions, evaluate_constant};

@@ -1,0 +1,78 @@
+//! Plans the query of a statement, and names its columns. Edge.
+//!
+//! Clients of Spark get Spark's names. The shell and endpoints get those of a job, and an expression is called as it is written:
+//! programs read these names as the header of CSV and the keys of JSON.
+
+use std::sync::Arc;
+
+use datafusion::prelude::SessionContext;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_sql::spark::has_reordered_structs;
+use lake_job::MAKE_ROWS;
+use lake_syntax::{Expr, Plan};
+
+use super::Session;
+use crate::inserts::depends_on_table;
+use crate::query::Query;
+use crate::statement::Asked;
+use crate::trees::Build as _;
+use crate::view::{JobNaming, Planned, plan};
+
+/// Further functions that name their columns.
+const SELF_NAMING: [&str; 4] = ["window", "session_window", "variant_explode", "variant_explode_outer"];
+
+impl Session {
+    /// Plans the query of a statement.
+    pub(crate) async fn plan_statement(&self, asked: &Asked, query: &Query) -> Result<Planned> {
+        if let (Asked::MoreRows { insert, .. }, Query::Spark(query)) = (asked, query)
+            && depends_on_table(query)
+            && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &insert.table).await?
+        {
+            Box::pin(self.permit(asked)).await?;
+            return Box::pin(self.planned(&insert.fit_values(query, &table)?)).await;
+        }
+        let mut state = self.context.state();
+        if !self.answers_as_delta() && matches!(asked, Asked::Rows(_) | Asked::QueryColumns(_) | Asked::NewTable { .. })
+        {
+            state.config_mut().set_extension(Arc::new(JobNaming));
+        }
+        Box::pin(self.plan_in(SessionContext::new_with_state(state), query)).await
+    }
+
+    pub(crate) async fn planned(&self, query: &Query) -> Result<Planned> {
+        Box::pin(self.plan_in(SessionContext::new_with_state(self.context.state()), query)).await
+    }
+
+    async fn plan_in(&self, context: SessionContext, query: &Query) -> Result<Planned> {
+        let names = self.names().await?;
+        let planned = Box::pin(plan(context, &names, query)).await?;
+        if self.answers_as_delta() && has_reordered_structs(&planned.plan)? {
+            let message =
+                "structs that must have one type have their fields in different orders: write them in one order";
+            self.tolerate(EngineError::invalid("sql-plan", message), "pairs the fields by name")?;
+        }
+        Ok(planned)
+    }
+
+    /// Gives each unnamed expression of the outermost SELECT its text as an alias.
+    pub(super) fn name_as_written(&self, asked: &mut Asked, text: &str) {
+        let (Asked::Rows(Query::Spark(query)), false) = (asked, self.answers_as_delta()) else { return };
+        let mut root = query.root;
+        let tree = &mut Arc::make_mut(query).tree;
+        while let Plan::With { body: input, .. } | Plan::Limit { input, .. } = &tree[root] {
+            root = *input;
+        }
+        let Plan::Select(mut select) = tree[root].clone() else { return };
+        for item in &mut select.items {
+            let has_name = match &tree[*item] {
+                Expr::Call(call) => MAKE_ROWS.iter().chain(&SELF_NAMING).any(|name| call.name == *name),
+                other => matches!(other, Expr::Alias { .. } | Expr::Column { .. } | Expr::Star(_)),
+            };
+            let written = tree.span(*item).and_then(|span| text.get(span.start.offset..span.end.offset));
+            if let Some(written) = written.filter(|_| !has_name) {
+                *item = tree.aliased(*item, &written.lines().map(str::trim).collect::<Vec<_>>().join(" "));
+            }
+        }
+        tree[root] = Plan::Select(select);
+    }
+}
