@@ -32,6 +32,7 @@ RELATIONS = [
 PREDICATES = ["EXISTS ({r})", "NOT EXISTS ({r})", "q.x IN ({b})", "q.x NOT IN ({b})", "q.x >= ALL ({b})", "q.x < ANY ({b})"]
 QUERIES = {
     "value": "SELECT q.id, (SELECT count(*) + coalesce(sum(a * 10 + b), 0) FROM ({r}) AS r) FROM {q}",
+    "first": "SELECT q.id, (SELECT a FROM ({r}) AS r ORDER BY b DESC NULLS FIRST, a NULLS LAST LIMIT 1) FROM {q}",
     "where": "SELECT q.id FROM {q} WHERE {p}",
     "null": "SELECT q.id FROM {q} WHERE q.g = 1 OR ({p}) IS NULL OR NOT ({p})",
     "lateral": "SELECT q.id, a, b FROM {q}, LATERAL ({r}) AS r",

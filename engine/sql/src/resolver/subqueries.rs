@@ -12,10 +12,10 @@ use lake_syntax as ast;
 use lake_syntax::{ExprId, PlanId};
 
 use super::relation::{Attribute, Relation};
-use super::scope::Scope;
+use super::scope::{Layer, Scope};
 use super::state::Resolver;
 use crate::repeated_plans::is_equivalent;
-use crate::unnest::{subquery, unnest};
+use crate::unnest::{mentions, subquery, unnest};
 
 const TOO_MANY_ROWS: &str = "a subquery that stands for one value has several rows [SCALAR_SUBQUERY_TOO_MANY_ROWS]";
 
@@ -28,6 +28,28 @@ impl Resolver<'_> {
         scope: &Scope,
     ) -> Result<Expr> {
         let rows = self.plan(plan, &scope.for_subquery())?;
+        let value = self.subquery_expression(at, kind, rows, scope)?;
+        for layer in scope.layers() {
+            if let Layer::Values(parameters) = layer
+                && let Some(used) = parameters
+                    .iter()
+                    .find(|used| matches!(used.expr, Expr::LambdaVariable(_)) && mentions(&value, &used.expr))
+            {
+                let message =
+                    format!("a subquery cannot use '{}' of a lambda function: explode the array first", used.name);
+                return Err(self.error(at, "UNSUPPORTED_SUBQUERY_EXPRESSION_CATEGORY.HIGHER_ORDER_FUNCTION", message));
+            }
+        }
+        Ok(value)
+    }
+
+    fn subquery_expression(
+        &mut self,
+        at: ExprId,
+        kind: &ast::SubqueryKind,
+        rows: Relation,
+        scope: &Scope,
+    ) -> Result<Expr> {
         let (value, op, quantifier) = match kind {
             ast::SubqueryKind::Scalar => return self.scalar_subquery(at, rows),
             ast::SubqueryKind::Exists => return Ok(Expr::Exists(Exists::new(self.intern_subquery(rows.plan), false))),

@@ -18,7 +18,7 @@ use super::builders::{
 };
 use super::decorrelate::{Decorrelated, Decorrelator};
 use super::domain::is_deterministic;
-use super::limits::{for_existence, is_single_row};
+use super::limits::{for_existence, is_single_row, limit_partitions, with_sort_keys};
 use super::references::{localize, outer_references, reads_only, subquery};
 
 /// DataFusion's name for the result of a mark join.
@@ -110,6 +110,15 @@ impl<'a> OuterRows<'a> {
             _ if is_single_row(plan) => {
                 let has_row = self.join_single_row(plan)?;
                 self.filter(has_row)?;
+            }
+            LogicalPlan::Limit(limit) if !is_deterministic(&self.input) && self.needs_domain(plan).unwrap_or(true) => {
+                let id = self.names.append_row_number(&mut self.plan, Vec::new(), Vec::new())?;
+                let (rows, mut order) = with_sort_keys(&limit.input, self.names)?;
+                for key in &mut order {
+                    key.expr = localize(take(&mut key.expr), self.input.schema())?;
+                }
+                self.cross_join(&rows)?;
+                self.plan = limit_partitions(take(&mut self.plan), vec![id], order, limit, self.names)?;
             }
             _ => self.join(self.decorrelate(plan)?, JoinType::Inner, None)?,
         }

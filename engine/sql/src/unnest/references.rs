@@ -79,6 +79,14 @@ pub(super) fn has_subquery(expr: &Expr) -> bool {
     contains(expr, &mut |part| as_subquery(part).is_some())
 }
 
+/// Whether `wanted` is a part of the expression, or of the plans of its subqueries.
+pub(crate) fn mentions(expr: &Expr, wanted: &Expr) -> bool {
+    let is_in_node = |node: &LogicalPlan| Ok(node.expressions().iter().any(|expr| mentions(expr, wanted)));
+    contains(expr, &mut |part| {
+        part == wanted || as_subquery(part).is_some_and(|inner| inner.subquery.exists(is_in_node).unwrap_or(true))
+    })
+}
+
 pub(super) fn contains(expr: &Expr, is_wanted: &mut dyn FnMut(&Expr) -> bool) -> bool {
     expr.exists(|part| Ok(is_wanted(part))).unwrap_or(true)
 }

@@ -16,7 +16,7 @@ use super::builders::{
     NameGenerator, as_left_join, columns, filter, join, join_conditions, project, replace, values_as_union, with_input,
 };
 use super::dependent_join::OuterRows;
-use super::limits::{has_exactly_one_row, is_single_row};
+use super::limits::{first_as_aggregate, has_exactly_one_row, is_single_row};
 use super::predicates::{as_condition, as_value};
 use super::references::{
     self, as_subquery, contains, has_subquery, node_contains, outer_references, reads_only, refers_to,
@@ -101,7 +101,10 @@ impl Unnester {
         }
         let mut plan = self.plan(original.as_ref().clone())?;
         if is_scalar && !has_exactly_one_row(&plan) && (!is_single_row(&plan) || outer_references(&plan).is_empty()) {
-            plan = single_value(plan, &self.too_many_rows, &self.names)?;
+            plan = match first_as_aggregate(&plan, &self.names)? {
+                Some(first) => first,
+                None => single_value(plan, &self.too_many_rows, &self.names)?,
+            };
         }
         *subquery = references::subquery(plan);
         self.scalars.borrow_mut().extend(is_scalar.then(|| (original, subquery.clone())));
