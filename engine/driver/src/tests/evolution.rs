@@ -205,3 +205,16 @@ async fn a_column_that_may_have_been_renamed_is_a_warning() {
     );
     assert!(line(&text, "step note: new column name string").contains("NULL in the rows"), "{text}");
 }
+
+#[tokio::test]
+async fn a_pivot_goes_on_writing_columns_with_their_former_names() {
+    let folder = tempfile::tempdir().unwrap();
+    let former = "SELECT 7L AS `a_sum(n * 2)`, 8L AS `a_count(*)`";
+    let pivot = "SELECT * FROM (SELECT 'a' AS k, 3 AS n) PIVOT (sum(n * 2), count(*) FOR k IN ('a'))";
+    let bodies =
+        [former, pivot].map(|sql| format!("[[table]]\nname = \"gold.wide\"\nmode = \"append\"\nsql = \"{sql}\"\n"));
+    let [before, after] = bodies.each_ref().map(|body| Job { folder: &folder, version: 2, body });
+    before.run(1).await.unwrap();
+    after.run(2).await.unwrap();
+    assert_eq!(after.rows("gold.wide").await, ["6|1", "7|8"]);
+}

@@ -46,6 +46,20 @@ async fn each_pair_comes_once_whichever_of_its_rows_is_first() {
     assert!(refused.code == "incremental-query" && refused.message.contains("never meet"), "{refused}");
 }
 
+#[tokio::test]
+async fn a_correlated_subquery_may_read_a_whole_table_for_new_rows() {
+    let folder = tempfile::tempdir().unwrap();
+    let body = "[[table]]\nname = \"silver.counts\"\nmode = \"append\"\nsql = \"SELECT id, \
+                (SELECT count(*) FROM raw.payments AS p WHERE p.at < o.at) AS n FROM stream(raw.orders) AS o\"\n";
+    let job = Job { folder: &folder, version: 2, body };
+    add(&folder, 1, "payments", &[(1, "08:30")]).await;
+    for (run, at) in [(1, "08:00"), (2, "09:00")] {
+        add(&folder, run, "orders", &[(run, at)]).await;
+        assert_eq!(job.outcomes(run).await, [committed(1)]);
+    }
+    assert_eq!(job.rows("silver.counts").await, ["1|0", "2|1"]);
+}
+
 /// The data files of a table.
 fn files(table: &Path) -> Vec<PathBuf> {
     let found = std::fs::read_dir(table).unwrap().map(|entry| entry.unwrap().path());
