@@ -10,15 +10,16 @@ pub fn quote_name(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
-/// A number with its sign and the letters of its type; `None` beyond the range of that type.
+/// A number with its sign and the letters of its type; `None` beyond the range of that type. Stored queries may write
+/// infinity as `1E309`.
 pub(crate) fn number(text: &str) -> Option<Literal> {
     let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
-    let double = || digits.parse::<f64>().ok().filter(|value| value.is_finite()).map(f64::to_bits).map(Literal::Double);
+    let double = || digits.parse::<f64>().ok().map(f64::to_bits).map(Literal::Double);
     match text[digits.len()..].to_ascii_uppercase().as_str() {
         "Y" => digits.parse().ok().map(Literal::TinyInt),
         "S" => digits.parse().ok().map(Literal::SmallInt),
         "L" => digits.parse().ok().map(Literal::BigInt),
-        "F" => digits.parse::<f32>().ok().filter(|value| value.is_finite()).map(f32::to_bits).map(Literal::Float),
+        "F" => digits.parse::<f32>().ok().map(f32::to_bits).map(Literal::Float),
         "D" => double(),
         "BD" => decimal(digits),
         _ => match digits.parse::<i64>() {

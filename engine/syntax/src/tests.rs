@@ -32,6 +32,15 @@ fn operators_bind_and_literals_are_read_as_in_spark() {
         ("INTERVAL -'1-6' YEAR TO MONTH", "INTERVAL -1 YEAR -6 MONTHS"),
         ("INTERVAL '1.5d'", "INTERVAL '1 12:00:00.0000009' DAY TO SECOND"),
         ("interval - 1, from, (values), 1 order, all", "`interval` - 1, `from`, `values`, 1 AS `order`, `all`"),
+        (
+            "CASE end WHEN 1 THEN 2 END FROM t values ORDER BY case DESC",
+            "CASE `end` WHEN 1 THEN 2 END FROM t `values` ORDER BY `case` DESC",
+        ),
+        ("TIMESTAMP(3) 'x'", "date_trunc('MILLISECOND', 'x'::TIMESTAMP_NTZ)::TIMESTAMP_NTZ"),
+        (
+            "a 'x', 0x1F, s !~~* $$b$$ FROM \"t\" OFFSET 1 ROWS LIMIT 2",
+            "a x, X'1f', s NOT ILIKE 'b' FROM t LIMIT 2 OFFSET 1",
+        ),
         ("IDENTIFIER('a' || '.`b c`') /* a /* nested */ comment */", "a.`b c`"),
         ("trim(LEADING 'x' FROM s), dateadd(day, 1, d)", "ltrim('x', s), timestampadd('DAY', 1, d)"),
         ("f() OVER (w ORDER BY b) WINDOW W AS (PARTITION BY a)", "f() OVER (PARTITION BY a ORDER BY b)"),
@@ -40,7 +49,7 @@ fn operators_bind_and_literals_are_read_as_in_spark() {
     ] {
         assert_eq!(parsed(&format!("SELECT {text}")), parsed(&format!("SELECT {same}")), "{text}");
     }
-    assert_eq!(parsed("FROM t |> WHERE a |> SELECT b |> LIMIT 1"), parsed("SELECT b FROM t WHERE a LIMIT 1"));
+    assert_eq!(parsed("FROM t |> WHERE a | SELECT b | c | LIMIT 1"), parsed("SELECT b | c FROM t WHERE a LIMIT 1"));
 }
 
 #[test]

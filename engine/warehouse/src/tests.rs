@@ -4,6 +4,7 @@ mod describing;
 mod overflow;
 mod partitions;
 mod parts;
+mod routines;
 mod schemas;
 mod upkeep;
 

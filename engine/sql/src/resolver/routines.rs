@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use datafusion::common::ScalarValue;
 use datafusion::common::metadata::FieldMetadata;
+use datafusion::common::tree_node::TreeNode as _;
 use datafusion::error::Result;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::Expr;
@@ -177,6 +178,13 @@ impl Resolver<'_> {
                     return Err(self.error(at, "REQUIRED_PARAMETER_NOT_FOUND", message));
                 }
             };
+            let has_window = value.exists(|node| Ok(matches!(node, Expr::WindowFunction(_))))?;
+            if has_window && has_query(self.tree, function) {
+                let message = format!(
+                    "{function_name} has a query, and takes no window function: make it a column of a subquery"
+                );
+                return Err(self.unsupported(at, message));
+            }
             if value.is_volatile() && !is_evaluated_once(self.tree, function, name) {
                 let message = format!(
                     "{function_name} would compute its nondeterministic argument '{name}' several times: make it a column of a subquery"
@@ -223,11 +231,6 @@ impl Resolver<'_> {
         }
         Ok(arguments)
     }
-
-    fn cast_to_declared(&mut self, at: NodeId, value: Expr, declared: &ast::DataType) -> Result<Expr> {
-        let data_type = self.arrow_type(at, declared)?;
-        self.explicit_cast(at, value, &data_type)
-    }
 }
 
 /// Whether the body names a parameter at most once, and has no query or lambda function that could repeat it.
@@ -243,4 +246,9 @@ fn is_evaluated_once(tree: &ast::Tree, function: &ast::Function, parameter: &str
         }
     }
     references <= 1
+}
+
+fn has_query(tree: &ast::Tree, function: &ast::Function) -> bool {
+    let ast::FunctionBody::Scalar { value, .. } = function.body else { return true };
+    tree.descendants(value).iter().any(|node| matches!(node, NodeId::Plan(_)))
 }

@@ -105,7 +105,7 @@ impl Parser<'_> {
                 return self.parenthesized(|parser| {
                     let value = parser.expression()?;
                     parser.expect("AS")?;
-                    Ok(Some(Expr::Cast { value, data_type: parser.data_type()?, is_try: name != "cast" }))
+                    parser.cast_to(value, name != "cast").map(Some)
                 });
             }
             "trim" => return self.parenthesized(Self::trim).map(|call| Some(Expr::Call(Box::new(call)))),
@@ -143,7 +143,7 @@ impl Parser<'_> {
     }
 
     fn trim(&mut self) -> Result<Call> {
-        let has_side = self.is_operand_ahead(1) || self.ahead(1).is("FROM");
+        let has_side = self.is_operand_ahead(1) || self.ahead(1).is_name();
         let sides = [("BOTH", "trim"), ("LEADING", "ltrim"), ("TRAILING", "rtrim")];
         let name = if has_side { self.choose(&sides) } else { None };
         if !self.ahead(1).is(")") {

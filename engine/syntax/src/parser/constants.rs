@@ -118,10 +118,7 @@ impl Parser<'_> {
             Some(_) if self.ahead(1).is("TO") => {
                 self.interval_fields()?.and_then(|fields| intervals::field_quantities(&value, fields))
             }
-            Some(unit) => {
-                self.advance();
-                intervals::amount(&value).map(|amount| vec![(amount, unit)])
-            }
+            Some(_) => intervals::quantities(&format!("{value} {}", self.advance())),
             None => intervals::quantities(&value).filter(|found| !found.is_empty()),
         };
         let found = found.ok_or_else(|| invalid_interval(start, value.trim(), self.text_since(units_start)))?;

@@ -26,7 +26,7 @@ const CLAUSES: [&str; 15] = [
     "WINDOW",
     "WITH",
 ];
-const AFTER_TABLES: [&str; 16] = [
+const AFTER_TABLES: [&str; 15] = [
     "ANTI",
     "ASOF",
     "CROSS",
@@ -42,7 +42,6 @@ const AFTER_TABLES: [&str; 16] = [
     "SEMI",
     "SET",
     "USING",
-    "WHEN",
 ];
 /// A keyword before one of these is a column.
 const AFTER_OPERANDS: [&str; 15] =
@@ -92,7 +91,15 @@ impl Parser<'_> {
         }
         let name = self.identifier()?;
         let has_columns = self.is_at("(") && !self.is_query_ahead(1);
-        Ok(Some((name, if has_columns { self.identifier_list()? } else { Vec::new() })))
+        Ok(Some((name, if has_columns { self.column_aliases()? } else { Vec::new() })))
+    }
+
+    /// Stored queries may have types after the names, which have no effect.
+    pub(super) fn column_aliases(&mut self) -> Result<Vec<String>> {
+        self.tuple(|parser| {
+            let name = parser.identifier()?;
+            parser.primitive_type().map(|_| name)
+        })
     }
 
     pub(super) fn is_at_column_alias(&self) -> bool {
@@ -102,7 +109,7 @@ impl Parser<'_> {
             Kind::Word if token.is_any(&CLAUSES) => next.is_any(&[",", ")", ";", "", "FROM"]),
             Kind::Word => !token.is_any(&RESERVED),
             Kind::QuotedName | Kind::String => true,
-            _ => token.is("(") && next.is_name() && self.ahead(2).is(","),
+            _ => token.is("(") && next.is_name() && self.ahead(2).is_any(&[",", ")"]),
         }
     }
 
@@ -112,6 +119,12 @@ impl Parser<'_> {
             Kind::Word if token.is_any(&["PIVOT", "TABLESAMPLE", "UNPIVOT", "INSERT"]) => {
                 !next.is_any(&["(", "EXCLUDE", "INCLUDE", "BERNOULLI", "SYSTEM", "INTO", "OVERWRITE"])
             }
+            Kind::Word if token.is_any(&["CLUSTER", "GROUP", "ORDER", "OUTER", "SORT"]) => {
+                next.is_any(&[",", ")", "WHERE"])
+                    || (next.is_any(&AFTER_TABLES) && !(token.is("OUTER") && next.is("JOIN")))
+            }
+            Kind::Word if token.is("WHEN") => !next.is_any(&["MATCHED", "NOT"]),
+            Kind::Word if token.is("VALUES") => next.is_name() || next.is_any(&[",", ")", ";", ""]),
             Kind::Word => !token.is_any(&RESERVED) && !token.is_any(&CLAUSES) && !token.is_any(&AFTER_TABLES),
             kind => matches!(kind, Kind::QuotedName | Kind::String),
         }
@@ -121,6 +134,10 @@ impl Parser<'_> {
     pub(super) fn is_operand_ahead(&self, distance: usize) -> bool {
         let (token, next) = (self.ahead(distance), self.ahead(distance + 1));
         match token.kind {
+            // Columns often have these names.
+            Kind::Word if token.is_any(&["DESC", "END"]) => {
+                next.is_any(&["WHEN", ".", "[", "+", "-", "*", "/", "%", "||"])
+            }
             Kind::Word if token.is("NOT") => !next.is_any(&AFTER_OPERANDS),
             Kind::Word => !token.is_any(&AFTER_OPERANDS) && !token.is_any(&RESERVED) && !next.is("BY"),
             Kind::Symbol => token.is_any(&["(", ":"]),

@@ -103,8 +103,12 @@ impl Parser<'_> {
     }
 
     fn infix(&mut self, start: Position, left: ExprId, floor: Precedence) -> Result<Option<ExprId>> {
-        if matches!(self.ahead(0).text, "," | ")" | "") {
+        if matches!(self.ahead(0).text, "," | ")" | "") || self.is_at_pipe() {
             return Ok(None);
+        }
+        // Only a predicate leaves this behind: `a IN (1, 2)::int`.
+        if self.accept("::") {
+            return self.cast_to(left, false).map(|cast| Some(self.add_expr(start, cast)));
         }
         let Some((symbol, op, precedence)) = self.binary_operator() else {
             return if floor < Precedence::Predicate { self.predicate(start, left) } else { Ok(None) };
@@ -151,6 +155,13 @@ impl Parser<'_> {
             return self.subquery(start, kind);
         }
         let array = self.parenthesized(Self::expression)?;
+        if !is_all && matches!(self.tree[array], Expr::Binary { op, .. } if op != BinaryOp::Concat) {
+            // It is no array, so the word is the aggregate function.
+            let right = self.add_call(start, "any", vec![array]);
+            return Ok(self.add_expr(start, Expr::Binary { left: value, op, right }));
+        }
+        // In stored queries, ANY passes over the NULLs of an array.
+        let array = if is_all { array } else { self.add_call(start, "array_compact", vec![array]) };
         if op == BinaryOp::Eq && !is_all {
             return Ok(self.add_call(start, "array_contains", vec![array, value]));
         }
@@ -241,6 +252,9 @@ impl Parser<'_> {
             self.advance();
             self.tuple(Self::expression)?
         } else {
+            if self.ahead(1).kind == Kind::String {
+                self.accept("ANY");
+            }
             vec![self.operand(Precedence::Comparison)?]
         };
         let escape = self.clause("ESCAPE", Self::escape_character)?;
@@ -256,6 +270,7 @@ impl Parser<'_> {
     fn escape_character(&mut self) -> Result<char> {
         let error = ParseError { condition: "INVALID_ESC", ..self.expected("one character after ESCAPE") };
         match self.literal()? {
+            Some(Literal::String(escape)) if escape.is_empty() => Ok('\0'),
             Some(Literal::String(escape)) => escape.parse().map_err(|_| error),
             _ => Err(error),
         }

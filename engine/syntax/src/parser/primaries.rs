@@ -27,8 +27,31 @@ impl Parser<'_> {
         Ok(self.add_expr(start, Expr::Column { parts, frame: None }))
     }
 
+    /// Reads the type of a cast. The tree has no `TIMESTAMP(3)`, so that cuts its fraction by a function.
+    pub(super) fn cast_to(&mut self, mut value: ExprId, is_try: bool) -> Result<Expr> {
+        let units = [("TIMESTAMP ( 0 )", "SECOND"), ("TIMESTAMP ( 3 )", "MILLISECOND")];
+        let (start, unit) = (self.position(), units.into_iter().find(|(words, _)| self.is_at(words)));
+        let data_type = self.data_type()?;
+        if let Some((_, unit)) = unit {
+            let exact = self.add_expr(start, Expr::Cast { value, data_type: data_type.clone(), is_try });
+            let unit = self.add_string(start, unit.to_owned());
+            value = self.add_call(start, "date_trunc", vec![unit, exact]);
+        }
+        Ok(Expr::Cast { value, data_type, is_try })
+    }
+
     fn primary(&mut self) -> Result<ExprId> {
         let start = self.position();
+        if self.is_at("TIMESTAMP (")
+            && self.ahead(2).kind == Kind::Number
+            && self.ahead(3).is(")")
+            && self.ahead(4).kind == Kind::String
+        {
+            let value = self.add_string(start, String::new());
+            let cast = self.cast_to(value, false)?;
+            self.tree[value] = Expr::Literal(Literal::String(self.string()?));
+            return Ok(self.add_expr(start, cast));
+        }
         if let Some(literal) = self.literal()? {
             return Ok(self.add_expr(start, Expr::Literal(literal)));
         }
@@ -152,7 +175,7 @@ impl Parser<'_> {
             let (position, field) = (self.position(), self.identifier()?);
             Expr::Extract { value, key: self.add_string(position, field) }
         } else if self.accept("::") {
-            Expr::Cast { value, data_type: self.data_type()?, is_try: false }
+            self.cast_to(value, false)?
         } else if self.accept("COLLATE") {
             Expr::Collate { value, collation: self.collation()? }
         } else if self.accept("AT TIME ZONE") {

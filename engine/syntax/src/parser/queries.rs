@@ -5,11 +5,27 @@ use std::collections::BTreeSet;
 use super::cursor::{COMMANDS, Parser};
 use super::select::QueryTerm;
 use crate::error::{ParseError, Result};
+use crate::lexer::Kind;
 use crate::tree::{ColumnMatching, Cte, ExprId, Order, Plan, PlanId, SetOperator, SortKey, Transform};
 
 const UNIONS: [(&str, SetOperator); 3] =
     [("UNION", SetOperator::Union), ("EXCEPT", SetOperator::Except), ("MINUS", SetOperator::Except)];
 const INTERSECT: [(&str, SetOperator); 1] = [("INTERSECT", SetOperator::Intersect)];
+
+const PIPE_OPERATORS: [&str; 12] = [
+    "AGGREGATE",
+    "ANTI",
+    "CROSS",
+    "DROP",
+    "EXTEND",
+    "INNER",
+    "NATURAL",
+    "PIVOT",
+    "SEMI",
+    "SET",
+    "TABLESAMPLE",
+    "UNPIVOT",
+];
 
 /// What can follow a query in brackets within a larger query.
 const AFTER_QUERY: [&str; 14] = [
@@ -37,7 +53,8 @@ impl Parser<'_> {
             let (ctes, is_recursive) = parser.ctes()?;
             let first = parser.intersections()?;
             let mut body = parser.query_rest(first, references)?;
-            while parser.accept("|>") {
+            while parser.is_at_pipe() {
+                parser.advance();
                 let piped = parser.pipe_operator(body)?;
                 body = parser.query_rest(piped, references)?;
             }
@@ -59,7 +76,7 @@ impl Parser<'_> {
                 return Err(ParseError::new(start, "DUPLICATED_CTE_NAMES", format!("WITH has two queries '{name}'")));
             }
             let has_columns = parser.is_at("(") && !parser.is_query_ahead(1);
-            let columns = if has_columns { parser.identifier_list()? } else { Vec::new() };
+            let columns = if has_columns { parser.column_aliases()? } else { Vec::new() };
             let max_depth = parser.clause("MAX RECURSION LEVEL", Self::integer)?;
             parser.accept("AS");
             Ok(Cte { name, columns, plan: parser.parenthesized(Self::query)?, max_depth })
@@ -81,6 +98,19 @@ impl Parser<'_> {
         let word = self.ahead(distance);
         (word.is("SELECT") && !self.ahead(distance + 1).is_any(&[",", ")"]))
             || (word.is_any(&["FROM", "TABLE", "VALUES", "WITH"]) && self.is_operand_ahead(distance + 1))
+    }
+
+    /// Whether `|>` is next, or a `|` before what cannot be the operand of a bitwise OR.
+    pub(super) fn is_at_pipe(&self) -> bool {
+        if !self.is_at("|") {
+            return self.is_at("|>");
+        }
+        let (word, next) = (self.ahead(1), self.ahead(2));
+        word.is_any(&["AS", "EXCEPT", "INTERSECT", "JOIN", "SELECT", "UNION", "WHERE"])
+            || next.is("BY")
+            || (word.is_any(&PIPE_OPERATORS) && self.is_operand_ahead(2))
+            || (word.is_any(&["LEFT", "RIGHT", "FULL"]) && next.is_any(&["ANTI", "JOIN", "OUTER", "SEMI"]))
+            || (word.is_any(&["LIMIT", "OFFSET"]) && next.kind == Kind::Number)
     }
 
     /// The set operations, order and limits after `first`.
@@ -105,7 +135,7 @@ impl Parser<'_> {
         operand: fn(&mut Self) -> Result<QueryTerm>,
     ) -> Result<QueryTerm> {
         while let (start, Some(op)) = (self.position(), self.choose(operators)) {
-            let is_piped = self.tokens[self.next.saturating_sub(2)].is("|>");
+            let is_piped = self.tokens[self.next.saturating_sub(2)].is_any(&["|>", "|"]);
             let is_all = self.choose(&[("ALL", true), ("DISTINCT", false)]).unwrap_or(false);
             let is_by_name = op == SetOperator::Union && self.accept("BY NAME");
             let columns = if is_by_name { ColumnMatching::ByNameAllowingMissing } else { ColumnMatching::ByPosition };
@@ -122,7 +152,7 @@ impl Parser<'_> {
             return self.select(None);
         } else if self.accept("FROM") {
             let source = self.relations()?;
-            return if self.is_at("SELECT") { self.select(Some(source)) } else { Ok(source.into()) };
+            return if self.is_at("SELECT") { self.selects_of(source) } else { Ok(source.into()) };
         } else if self.accept("TABLE") {
             self.table()
         } else if self.is_at("VALUES") {
@@ -135,6 +165,21 @@ impl Parser<'_> {
             Err(self.expected("a SELECT"))
         };
         plan.map(QueryTerm::from)
+    }
+
+    /// `FROM t SELECT a SELECT b` has the rows of both.
+    fn selects_of(&mut self, source: PlanId) -> Result<QueryTerm> {
+        let mut term = self.select(Some(source))?;
+        while self.is_at("SELECT") {
+            let (start, right) = (self.position(), self.select(Some(source))?.plan);
+            let (left, op, columns) = (term.plan, SetOperator::Union, ColumnMatching::ByPosition);
+            term = self.add_plan(start, Plan::SetOperation { left, op, right, is_all: true, columns }).into();
+            // In Spark these would belong to the last SELECT alone.
+            if self.ahead(1).is("BY") || self.ahead(0).is_any(&["LIMIT", "OFFSET"]) {
+                return Err(self.expected("UNION ALL between SELECTs with an order or a limit"));
+            }
+        }
+        Ok(term)
     }
 
     fn order(&mut self, term: &QueryTerm) -> Result<PlanId> {
@@ -167,7 +212,10 @@ impl Parser<'_> {
         let limit = if self.accept("LIMIT ALL") { None } else { self.clause("LIMIT", Self::expression)? };
         let offset = if early_offset.is_some() { early_offset } else { self.offset()? };
         // A query reads a snapshot, so there is nothing to lock.
-        self.choose(&[("FOR UPDATE", ()), ("FOR SHARE", ())]);
+        if self.accept("FOR UPDATE") || self.accept("FOR SHARE") {
+            self.clause("OF", Self::name)?;
+            self.choose(&[("NOWAIT", ()), ("SKIP LOCKED", ())]);
+        }
         Ok(if offset.or(limit).is_some() { self.add_plan(start, Plan::Limit { input, offset, limit }) } else { input })
     }
 

@@ -53,6 +53,13 @@ impl Parser<'_> {
         let (start, name) = (self.position(), self.name()?);
         let origin = self.origin_since(start);
         let version = self.table_version()?;
+        if self.is_at("WITH (") && !self.ahead(2).is("NOLOCK") {
+            return Err(ParseError::new(
+                self.position(),
+                "UNSUPPORTED_FEATURE",
+                "options of a table are not supported: leave them out",
+            ));
+        }
         Ok(self.tree.add_plan(Plan::Table { name, version, is_stream: false }, origin))
     }
 
@@ -120,16 +127,17 @@ impl Parser<'_> {
     pub(super) fn values(&mut self) -> Result<PlanId> {
         let start = self.position();
         self.expect("VALUES")?;
+        let is_bare = !self.is_at("(");
         let mut rows = vec![self.values_row()?];
         while !self.is_at(", LATERAL") && !self.is_at(", VALUES") && self.accept(",") {
             rows.push(self.values_row()?);
         }
         let (origin, alias) = (self.origin_since(start), self.table_alias()?);
-        // With a name for each field, a struct is a row.
+        // A struct is a row. Stored queries have `VALUES (struct(…))` for one column.
         let has_names = alias.as_ref().is_some_and(|(_, columns)| columns.len() > 1);
         let fields = |row: ExprId| match &self.tree[row] {
             Expr::Row(fields) => fields.clone(),
-            Expr::Call(call) if has_names && call.name == "struct" => call.arguments.clone(),
+            Expr::Call(call) if (has_names || is_bare) && call.name == "struct" => call.arguments.clone(),
             _ => vec![row],
         };
         let rows = rows.into_iter().map(fields).collect();

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use datafusion::common::ScalarValue;
+use lake_engine_functions::write_type;
 use lake_engine_sql::resolver::Variable;
 use lake_proto::Fault;
 use lake_syntax::{Parser, VariableStatement, parse_query, quote_name};
@@ -155,9 +156,12 @@ impl Interpreter<'_> {
             return fail("ASSIGNMENT_ARITY_MISMATCH", message);
         }
         for (target, mut new) in targets.iter_mut().zip(values) {
-            if new.value.data_type() != target.variable.value.data_type() || new.metadata != target.variable.metadata {
+            let old_type = target.variable.value.data_type();
+            if new.value.data_type() != old_type || new.metadata != target.variable.metadata {
                 let data_type = match &target.data_type {
                     Some(data_type) => data_type.clone(),
+                    // `typeof` does not quote the names of fields.
+                    None if old_type.is_nested() => write_type(&old_type),
                     None => self
                         .evaluate("typeof(old)", vec![named("old", target.variable.clone())])
                         .await?

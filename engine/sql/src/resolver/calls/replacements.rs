@@ -18,6 +18,7 @@ impl Resolver<'_> {
     /// Operators may call functions of these names in turn, so only calls that a user wrote come here.
     pub(super) fn operator_call(&mut self, at: NodeId, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
         let result = match (name, arguments) {
+            ("raise_error", [message]) => self.user_error(at, message),
             ("mod", [left, right]) => self.binary(at, left.clone(), BinaryOp::Modulo, right.clone()),
             ("div", [left, right]) => self.binary(at, left.clone(), BinaryOp::IntegerDivide, right.clone()),
             ("equal_null", [left, right]) => self.binary(at, left.clone(), BinaryOp::NullSafeEq, right.clone()),
@@ -41,6 +42,12 @@ impl Resolver<'_> {
         result.map(Some)
     }
 
+    /// The message ends with its condition, by which clients and the handlers of scripts know it.
+    fn user_error(&mut self, at: NodeId, message: &Expr) -> Result<Expr> {
+        let message = self.function(at, "concat", vec![message.clone(), lit(" [USER_RAISED_EXCEPTION]")])?;
+        self.scalar_call(at, "raise_error", vec![message])
+    }
+
     pub(super) fn conditional_call(&mut self, at: NodeId, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
         let (branches, otherwise) = match (name, arguments) {
             ("isnull", [value]) => return Ok(Some(value.clone().is_null())),
@@ -49,7 +56,7 @@ impl Resolver<'_> {
                 (vec![(self.cast(at, condition.clone(), &DataType::Boolean)?, then.clone())], Some(otherwise.clone()))
             }
             ("assert_true", [condition, message]) => {
-                let failure = self.scalar_call(at, "raise_error", vec![message.clone()])?;
+                let failure = self.user_error(at, message)?;
                 (
                     vec![(self.cast(at, condition.clone(), &DataType::Boolean)?, lit(ScalarValue::Boolean(None)))],
                     Some(failure),

@@ -31,6 +31,16 @@ impl Resolver<'_> {
         self.cast_to_arrow_type(at, value, to, self.on_error())
     }
 
+    /// The same to a type as it is written, with its collation or the fields of its interval.
+    pub(in crate::resolver) fn cast_to_declared(
+        &mut self,
+        at: NodeId,
+        value: Expr,
+        to: &ast::DataType,
+    ) -> Result<Expr> {
+        self.written_cast(at, value, to, self.on_error())
+    }
+
     pub(super) fn written_cast(
         &mut self,
         at: NodeId,

@@ -116,6 +116,7 @@ impl Resolver<'_> {
                     ));
                 }
                 let is_field = matches!(&self.tree[id], ast::Expr::Column { parts, .. } if parts.len() > 1)
+                    && expr.any_column_refs()
                     && !expr.contains_outer();
                 let expr = self.hoist_calls(block, expr, is_unnest)?;
                 let output = Attribute { metadata, ..Attribute::new(self.define(block, &name, expr)?, &name) };

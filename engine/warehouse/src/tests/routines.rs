@@ -1,0 +1,40 @@
+//! Who sees the variables of a script, and what a stored function may read.
+
+use super::*;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_function_reads_only_what_its_caller_and_its_owner_may() {
+    let client = client(Language::Spark).await.with_sales().await;
+    let bob = client.warehouse.session_of(User::Named("bob".to_owned()), Language::Spark).unwrap();
+    for text in [
+        "GRANT CREATE ON SCHEMA gold TO bob",
+        "GRANT SELECT ON gold.sales TO bob",
+        "CREATE FUNCTION gold.sold() RETURN SELECT count(*) FROM gold.sales",
+    ] {
+        client.run(text).await;
+    }
+    run(&bob, "CREATE FUNCTION gold.his() RETURN gold.sold() + 1").await.unwrap();
+    assert_eq!(client.run("SELECT gold.his()").await, ["3"]);
+    client.run("REVOKE SELECT ON gold.sales FROM bob").await;
+    assert_eq!(client.error("SELECT gold.his()").await.code(), "no-right");
+    for text in [
+        "SELECT gold.sold()",
+        "DROP FUNCTION gold.sold",
+        "CREATE OR REPLACE FUNCTION gold.sold() RETURN 0",
+        "CREATE FUNCTION elsewhere() RETURN 0",
+    ] {
+        assert_eq!(run(&bob, text).await.unwrap_err().code(), "no-right", "{text}");
+    }
+    run(&bob, "DROP FUNCTION gold.his").await.unwrap();
+    client.run("DROP SCHEMA gold CASCADE").await;
+    assert!(client.run("SHOW USER FUNCTIONS IN gold").await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_scripts_of_one_session_have_their_own_variables() {
+    let client = client(Language::Spark).await;
+    let [one, other] = [1, 10].map(|start| format!("BEGIN DECLARE n = {start}; SET n = n + 1; SELECT n; END"));
+    let (one, other) = tokio::join!(client.session.run_script(&one), client.session.run_script(&other));
+    assert_eq!(answer(one.unwrap()).await.unwrap(), ["2"]);
+    assert_eq!(answer(other.unwrap()).await.unwrap(), ["11"]);
+}
