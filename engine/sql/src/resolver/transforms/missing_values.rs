@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
-use datafusion::logical_expr::{Expr, Filter, LogicalPlan, cast, lit};
+use datafusion::logical_expr::{Expr, Filter, LogicalPlan, cast, lit, try_cast};
 use lake_syntax::{BinaryOp, ExprId, PlanId};
 
 use crate::resolver::relation::{Attribute, Relation};
@@ -27,7 +27,7 @@ impl Resolver<'_> {
             let value = if is_same_kind(&resolver.data_type(&value)?, data_type) {
                 resolver.explicit_cast(at.into(), value, data_type)?
             } else if values.len() > 1 && !data_type.is_nested() && !data_type.is_null() {
-                resolver.try_cast(at.into(), value, data_type)?
+                try_cast(value, data_type.clone())
             } else {
                 return Ok(column);
             };
