@@ -5,6 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Number, Value};
 
+use super::variant_type;
 use crate::csv::double;
 
 /// The value as JSON has it for the type, which a column is read of; `None` for one that is no value of the type.
@@ -24,6 +25,7 @@ pub(super) fn to(value: &Value, kind: &DataType) -> Option<Value> {
         (DataType::List(item), Value::Array(items)) => {
             items.iter().map(|inner| to(inner, item.data_type())).collect::<Option<Vec<_>>>().map(Value::Array)
         }
+        (DataType::Struct(_), _) if *kind == variant_type() => Some(value.clone()),
         (DataType::Struct(fields), Value::Object(members)) => {
             let member =
                 |name: &String, kind| Some((name.clone(), to(members.get(name).unwrap_or(&Value::Null), kind)?));

@@ -19,7 +19,7 @@ use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRul
 use lake_engine_functions::is_time;
 
 /// Functions that fail for some values, by their names in plans.
-const FAILING: [&str; 13] = [
+const FAILING: [&str; 14] = [
     "spark_cast_interval",
     "spark_converted",
     "spark_divide_interval",
@@ -31,6 +31,7 @@ const FAILING: [&str; 13] = [
     "spark_raise_error",
     "spark_to_binary",
     "spark_to_number",
+    "spark_to_time",
     "spark_unix_timestamp",
     "spark_variant_get",
 ];
