@@ -82,6 +82,10 @@ fn length(text: &str, language: Language) -> Option<usize> {
     }
     let mut characters = text.char_indices();
     let (_, first) = characters.next()?;
+    if language == Language::Spark && first.is_alphabetic() {
+        // A word, or a raw string, in which a backslash escapes nothing.
+        return Some(Parser::head(text).advance().len());
+    }
     if !matches!(first, '\'' | '"' | '`') {
         return Some(first.len_utf8());
     }
@@ -139,6 +143,7 @@ mod tests {
                 &["begin begin select 1; end; end", "begin"],
                 Some("begin a;"),
             ),
+            (r"select r'\'; x or'\';'", &[r"select r'\'"], Some(r"x or'\';'")),
             ("select 1; select 2;\n", &["select 1", "select 2"], None),
             ("select ';', \";\", `;` -- ;\n; select 2", &["select ';', \";\", `;` -- ;"], Some("select 2")),
             ("select 'it''s;' /* ; /* ; */ ; */;", &["select 'it''s;' /* ; /* ; */ ; */"], None),

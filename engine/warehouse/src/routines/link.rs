@@ -98,7 +98,8 @@ impl Names {
         for (function, _) in chain.iter().filter(|(_, is_temporary)| !is_temporary) {
             self.warehouse.tables.check_right(&self.sight.objects.grants, &function.owner, Right::Select, &stored)?;
         }
-        if !is_temporary && name.len() == 2 && version.is_none() {
+        let is_hidden = self.temporary_view(&stored.table).is_some() || (!is_temporary && self.is_own(&stored));
+        if is_hidden && name.len() == 2 && version.is_none() {
             name.insert(0, STORED.to_owned());
         }
         Ok(())
