@@ -31,7 +31,7 @@ use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 pub use self::chains::unchained;
 pub use self::columns::{MAKE_ROWS, Unnamed};
 pub use self::distinct::bind_distinct;
-pub use self::doubled_quotes::{drop_doubled_quotes, escape_doubled_quotes};
+pub use self::doubled_quotes::drop_doubled_quotes;
 pub(crate) use self::models::MODELS;
 pub use self::models::{ASK_MODELS, DRIFT, DRIFT_BY_FEATURE, PREDICT};
 pub(crate) use self::older::older_of;

@@ -15,29 +15,18 @@ use lake_engine_base::batches::shaped;
 use lake_engine_delta::column_origin::column_origin;
 use lake_engine_delta::{COLUMN_METADATA, DeltaTableProvider};
 use lake_engine_sql::interval_units::qualified_type_name;
-use lake_job::TableName;
 
-use super::session::Session;
 use super::view::Behind;
 
-impl Session {
-    /// Gives the columns of a temporary view the metadata of its data frame, by position.
-    pub fn annotate_view(&self, table: &str, metadata: &[Option<String>]) {
-        let Some(schema) = self.own().view_schema else { return };
-        if let Some(view) = self.views.lock().get_mut(&TableName { schema, table: table.to_lowercase() }) {
-            view.columns = annotated(&view.columns, &LogicalPlan::default(), metadata);
-        }
-    }
-}
-
-/// The `columns` of `plan` with their metadata: what is `given` by position, or else that of their tables.
+/// The `columns` of `plan` with their metadata: what is `given` by position, their own, or else that of their tables.
 pub(super) fn annotated(columns: &Schema, plan: &LogicalPlan, given: &[Option<String>]) -> SchemaRef {
     let has_metadata =
         |node: &LogicalPlan| node.schema().fields().iter().any(|field| scanned(node, field.name()).is_some());
     let is_worth_tracing = plan.exists(|node| Ok(has_metadata(node))).unwrap_or(false);
     let mut fields: Vec<FieldRef> = columns.fields().iter().cloned().collect();
     for (index, field) in fields.iter_mut().enumerate() {
-        let inherited = || if is_worth_tracing { trace(plan, index) } else { None };
+        let has_own = field.metadata().contains_key(COLUMN_METADATA);
+        let inherited = || if is_worth_tracing && !has_own { trace(plan, index) } else { None };
         if let Some(json) = given.get(index).cloned().flatten().or_else(inherited) {
             Arc::make_mut(field).metadata_mut().insert(COLUMN_METADATA.to_owned(), json);
         }

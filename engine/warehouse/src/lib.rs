@@ -89,7 +89,6 @@ use std::time::Duration;
 
 use arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::physical_plan::SendableRecordBatchStream;
-pub use lake_engine_functions::ColumnPattern;
 pub use lake_engine_session::runner::{Masters, ProgramOptions};
 pub use lake_engine_sql::overflow::ADDEND;
 pub use lake_engine_sql::spark::show_intervals;

@@ -12,6 +12,7 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::TaskContext;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream, execute_stream};
 use datafusion::prelude::SessionContext;
 use futures::{StreamExt as _, stream};
@@ -74,11 +75,21 @@ impl Session {
                 } else {
                     (context.clone(), plan)
                 };
+                // Programs for Spark expect the rows of a union in the order of its sides.
+                let is_small_union = self.language == lake_job::Language::Spark
+                    && plan.exists(|node| Ok(node.is::<UnionExec>()))?
+                    && is_small(&plan);
                 let (plan, task) = (operators::substitute(plan)?, self.task_context(&context));
-                let plan = if is_serial(task.session_config()) { coalesce_in_order(plan)? } else { plan };
+                let is_one_stream = is_small_union && task.session_config().target_partitions() == 1;
+                let plan =
+                    if is_one_stream || is_serial(task.session_config()) { coalesce_in_order(plan)? } else { plan };
                 // Joins, aggregations and what is above them are other nodes now, with figures of their own.
                 watch.follow(&plan);
-                if self.warehouse.is_private() { execute_in_order(plan, task)? } else { execute_stream(plan, task)? }
+                if is_small_union || self.warehouse.is_private() {
+                    execute_in_order(plan, task)?
+                } else {
+                    execute_stream(plan, task)?
+                }
             }
         };
         let rows = match (answers, question) {

@@ -39,6 +39,12 @@ def test_an_error_names_the_line_of_the_program(shared_spark):
     assert failure.value.getCondition() == "UNRESOLVED_COLUMN.WITH_SUGGESTION"
 
 
+def test_names_and_texts_that_spark_refuses_are_understood(spark):
+    frame = spark.createDataFrame([(1, 2)] * 2, ["No. of items", "k"]).alias("f").withColumn("z", F.lit(3))
+    assert rows(frame.select("No. of items", "f.z")) == [(1, 3)] * 2
+    assert rows(frame.selectExpr("DISTINCT k, z")) == [(2, 3)]
+
+
 def test_values_and_parameters_arrive_whole(spark):
     values = [Decimal("-1.25"), 1e-7, "it's \\", datetime.date(2026, 1, 31), datetime.datetime(2026, 1, 31, 1, 2, 3, 4),
               datetime.timedelta(days=2, microseconds=1), 1 << 40, [1, 2]]

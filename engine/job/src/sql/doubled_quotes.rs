@@ -7,15 +7,6 @@ const BEFORE_ONE_STRING: [&str; 3] = ["comment", "is", "location"];
 
 /// The SQL with `'oneil'` for `'o''neil'`. Spaces keep all that follows in its place.
 pub fn drop_doubled_quotes(sql: &str) -> String {
-    rewrite(sql, |_| String::new())
-}
-
-/// The SQL with `'o\'neil'` for `'o''neil'`, which every version reads alike.
-pub fn escape_doubled_quotes(sql: &str) -> String {
-    rewrite(sql, |quote| format!("\\{quote}"))
-}
-
-fn rewrite(sql: &str, replacement: fn(char) -> String) -> String {
     let (mut written, mut rest, mut previous) = (String::with_capacity(sql.len()), sql, "");
     while let Some(first) = rest.chars().next() {
         let through =
@@ -24,7 +15,7 @@ fn rewrite(sql: &str, replacement: fn(char) -> String) -> String {
         let mut changed = None;
         let length = match first {
             '\'' | '"' => {
-                let (length, string) = string(rest, first, &replacement(first));
+                let (length, string) = string(rest, first);
                 let is_kept = is_raw || BEFORE_ONE_STRING.iter().any(|word| previous.eq_ignore_ascii_case(word));
                 changed = (!is_kept).then_some(string);
                 length
@@ -44,12 +35,11 @@ fn rewrite(sql: &str, replacement: fn(char) -> String) -> String {
     written + rest
 }
 
-/// The bytes of the string that `text` begins with, and as many with `replacement` for its doubled quotes.
-fn string(text: &str, quote: char, replacement: &str) -> (usize, String) {
+/// The bytes of the string that `text` begins with, and as many without its doubled quotes.
+fn string(text: &str, quote: char) -> (usize, String) {
     let (mut written, mut letters) = (String::from(quote), text.char_indices().skip(1).peekable());
     while let Some((at, letter)) = letters.next() {
         if letter == quote && letters.next_if(|(_, next)| *next == quote).is_some() {
-            written.push_str(replacement);
             continue;
         }
         written.push(letter);
@@ -71,7 +61,6 @@ mod tests {
     #[test]
     fn only_quotes_within_strings_change() {
         assert_eq!(drop_doubled_quotes("'o''neil', \"é\"\"b\""), "'oneil'  , \"éb\"  ");
-        assert_eq!(escape_doubled_quotes("'o''neil'"), r"'o\'neil'");
         for kept in ["''", r"'a\''", "\"a''b\"", "`'a''b'`", "-- 'a''b'", "/* ' */ ''", "COMMENT 'a''b'", "'a''"] {
             assert_eq!(drop_doubled_quotes(kept), kept);
         }

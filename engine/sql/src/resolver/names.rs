@@ -148,7 +148,8 @@ impl Resolver<'_> {
         let shows_tables = !has_qualifier(&first.qualifier, written)
             || listed.iter().any(|attribute| attribute.qualifier != first.qualifier);
         let shown = |attribute: &&Attribute| {
-            let table = attribute.qualifier.last().filter(|_| shows_tables).map(String::as_str);
+            let table = attribute.qualifier.last().map(String::as_str);
+            let table = table.filter(|table| shows_tables && !table.starts_with("_lake_"));
             table.into_iter().chain([&*attribute.name]).map(quote_if_needed).collect::<Vec<_>>().join(".")
         };
         let mut names: Vec<String> = listed.iter().take(MAX_LISTED_COLUMNS).map(shown).collect();
@@ -173,6 +174,15 @@ impl Resolver<'_> {
         frame: Option<FrameId>,
         scope: &Scope,
     ) -> Result<Option<NamedExpr>> {
+        // `col("No. of items")`, without backticks.
+        let has_marks = |part: &String| part.contains(|letter: char| !letter.is_alphanumeric() && letter != '_');
+        if parts.len() > 1
+            && parts.iter().any(has_marks)
+            && !self.is_sql(at.into())
+            && let Some(found) = self.find_column(at, &[parts.join(".")], frame, scope)?
+        {
+            return Ok(Some(found));
+        }
         let at = NodeId::from(at);
         let origins = self.frame_columns(at, parts, frame)?;
         let unnamed = |part: &str| {

@@ -36,7 +36,7 @@ pub(super) struct Input {
 impl Writing<'_> {
     /// The rows of `plan`. A column of untyped NULLs is left out unless the table has it, as in Delta Lake.
     pub(super) fn input(&self, plan: LogicalPlan, write: &TableWrite, table: Option<&Snapshot>) -> Result<Input> {
-        let columns = annotated(planning::columns(self.context, &plan)?.as_ref(), &plan, &write.column_metadata);
+        let columns = annotated(planning::columns(self.context, &plan)?.as_ref(), &plan, &[]);
         let is_like_parquet = write.matching == Matching::LikeParquet && write.creation == Creation::InCatalog;
         let (plan, columns) =
             if is_like_parquet && !write.partition_by.is_empty() && self.session.warehouse.is_private() {

@@ -26,8 +26,6 @@ pub struct TableWrite {
     pub file_options: BTreeMap<String, String>,
     /// The properties of a new or replaced table.
     pub properties: BTreeMap<String, String>,
-    /// A JSON object for each column of the query that has metadata, by position.
-    pub column_metadata: Vec<Option<String>>,
     /// `mergeSchema`; `None` leaves it to the session.
     pub merge_schema: Option<bool>,
     /// `overwriteSchema`

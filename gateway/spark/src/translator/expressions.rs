@@ -82,6 +82,31 @@ impl Translator<'_> {
         list.iter().map(|bytes| self.expression(bytes)).collect()
     }
 
+    /// What `select` and `selectExpr` give. Unlike in Spark, a text may have several items, and the first may begin with DISTINCT.
+    pub(super) fn select_list(&mut self, list: &[Bytes], input: ast::PlanId) -> Result<ast::Select, Fault> {
+        let mut select = ast::Select::new(input, Vec::new());
+        for bytes in list {
+            let Some(ExprType::ExpressionString(text)) = decode::<Expression>(bytes)?.expr_type else {
+                select.items.push(self.expression(bytes)?);
+                continue;
+            };
+            let mut parser = ast::Parser::new(&text.expression);
+            if select.items.is_empty() && parser.accept("DISTINCT") {
+                select.distinct = Some(Vec::new());
+            }
+            loop {
+                let start = parser.position();
+                parser.named_expression().map_err(syntax_error)?;
+                select.items.push(self.parse_expression(parser.text_since(start))?);
+                if !parser.accept(",") {
+                    break;
+                }
+            }
+            parser.expect_end().map_err(syntax_error)?;
+        }
+        Ok(select)
+    }
+
     /// Adds an expression without its alias.
     pub(crate) fn value(&mut self, bytes: Option<&Bytes>) -> Result<ExprId, Fault> {
         let id = self.expression(&bytes.cloned().unwrap_or_default())?;

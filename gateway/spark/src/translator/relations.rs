@@ -8,7 +8,9 @@ use lake_spark_proto::expression::ExprType;
 use lake_spark_proto::join::JoinType;
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::set_operation::SetOpType;
-use lake_spark_proto::{Aggregate, DataType, Expression, Relation, SetOperation, ToSchema, Unpivot, WithRelations};
+use lake_spark_proto::{
+    Aggregate, CollectMetrics, DataType, Expression, Relation, SetOperation, ToSchema, Unpivot, WithRelations,
+};
 use lake_syntax::{
     self as ast, ColumnMatching, Cte, Expr, ExprId, Grouping, GroupingElement, Join, JoinConstraint, JoinKind, Literal,
     Order, Plan, PlanId, Select, SetOperator, StructField, Transform,
@@ -85,9 +87,9 @@ impl Translator<'_> {
         let input = frame.plan;
         let plan = match kind {
             RelType::Project(project) => {
-                let items = self.expressions(&project.expressions)?;
-                self.seed_columns(&items, input).await?;
-                return Ok(self.select(input, items));
+                let select = self.select_list(&project.expressions, input)?;
+                self.seed_columns(&select.items, input).await?;
+                Plan::Select(Box::new(select))
             }
             RelType::WithColumns(step) => {
                 let items = step.aliases.iter().map(|alias| self.named(alias)).collect::<Result<Vec<_>, _>>()?;
@@ -112,20 +114,16 @@ impl Translator<'_> {
                 self.limit_history(input, step.limit);
                 Plan::Limit { input, offset: None, limit: Some(self.constant(Literal::Int(step.limit))) }
             }
+            RelType::Deduplicate(step) if step.column_names.is_empty() && !step.all_columns_as_keys() => {
+                Plan::Limit { input, offset: None, limit: Some(self.constant(Literal::Int(1))) }
+            }
             RelType::Offset(step) => {
                 Plan::Limit { input, offset: Some(self.constant(Literal::Int(step.offset))), limit: None }
             }
             RelType::SubqueryAlias(step) => Plan::Alias { input, name: Some(step.alias.clone()), columns: Vec::new() },
             RelType::Aggregate(step) => self.aggregate(step, frame).await?,
             RelType::Unpivot(step) => self.unpivot(step, input)?,
-            RelType::CollectMetrics(step) => {
-                let items = self.expressions(&step.metrics)?;
-                let metrics = self.select(input, items);
-                let (query, mut description) = (self.subtree(metrics).await?, frame.description.clone());
-                self.describe_step(metrics, None, &mut description);
-                self.observed.push(Observed { name: step.name.clone(), query, description });
-                return Ok(input);
-            }
+            RelType::CollectMetrics(step) => return self.observe(step, frame).await.map(|()| input),
             RelType::Repartition(step) if step.shuffle() => {
                 return Ok(self.repartition(input, Scheme::RoundRobin, Some(step.num_partitions)));
             }
@@ -139,6 +137,15 @@ impl Translator<'_> {
             },
         };
         Ok(self.plan(plan))
+    }
+
+    async fn observe(&mut self, step: &CollectMetrics, frame: &Translated) -> Result<(), Fault> {
+        let items = self.expressions(&step.metrics)?;
+        let metrics = self.select(frame.plan, items);
+        let (query, mut description) = (self.subtree(metrics).await?, frame.description.clone());
+        self.describe_step(metrics, None, &mut description);
+        self.observed.push(Observed { name: step.name.clone(), query, description });
+        Ok(())
     }
 
     fn plain_transform(&mut self, kind: &RelType) -> Result<Option<Transform>, Fault> {

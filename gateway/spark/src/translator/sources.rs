@@ -28,7 +28,7 @@ use crate::tables::{by_path, dotted};
 use crate::words::name;
 
 /// How the names of lent tables begin.
-pub(super) const LENT: &str = "lent_";
+pub(super) const LENT: &str = "_lake_lent_";
 /// Under which clients keep what they send in pieces.
 const CACHE: &str = "cache/";
 

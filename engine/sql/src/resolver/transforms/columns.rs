@@ -12,6 +12,7 @@ use crate::resolver::state::{Resolver, same_name};
 impl Resolver<'_> {
     pub(super) fn with_columns(&mut self, input: Relation, aliases: &[ExprId], outer: &Scope) -> Result<Relation> {
         let (input, values) = self.new_values(input, aliases, outer)?;
+        let new_names: std::collections::BTreeSet<_> = values.iter().map(|value| value.name.clone()).collect();
         let mut items = input.items();
         for value in values {
             let mut is_new = true;
@@ -24,7 +25,16 @@ impl Resolver<'_> {
             }
             items.extend(is_new.then_some(value));
         }
-        self.replace_columns(input, items)
+        // Unlike in Spark, the alias of a data frame finds its new columns, too.
+        let mut qualifiers = input.attributes.iter().map(|old| &old.qualifier).filter(|parts| !parts.is_empty());
+        let alias = qualifiers.next().filter(|first| qualifiers.all(|other| other == *first)).cloned();
+        let rows = self.replace_columns(input, items)?;
+        if let Some(alias) = alias {
+            for new in rows.attributes.iter().filter(|new| new_names.contains(&new.name)) {
+                self.provenance.former_qualifiers.insert(new.column.name.clone(), alias.clone());
+            }
+        }
+        Ok(rows)
     }
 
     pub(super) fn with_columns_renamed(&mut self, input: Relation, pairs: &[(String, String)]) -> Result<Relation> {
