@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, IntervalUnit};
+use datafusion::common::ScalarValue;
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ScalarUDF, cast, lit};
@@ -83,7 +84,8 @@ impl Resolver<'_> {
                     && element.data_type().is_nested()
                     && let Some(common) = self.common_type(&[element.data_type().clone(), self.data_type(item)?])
                 {
-                    *item = self.cast(at, std::mem::take(item), &common)?;
+                    let values = vec![lit(ScalarValue::try_from(&common)?), std::mem::take(item)];
+                    *item = self.unify(at, values)?.pop().unwrap_or_default();
                     *array = self.cast(at, std::mem::take(array), &DataType::new_list(common, true))?;
                 }
                 Ok(())
