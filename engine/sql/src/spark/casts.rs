@@ -61,7 +61,7 @@ impl FunctionRewrite for Casts {
             (DataType::Duration(_), to) if to.is_numeric() => convert(value.clone())?,
             (from, DataType::Decimal128(..)) if from.is_string() && !is_plain_number(value) => convert(value.clone())?,
             (from, DataType::Boolean) if from.is_decimal() => binary_expr(value.clone(), Operator::NotEq, lit(0)),
-            (DataType::Boolean, to) if to.is_decimal() => cast(cast(value.clone(), DataType::Int32), to.clone()),
+            (DataType::Boolean, to) if to.is_decimal() => narrow(cast(value.clone(), DataType::Int32)),
             (DataType::Date32, to) if to.is_numeric() => {
                 return plan_err!("a date is no number: write unix_date(value) for its days since 1970");
             }

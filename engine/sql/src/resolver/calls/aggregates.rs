@@ -44,7 +44,7 @@ impl Resolver<'_> {
         let order = if call.within_group.is_empty() { &call.order_by } else { &call.within_group };
         let mut clauses = Clauses {
             is_distinct: call.is_distinct,
-            filter: call.filter.map(|condition| self.condition(condition, scope)).transpose()?,
+            filter: call.filter.map(|condition| self.row_condition(condition, scope)).transpose()?,
             order_by: self.sort_keys(order, scope)?,
             ignores_nulls: call.ignores_nulls,
             window: call.window.as_ref().map(|window| self.window_spec(at, window, scope)).transpose()?,

@@ -45,6 +45,7 @@ impl Resolver<'_> {
         let value = match (name, arguments) {
             ("abs" | "negative" | "sign" | "signum" | "typeof", [value])
             | ("extract" | "date_part" | "datepart", [_, value]) => value,
+            ("current_time", [digits]) => return self.current_time_with_precision(at, digits).map(Some),
             _ => return Ok(None),
         };
         let field = self.field(value)?;
@@ -69,6 +70,19 @@ impl Resolver<'_> {
                 self.function(at, name, vec![count]).map(Some)
             }
         }
+    }
+
+    fn current_time_with_precision(&mut self, at: NodeId, digits: &Expr) -> Result<Expr> {
+        let digits = self.evaluate(digits)?.and_then(|digits| digits.cast_to(&DataType::UInt8).ok());
+        let Some(ScalarValue::UInt8(Some(precision @ 0..=6))) = digits else {
+            return Err(self.error(
+                at,
+                "DATATYPE_MISMATCH.VALUE_OUT_OF_RANGE",
+                "the precision must be a constant from 0 to 6",
+            ));
+        };
+        let time = self.function(at, "current_time", Vec::new())?;
+        self.written_cast(at, time, &lake_syntax::DataType::Time { precision }, OnError::Fail)
     }
 
     fn interval_field(&mut self, at: NodeId, part: &Expr, value: Expr, field: &Field) -> Result<Expr> {

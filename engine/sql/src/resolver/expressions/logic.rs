@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use arrow::datatypes::DataType;
+use datafusion::common::tree_node::{Transformed, TreeNode as _};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::split_binary;
 use datafusion::logical_expr::{BinaryExpr, Case, Expr, Operator, binary_expr, lit};
@@ -25,13 +26,29 @@ impl Resolver<'_> {
     /// get their guards from the optimizer.
     pub(in crate::resolver) fn condition(&mut self, id: ExprId, scope: &Scope) -> Result<Expr> {
         let mut parts: Vec<Expr> = Vec::new();
-        for part in self.chain_operands(id, BinaryOp::And, scope)? {
-            let before = parts.iter().filter(|other| tables(other, scope).is_subset(&tables(&part, scope)));
-            let safe =
-                if may_be_join_key(&part, scope) { None } else { guarded(before, Operator::And, &part, &self.columns) };
-            parts.push(safe.unwrap_or(part));
+        for mut part in self.chain_operands(id, BinaryOp::And, scope)? {
+            if may_be_join_key(&part, scope) {
+                part = part.map_children(|key| Ok(Transformed::yes(self.guard_join_key(&parts, key))))?.data;
+            } else {
+                let before = parts.iter().filter(|other| tables(other, scope).is_subset(&tables(&part, scope)));
+                let safe = guarded(before, Operator::And, &part, &self.columns);
+                part = safe.unwrap_or(part);
+            }
+            parts.push(part);
         }
         Ok(join(parts, Operator::And))
+    }
+
+    /// The key is NULL where an earlier condition on its own columns is false.
+    fn guard_join_key(&self, before: &[Expr], key: Expr) -> Expr {
+        let before = before.iter().filter(|condition| condition.column_refs().is_subset(&key.column_refs()));
+        let safe = guarded(before, Operator::And, &key, &self.columns);
+        if let Some(Expr::Case(case)) = safe { Expr::Case(Case { else_expr: None, ..case }) } else { key }
+    }
+
+    /// A condition that stays in one piece, as that of FILTER.
+    pub(in crate::resolver) fn row_condition(&mut self, id: ExprId, scope: &Scope) -> Result<Expr> {
+        self.logical_chain(id, BinaryOp::And, scope)
     }
 
     pub(super) fn logical_chain(&mut self, id: ExprId, op: BinaryOp, scope: &Scope) -> Result<Expr> {
