@@ -19,7 +19,7 @@ impl Resolver<'_> {
         match &tree[id] {
             ast::Expr::Alias { names, .. } => names.join(", "),
             ast::Expr::Cast { value, .. } => match &tree[*value] {
-                ast::Expr::Alias { names, .. } => names.join(", "),
+                ast::Expr::Alias { .. } | ast::Expr::VariantPath { .. } => printer.resolver.output_name(*value, scope),
                 ast::Expr::Column { parts, frame } if parts.last() == Some(&printer.column(*value, parts, *frame)) => {
                     printer.text(*value)
                 }

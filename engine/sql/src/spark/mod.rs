@@ -34,6 +34,7 @@ pub use self::reordered_structs::has_reordered_structs;
 pub(crate) use self::reordered_structs::is_reordered;
 pub use self::sessions::FUNCTION as SESSION_WINDOW;
 pub use self::sliding::FUNCTION as WINDOW;
+pub(crate) use self::sliding::is_sliding;
 pub(crate) use self::totals::Sums;
 
 /// The zone of jobs that name none.

@@ -66,7 +66,7 @@ fn call(node: &LogicalPlan) -> Result<Option<Expr>> {
 }
 
 /// With a slide as long as the windows each time is in one.
-fn is_sliding(expression: &Expr) -> bool {
+pub(crate) fn is_sliding(expression: &Expr) -> bool {
     let Expr::ScalarFunction(call) = expression else { return false };
     match call.args.as_slice() {
         [_, length, slide, ..] => call.name() == FUNCTION && length != slide,

@@ -72,7 +72,16 @@ impl Resolver<'_> {
             let may_drop = matches!(tree[next], ast::Plan::Select(_) | ast::Plan::Transform { .. });
             let is_read = last_reader.is_some_and(|position| position < above.len());
             let before = if may_drop && is_read { rows.attributes.clone() } else { Vec::new() };
-            rows = self.over_input(next, rows, &dropped, outer)?;
+            let late = above.last().and_then(|at| Some((*at, self.with_late_where(next, *at)?, rows.clone())));
+            rows = match (self.over_input(next, rows, &dropped, outer), late) {
+                (Err(error), Some((at, select, input))) => {
+                    above.pop();
+                    let selected = self.select(at, &select, input, outer).map_err(|_| error)?;
+                    self.columns.hints.leave(at);
+                    selected
+                }
+                (resolved, _) => resolved?,
+            };
             self.columns.hints.leave(next);
             dropped.record(&tree[next], before, &rows.attributes);
         }

@@ -5,13 +5,15 @@ use std::mem::take;
 use std::sync::Arc;
 
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::common::{Column, NullHandling, RecursionUnnestOption, UnnestOptions, internal_err};
+use datafusion::common::{Column, NullHandling, RecursionUnnestOption, UnnestOptions, internal_err, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::{compare_sort_expr, generate_sort_key};
-use datafusion::logical_expr::{Expr, Filter, LogicalPlan, SortExpr, Unnest, Window};
+use datafusion::logical_expr::{Expr, Filter, LogicalPlan, SortExpr, Unnest, Window, expr};
+use lake_engine_functions::sliding_windows;
 
 use super::inspect::{contains, is_unnest, references};
 use crate::resolver::state::Resolver;
+use crate::spark::is_sliding;
 
 #[derive(Default)]
 pub(super) struct Block {
@@ -174,8 +176,9 @@ impl Resolver<'_> {
         &mut self,
         block: &mut Block,
         outputs: &[Column],
-        clauses: Vec<&mut Expr>,
+        mut clauses: Vec<&mut Expr>,
     ) -> Result<()> {
+        self.hoist_sliding_window(block, &mut clauses)?;
         let generated = block.generators.concat();
         self.compute_columns(block, generated)?;
         let needed = block.needed(outputs.to_vec());
@@ -185,6 +188,22 @@ impl Resolver<'_> {
         }
         let windows = block.hoisted.iter().map(|(_, column)| column.clone()).collect();
         self.compute_columns(block, windows)
+    }
+
+    /// A time window that overlaps others is a generator, however often it is called.
+    fn hoist_sliding_window(&mut self, block: &mut Block, clauses: &mut [&mut Expr]) -> Result<()> {
+        let mut windows = Block::default();
+        for value in block.pending.values_mut().chain(clauses.iter_mut().map(|clause| &mut **clause)) {
+            *value = self.hoist_calls(&mut windows, take(value), is_sliding)?;
+        }
+        let Some((Expr::ScalarFunction(call), column)) = windows.hoisted.pop() else { return Ok(()) };
+        if !windows.hoisted.is_empty() {
+            return plan_err!("a query has one window of a length and a slide, not several");
+        }
+        let all = Box::new(sliding_windows().call(call.args));
+        block.pending.insert(column.name.clone(), Expr::Unnest(expr::Unnest { expr: all, outer: false }));
+        block.generators.push(vec![column]);
+        Ok(())
     }
 
     /// Adds the pending ones of these columns to the plan.

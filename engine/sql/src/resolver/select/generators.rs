@@ -11,10 +11,10 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_functions::variant_type;
 use lake_job::MAKE_ROWS;
 use lake_proto::quantity::counted;
-use lake_syntax::{self as ast, ExprId, NodeId};
+use lake_syntax::{self as ast, ExprId, NodeId, PlanId};
 
 use super::block::Block;
-use super::inspect::contains;
+use super::inspect::{contains, local_nodes};
 use super::items::columns_of;
 use crate::resolver::relation::{Attribute, NamedExpr, Relation};
 use crate::resolver::scope::Scope;
@@ -23,7 +23,7 @@ use crate::resolver::state::{Resolver, same_name};
 const MAX_STACK_ROWS: usize = 10_000;
 const WRONG_TYPE: &str = "DATATYPE_MISMATCH.UNEXPECTED_INPUT_TYPE";
 
-impl Resolver<'_> {
+impl<'a> Resolver<'a> {
     pub(in crate::resolver) fn is_generator(&self, call: &ast::Call) -> bool {
         MAKE_ROWS.contains(&call.name.as_str())
             || matches!(call.name.trim_end_matches("_outer"), "unnest" | "variant_explode")
@@ -51,6 +51,34 @@ impl Resolver<'_> {
         Ok(Relation::new(block.plan, attributes))
     }
 
+    pub(super) fn generator_call(&self, mut item: ExprId) -> Option<&'a ast::Call> {
+        let tree = self.tree;
+        while let ast::Expr::Alias { value, .. } = tree[item] {
+            item = value;
+        }
+        let ast::Expr::Call(call) = &tree[item] else { return None };
+        self.is_generator(call).then_some(&**call)
+    }
+
+    /// `SELECT explode(prices) FROM t WHERE key = 'a'` with its condition after the generator. Spark refuses it, and stored queries
+    /// may have it.
+    pub(in crate::resolver) fn with_late_where(&self, filter: PlanId, select: PlanId) -> Option<ast::Select> {
+        let tree = self.tree;
+        let (ast::Plan::Filter { condition, .. }, ast::Plan::Select(select)) = (&tree[filter], &tree[select]) else {
+            return None;
+        };
+        if select.grouping.is_some()
+            || select.having.or(select.qualify).is_some()
+            || select.items.iter().all(|id| self.generator_call(*id).is_none())
+        {
+            return None;
+        }
+        let reads_other_rows = |id: &ExprId| matches!(&tree[*id], ast::Expr::Call(call) if call.window.is_some() || self.is_aggregate(call));
+        let roots: Vec<ExprId> = select.items.iter().copied().chain([*condition]).collect();
+        let is_by_row = !local_nodes(tree, &roots, &|_| false).iter().any(reads_other_rows);
+        is_by_row.then(|| ast::Select { qualify: Some(*condition), ..(**select).clone() })
+    }
+
     /// The columns of an item that is a generator.
     pub(super) fn generator_item(
         &mut self,
@@ -58,22 +86,15 @@ impl Resolver<'_> {
         id: ExprId,
         scope: &Scope,
     ) -> Result<Option<Vec<NamedExpr>>> {
-        let (tree, mut value, mut aliases) = (self.tree, id, None);
-        while let ast::Expr::Alias { value: inner, names, .. } = &tree[value] {
-            (value, aliases) = (*inner, aliases.or(Some(names)));
-        }
-        let ast::Expr::Call(call) = &tree[value] else { return Ok(None) };
-        if !self.is_generator(call) {
-            return Ok(None);
-        }
+        let Some(call) = self.generator_call(id) else { return Ok(None) };
         if call.name.starts_with("unnest") {
             // Of an array it is an expression.
             let [argument] = call.arguments.as_slice() else { return Ok(None) };
             let argument = self.expression(*argument, scope)?;
             return self.struct_columns(&argument);
         }
-        let mut columns = self.generated_columns(value.into(), block, call, false, scope)?;
-        if let Some(names) = aliases {
+        let mut columns = self.generated_columns(id.into(), block, call, false, scope)?;
+        if let ast::Expr::Alias { names, .. } = &self.tree[id] {
             if names.len() != columns.len() && call.name != "stack" {
                 let message = format!("{} gives {}, not {}", call.name, counted(columns.len(), "column"), names.len());
                 return Err(self.error(id, "UDTF_ALIAS_NUMBER_MISMATCH", message));

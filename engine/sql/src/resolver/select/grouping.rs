@@ -7,7 +7,7 @@ use datafusion::logical_expr::Expr;
 use lake_syntax::{self as ast, ExprId, GroupingElement, NodeId};
 
 use super::block::Block;
-use super::inspect::{is_aggregate, is_unnest, is_window, references, semantic_eq};
+use super::inspect::{contains, is_aggregate, is_unnest, is_window, references, semantic_eq};
 use crate::resolver::relation::Attribute;
 use crate::resolver::scope::Scope;
 use crate::resolver::state::{Resolver, same_name};
@@ -125,6 +125,7 @@ impl Resolver<'_> {
 
     /// A plain grouping, and the position of each value among its keys.
     pub(super) fn group_by_values(&mut self, block: &mut Block, values: Vec<Expr>) -> Result<(GroupBy, Vec<usize>)> {
+        let definitions: Vec<Expr> = values.iter().map(|value| block.definition(value).clone()).collect();
         // An item that would have another value the second time is computed below the aggregation.
         for value in &values {
             if block.reaches(value, |node| node.is_volatile_node() || is_unnest(node)) {
@@ -132,9 +133,9 @@ impl Resolver<'_> {
             }
         }
         let (mut keys, mut positions) = (Vec::<Key>::new(), Vec::new());
-        for written in values {
+        for (written, definition) in values.into_iter().zip(definitions) {
             let value = block.inline(&written)?;
-            let spelling = Some(block.definition(&written)).filter(|spelling| **spelling != value).cloned();
+            let spelling = Some(definition).filter(|spelling| *spelling != value && !is_random(spelling));
             let position = keys.iter().position(|key| key.matches(&value)).unwrap_or(keys.len());
             match keys.get_mut(position) {
                 Some(key) => key.spellings.extend(spelling),
@@ -163,6 +164,15 @@ impl Resolver<'_> {
             self.error(at, &format!("{clause}_BY_POS_OUT_OF_RANGE"), message)
         })
     }
+}
+
+/// Whether the same text is another value each time. `input_file_name()` and functions of Python are volatile only to DataFusion.
+fn is_random(value: &Expr) -> bool {
+    !value.any_column_refs()
+        && contains(
+            value,
+            |node| matches!(node, Expr::ScalarFunction(call) if call.name().contains("rand") || call.name().contains("uuid")),
+        )
 }
 
 /// `None` for too many sets.

@@ -1,6 +1,7 @@
 //! The items of a SELECT list: stars, aliases, lateral aliases, and the column of a time window. Pure.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
+use std::mem::take;
 use std::rc::Rc;
 
 use datafusion::common::Column;
@@ -89,44 +90,59 @@ impl Resolver<'_> {
         values: &[NamedExpr],
         outer: &Scope,
     ) -> Result<Vec<Attribute>> {
-        let (mut outputs, mut aliases, mut names) = (Vec::new(), Vec::new(), HashSet::new());
-        for &id in items {
-            let lateral = outer.with_columns(&aliases);
-            let columns = lateral.with_columns(input);
-            let scope = columns.with_values(values);
-            let generated = self.generator_item(block, id, &scope)?;
-            let is_alias = generated.is_some() || matches!(self.tree[id], ast::Expr::Alias { .. });
-            let is_name =
-                matches!(self.tree[id], ast::Expr::Column { .. } | ast::Expr::Star(_) | ast::Expr::Ordinal(_));
-            let named = match generated {
-                Some(generated) => generated,
-                None => self.named_expressions(&[id], &scope)?,
-            };
-            for NamedExpr { expr, name, qualifier, metadata } in named {
-                if is_name && let Expr::Column(column) = &expr {
-                    outputs.push(Attribute { qualifier, metadata, ..Attribute::new(column.clone(), &name) });
-                    continue;
-                }
-                if contains(&expr, is_outer_aggregate) {
-                    let message = "an aggregate of the columns of an outer query can stand only in WHERE and HAVING";
-                    return Err(self.error(
-                        id,
-                        "UNSUPPORTED_SUBQUERY_EXPRESSION_CATEGORY.CORRELATED_REFERENCE",
-                        message,
-                    ));
-                }
-                let is_field = matches!(&self.tree[id], ast::Expr::Column { parts, .. } if parts.len() > 1)
-                    && expr.any_column_refs()
-                    && !expr.contains_outer();
-                let expr = self.hoist_calls(block, expr, is_unnest)?;
-                let output = Attribute { metadata, ..Attribute::new(self.define(block, &name, expr)?, &name) };
-                if (is_alias || is_field) && names.insert(name.to_lowercase()) {
-                    aliases.push(output.clone());
-                }
-                outputs.push(output);
+        let has_generator = items.iter().any(|id| self.generator_call(*id).is_some());
+        let (mut outputs, mut aliases, mut names) = (BTreeMap::new(), Vec::<Attribute>::new(), HashSet::new());
+        let mut waiting: Vec<(usize, ExprId)> = items.iter().copied().enumerate().collect();
+        // The columns of a generator can also be named before it, so such items wait for the next round.
+        while !waiting.is_empty() {
+            let (known, mut first_error) = (aliases.len(), None);
+            for (position, id) in take(&mut waiting) {
+                let lateral = outer.with_columns(&aliases);
+                let (columns, are_aliases) =
+                    match self.select_item(block, id, &lateral.with_columns(input).with_values(values)) {
+                        Err(error) if has_generator => {
+                            waiting.push((position, id));
+                            first_error.get_or_insert(error);
+                            continue;
+                        }
+                        resolved => resolved?,
+                    };
+                aliases.extend(
+                    columns.iter().filter(|column| are_aliases && names.insert(column.name.to_lowercase())).cloned(),
+                );
+                outputs.insert(position, columns);
+            }
+            if let Some(error) = first_error.filter(|_| aliases.len() == known) {
+                return Err(error);
             }
         }
-        Ok(outputs)
+        Ok(outputs.into_values().flatten().collect())
+    }
+
+    /// The columns of an item, and whether other items can name them.
+    fn select_item(&mut self, block: &mut Block, id: ExprId, scope: &Scope) -> Result<(Vec<Attribute>, bool)> {
+        let tree = self.tree;
+        let (named, mut are_aliases) = match self.generator_item(block, id, scope)? {
+            Some(generated) => (generated, true),
+            None => (self.named_expressions(&[id], scope)?, matches!(tree[id], ast::Expr::Alias { .. })),
+        };
+        let is_name = matches!(tree[id], ast::Expr::Column { .. } | ast::Expr::Star(_) | ast::Expr::Ordinal(_));
+        let mut columns = Vec::with_capacity(named.len());
+        for NamedExpr { expr, name, qualifier, metadata } in named {
+            if is_name && let Expr::Column(column) = &expr {
+                columns.push(Attribute { qualifier, metadata, ..Attribute::new(column.clone(), &name) });
+                continue;
+            }
+            if contains(&expr, is_outer_aggregate) {
+                let message = "an aggregate of the columns of an outer query can stand only in WHERE and HAVING";
+                return Err(self.error(id, "UNSUPPORTED_SUBQUERY_EXPRESSION_CATEGORY.CORRELATED_REFERENCE", message));
+            }
+            // The name of a field is an alias.
+            are_aliases |= matches!(tree[id], ast::Expr::Column { .. }) && expr.any_column_refs();
+            let expr = self.hoist_calls(block, expr, is_unnest)?;
+            columns.push(Attribute { metadata, ..Attribute::new(self.define(block, &name, expr)?, &name) });
+        }
+        Ok((columns, are_aliases))
     }
 
     /// The columns `window` and `session_window`, if these functions are called. Rows without a time are in no window.

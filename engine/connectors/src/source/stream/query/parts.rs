@@ -36,6 +36,7 @@ pub(super) fn above(query: &LogicalPlan, rows: &LogicalPlan) -> Result<LogicalPl
 pub(super) fn scan_of(rows: &LogicalPlan) -> Option<&TableScan> {
     match lowest(rows)? {
         LogicalPlan::TableScan(scan) => Some(scan),
+        LogicalPlan::Unnest(unnest) => scan_of(&unnest.input),
         _ => None,
     }
 }
