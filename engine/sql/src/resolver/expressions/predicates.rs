@@ -5,8 +5,11 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field};
+use datafusion::common::ScalarValue;
 use datafusion::error::Result;
+use datafusion::functions_nested::array_any_match::array_any_match_higher_order_function;
 use datafusion::logical_expr::binary::comparison_coercion;
+use datafusion::logical_expr::expr::{HigherOrderFunction, Lambda, LambdaVariable};
 use datafusion::logical_expr::{Expr, Like, Operator, binary_expr, lit};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::sql_type::sql_type;
@@ -15,6 +18,7 @@ use lake_engine_functions::{timestamp, wall_clock, with_field_names};
 use lake_syntax::{LikeKind, NodeId};
 
 use super::coercion::wider_type;
+use super::constants::is_constant;
 use super::decimals::Decimal;
 use super::operand::Operand;
 use crate::resolver::state::Resolver;
@@ -106,6 +110,18 @@ impl Resolver<'_> {
     }
 
     pub(super) fn between(&mut self, at: NodeId, [value, low, high]: [Expr; 3]) -> Result<Expr> {
+        // As the item of an array, a random value is drawn once for both bounds.
+        if value.is_volatile() && is_constant(&low)? && is_constant(&high)? && !self.is_collated(&value)? {
+            let item = Arc::new(Field::new("$between", self.data_type(&value)?, true));
+            let name = item.name().clone();
+            let variable = Expr::LambdaVariable(LambdaVariable::new(name.clone(), Some(item)));
+            let is_within = Expr::Lambda(Lambda::new(vec![name], self.between(at, [variable, low, high])?));
+            let arguments = vec![self.kernel("array", vec![value])?, is_within];
+            return Ok(Expr::HigherOrderFunction(HigherOrderFunction::new(
+                array_any_match_higher_order_function(),
+                arguments,
+            )));
+        }
         let (above, low) = self.comparable(at, value.clone(), low)?;
         let (below, high) = self.comparable(at, value, high)?;
         Ok(if above == below { above.between(low, high) } else { above.gt_eq(low).and(below.lt_eq(high)) })
@@ -125,6 +141,11 @@ impl Resolver<'_> {
         let common = self.common_type(&types).ok_or_else(|| self.different_types(at, &types))?;
         let list = list.into_iter().map(|item| self.compared_value(at, item, &common)).collect::<Result<Vec<_>>>()?;
         let value = self.compared_value(at, value, &common)?;
+        // DataFusion looks for the bits of a value, so -0.0 would not be 0.0.
+        if common.is_floating() && !list.iter().all(is_other_than_zero) {
+            let key = |value: Expr| self.kernel("comparison_key", vec![value]);
+            return Ok(key(value)?.in_list(list.into_iter().map(key).collect::<Result<_>>()?, false));
+        }
         let collation = self.comparing_collation(list.iter().chain([&value]))?;
         let list = list.into_iter().map(|item| self.collation_key(item, collation)).collect::<Result<_>>()?;
         Ok(self.collation_key(value, collation)?.in_list(list, false))
@@ -170,6 +191,14 @@ fn infer_parameter(operand: &mut Operand, data_type: &DataType) {
     {
         parameter.field = Some(Arc::new(Field::new("", data_type.clone(), true)));
         operand.data_type = data_type.clone();
+    }
+}
+
+fn is_other_than_zero(value: &Expr) -> bool {
+    match value.as_literal() {
+        Some(ScalarValue::Float32(number)) => *number != Some(0.0),
+        Some(ScalarValue::Float64(number)) => *number != Some(0.0),
+        _ => false,
     }
 }
 
