@@ -120,7 +120,9 @@ impl Resolver<'_> {
     pub(super) fn as_outer_reference(&self, value: Expr) -> Result<Expr> {
         let outer = value.transform_up(|node| match &node {
             Expr::Column(column) => {
-                Ok(Transformed::yes(Expr::OuterReferenceColumn(self.field(&node)?, column.clone())))
+                // It may yet turn out to be a key of grouping sets.
+                let field = self.field(&node)?.as_ref().clone().with_nullable(true);
+                Ok(Transformed::yes(Expr::OuterReferenceColumn(field.into(), column.clone())))
             }
             _ => Ok(Transformed::no(node)),
         });

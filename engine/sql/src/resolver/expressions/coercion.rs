@@ -15,7 +15,7 @@ use lake_syntax::NodeId;
 use super::decimals::Decimal;
 use super::operand::Operand;
 use super::types::TIME;
-use crate::resolver::state::Resolver;
+use crate::resolver::state::{Naming, Resolver};
 use crate::spark::is_reordered;
 
 impl Resolver<'_> {
@@ -57,8 +57,11 @@ impl Resolver<'_> {
     ) -> Result<Vec<Expr>> {
         let types = values.iter().map(|value| self.data_type(value)).collect::<Result<Vec<_>>>()?;
         let Some(common) = self.common_type(&types).filter(DataType::is_numeric) else { return self.unify(at, values) };
-        let is_number =
-            |value: &Expr| value.as_literal().is_some_and(|constant| self.fold_cast(constant, &common).is_some());
+        // The tables of jobs have a column of strings also for a constant such as '-1'.
+        let is_number = |value: &Expr| {
+            self.dialect.naming != Naming::Job
+                && value.as_literal().is_some_and(|constant| self.fold_cast(constant, &common).is_some())
+        };
         let string = types
             .iter()
             .zip(&values)
