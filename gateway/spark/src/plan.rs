@@ -230,7 +230,9 @@ async fn frame(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Frame
 async fn source(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Source, Fault> {
     let mut translator = Translator::with_streams(client, streams, None);
     let relation = decode::<Relation>(bytes)?;
+    let is_cached = number_of(Some(bytes))?.is_some_and(|id| client.cached_frame((id, bytes.len())).is_some());
     match relation.rel_type {
+        _ if is_cached => {}
         Some(RelType::Catalog(asked)) => return asked.cat_type.map(Source::Catalog).ok_or_else(not_here),
         Some(RelType::LocalRelation(rows)) => return translator.local(&rows).map(Source::Rows),
         Some(RelType::Limit(limit)) => {

@@ -27,6 +27,8 @@ def test_columns_are_found_by_their_data_frames_and_aliases(spark):
             joined.select("id").collect()
         assert (failure.value.getCondition(), failure.value.getSqlState()) == ("AMBIGUOUS_REFERENCE", "42704")
         joined.cache()
+    kept = people.join(pay, "id", "left").withColumn("key", F.expr("uuid()")).cache()
+    assert rows(kept.filter(pay.id.isNull()).select("id")) == [(1,)]
     assert pay.withColumnsRenamed({"id": "a", "a": "b"}).columns == ["b", "amount"]
     assert spark.createDataFrame([(1, 2)], ["a", "a"]).toDF("b", " c").select(" c").first()[0] == 2
     unnamed = pay.select(F.sqrt(pay.id + 5), F.when(pay.id == 5, "x"), F.expr("amount*2"), F.udf(str)("id"), F.rand(7))

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use lake_engine_sql::resolver::ALL_COLUMNS;
 use lake_job::TableName;
 use lake_proto::Fault;
 use lake_syntax::{self as ast, Expr, ExprId, NodeId, Plan, PlanId, Transform};
@@ -18,8 +19,9 @@ impl Translator<'_> {
     /// The query for the engine to cache, and the data frame that reads it.
     pub(crate) async fn define_cache(&mut self, relation: &Bytes) -> Result<(Query, CachedFrame), Fault> {
         let Translated { plan, description } = self.relation(Some(relation)).await?;
-        let schema = self.columns(plan).await?;
-        let rows = self.transform(plan, Transform::ToDf(numbered_names(schema.fields().len())));
+        let all = self.transform(plan, Transform::Hint { name: ALL_COLUMNS.to_owned(), parameters: Vec::new() });
+        let schema = self.columns(all).await?;
+        let rows = self.transform(all, Transform::ToDf(numbered_names(schema.fields().len())));
         let (rows, uncached) = (self.subtree(rows).await?, self.subtree(plan).await?);
         let outline = Box::pin(self.outline(plan)).await?;
         let query = Query { tree: Some(rows), ..self.statement(description.clone())? };

@@ -10,9 +10,12 @@ use datafusion::error::Result;
 use datafusion::logical_expr::Expr;
 use lake_syntax::{self as ast, PlanId, Transform};
 
-use super::relation::{Attribute, Relation};
+use super::relation::{Attribute, Relation, Visibility};
 use super::scope::Scope;
 use super::state::{Resolver, same_name};
+
+/// The hint that shows hidden columns, too, such as both keys of a join with USING. A cache is filled with all of them.
+pub const ALL_COLUMNS: &str = "lake all columns";
 
 impl Resolver<'_> {
     pub(in crate::resolver) fn transform(
@@ -50,6 +53,7 @@ impl Resolver<'_> {
             Transform::Split { lower, upper, seed } => {
                 self.random_split(at, input, f64::from_bits(*lower)..f64::from_bits(*upper), *seed)
             }
+            Transform::Hint { name, .. } if name == ALL_COLUMNS => Ok(with_all_visible(input)),
             // They change no row. A query has all of its rows, so none is late.
             Transform::Repartition { .. } | Transform::Hint { .. } | Transform::Watermark { .. } => Ok(input),
             Transform::Cached(rows) => self.cached(at, input, *rows, outer),
@@ -62,8 +66,7 @@ impl Resolver<'_> {
     /// The rows of a cache under the ids of the columns that it was filled from.
     fn cached(&mut self, at: PlanId, mut input: Relation, rows: PlanId, outer: &Scope) -> Result<Relation> {
         let rows = self.plan(rows, outer)?;
-        input.attributes.retain(Attribute::is_visible);
-        let [_, values] = self.pair_by_position(at, &input, &rows)?;
+        let [_, values] = self.pair_by_position(at, &with_all_visible(input.clone()), &rows)?;
         let (mut items, mut seen) = (Vec::new(), HashSet::new());
         for (attribute, value) in input.attributes.iter_mut().zip(values) {
             attribute.column.relation = None;
@@ -102,4 +105,9 @@ impl Resolver<'_> {
         }
         Ok(values)
     }
+}
+
+fn with_all_visible(mut rows: Relation) -> Relation {
+    rows.attributes.iter_mut().for_each(|attribute| attribute.visibility = Visibility::Visible);
+    rows
 }
