@@ -7,6 +7,7 @@ use std::sync::Arc;
 use datafusion::common::Column;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
+use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{Distinct, DistinctOn, Expr, LogicalPlan, Unnest, Window};
 use lake_syntax::{self as ast, ExprId};
 
@@ -82,7 +83,17 @@ impl Resolver<'_> {
             ));
         }
         let mut block = Block::new(self.with_missing_columns(id, &input, dropped, &mut condition)?);
-        self.filter_block(&mut block, condition)?;
+        let is_seeded = |part: &Expr| contains(part, |node| matches!(node, Expr::WindowFunction(_)));
+        if is_seeded(&condition) {
+            // Only the rows that meet the conditions before it draw a number.
+            let mut parts = split_conjunction_owned(condition);
+            let rest = parts.split_off(parts.iter().position(is_seeded).unwrap_or_default());
+            for part in conjunction(parts).into_iter().chain(rest) {
+                self.filter_block(&mut block, part)?;
+            }
+        } else {
+            self.filter_block(&mut block, condition)?;
+        }
         Ok(Relation::new(block.plan, input.attributes))
     }
 
