@@ -29,6 +29,8 @@ def test_columns_are_found_by_their_data_frames_and_aliases(spark):
         joined.cache()
     kept = people.join(pay, "id", "left").withColumn("key", F.expr("uuid()")).cache()
     assert rows(kept.filter(pay.id.isNull()).select("id")) == [(1,)]
+    shifted = pay.withColumns({"id": pay.id + 1, "key": F.expr("uuid()")}).cache()
+    assert rows(shifted.limit(9).filter(pay.id > 2).select("id")) == [(4,)] and rows(shifted.filter(pay.amount > 0)) == rows(shifted)
     assert pay.withColumnsRenamed({"id": "a", "a": "b"}).columns == ["b", "amount"]
     assert spark.createDataFrame([(1, 2)], ["a", "a"]).toDF("b", " c").select(" c").first()[0] == 2
     unnamed = pay.select(F.sqrt(pay.id + 5), F.when(pay.id == 5, "x"), F.expr("amount*2"), F.udf(str)("id"), F.rand(7))

@@ -32,7 +32,7 @@ pub(crate) struct PersistedFrame {
 pub(crate) struct CachedFrame {
     pub(crate) name: TableName,
     /// In lower case.
-    pub(crate) columns: BTreeSet<String>,
+    pub(crate) columns: Vec<String>,
     /// The data frame over empty tables, which gives the cached columns their names, aliases and data frames.
     pub(crate) outline: ast::Query,
     pub(crate) uncached: ast::Query,

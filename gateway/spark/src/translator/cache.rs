@@ -19,7 +19,7 @@ impl Translator<'_> {
     /// The query for the engine to cache, and the data frame that reads it.
     pub(crate) async fn define_cache(&mut self, relation: &Bytes) -> Result<(Query, CachedFrame), Fault> {
         let Translated { plan, description } = self.relation(Some(relation)).await?;
-        let all = self.transform(plan, Transform::Hint { name: ALL_COLUMNS.to_owned(), parameters: Vec::new() });
+        let all = self.with_hidden_columns(plan);
         let schema = self.columns(all).await?;
         let rows = self.transform(all, Transform::ToDf(numbered_names(schema.fields().len())));
         let (rows, uncached) = (self.subtree(rows).await?, self.subtree(plan).await?);
@@ -58,26 +58,58 @@ impl Translator<'_> {
         Some(Translated { plan, description })
     }
 
-    /// `select("name").orderBy("age")` names a column that only the query has, and its cache has not.
-    pub(super) fn input_with_columns(&mut self, input: PlanId, values: &[ExprId]) -> PlanId {
-        let Some(frame) = self.cached.get(&input).cloned() else { return input };
-        let (mut open, mut is_missing) = (values.iter().copied().map(NodeId::Expr).collect::<Vec<_>>(), false);
+    /// A filter or sort may name a column that an earlier step has left out, as `select("name").orderBy("age")` does. If a cache
+    /// lacks it, this puts its query in its place.
+    pub(super) async fn bypass_cache(&mut self, input: PlanId, values: &[ExprId]) -> Result<(), Fault> {
+        let Some((plan, frame)) = self.cache_below(input).filter(|_| !self.step.is_correlated) else { return Ok(()) };
+        let mut open: Vec<NodeId> = values.iter().copied().map(NodeId::Expr).collect();
         while let Some(node) = open.pop() {
             let NodeId::Expr(id) = node else { continue };
-            match &self.tree[id] {
-                Expr::Column { parts, .. } => {
-                    let mut parts = parts.iter().map(|part| part.to_lowercase());
-                    is_missing |= !parts.any(|part| frame.columns.contains(&part) || part.starts_with("current_"));
+            let is_missing = match self.tree[id].clone() {
+                // The steps within a cached data frame are not among `frames`.
+                Expr::Column { parts, frame: Some(origin) }
+                    if parts.len() == 1 && !self.frames.contains_key(&origin.0) =>
+                {
+                    let rest = self.transform(plan, Transform::Drop { names: Vec::new(), columns: vec![id] });
+                    let rest = self.with_hidden_columns(rest);
+                    Box::pin(self.columns(rest)).await?.fields().len() == frame.columns.len()
                 }
-                Expr::Lambda { .. } => {}
-                _ => open.extend(self.tree.children(node)),
+                Expr::Column { parts, .. } => {
+                    let is_there = |part: String| frame.columns.contains(&part) || part.starts_with("current_");
+                    plan == input && !parts.iter().any(|part| is_there(part.to_lowercase()))
+                }
+                Expr::Lambda { .. } => false,
+                _ => {
+                    open.extend(self.tree.children(node));
+                    false
+                }
+            };
+            if is_missing {
+                let uncached = self.tree.graft_plan(&frame.uncached.tree, frame.uncached.root);
+                self.tree[plan] = self.tree[uncached].clone();
+                self.cached.remove(&plan);
+                break;
             }
         }
-        if is_missing && !self.step.is_correlated {
-            self.tree.graft_plan(&frame.uncached.tree, frame.uncached.root)
-        } else {
-            input
+        Ok(())
+    }
+
+    /// The cache that a plan reads through steps with one input.
+    fn cache_below(&self, mut plan: PlanId) -> Option<(PlanId, Arc<CachedFrame>)> {
+        while !self.cached.is_empty()
+            && !matches!(self.tree[plan], Plan::Join(_) | Plan::SetOperation { .. } | Plan::Alias { .. })
+        {
+            if let Some(frame) = self.cached.get(&plan) {
+                return Some((plan, frame.clone()));
+            }
+            let NodeId::Plan(input) = *self.tree.children(plan).first()? else { break };
+            plan = input;
         }
+        None
+    }
+
+    fn with_hidden_columns(&mut self, plan: PlanId) -> PlanId {
+        self.transform(plan, Transform::Hint { name: ALL_COLUMNS.to_owned(), parameters: Vec::new() })
     }
 
     /// Makes a plan one with the same columns over empty tables, because its own may be gone when the cache is read.
@@ -85,12 +117,13 @@ impl Translator<'_> {
         let mut qualified = Vec::new();
         for node in self.tree.descendants(root) {
             match node {
-                NodeId::Plan(id) if self.cached.contains_key(&id) => {
-                    if let Plan::Transform { input, .. } = self.tree[id] {
-                        self.tree[id] = self.tree[input].clone();
+                NodeId::Plan(id) => {
+                    if let Plan::Transform { input, transform } = &self.tree[id]
+                        && matches!(**transform, Transform::Cached(_))
+                    {
+                        self.tree[id] = self.tree[*input].clone();
                     }
                 }
-                NodeId::Plan(_) => {}
                 NodeId::Expr(id) => match &self.tree[id] {
                     Expr::Column { parts, .. } => qualified.extend(parts.iter().skip(1).cloned()),
                     Expr::Star(star) => qualified.extend(star.qualifier.iter().skip(1).cloned()),

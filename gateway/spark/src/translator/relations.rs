@@ -98,17 +98,16 @@ impl Translator<'_> {
             }
             RelType::Filter(filter) => {
                 let Some(condition) = self.optional_value(filter.condition.as_ref())? else { return Ok(input) };
+                self.bypass_cache(input, &[condition]).await?;
                 self.seed_by_values(&[condition], input).await?;
-                Plan::Filter { input: self.input_with_columns(input, &[condition]), condition }
+                Plan::Filter { input, condition }
             }
             RelType::Sort(sort) => {
                 let keys = self.sort_keys(&sort.order)?;
                 let values: Vec<ExprId> = keys.iter().map(|key| key.value).collect();
+                self.bypass_cache(input, &values).await?;
                 self.seed_by_values(&values, input).await?;
-                Plan::Sort {
-                    input: self.input_with_columns(input, &values),
-                    order: Order { keys, is_global: sort.is_global != Some(false) },
-                }
+                Plan::Sort { input, order: Order { keys, is_global: sort.is_global != Some(false) } }
             }
             RelType::Limit(step) => {
                 self.limit_history(input, step.limit);
