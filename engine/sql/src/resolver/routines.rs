@@ -8,9 +8,10 @@ use datafusion::common::tree_node::TreeNode as _;
 use datafusion::error::Result;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::Expr;
-use lake_engine_base::dialect::EvalMode;
+use lake_engine_base::dialect::{COLLATION, EvalMode};
 use lake_syntax::{self as ast, ExprId, NodeId, PlanId};
 
+use super::collations::Strength;
 use super::relation::{NamedExpr, Relation};
 use super::scope::Scope;
 use super::state::{Resolver, same_name};
@@ -66,7 +67,13 @@ impl Resolver<'_> {
         let Some(variables) = self.session.config().get_extension::<Variables>() else { return Ok(None) };
         for (name, fields) in (1..=parts.len()).rev().map(|length| parts.split_at(length)) {
             let Some(variable) = variables.0.iter().rfind(|variable| variable.is_named(name)) else { continue };
-            let mut value = Expr::Literal(variable.value.clone(), variable.metadata.clone());
+            let constant = variable.value.clone();
+            let mut value = match variable.metadata.as_ref().and_then(|metadata| metadata.inner().get(COLLATION)) {
+                Some(collation) => {
+                    self.collate(at.into(), Expr::Literal(constant, None), collation, Strength::Implicit)?
+                }
+                None => Expr::Literal(constant, variable.metadata.clone()),
+            };
             for field in fields {
                 value = self.extract(at.into(), value, Expr::Literal(ScalarValue::from(field.as_str()), None))?;
             }
