@@ -11,6 +11,7 @@ mod statement;
 use std::collections::BTreeSet;
 
 use arrow::datatypes::{DataType, Fields};
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::keyed::decision::{OUTCOME, Outcome};
 use lake_engine_delta::{FILE, ROW_NUMBER, Snapshot};
@@ -129,9 +130,14 @@ impl RowChange {
     }
 
     /// How many values the query gives for a column of this type; all but one of them are NULL. Spark's CASE would pair the fields
-    /// of structs by position, and they are stored by name. So each clause has its own value.
-    pub(super) fn value_count(&self, data_type: &DataType) -> usize {
-        if data_type.is_nested() && self.leaves.is_none() { self.clauses.len() } else { 1 }
+    /// of structs by position, and they are stored by name. And without ANSI mode a CAST in the query would hide an
+    /// overflow. So each clause has its own value then.
+    pub(super) fn value_count(&self, data_type: &DataType, mode: EvalMode) -> usize {
+        if (data_type.is_nested() || mode == EvalMode::Legacy) && self.leaves.is_none() {
+            self.clauses.len()
+        } else {
+            1
+        }
     }
 
     /// The query that finds the rows. It gives what becomes of a row, then its new values where there are some, its file, its
@@ -139,7 +145,7 @@ impl RowChange {
     ///
     /// # Errors
     /// `invalid-job` (code `write-columns`) for columns that the table does not have.
-    pub(super) fn query(&self, table: &Snapshot) -> Result<Query> {
+    pub(super) fn query(&self, table: &Snapshot, mode: EvalMode) -> Result<Query> {
         let mut tree = self.tree.clone();
         let (mut conditions, mut outcomes, mut rows) = (Vec::new(), Vec::new(), Vec::new());
         for clause in &self.clauses {
@@ -151,7 +157,7 @@ impl RowChange {
         let mut items = vec![chosen(&mut tree, &conditions, outcomes, OUTCOME)];
         for field in table.schema().fields().iter().filter(|_| self.has_values()) {
             let mut values: Vec<ExprId> = rows.iter_mut().filter_map(Iterator::next).collect();
-            if self.value_count(field.data_type()) > 1 {
+            if self.value_count(field.data_type(), mode) > 1 {
                 for (index, value) in values.into_iter().enumerate() {
                     let alone = std::iter::repeat_n(null, index).chain([value]).collect();
                     items.push(chosen(&mut tree, &conditions, alone, &format!("{} of clause {index}", field.name())));

@@ -13,6 +13,7 @@ use datafusion::logical_expr::{
     Case, Expr, ExprFunctionExt, ExprSchemable as _, LogicalPlan, LogicalPlanBuilder, cast, ident, lit,
 };
 use datafusion::prelude::SessionContext;
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::keyed::decision::{OUTCOME, ROWS};
 use lake_engine_delta::{Change, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, Written, stats};
@@ -89,8 +90,9 @@ impl Found {
         let numbered = DeltaTableProvider::numbered(&table, files.iter().enumerate())?;
         names.hold(&TableName { schema: String::new(), table: NUMBERED.to_owned() }, Arc::new(numbered));
         let columns: Vec<&str> = table.schema().fields().iter().map(|field| field.name().as_str()).collect();
-        let query = change.query(&table)?;
-        let qualified = change.qualified(&columns).map(|change| change.query(&table)).transpose()?;
+        let mode = EvalMode::from_config(&context.copied_config());
+        let query = change.query(&table, mode)?;
+        let qualified = change.qualified(&columns).map(|change| change.query(&table, mode)).transpose()?;
         let planned = Box::pin(plan(context.clone(), &names, qualified.as_ref().unwrap_or(&query))).await;
         let planned = match planned {
             // A name may also be a unit of time, or a column that only the other side has, which is NULL.
@@ -216,20 +218,22 @@ fn typed_as_spark(
     fields: &Fields,
     change: &RowChange,
 ) -> Result<LogicalPlan> {
-    let repeated = fields.iter().flat_map(|field| std::iter::repeat_n(field, change.value_count(field.data_type())));
+    let mode = EvalMode::from_config(&context.copied_config());
+    let repeated =
+        fields.iter().flat_map(|field| std::iter::repeat_n(field, change.value_count(field.data_type(), mode)));
     let wanted: Fields = plan.schema().fields().iter().take(1).chain(repeated).cloned().collect();
     let plan = cast_nested(context, plan, &wanted, FieldOrder::Name)?;
     let mut given = plan.schema().columns().into_iter().map(Expr::Column);
     let mut columns: Vec<Expr> = given.next().into_iter().collect();
     for field in fields {
-        let values = given.by_ref().take(change.value_count(field.data_type()));
+        let values = given.by_ref().take(change.value_count(field.data_type(), mode));
         let values = values.filter(|value| !value.get_type(plan.schema()).is_ok_and(|kind| kind.is_null()));
-        let value = values.reduce(|earlier, value| {
+        let value = values.map(|value| as_type(value, field.data_type(), Language::Spark)).reduce(|earlier, value| {
             let branch = (Box::new(value.clone().is_not_null()), Box::new(value));
             Expr::Case(Case::new(None, vec![branch], Some(Box::new(earlier))))
         });
         let value = value.unwrap_or(lit(ScalarValue::try_from(field.data_type())?));
-        columns.push(as_type(value, field.data_type(), Language::Spark).alias(field.name()));
+        columns.push(value.alias(field.name()));
     }
     columns.extend(given);
     Ok(LogicalPlanBuilder::from(plan).project(columns)?.build()?)

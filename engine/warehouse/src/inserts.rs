@@ -83,7 +83,7 @@ impl Insert {
     }
 
     /// The query with the default of its column in the place of each DEFAULT. That of a generated column stays, and is refused.
-    /// Where VALUES mixes strings with other constants, each is cast by itself: their common type would make 7 of `'007'`.
+    /// Where VALUES mixes strings with other values, each is cast by itself: their common type would make 7 of `'007'`.
     pub(super) fn fit_values(&self, query: &ast::Query, table: &Snapshot) -> Result<Query> {
         let (mut tree, fields, mut columns) = (query.tree.clone(), table.schema().fields(), self.columns().to_vec());
         if columns.is_empty() && !self.is_by_name {
@@ -126,8 +126,8 @@ fn mixed_columns(query: &ast::Query) -> BTreeSet<usize> {
     for (index, id) in written_values(query) {
         match &query.tree[id] {
             Expr::Literal(Literal::String(_)) => strings.insert(index),
-            Expr::Literal(value) if *value != Literal::Null => others.insert(index),
-            _ => continue,
+            Expr::Literal(Literal::Null) => continue,
+            _ => others.insert(index),
         };
     }
     &strings & &others

@@ -68,7 +68,7 @@ impl Visitor for References {
         if let TableFactor::Table { name, args, .. } = factor
             && (args.is_none() || streamed(factor).is_some())
         {
-            let start = name.span().start;
+            let start = streamed(factor).and_then(<[Ident]>::first).map_or(name.span(), |table| table.span).start;
             let position = position(start.line, start.column);
             self.0.push(TableReference { name: without_version(name), position, is_stream: args.is_some() });
         }

@@ -228,7 +228,7 @@ async fn mistakes_have_their_place_and_name_what_was_meant() {
             ("SELECT 1; SELECT 2", ErrorClass::InvalidJob, "sql-syntax", Some((1, 11)), "one statement"),
             ("DELETE FROM gold.sales WHERE nope = 1", ErrorClass::InvalidJob, "sql-plan", Some((1, 30)), "amount"),
             ("ANALYZE TABLE gold.sales", ErrorClass::InvalidJob, "sql-unsupported", None, "INSERT INTO"),
-            ("SELECT * FROM stream(gold.sales)", ErrorClass::InvalidJob, "sql-unsupported", Some((1, 15)), "itself"),
+            ("SELECT * FROM stream(gold.sales)", ErrorClass::InvalidJob, "sql-unsupported", Some((1, 22)), "itself"),
         ] {
             let error = client.error(text).await;
             assert_eq!((error.class(), error.code()), (class, code), "{language:?} {text}: {error}");

@@ -81,6 +81,16 @@ impl RowChange {
                     && !rest.is_empty()
                     && !find(table, first).is_some_and(|field| field.data_type().is_nested())
                 {
+                    let is_table = |name: &String| name.eq_ignore_ascii_case(first);
+                    if rest.len() == 1
+                        && self.leaves.is_none()
+                        && !is_table(&self.table.table)
+                        && !self.aliases().iter().any(is_table)
+                    {
+                        return Err(wrong_columns(format!(
+                            "'{first}' is neither the table nor a struct in it: name a column"
+                        )));
+                    }
                     path = rest;
                 }
                 if path.len() > 1 { nested.push((path, *value)) } else { whole.push((path.to_vec(), *value)) }

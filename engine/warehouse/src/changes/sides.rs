@@ -81,7 +81,7 @@ impl RowChange {
     }
 
     /// The names that may stand before a column.
-    fn aliases(&self) -> Vec<String> {
+    pub(super) fn aliases(&self) -> Vec<String> {
         let mut aliases = vec![self.alias.clone()];
         for node in self.source.iter().flat_map(|source| self.tree.descendants(*source)) {
             let NodeId::Plan(plan) = node else { continue };
