@@ -70,6 +70,7 @@ def serve(arguments: argparse.Namespace, scratch: pathlib.Path, peer: Peer, tpch
 def planning(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
     """The section planning."""
     python_with(PYTHON, MODULES, PACKAGES)
+    (scratch / "warehouse").mkdir(parents=True)
     with Gateway(scratch / "gateway", scratch / "warehouse", "--result-cache", 0) as lake:
         done = run([PYTHON, JOBS / "planning.py", lake.ports["connect"], arguments.runs], stdout=subprocess.PIPE)
     return {"what": "data frames of 1,000 steps or 2,000 columns; a growth of 2 is linear", **json.loads(done.stdout)}

@@ -42,7 +42,11 @@ def test_hints_decide_how_the_sides_of_a_join_meet(spark, capsys):
 
 def test_steps_find_their_columns(spark):
     a, b = spark.sql("SELECT * FROM VALUES (1, 2), (3, NULL) AS t(k, x)"), spark.sql("SELECT 1 AS k, 5 AS y")
-    assert a.dropDuplicates([]).count() == 1
+    assert a.select().distinct().count() == 1
+    totals = a.groupBy("k").count()
+    assert a.join(a, a.k == a.k).count() == a.filter("k > 0").filter("k < 9").join(totals, a.k == totals.k).count() == 2
+    with pytest.raises(AnalysisException):
+        a.join(b, "k", "left").alias("z").filter(b.k.isNull()).collect()
     assert a.join(b, "k").drop(b.k).columns == ["k", "x", "y"]
     assert rows(a.join(b, "k", "left").withColumn("z", F.lit(1)).select(b.k)) == [(1,), (None,)]
     assert rows(a.fillna({"x": "7", "k": 0})) == [(1, 2), (3, 7)]

@@ -60,6 +60,9 @@ impl Resolver<'_> {
         frame: Option<FrameId>,
         scope: &Scope,
     ) -> Result<Option<NamedExpr>> {
+        if let Some(assigned) = self.provenance.assigned.get(&at) {
+            return Ok(Some(assigned.clone()));
+        }
         let at = NodeId::from(at);
         let origins = self.frame_columns(at, parts, frame)?;
         self.search(at, parts, scope, &|resolver, layer| match layer {
@@ -192,6 +195,15 @@ impl Resolver<'_> {
             found.next().filter(|_| found.next().is_none()).map(|attribute| attribute.name.to_string())
         };
         let synonym = |part: &String| self.values_synonym(part).or_else(|| unnamed(part)).unwrap_or(part.clone());
+        let is_optional =
+            |value: &Expr| value.try_as_col().is_some_and(|id| self.provenance.optional_keys.contains(&id.name));
+        if !origins.is_empty() && origins.iter().all(|(_, (origin, _))| is_optional(&origin.expr)) {
+            let message = format!(
+                "the key '{}' of this side of the join is gone: select it right after the join",
+                parts.join(".")
+            );
+            return Err(self.error(at, "CANNOT_RESOLVE_DATAFRAME_COLUMN", message));
+        }
         let synonym: Vec<String> = parts.iter().map(synonym).collect();
         self.search(at, parts, scope, &|resolver, layer| {
             let Layer::Columns(attributes) = layer else { return Ok(None) };

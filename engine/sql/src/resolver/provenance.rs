@@ -4,9 +4,9 @@ use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 
 use datafusion::common::Column;
-use lake_syntax::FrameId;
+use lake_syntax::{ExprId, FrameId};
 
-use super::relation::Attribute;
+use super::relation::{Attribute, NamedExpr};
 
 #[derive(Debug, Default)]
 pub(super) struct Provenance {
@@ -16,6 +16,10 @@ pub(super) struct Provenance {
     pub(super) former_qualifiers: HashMap<String, Rc<[String]>>,
     /// The ids of columns whose name means an earlier column of their subquery.
     pub(super) shadowed: HashSet<String>,
+    /// The ids of keys of USING that may be NULL where the key that the join shows is not. No other column stands for them.
+    pub(super) optional_keys: HashSet<String>,
+    /// While the condition of a self join is resolved: the columns whose side follows from what they are compared with.
+    pub(super) assigned: HashMap<ExprId, NamedExpr>,
     /// By the id of a column, the id of the one that has taken its place under another name or type, or with NULL replaced.
     successors: HashMap<String, String>,
 }

@@ -1,11 +1,12 @@
 //! Joins, and the columns that they show. Pure.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::common::{JoinConstraint, JoinType, NullEquality};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, Filter, Join, LogicalPlan, lit};
-use lake_syntax::{self as ast, JoinKind, PlanId};
+use lake_syntax::{self as ast, ExprId, JoinKind, PlanId};
 
 use crate::resolver::relation::{Attribute, NamedExpr, Relation, Visibility};
 use crate::resolver::scope::Scope;
@@ -43,7 +44,12 @@ impl Resolver<'_> {
         let [left, right] = sides;
         let keys = self.common_keys(at, &left, &right, &join.constraint)?;
         let both = [left.attributes.as_slice(), right.attributes.as_slice()].concat();
+        let around = std::mem::take(&mut self.provenance.assigned);
+        if let ast::JoinConstraint::On(condition) = join.constraint {
+            self.provenance.assigned = self.assign_sides(condition, [&left.attributes, &right.attributes]);
+        }
         let mut conditions = Vec::from_iter(self.join_condition(&join.constraint, &outer.with_columns(&both))?);
+        self.provenance.assigned = around;
         for (one, other) in &keys {
             conditions.push(self.binary(at.into(), one.expr(), ast::BinaryOp::Eq, other.expr())?);
         }
@@ -65,6 +71,38 @@ impl Resolver<'_> {
         };
         let rows = Relation::new(plan, attributes);
         if keys.is_empty() { Ok(rows) } else { self.merge_keys(at, rows, &keys, join.kind) }
+    }
+
+    /// Both sides of a self join have the columns of one data frame. A comparison of two of these is meant to connect the sides.
+    fn assign_sides(&mut self, condition: ExprId, inputs: [&[Attribute]; 2]) -> HashMap<ExprId, NamedExpr> {
+        let (tree, outer) = (self.tree, Scope::empty());
+        let (mut pending, mut assigned) = (vec![condition], HashMap::new());
+        while let Some(id) = pending.pop() {
+            let ast::Expr::Binary { left, op, right } = tree[id] else { continue };
+            let (
+                ast::Expr::Column { parts: one, frame: Some(first) },
+                ast::Expr::Column { parts: other, frame: Some(second) },
+            ) = (&tree[left], &tree[right])
+            else {
+                pending.extend([left, right]);
+                continue;
+            };
+            let is_symmetric = one == other && matches!(op, ast::BinaryOp::Eq | ast::BinaryOp::NullSafeEq);
+            if first == second && !is_symmetric {
+                continue;
+            }
+            let mut find = |at: ExprId, parts: &[String], frame: ast::FrameId| {
+                inputs.map(|input| self.find_column(at, parts, Some(frame), &outer.with_columns(input)).ok().flatten())
+            };
+            let ([one_left, one_right], [other_left, other_right]) =
+                (find(left, one, *first), find(right, other, *second));
+            match (one_left.zip(other_right), one_right.zip(other_left)) {
+                (Some(_), Some(_)) if !is_symmetric => {}
+                (Some((one, other)), _) | (None, Some((one, other))) => assigned.extend([(left, one), (right, other)]),
+                (None, None) => {}
+            }
+        }
+        assigned
     }
 
     fn join_condition(&mut self, constraint: &ast::JoinConstraint, scope: &Scope) -> Result<Option<Expr>> {
@@ -131,7 +169,11 @@ impl Resolver<'_> {
         let mut attributes = Vec::with_capacity(rows.attributes.len());
         for ((left, right), merged) in keys.iter().zip(merged) {
             for side in [left, right] {
-                self.provenance.add_successor(&side.column, &merged.column);
+                if matches!(kind, JoinKind::Left | JoinKind::Right | JoinKind::Full) && side.column != merged.column {
+                    self.provenance.optional_keys.insert(side.column.name.clone());
+                } else {
+                    self.provenance.add_successor(&side.column, &merged.column);
+                }
                 let count = rows.attributes.len();
                 rows.attributes.retain(|attribute| attribute.column != side.column);
                 if rows.attributes.len() < count && side.column != merged.column {

@@ -71,6 +71,9 @@ impl Resolver<'_> {
 
     /// Numbers the rows that have the same keys from 1, and returns that column.
     pub(in crate::resolver) fn append_row_number(&mut self, plan: &mut LogicalPlan, keys: &[Expr]) -> Result<Expr> {
+        if keys.is_empty() {
+            return self.append_window(plan, row_number());
+        }
         let order = keys.iter().map(|key| key.clone().sort(true, true)).collect();
         self.append_window(plan, row_number().partition_by(keys.to_vec()).order_by(order).build()?)
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arrow::datatypes::DataType;
 use datafusion::common::{JoinConstraint, JoinType, NullEquality, ScalarValue, internal_datafusion_err};
 use datafusion::error::Result;
-use datafusion::logical_expr::{Distinct, Expr, Join, LogicalPlan, Union, lit};
+use datafusion::logical_expr::{Distinct, Expr, Join, LogicalPlan, Projection, Union, lit};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_functions::with_field_names;
 use lake_syntax::{self as ast, ColumnMatching, PlanId, SetOperator};
@@ -171,7 +171,14 @@ impl Resolver<'_> {
         for side in std::mem::take(&mut union.inputs) {
             match Arc::unwrap_or_clone(side) {
                 LogicalPlan::Union(inner) => union.inputs.extend(inner.inputs),
-                other => union.inputs.push(Arc::new(other)),
+                projection @ LogicalPlan::Projection(_) => union.inputs.push(Arc::new(projection)),
+                // The optimizer expects the names of the first input in all, and the analyzer gives them only to projections.
+                other => {
+                    let schema = other.schema().clone();
+                    union
+                        .inputs
+                        .push(Arc::new(LogicalPlan::Projection(Projection::new_from_schema(Arc::new(other), schema))));
+                }
             }
         }
         self.columns.update(&union.schema);
