@@ -7,6 +7,7 @@ use arrow::datatypes::{DataType, Schema};
 use datafusion::common::DFSchema;
 use datafusion::logical_expr::Expr;
 use datafusion::prelude::SessionContext;
+use lake_engine_base::dialect::COLLATION;
 use lake_engine_base::moment::Moment;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
@@ -265,6 +266,10 @@ fn change_column(column: &ColumnClauses, definition: &mut TableDefinition, typed
     if stored.map(sql_type) != find(wanted.fields(), &path.join(".")).map(|field| sql_type(field.data_type())) {
         let remedy = "CREATE OR REPLACE TABLE … AS SELECT gives a column another type";
         return Err(refused(&format!("the files have column '{}' in its present type: {remedy}", path.join("."))));
+    }
+    let collation = |schema: &Schema| find(schema.fields(), &path.join("."))?.metadata().get(COLLATION).cloned();
+    if collation(&definition.schema()?) != collation(&wanted) {
+        return Err(refused("a column keeps its collation: CREATE OR REPLACE TABLE … AS SELECT gives it another one"));
     }
     if let Some(comment) = column.get(COMMENT) {
         definition.set_column_metadata(&path, COMMENT, Some(comment))?;

@@ -1,7 +1,9 @@
 //! `CHAR(n)` and `VARCHAR(n)` in definitions and in the rows that statements write. The writer checks the lengths. Pure.
 
+use arrow::datatypes::FieldRef;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use lake_engine_base::Result;
+use lake_engine_base::dialect::COLLATION;
 use lake_engine_delta::Snapshot;
 use lake_engine_delta::char_type::{CHAR_TYPE, CharType};
 use lake_engine_delta::definition::TableDefinition;
@@ -64,6 +66,15 @@ pub(super) fn check_lengths(table: &Snapshot, definition: &TableDefinition, alte
 pub(super) fn forget_lengths(definition: &mut TableDefinition) -> Result<()> {
     for field in definition.schema()?.fields().iter().filter(|field| field.metadata().contains_key(CHAR_TYPE)) {
         definition.set_column_metadata(std::slice::from_ref(field.name()), CHAR_TYPE, None)?;
+    }
+    Ok(())
+}
+
+/// Gives the columns of a replaced table the collations of the new `columns`.
+pub(super) fn replace_collations(definition: &mut TableDefinition, columns: &[FieldRef]) -> Result<()> {
+    for field in columns {
+        let collation = field.metadata().get(COLLATION).map(String::as_str);
+        definition.set_column_metadata(std::slice::from_ref(field.name()), COLLATION, collation)?;
     }
     Ok(())
 }

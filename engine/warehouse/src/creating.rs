@@ -14,7 +14,7 @@ use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
 use lake_job::{SENSITIVE, TableName};
 
 use super::altering::{set_clustering, set_properties};
-use super::char_types::forget_lengths;
+use super::char_types::{forget_lengths, replace_collations};
 use super::column_metadata::annotated;
 use super::commands::{done, made};
 use super::file_tables::FileStorage;
@@ -209,6 +209,7 @@ impl Session {
                 definition.description = table.description().map(str::to_owned);
                 definition.keep_columns(table.definition()?);
                 forget_lengths(&mut definition)?;
+                replace_collations(&mut definition, columns.fields())?;
             }
         }
         for column in &clauses.columns {

@@ -19,7 +19,7 @@ use super::request::{Creation, Matching, SaveMode, TableWrite};
 use super::schema_merge::{MergedSchema, Mismatch, Widening, find, new_column};
 use crate::altering::{set_clustering, set_properties};
 use crate::changing::placed;
-use crate::char_types::{fit_lengths, forget_lengths};
+use crate::char_types::{fit_lengths, forget_lengths, replace_collations};
 use crate::column_metadata::annotated;
 use crate::partition_columns::move_last;
 use crate::rounding::rounded;
@@ -162,6 +162,7 @@ impl Writing<'_> {
         let before = table.definition()?;
         let mut definition = before.clone();
         forget_lengths(&mut definition)?;
+        replace_collations(&mut definition, &input.columns)?;
         for column in table.computed_columns() {
             for key in [GENERATED, DEFAULT] {
                 definition.set_column_metadata(&[column.to_owned()], key, None)?;

@@ -93,7 +93,8 @@ impl Resolver<'_> {
             ("count", _) => arguments = vec![self.counted_value(at, arguments, &clauses)?],
             ("any_value" | "first" | "first_value" | "last" | "last_value", [_, flag])
             | ("nth_value", [_, _, flag]) => {
-                if self.constant_argument(at, "whether NULL is ignored", flag)? == ScalarValue::Boolean(Some(true)) {
+                let flag = self.constant_argument(at, "whether NULL is ignored", flag)?;
+                if flag.cast_to(&DataType::Boolean)? == ScalarValue::Boolean(Some(true)) {
                     clauses.ignores_nulls = Some(true);
                 }
                 arguments.pop();

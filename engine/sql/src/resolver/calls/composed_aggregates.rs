@@ -8,7 +8,7 @@ use datafusion::logical_expr::{Expr, cast, lit, when};
 use lake_syntax::{self as ast, NodeId};
 
 use super::aggregates::Clauses;
-use crate::resolver::state::Resolver;
+use crate::resolver::state::{Naming, Resolver};
 
 impl Resolver<'_> {
     pub(super) fn composed_aggregate(
@@ -55,7 +55,10 @@ impl Resolver<'_> {
                 when(has_values, self.scalar_call(at, "array_join", vec![sorted, delimiter])?).end()
             }
             ("regr_count", _) => Ok(cast(aggregate(self, name, arguments.to_vec())?, DataType::Int64)),
-            ("regr_avgx", [other, value]) | ("regr_avgy", [value, other]) if !clauses.is_distinct => {
+            // The tables of jobs have a double also for decimals.
+            ("regr_avgx", [other, value]) | ("regr_avgy", [value, other])
+                if !clauses.is_distinct && self.dialect.naming != Naming::Job =>
+            {
                 aggregate(self, "avg", vec![when(other.clone().is_not_null(), value.clone()).end()?])
             }
             // A horizontal line fits perfectly. DataFusion gives NULL for it.

@@ -1,5 +1,6 @@
 //! The entry points for calls, and what kind of function a call has. Pure.
 
+use arrow::datatypes::DataType;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, lit};
 use lake_syntax::{self as ast, ExprId, NodeId};
@@ -8,7 +9,7 @@ use super::aggregates::Clauses;
 use super::random::has_seed;
 use super::registry::NILADIC;
 use crate::resolver::scope::Scope;
-use crate::resolver::state::Resolver;
+use crate::resolver::state::{Naming, Resolver};
 
 impl Resolver<'_> {
     pub(in crate::resolver) fn call(&mut self, at: ExprId, call: &ast::Call, scope: &Scope) -> Result<Expr> {
@@ -56,6 +57,12 @@ impl Resolver<'_> {
         if let (Some(id), Some(pattern)) = (call.arguments.get(1), arguments.get(1)) {
             self.check_pattern(*id, name, pattern)?;
         }
+        if self.dialect.naming == Naming::Job
+            && let Some(stored) = type_in_jobs(name, &self.argument_types(&arguments)?)
+        {
+            let result = self.function(node, name, arguments)?;
+            return self.cast(node, result, &stored);
+        }
         match self.operator_call(node, name, &arguments)? {
             Some(result) => Ok(result),
             None => self.function(node, name, arguments),
@@ -86,5 +93,20 @@ impl Resolver<'_> {
     /// Whether the call makes one value of a group. Over a window it does not.
     pub(in crate::resolver) fn is_aggregate(&self, call: &ast::Call) -> bool {
         call.window.is_none() && self.has_aggregate(&call.name)
+    }
+}
+
+/// The type that the tables of jobs have for a call, where such a column could not store Spark's type.
+fn type_in_jobs(function: &str, arguments: &[DataType]) -> Option<DataType> {
+    use DataType::Float32;
+    match (function, arguments) {
+        (
+            "acos" | "acosh" | "asin" | "asinh" | "atan" | "atanh" | "cbrt" | "cos" | "cosh" | "cot" | "degrees"
+            | "exp" | "radians" | "sin" | "sinh" | "tan" | "tanh" | "zeroifnull",
+            [Float32],
+        )
+        | ("atan2", [Float32, Float32]) => Some(Float32),
+        ("pmod", [Float32, other] | [other, Float32]) if other.is_integer() => Some(Float32),
+        _ => None,
     }
 }

@@ -11,7 +11,7 @@ use lake_engine_functions::BY_SEED;
 use lake_syntax::NodeId;
 
 use super::windows::WindowSpec;
-use crate::resolver::state::Resolver;
+use crate::resolver::state::{Naming, Resolver};
 
 /// Whether the last of so many arguments is a seed.
 pub(super) fn has_seed(function: &str, arguments: usize) -> bool {
@@ -74,7 +74,11 @@ impl Resolver<'_> {
         let [min, max] = bounds.map(|bound| self.constant_argument(at, "a bound of uniform", &bound));
         let (min, max) = (min?, max?);
         let holds_both = |to: &&DataType| !to.is_null() && min.cast_to(to).is_ok() && max.cast_to(to).is_ok();
-        let result_type = types.iter().max_by_key(width).filter(holds_both).cloned().unwrap_or(DataType::Float64);
+        // The tables of jobs have a double for bounds with a fraction.
+        let is_storable =
+            |to: &&DataType| self.dialect.naming != Naming::Job || !matches!(to, DataType::Decimal128(..));
+        let widest = types.iter().max_by_key(width);
+        let result_type = widest.filter(holds_both).filter(is_storable).cloned().unwrap_or(DataType::Float64);
         let (min, max) = (lit(min.cast_to(&DataType::Float64)?), lit(max.cast_to(&DataType::Float64)?));
         self.cast(at, (max - min.clone()) * fraction + min, &result_type)
     }
