@@ -79,7 +79,8 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     state.config_mut().set_extension(names.own.routines.visible(&names.own.locals));
     let planned = match Box::pin(with_feeds(names, state.config_options(), query)).await? {
         Query::Spark(mut query) => {
-            names.link_functions(&state, &mut query)?;
+            let stored = names.link_functions(&state, &mut query)?;
+            state.config_mut().set_extension(Arc::new(stored));
             names.bypass_temporary_views(&mut query);
             match state.config().get_extension::<JobNaming>() {
                 Some(_) => Box::pin(resolve_job_query(&state, &query)).await,

@@ -20,6 +20,10 @@ use super::state::{Resolver, same_name};
 #[derive(Debug, Clone, Default)]
 pub struct Variables(pub Vec<Variable>);
 
+/// The nodes in the bodies of stored functions, which see no variables. It is an extension, too.
+#[derive(Debug, Default)]
+pub struct StoredNodes(pub BTreeSet<NodeId>);
+
 /// A variable of a session or a script.
 #[derive(Debug, Clone)]
 pub struct Variable {
@@ -65,6 +69,10 @@ impl Resolver<'_> {
     /// The value of a variable, or of a field in one.
     pub(super) fn variable(&mut self, at: ExprId, parts: &[String]) -> Result<Option<NamedExpr>> {
         let Some(variables) = self.session.config().get_extension::<Variables>() else { return Ok(None) };
+        if self.session.config().get_extension::<StoredNodes>().is_some_and(|nodes| nodes.0.contains(&NodeId::Expr(at)))
+        {
+            return Ok(None);
+        }
         for (name, fields) in (1..=parts.len()).rev().map(|length| parts.split_at(length)) {
             let Some(variable) = variables.0.iter().rfind(|variable| variable.is_named(name)) else { continue };
             let constant = variable.value.clone();

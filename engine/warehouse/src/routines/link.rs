@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use datafusion::execution::session_state::SessionState;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_sql::resolver::builtin_functions;
+use lake_engine_sql::resolver::{StoredNodes, builtin_functions};
 use lake_engine_tables::catalog::{Right, SqlFunction};
-use lake_job::TableName;
+use lake_job::{ASK_MODELS, TableName};
 use lake_syntax::{Call, CreateFunction, Expr, FunctionStatement, NodeId, Parser, Plan, PlanId, Query, Tree};
 
 use super::state::{invalid, is_session_qualifier};
@@ -27,15 +27,23 @@ type Callee<'a> = (&'a SqlFunction, bool);
 impl Names {
     /// # Errors
     /// `invalid-job` for a function that calls itself; `denied` for one that reads what its owner may not.
-    pub(crate) fn link_functions(&self, state: &SessionState, query: &mut Arc<Query>) -> Result<()> {
+    pub(crate) fn link_functions(&self, state: &SessionState, query: &mut Arc<Query>) -> Result<StoredNodes> {
+        let mut stored = StoredNodes::default();
         if self.own.routines.functions.is_empty() && self.sight.objects.functions.is_empty() {
-            return Ok(());
+            return Ok(stored);
         }
         let (builtin, mut calls) = (LazyCell::new(|| builtin_functions(state)), 0);
         let mut pending: Vec<(NodeId, Vec<Callee<'_>>)> = vec![(query.root.into(), Vec::new())];
         while let Some((root, callers)) = pending.pop() {
             for node in query.tree.descendants(root) {
+                let is_stored = matches!(callers.last(), Some((_, false)));
+                stored.0.extend(is_stored.then_some(node));
                 let Some(call) = call_at(&query.tree, node) else { continue };
+                if is_stored && ASK_MODELS.contains(&call.name.as_str()) {
+                    let message =
+                        format!("a stored function cannot call {}: write a view or a temporary function", call.name);
+                    return Err(EngineError::invalid("sql-unsupported", message));
+                }
                 let callee = self.find_callee(call, callers.last(), &state.config_options().catalog.default_schema);
                 let Some(callee) = callee.filter(|_| !call.qualifier.is_empty() || !builtin.contains(&call.name))
                 else {
@@ -64,7 +72,7 @@ impl Names {
                 }
             }
         }
-        Ok(())
+        Ok(stored)
     }
 
     /// A stored function sees no temporary ones.
