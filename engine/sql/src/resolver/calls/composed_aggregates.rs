@@ -30,8 +30,10 @@ impl Resolver<'_> {
                 let first = self.scalar_call(at, "slice", vec![sorted, lit(1_i64), count.clone()])?;
                 self.scalar_call(at, "get_fields", vec![first, lit("value")])
             }
-            // To DataFusion a NULL in an array is the greatest value.
-            ("max" | "min", [value]) if self.data_type(value)?.is_list() => {
+            // To DataFusion a NULL in an array is the greatest value, and one in a struct equals any.
+            ("max" | "min", [value])
+                if self.data_type(value)?.is_list() || matches!(self.data_type(value)?, DataType::Struct(_)) =>
+            {
                 aggregate(self, &format!("{name}_by"), vec![value.clone(); 2])
             }
             ("array_agg" | "collect_list" | "collect_set", [value]) if clauses.ignores_nulls == Some(false) => {

@@ -12,7 +12,7 @@ use lake_engine_base::zone::MICROS_PER_DAY;
 use lake_syntax::{self as ast, ExprId, FrameBound, FrameUnits, NodeId};
 
 use crate::resolver::scope::Scope;
-use crate::resolver::state::Resolver;
+use crate::resolver::state::{Naming, Resolver};
 
 const UNBOUNDED: ScalarValue = ScalarValue::UInt64(None);
 
@@ -80,6 +80,13 @@ impl Resolver<'_> {
                     self.cast(at, std::mem::take(default), &value_type)?
                 };
             } else {
+                // The tables of jobs have the common type of both.
+                if self.dialect.naming != Naming::Job
+                    && value_type.is_numeric()
+                    && self.data_type(default)?.is_numeric()
+                {
+                    *default = self.cast(at, std::mem::take(default), &value_type)?;
+                }
                 // DataFusion takes only a constant for the rows that have no such neighbour.
                 let marker = if ignores_nulls == Some(true) { value.clone() } else { lit(true) };
                 let neighbour =
