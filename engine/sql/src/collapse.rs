@@ -11,6 +11,8 @@ use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, Filter, LogicalPlan, Projection};
 
+use crate::spark::is_sliding;
+
 /// Shorter runs stay as they are.
 const MIN_RUN: usize = 8;
 /// Nodes that an expression may gain from the values of its columns.
@@ -111,12 +113,14 @@ impl MergedSteps {
     }
 }
 
-/// Takes the input from a node that can be merged. Subqueries read columns where they could not be replaced.
+/// Takes the input from a node that can be merged. Subqueries read columns where they could not be replaced, and windows
+/// that overlap make rows.
 fn take_step_input(node: &mut LogicalPlan) -> Option<LogicalPlan> {
-    let is_subquery = |part: &Expr| {
-        Ok(matches!(part, Expr::Exists(_) | Expr::InSubquery(_) | Expr::ScalarSubquery(_) | Expr::SetComparison(_)))
+    let must_stay = |part: &Expr| {
+        Ok(is_sliding(part)
+            || matches!(part, Expr::Exists(_) | Expr::InSubquery(_) | Expr::ScalarSubquery(_) | Expr::SetComparison(_)))
     };
-    let is_local = |value: &Expr| matches!(value.exists(is_subquery), Ok(false));
+    let is_local = |value: &Expr| matches!(value.exists(must_stay), Ok(false));
     let is_plain = |item: &Expr| match item {
         Expr::Alias(alias) => alias.metadata.is_none() && is_local(&alias.expr),
         other => matches!(other, Expr::Column(_)),

@@ -21,6 +21,11 @@ def test_merged_steps_compute_what_each_would(spark):
         frame = frame.withColumn(f"r{number}", F.col("r") + 0).withColumn("q", F.expr("2 DIV (id - 1)")).filter("q <> 0")
     assert rows(frame.select("q", F.col("r0") == F.col("r9"))) == [(-2, True), (2, True)]
 
+    frame = spark.range(1).withColumn("w", F.window(F.timestamp_seconds("id"), "10 minutes", "5 minutes")).drop("w")
+    for _ in range(10):
+        frame = frame.withColumn("id", F.col("id") + 1)
+    assert rows(frame) == [(10,), (10,)]
+
     ctes = ", ".join(f"t{n + 1} AS (SELECT * FROM t{n} LIMIT 1)" for n in range(501))
     with pytest.raises(AnalysisException, match="more than 500 operators"):
         spark.sql(f"WITH t0 AS (SELECT 1), {ctes} SELECT * FROM t501").collect()

@@ -138,6 +138,14 @@ fn origins(plan: &LogicalPlan) -> Vec<Origins> {
             }
             all
         }
+        LogicalPlan::RecursiveQuery(query) => {
+            let mut all = origins(&query.static_term);
+            for (column, mut more) in all.iter_mut().zip(origins(&query.recursive_term)) {
+                more.retain(|source, _| source.table != query.name.to_lowercase());
+                add(column, more, Transformation::Identity);
+            }
+            all
+        }
         LogicalPlan::Distinct(Distinct::On(distinct)) => of_expressions(&distinct.select_expr, &distinct.input),
         LogicalPlan::Distinct(Distinct::All(input)) => origins(input),
         LogicalPlan::Unnest(unnest) => {
