@@ -301,10 +301,11 @@ impl Writing<'_> {
         let destination = target::plan(&step, location, found, columns, self.context, moment)?;
         let Destination { target, spec, mut checks, .. } = destination;
         let is_spread = self.session.warehouse.is_private() && spec.partition_by().is_empty();
-        let physical = match self.options.and_then(|write| write.file_count).filter(|_| is_spread) {
-            Some(count) => repartition::spread(physical, count)?,
-            None => physical,
-        };
+        let physical =
+            match self.options.and_then(|write| Some((write.file_count?, &write.file_keys))).filter(|_| is_spread) {
+                Some((count, keys)) => repartition::spread(physical, count, keys)?,
+                None => physical,
+            };
         if !self.session.checks_replacing_rows() {
             checks.retain(|check| !check.name.starts_with("replace_where ("));
         }

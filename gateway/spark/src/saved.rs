@@ -189,7 +189,11 @@ async fn save(
     let Some(input) = input else { return Err(unsupported("writing nothing", INSTEAD)) };
     let mut rows = translator.relation(Some(input)).await?;
     match &mut target {
-        Target::Table(write) => write.file_count = translator.file_count(rows.plan),
+        Target::Table(write) => {
+            if let Some((count, keys)) = translator.file_layout(rows.plan) {
+                (write.file_count, write.file_keys) = (Some(count), keys);
+            }
+        }
         Target::Files(files, _) if files.partition_by.is_empty() => {
             rows.plan = Box::pin(translator.number_files(rows.plan)).await?
         }

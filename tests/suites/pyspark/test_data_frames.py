@@ -98,6 +98,9 @@ def test_partitions_decide_ids_and_files(spark, tmp_path):
         files = [file.read_text().split() for file in (tmp_path / str(number)).glob("part-*")]
         assert len(files) == count and all(file == sorted(file, reverse=True) for file in files)
         assert sorted(value for file in files for value in file) == list("01234567")
+    spark.range(200).withColumn("k", F.col("id") % 50).repartition(3, "k").write.saveAsTable("keyed")
+    places = spark.table("keyed").select("k", F.input_file_name()).distinct().collect()
+    assert len(places) == 50 and len({file for _, file in places}) == 3
 
 
 def test_a_data_frame_has_any_number_of_steps(spark, request):

@@ -44,6 +44,8 @@ pub struct TableWrite {
     pub max_records_per_file: Option<String>,
     /// The `n` of a `repartition(n)` right before the write.
     pub file_count: Option<usize>,
+    /// The columns that choose among these files; none for all.
+    pub file_keys: Vec<String>,
     /// `dataChange` is false: the program promises that the table keeps the same rows.
     pub is_rearranging: bool,
 }

@@ -93,10 +93,18 @@ impl Translator<'_> {
         Ok(())
     }
 
-    /// The number of files that a program wants its rows in.
-    pub(crate) fn file_count(&self, plan: PlanId) -> Option<usize> {
+    /// The number of files that a program wants its rows in, and the columns that choose among them.
+    pub(crate) fn file_layout(&self, plan: PlanId) -> Option<(usize, Vec<String>)> {
         let Partitioning { scheme, merged, .. } = self.partitioning(plan)?;
-        merged.try_into().ok().filter(|_| merged == 1 || matches!(scheme, Scheme::RoundRobin))
+        let name =
+            |key: &ExprId| if let Expr::Column { parts, .. } = &self.tree[*key] { parts.last().cloned() } else { None };
+        let keys: Vec<String> = match scheme {
+            _ if merged == 1 => Vec::new(),
+            Scheme::RoundRobin => Vec::new(),
+            Scheme::Hash(keys) => keys.iter().map(name).collect::<Option<_>>()?,
+            _ => return None,
+        };
+        Some((merged.try_into().ok()?, keys))
     }
 
     /// Adds the number of its file to each row, if the program wants several.
