@@ -1,8 +1,10 @@
 //! `CHAR(n)` and `VARCHAR(n)` in definitions and in the rows that statements write. The writer checks the lengths. Pure.
 
+use arrow::datatypes::Field;
 use arrow::datatypes::FieldRef;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use lake_engine_base::Result;
+use lake_engine_base::dialect::COLLATION;
 use lake_engine_base::dialect::COLLATION;
 use lake_engine_delta::Snapshot;
 use lake_engine_delta::char_type::{CHAR_TYPE, CharType};
@@ -43,6 +45,15 @@ impl Session {
         }
         Ok(())
     }
+}
+
+/// The type in SQL of a string column with a length or a collation; `None` for any other. `table` knows the lengths.
+pub fn string_type(column: &Field, table: Option<&Snapshot>) -> Option<String> {
+    let length = table.and_then(|table| table.columns().find(column.name())?.char_type);
+    let length =
+        length.map(|CharType { length, is_padded }| format!("{}char({length})", if is_padded { "" } else { "var" }));
+    let collation = column.metadata().get(COLLATION).filter(|_| column.data_type().is_string());
+    length.or(collation.map(|name| format!("string collate {name}")))
 }
 
 /// Refuses a new length of a column that its values may not have.

@@ -5,10 +5,12 @@ use arrow::datatypes::{FieldRef, Schema};
 use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Statement};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::Snapshot;
 use lake_engine_delta::ledger::describe;
 use lake_engine_tables::catalog::View;
 use lake_job::{Language, TableName};
 
+use super::char_types::string_type;
 use super::session::Session;
 use super::statement::{Asked, PUBLIC, Reading};
 use super::{shown, writes};
@@ -24,11 +26,11 @@ impl Session {
         if names.is_own(name)
             && let Some(rows) = names.find(name).await?
         {
-            return shown::definition(of_table("TEMPORARY TABLE", name, &rows.schema(), &[]));
+            return shown::definition(of_table("TEMPORARY TABLE", name, &rows.schema(), None));
         }
         let text = match (names.sight.open(&self.warehouse.tables, name).await?, names.sight.objects.views.get(name)) {
             (Some(table), _) => {
-                let text = of_table("TABLE", name, table.schema(), table.partition_columns());
+                let text = of_table("TABLE", name, table.schema(), Some(&table));
                 let url = table.location().as_str().replace('\'', "%27");
                 if names.sight.objects.is_external(name) { format!("{text} LOCATION '{url}'") } else { text }
             }
@@ -56,10 +58,12 @@ impl Session {
 }
 
 /// In Spark's SQL, which has a name for each type of a table.
-fn of_table(kind: &str, name: &TableName, columns: &Schema, partition_by: &[String]) -> String {
+fn of_table(kind: &str, name: &TableName, columns: &Schema, stored: Option<&Snapshot>) -> String {
+    let partition_by = stored.map(Snapshot::partition_columns).unwrap_or_default();
     let column = |field: &FieldRef| {
         let required = if field.is_nullable() { "" } else { " NOT NULL" };
-        format!("{} {}{required}", quoted(field.name()), sql_type(field.data_type()))
+        let data_type = string_type(field, stored).unwrap_or_else(|| sql_type(field.data_type()));
+        format!("{} {data_type}{required}", quoted(field.name()))
     };
     let columns: Vec<String> = columns.fields().iter().map(column).collect();
     let table: Vec<String> = parts(name).map(quoted).collect();

@@ -99,6 +99,7 @@ use lake_proto::channel::Way;
 use lake_proto::v1::RowChanges;
 
 pub use self::changes::{ChangeClause, ChangeStatement, Predicate, RowAction, When};
+pub use self::char_types::string_type;
 pub use self::file_tables::{FileStorage, ResolveOptions};
 pub use self::journal::{Journal, Recorded};
 pub use self::lineage::ProgramLineage;

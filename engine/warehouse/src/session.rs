@@ -325,6 +325,7 @@ impl Session {
                 if !is_temporary {
                     Box::pin(self.check_stored_query(query)).await?;
                 }
+                Box::pin(self.check_replacement(asked, &planned.plan)).await?;
                 let view = self.define_view(planned, clauses, *is_temporary)?;
                 match is_temporary {
                     true => self.make_temporary_view(name, view, *otherwise),

@@ -53,6 +53,8 @@ const TIME_ZONE: &str = "spark.sql.session.timeZone";
 const SCHEMA: &str = "lake.view.schema";
 /// Marks a view whose unnamed columns have Spark's names.
 const SPARK_NAMES: &str = "lake.view.sparkNames";
+/// Of a view with a list of columns: what its query called them, as a JSON array.
+const QUERY_COLUMNS: &str = "lake.view.queryColumns";
 /// Stands before the key of each of its TBLPROPERTIES.
 pub(super) const PROPERTY: &str = "lake.view.property.";
 
@@ -166,11 +168,30 @@ pub(super) fn default_schema(view: &View) -> &str {
 
 /// Reads the definition of a view. That of a data frame is only a query.
 pub(super) fn parse(language: Language, definition: &str) -> Result<(Query, Box<ViewClauses>)> {
+    // No statement of a client is read in this way, because it would pass by the limits of the parser.
+    if lake_syntax::Query::is_encoded(definition) {
+        let query = lake_syntax::parse_query(definition).map_err(|error| EngineError::internal(error.to_string()))?;
+        return Ok((query.into(), Box::default()));
+    }
     match (Reading { language, schema: PUBLIC }).parse(definition)? {
         Asked::NewView { query, clauses, .. } => Ok((query, clauses)),
-        Asked::Rows(query) => Ok((query, Box::default())),
         _ => Err(EngineError::internal("its definition is no CREATE VIEW")),
     }
+}
+
+/// The columns that the list of a view has named, although a star may have others, or another order, by now.
+fn listed_columns(plan: LogicalPlan, view: &View) -> Result<LogicalPlan> {
+    let stored = view.columns.metadata().get(QUERY_COLUMNS);
+    let Some(names) = stored.and_then(|json| serde_json::from_str::<Vec<String>>(json).ok()) else { return Ok(plan) };
+    let (mut left, mut columns) = (plan.schema().columns(), Vec::new());
+    for name in names {
+        // After a column was renamed, only the positions are left to go by.
+        let Some(index) = left.iter().position(|column| column.name.eq_ignore_ascii_case(&name)) else {
+            return Ok(plan);
+        };
+        columns.push(Expr::Column(left.remove(index)));
+    }
+    Ok(LogicalPlanBuilder::from(plan).project(columns)?.build()?)
 }
 
 fn mode(view: &View) -> EvalMode {
@@ -208,7 +229,7 @@ pub(super) async fn planned(
     if columns.is_empty() && view.language == Language::Spark && !view.columns.metadata().contains_key(SPARK_NAMES) {
         columns = old_names::stored_names(view.columns.fields(), plan.schema().fields());
     }
-    let plan = with_columns(plan, &columns).map_err(within)?;
+    let plan = with_columns(listed_columns(plan, view)?, &columns).map_err(within)?;
     let schema = planning::columns(&context, &plan).map_err(within)?;
     // What a plan gives may be NULL in fewer places than it says.
     let fields: Vec<Field> = schema.fields().iter().map(|field| field.as_ref().clone().with_nullable(true)).collect();

@@ -10,7 +10,7 @@ use lake_engine_base::EngineError;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::Snapshot;
 use lake_engine_tables::catalog::{Objects, Outside};
-use lake_engine_warehouse::{Entry, EntryKind};
+use lake_engine_warehouse::{Entry, EntryKind, string_type};
 use lake_gateway_base::apart;
 use lake_gateway_base::schemas::{self, PUBLIC};
 use lake_job::TableName;
@@ -232,6 +232,10 @@ pub(super) async fn partition_columns(client: &Client, entry: Option<&Entry>) ->
     Ok(opened(client, entry).await?.map(|table| table.partition_columns().to_vec()).unwrap_or_default())
 }
 
+fn column_type(field: &Field, table: Option<&Snapshot>) -> String {
+    string_type(field, table).unwrap_or_else(|| sql_type(&plain(field.data_type())))
+}
+
 pub(super) fn comment(field: &Field) -> Option<String> {
     field.metadata().get("comment").cloned()
 }
@@ -268,7 +272,8 @@ async fn described(
     is_extended: bool,
 ) -> Result<Rows, Fault> {
     let row = |name: &str, value: &str, comment: Option<String>| (name.to_owned(), value.to_owned(), comment);
-    let of_column = |field: &Arc<Field>| row(field.name(), &sql_type(&plain(field.data_type())), comment(field));
+    let table = opened(client, entry.as_ref().filter(|entry| entry.kind == EntryKind::Table)).await?;
+    let of_column = |field: &Arc<Field>| row(field.name(), &column_type(field, table.as_ref()), comment(field));
     let mut found: Vec<(String, String, Option<String>)> = columns.fields().iter().map(of_column).collect();
     let none = || Some(String::new());
     let partitions = partition_columns(client, entry.as_ref()).await?;
@@ -301,7 +306,7 @@ async fn definition(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
     let of_column = |field: &Arc<Field>| {
         let comment = comment(field).map(|text| format!(" COMMENT {}", literal(&text))).unwrap_or_default();
         let required = if field.is_nullable() { "" } else { " NOT NULL" };
-        format!("\n  {} {}{required}{comment}", name(field.name()), sql_type(&plain(field.data_type())).to_uppercase())
+        format!("\n  {} {}{required}{comment}", name(field.name()), column_type(field, Some(&table)).to_uppercase())
     };
     let columns: Vec<String> = columns.fields().iter().map(of_column).collect();
     let mut text = format!("CREATE TABLE {} ({})\nUSING delta", joined(parts, "."), columns.join(","));

@@ -309,7 +309,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-pub(super) fn spark_syntax(error: ParseError) -> EngineError {
+fn spark_syntax(error: ParseError) -> EngineError {
     syntax(lake_job::parser_error(error))
 }
 

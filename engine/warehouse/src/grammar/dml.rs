@@ -19,7 +19,10 @@ impl Cursor<'_> {
         if self.take("EXPLAIN") {
             let analyze = self.take("ANALYZE");
             let verbose = self.take_any(&["VERBOSE", "EXTENDED"]);
-            self.take_any(&["FORMATTED", "QUERY PLAN", "ESTIMATE", "FORMAT TEXT", "FORMAT JSON", "FORMAT GRAPHVIZ"]);
+            self.take_any(&["FORMATTED", "QUERY PLAN", "ESTIMATE", "FORMAT TEXT"]);
+            if self.take("FORMAT") && !self.is_at_end() {
+                return Err(self.unsupported("EXPLAIN gives a text: leave out FORMAT"));
+            }
             return self
                 .is_at_query()
                 .then(|| Ok(Asked::Explanation { query: self.query()?, verbose, analyze }))

@@ -21,7 +21,7 @@ use lake_job::Language;
 pub(super) use self::alter::Alteration;
 pub(super) use self::create::{ColumnClauses, TableClauses};
 pub(super) use self::cursor::ColumnType;
-use self::cursor::{Cursor, spark_syntax, syntax};
+use self::cursor::{Cursor, syntax};
 pub(super) use self::views::ViewClauses;
 use super::statement::{Asked, Reading, refused, unless};
 
@@ -45,13 +45,10 @@ impl Reading<'_> {
     /// # Errors
     /// As [`Self::parse_ddl`].
     pub(super) fn parse(self, text: &str) -> Result<Asked> {
-        if self.language == Language::Spark {
-            if lake_syntax::Query::is_encoded(text) {
-                return Ok(Asked::Rows(lake_syntax::parse_query(text).map_err(spark_syntax)?.into()));
-            }
-            if let Some(asked) = Cursor::new(self, text)?.dml()? {
-                return Ok(asked);
-            }
+        if self.language == Language::Spark
+            && let Some(asked) = Cursor::new(self, text)?.dml()?
+        {
+            return Ok(asked);
         }
         match self.parse_ddl(text)? {
             Some(asked) => Ok(asked),

@@ -26,6 +26,8 @@ pub(crate) struct ViewClauses {
     pub(crate) column_comments: BTreeMap<String, String>,
     pub(crate) comment: Option<String>,
     pub(crate) properties: BTreeMap<String, String>,
+    /// OR REPLACE beside IF NOT EXISTS, which stored definitions may have.
+    pub(crate) is_contradictory: bool,
     /// ALTER VIEW makes no new one.
     pub(crate) must_exist: bool,
 }
@@ -52,6 +54,7 @@ impl Cursor<'_> {
         let definition = self.text.trim().trim_end_matches(';').to_owned();
         let mut clauses = ViewClauses { definition, name_span: name_start..self.offset()?, ..ViewClauses::default() };
         let otherwise = unless(stays || self.take("IF NOT EXISTS"));
+        clauses.is_contradictory = replaces && otherwise == Otherwise::Leave;
         let otherwise = if replaces { Otherwise::Replace } else { otherwise };
         let columns_start = self.spark()?.mark();
         self.skip_until(&["AS", "USING"]);

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use arrow::datatypes::Schema;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::datasource::source_as_provider;
+use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::COMMENT;
 use lake_engine_session::planning;
@@ -10,7 +13,7 @@ use lake_engine_tables::catalog::{Edit, Otherwise, View, name_taken};
 use lake_job::{Language, TableName};
 use lake_proto::ErrorClass;
 
-use super::{PROPERTY, Planned, with_columns, with_settings};
+use super::{Behind, PROPERTY, Planned, QUERY_COLUMNS, with_columns, with_settings};
 use crate::Answer;
 use crate::commands::done;
 use crate::file_tables::FileStorage;
@@ -21,6 +24,8 @@ use crate::statement::{Asked, refused};
 impl Session {
     /// The view that a statement describes.
     pub(crate) fn define_view(&self, planned: Planned, clauses: &ViewClauses, is_temporary: bool) -> Result<View> {
+        let query_columns: Vec<String> =
+            planned.plan.schema().fields().iter().map(|field| field.name().clone()).collect();
         let plan = with_columns(planned.plan, &clauses.columns)?;
         // A door may write a statement in another way than it was sent.
         if self.language == Language::DataFusion {
@@ -33,12 +38,42 @@ impl Session {
         columns
             .metadata
             .extend(clauses.properties.iter().map(|(key, value)| (format!("{PROPERTY}{key}"), value.clone())));
+        if self.language == Language::Spark && !clauses.columns.is_empty() {
+            columns.metadata.insert(QUERY_COLUMNS.to_owned(), serde_json::json!(query_columns).to_string());
+        }
         Ok(View {
             definition: clauses.definition.clone(),
             language: self.language,
             columns: with_settings(&columns, &self.context, is_temporary),
             comment: clauses.comment.clone(),
         })
+    }
+
+    /// Refuses a statement in Spark's SQL that would destroy the view which it replaces.
+    pub(crate) async fn check_replacement(&self, asked: &Asked, plan: &LogicalPlan) -> Result<()> {
+        let (Asked::NewView { name, clauses, otherwise: Otherwise::Replace, is_temporary, .. }, Language::Spark) =
+            (asked, self.language)
+        else {
+            return Ok(());
+        };
+        let temporary = self.views.lock().get(name).map(|view| view.columns.clone());
+        if clauses.is_contradictory {
+            let is_stored = self.sight().await?.objects.views.contains_key(name);
+            let exists = if *is_temporary { temporary.is_some() } else { is_stored };
+            if exists {
+                return Err(refused("OR REPLACE and IF NOT EXISTS exclude each other: write one of them"));
+            }
+        }
+        // A temporary and a stored view may have one name.
+        let is_replaced = |view: &Behind| {
+            let columns = view.declared.as_ref().zip(temporary.as_ref());
+            view.name == *name && columns.is_some_and(|(one, other)| Arc::ptr_eq(one, other)) == *is_temporary
+        };
+        if reads_view(plan, &is_replaced)? {
+            let message = format!("view {name} would read itself: give it another name [RECURSIVE_VIEW]");
+            return Err(EngineError::invalid("sql-plan", message));
+        }
+        Ok(())
     }
 
     pub(crate) fn make_temporary_view(&self, name: &TableName, view: View, otherwise: Otherwise) -> Result<Answer> {
@@ -142,4 +177,18 @@ impl Session {
         self.warehouse.forget_names().await;
         Ok(Some(done("ALTER VIEW")))
     }
+}
+
+fn reads_view(plan: &LogicalPlan, is_wanted: &dyn Fn(&Behind) -> bool) -> datafusion::error::Result<bool> {
+    let mut is_read = false;
+    plan.apply_with_subqueries(|node| {
+        if let LogicalPlan::TableScan(scan) = node
+            && let Ok(rows) = source_as_provider(&scan.source)
+            && let Some(view) = rows.downcast_ref::<Behind>()
+        {
+            is_read = is_read || is_wanted(view) || reads_view(&view.plan, is_wanted)?;
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(is_read)
 }
