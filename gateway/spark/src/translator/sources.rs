@@ -40,6 +40,10 @@ impl Translator<'_> {
                 let text = self.with_values(&self.substitute(sent)?)?;
                 let over_files =
                     self.with_files(&if self.job.is_some() { with_streams(&text) } else { text.clone() })?;
+                // That form would pass by the limits of the parser.
+                if lake_syntax::Query::is_encoded(&over_files) {
+                    return Err(syntax_error(lake_syntax::Parser::head(&over_files).expected("a SELECT")));
+                }
                 let query = lake_syntax::parse_query(&self.client.named(&over_files).await?).map_err(syntax_error)?;
                 return Ok(Translated { plan: self.tree.graft_plan(&query.tree, query.root), description: text });
             }
