@@ -47,8 +47,6 @@ pub(super) struct Walk {
 pub(super) struct Dialect {
     pub(super) mode: EvalMode,
     pub(super) time_zone: Arc<str>,
-    /// Whether NULL comes first in ascending order.
-    pub(super) nulls_are_least: bool,
     pub(super) naming: Naming,
 }
 
@@ -77,7 +75,6 @@ impl<'a> Resolver<'a> {
         let dialect = Dialect {
             mode: EvalMode::from_config(session.config()),
             time_zone: options.execution.time_zone.as_deref().unwrap_or("UTC").into(),
-            nulls_are_least: true,
             naming: Naming::Spark,
         };
         Self {

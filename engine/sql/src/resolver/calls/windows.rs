@@ -57,7 +57,7 @@ impl Resolver<'_> {
         let mut resolved = Vec::with_capacity(keys.len());
         for key in keys {
             let value = self.expression(key.value, scope)?;
-            let nulls_first = key.nulls_first.unwrap_or(key.is_ascending == self.dialect.nulls_are_least);
+            let nulls_first = key.nulls_first.unwrap_or(key.is_ascending);
             resolved.push(self.comparison_key(value)?.sort(key.is_ascending, nulls_first));
         }
         Ok(resolved)

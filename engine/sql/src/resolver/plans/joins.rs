@@ -48,7 +48,9 @@ impl Resolver<'_> {
         if let ast::JoinConstraint::On(condition) = join.constraint {
             self.provenance.assigned = self.assign_sides(condition, [&left.attributes, &right.attributes]);
         }
-        let mut conditions = Vec::from_iter(self.join_condition(&join.constraint, &outer.with_columns(&both))?);
+        let nearer = self.after_last_comma(at, join, &left, &both);
+        let scope = outer.with_columns(&both);
+        let mut conditions = Vec::from_iter(self.join_condition(&join.constraint, &scope.with_columns(&nearer))?);
         self.provenance.assigned = around;
         for (one, other) in &keys {
             conditions.push(self.binary(at.into(), one.expr(), ast::BinaryOp::Eq, other.expr())?);
@@ -71,6 +73,23 @@ impl Resolver<'_> {
         };
         let rows = Relation::new(plan, attributes);
         if keys.is_empty() { Ok(rows) } else { self.merge_keys(at, rows, &keys, join.kind) }
+    }
+
+    /// In `FROM a, b JOIN c ON …` a name means a column of `b` or `c` before one of `a`. Spark calls it ambiguous.
+    fn after_last_comma(
+        &mut self,
+        at: PlanId,
+        join: &ast::Join,
+        left: &Relation,
+        both: &[Attribute],
+    ) -> Vec<Attribute> {
+        let mut earlier = self.provenance.before_comma.remove(&join.left).unwrap_or_default();
+        if join.kind == JoinKind::Inner && join.constraint == ast::JoinConstraint::None && self.is_sql(at.into()) {
+            earlier = left.attributes.iter().map(|attribute| attribute.column.name.clone()).collect();
+        }
+        let nearer = both.iter().filter(|attribute| !earlier.contains(&attribute.column.name)).cloned().collect();
+        self.provenance.before_comma.insert(at, earlier);
+        nearer
     }
 
     /// Both sides of a self join have the columns of one data frame. A comparison of two of these is meant to connect the sides.

@@ -3,6 +3,7 @@
 mod as_of_joins;
 mod joins;
 mod projections;
+mod random_ctes;
 mod set_operations;
 mod struct_alignment;
 mod tables;
@@ -115,7 +116,18 @@ impl Resolver<'_> {
                 let rows = self.generate((*generator).into(), input, call, *is_outer, outer)?;
                 self.alias_generated(at, rows, kept, call, (name.as_deref(), columns))
             }
-            ast::Plan::Transform { transform, .. } => self.transform(at, input, transform, outer),
+            ast::Plan::Transform { transform, .. } => {
+                if let ast::Transform::Repartition { keys, .. } = transform.as_ref()
+                    && self.is_sql(at.into())
+                {
+                    // The keys change no row, but must mean something, by the rules of a sort.
+                    let keys = keys.iter().filter(|key| !matches!(tree[**key], ast::Expr::Literal(_)));
+                    let keys =
+                        keys.map(|key| ast::SortKey { value: *key, is_ascending: true, nulls_first: None }).collect();
+                    self.sort(input.clone(), dropped, &ast::Order { keys, is_global: false }, outer)?;
+                }
+                self.transform(at, input, transform, outer)
+            }
             ast::Plan::Select(select) => self.select(at, select, input, outer),
             ast::Plan::Filter { condition, .. } => self.filter(input, dropped, *condition, outer),
             ast::Plan::Sort { order, .. } => self.sort(input, dropped, order, outer),

@@ -13,7 +13,7 @@ use lake_syntax::{self as ast, ColumnMatching, PlanId, SetOperator};
 
 use super::struct_alignment::{have_same_shape, merged};
 use crate::resolver::relation::{Attribute, NamedExpr, Relation};
-use crate::resolver::state::{Resolver, same_name};
+use crate::resolver::state::{Naming, Resolver, same_name};
 
 impl Resolver<'_> {
     /// Without ALL, of aligned sides.
@@ -61,7 +61,8 @@ impl Resolver<'_> {
             _ => self.pair_by_name(at, &left, &right, matching)?,
         };
         let is_union = op == SetOperator::Union;
-        let by_name = matching != ColumnMatching::ByPosition || (is_union && is_stored_by_name(self.tree, right_id));
+        let by_name = matching != ColumnMatching::ByPosition
+            || (is_union && self.dialect.naming == Naming::Job && is_stored_by_name(self.tree, right_id));
         for (one, other) in lefts.iter_mut().zip(&mut rights) {
             let (mut first, mut second) = (std::mem::take(&mut one.expr), std::mem::take(&mut other.expr));
             let types = [self.data_type(&first)?, self.data_type(&second)?];
@@ -80,7 +81,9 @@ impl Resolver<'_> {
             {
                 (first, second) = (self.cast(at.into(), first, string)?, self.cast(at.into(), second, string)?);
             }
-            if self.common_type(&[self.data_type(&first)?, self.data_type(&second)?]).is_none() {
+            // DataFusion would take a number for a count of days.
+            let is_mixed = types.iter().any(DataType::is_numeric) && types.iter().any(DataType::is_temporal);
+            if is_mixed || self.common_type(&[self.data_type(&first)?, self.data_type(&second)?]).is_none() {
                 let (name, [left, right]) = (&one.name, types.each_ref().map(sql_type));
                 let message = format!("the column '{name}' is {left} on one side and {right} on the other: CAST one");
                 return Err(self.error(at, "INCOMPATIBLE_COLUMN_TYPE", message));
@@ -201,7 +204,7 @@ fn match_rows([left, right]: [Relation; 2], [lefts, rights]: [Vec<Expr>; 2], op:
     Ok(Relation::new(LogicalPlan::Join(join), left.attributes))
 }
 
-/// Stored jobs and views have `unionByName` as ``… UNION SELECT `a`, `b` FROM (…) AS t``. Only spans show the backticks.
+/// Stored jobs have `unionByName` as ``… UNION SELECT `a`, `b` FROM (…) AS t``. Only spans show the backticks.
 fn is_stored_by_name(tree: &ast::Tree, side: PlanId) -> bool {
     let ast::Plan::Select(select) = &tree[side] else { return false };
     let ast::Plan::Alias { input, name: Some(_), .. } = &tree[select.input] else { return false };

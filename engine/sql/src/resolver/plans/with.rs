@@ -72,7 +72,9 @@ impl Resolver<'_> {
             },
         };
         self.ctes = at_use;
-        self.alias_relation(cte.plan, rows?, 0, Some(&cte.name), &cte.columns)
+        let rows = rows?;
+        self.record_random_columns(cte.plan, &rows.plan)?;
+        self.alias_relation(cte.plan, rows, 0, Some(&cte.name), &cte.columns)
     }
 
     fn bind_cte(&mut self, cte: &ast::Cte, kind: CteKind, outer: &Scope) -> Rc<CteBinding> {

@@ -193,7 +193,7 @@ impl Resolver<'_> {
     }
 
     fn directed(&mut self, key: &ast::SortKey, value: Expr) -> Result<SortExpr> {
-        let nulls_first = key.nulls_first.unwrap_or(key.is_ascending == self.dialect.nulls_are_least);
+        let nulls_first = key.nulls_first.unwrap_or(key.is_ascending);
         Ok(self.comparison_key(value)?.sort(key.is_ascending, nulls_first))
     }
 
