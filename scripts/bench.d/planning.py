@@ -9,8 +9,9 @@ import statistics
 import sys
 import threading
 import time
+from typing import Any
 
-from pyspark.sql import SparkSession
+from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
 STEPS, COLUMNS = 1000, 2000
@@ -24,7 +25,7 @@ SHAPES = {
 }
 
 
-def build(session, shape, share):
+def build(session: SparkSession, shape: str, share: float) -> DataFrame:
     frame = session.range(1).toDF("c0")
     if shape == "wide":
         numbers = range(int(COLUMNS * share))
@@ -35,7 +36,7 @@ def build(session, shape, share):
     return frame
 
 
-def seconds(frame):
+def seconds(frame: Any) -> float:
     started = time.monotonic()
     frame._plan.to_proto(frame.sparkSession.client)
     built = time.monotonic()
@@ -43,8 +44,9 @@ def seconds(frame):
     return time.monotonic() - built - (built - started)
 
 
-def main(address, runs, *shapes):
-    session, figures = SparkSession.builder.remote(f"sc://{address}").getOrCreate(), {}
+def main(address: str, runs: str, *shapes: str) -> None:
+    session = SparkSession.builder.remote(f"sc://{address}").getOrCreate()
+    figures: dict[str, float] = {}
     for shape in shapes or [*SHAPES, "wide"]:
         half, full = (statistics.median(seconds(build(session, shape, share)) for _ in range(int(runs))) for share in (0.5, 1))
         figures |= {f"{shape}_s": full, f"{shape}_growth": full / half}
