@@ -5,7 +5,7 @@ import sys
 from decimal import Decimal
 
 import pytest
-from pyspark.errors import AnalysisException
+from pyspark.errors import AnalysisException, PySparkException
 from pyspark.sql import Window
 from pyspark.sql import functions as F
 
@@ -112,3 +112,28 @@ def test_a_data_frame_has_any_number_of_steps(spark, request):
         frame = frame.withColumn("n", F.col("n") + 1).filter("id > 0")
     assert rows(frame) == [(1, 151), (2, 152)]
     assert functools.reduce(lambda one, other: one.union(other), [spark.range(2)] * 60).count() == 120
+
+
+def test_a_data_frame_is_merged_into_a_table(spark):
+    spark.sql("CREATE TABLE t AS SELECT * FROM VALUES (1, 10), (2, 20), (4, 40), (10, 100) AS v(id, b)")
+    changes = spark.createDataFrame([(1, 0), (2, 2), (3, 3)], "id int, b int").alias("n")
+    (changes.mergeInto("t", F.expr("t.id = n.id"))
+     .whenMatched(F.expr("n.b = 0")).delete()
+     .whenMatched().update({"t.b": F.expr("n.b + t.b")})
+     .whenNotMatched().insertAll()
+     .whenNotMatchedBySource(F.expr("id > 9")).delete()
+     .merge())
+    assert rows(spark.table("t")) == [(2, 22), (3, 3), (4, 40)]
+
+
+def test_a_sample_with_replacement_repeats_rows(spark):
+    ids = [row.id for row in spark.range(4000).sample(True, 0.5, 7).collect()]
+    # By Poisson's distribution there are 2,000 rows, of which 1,574 differ.
+    assert 1800 < len(ids) < 2200 and 1430 < len(set(ids)) < 1720
+    assert spark.range(100).sample(True, 0.0, 7).count() == 0
+
+
+def test_an_unsupported_step_is_refused_by_its_name(spark):
+    groups = spark.range(1).groupBy("id")
+    with pytest.raises(PySparkException, match=r"cogroup\(\) is not supported"):
+        groups.cogroup(groups).applyInPandas(lambda left, _: left, "id long").collect()
