@@ -55,7 +55,7 @@ impl Found {
     /// # Errors
     /// `not-found` when there is no such table; what is wrong with the statement, with its place.
     pub(super) async fn of(session: &Session, names: Arc<Names>, change: &RowChange) -> Result<Self> {
-        let context = SessionContext::new_with_state(session.context.state());
+        let context = session.query_context();
         let mut table = writes::open(&names.warehouse, &names.sight, &change.table).await?;
         let files = names.sight.files(&table).await?;
         // Where the statement reads its own table, it reads the same version.

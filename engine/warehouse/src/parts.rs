@@ -11,7 +11,6 @@ use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::prelude::SessionContext;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaTableProvider, LiveFile, Snapshot, Wanted, as_it_was};
 use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
@@ -73,7 +72,7 @@ impl Session {
     async fn planned_at(&self, moment: DateTime<Utc>, query: &Query, parameters: &[ScalarValue]) -> Result<Planned> {
         let (sight, user) = (self.sight().await?, self.user.clone());
         let names = Names::new(self.warehouse.clone(), sight, user, self.own(), moment);
-        let context = SessionContext::new_with_state(self.context.state());
+        let context = self.query_context();
         let mut planned = Box::pin(plan(context, &names, query)).await?;
         if !parameters.is_empty() {
             planned.plan = planned.plan.with_param_values(parameters.to_vec())?;

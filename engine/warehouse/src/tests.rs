@@ -278,6 +278,15 @@ async fn a_view_means_the_same_to_everyone_who_reads_it() {
 }
 
 #[tokio::test]
+async fn an_expression_has_one_value_in_a_query_a_view_and_a_change() {
+    let (client, value) = (client(Language::Spark).await.with_sales().await, "if(id > 0, '007', 1)");
+    client.run(&format!("CREATE VIEW codes AS SELECT {value} AS code FROM gold.sales")).await;
+    client.run(&format!("UPDATE gold.sales SET customer = {value}")).await;
+    let rows = client.run(&format!("SELECT DISTINCT {value}, code, customer FROM gold.sales, codes")).await;
+    assert_eq!(rows, ["007|007|007"]);
+}
+
+#[tokio::test]
 async fn a_view_is_listed_with_its_query() {
     for language in BOTH {
         let client = client(language).await.with_sales().await;

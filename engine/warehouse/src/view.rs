@@ -51,14 +51,14 @@ use super::statement::{Asked, PUBLIC, Reading, unsupported};
 const ANSI: &str = "spark.sql.ansi.enabled";
 const TIME_ZONE: &str = "spark.sql.session.timeZone";
 const SCHEMA: &str = "lake.view.schema";
-/// Marks a view whose unnamed columns have Spark's names.
+/// Whether a view was made without [`JobNaming`]. Views of releases that had no resolver lack the key.
 const SPARK_NAMES: &str = "lake.view.sparkNames";
 /// Of a view with a list of columns: what its query called them, as a JSON array.
 const QUERY_COLUMNS: &str = "lake.view.queryColumns";
 /// Stands before the key of each of its TBLPROPERTIES.
 pub(super) const PROPERTY: &str = "lake.view.property.";
 
-/// Marks the session of a query whose columns are named as in a job.
+/// Marks the session of a query whose columns have the names and types that they have in a job.
 pub(super) struct JobNaming;
 
 /// A query that was planned, with the session that understands it.
@@ -150,7 +150,7 @@ fn with_settings(columns: &Schema, context: &SessionContext, is_temporary: bool)
     }
     if spark_sql::language(&state) == Language::Spark {
         let options = state.config_options();
-        metadata.insert(SPARK_NAMES.to_owned(), true.to_string());
+        metadata.insert(SPARK_NAMES.to_owned(), state.config().get_extension::<JobNaming>().is_none().to_string());
         // A stored view without a zone counts in UTC for Spark's SQL, and in the reader's zone for PostgreSQL's.
         let zone = options.execution.time_zone.clone().filter(|zone| is_temporary || zone != "UTC");
         metadata.extend(zone.map(|zone| (TIME_ZONE.to_owned(), zone)));
@@ -220,6 +220,9 @@ pub(super) async fn planned(
     let context = names.warehouse.context(view.language, zone, mode(view))?;
     default_schema(view).clone_into(&mut context.state_ref().write().config_mut().options_mut().catalog.default_schema);
     context.state_ref().write().config_mut().options_mut().spark.map_key_dedup_policy = names.map_key_policy();
+    if view.columns.metadata().get(SPARK_NAMES).is_none_or(|value| value != "true") {
+        context.state_ref().write().config_mut().set_extension(Arc::new(JobNaming));
+    }
     for function in own.functions.values() {
         context.register_udf(function.as_ref().clone());
     }

@@ -75,7 +75,7 @@ impl Session {
         }
         let own = Own { routines: Arc::default(), locals: LocalVariables::default(), ..self.own() };
         let names = Names::new(self.warehouse.clone(), self.sight().await?, self.user.clone(), own, Utc::now());
-        let planned = Box::pin(view::plan(SessionContext::new_with_state(self.context.state()), &names, query)).await;
+        let planned = Box::pin(view::plan(self.query_context(), &names, query)).await;
         planned.map(drop).map_err(|error| match error.code() {
             "sql-plan" => {
                 invalid("INVALID_TEMP_OBJ_REFERENCE", "a stored view cannot use variables or temporary functions")
@@ -132,7 +132,7 @@ impl Session {
             return if create.if_not_exists { Ok(done("CREATE FUNCTION")) } else { Err(function_exists(&name)) };
         }
         own.locals = LocalVariables::default();
-        let context = SessionContext::new_with_state(self.context.state());
+        let context = self.query_context();
         Box::pin(self.check_function(create, &quote_name(&name), context, sight, own)).await?;
         Arc::make_mut(&mut self.routines.lock()).functions.insert(name, function);
         Ok(done("CREATE FUNCTION"))

@@ -31,21 +31,21 @@ impl Session {
             Box::pin(self.permit(asked)).await?;
             return Box::pin(self.planned(&insert.fit_values(query, &table)?)).await;
         }
+        Box::pin(self.planned(query)).await
+    }
+
+    /// A copy of its context, for one query.
+    pub(crate) fn query_context(&self) -> SessionContext {
         let mut state = self.context.state();
-        if !self.answers_as_delta() && matches!(asked, Asked::Rows(_) | Asked::QueryColumns(_) | Asked::NewTable { .. })
-        {
+        if !self.answers_as_delta() {
             state.config_mut().set_extension(Arc::new(JobNaming));
         }
-        Box::pin(self.plan_in(SessionContext::new_with_state(state), query)).await
+        SessionContext::new_with_state(state)
     }
 
     pub(crate) async fn planned(&self, query: &Query) -> Result<Planned> {
-        Box::pin(self.plan_in(SessionContext::new_with_state(self.context.state()), query)).await
-    }
-
-    async fn plan_in(&self, context: SessionContext, query: &Query) -> Result<Planned> {
         let names = self.names().await?;
-        let planned = Box::pin(plan(context, &names, query)).await?;
+        let planned = Box::pin(plan(self.query_context(), &names, query)).await?;
         if self.answers_as_delta() && has_reordered_structs(&planned.plan)? {
             let message =
                 "structs that must have one type have their fields in different orders: write them in one order";

@@ -44,7 +44,7 @@ impl Session {
         Ok(View {
             definition: clauses.definition.clone(),
             language: self.language,
-            columns: with_settings(&columns, &self.context, is_temporary),
+            columns: with_settings(&columns, &planned.context, is_temporary),
             comment: clauses.comment.clone(),
         })
     }
