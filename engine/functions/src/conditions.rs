@@ -37,10 +37,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let [value, then, otherwise] = exactly(arguments)?;
             when(value.is_not_null(), then).otherwise(otherwise)
         }),
-        rewritten("nvl ifnull", takes_pair, gives_type_of(0), |arguments| {
-            let [value, otherwise] = exactly(arguments)?;
-            when(value.clone().is_not_null(), value).otherwise(otherwise)
-        }),
+        rewritten("nvl ifnull", takes_pair, gives_type_of(0), first_known),
         rewritten("nanvl", takes_floats, gives_type_of(0), |arguments| {
             let [value, otherwise] = exactly(arguments)?;
             when(isnan(cast(value.clone(), DataType::Float64)), otherwise).otherwise(value)
@@ -101,8 +98,20 @@ fn first_known(mut arguments: Vec<Expr>) -> Result<Expr> {
     if arguments.is_empty() {
         return Ok(last);
     }
-    let chosen = |value: Expr| (Box::new(value.clone().is_not_null()), Box::new(value));
-    let when_then_expr = arguments.into_iter().map(chosen).collect();
+    let mut when_then_expr = Vec::with_capacity(arguments.len());
+    for argument in arguments {
+        let value = match argument {
+            // A nested call gives its branches. Copies of it would double with each level.
+            Expr::Case(Case { expr: None, when_then_expr: inner, else_expr: Some(rest) })
+                if inner.iter().all(|(test, value)| matches!(&**test, Expr::IsNotNull(tested) if tested == value)) =>
+            {
+                when_then_expr.extend(inner);
+                rest
+            }
+            other => Box::new(other),
+        };
+        when_then_expr.push((Box::new(Expr::IsNotNull(value.clone())), value));
+    }
     Ok(Expr::Case(Case { expr: None, when_then_expr, else_expr: Some(Box::new(last)) }))
 }
 

@@ -71,7 +71,7 @@ fn takes_time(types: &[DataType]) -> Result<Vec<DataType>> {
 }
 
 /// `date_part('second', time)` with the fraction of the second, and the year that a week belongs to. Other parts have
-/// functions of their own (`spark/parts.rs`).
+/// functions of their own.
 fn date_part_of() -> Arc<ScalarUDF> {
     function("date_part datepart", takes(2, &[Kind::Text, Kind::Time]), gives_part, |call| {
         let times = call.locals(1)?;

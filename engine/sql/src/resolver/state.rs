@@ -55,7 +55,7 @@ pub(super) struct Dialect {
 pub(super) enum Naming {
     Spark,
     /// The tables that jobs write have these names: `column1` for VALUES, `id:1` for the second `id` of a subquery, and a column
-    /// in the spelling of its table.
+    /// in the spelling of its table. They also keep a few types that are not Spark's, such as `float` for `sin` of one.
     Job,
 }
 

@@ -86,6 +86,9 @@ impl Resolver<'_> {
         mut clauses: Clauses,
     ) -> Result<Expr> {
         match (name, arguments.as_slice()) {
+            ("grouping" | "grouping_id", _) if clauses.filter.is_some() || clauses.window.is_some() => {
+                return Err(self.unsupported(at, format!("{name} takes no FILTER and no OVER")));
+            }
             ("grouping", [_]) => return Ok(cast(grouping_udaf().call(arguments), DataType::Int8)),
             // NULL stands for all keys, because a call without arguments has no type.
             ("grouping_id", []) => return self.aggregate_function(at, name, vec![lit(ScalarValue::Null)], clauses),

@@ -139,6 +139,12 @@ impl Resolver<'_> {
         let is_count = reason.starts_with("number of arguments") || reason.contains("arguments but received");
         let condition =
             if is_count { "WRONG_NUM_ARGS.WITHOUT_SUGGESTION" } else { "DATATYPE_MISMATCH.UNEXPECTED_INPUT_TYPE" };
+        // DataFusion lists what each of its signatures lacks.
+        let reason = if !is_count && reason.contains("failed to match any signature") {
+            "it takes other types: add a CAST"
+        } else {
+            reason.as_str()
+        };
         self.error(at, condition, format!("cannot call '{name}({})': {reason}", types.join(", ")))
     }
 }
