@@ -31,6 +31,8 @@ def test_columns_are_found_by_their_data_frames_and_aliases(spark):
     assert rows(kept.filter(pay.id.isNull()).select("id")) == [(1,)]
     shifted = pay.withColumns({"id": pay.id + 1, "key": F.expr("uuid()")}).cache()
     assert rows(shifted.limit(9).filter(pay.id > 2).select("id")) == [(4,)] and rows(shifted.filter(pay.amount > 0)) == rows(shifted)
+    with pytest.raises(AnalysisException):
+        people.join(pay, people.id + 1 == pay.id, "left_semi").select(pay.id).collect()
     assert pay.withColumnsRenamed({"id": "a", "a": "b"}).columns == ["b", "amount"]
     assert spark.createDataFrame([(1, 2)], ["a", "a"]).toDF("b", " c").select(" c").first()[0] == 2
     unnamed = pay.select(F.sqrt(pay.id + 5), F.when(pay.id == 5, "x"), F.expr("amount*2"), F.udf(str)("id"), F.rand(7))
@@ -47,6 +49,7 @@ def test_names_and_texts_that_spark_refuses_are_understood(spark):
     frame = spark.createDataFrame([(1, 2)] * 2, ["No. of items", "k"]).alias("f").withColumn("z", F.lit(3))
     assert rows(frame.select("No. of items", "f.z")) == [(1, 3)] * 2
     assert rows(frame.selectExpr("DISTINCT k, z")) == [(2, 3)]
+    assert spark.sql("SELECT 7%:x", {"x": F.expr("2 + 2 -- four")}).first()[0] == 3
 
 
 def test_values_and_parameters_arrive_whole(spark):

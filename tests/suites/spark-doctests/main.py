@@ -26,9 +26,8 @@ MODULES = {
 FLAGS = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE | doctest.IGNORE_EXCEPTION_DETAIL
 # Seconds that one entry may take. Some wait for streams, which never come.
 LONGEST = 60
-# These print the size of a sample, or a union that is not sorted. They count as failed, so that the kept numbers hold in every run.
-BY_CHANCE = ["DataFrame.sample", "DataFrame.sampleBy", "DataFrameStatFunctions.sampleBy", "DataFrame.union", "DataFrame.unionByName",
-             "DataFrame.createTempView"]
+# These print the size of a sample. They count as failed, so that the kept numbers hold in every run.
+BY_CHANCE = ["DataFrame.sample", "DataFrame.sampleBy", "DataFrameStatFunctions.sampleBy"]
 
 
 class TooLong(BaseException):

@@ -213,6 +213,11 @@ impl Resolver<'_> {
             let former = resolver.with_former_qualifiers(attributes);
             for (name, among) in [(parts, *attributes), (parts, former.as_slice()), (synonym.as_slice(), *attributes)] {
                 if let Some((found, qualifiers)) = resolver.match_attribute(at, name, among)? {
+                    let has_namesake = |value: &NamedExpr| resolver.provenance.has_namesake(value.expr.try_as_col());
+                    if has_namesake(&found) && origins.iter().any(|(_, (origin, _))| has_namesake(origin)) {
+                        let message = format!("the column '{}' of this side of the join is gone", parts.join("."));
+                        return Err(resolver.error(at, "CANNOT_RESOLVE_DATAFRAME_COLUMN", message));
+                    }
                     return Ok(Some((NamedExpr { name: parts[qualifiers].as_str().into(), ..found }, qualifiers)));
                 }
             }

@@ -26,6 +26,8 @@ pub(super) struct Provenance {
     pub(super) before_comma: HashMap<PlanId, HashSet<String>>,
     /// By the id of a column, the id of the one that has taken its place under another name or type, or with NULL replaced.
     successors: HashMap<String, String>,
+    /// The ids of columns whose name the other side of their join has, too. None of them stands in for another.
+    namesakes: HashSet<String>,
 }
 
 #[derive(Debug)]
@@ -36,6 +38,21 @@ pub(super) struct FrameOccurrence {
 }
 
 impl Provenance {
+    pub(super) fn add_namesakes(&mut self, left: &[Attribute], right: &[Attribute]) {
+        if self.frames.is_empty() {
+            return;
+        }
+        for (own, other) in [(left, right), (right, left)] {
+            let names: HashSet<String> = other.iter().map(|attribute| attribute.name.to_lowercase()).collect();
+            let shared = own.iter().filter(|attribute| names.contains(&attribute.name.to_lowercase()));
+            self.namesakes.extend(shared.map(|attribute| attribute.column.name.clone()));
+        }
+    }
+
+    pub(super) fn has_namesake(&self, column: Option<&Column>) -> bool {
+        column.is_some_and(|column| self.namesakes.contains(&column.name))
+    }
+
     pub(super) fn add_successor(&mut self, old: &Column, new: &Column) {
         if old.name != new.name {
             self.successors.insert(old.name.clone(), new.name.clone());

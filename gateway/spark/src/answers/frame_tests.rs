@@ -281,3 +281,13 @@ async fn a_lateral_join_with_explode_has_a_row_for_each_item() {
         assert!(found.contains(expected) && found.lines().count() == rows + 4, "{found}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_deepest_expression_is_read_and_a_deeper_one_is_refused() {
+    let (_directory, client) = client().await;
+    for (levels, expected) in [(2_000, None), (2_001, Some("spark-unsupported"))] {
+        let sum = (1..levels).fold(column("id"), |sum, _| called("+", vec![sum, column("id")]));
+        let outcome = Box::pin(plan::query_of(&client, Some(&root(select(sent(&[1]), vec![sum]))))).await;
+        assert_eq!(outcome.err().map(|fault| fault.code).as_deref(), expected);
+    }
+}

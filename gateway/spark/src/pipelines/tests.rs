@@ -410,3 +410,13 @@ async fn what_cannot_run_is_refused_before_anything_is_written() {
     let fault = program.has_file("CREATE TABLE a AS SELECT 1").await.unwrap_err();
     assert!(fault.message.starts_with("a.sql: "), "{fault}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_flows_of_a_table_are_united_by_the_names_of_their_columns() {
+    let program = Program::begin().await;
+    let file = "CREATE MATERIALIZED VIEW t AS SELECT 1L AS a, 2L AS B; \
+                CREATE FLOW f AS INSERT INTO t BY NAME SELECT 3L AS b, 4L AS c";
+    program.has_file(file).await.unwrap();
+    program.runs(StartRun::default()).await.unwrap();
+    assert_eq!(program.numbers("SELECT b * 10 + coalesce(a, c) FROM t ORDER BY 1").await, [21, 34]);
+}

@@ -262,6 +262,17 @@ pub const SETTINGS: &[SettingRow] = &[
     },
     SettingRow {
         prefix: "spark.sql.",
+        keys: "cteRecursionLevelLimit=100",
+        verdict: DefaultOnly { triggers: "recursive", remedy: "unset it, and write MAX RECURSION LEVEL in the query" },
+    },
+    SettingRow { prefix: "spark.sql.", keys: "cteRecursionRowLimit", verdict: FailsInstead },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "optimizer.disableHints",
+        verdict: Warned("remove the hints from the query"),
+    },
+    SettingRow {
+        prefix: "spark.sql.",
         keys: "chunkBase64String.enabled=true",
         verdict: DefaultOnly { triggers: "base64", remedy: UNSET },
     },

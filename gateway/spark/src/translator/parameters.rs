@@ -7,7 +7,6 @@ use lake_spark_proto::Sql;
 
 use super::Translator;
 use crate::settings::Variables;
-use crate::words::words;
 
 impl Translator<'_> {
     /// The query with the values of `${…}`.
@@ -29,8 +28,9 @@ impl Translator<'_> {
             named.push((name.as_str(), self.value(Some(value))?));
         }
         let placed = [self.literals(&query.pos_args)?, self.values(&query.pos_arguments)?].concat();
-        let named = named.into_iter().map(|(name, value)| (name, self.describe(value))).collect();
-        let text = fill_in(&query.query, &named, placed.into_iter().map(|value| self.describe(value)).collect())?;
+        let named = named.into_iter().map(|(name, value)| (name, self.describe_operand(value))).collect();
+        let text =
+            fill_in(&query.query, &named, placed.into_iter().map(|value| self.describe_operand(value)).collect())?;
         Ok(self.client.session.expand_identifiers(&text)?.into_owned())
     }
 }
@@ -42,23 +42,16 @@ fn fill_in(sql: &str, named: &BTreeMap<&str, String>, placed: Vec<String>) -> Re
     let missing =
         |what: &str| Fault::new(ErrorClass::InvalidJob, "parameters", format!("the parameter {what} has no value"));
     let (mut text, mut copied, mut placed) = (String::new(), 0, placed.into_iter());
-    let found = words(sql);
-    for (at, word) in found.iter().enumerate() {
-        let next = found.get(at + 1).filter(|next| next.start == word.end());
-        // `a::int` and `a:b` are no parameters.
-        let is_apart = at.checked_sub(1).and_then(|at| found.get(at)).is_none_or(|before| before.end() < word.start)
-            || matches!(found.get(at.wrapping_sub(1)), Some(before) if "(,=<>+-*/[".contains(before.text));
-        let (value, end) = match (word.text, next) {
-            ("?", _) if named.is_empty() => (placed.next().ok_or_else(|| missing("?"))?, word.end()),
-            (":", Some(next)) if is_apart && !named.is_empty() => {
-                (named.get(next.text).cloned().ok_or_else(|| missing(next.text))?, next.end())
-            }
+    for (place, name) in lake_syntax::Parser::new(sql).parameter_markers() {
+        let value = match name {
+            None if named.is_empty() => placed.next().ok_or_else(|| missing("?"))?,
+            Some(name) if !named.is_empty() => named.get(name).cloned().ok_or_else(|| missing(name))?,
             _ => continue,
         };
-        text.push_str(sql.get(copied..word.start).unwrap_or_default());
+        text.push_str(sql.get(copied..place.start).unwrap_or_default());
         // Two signs of minus would begin a comment.
         text.extend([if text.ends_with('-') { " " } else { "" }, value.as_str()]);
-        copied = end;
+        copied = place.end;
     }
     text.push_str(sql.get(copied..).unwrap_or_default());
     Ok(text)

@@ -1,7 +1,7 @@
 //! Data frames for people, in the journal and on pages: a line for each step, much like SQL with pipes. Pure.
 //!
-//! No query is planned from this text. Its words are held against the settings of the session, as those of a statement are.
-//! Expressions without windows and subqueries are SQL, which Delta's log and the parameters of `spark.sql` need.
+//! The steps are never parsed again. Their words are held against the settings of the session, as those of a statement are.
+//! Expressions without windows and subqueries are SQL, as `replaceWhere` and the parameters of `spark.sql` must be.
 
 use chrono::DateTime;
 use lake_syntax::{Expr, ExprId, JoinConstraint, Literal, NodeId, Plan, PlanId, Transform, UnaryOp, quote_name};
@@ -102,8 +102,11 @@ impl Translator<'_> {
         }
     }
 
-    fn describe_operand(&self, id: ExprId) -> String {
-        self.texts.get(&id).map_or_else(|| self.describe(id), |text| format!("({text})"))
+    pub(super) fn describe_operand(&self, id: ExprId) -> String {
+        self.texts.get(&id).map_or_else(
+            || self.describe(id),
+            |text| format!("({text}{})", if text.contains("--") { "\n" } else { "" }),
+        )
     }
 
     fn describe_all(&self, list: &[ExprId]) -> String {

@@ -42,6 +42,7 @@ impl Resolver<'_> {
 
     fn join_sides(&mut self, at: PlanId, sides: [Relation; 2], join: &ast::Join, outer: &Scope) -> Result<Relation> {
         let [left, right] = sides;
+        self.provenance.add_namesakes(&left.attributes, &right.attributes);
         let keys = self.common_keys(at, &left, &right, &join.constraint)?;
         let both = [left.attributes.as_slice(), right.attributes.as_slice()].concat();
         let around = std::mem::take(&mut self.provenance.assigned);
