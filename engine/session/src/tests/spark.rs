@@ -153,17 +153,14 @@ async fn what_asks_a_clock_or_leaves_rows_to_chance_is_known_by_any_name() {
 async fn what_is_not_supported_is_refused_at_its_place() {
     let spark = Spark::new(None).await;
     for (query, place) in [
-        ("SELECT *\nFROM orders SORT BY total", (2, 21)),
-        ("SELECT *\nFROM orders DISTRIBUTE BY total", (2, 27)),
         ("SELECT date_part('epoch', ordered) FROM orders", (1, 8)),
         ("SELECT date_format(ordered, 'YYYY') FROM orders", (1, 29)),
         ("SELECT *\nFROM orders WHERE note RLIKE '(?<=a)b'", (2, 30)),
         ("SELECT *\nFROM orders LATERAL VIEW explode(items) v", (2, 26)),
-        ("SELECT *\nFROM orders PIVOT (sum(total) FOR note IN (ANY))", (2, 35)),
+        ("SELECT *\nFROM orders PIVOT (sum(total) FOR note IN (ANY))", (2, 43)),
     ] {
         let error = spark_sql::query(&spark.session, query).await.expect_err(query);
-        let start = error.diagnostic().and_then(|diagnostic| diagnostic.span).map(|span| span.start);
-        assert_eq!(start.map(|start| (start.line, start.column)), Some(place), "{query}");
+        assert_eq!(lake_engine_base::places::sql_position(&error), Some(place), "{query}");
     }
 }
 

@@ -257,6 +257,7 @@ mod tests {
     use arrow::datatypes::Field;
     use datafusion::prelude::SessionContext;
     use lake_engine_delta::{ExpectationCount, NewTable, Samples};
+    use lake_engine_session::session::{local_config, session};
     use lake_job::{Origin, TableInput, TableName, WriteMode};
     use url::Url;
 
@@ -319,6 +320,7 @@ mod tests {
             }
         }
         table.expectations.clear();
+        let state = session(local_config(1), Arc::default(), Arc::default()).state();
         let error =
             checks(&table, &state, &spec, spec.schema(), vec![("few".to_owned(), "b < 5".to_owned())]).unwrap_err();
         assert!(error.to_string().starts_with("constraint 'few' of table bronze.rows: there is no column"), "{error}");
