@@ -5,7 +5,6 @@ use arrow::datatypes::FieldRef;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use lake_engine_base::Result;
 use lake_engine_base::dialect::COLLATION;
-use lake_engine_base::dialect::COLLATION;
 use lake_engine_delta::Snapshot;
 use lake_engine_delta::char_type::{CHAR_TYPE, CharType};
 use lake_engine_delta::definition::TableDefinition;
