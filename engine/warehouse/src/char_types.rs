@@ -1,7 +1,6 @@
 //! `CHAR(n)` and `VARCHAR(n)` in definitions and in the rows that statements write. The writer checks the lengths. Pure.
 
-use arrow::datatypes::Field;
-use arrow::datatypes::FieldRef;
+use arrow::datatypes::{Field, FieldRef};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use lake_engine_base::Result;
 use lake_engine_base::dialect::COLLATION;

@@ -51,8 +51,8 @@ pub(super) struct Names {
     user: User,
     /// What the session has besides the warehouse.
     pub(super) own: Own,
-    /// Views whose queries are being planned, the outermost first.
-    above: Vec<TableName>,
+    /// Views whose queries are being planned, the outermost first, and whether they are temporary.
+    above: Vec<(TableName, bool)>,
     /// By name, for the statement and all views below it.
     opened: Arc<Mutex<BTreeMap<TableName, Rows>>>,
     /// Schema and name of what was not found.
@@ -126,7 +126,7 @@ impl Names {
     /// For the query of a view, which sees `own`.
     pub(super) fn below(&self, view: &TableName, own: Own) -> Arc<Self> {
         let mut above = self.above.clone();
-        above.push(view.clone());
+        above.push((view.clone(), own.views.contains_key(view)));
         let (warehouse, sight, opened) = (self.warehouse.clone(), self.sight.clone(), self.opened.clone());
         // A temporary view gives its client no further rights.
         let is_temporary = own.views.contains_key(view);
@@ -172,9 +172,9 @@ impl Names {
         self.own.views.contains_key(&name).then_some(name)
     }
 
-    /// Whether the query of this view is being planned.
-    pub(super) fn is_above(&self, view: &TableName) -> bool {
-        self.above.contains(view)
+    /// Whether the query of this view, which sees `own`, is being planned.
+    pub(super) fn is_above(&self, view: &TableName, own: &Own) -> bool {
+        self.above.contains(&(view.clone(), own.views.contains_key(view)))
     }
 
     /// Schema and name of what was looked for and is not there.

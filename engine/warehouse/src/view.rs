@@ -212,7 +212,7 @@ pub(super) async fn planned(
         return storage.rows(&names.warehouse, &view.columns).await;
     }
     let within = |error: EngineError| error.within(format!("view {name}"));
-    if names.is_above(name) {
+    if names.is_above(name, &own) {
         return Err(within(EngineError::invalid("sql-unsupported", "it reads itself")));
     }
     let (query, clauses) = parse(view.language, &view.definition).map_err(within)?;
