@@ -60,8 +60,8 @@ pub use select::keep as keep_steps;
 pub use sql::{
     ASK_MODELS, DRIFT, DRIFT_BY_FEATURE, EVERY_COLUMN, EVOLVING_MERGE, Language, MAKE_ROWS, PREDICT, Unnamed, as_of,
     bind_distinct, check_query, drop_doubled_quotes, older, parse_rest, parse_statement, parser_error,
-    spark_expression, spark_query, statement_parser, stream_of, streamed, table_places, tokens, unchained,
-    unnamed_columns, unnamed_columns_of, walk, with_older,
+    spark_expression, spark_query, statement_parser, stream_of, streamed, tokens, unchained, unnamed_columns,
+    unnamed_columns_of, walk, with_older,
 };
 pub use suggest::closest;
 pub use time_pattern::{TimePattern, strftime};

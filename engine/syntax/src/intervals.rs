@@ -28,11 +28,6 @@ const UNITS: [(&str, &[&str], Unit); 12] = [
 /// So many of the units, from the first, are fields.
 const FIELDS: usize = 6;
 
-/// The interval in a string such as `1 day -2 hours`; `None` for any other string, and beyond the range of intervals.
-pub fn parse_interval(text: &str) -> Option<Literal> {
-    sum(&quantities(text)?)
-}
-
 /// The unit of this name, in the singular or plural.
 pub(crate) fn unit(word: &str) -> Option<Unit> {
     find_unit(word, UNITS.len())

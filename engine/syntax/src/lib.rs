@@ -15,8 +15,7 @@ mod tree;
 mod walk;
 
 pub use self::error::ParseError;
-pub use self::intervals::parse_interval;
 pub use self::literals::quote_name;
-pub use self::parser::{Parser, parse_data_type, parse_expression, parse_name, parse_query, parse_schema};
+pub use self::parser::{Parser, parse_data_type, parse_expression, parse_name, parse_query};
 pub use self::statements::*;
 pub use self::tree::*;

@@ -3,7 +3,6 @@
 use std::ops::ControlFlow;
 
 use sqlparser::ast::{Expr, ObjectName, Query, Select, SetExpr, Spanned, Statement, TableFactor, Visitor};
-use sqlparser::tokenizer::Location;
 
 use super::models::predicted;
 use super::streams::{is_stream, streamed};
@@ -16,8 +15,6 @@ const MOST_TABLES: usize = 5_000;
 #[derive(Default)]
 pub(super) struct Reads {
     pub(super) found: Vec<Reference>,
-    /// Where names of tables begin, each time that one is there.
-    pub(super) places: Vec<Location>,
     scopes: Vec<Scope>,
     /// Names of table functions, by identity: they look like relations to the walk.
     functions: Vec<*const ObjectName>,
@@ -107,7 +104,6 @@ impl Visitor for Reads {
             self.functions.push(std::ptr::from_ref(name));
             match streamed(factor) {
                 Some(table) => {
-                    self.places.extend(table.first().map(|part| part.span.start));
                     return self.add(Reference::streamed(table));
                 }
                 None if is_stream(name) => {
@@ -139,7 +135,6 @@ impl Visitor for Reads {
         if is_expression {
             return ControlFlow::Continue(());
         }
-        self.places.push(name.span().start);
         self.add(Reference::new(name))
     }
 }

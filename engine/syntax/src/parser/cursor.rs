@@ -62,11 +62,6 @@ impl<'t> Parser<'t> {
         &self.tree
     }
 
-    /// The nodes so far, to add others.
-    pub fn tree_mut(&mut self) -> &mut Tree {
-        &mut self.tree
-    }
-
     /// Whether the next tokens are these.
     pub fn is_at(&self, words: &str) -> bool {
         self.count_words(words).is_some()

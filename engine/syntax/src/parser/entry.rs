@@ -2,7 +2,7 @@
 
 use super::cursor::Parser;
 use crate::error::{ParseError, Result};
-use crate::tree::{DataType, Expression, Query, StructField};
+use crate::tree::{DataType, Expression, Query};
 
 /// The one query in `text`, which is SQL or comes from [`Query::encode`].
 ///
@@ -41,17 +41,6 @@ pub fn parse_data_type(text: &str) -> Result<DataType> {
     let mut parser = Parser::new(text);
     let data_type = parser.data_type()?;
     parser.expect_end_of("type").map(|()| data_type)
-}
-
-/// The fields in `a INT, b STRING` or `STRUCT<a: INT>`.
-///
-/// # Errors
-/// What is wrong with the text.
-pub fn parse_schema(text: &str) -> Result<Vec<StructField>> {
-    let mut parser = Parser::new(text);
-    let is_struct = parser.ahead(1).is_any(&["<", "<>"]) && parser.accept("STRUCT");
-    let fields = if is_struct { parser.struct_fields()? } else { parser.list(Parser::struct_field)? };
-    parser.expect_end_of("schema").map(|()| fields)
 }
 
 /// The parts of the name in `text`: ``silver.`order items` ``.
