@@ -31,7 +31,7 @@ use lake_engine_postgres::PostgresScanExec;
 use crate::planning::recursion::MAX_CARRIED_BYTES;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 13;
+pub const VERSION: u32 = 14;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 
