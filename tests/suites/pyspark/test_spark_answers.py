@@ -192,3 +192,9 @@ def test_a_variant_reaches_a_program_as_one(spark):
     value, items = spark.sql(f"SELECT v, array(v:b[0], v:c) FROM (SELECT parse_json('{text}') AS v)").first()
     assert value.toPython() == {"a": 1e300, "b": [1, decimal.Decimal("2.5"), None, "ä", {"b": True}]}
     assert (items[0].toJson(), items[1]) == ("1", None)
+
+
+def test_an_expression_that_is_nested_too_deeply_is_refused(spark):
+    with pytest.raises(PySparkException, match="levels"):
+        spark.sql("SELECT array(1)" + "[0]" * 9000).collect()
+    assert rows(spark, "SELECT 1") == [(1,)]

@@ -1,5 +1,6 @@
 //! What the resolver has while it works on one query, and its errors. Pure.
 
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::fmt::Display;
 use std::sync::Arc;
@@ -40,6 +41,10 @@ pub(super) struct Walk {
     pub(super) frame_depth: usize,
     /// How many plans were resolved.
     pub(super) nodes: usize,
+    /// The expressions around the node.
+    pub(super) expression_depth: usize,
+    /// Whether an interval that counts days, for example, was put into an array, a map or a struct, which keep no fields.
+    pub(super) has_lost_interval_fields: Cell<bool>,
 }
 
 /// The settings that decide what a tree means.

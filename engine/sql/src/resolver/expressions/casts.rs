@@ -100,10 +100,6 @@ impl Resolver<'_> {
     }
 
     pub(super) fn coerce_operand(&self, at: NodeId, operand: Operand, to: &DataType) -> Result<Expr> {
-        // DataFusion's common type of the two.
-        if operand.data_type.is_integer() && *to == DataType::Date32 {
-            return self.kernel("date_from_unix_date", vec![operand.value]);
-        }
         self.convert_operand(at, operand, to, self.on_error())
     }
 

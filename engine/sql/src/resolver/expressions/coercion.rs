@@ -15,7 +15,7 @@ use lake_syntax::NodeId;
 use super::decimals::Decimal;
 use super::operand::Operand;
 use super::types::TIME;
-use crate::resolver::state::{Naming, Resolver};
+use crate::resolver::state::Resolver;
 use crate::spark::is_reordered;
 
 impl Resolver<'_> {
@@ -48,7 +48,7 @@ impl Resolver<'_> {
         Ok(unified)
     }
 
-    /// The same for CASE and UNION, where numbers become strings beside a string that may be no number. In ANSI mode Spark casts
+    /// The same for CASE and UNION, where numbers become strings beside a string. In ANSI mode Spark casts
     /// the string, and fails at a row with 'n/a' or 'Total'.
     pub(in crate::resolver) fn unify_keeping_strings(
         &mut self,
@@ -56,17 +56,9 @@ impl Resolver<'_> {
         mut values: Vec<Expr>,
     ) -> Result<Vec<Expr>> {
         let types = values.iter().map(|value| self.data_type(value)).collect::<Result<Vec<_>>>()?;
-        let Some(common) = self.common_type(&types).filter(DataType::is_numeric) else { return self.unify(at, values) };
-        // The tables of jobs have a column of strings also for a constant such as '-1'.
-        let is_number = |value: &Expr| {
-            self.dialect.naming != Naming::Job
-                && value.as_literal().is_some_and(|constant| self.fold_cast(constant, &common).is_some())
-        };
-        let string = types
-            .iter()
-            .zip(&values)
-            .find_map(|(data_type, value)| (data_type.is_string() && !is_number(value)).then_some(data_type));
-        if let Some(string) = string {
+        if let Some(string) = types.iter().find(|data_type| data_type.is_string())
+            && self.common_type(&types).is_some_and(|common| common.is_numeric())
+        {
             values = values.into_iter().map(|value| self.cast(at, value, string)).collect::<Result<_>>()?;
         }
         self.unify(at, values)
@@ -96,6 +88,8 @@ pub(super) fn wider_type(left: &DataType, right: &DataType, mode: EvalMode) -> O
             Some(DataType::Map(wider_field(left, right, mode)?, false))
         }
         (DataType::Struct(left), DataType::Struct(right)) => wider_fields(left, right, mode).map(DataType::Struct),
+        // DataFusion would count days since 1970, so that nearly all rows have `day > 2024-02-01`.
+        _ if left.is_temporal() && right.is_numeric() || left.is_numeric() && right.is_temporal() => None,
         _ => promote(left, right, mode)
             .or_else(|| promote(right, left, mode))
             .or_else(|| type_union_coercion(left, right))

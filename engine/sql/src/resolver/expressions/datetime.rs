@@ -3,7 +3,7 @@
 use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
-use datafusion::logical_expr::{Expr, Operator, binary_expr, cast, lit};
+use datafusion::logical_expr::{Expr, Operator, binary_expr, cast, lit, when};
 use lake_engine_functions::interval_units::{CALENDAR, DAY, DAY_TIME, SECOND, Units, common_metadata, is_interval};
 use lake_engine_functions::{timestamp, wall_clock};
 use lake_syntax::NodeId;
@@ -163,6 +163,18 @@ impl Resolver<'_> {
         };
         let start = self.coerce_operand(at, start, &result)?;
         let mut interval = self.coerce_operand(at, interval, &CALENDAR)?;
+        // Only its value says whether a computed calendar interval has hours.
+        if result == DataType::Date32 && units.is_none() && interval.as_literal().is_none() && on_error != OnError::Null
+        {
+            let sum = binary_expr(cast(start, wall_clock()), op, interval);
+            let date = cast(sum.clone(), DataType::Date32);
+            if on_error == OnError::Legacy {
+                return Ok(date);
+            }
+            let message = "cannot add hours, minutes or seconds to a date: CAST it AS TIMESTAMP first";
+            let failure = cast(self.kernel("raise_error", vec![lit(message)])?, DataType::Date32);
+            return when(cast(date.clone(), wall_clock()).not_eq(sum), failure).otherwise(date);
+        }
         let has_clock_changes = result == timestamp() && &*self.dialect.time_zone != "UTC";
         // Joins of streams find their bounds in the operator.
         if result != TIME && !has_clock_changes && on_error != OnError::Null {

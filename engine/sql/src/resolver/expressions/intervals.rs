@@ -7,6 +7,7 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field};
 use datafusion::common::ScalarValue;
 use datafusion::common::metadata::FieldMetadata;
+use datafusion::common::tree_node::{TreeNode as _, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Cast, Expr, lit};
 use lake_engine_base::zone::Zone;
@@ -145,9 +146,30 @@ impl Resolver<'_> {
         if !is_valid {
             return Err(self.invalid_cast(at, &from, to));
         }
+        let may_be_an_item =
+            own == Units::from_type(&from) && !matches!(value, Expr::BinaryExpr(_) | Expr::Literal(..));
+        if to.is_numeric() && may_be_an_item && self.walk.has_lost_interval_fields.get() {
+            let message = "an interval from an array, a map or a struct has no unit to count: \
+                           name one, as in CAST(CAST(value AS INTERVAL DAY) AS INT)";
+            return Err(self.unsupported(at, message));
+        }
         let fields = if is_interval(to) { wanted } else { own }.map(|units| units.to_string()).unwrap_or_default();
         let result = self.fallible_kernel("cast_interval", vec![value, typed_null(to)?, lit(fields)], on_error)?;
         self.with_type_metadata(result, wanted.map(Units::metadata))
+    }
+
+    /// Notes it if a call with a nested result takes an interval that counts another unit than months or seconds.
+    pub(in crate::resolver) fn note_nested_intervals(&self, call: &Expr) -> Result<()> {
+        call.apply_children(|argument| {
+            let value = if let Expr::Lambda(lambda) = argument { lambda.body.as_ref() } else { argument };
+            if let Some(all) = Units::from_type(&self.data_type(value)?)
+                && Units::from_field(self.field(value)?.as_ref()).is_some_and(|own| own.last != all.last)
+            {
+                self.walk.has_lost_interval_fields.set(true);
+            }
+            Ok(TreeNodeRecursion::Continue)
+        })?;
+        Ok(())
     }
 
     /// The months of a year-month interval or the seconds of a day-time one, as a decimal.

@@ -28,9 +28,24 @@ use super::collations::Strength;
 use super::scope::Scope;
 use super::state::Resolver;
 
+/// Expressions are resolved by recursion. A chain of binary operators is one level.
+const MAX_DEPTH: usize = 1_000;
+
 impl Resolver<'_> {
     /// An alias gives its value.
     pub(in crate::resolver) fn expression(&mut self, id: ExprId, scope: &Scope) -> Result<Expr> {
+        if self.walk.expression_depth == MAX_DEPTH {
+            let message =
+                format!("an expression is nested more than {MAX_DEPTH} levels deep: compute a part as a column first");
+            return Err(self.unsupported(id, message));
+        }
+        self.walk.expression_depth += 1;
+        let value = self.expression_node(id, scope);
+        self.walk.expression_depth -= 1;
+        value
+    }
+
+    fn expression_node(&mut self, id: ExprId, scope: &Scope) -> Result<Expr> {
         let (tree, at) = (self.tree, NodeId::from(id));
         match &tree[id] {
             ast::Expr::Literal(literal) => self.literal_value(at, literal),

@@ -8,7 +8,6 @@ use arrow::datatypes::{DataType, Field};
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
 use datafusion::functions_nested::array_any_match::array_any_match_higher_order_function;
-use datafusion::logical_expr::binary::comparison_coercion;
 use datafusion::logical_expr::expr::{HigherOrderFunction, Lambda, LambdaVariable};
 use datafusion::logical_expr::{Expr, Like, Operator, binary_expr, lit};
 use lake_engine_base::dialect::EvalMode;
@@ -57,11 +56,15 @@ impl Resolver<'_> {
             .then(|| left.data_type.clone())
             .or_else(|| self.compared_type(&left, &right))
             .or_else(|| self.compared_type(&right, &left))
-            .or_else(|| wider_type(&left.data_type, &by_position, self.dialect.mode))
-            .or_else(|| comparison_coercion(&left.data_type, &by_position));
+            .or_else(|| wider_type(&left.data_type, &by_position, self.dialect.mode));
         let Some(common) = common else {
             let (left, right) = (sql_type(&left.data_type), sql_type(&right.data_type));
-            let message = format!("cannot compare {left} with {right}: CAST one side to the type of the other");
+            let hint = match (left.as_str(), right.as_str()) {
+                ("date", _) | (_, "date") => "write a date as '2026-03-01'",
+                ("interval", _) | (_, "interval") => "write INTERVAL 30 DAYS, or datediff(end, start) for a number",
+                _ => "CAST one side to the type of the other",
+            };
+            let message = format!("cannot compare {left} with {right}: {hint}");
             return Err(self.error(at, "DATATYPE_MISMATCH.BINARY_OP_DIFF_TYPES", message));
         };
         let (left, right) = (self.compared_value(at, left, &common)?, self.compared_value(at, right, &common)?);
