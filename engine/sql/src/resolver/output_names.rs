@@ -238,8 +238,18 @@ impl Printer<'_, '_> {
         if let Some(first) = arguments.first_mut().filter(|_| call.is_distinct) {
             first.insert_str(0, "DISTINCT ");
         }
-        let mut text =
-            if name == call.name { call_name(name, &arguments) } else { format!("{name}({})", arguments.join(", ")) };
+        // A Python function has the capitals that it was registered with.
+        let functions = self.resolver.session.scalar_functions();
+        let registered = if functions.contains_key(name) {
+            None
+        } else {
+            functions.keys().find(|known| known.eq_ignore_ascii_case(name))
+        };
+        let mut text = if name == call.name {
+            call_name(registered.map_or(name, String::as_str), &arguments)
+        } else {
+            format!("{name}({})", arguments.join(", "))
+        };
         if let [key] = call.within_group.as_slice()
             && !matches!(name, "listagg" | "string_agg")
         {

@@ -18,7 +18,7 @@ type Parameter = (String, Option<Expr>);
 impl Resolver<'_> {
     /// `(a, b + 1, c AS d)`, whose fields are `a`, `col2` and `d`.
     pub(in crate::resolver) fn row(&mut self, at: ExprId, fields: &[ExprId], scope: &Scope) -> Result<Expr> {
-        let arguments = self.field_arguments(fields, |index| format!("col{}", index + 1), scope)?;
+        let arguments = self.field_arguments(fields, |index, _| format!("col{}", index + 1), scope)?;
         self.function(at.into(), "named_struct", arguments)
     }
 
@@ -26,11 +26,11 @@ impl Resolver<'_> {
     pub(super) fn field_arguments(
         &mut self,
         ids: &[ExprId],
-        unnamed: fn(usize) -> String,
+        unnamed: fn(written: usize, expanded: usize) -> String,
         scope: &Scope,
     ) -> Result<Vec<Expr>> {
         let (tree, mut arguments) = (self.tree, Vec::with_capacity(ids.len() * 2));
-        for &id in ids {
+        for (written, &id) in ids.iter().enumerate() {
             let name = match &tree[id] {
                 ast::Expr::Star(star) => {
                     let fields = self.star(id, star, scope)?;
@@ -45,7 +45,7 @@ impl Resolver<'_> {
                 },
                 _ => None,
             };
-            let name = name.unwrap_or_else(|| unnamed(arguments.len() / 2));
+            let name = name.unwrap_or_else(|| unnamed(written, arguments.len() / 2));
             arguments.extend([lit(name), self.expression(id, scope)?]);
         }
         Ok(arguments)

@@ -43,7 +43,7 @@ impl Resolver<'_> {
             return self.row(at, &call.arguments, scope);
         }
         if name == "arrays_zip" && call.named_arguments.is_empty() {
-            let arguments = self.field_arguments(&call.arguments, |index| index.to_string(), scope)?;
+            let arguments = self.field_arguments(&call.arguments, |_, index| index.to_string(), scope)?;
             return self.scalar_call(node, "arrays_zip_named", arguments);
         }
         let mut arguments = self.call_arguments(node, call, scope)?;
