@@ -161,6 +161,10 @@ impl Resolver<'_> {
             DataType::Date32 | DataType::Date64 if !has_hours => DataType::Date32,
             _ => timestamp(),
         };
+        if result == TIME && units.is_some_and(|units| units.last < DAY) {
+            let message = "a time of day has no years or months: add them to a date or a timestamp";
+            return Err(self.error(at, "DATATYPE_MISMATCH.BINARY_OP_DIFF_TYPES", message));
+        }
         let start = self.coerce_operand(at, start, &result)?;
         let mut interval = self.coerce_operand(at, interval, &CALENDAR)?;
         // Only its value says whether a computed calendar interval has hours.
