@@ -28,10 +28,10 @@ use super::char_types::check_lengths;
 use super::commands::done;
 use super::describing::quoted;
 use super::grammar::{Alteration, ColumnClauses};
+use super::schema_merge::find;
 use super::session::Session;
 use super::statement::refused;
 use super::transaction::Sight;
-use super::writes::schema_merge::find;
 use super::{Answer, properties, writes};
 
 impl Session {

@@ -29,12 +29,12 @@ use super::changes::{NUMBERED, RowChange, When};
 use super::char_types::fit_lengths;
 use super::names::Names;
 use super::rounding::rounded;
+use super::schema_merge::{MergedSchema, Widening, find};
 use super::session::Session;
 use super::statement::refused;
 use super::view::{Planned, plan};
 use super::writes;
 use super::writes::nested::{FieldOrder, cast_nested, missing_field};
-use super::writes::schema_merge::{MergedSchema, Widening, find};
 
 /// Counts the partners of a row of the table.
 const MATCH_NUMBER: &str = "_lake_match";

@@ -12,9 +12,9 @@ use lake_job::Language;
 use lake_syntax::DataType;
 
 use super::grammar::{Alteration, ColumnClauses, ColumnType};
+use super::schema_merge::find;
 use super::session::Session;
 use super::statement::refused;
-use super::writes::schema_merge::find;
 
 const AS_STRING: &str = "spark.sql.legacy.charVarcharAsString";
 

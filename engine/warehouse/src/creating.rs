@@ -20,10 +20,10 @@ use super::commands::{done, made};
 use super::file_tables::FileStorage;
 use super::grammar::TableClauses;
 use super::locations::{Placement, not_empty};
+use super::schema_merge::find;
 use super::session::Session;
 use super::statement::refused;
 use super::view::Planned;
-use super::writes::schema_merge::find;
 use super::{Answer, partition_columns, properties, writes};
 
 impl Session {

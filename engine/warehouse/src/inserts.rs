@@ -18,9 +18,9 @@ use lake_syntax::{self as ast, Expr, ExprId, Literal, Plan, Tree};
 
 use super::changes::Predicate;
 use super::query::Query;
+use super::schema_merge::find;
 use super::statement::{Asked, Reading, refused};
 use super::trees::{Build as _, add_formula, is_default};
-use super::writes::schema_merge::find;
 use super::{Matching, SaveMode, TableWrite};
 
 pub(super) const INSERT_USAGE: &str = "INSERT INTO only adds rows: MERGE INTO changes those with a key that is there";

@@ -69,6 +69,7 @@ mod remembered;
 mod rounding;
 mod routines;
 mod rows;
+mod schema_merge;
 mod session;
 mod shown;
 mod statement;
@@ -79,6 +80,7 @@ mod trees;
 mod unread;
 mod upkeep;
 mod view;
+mod view_commands;
 mod warehouse;
 mod writes;
 

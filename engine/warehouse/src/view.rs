@@ -2,7 +2,6 @@
 //!
 //! It is a plan of its own below the scan, because the rules of one language would change the meaning of the other.
 
-mod create;
 mod old_names;
 
 use std::fmt;
@@ -54,7 +53,7 @@ const SCHEMA: &str = "lake.view.schema";
 /// Whether a view was made without [`JobNaming`]. Views of releases that had no resolver lack the key.
 const SPARK_NAMES: &str = "lake.view.sparkNames";
 /// Of a view with a list of columns: what its query called them, as a JSON array.
-const QUERY_COLUMNS: &str = "lake.view.queryColumns";
+pub(super) const QUERY_COLUMNS: &str = "lake.view.queryColumns";
 /// Stands before the key of each of its TBLPROPERTIES.
 pub(super) const PROPERTY: &str = "lake.view.property.";
 
@@ -143,7 +142,7 @@ pub(super) fn with_columns(plan: LogicalPlan, names: &[String]) -> Result<Logica
 }
 
 /// The columns of a new view with the mode, zone and schema of its session. As in Spark, the view has these for every reader.
-fn with_settings(columns: &Schema, context: &SessionContext, is_temporary: bool) -> SchemaRef {
+pub(super) fn with_settings(columns: &Schema, context: &SessionContext, is_temporary: bool) -> SchemaRef {
     let (mut metadata, state) = (columns.metadata().clone(), context.state());
     if EvalMode::from_config(state.config()) == EvalMode::Legacy {
         metadata.insert(ANSI.to_owned(), false.to_string());
@@ -261,7 +260,7 @@ pub(super) fn unnamed(language: Language, planned: Planned) -> Result<Arc<dyn Ta
 
 /// What a scan of a view reads.
 pub(super) struct Behind {
-    name: TableName,
+    pub(super) name: TableName,
     pub(super) language: Language,
     pub(super) context: SessionContext,
     pub(super) plan: LogicalPlan,

@@ -1,6 +1,6 @@
 //! How statements write tables, over the modes that jobs have. Edge.
 //!
-//! `request` says what a data frame or an INSERT wants, and `save` does it. `conform`, `nested` and `schema_merge` fit rows and table to each
+//! `request` says what a data frame or an INSERT wants, and `save` does it. `conform` and `nested` fit rows and table to each
 //! other, `settings` has what the session adds, `repartition` the number of files, and `history` what the commit says of itself.
 
 mod conform;
@@ -9,7 +9,6 @@ pub(crate) mod nested;
 mod repartition;
 mod request;
 mod save;
-pub(crate) mod schema_merge;
 mod settings;
 
 use std::collections::BTreeMap;

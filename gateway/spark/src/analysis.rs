@@ -14,9 +14,10 @@ use lake_spark_proto::analyze_plan_response::{
     Schema as Columns, SemanticHash, SparkVersion, TreeString, Unpersist,
 };
 
-use super::answers::{columns, explanation, lend, semantic_key};
+use super::answers::{columns, explanation, semantic_key};
 use super::client::Client;
 use super::columns::{of_row, of_value, tree, unreadable};
+use super::lending::lend;
 use super::plan::{is_local, is_streaming, query_of};
 use super::problem::unsupported;
 use super::rows::Rows;

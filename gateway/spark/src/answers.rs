@@ -5,17 +5,14 @@ mod sending;
 mod views;
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
-use arrow::array::{ArrayRef, Int64Array, RecordBatch};
+use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use bytes::Bytes;
-use datafusion::catalog::TableProvider;
-use datafusion::datasource::MemTable;
 use datafusion::error::DataFusionError;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use futures::{StreamExt as _, stream};
 use lake_engine_base::EngineError;
 use lake_engine_warehouse::{Answer, TreeStatement, show_intervals};
 use lake_gateway_base::schemas::PUBLIC;
@@ -27,24 +24,24 @@ use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePla
 use lake_syntax::{Expr, NodeId, Plan};
 
 use self::sending::{send, send_relation};
-pub(super) use self::views::{as_drop_view, is_plain, make_again, note_temporary};
+pub(super) use self::views::{as_drop_view, make_again, note_temporary};
 use self::views::{check_dropped_view, sql_over_files, view_of_plan};
 use super::client::{Client, Lent};
-use super::columns::{described, plain_columns, unreadable};
-use super::files::Reading;
+use super::columns::plain_columns;
+use super::lending::{affected, collect, columns_of_query, lend};
 use super::merges::Change;
 use super::observed::{self, Observations};
 use super::operation::Operation;
-use super::part::{Lendable, Query};
+use super::part::Query;
 use super::plan::{self, Form, Frame, Print, Source, Work};
 use super::printed::Printed;
 use super::problem::unsupported;
 use super::python::{self, Function};
 use super::rows::Rows;
 use super::shown::{self, rows, texts};
-use super::statement::{Statement, begins_query, columns_of, read, temporary_view};
+use super::statement::{Statement, begins_query, read, temporary_view};
 use super::words::name;
-use super::{catalog, known, pipelines, writing};
+use super::{catalog, pipelines, writing};
 
 /// Rows that are on their way.
 struct Found {
@@ -251,63 +248,6 @@ async fn printed(mut found: Found, print: Print, zone: &str) -> Result<Rows, Fau
     rows([(column, texts([Some(text)].into_iter()))])
 }
 
-/// Rows of the client and files become tables of its session, for as long as what is returned lives.
-///
-/// # Errors
-/// Those of what is lent.
-pub(super) async fn lend(client: &Client, lendable: &[(String, Lendable)]) -> Result<Vec<Lent>, Fault> {
-    let mut lent = Vec::with_capacity(lendable.len());
-    for pair in lendable {
-        let (name, lendable) = pair.clone();
-        let is_parquet = matches!(&lendable, Lendable::Files(reading) if reading.is_parquet());
-        let table: Arc<dyn TableProvider> = match lendable {
-            Lendable::Rows(Rows { columns, batches }) => {
-                Arc::new(MemTable::try_new(columns, vec![batches]).map_err(EngineError::from)?)
-            }
-            Lendable::Files(reading) => Box::pin(reading.files(client)).await?,
-            Lendable::Database(database) => {
-                let allowed = database.allowed_hosts(&client.files);
-                Arc::new(database.for_gateway(&client.files).open(&allowed).await?)
-            }
-            Lendable::Function(function) => {
-                lent.push(Box::pin(python::called(client, &name, &function)).await?);
-                continue;
-            }
-            Lendable::Cached(frame) => {
-                lent.push(client.lend_cached(frame));
-                continue;
-            }
-            Lendable::Mapped(mapped) => Box::pin(mapped.table(client)).await?,
-            Lendable::Known(asked) => {
-                let Rows { columns, batches } = Box::pin(known::answer(client, &asked)).await?;
-                Arc::new(MemTable::try_new(columns, vec![batches]).map_err(EngineError::from)?)
-            }
-        };
-        let columns = table.schema();
-        lent.push(client.lend(&name, table)?);
-        if is_parquet {
-            Box::pin(client.check_calendar(&name, &columns)).await?;
-        }
-    }
-    Ok(lent)
-}
-
-/// The columns that a program names for files.
-///
-/// # Errors
-/// `invalid-job` for a text that describes none.
-pub(super) async fn columns_for(client: &Client, reading: &Reading) -> Result<Option<SchemaRef>, Fault> {
-    Ok(match &reading.schema {
-        Some(text) if text.starts_with('{') => Some(described(text, &client.time_zone())?),
-        Some(text) => {
-            let example = "write them as in 'id bigint, name string'";
-            let wrong = || unreadable(format!("'{text}' describes no columns: {example}"));
-            Some(client.columns(&columns_of(text).ok_or_else(wrong)?).await?)
-        }
-        None => None,
-    })
-}
-
 async fn found_by(client: &Client, query: Query) -> Result<Found, Fault> {
     let lent = lend(client, &query.lent).await?;
     match client.run_query(&query).await? {
@@ -316,35 +256,10 @@ async fn found_by(client: &Client, query: Query) -> Result<Found, Fault> {
     }
 }
 
-pub(super) async fn columns_of_query(client: &Client, query: Query) -> Result<SchemaRef, Fault> {
-    let _lent = lend(client, &query.lent).await?;
-    client.query_columns(&query).await
-}
-
-pub(super) async fn rows_of_query(client: &Client, query: Query) -> Result<Rows, Fault> {
-    let _lent = lend(client, &query.lent).await?;
-    collect(client.run_query(&query).await?).await
-}
-
 /// Changes rows of a table, and gives their number, as Delta Lake does.
 async fn changed(client: &Client, Change { statement, query }: Change) -> Result<Rows, Fault> {
     let _lent = lend(client, &query.lent).await?;
     collect(client.run_tree(TreeStatement::Change(statement), &query.text).await?).await
-}
-
-fn affected(command: &str, changes: RowChanges) -> Result<Rows, Fault> {
-    let RowChanges { inserted, updated, deleted, .. } = changes;
-    let count = |rows: u64| -> ArrayRef { Arc::new(Int64Array::from(vec![i64::try_from(rows).unwrap_or(i64::MAX)])) };
-    let all = ("num_affected_rows", count(inserted + updated + deleted));
-    if command != "MERGE" {
-        return shown::rows([all]);
-    }
-    shown::rows([
-        all,
-        ("num_updated_rows", count(updated)),
-        ("num_deleted_rows", count(deleted)),
-        ("num_inserted_rows", count(inserted)),
-    ])
 }
 
 /// The columns of a data frame. Only what is no query is run for them.
@@ -450,18 +365,6 @@ async fn plain_statement(client: &Client, text: &str) -> Result<Rows, Fault> {
 /// As [`answer`].
 pub(super) async fn run(client: &Client, text: &str) -> Result<Rows, Fault> {
     collect(client.run(text).await?).await
-}
-
-pub(super) async fn collect(answer: Answer) -> Result<Rows, Fault> {
-    match answer {
-        Answer::Rows(rows) => {
-            let columns = rows.schema();
-            let batches: Vec<RecordBatch> = rows.try_collect().await.map_err(EngineError::from)?;
-            Ok(Rows { columns, batches })
-        }
-        Answer::Done { command, changes: Some(changes), .. } => affected(&command, changes),
-        Answer::Done { .. } => Ok(Rows::none()),
-    }
 }
 
 #[cfg(test)]

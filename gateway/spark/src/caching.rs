@@ -14,9 +14,10 @@ use lake_spark_proto::read::ReadType;
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{Read, Relation};
 
-use crate::answers::{lend, make_again, note_temporary, run};
+use crate::answers::{make_again, note_temporary, run};
 use crate::cache_commands::CacheCommand;
 use crate::client::{CachedFrame, Client, FrameKey, PersistedFrame};
+use crate::lending::lend;
 use crate::messages::decode;
 use crate::plan::number_of;
 use crate::shown::columns;

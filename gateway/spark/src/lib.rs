@@ -28,6 +28,7 @@ mod databases;
 mod delta;
 mod files;
 mod known;
+mod lending;
 mod merges;
 mod messages;
 mod observed;

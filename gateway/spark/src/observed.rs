@@ -15,9 +15,9 @@ use lake_spark_proto::execute_plan_response::ObservedMetrics;
 use lake_spark_proto::expression::Literal;
 use lake_spark_proto::expression::literal::LiteralType;
 
-use super::answers::{collect, lend};
 use super::client::Client;
 use super::columns::{of_value, plain};
+use super::lending::{collect, lend};
 use super::messages::encode;
 use super::operation::Operation;
 use super::part::{Lendable, Observed, Query};

@@ -34,6 +34,14 @@ impl Query {
     pub(super) fn to_tree(&self) -> Result<ast::Query, Fault> {
         self.tree.clone().ok_or_else(|| Fault::internal("a statement was taken for a data frame"))
     }
+
+    /// Whether its plan may be written down: it has no code and no password.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.lent.iter().all(|(_, lent)| {
+            matches!(lent, Lendable::Cached(frame) if frame.is_plain)
+                || matches!(lent, Lendable::Rows(_) | Lendable::Files(_) | Lendable::Known(_))
+        })
+    }
 }
 
 /// What a client wants to know about the rows besides.

@@ -4,9 +4,9 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use lake_engine_warehouse::{Answer, Matching, TableWrite};
 use lake_proto::Fault;
 
-use super::answers::lend;
 use super::buckets::MAX_BUCKETS_KEY;
 use super::client::Client;
+use super::lending::lend;
 use super::part::Query;
 use super::problem::unsupported;
 use super::saved::{Save, Target, of_tables};

@@ -10,8 +10,8 @@ use lake_syntax::{Expr, ExprId, Literal, Tree};
 
 use super::sides::free_columns;
 use super::{RowAction, RowChange, TARGET, assigned, last_name};
+use crate::schema_merge::find;
 use crate::trees::{Build as _, add_formula, is_default};
-use crate::writes::schema_merge::find;
 
 impl RowChange {
     /// The statement without stars, if generated columns are all that its source lacks.

@@ -23,10 +23,10 @@ use crate::creating::comment_edits;
 use crate::grammar::TableClauses;
 use crate::locations::not_empty;
 use crate::query::Query;
+use crate::schema_merge::find;
 use crate::session::Session;
 use crate::statement::refused;
 use crate::view::Planned;
-use crate::writes::schema_merge::find;
 use crate::writes::{Creation, Matching, SaveMode, TableWrite, check_name, inserted, spelled};
 
 impl Session {

@@ -16,13 +16,13 @@ use lake_job::Language;
 use super::Writing;
 use super::nested::{FieldOrder, cast_nested, with_stored_names};
 use super::request::{Creation, Matching, SaveMode, TableWrite};
-use super::schema_merge::{MergedSchema, Mismatch, Widening, find, new_column};
 use crate::altering::{set_clustering, set_properties};
 use crate::changing::placed;
 use crate::char_types::{fit_lengths, forget_lengths, replace_collations};
 use crate::column_metadata::annotated;
 use crate::partition_columns::move_last;
 use crate::rounding::rounded;
+use crate::schema_merge::{MergedSchema, Mismatch, Widening, find, new_column};
 use crate::view::with_columns;
 
 /// The rows that are written.

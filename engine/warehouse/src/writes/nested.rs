@@ -11,7 +11,7 @@ use lake_engine_base::Result;
 use lake_engine_base::batches::plain;
 use lake_engine_session::planning;
 
-use super::schema_merge::find;
+use crate::schema_merge::find;
 
 /// How the fields of a struct find those of its column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -16,11 +16,11 @@ use lake_proto::ErrorClass;
 
 use super::conform::{Input, LOSSY_CAST, declare, spelled};
 use super::request::{Creation, Matching, SaveMode, TableWrite};
-use super::schema_merge::find;
 use super::{ATTEMPTS, Writing, check_name, history, is_applied, open};
 use crate::conditions::MISMATCH;
 use crate::inserts::Partition;
 use crate::query::Query;
+use crate::schema_merge::find;
 use crate::session::Session;
 use crate::statement::{Asked, refused};
 use crate::{Answer, properties};

@@ -1,8 +1,9 @@
 //! What programs of a session do, over a warehouse on disk.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use arrow::array::AsArray as _;
+use arrow::array::{ArrayRef, AsArray as _, Int64Array};
 use arrow::datatypes::Int64Type;
 use lake_engine_warehouse::{User, Warehouse, WarehouseOptions};
 use lake_gateway_base::held::Held;

@@ -23,7 +23,7 @@ pub(crate) async fn make_again(client: &Client, view: &View) -> Result<(), Fault
         return Box::pin(statement(client, &view.statement)).await.map(drop);
     }
     match Box::pin(plan::work(client, Some(&view.plan))).await? {
-        Work::View { name: called, is_global, query, .. } if is_plain(&query) => {
+        Work::View { name: called, is_global, query, .. } if query.is_plain() => {
             Box::pin(view_of_plan(client, (&called, is_global), true, query, view.plan.clone())).await
         }
         _ => Err(Fault::internal(format!("the record of the view {} has another plan", view.name))),
@@ -129,16 +129,8 @@ pub(super) async fn view_of_plan(
     let description = format!("CREATE TEMPORARY VIEW {known} AS {}", query.text);
     client.run_tree(TreeStatement::TemporaryView { name, query: query.to_tree()?, replaces }, &description).await?;
     client.add_view(&known, lent);
-    if is_plain(&query) {
+    if query.is_plain() {
         client.add_source(&known, String::new(), plan);
     }
     Ok(())
-}
-
-/// Whether the plan of a query may be written down: it has no code and no password.
-pub(crate) fn is_plain(query: &Query) -> bool {
-    query.lent.iter().all(|(_, lent)| {
-        matches!(lent, Lendable::Cached(frame) if frame.is_plain)
-            || matches!(lent, Lendable::Rows(_) | Lendable::Files(_) | Lendable::Known(_))
-    })
 }

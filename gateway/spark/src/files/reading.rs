@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
+use arrow::datatypes::SchemaRef;
 use lake_engine_files::spark::{self, FileTable, Format, Location, ReadRequest};
 use lake_gateway_base::apart::apart;
 use lake_proto::Fault;
@@ -12,9 +13,10 @@ use lake_spark_proto::read::DataSource;
 use parking_lot::Mutex;
 
 use super::request::{engine_options, file_format};
-use crate::answers::columns_for;
 use crate::client::Client;
+use crate::columns::{described, unreadable};
 use crate::options::Direction;
+use crate::statement::columns_of;
 
 pub(super) const CALL: &str = "spark.read";
 /// A session forgets the data frames that it has not used for longest, beyond so many of them or of their files.
@@ -87,7 +89,7 @@ impl Reading {
             locations.push(Location { stores: files.stores_for(&url, Right::Read)?.clone(), url });
         }
         let base_path = options.get("basePath").map(|path| files.locate(path, CALL)).transpose()?;
-        let schema = columns_for(client, self).await?;
+        let schema = self.declared_columns(client).await?;
         let request = ReadRequest { format: self.format, locations, base_path, options, schema };
         let (table, warnings) = apart(move || spark::open(request)).await?;
         for warning in warnings {
@@ -95,6 +97,22 @@ impl Reading {
         }
         // The session has the stores of the warehouse, which open more than the users of a shared gateway may.
         Ok(if files.is_private() { table } else { table.confine() })
+    }
+
+    /// The columns that a program names for files.
+    ///
+    /// # Errors
+    /// `invalid-job` for a text that describes none.
+    pub(crate) async fn declared_columns(&self, client: &Client) -> Result<Option<SchemaRef>, Fault> {
+        Ok(match &self.schema {
+            Some(text) if text.starts_with('{') => Some(described(text, &client.time_zone())?),
+            Some(text) => {
+                let example = "write them as in 'id bigint, name string'";
+                let wrong = || unreadable(format!("'{text}' describes no columns: {example}"));
+                Some(client.columns(&columns_of(text).ok_or_else(wrong)?).await?)
+            }
+            None => None,
+        })
     }
 }
 

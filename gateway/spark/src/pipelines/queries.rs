@@ -21,7 +21,6 @@ use lake_syntax::{self as ast, ColumnMatching, Cte, Origin, Plan, PlanId, SetOpe
 
 use super::graph::{Flow, Graph, Kind, wrong};
 use super::job::{self, Sources, Step};
-use crate::answers::columns_for;
 use crate::client::{Client, Lent};
 use crate::files::Reading;
 use crate::messages::encode;
@@ -195,7 +194,7 @@ impl Queries<'_> {
     /// Makes files sources of the job, and gives the plan that reads these.
     async fn add_sources(&mut self, reading: &Reading, tree: &mut Tree) -> Result<PlanId, Fault> {
         let target = self.open.last().cloned().ok_or_else(|| Fault::internal("a query of a pipeline fills nothing"))?;
-        let (columns, mut plans) = (columns_for(self.client, reading).await?, Vec::new());
+        let (columns, mut plans) = (reading.declared_columns(self.client).await?, Vec::new());
         let sources = Box::pin(self.client.files.job_sources(reading, columns.as_deref())).await?;
         for source in sources {
             let name = self.name_of(&source, &target);

@@ -26,9 +26,9 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::Pool;
-use crate::answers::{lend, rows_of_query};
 use crate::client::Client;
 use crate::files::Files;
+use crate::lending::{lend, rows_of_query};
 use crate::messages::encode;
 use crate::part::Query;
 use crate::translator::Translator;
@@ -301,7 +301,7 @@ async fn a_column_is_named_after_its_function() {
         ),
     ] {
         let query = translate(&client, &Bytes::copy_from_slice(sent)).await.unwrap();
-let columns = Box::pin(crate::answers::columns_of_query(&client, query)).await.unwrap();
+let columns = Box::pin(crate::lending::columns_of_query(&client, query)).await.unwrap();
 assert_eq!(columns.fields().last().unwrap().name(), expected, "{name}");
 }
 }

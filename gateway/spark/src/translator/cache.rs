@@ -10,7 +10,6 @@ use lake_syntax::{self as ast, Expr, ExprId, NodeId, Plan, PlanId, Transform};
 
 use super::sources::{LENT, numbered_names};
 use super::{Translated, Translator};
-use crate::answers::is_plain;
 use crate::client::{CachedFrame, FrameKey};
 use crate::part::{Lendable, Query};
 use crate::rows::Rows;
@@ -33,7 +32,7 @@ impl Translator<'_> {
             description,
             observed: self.observed.clone(),
             paths: self.paths.clone(),
-            is_plain: is_plain(&query),
+            is_plain: query.is_plain(),
             session: self.client.session.clone(),
             lent: Vec::new(),
         };

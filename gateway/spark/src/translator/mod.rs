@@ -35,8 +35,8 @@ use lake_spark_proto::Relation;
 use lake_spark_proto::relation::RelType;
 use lake_syntax::{self as ast, ExprId, FrameId, Origin, Plan, PlanId, Tree};
 
-use crate::answers::columns_of_query;
 use crate::client::{CachedFrame, Client};
+use crate::lending::columns_of_query;
 use crate::messages::decode;
 use crate::part::{Lendable, Observed, Query};
 use crate::problem::unsupported;

@@ -14,8 +14,8 @@ use lake_syntax::{
 use super::expressions::split_name;
 use super::refused::refusal;
 use super::{INSTEAD, Translated, Translator};
-use crate::answers::rows_of_query;
 use crate::columns::plain;
+use crate::lending::rows_of_query;
 use crate::problem::unsupported;
 
 /// Values that become columns.

@@ -13,13 +13,13 @@ use lake_engine_tables::catalog::{Edit, Otherwise, View, name_taken};
 use lake_job::{Language, TableName};
 use lake_proto::ErrorClass;
 
-use super::{Behind, PROPERTY, Planned, QUERY_COLUMNS, with_columns, with_settings};
 use crate::Answer;
 use crate::commands::done;
 use crate::file_tables::FileStorage;
 use crate::grammar::{Alteration, ViewClauses};
 use crate::session::Session;
 use crate::statement::{Asked, refused};
+use crate::view::{Behind, PROPERTY, Planned, QUERY_COLUMNS, with_columns, with_settings};
 
 impl Session {
     /// The view that a statement describes.
