@@ -21,5 +21,5 @@ pub mod token_cursor;
 mod unnest;
 pub mod version1;
 
-pub use self::unnest::is_domain;
+pub use self::unnest::{is_domain, view_type};
 pub use lake_engine_functions::{interval_units, variant_type};

@@ -284,7 +284,7 @@ impl TableProvider for Behind {
     }
 
     fn table_type(&self) -> TableType {
-        TableType::View
+        lake_engine_sql::view_type(&self.plan)
     }
 
     /// Those that mean the same in every language are evaluated here, too, so that tables leave out files.

@@ -8,7 +8,7 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Column, DFSchema, JoinType, not_impl_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::split_conjunction;
-use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, WindowFrameUnits};
+use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, TableType, WindowFrameUnits};
 
 use super::builders::{NameGenerator, aggregate, as_left_join, columns, filter, join, join_conditions, named, project};
 use super::references::{has_subquery, node_contains};
@@ -36,6 +36,11 @@ pub fn is_domain(node: &LogicalPlan) -> bool {
     matches!(distinct.input.as_ref(), LogicalPlan::Projection(keys) if !keys.expr.is_empty() && keys.expr.iter().all(is_key))
 }
 
+/// The table type of a view that hides its plan behind a scan. If each scan gives the same rows, it counts as a base table.
+pub fn view_type(plan: &LogicalPlan) -> TableType {
+    if is_deterministic(plan) { TableType::Base } else { TableType::View }
+}
+
 /// Whether the plan is known to give the same rows each time.
 pub(super) fn is_deterministic(plan: &LogicalPlan) -> bool {
     let search = plan.apply_with_subqueries(|node| {
@@ -59,7 +64,10 @@ fn is_deterministic_node(node: &LogicalPlan) -> bool {
         LogicalPlan::Sort(sort) => sort.fetch.is_none(),
         LogicalPlan::Aggregate(aggregate) => ignore_order(&aggregate.aggr_expr),
         LogicalPlan::Window(window) => ignore_order(&window.window_expr),
-        LogicalPlan::TableScan(scan) => scan.source.get_logical_plan().is_none_or(|view| is_deterministic(&view)),
+        LogicalPlan::TableScan(scan) => match scan.source.get_logical_plan() {
+            Some(view) => is_deterministic(&view),
+            None => scan.source.table_type() != TableType::View,
+        },
         _ => true,
     };
     ignores_order && !node_contains(node, &mut Expr::is_volatile_node)

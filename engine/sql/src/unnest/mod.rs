@@ -21,6 +21,6 @@ mod predicates;
 mod references;
 mod rewrite;
 
-pub use self::domain::is_domain;
+pub use self::domain::{is_domain, view_type};
 pub(crate) use self::references::{mentions, subquery};
 pub(crate) use self::rewrite::unnest;
