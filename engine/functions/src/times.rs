@@ -60,6 +60,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         function("from_utc_timestamp", takes(2, &[Kind::Time, Kind::Text]), time(), |call| in_zone(call, Zone::local)),
         function("to_utc_timestamp", takes(2, &[Kind::Time, Kind::Text]), time(), |call| in_zone(call, Zone::instant)),
         function("timestamp_seconds", takes_seconds, time(), timestamp_seconds),
+        function("timestamp_seconds_exact", takes_seconds, time(), timestamp_seconds_exact),
         function("timestamp_millis", takes(1, &[Kind::Long]), time(), |call| of_numbers(call, 1000)),
         function("timestamp_micros", takes(1, &[Kind::Long]), time(), |call| of_numbers(call, 1)),
         to_number("unix_seconds", MICROS_PER_SECOND),
@@ -190,6 +191,20 @@ fn timestamp_seconds(call: &Call<'_>) -> Result<ArrayRef> {
         return of_numbers(call, MICROS_PER_SECOND);
     }
     from_seconds(&call.array(0)?)
+}
+
+/// Fails for a decimal that no timestamp is equal to.
+fn timestamp_seconds_exact(call: &Call<'_>) -> Result<ArrayRef> {
+    let (seconds, times) = (call.array(0)?, timestamp_seconds(call)?);
+    let Some(decimals) = seconds.as_primitive_opt::<Decimal128Type>() else { return Ok(times) };
+    let microsecond = 10_i128.pow(u32::from(decimals.scale().max(6).abs_diff(6)));
+    if decimals.iter().flatten().any(|unscaled| unscaled % microsecond != 0) {
+        return exec_err!("a timestamp has 6 digits after the second: round the seconds, or CAST them to TIMESTAMP");
+    }
+    if times.null_count() > seconds.null_count() {
+        return exec_err!("overflow: the seconds are out of range for a timestamp");
+    }
+    Ok(times)
 }
 
 /// Timestamps of seconds with a fraction, which is cut to microseconds. What is out of range is NULL.

@@ -66,7 +66,8 @@ pub(crate) fn quantities(text: &str) -> Option<Vec<(i128, Unit)>> {
         found.push((amount(digits)?, unit(word).or_else(abbreviated)?));
         rest = after;
     }
-    Some(found)
+    // An interval counts microseconds, so other nanoseconds would be lost.
+    found.iter().all(|(amount, unit)| *unit != (Second, 1) || amount % (1_000 * ONE) == 0).then_some(found)
 }
 
 /// The amounts and units in `1-2` for `YEAR TO MONTH`, or in `1 02:03:04.5` for `DAY TO SECOND`.

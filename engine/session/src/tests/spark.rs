@@ -208,6 +208,26 @@ async fn the_first_rows_of_each_key_are_found_without_sorting_all_of_them() {
 }
 
 #[tokio::test]
+async fn a_job_takes_strings_beside_numbers_and_cuts_seconds() {
+    let spark = Spark::new(None).await;
+    let query = "SELECT if(order_id > 2, order_id, 'n/a') AS v FROM orders UNION SELECT 7 ORDER BY v";
+    assert_eq!(spark.answer(query).await.unwrap(), "3, 7, n/a");
+    assert_eq!(spark.answer("unix_micros(timestamp_seconds(0.0000019))").await.unwrap(), "1");
+}
+
+#[tokio::test]
+async fn only_the_union_by_name_of_release_0_1_pairs_fields_by_name() {
+    let spark = Spark::new(None).await;
+    let side = |fields: &str| format!("SELECT `s` FROM (SELECT named_struct({fields}) AS s\n) AS t");
+    let printed =
+        format!("SELECT sum(s.a) AS a FROM ({} UNION ALL {})", side("'a', 1, 'b', 2"), side("'b', 30, 'a', 40"));
+    assert_eq!(spark.answer(&printed).await.unwrap(), "41");
+    for written in [printed.replace('\n', ""), printed.replace(" UNION", "\nUNION")] {
+        assert_eq!(spark.answer(&written).await.unwrap(), "31", "{written}");
+    }
+}
+
+#[tokio::test]
 async fn a_job_has_one_zone_and_one_now() {
     let spark = Spark::new(Some("Europe/Berlin")).await;
     assert_eq!(spark.answer("CAST(now() AS STRING)").await.unwrap(), "2026-07-01 02:00:00");

@@ -104,6 +104,7 @@ fn resolve(session: &SessionState, query: &ast::Query, tables: Tables, naming: N
     let mut resolver = Resolver::new(session, &query.tree);
     resolver.tables = tables;
     resolver.dialect.naming = naming;
+    resolver.dialect.is_lenient = naming == Naming::Job;
     for node in query.tree.descendants(query.root) {
         let ast::NodeId::Expr(id) = node else { continue };
         let frame = match &query.tree[id] {

@@ -53,6 +53,8 @@ pub(super) struct Dialect {
     pub(super) mode: EvalMode,
     pub(super) time_zone: Arc<str>,
     pub(super) naming: Naming,
+    /// Jobs and the expressions of tables are stored, and may rely on values for which Spark fails, such as 'n/a' beside a number.
+    pub(super) is_lenient: bool,
 }
 
 /// What columns are called where a query does not say.
@@ -81,6 +83,7 @@ impl<'a> Resolver<'a> {
             mode: EvalMode::from_config(session.config()),
             time_zone: options.execution.time_zone.as_deref().unwrap_or("UTC").into(),
             naming: Naming::Spark,
+            is_lenient: true,
         };
         Self {
             session,

@@ -49,6 +49,9 @@ impl Resolver<'_> {
                     self.scalar_call(at, "timestamp_at", vec![lit(ScalarValue::Date32(Some(1))), time.clone()])?;
                 return self.scalar_call(at, "date_format", vec![on_a_day, pattern.clone()]).map(Some);
             }
+            ("timestamp_seconds", [value]) if !self.dialect.is_lenient && self.data_type(value)?.is_decimal() => {
+                "timestamp_seconds_exact"
+            }
             ("curdate", []) => "current_date",
             ("time_bucket" | "date_bin", [size, others @ ..]) => {
                 let size = self.cast(at, size.clone(), &DataType::Interval(IntervalUnit::MonthDayNano))?;

@@ -81,10 +81,8 @@ impl Resolver<'_> {
                 };
             } else {
                 // The tables of jobs have the common type of both.
-                if self.dialect.naming != Naming::Job
-                    && value_type.is_numeric()
-                    && self.data_type(default)?.is_numeric()
-                {
+                let is_plain = |own: &DataType| own.is_numeric() || own.is_string();
+                if self.dialect.naming != Naming::Job && is_plain(&value_type) && is_plain(&self.data_type(default)?) {
                     *default = self.cast(at, std::mem::take(default), &value_type)?;
                 }
                 // DataFusion takes only a constant for the rows that have no such neighbour.

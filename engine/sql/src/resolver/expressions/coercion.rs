@@ -48,15 +48,15 @@ impl Resolver<'_> {
         Ok(unified)
     }
 
-    /// The same for CASE and UNION, where numbers become strings beside a string. In ANSI mode Spark casts
-    /// the string, and fails at a row with 'n/a' or 'Total'.
+    /// The same for CASE and UNION, where a lenient dialect makes strings of the numbers beside a string.
     pub(in crate::resolver) fn unify_keeping_strings(
         &mut self,
         at: NodeId,
         mut values: Vec<Expr>,
     ) -> Result<Vec<Expr>> {
         let types = values.iter().map(|value| self.data_type(value)).collect::<Result<Vec<_>>>()?;
-        if let Some(string) = types.iter().find(|data_type| data_type.is_string())
+        if self.dialect.is_lenient
+            && let Some(string) = types.iter().find(|data_type| data_type.is_string())
             && self.common_type(&types).is_some_and(|common| common.is_numeric())
         {
             values = values.into_iter().map(|value| self.cast(at, value, string)).collect::<Result<_>>()?;

@@ -107,7 +107,7 @@ impl Resolver<'_> {
             ast::Plan::Join(join) => self.join(at, input, join, outer),
             ast::Plan::SetOperation { op, right, is_all, columns, .. } => {
                 let other = self.plan(*right, outer)?;
-                let sides = self.align_sides(at, [input, other], *op, *columns, *right)?;
+                let sides = self.align_sides(at, [input, other], *op, *columns)?;
                 if *is_all { self.bag_operation(sides, *op) } else { self.set_operation(sides, *op) }
             }
             ast::Plan::Generate { generator, is_outer, name, columns, .. } => {

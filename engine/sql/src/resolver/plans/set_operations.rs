@@ -6,6 +6,8 @@ use std::sync::Arc;
 use arrow::datatypes::DataType;
 use datafusion::common::{JoinConstraint, JoinType, NullEquality, ScalarValue, internal_datafusion_err};
 use datafusion::error::Result;
+use datafusion::execution::FunctionRegistry as _;
+use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::{Distinct, Expr, Join, LogicalPlan, Projection, Union, lit};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_functions::with_field_names;
@@ -38,6 +40,7 @@ impl Resolver<'_> {
             let [left, right] = sides;
             return self.union_all(left, right.plan);
         }
+        self.unify_spellings(&mut sides[0])?;
         let mut keys = [Vec::new(), Vec::new()];
         for (side, keys) in sides.iter_mut().zip(&mut keys) {
             *keys = self.row_keys(side)?;
@@ -47,6 +50,22 @@ impl Resolver<'_> {
         match_rows(sides, keys, op)
     }
 
+    /// Rows that are equal by their collations get the strings of one of them.
+    fn unify_spellings(&mut self, rows: &mut Relation) -> Result<()> {
+        let keys = self.row_keys(rows)?;
+        for attribute in &mut rows.attributes {
+            if self.is_collated(&attribute.expr())? {
+                let mut first = WindowFunction::new(self.session.udwf("first_value")?, vec![attribute.expr()]);
+                first.params.partition_by.clone_from(&keys);
+                if let Expr::Column(column) = self.append_window(&mut rows.plan, Expr::from(first))? {
+                    self.provenance.add_successor(&attribute.column, &column);
+                    attribute.column = column;
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// The sides with plans that have the columns of the result, in its order and with its types.
     pub(super) fn align_sides(
         &mut self,
@@ -54,7 +73,6 @@ impl Resolver<'_> {
         [left, right]: [Relation; 2],
         op: SetOperator,
         matching: ColumnMatching,
-        right_id: PlanId,
     ) -> Result<[Relation; 2]> {
         let [mut lefts, mut rights] = match matching {
             ColumnMatching::ByPosition => self.pair_by_position(at, &left, &right)?,
@@ -62,7 +80,7 @@ impl Resolver<'_> {
         };
         let is_union = op == SetOperator::Union;
         let by_name = matching != ColumnMatching::ByPosition
-            || (is_union && self.dialect.naming == Naming::Job && is_stored_by_name(self.tree, right_id));
+            || (is_union && self.dialect.naming == Naming::Job && is_stored_by_name(self.tree, at));
         for (one, other) in lefts.iter_mut().zip(&mut rights) {
             let (mut first, mut second) = (std::mem::take(&mut one.expr), std::mem::take(&mut other.expr));
             let types = [self.data_type(&first)?, self.data_type(&second)?];
@@ -73,13 +91,6 @@ impl Resolver<'_> {
                 second = self.cast(at.into(), second, &with_field_names(right_type, left_type))?;
             } else if matching == ColumnMatching::ByNameAllowingMissing || (is_union && have_same_fields) {
                 (first, second) = (self.arrange_fields(first, &all)?, self.arrange_fields(second, &all)?);
-            }
-            // In ANSI mode Spark makes numbers of the strings. Stored queries may have strings that are none.
-            if is_union
-                && types.iter().any(DataType::is_numeric)
-                && let Some(string) = types.iter().find(|own| own.is_string())
-            {
-                (first, second) = (self.cast(at.into(), first, string)?, self.cast(at.into(), second, string)?);
             }
             // DataFusion would take a number for a count of days.
             let is_mixed = types.iter().any(DataType::is_numeric) && types.iter().any(DataType::is_temporal);
@@ -204,10 +215,18 @@ fn match_rows([left, right]: [Relation; 2], [lefts, rights]: [Vec<Expr>; 2], op:
     Ok(Relation::new(LogicalPlan::Join(join), left.attributes))
 }
 
-/// Stored jobs have `unionByName` as ``… UNION SELECT `a`, `b` FROM (…) AS t``. Only spans show the backticks.
-fn is_stored_by_name(tree: &ast::Tree, side: PlanId) -> bool {
-    let ast::Plan::Select(select) = &tree[side] else { return false };
-    let ast::Plan::Alias { input, name: Some(_), .. } = &tree[select.input] else { return false };
+/// Whether it is `unionByName` as release 0.1.0 printed it into the jobs of streams and pipelines:
+/// ``SELECT `a` FROM (…\n) AS t UNION SELECT `a` FROM (…\n) AS t``. Only spans show its backticks and line breaks.
+fn is_stored_by_name(tree: &ast::Tree, union: PlanId) -> bool {
+    let ast::Plan::SetOperation { left, right, .. } = &tree[union] else { return false };
+    let (Some(left), Some(right)) = (printed_select(tree, *left), printed_select(tree, *right)) else { return false };
+    left.end.line == right.start.line
+}
+
+fn printed_select(tree: &ast::Tree, side: PlanId) -> Option<ast::Span> {
+    let ast::Plan::Select(select) = &tree[side] else { return None };
+    let has_alias = matches!(tree[select.input], ast::Plan::Alias { name: Some(_), .. });
+    let follows_line_break = tree.span(select.input)?.start.column == 3;
     let is_quoted = |item: &ast::ExprId| {
         let length = tree.span(*item).map_or(0, |span| span.end.offset - span.start.offset);
         match &tree[*item] {
@@ -216,5 +235,5 @@ fn is_stored_by_name(tree: &ast::Tree, side: PlanId) -> bool {
             _ => false,
         }
     };
-    !matches!(tree[*input], ast::Plan::Table { .. }) && select.items.iter().all(is_quoted)
+    tree.span(side).filter(|_| has_alias && follows_line_break && select.items.iter().all(is_quoted))
 }
