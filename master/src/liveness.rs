@@ -53,6 +53,7 @@ struct Seeing {
     /// As of the leader's last look.
     silent: BTreeSet<WorkerId>,
     excluded: BTreeSet<WorkerId>,
+    bypassed: BTreeSet<WorkerId>,
     /// A query has no running task.
     has_starved_query: bool,
     calls: BTreeMap<DriverId, u64>,
@@ -170,6 +171,7 @@ impl Fleet {
         let mut seeing = self.seeing.lock();
         let excluded = overview.workers.iter().filter(|view| view.exclusion.is_some());
         seeing.excluded = excluded.map(|view| view.worker.clone()).collect();
+        seeing.bypassed.clone_from(&overview.bypassed_workers);
         let mut running = overview.queries.iter().filter(|query| !query.stages.is_empty());
         seeing.has_starved_query = running.any(|query| query.stages.iter().all(|stage| stage.tasks_running == 0));
     }
@@ -177,7 +179,9 @@ impl Fleet {
     /// Whether tasks that cannot reach the worker are to wait for it. That keeps their progress, but also their cores.
     pub(crate) fn is_awaited(&self, worker: &WorkerId) -> bool {
         let seeing = self.seeing.lock();
-        !seeing.has_starved_query && seeing.workers.get(worker).is_some_and(|entry| entry.seen.is_overdue(now_ms()))
+        !seeing.has_starved_query
+            && !seeing.bypassed.contains(worker)
+            && seeing.workers.get(worker).is_some_and(|entry| entry.seen.is_overdue(now_ms()))
     }
 
     /// A worker has reported what it holds of queries.

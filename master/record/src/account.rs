@@ -65,7 +65,7 @@ impl Account {
         }
     }
 
-    /// The output of a task that another leader had launched is taken over.
+    /// An earlier output of a task counts: one of another leader's attempt, or of a worker that was silent.
     pub fn output_taken(&mut self, query: &QueryId, stage: u32, task: u32, metrics: &v1::TaskMetrics) {
         if let Some(entry) = self.entry(query) {
             entry.done(stage, task, metrics);

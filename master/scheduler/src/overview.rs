@@ -1,7 +1,9 @@
 //! What the UI shows of the scheduler. Pure.
 
+use std::collections::BTreeSet;
+
 use lake_proto::v1::StageProgress;
-use lake_proto::{AppId, QueryId};
+use lake_proto::{AppId, QueryId, WorkerId};
 use lake_scheduler_core::WorkerView;
 
 /// Workers and queries at one moment.
@@ -13,6 +15,8 @@ pub struct Overview {
     pub queries: Vec<QueryOverview>,
     /// As [`lake_scheduler_core::Queries::wanted_cores`].
     pub wanted_cores: u64,
+    /// As [`lake_scheduler_core::Queries::bypassed_workers`].
+    pub bypassed_workers: BTreeSet<WorkerId>,
 }
 
 /// One query.

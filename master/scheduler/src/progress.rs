@@ -16,7 +16,7 @@ pub(crate) struct Progress {
 }
 
 /// Of what a task says, what is shown while it runs.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 struct Figures {
     rows: u64,
     bytes: u64,
@@ -29,19 +29,9 @@ impl From<&TaskMetrics> for Figures {
 }
 
 impl Progress {
-    /// What an earlier attempt of the task did no longer counts.
-    pub(crate) fn task_starts(&mut self, stage: StageId, task: TaskIndex) {
-        if let Some(before) = self.done.remove(&(stage, task)) {
-            let sum = self.sums.entry(stage).or_default();
-            *sum = (sum.0.saturating_sub(before.rows), sum.1.saturating_sub(before.bytes));
-        }
-    }
-
     pub(crate) fn task_done(&mut self, stage: StageId, task: TaskIndex, metrics: &TaskMetrics) {
-        self.task_starts(stage, task);
-        self.done.insert((stage, task), metrics.into());
-        let sum = self.sums.entry(stage).or_default();
-        *sum = (sum.0.saturating_add(metrics.rows), sum.1.saturating_add(metrics.bytes));
+        let before = self.done.insert((stage, task), metrics.into());
+        replace_in_sum(self.sums.entry(stage).or_default(), before, metrics.into());
     }
 
     pub(crate) fn attempt_ended(&mut self, attempt: Attempt) {
@@ -63,9 +53,8 @@ impl Progress {
                 *known = metrics;
             }
         }
-        for ((stage, _), metrics) in furthest {
-            let sum = sums.entry(stage).or_default();
-            *sum = (sum.0.saturating_add(metrics.rows), sum.1.saturating_add(metrics.bytes));
+        for ((stage, task), metrics) in furthest {
+            replace_in_sum(sums.entry(stage).or_default(), self.done.get(&(stage, task)).copied(), *metrics);
         }
         let stages = views.iter().map(|view| {
             let (rows, bytes) = sums.get(&view.stage).copied().unwrap_or_default();
@@ -98,6 +87,13 @@ impl Progress {
     }
 }
 
+/// An attempt counts in place of the earlier one of its task.
+fn replace_in_sum(sum: &mut (u64, u64), before: Option<Figures>, after: Figures) {
+    let before = before.unwrap_or_default();
+    sum.0 = sum.0.saturating_sub(before.rows).saturating_add(after.rows);
+    sum.1 = sum.1.saturating_sub(before.bytes).saturating_add(after.bytes);
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -122,7 +118,6 @@ mod tests {
         let stages = progress.news(std::slice::from_ref(&view)).unwrap();
         assert_eq!((stages[0].rows, stages[0].bytes), (9, 90));
         assert_eq!(progress.news(std::slice::from_ref(&view)), None);
-        progress.task_starts(StageId(1), TaskIndex(0));
         progress.attempt_runs(&attempt(3, 0), &metrics(1));
         assert_eq!(progress.news(&[view]).unwrap()[0].rows, 5, "the second attempt counts in place of the first one");
     }

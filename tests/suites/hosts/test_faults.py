@@ -20,13 +20,14 @@ def pause(links, seconds):
         link.heal()
 
 
-@pytest.mark.parametrize("seconds, stage, half", [(6, 0, slice(3, 6)), (6, -1, slice(0, 3)), (30, 0, slice(0, 3))])
-def test_a_query_goes_on_after_a_pause_of_half_the_hosts(start_hosts, submit, seconds, stage, half):
+@pytest.mark.parametrize("seconds, stage, paused", [(6, 0, slice(3, 6)), (6, -1, slice(0, 3)), (30, 0, slice(0, 3)),
+                                                 (17, -1, slice(1, 6))])
+def test_a_query_goes_on_after_a_pause_of_many_hosts(start_hosts, submit, seconds, stage, paused):
     cluster = start_hosts(6)
     query = submit(cluster, WINDOW)
     query.wait_for_stage(stage)
     planned = len(query.stages())
-    pause([host.link for host in cluster.hosts[half]], seconds)
+    pause([host.link for host in cluster.hosts[paused]], seconds)
     query.verify()
     assert len(query.stages()) == planned
 
@@ -40,6 +41,15 @@ def test_a_query_goes_on_after_a_pause_of_the_master(start_hosts, submit, deploy
     pause(cluster.master_links, 15)
     query.verify()
     assert len(query.stages()) == planned
+
+
+def test_a_query_ends_without_waiting_for_a_host_that_has_vanished(start_hosts, submit):
+    cluster = start_hosts(3, master_options=["--worker-timeout", "1h"])
+    query = submit(cluster, WINDOW, deploy_mode="client")
+    query.wait_for_stage(-1)
+    cluster.hosts[0].link.unplug()
+    query.verify()
+    assert cluster.worker_status(cluster.hosts[0])["state"] == "SILENT"
 
 
 @pytest.mark.parametrize("stop", ["terminate", "kill"])

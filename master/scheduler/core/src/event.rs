@@ -37,6 +37,11 @@ pub enum Event<O> {
         /// Which one.
         worker: WorkerId,
     },
+    /// Workers are still silent. When that has lasted for a while, the map outputs that they hold are made again elsewhere.
+    SilenceContinued {
+        /// A query whose tasks may run twice.
+        query: QueryId,
+    },
     /// A heartbeat came from a worker that is [in doubt](crate::Queries::is_in_doubt). Ignored for any other.
     WorkerHeard {
         /// Which one.
@@ -303,6 +308,15 @@ impl Sizing {
 /// Something that must be done now.
 #[derive(Debug, Clone)]
 pub enum Action<O> {
+    /// A task is done as it was before, because its silent holder has answered before the output was made again.
+    Restored {
+        /// Its query.
+        query: QueryId,
+        /// Its stage.
+        stage: StageId,
+        /// Which one.
+        task: TaskIndex,
+    },
     /// Start an attempt; it reads what [`crate::Queries::inputs`] shows at this moment.
     Launch(Launch),
     /// Divide a stage whose inputs are complete into tasks, and answer with [`Event::StageSized`] at once: the free cores wait

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, WorkerId};
 
+use self::bypass::Bypass;
 use self::demand::Offer;
 use self::health::Health;
 use crate::event::{Action, Event, Launch, LossCause, QueryDefinition, Sizing};
@@ -18,6 +19,7 @@ use crate::placement::{Round, for_batch};
 use crate::query::{Phase, Query};
 use crate::retry::{Clock, TASK_PAUSE};
 
+mod bypass;
 mod decommission;
 mod demand;
 mod health;
@@ -30,6 +32,7 @@ pub struct Queries<O> {
     pub(crate) fleet: Fleet,
     pub(crate) ledger: Ledger,
     health: Health,
+    bypass: Bypass,
     handovers: Handovers,
     round: Round,
     applications: BTreeMap<AppId, Application>,
@@ -72,6 +75,7 @@ impl<O> Queries<O> {
             fleet: Fleet::default(),
             ledger: Ledger::default(),
             health: Health::default(),
+            bypass: Bypass::default(),
             handovers: Handovers::default(),
             round: Round::default(),
             applications: BTreeMap::new(),
@@ -108,7 +112,8 @@ impl<O> Queries<O> {
             Event::WorkerJoined { worker, cores, is_draining } => self.fleet.join(worker, cores, is_draining),
             Event::WorkerDraining { worker } => self.fleet.drain(&worker),
             Event::WorkerSilent { worker } => self.worker_silent(&worker),
-            Event::WorkerAnswered { worker } => self.worker_answered(&worker),
+            Event::WorkerAnswered { worker } => self.worker_answered(&worker, &mut actions),
+            Event::SilenceContinued { query } => self.bypass_silent_workers(&query),
             Event::WorkerHeard { worker } => self.health.heard(self.clock.now, &worker),
             Event::WorkerLost { worker, cause } => self.worker_lost(&worker, cause, &mut actions),
             Event::QuerySubmitted(definition) => {
@@ -214,6 +219,7 @@ impl<O> Queries<O> {
             return;
         }
         self.health.lose(worker);
+        self.bypass.forget(worker);
         self.ledger.release_worker(worker);
         let turns: Vec<Turn> = self.queries.keys().copied().collect();
         for turn in turns {

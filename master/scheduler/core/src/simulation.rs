@@ -49,6 +49,7 @@ fn every_row_is_counted_once_when_other_leaders_go_on_with_the_queries() {
 fn every_query_finishes_on_hosts_that_pause_are_cut_off_slow_or_full() {
     let (sum, is_whole) = run_seeds(World::with_bad_hosts);
     assert!(!is_whole || sum.silences > 0, "no pause of any seed was noticed");
+    assert!(!is_whole || sum.restored > 0, "no bypassed worker of any seed came back in time");
     assert!(!is_whole || sum.exclusions == ["cannot_fetch", "disk", "slow", "unreachable"].into(), "{sum:?}");
 }
 
@@ -69,6 +70,7 @@ fn run_seeds(world: fn(u64) -> World) -> (Tally, bool) {
                 sum.reused += tally.reused;
                 sum.handovers += tally.handovers;
                 sum.silences += tally.silences;
+                sum.restored += tally.restored;
                 sum.exclusions.extend(tally.exclusions);
             }
             Err(panic) => {

@@ -1,6 +1,7 @@
 //! A stage and its tasks: the only place where a task's state moves. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 use std::time::Duration;
 
 use lake_proto::WorkerId;
@@ -70,6 +71,8 @@ pub(crate) struct Stage<O> {
     pub(crate) retries: u32,
     /// A task that may kill workers. All others may, too, so none of them is launched before a task has succeeded.
     suspect: Option<TaskIndex>,
+    /// The earlier states of tasks that are not done, but have an output on a silent worker.
+    bypassed: BTreeMap<TaskIndex, TaskState<O>>,
 }
 
 impl<O> Stage<O> {
@@ -89,6 +92,7 @@ impl<O> Stage<O> {
             discarded: 0,
             retries: 0,
             suspect: None,
+            bypassed: BTreeMap::new(),
         }
     }
 
@@ -344,18 +348,39 @@ impl<O> Stage<O> {
 
     /// The worker is gone: what it held is pending again. The tasks of these outputs.
     pub(crate) fn lose_held(&mut self, lost: &WorkerId) -> Vec<TaskIndex> {
-        let indexes = self
-            .select(|state| matches!(state, TaskState::Done { worker, kept: Kept::OnWorker, .. } if worker == lost));
-        indexes.iter().for_each(|index| self.set(*index, TaskState::Pending));
+        self.bypassed.retain(|_, state| !state.is_held_by(lost));
+        let indexes = self.select(|state| state.is_held_by(lost));
+        for index in &indexes {
+            self.set(*index, TaskState::Pending);
+        }
         indexes
+    }
+
+    /// Done on this worker → pending, until [`Self::restore_outputs`].
+    pub(crate) fn bypass_outputs(&mut self, worker: &WorkerId) {
+        for index in self.select(|state| state.is_held_by(worker)) {
+            if let Some(done) = self.set(index, TaskState::Pending) {
+                self.bypassed.insert(index, done);
+            }
+        }
+    }
+
+    /// Pending or running → done as before the bypass. These tasks, each with the attempts that ran.
+    pub(crate) fn restore_outputs(&mut self, worker: &WorkerId) -> Vec<(TaskIndex, Vec<Attempt>)> {
+        let mut restored = Vec::new();
+        for (index, done) in mem::take(&mut self.bypassed) {
+            if !done.is_held_by(worker) {
+                self.bypassed.insert(index, done);
+            } else if let Some(before) = self.set(index, done) {
+                restored.push((index, before.runners().map(|runner| runner.attempt).collect()));
+            }
+        }
+        restored
     }
 
     /// Whether anything of it is on `worker` and would be lost with it.
     pub(crate) fn is_held_by(&self, worker: &WorkerId) -> bool {
-        self.tasks.values().any(|task| match &task.state {
-            TaskState::Done { worker: holder, kept, .. } => *kept == Kept::OnWorker && holder == worker,
-            TaskState::Pending | TaskState::Running { .. } => false,
-        })
+        self.tasks.values().any(|task| task.state.is_held_by(worker))
     }
 
     /// What was read will be made again with other rows: what runs and what is done, wherever its output is kept, is
@@ -385,10 +410,11 @@ impl<O> Stage<O> {
         runners.find(|runner| runner.attempt == expected).map(|runner| runner.worker.clone())
     }
 
-    fn set(&mut self, index: TaskIndex, state: TaskState<O>) {
+    /// Returns the state before.
+    fn set(&mut self, index: TaskIndex, state: TaskState<O>) -> Option<TaskState<O>> {
         let Some(task) = self.tasks.get_mut(&index) else {
             debug_assert!(false, "task {index} does not exist");
-            return;
+            return None;
         };
         match &task.state {
             TaskState::Pending => {
@@ -408,9 +434,10 @@ impl<O> Stage<O> {
             TaskState::Done { .. } => {
                 self.done += 1;
                 self.suspect = None;
+                self.bypassed.remove(&index);
             }
         }
-        task.state = state;
+        Some(mem::replace(&mut task.state, state))
     }
 }
 
@@ -428,6 +455,10 @@ impl<O> Task<O> {
 }
 
 impl<O> TaskState<O> {
+    fn is_held_by(&self, holder: &WorkerId) -> bool {
+        matches!(self, Self::Done { worker, kept: Kept::OnWorker, .. } if worker == holder)
+    }
+
     /// The attempts that the task waits for.
     fn runners(&self) -> impl Iterator<Item = &Runner> {
         let runners = match self {

@@ -141,6 +141,7 @@ fn describe(action: &Action<Output>) -> String {
         Action::Ended { query, end: Ok(pieces) } => format!("finished {query} {}", pieces.len()),
         Action::Ended { query, end: Err(fault) } => format!("failed {query} {}", fault.code),
         Action::SizeStage { query, stage } => format!("size {query}/{stage}"),
+        Action::Restored { query, stage, task } => format!("restored {query}/{stage}.{task}"),
         Action::Retired { query } => format!("retired {query}"),
         Action::Refused { query, fault } => format!("refused {query} {}", fault.code),
     }

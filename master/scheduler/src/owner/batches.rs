@@ -40,7 +40,6 @@ impl Owner {
         let layout = entry.layout(&plan);
         for launch in &launches {
             entry.encoding.insert(launch.attempt.attempt);
-            entry.progress.task_starts(stage, launch.attempt.task);
             entry.spans.launches(&entry.prepare.app_id, query, stage, layout.tasks, launch.attempt.task);
         }
         let lineage = self.machine.lineage(query, stage);

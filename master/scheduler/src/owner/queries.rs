@@ -101,6 +101,13 @@ impl Owner {
                     }
                     Action::SizeStage { query, stage } => events.push_front(self.size_stage(query, stage)),
                     Action::Adopted { query, outputs, attempts } => self.adopted(&query, outputs, attempts),
+                    Action::Restored { query, stage, task } => {
+                        // Its metrics are on record already.
+                        self.account.output_taken(&query, stage.0, task.0, &v1::TaskMetrics::default());
+                        if let Some(entry) = self.entries.get_mut(&query) {
+                            entry.spans.task_done(stage, task);
+                        }
+                    }
                     Action::Ended { query, end } => self.ended(&query, end),
                     Action::Retired { query } => {
                         if let Some(entry) = self.entries.get_mut(&query) {

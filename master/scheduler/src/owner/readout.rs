@@ -37,6 +37,7 @@ impl Owner {
             workers: self.machine.workers().collect(),
             queries: queries.collect(),
             wanted_cores: self.machine.wanted_cores(),
+            bypassed_workers: self.machine.bypassed_workers().clone(),
         }
     }
 }

@@ -27,6 +27,12 @@ impl Owner {
                     events.push(Event::AttemptOverdue { query: query.clone(), attempt, limit });
                 }
             }
+            let is_without_effects = || entry.stages.values().all(|stage| !has_effects(&stage.plan));
+            if self.machine.silent_workers().next().is_some()
+                && entry.policy.speculation.unwrap_or_else(is_without_effects)
+            {
+                events.push(Event::SilenceContinued { query: query.clone() });
+            }
             let attempts = self.stragglers(query, entry, now);
             if !attempts.is_empty() {
                 let severe = self.severe_stragglers(query, entry, &attempts, now);

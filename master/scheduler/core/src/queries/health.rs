@@ -132,15 +132,19 @@ impl<O> Queries<O> {
     }
 
     pub(super) fn worker_silent(&mut self, worker: &WorkerId) {
+        if self.fleet.knows(worker) {
+            self.bypass.begin_silence(self.clock.now, worker);
+        }
         self.fleet.silence(worker);
         self.health.drop_doubts(worker);
         self.health.is_stale |= self.health.symptoms.due_at().is_some();
     }
 
-    pub(super) fn worker_answered(&mut self, worker: &WorkerId) {
+    pub(super) fn worker_answered(&mut self, worker: &WorkerId, actions: &mut Vec<Action<O>>) {
         if !self.fleet.end_silence(worker) {
             return;
         }
+        self.end_bypass(worker, actions);
         self.health.is_stale |= self.health.symptoms.due_at().is_some();
         for query in self.queries.values_mut() {
             if let Phase::Running(graph) = &mut query.phase {

@@ -62,6 +62,28 @@ impl<O> Graph<O> {
         superseded
     }
 
+    /// Has the worker's map outputs made again, if some are needed and all of these would get the same rows. Whether it is so.
+    pub(crate) fn bypass(&mut self, worker: &WorkerId) -> bool {
+        let mut repeatable = BTreeSet::new();
+        // Producers have smaller numbers, so they are decided before their consumers.
+        for (id, stage) in self.stages.range(..self.result) {
+            if stage.is_repeatable && stage.inputs.is_subset(&repeatable) {
+                repeatable.insert(*id);
+            }
+        }
+        let mut needed = self.demanded();
+        needed.retain(|id| *id != self.result && self.stages.get(id).is_some_and(|stage| stage.is_held_by(worker)));
+        if needed.is_empty() || !needed.is_subset(&repeatable) {
+            return false;
+        }
+        for (id, stage) in &mut self.stages {
+            if repeatable.contains(id) {
+                stage.bypass_outputs(worker);
+            }
+        }
+        true
+    }
+
     /// The result is made on one of these workers only when there is no other.
     pub(crate) fn keep_result_off(&mut self, workers: &BTreeSet<WorkerId>) {
         let Some(stage) = self.stages.get_mut(&self.result) else { return };

@@ -78,6 +78,8 @@ pub(super) struct Tally {
     pub(super) handovers: u64,
     /// Times the leader noticed a pause.
     pub(super) silences: u64,
+    /// Attempts that were cancelled because a bypassed output counted again.
+    pub(super) restored: u64,
     /// Reasons for which workers were excluded.
     pub(super) exclusions: BTreeSet<&'static str>,
 }
@@ -381,6 +383,7 @@ impl World {
         for action in actions {
             self.act(action);
         }
+        self.hosts.restored = None;
         self.check();
     }
 
@@ -431,6 +434,7 @@ impl World {
                 self.tally.reused += outputs.len() as u64;
                 self.adopted.extend(attempts.into_iter().map(|attempt| (attempt.query, attempt.attempt)));
             }
+            Action::Restored { query, stage, task } => self.hosts.restored = Some((query, stage, task)),
             Action::SizeStage { query, stage } => self.size_stage(query, stage),
             Action::Ended { query, end } => self.ended(query, end),
             Action::Retired { query } => {

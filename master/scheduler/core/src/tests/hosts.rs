@@ -17,6 +17,16 @@ impl Table {
         self.event(Event::WorkerHeard { worker: worker(number) })
     }
 
+    fn stay_silent(&mut self, number: u32, seconds: u64) -> &[String] {
+        self.event(Event::WorkerSilent { worker: worker(number) });
+        self.now += Duration::from_secs(seconds);
+        self.event(Event::SilenceContinued { query: query("q") })
+    }
+
+    fn answer(&mut self, number: u32) -> &[String] {
+        self.event(Event::WorkerAnswered { worker: worker(number) })
+    }
+
     fn excluded(&self) -> Vec<String> {
         self.machine.workers().filter_map(|view| Some(format!("{}: {}", view.worker, view.exclusion?))).collect()
     }
@@ -119,6 +129,53 @@ fn fetches_that_fail_before_during_and_after_a_silence_discard_nothing() {
     table.hear(0);
     table.hear(2);
     assert_eq!((table.excluded().len(), table.map_outputs()), (0, 4));
+}
+
+#[test]
+fn a_query_finishes_without_a_worker_that_stays_silent() {
+    let mut table = Table::shuffling(2);
+    table.stay_silent(0, 9);
+    assert!(table.machine.bypassed_workers().is_empty());
+    table.stay_silent(0, 1);
+    assert!(table.machine.bypassed_workers().contains(&worker(0)));
+    assert_eq!(table.ends(1, "q", 4, not_reached(1, 0)), ["launch q/1.0#5@w1"]);
+    assert_eq!(table.ends(1, "q", 5, done()), ["launch q/2.1#6@w1"]);
+    table.ends(1, "q", 6, done());
+    table.event(Event::Stragglers { query: query("q"), attempts: vec![Attempt(3)] });
+    assert_eq!(table.ends(1, "q", 7, done()), ["finished q 2", "cancel q/2.0#3@w0"]);
+}
+
+#[test]
+fn a_bypassed_output_counts_again_unless_it_was_replaced() {
+    let mut table = Table::shuffling(2);
+    table.ends(1, "q", 4, done());
+    assert_eq!(table.stay_silent(0, 10), ["launch q/1.0#5@w1"]);
+    assert_eq!(table.answer(0), ["restored q/1.0", "cancel q/1.0#5@w1"]);
+    assert_eq!((table.map_outputs(), table.machine.bypassed_workers().len()), (2, 0));
+    table.ends(1, "q", 5, Outcome::Cancelled);
+    assert_eq!(table.stay_silent(0, 10), ["launch q/1.0#6@w1"]);
+    table.ends(1, "q", 6, done());
+    assert!(table.answer(0).is_empty());
+}
+
+#[test]
+fn outputs_that_may_get_other_rows_are_waited_for() {
+    let mut table = Table::new(&[1, 1]);
+    table.submit("q", "a", vec![changeable(1, &[], 1), stage(2, &[1], 1), stage(3, &[2], 1)]);
+    table.ends(0, "q", 1, done());
+    table.ends(0, "q", 2, done());
+    assert!(table.stay_silent(0, 50).is_empty());
+    assert!(table.machine.bypassed_workers().is_empty());
+}
+
+#[test]
+fn a_pause_of_the_leader_bypasses_nobody() {
+    let mut table = Table::shuffling(2);
+    table.stay_silent(0, 0);
+    table.stay_silent(1, 30);
+    table.answer(0);
+    table.stay_silent(1, 1);
+    assert_eq!(table.map_outputs(), 2);
 }
 
 #[test]

@@ -8,8 +8,8 @@ use super::{Running, Tally, World};
 use crate::{Attempt, AttemptRef, Event, Launch, StageId};
 
 impl World {
-    /// While a query goes on, an attempt is cancelled only once, and only for four reasons: it ran too long, another
-    /// attempt was faster, nobody could fetch its output, or it reads a stage that is not repeatable.
+    /// While a query goes on, an attempt is cancelled only once, and only for five reasons: it ran too long, another
+    /// attempt was faster or is back, nobody could fetch its output, or it reads a stage that is not repeatable.
     pub(super) fn check_superseded(&mut self, attempt: &AttemptRef, worker: &WorkerId) {
         assert!(!self.machine.awaits(&attempt.query, attempt.attempt), "{attempt:?} is cancelled and awaited");
         let is_known = |running: &Running| running.launch.attempt == *attempt && running.cancelled;
@@ -17,6 +17,10 @@ impl World {
         let key = (attempt.query.clone(), attempt.attempt);
         if self.overdue.contains(&key) {
             self.tally.overdue += 1;
+            return;
+        }
+        if self.hosts.restored == Some((attempt.query.clone(), attempt.stage, attempt.task)) {
+            self.tally.restored += 1;
             return;
         }
         let is_first = |((query, _), first): (&(QueryId, Attempt), &Attempt)| (query, first) == (&key.0, &key.1);

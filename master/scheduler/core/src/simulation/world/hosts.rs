@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 use std::mem;
 
-use lake_proto::{ErrorClass, Fault, WorkerId, codes};
+use lake_proto::{ErrorClass, Fault, QueryId, WorkerId, codes};
 
 use super::{Output, Running, World};
-use crate::{Event, LossCause, Outcome};
+use crate::{Event, LossCause, Outcome, StageId, TaskIndex};
 
 /// It stays, and has room.
 const GOOD_WORKER: &str = "worker-0";
@@ -18,6 +18,8 @@ pub(super) struct Hosts {
     pub(super) paused: BTreeSet<WorkerId>,
     /// Reports of paused workers.
     pub(super) unsent: Vec<Event<Output>>,
+    /// The task that the current event has restored last.
+    pub(super) restored: Option<(QueryId, StageId, TaskIndex)>,
     /// Reader and holder.
     cuts: BTreeSet<(WorkerId, WorkerId)>,
     slow: BTreeSet<WorkerId>,
@@ -56,6 +58,9 @@ impl World {
         if self.hosts.paused.contains(&worker) {
             self.tally.silences += 1;
             self.event(Event::WorkerSilent { worker });
+            for query in self.machine.queries().map(|view| view.query).collect::<Vec<_>>() {
+                self.event(Event::SilenceContinued { query });
+            }
         } else {
             self.event(Event::WorkerHeard { worker });
         }
