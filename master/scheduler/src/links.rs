@@ -7,8 +7,8 @@ use std::time::Duration;
 use ballista_core::serde::scheduler::{ExecutorMetadata, ExecutorOperatingSystemSpecification, ExecutorSpecification};
 use lake_proto::{QueryId, WorkerId, v1};
 use lake_scheduler_core::Attempt;
-use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::Instant;
 
 /// Messages that may wait for a worker that reads slowly; more are dropped and the watchdog or the loss of the
@@ -49,6 +49,8 @@ struct Watch {
     missed: u32,
     /// Kept until the worker lists the attempt, because it may be lost with its stream.
     launch: Option<v1::LaunchTask>,
+    /// A large launch's share of [`crate::services::MAX_UNSENT_BYTES`].
+    permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Link {
@@ -93,13 +95,25 @@ impl Link {
     }
 
     pub(crate) fn watch(&mut self, query: QueryId, attempt: Attempt, now: Instant) {
-        self.watched.insert((query, attempt), Watch { sent: now, missed: 0, launch: None });
+        self.watched.insert((query, attempt), Watch { sent: now, missed: 0, launch: None, permit: None });
     }
 
     /// Sends a launch, and watches its attempt.
-    pub(crate) fn launch(&mut self, query: QueryId, attempt: Attempt, launch: v1::LaunchTask, now: Instant) {
+    pub(crate) fn launch(
+        &mut self,
+        query: QueryId,
+        attempt: Attempt,
+        launch: v1::LaunchTask,
+        permit: Option<OwnedSemaphorePermit>,
+        now: Instant,
+    ) {
         self.send(v1::master_message::Message::LaunchTask(launch.clone()));
-        self.watched.insert((query, attempt), Watch { sent: now, missed: 0, launch: Some(launch) });
+        self.watched.insert((query, attempt), Watch { sent: now, missed: 0, launch: Some(launch), permit });
+    }
+
+    /// The worker confirms nothing for now, and launches to others must not wait for it.
+    pub(crate) fn release_permits(&mut self) {
+        self.watched.values_mut().for_each(|watch| drop(watch.permit.take()));
     }
 
     /// The launches that may not have arrived.
@@ -122,7 +136,7 @@ impl Link {
         let mut missing = Vec::new();
         for (attempt, watch) in &mut self.watched {
             if running.contains(attempt) {
-                (watch.missed, watch.launch) = (0, None);
+                (watch.missed, watch.launch, watch.permit) = (0, None, None);
             } else {
                 watch.missed += 1;
             }
@@ -159,6 +173,19 @@ mod tests {
 
     fn key(attempt: u64) -> (QueryId, Attempt) {
         ("q".parse().unwrap(), Attempt(attempt))
+    }
+
+    #[test]
+    fn a_large_launch_holds_up_others_until_it_is_confirmed_or_its_worker_is_silent() {
+        let (mut link, unsent) = (link(), Arc::new(tokio::sync::Semaphore::new(2)));
+        for (query, attempt) in [key(1), key(2)] {
+            let permit = Arc::clone(&unsent).try_acquire_owned().ok();
+            link.launch(query, attempt, v1::LaunchTask::default(), permit, Instant::now());
+        }
+        link.heartbeat(&BTreeSet::from([key(1)]), Instant::now(), Duration::MAX);
+        assert_eq!(unsent.available_permits(), 1);
+        link.release_permits();
+        assert_eq!((unsent.available_permits(), link.unconfirmed().len()), (2, 1));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use lake_proto::{AppId, Fault, QueryId, WorkerId, v1};
 use lake_record::QueryRecord;
 use lake_scheduler_core::{Launch, LossCause, Spent};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use crate::links::WorkerInfo;
 use crate::overview::Overview;
@@ -81,6 +81,8 @@ pub(crate) enum Message {
     Encoded {
         launches: Vec<Launch>,
         messages: Result<Vec<v1::LaunchTask>, Fault>,
+        /// For the bytes of a large message, which is alone in its batch.
+        permit: Option<OwnedSemaphorePermit>,
     },
     /// The driver has what it wanted.
     Delivered {

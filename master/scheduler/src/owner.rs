@@ -101,7 +101,7 @@ impl Owner {
     fn serve(&mut self, message: Message) {
         match message {
             Message::WorkerAttached { worker, outbound } => self.worker_attached(worker, outbound),
-            Message::WorkerSilent { worker } => self.event(Event::WorkerSilent { worker }),
+            Message::WorkerSilent { worker } => self.worker_silent(worker),
             Message::WorkerAnswered { worker } => self.event(Event::WorkerAnswered { worker }),
             Message::WorkerLost { worker, cause } => self.worker_lost(worker, cause),
             Message::WorkerDraining { worker } => {
@@ -133,7 +133,7 @@ impl Owner {
                 let _ = reply.send(self.needs(&worker));
             }
             Message::Cancel { query } => self.event(Event::QueryCancelled { query }),
-            Message::Encoded { launches, messages } => self.encoded(launches, messages),
+            Message::Encoded { launches, messages, permit } => self.encoded(launches, messages, permit),
             Message::Delivered { query } => {
                 if let Some(entry) = self.entries.get_mut(&query) {
                     entry.unfetched.clear();

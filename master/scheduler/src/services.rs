@@ -6,9 +6,8 @@
 use std::future::Future;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use lake_proto::{Fault, QueryId, v1};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument;
@@ -71,11 +70,8 @@ impl Services {
                 let permit = if is_large { Arc::clone(&unsent).acquire_many_owned(bytes).await.ok() } else { None };
                 let (part, planner) = (LaunchBatch { launches: launches.to_vec(), ..batch.clone() }, planner.clone());
                 let encoded = compute.run(move || part.encode(planner.codec.as_ref())).await;
-                let mut messages = encoded.and_then(|messages| messages.map_err(Fault::from));
-                if let (Ok([message]), Some(permit)) = (messages.as_deref_mut(), permit) {
-                    message.plan = Bytes::from_owner(UnsentPlan { plan: message.plan.clone(), _permit: permit });
-                }
-                tell(&owner, Message::Encoded { launches: launches.to_vec(), messages }).await;
+                let messages = encoded.and_then(|messages| messages.map_err(Fault::from));
+                tell(&owner, Message::Encoded { launches: launches.to_vec(), messages, permit }).await;
             }
         });
     }
@@ -98,18 +94,6 @@ impl Services {
             }
         };
         self.tasks.spawn(task.instrument(tracing::debug_span!("scheduler", task = name)));
-    }
-}
-
-/// Gives its permit back wherever its message is dropped: confirmed, not wanted any more, or lost with its worker.
-struct UnsentPlan {
-    plan: Bytes,
-    _permit: OwnedSemaphorePermit,
-}
-
-impl AsRef<[u8]> for UnsentPlan {
-    fn as_ref(&self) -> &[u8] {
-        &self.plan
     }
 }
 

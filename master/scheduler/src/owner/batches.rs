@@ -6,6 +6,7 @@ use std::sync::Arc;
 use ballista_core::execution_plans::SortShuffleWriterExec;
 use lake_proto::{ErrorClass, Fault, QueryId, WorkerId, v1};
 use lake_scheduler_core::{Event, Launch, Outcome, Queries, StageId};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use super::{Owner, account};
@@ -76,7 +77,12 @@ impl Owner {
         Ok(inputs)
     }
 
-    pub(super) fn encoded(&mut self, launches: Vec<Launch>, messages: Result<Vec<v1::LaunchTask>, Fault>) {
+    pub(super) fn encoded(
+        &mut self,
+        launches: Vec<Launch>,
+        messages: Result<Vec<v1::LaunchTask>, Fault>,
+        mut permit: Option<OwnedSemaphorePermit>,
+    ) {
         // Whose query has ended or whose worker was lost meanwhile is not sent.
         let mut is_wanted = |launch: &Launch| {
             let (query, attempt) = (&launch.attempt.query, launch.attempt.attempt);
@@ -87,7 +93,7 @@ impl Owner {
             Ok(messages) => {
                 let wanted = launches.into_iter().zip(messages).filter(|(launch, _)| is_wanted(launch));
                 for (launch, message) in wanted.collect::<Vec<_>>() {
-                    self.send_launch(launch, message);
+                    self.send_launch(launch, message, permit.take());
                 }
             }
             Err(fault) => {
@@ -99,7 +105,13 @@ impl Owner {
         }
     }
 
-    fn send_launch(&mut self, launch: Launch, mut message: v1::LaunchTask) {
+    fn send_launch(&mut self, launch: Launch, mut message: v1::LaunchTask, permit: Option<OwnedSemaphorePermit>) {
+        // It would keep its permit for the whole silence.
+        if permit.is_some() && self.machine.silent_workers().any(|worker| *worker == launch.worker) {
+            let (worker, query, attempt) = (launch.worker, launch.attempt.query, launch.attempt.attempt);
+            self.event(Event::AttemptEnded { worker, query, attempt, outcome: Outcome::Cancelled });
+            return;
+        }
         let Some(link) = self.links.get_mut(&launch.worker) else { return };
         let now = Instant::now();
         if let Some(entry) = self.entries.get_mut(&launch.attempt.query) {
@@ -118,7 +130,7 @@ impl Owner {
         }
         let (query, stage) = (&launch.attempt.query, launch.attempt.stage.0);
         self.account.launched(query, stage, account::launched(&launch, &link.worker.host));
-        link.launch(launch.attempt.query, launch.attempt.attempt, message, now);
+        link.launch(launch.attempt.query, launch.attempt.attempt, message, permit, now);
     }
 }
 

@@ -27,7 +27,7 @@ impl Owner {
                     && let Some(entry) = self.entries.get_mut(&query)
                 {
                     entry.announce(link);
-                    link.launch(query, attempt, launch, Instant::now());
+                    link.launch(query, attempt, launch, None, Instant::now());
                 }
             }
             self.repeat_handovers(&worker.id);
@@ -40,6 +40,13 @@ impl Owner {
         let (id, cores, is_draining) = (worker.id.clone(), worker.cores, worker.is_draining);
         self.links.insert(id.clone(), Link::new(worker, outbox));
         self.event(Event::WorkerJoined { worker: id, cores, is_draining });
+    }
+
+    pub(super) fn worker_silent(&mut self, worker: WorkerId) {
+        if let Some(link) = self.links.get_mut(&worker) {
+            link.release_permits();
+        }
+        self.event(Event::WorkerSilent { worker });
     }
 
     pub(super) fn worker_lost(&mut self, worker: WorkerId, cause: LossCause) {
