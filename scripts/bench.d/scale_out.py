@@ -8,7 +8,6 @@ import statistics
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
@@ -44,6 +43,7 @@ def speedup(options: argparse.Namespace) -> Samples:
 def faults(options: argparse.Namespace) -> Samples:
     for _ in range(options.runs):
         with hosts(options, 4) as cluster:
+            submit(options, cluster, SELF_JOIN).verify()
             calm = submit(options, cluster, SELF_JOIN).verify()
             yield "calm_s", calm
             for seconds in (6, 30):
@@ -51,10 +51,13 @@ def faults(options: argparse.Namespace) -> Samples:
                 query.wait_for_stage(0)
                 for host in cluster.hosts[2:]:
                     host.link.unplug()
-                time.sleep(seconds)
+                # The other hosts may finish the query alone.
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    query.process.wait(seconds)
                 for host in cluster.hosts[2:]:
                     host.link.heal()
                 yield f"beyond_pause_of_{seconds}_s", query.verify() - calm - seconds
+                cluster.wait_for_workers(4)
             fifth, = cluster.add_hosts()
             fifth.set_share(SHARE / 10)
             yield "slow_host_s", submit(options, cluster, SELF_JOIN).verify()

@@ -1,4 +1,4 @@
-"""Workers with a closed port, without a usable disk, with lost files or slow: the first run ends right, and names the worker."""
+"""Workers with a closed port, without a usable disk or store, with lost files or slow: the first run ends right, and names the worker."""
 
 import pathlib
 import shutil
@@ -10,9 +10,9 @@ from typing import Any
 import duckdb
 import pytest
 from deltalake import write_deltalake
-from project import Project
+from project import PROGRAMS, Project
 
-from processes import Cluster, Point, wait_for
+from processes import Cluster, Daemon, Point, wait_for
 
 StartCluster = Callable[..., Cluster]
 Wrap = Callable[[int, list[object]], list[object]]
@@ -29,7 +29,7 @@ sql = "SELECT id % {KEYS} AS k, count(*) AS n FROM facts WHERE {EVERY_ROW} GROUP
 
 
 @pytest.fixture(scope="module")
-def source(tmp_path_factory: pytest.TempPathFactory) -> str:
+def facts(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
     folder = tmp_path_factory.mktemp("facts")
     notes = ", ".join(f"left(md5(i || '{note}'), 6) AS {note}" for note in NOTES)
     for part in range(3):
@@ -37,7 +37,12 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> str:
             f"SELECT i AS id, {notes} FROM range({part}, {ROWS}, 3) t(i)"
         )
         write_deltalake(folder, rows.arrow(), mode="append")
-    return f'[[source]]\nname = "facts"\nformat = "delta"\npath = "{folder}"\n'
+    return folder
+
+
+@pytest.fixture
+def source(facts: pathlib.Path) -> str:
+    return f'[[source]]\nname = "facts"\nformat = "delta"\npath = "{facts}"\n'
 
 
 @pytest.fixture
@@ -154,6 +159,25 @@ def test_a_worker_that_cannot_write_is_excluded(
     driver = submit(cluster, project, source + COUNTS)
     assert_counted(cluster, project, driver)
     assert (exclusions(cluster), cluster.retries(driver)) == (["disk", None], 1)
+
+
+def test_a_worker_that_does_not_reach_the_store_is_excluded(
+    start_cluster: StartCluster, project: Project, facts: pathlib.Path, source: str, request: pytest.FixtureRequest
+) -> None:
+    shutil.copytree(facts, project.folder / "s3/lake/facts")
+    store = Daemon([PROGRAMS / "s3-server", "--access-key", "test", "--secret-key", "test", project.folder / "s3"],
+                   project.folder / "s3.log")
+    request.addfinalizer(store.stop)
+    project.environment |= {"AWS_ENDPOINT": f"http://{store.listening('s3')['s3']}", "AWS_ALLOW_HTTP": "true"}
+    project.job(f"max_attempts = 1\nspeculation = false\n{source.replace(str(facts), 's3://lake/facts')}{COUNTS}")
+    with socket.socket() as held:
+        held.bind(("127.0.0.1", 0))
+        astray = ["env", f"AWS_ENDPOINT=http://127.0.0.1:{held.getsockname()[1]}"]
+        cluster = start_cluster(environment=project.environment, wrap=lambda number, command: command if number else astray + command)
+        done = project.lake("submit", "--master", cluster.url, "--deploy-mode", "client", "job.toml")
+    assert done.returncode == 0, done.stderr
+    assert project.rows("out.counts") == [(key, ROWS // KEYS) for key in range(KEYS)]
+    assert exclusions(cluster) == ["store", None]
 
 
 def test_a_slow_task_is_overtaken_without_a_setting(

@@ -66,11 +66,19 @@ def outlive_containers(stack: Stack) -> None:
     (stack.scratch / "data/mine/data/b.csv").write_text("owner,n\nmine,2\n")
     outcome = json.loads(stack.submit("--output", "json", "/data/mine/job.toml").stdout)
     paths = [f"records/{outcome['app_id']}", "tables"]
+
+    def read_pages() -> list[Any]:
+        # No master answers during an election.
+        try:
+            return [ask(stack, path) for path in paths]
+        except OSError:
+            return []
     wait_for("the run's record", lambda: ask(stack, paths[0])["origin"] == "history")
-    log, before = stack.submit("--logs", outcome["driver_id"]).stdout, [ask(stack, path) for path in paths]
+    # A driver still writes after its run has ended.
+    log, before = stack.submit("--logs", outcome["driver_id"], "-f").stdout, wait_for("the pages", read_pages)
     expect("a log and queries", (bool(log), bool(before[0]["queries"])), (True, True))
     restart_leader(stack)
-    wait_for("the same pages under another leader", lambda: [ask(stack, path) for path in paths] == before)
+    wait_for("the same pages under another leader", lambda: read_pages() == before)
     stack.script("down")
     stack.script("up")
     expect("the log", stack.script("logs", outcome["driver_id"]).stdout, log)
