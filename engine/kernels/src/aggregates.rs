@@ -5,9 +5,11 @@
 //! - `packing`: the lanes of a row in as few words as their values need.
 //! - `groups`: the number of each key.
 //! - `totals`: counts and sums of a batch that has few groups.
+//! - `min_max`: the least or greatest string of each group.
 
 mod groups;
 mod lanes;
+mod min_max;
 mod packing;
 #[cfg(test)]
 mod tests;
@@ -16,4 +18,5 @@ mod totals;
 
 pub use self::groups::{Groups, count_below};
 pub use self::lanes::is_key_type;
+pub use self::min_max::StringMinMax;
 pub use self::totals::{Total, Totals};

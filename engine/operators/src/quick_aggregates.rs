@@ -1,11 +1,12 @@
 //! `GROUP BY` over integers, dates, decimals and texts. Pure.
 //!
-//! The groups are found by our own loops, and the functions are DataFusion's. When there are too many long texts or memory is
+//! The groups are found by our own loops, and most functions are DataFusion's. When there are too many long texts or memory is
 //! refused, DataFusion's operator gets what was computed so far and the remaining rows.
 //!
 //! The node is put in where a plan runs. It never travels, so masters and the codec do not know it.
 
 mod grouping;
+mod min_max;
 mod rollup;
 mod sets;
 mod table;

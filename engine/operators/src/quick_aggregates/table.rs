@@ -12,6 +12,8 @@ use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode, aggregate_expressions};
 use lake_kernels::aggregates::{Groups, Total, Totals};
 
+use super::min_max::create_accumulator;
+
 /// With so few groups, a batch is counted and summed by itself, and the functions get only its totals.
 const FEW_GROUPS: usize = 256;
 
@@ -42,7 +44,7 @@ impl Table {
         {
             let filter = filter.clone().filter(|_| !merges);
             let total = if merges || filter.is_some() { None } else { total_of(function)? };
-            functions.push(Function { accumulator: function.create_groups_accumulator()?, arguments, filter, total });
+            functions.push(Function { accumulator: create_accumulator(function)?, arguments, filter, total });
         }
         Ok(Self { keys, groups: Groups::new(kinds), functions, merges, rows: 0 })
     }

@@ -21,7 +21,7 @@ const ROWS: &str = "CREATE TABLE t AS SELECT \
     CAST(nullif(value % 11, 0) - 6 AS DECIMAL(15, 2)) AS price, 9223372036854775807 - value AS huge, \
     CAST(value % 13 AS DOUBLE) AS weight FROM range(2000)";
 const FUNCTIONS_OF_ROWS: &str = "count(*), count(price), sum(price), avg(price), sum(huge), sum(few), avg(weight), \
-    min(price), max(flag), sum(run) FILTER (WHERE few = 2)";
+    min(price), max(flag), max(late), min(late) FILTER (WHERE few = 1), sum(run) FILTER (WHERE few = 2)";
 
 fn session_of(partitions: usize, memory: usize, is_on: bool, directory: &Path) -> SessionContext {
     let config = session::local_config(partitions)
