@@ -5,7 +5,6 @@
 //! when the last of its streams is gone.
 
 mod attempt;
-mod brake;
 mod broadcasts;
 mod build_sides;
 mod compression;

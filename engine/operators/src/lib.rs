@@ -1,7 +1,7 @@
 //! Our physical operators. Those of [`python`] and [`ranges`] travel in plans. The others replace DataFusion's where a plan runs:
 //!
 //! ```text
-//! physical plan ─► latest_rows ─► quick_aggregates ─► spilling_joins ─► execution
+//! physical plan ─► latest_rows ─► quick_aggregates ─► yielding ─► spilling_joins ─► execution
 //! ```
 //!
 //! Never here: scans and writes, which belong to the crate of their format.
@@ -12,3 +12,4 @@ pub mod python;
 pub mod quick_aggregates;
 pub mod ranges;
 pub mod spilling_joins;
+pub mod yielding;

@@ -32,6 +32,7 @@ use self::joining::Joining;
 pub(crate) use self::joining::holding;
 use self::kept::Kept;
 pub(crate) use self::side::Side;
+use crate::yielding;
 
 /// Above this estimate per partition, a hash join that cannot spill sorts and merges instead.
 pub const MAX_BUILD_BYTES: usize = 1 << 30;
@@ -45,7 +46,7 @@ pub fn put(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
         Some(join) if can_spill(join) => Ok(Transformed::yes(SpillingJoinExec::of(join.builder().build()?, None))),
         Some(join) => {
             let sides = vec![Kept::of(Arc::clone(join.left())), Arc::clone(join.right())];
-            Ok(Transformed::yes(join.builder().with_new_children(sides)?.build_exec()?))
+            Ok(Transformed::yes(yielding::wrap(join.builder().with_new_children(sides)?.build_exec()?)?))
         }
         None => Ok(Transformed::no(node)),
     });

@@ -6,12 +6,14 @@ use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_delta::DeltaWriteExec;
 pub use lake_engine_operators::ranges::{ROUTE_COLUMN, RangeExec, RangeStep};
+pub use lake_engine_operators::yielding;
 use lake_engine_operators::{quick_aggregates, spilling_joins};
 
-/// Replaces DataFusion's aggregations, windows and hash joins wherever ours can do their work.
+/// Replaces DataFusion's aggregations, windows and hash joins wherever ours can do their work, and makes all operators yield.
 ///
 /// # Errors
 /// Those of nodes that are rebuilt over other inputs.
 pub fn substitute(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    spilling_joins::put(quick_aggregates::put(plan, |node| node.is::<DeltaWriteExec>())?)
+    let plan = quick_aggregates::put(plan, |node| node.is::<DeltaWriteExec>())?;
+    spilling_joins::put(yielding::put(plan)?)
 }

@@ -28,7 +28,7 @@ use super::failure::Failed;
 use super::probe::{Counters, ProbeExec, Watch};
 use super::query::Query;
 use super::result::{self, Rows};
-use super::{brake, build_sides, operators, pruning};
+use super::{build_sides, operators, pruning};
 use crate::flight::ticket::ResultTicket;
 use crate::shuffle::blocks::StageFiles;
 use crate::shuffle::fetch::Sources;
@@ -218,7 +218,7 @@ fn with_own_operators(
     attempt: &Attempt,
     plan: Arc<dyn ExecutionPlan>,
 ) -> Result<Arc<dyn ExecutionPlan>, DataFusionError> {
-    brake::put(attempt.query.broadcasts.share(substitute(plan)?, attempt.stage)?)
+    attempt.query.broadcasts.share(substitute(plan)?, attempt.stage)
 }
 
 fn figures(watch: &Watch) -> TaskMetrics {

@@ -10,13 +10,12 @@ use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMerge
 use lake_engine_base::flow;
 use lake_proto::v1::{OperatorMetrics, TaskMetrics};
 
-use super::brake;
 use crate::shuffle::reader::FetchExec;
 
 /// Larger plans are reported without their operators, because each task would send all of them.
 const MOST_OPERATORS: usize = 500;
 
-/// Figures of the plan from its root on, inputs after their consumer. Probe, brakes and shuffle writer are not part of it,
+/// Figures of the plan from its root on, inputs after their consumer. Probe and shuffle writer are not part of it,
 /// so that the operators are those of the master's plan of the stage. Rows and bytes are those that it wrote into a table.
 pub(super) fn figures(plan: &Arc<dyn ExecutionPlan>) -> TaskMetrics {
     let mut figures = TaskMetrics::default();
@@ -51,9 +50,6 @@ fn cross(node: &Arc<dyn ExecutionPlan>, figures: &mut TaskMetrics) {
 
 /// Adds the figures of the plan. Returns for how long its stream has computed on the thread of its consumer.
 fn collect(plan: &Arc<dyn ExecutionPlan>, figures: &mut TaskMetrics) -> u64 {
-    if brake::is_one(plan) {
-        return plan.children().into_iter().map(|child| collect(child, figures)).fold(0, u64::saturating_add);
-    }
     let metrics = plan.metrics().unwrap_or_default();
     let operator = OperatorMetrics {
         name: plan.name().to_owned(),

@@ -264,3 +264,33 @@ pub(super) fn panic_fault(panic: &(dyn Any + Send)) -> EngineError {
         .unwrap_or_else(|| "no message".to_owned());
     EngineError::new(ErrorClass::Internal, "task-panic", format!("the task panicked: {text}; please report this"))
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use datafusion::common::runtime::SpawnedTask;
+    use datafusion::physical_plan::collect;
+    use datafusion::prelude::SessionContext;
+    use lake_engine_session::operators::substitute;
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_join_under_a_filter_that_lets_nothing_pass_ends_when_cancelled() {
+        let session = SessionContext::new();
+        let sql =
+            "SELECT * FROM generate_series(1, 10000000) a(x), generate_series(1, 10000000) b(y) WHERE x * y % 7 = 8";
+        let plan = session.sql(sql).await.unwrap().create_physical_plan().await.unwrap();
+        let (stop, ended) = (CancellationToken::new(), CancellationToken::new());
+        let watch = Watch::new(stop.clone(), Arc::new(Counters::default()), ended.clone().drop_guard());
+        let probed = Arc::new(ProbeExec::new(substitute(plan).unwrap(), Arc::new(watch)));
+        let running = SpawnedTask::spawn(collect(probed, session.task_ctx()));
+        // It is busy, or not yet: both must end.
+        tokio::task::yield_now().await;
+        stop.cancel();
+        let result = tokio::time::timeout(Duration::from_secs(60), running.join()).await.unwrap().unwrap();
+        assert!(result.unwrap_err().to_string().contains("the task was cancelled"));
+        tokio::time::timeout(Duration::from_secs(60), ended.cancelled()).await.unwrap();
+    }
+}

@@ -21,6 +21,7 @@ use super::buckets::{Bucket, Division};
 use super::kept::{compact, copy_bytes};
 use super::side::Side;
 use super::{can_spill, passes_order};
+use crate::yielding;
 
 /// What the table of keys takes for a row.
 const ROW_BYTES: usize = 32;
@@ -183,6 +184,7 @@ impl Joining {
         }
         // Without a limit, because its memory is reserved already.
         let context = TaskContext::default().with_session_config(self.context.session_config().clone());
+        let join = yielding::wrap(Arc::new(join))?;
         let rows = join.execute(0, Arc::new(context))?;
         for metric in join.metrics().unwrap_or_default().iter().skip(metrics_of_others) {
             self.metrics.register(Arc::clone(metric));

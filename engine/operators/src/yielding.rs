@@ -1,0 +1,173 @@
+//! Makes each operator give its thread back after a time slice, so that a dropped query ends and others get their turn. Edge:
+//! a clock.
+//!
+//! DataFusion's cooperative streams count the batches of leaves, and one such batch can be minutes of work for a join.
+
+mod checkpoint;
+mod offload;
+#[cfg(test)]
+mod tests;
+
+use std::any::Any;
+use std::fmt;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Instant;
+
+use datafusion::common::Statistics;
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::error::Result;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_plan::joins::{
+    HashJoinExec, NestedLoopJoinExec, NestedLoopJoinExecBuilder, SortMergeJoinExec,
+};
+use datafusion::physical_plan::metrics::MetricsSet;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::{
+    ChildStats, ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties,
+    ReplaceChildrenOptions, StatisticsArgs,
+};
+use futures::{StreamExt, stream};
+
+use self::checkpoint::{TIME_SLICE, pausing, unless_paused};
+
+type Plan = Arc<dyn ExecutionPlan>;
+
+/// The plan with operators that yield. Its shape, names, types and metrics stay as they are.
+///
+/// # Errors
+/// Those of nodes that are rebuilt over other inputs.
+pub fn put(plan: Plan) -> Result<Plan> {
+    // Below a scan is only its work list. A rebuilt scan would have other metrics than the plan that the caller keeps.
+    if plan.name().ends_with("ScanExec") {
+        return wrap(plan);
+    }
+    wrap(plan.map_children(|input| put(input).map(Transformed::yes))?.data)
+}
+
+/// As [`put`], for one node without its inputs.
+pub(crate) fn wrap(node: Plan) -> Result<Plan> {
+    // A join that is rebuilt from behind another wrapper would lose that wrapper.
+    if node.downcast_delegate().is_some() {
+        return Ok(node);
+    }
+    let running: Plan = if let Some(join) = node.downcast_ref::<HashJoinExec>() {
+        join.builder().with_filter(pausing(join.filter(), *join.join_type())).build_exec()?
+    } else if let Some(join) = node.downcast_ref::<NestedLoopJoinExec>() {
+        let filter = pausing(join.filter(), *join.join_type());
+        Arc::new(NestedLoopJoinExecBuilder::from(join).with_filter(filter).build()?)
+    } else {
+        Arc::clone(&node)
+    };
+    Ok(Arc::new(YieldingExec { node, running }))
+}
+
+/// To all that look at the plan it is `node` itself.
+struct YieldingExec {
+    node: Plan,
+    /// The same, but a join has a checkpoint in its filter. It is never handed out: only [`time_sliced`] can resume it.
+    running: Plan,
+}
+
+impl fmt::Debug for YieldingExec {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&self.node, f)
+    }
+}
+
+impl DisplayAs for YieldingExec {
+    fn fmt_as(&self, kind: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.node.fmt_as(kind, f)
+    }
+}
+
+impl ExecutionPlan for YieldingExec {
+    fn name(&self) -> &str {
+        self.node.name()
+    }
+
+    fn downcast_delegate(&self) -> Option<&dyn ExecutionPlan> {
+        Some(self.node.as_ref())
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.node.properties()
+    }
+
+    fn children(&self) -> Vec<&Plan> {
+        self.node.children()
+    }
+
+    fn fetch(&self) -> Option<usize> {
+        self.node.fetch()
+    }
+
+    fn apply_expressions(
+        &self,
+        visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        self.node.apply_expressions(visit)
+    }
+
+    fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
+        self.node.child_stats_requests(partition)
+    }
+
+    fn statistics_from_inputs(&self, inputs: &[Arc<Statistics>], args: &StatisticsArgs) -> Result<Arc<Statistics>> {
+        self.node.statistics_from_inputs(inputs, args)
+    }
+
+    fn replace_children(self: Arc<Self>, children: Vec<Plan>, options: ReplaceChildrenOptions) -> Result<Plan> {
+        wrap(Arc::clone(&self.node).replace_children(children, options)?)
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {
+        self.replace_children(children, ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute))
+    }
+
+    fn reset_state(self: Arc<Self>) -> Result<Plan> {
+        wrap(Arc::clone(&self.node).reset_state()?)
+    }
+
+    fn with_new_state(&self, state: Arc<dyn Any + Send + Sync>) -> Option<Plan> {
+        wrap(self.node.with_new_state(state)?).ok()
+    }
+
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
+        match self.running.downcast_ref::<SortMergeJoinExec>() {
+            Some(join) if join.filter.is_some() => offload::execute(join, partition, context),
+            _ => Ok(time_sliced(self.running.execute(partition, context)?)),
+        }
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        self.running.metrics()
+    }
+}
+
+/// The same rows from a stream that is pending once in each time slice. The time of its consumer counts, too.
+fn time_sliced(mut rows: SendableRecordBatchStream) -> SendableRecordBatchStream {
+    let schema = rows.schema();
+    let mut busy_since: Option<Instant> = None;
+    let sliced = stream::poll_fn(move |context| {
+        let began = match busy_since.take() {
+            Some(began) if began.elapsed() >= TIME_SLICE => return yield_thread(context),
+            Some(began) => began,
+            None => Instant::now(),
+        };
+        let Some(polled) = unless_paused(|| rows.poll_next_unpin(context)) else { return yield_thread(context) };
+        busy_since = polled.is_ready().then_some(began);
+        polled
+    });
+    Box::pin(RecordBatchStreamAdapter::new(schema, sliced))
+}
+
+/// A task that woke itself would run again before Tokio looks at timers and sockets.
+fn yield_thread<T>(context: &mut Context<'_>) -> Poll<T> {
+    if pin!(tokio::task::yield_now()).poll(context).is_ready() {
+        context.waker().wake_by_ref();
+    }
+    Poll::Pending
+}
