@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use lake_engine_warehouse::{ClusterOptions, Masters, QueryLimits, Warehouse, WarehouseOptions};
 use lake_gateway_base::config::Config;
 use lake_gateway_base::held::Held;
+use lake_gateway_base::interrupts::stricter;
 use lake_gateway_base::login::Users;
 use lake_gateway_base::{grpc, users};
 use lake_gateway_postgres::catalog::Fixed;
@@ -37,7 +38,7 @@ use crate::iceberg::Catalog;
 use crate::pages::Pages;
 use crate::{endpoints, flight, http};
 
-/// Beyond one for each core that a query may use: clients are served meanwhile.
+/// Beyond one for each core, which may be busy encoding rows: other clients are served meanwhile.
 pub(crate) const SERVICE_THREADS: usize = 2;
 /// Threads for files; each costs only what it touches.
 pub(crate) const FILE_THREADS: usize = 512;
@@ -82,7 +83,8 @@ impl Gateway {
         let grpc_tls = certificate.as_ref().map(|certificate| certificate.acceptor(grpc::PROTOCOL));
         // Health is asked for on the gateway's own host, and a proxy there may have another certificate.
         let certificate = certificate.map(Certificate::for_others);
-        let timeout = ("statement_timeout".to_owned(), config.statement_timeout.as_millis().to_string());
+        let statement_timeout = stricter(config.statement_timeout, config.max_statement_timeout);
+        let timeout = ("statement_timeout".to_owned(), statement_timeout.as_millis().to_string());
         Variables::default().begin_with(&timeout.0, &timeout.1).map_err(|problem| invalid(problem.message))?;
         let files = Arc::new(connect::Files::new(&config)?);
         let options = WarehouseOptions {
@@ -122,12 +124,12 @@ impl Gateway {
             tls: grpc_tls,
             places: places.clone(),
             sockets: sockets.min(Semaphore::MAX_PERMITS),
-            statement_timeout: config.statement_timeout,
+            statement_timeout,
             stopping: stopping.clone(),
             tally: tally.clone(),
         };
         let view = http::View {
-            endpoints: endpoints::router(asked, &warehouse, config.users.as_deref(), config.statement_timeout),
+            endpoints: endpoints::router(asked, &warehouse, &config),
             hosts: config.webui_allowed_hosts.iter().cloned().chain([config.host.clone()]).collect(),
             started: Instant::now(),
             places: places.clone(),
@@ -146,6 +148,7 @@ impl Gateway {
             places,
             is_encrypted: tls.is_some(),
             variables: vec![timeout],
+            max_statement_timeout: config.max_statement_timeout,
             stopping: stopping.clone(),
             processes: RandomPidSecretKeyGenerator::default(),
         });

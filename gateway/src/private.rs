@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lake_engine_warehouse::{ClusterOptions, Masters, Warehouse, WarehouseOptions};
+use lake_gateway_base::compute;
 use lake_gateway_base::config::NAME;
 use lake_gateway_base::held::Held;
 use lake_gateway_spark::{PrivateOptions, PrivateServer};
@@ -65,6 +66,7 @@ fn start() -> Result<(), Fault> {
     let _telemetry = lake_telemetry::start(&settings)?;
     raise_open_files();
     let directory = Directory::create(&config.local_directory)?;
+    compute::start(config.cores, FILE_THREADS)?;
     let runtime = runtime(config.cores.saturating_add(SERVICE_THREADS), FILE_THREADS)?;
     let outcome = runtime.block_on(Box::pin(serve(config, &directory, parent)));
     // As in the daemon: threads that still read must neither hold up the end nor be detached.

@@ -16,9 +16,9 @@ use lake_engine_warehouse::{
 };
 use lake_job::TableName;
 use lake_job::syntax::Query;
-use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
+use crate::compute;
 use crate::held::Held;
 
 /// Understands a text.
@@ -61,13 +61,16 @@ pub async fn relation(session: &Held<Session>, query: Query) -> Result<Arc<dyn T
     apart(move || async move { session.relation(query).await }).await
 }
 
-/// Starts a statement. Its rows come by a stream, which needs no thread of its own.
+/// Starts a statement. Its rows are made on the compute threads, whoever reads them.
 ///
 /// # Errors
 /// As [`Session::run`].
 pub async fn run(session: &Held<Session>, prepared: &Held<Prepared>, values: Vec<ScalarValue>) -> Result<Answer> {
     let (session, prepared) = (session.clone(), prepared.clone());
-    apart(move || async move { session.run(&prepared, values).await }).await
+    Ok(match apart(move || async move { session.run(&prepared, values).await }).await? {
+        Answer::Rows(rows) => Answer::Rows(compute::offload(rows, compute::handle())),
+        done @ Answer::Done { .. } => done,
+    })
 }
 
 /// The parts of an answer.
@@ -132,7 +135,7 @@ pub async fn files(table: &Snapshot) -> Result<Arc<[LiveFile]>> {
     apart(move || async move { table.live_files().await }).await
 }
 
-/// Runs the future that `work` makes. Dropping this one drops that one, too.
+/// Runs the future that `work` makes, with its tasks on the compute threads. Dropping this one drops that one, too.
 ///
 /// # Errors
 /// Its own; `internal` when it panics.
@@ -142,10 +145,10 @@ where
     W: FnOnce() -> F + Send + 'static,
     F: Future<Output = Result<T>>,
 {
-    let (runtime, dropped) = (Handle::current(), CancellationToken::new());
+    let (runtime, dropped) = (compute::handle(), CancellationToken::new());
     let _guard = dropped.clone().drop_guard();
     let locals = LocalVariables::current();
-    let working = tokio::task::spawn_blocking(move || {
+    let working = compute::handle().spawn_blocking(move || {
         runtime.block_on(async move {
             tokio::select! {
                 done = locals.scope(work()) => Some(done),

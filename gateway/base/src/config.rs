@@ -58,6 +58,8 @@ pub struct Config {
     pub max_connections: usize,
     /// The longest that a statement may take, unless its client chooses another limit; zero is no limit.
     pub statement_timeout: Duration,
+    /// The longest that a statement may take, whatever its client chooses; zero is no limit.
+    pub max_statement_timeout: Duration,
     /// Queries that run at once; others wait. At least 1.
     pub max_queries: usize,
     /// The longest that a query waits for others to end; zero is no limit.
@@ -174,6 +176,9 @@ struct Flags {
     /// The longest that a statement may take, unless its client sets statement_timeout; 0 for no limit [default: 0]
     #[arg(long, env = "LAKE_GATEWAY_STATEMENT_TIMEOUT", value_name = "TIME")]
     statement_timeout: Option<String>,
+    /// The longest that a statement may take, whatever its client sets; 0 for no limit [default: 0]
+    #[arg(long, env = "LAKE_GATEWAY_MAX_STATEMENT_TIMEOUT", value_name = "TIME")]
+    max_statement_timeout: Option<String>,
     /// Queries that run at once; others wait in a queue [default: 32]
     #[arg(long, env = "LAKE_GATEWAY_MAX_QUERIES", value_name = "N")]
     max_queries: Option<usize>,
@@ -280,6 +285,7 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
     let key = settings.pick("tls_key", |keys| &keys.tls_key, PathBuf::new());
     let max_connections = settings.pick("max_connections", |keys| &keys.max_connections, 100);
     let timeout = settings.pick("statement_timeout", |keys| &keys.statement_timeout, "0".to_owned());
+    let max_timeout = settings.pick("max_statement_timeout", |keys| &keys.max_statement_timeout, "0".to_owned());
     let max_queries = settings.pick("max_queries", |keys| &keys.max_queries, 32);
     let queue_timeout = settings.pick("queue_timeout", |keys| &keys.queue_timeout, "5m".to_owned());
     let read_timeout = settings.pick("read_timeout", |keys| &keys.read_timeout, "30m".to_owned());
@@ -319,6 +325,7 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
         tls: certified("--tls", certificate, key)?,
         max_connections,
         statement_timeout: time("statement_timeout", &timeout)?,
+        max_statement_timeout: time("max_statement_timeout", &max_timeout)?,
         max_queries,
         queue_timeout: time("queue_timeout", &queue_timeout)?,
         read_timeout: time("read_timeout", &read_timeout)?,
@@ -338,6 +345,9 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
 fn validate(config: &Config) -> Result<(), Fault> {
     if config.warehouse.is_empty() {
         return Err(invalid("no warehouse: give --warehouse with the folder or URL that jobs write their tables to"));
+    }
+    if !config.max_statement_timeout.is_zero() && config.statement_timeout > config.max_statement_timeout {
+        return Err(invalid("--statement-timeout is above --max-statement-timeout: lower it, or leave it out"));
     }
     for (key, value) in
         [("max_connections", config.max_connections), ("max_queries", config.max_queries), ("cores", config.cores)]
@@ -408,6 +418,7 @@ mod tests {
             &["--warehouse", "w", "--queue-timeout", "later"],
             &["--warehouse", "w", "--result-cache", "off"],
             &["--warehouse", "w", "--statement-timeout", "soon"],
+            &["--warehouse", "w", "--statement-timeout", "2m", "--max-statement-timeout", "1m"],
             &["--warehouse", "w", "--cluster-above", "much"],
             &["--warehouse", "w", "--local", "--master", "lake://h1:7077"],
         ] {

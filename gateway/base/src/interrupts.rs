@@ -89,6 +89,11 @@ pub fn deadline(most: Duration) -> Option<Instant> {
     Some(most).filter(|most| !most.is_zero()).and_then(|most| Instant::now().checked_add(most))
 }
 
+/// The stricter of two time limits; zero is no limit.
+pub fn stricter(one: Duration, other: Duration) -> Duration {
+    [one, other].into_iter().filter(|limit| !limit.is_zero()).min().unwrap_or_default()
+}
+
 impl Drop for Guard<'_> {
     fn drop(&mut self) {
         *self.0.running.lock() = None;

@@ -1,12 +1,13 @@
 //! What all protocols of the gateway share: configuration, logins, errors and cancellation. Edge.
 //!
 //! ```text
-//! credentials ─► login (users) ─► a session (held) ─► its statement (apart, interrupts) ─► rows, or a problem
+//! credentials ─► login (users) ─► a session (held) ─► its statement (apart, compute, interrupts) ─► rows, or a problem
 //! ```
 //!
 //! Never here: the messages of a protocol.
 
 pub mod apart;
+pub mod compute;
 pub mod config;
 pub mod credentials;
 pub mod grpc;

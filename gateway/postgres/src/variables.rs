@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use arrow::array::timezone::Tz;
+use lake_gateway_base::interrupts::stricter;
 use lake_gateway_base::problem::Problem;
 
 /// The version that clients are shown: they choose their statements by it.
@@ -123,6 +124,8 @@ pub struct Variables {
     values: BTreeMap<&'static str, String>,
     /// Those of applications, by their names in lower case.
     custom: BTreeMap<String, Custom>,
+    /// The most that `statement_timeout` can be, also as SHOW has it.
+    max_timeout: Option<(Duration, String)>,
 }
 
 /// A variable of an application. It stays known when it is reset.
@@ -133,6 +136,13 @@ struct Custom {
 }
 
 impl Variables {
+    /// A longer `statement_timeout`, or none, counts as `max`; zero is no limit. It is not refused, because tools such as
+    /// `pg_dump` set 0 as a matter of course.
+    pub(crate) fn with_max_timeout(self, max: Duration) -> Self {
+        let millis = i32::try_from(max.as_millis()).unwrap_or(i32::MAX).unsigned_abs();
+        Self { max_timeout: (millis > 0).then(|| (max, shown_time(millis.into()))), ..self }
+    }
+
     /// # Errors
     /// For names that are unknown, and values that are not possible here.
     pub(crate) fn set(&mut self, name: &str, values: &[String]) -> Result<(), Problem> {
@@ -240,7 +250,14 @@ impl Variables {
 
     fn value(&self, variable: &Variable) -> &str {
         let value = self.values.get(variable.name).or_else(|| self.defaults.get(variable.name));
-        value.map_or(variable.default, String::as_str)
+        let value = value.map_or(variable.default, String::as_str);
+        let asked = || Duration::from_millis(milliseconds(value).unwrap_or_default());
+        match &self.max_timeout {
+            Some((max, shown)) if variable.name == "statement_timeout" && stricter(asked(), *max) == *max => {
+                shown.as_str()
+            }
+            _ => value,
+        }
     }
 }
 
@@ -500,5 +517,17 @@ mod tests {
         assert_eq!(variables.statement_timeout(), None);
         variables.set("statement_timeout", &["2s".to_owned()]).unwrap();
         assert_eq!(variables.statement_timeout(), Some(Duration::from_secs(2)));
+    }
+
+    #[test]
+    fn a_client_can_lower_its_timeout_and_cannot_raise_it_above_the_maximum() {
+        let mut variables = Variables::default().with_max_timeout(Duration::from_secs(60));
+        for (asked, seconds) in [("0", 60), ("1h", 60), ("2s", 2)] {
+            variables.set("statement_timeout", &[asked.to_owned()]).unwrap();
+            assert_eq!(variables.statement_timeout(), Some(Duration::from_secs(seconds)), "{asked}");
+        }
+        variables.begin_with("statement_timeout", "1d").unwrap();
+        variables.reset(None).unwrap();
+        assert_eq!(variables.show("statement_timeout").unwrap().1, "1min");
     }
 }

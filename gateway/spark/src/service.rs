@@ -137,7 +137,11 @@ impl SparkConnectService for Service {
         if let Some(loss) = client.take_loss() {
             return Err(refusal(&loss));
         }
-        let result = Box::pin(analysis::answer(&client, request.analyze)).await.map_err(|fault| refusal(&fault))?;
+        let result = tokio::select! {
+            fault = timed_out(self.statement_timeout) => Err(fault),
+            result = Box::pin(analysis::answer(&client, request.analyze)) => result,
+        };
+        let result = result.map_err(|fault| refusal(&fault))?;
         Box::pin(self.sessions.write_down(&client)).await;
         Ok(Response::new(AnalyzePlanResponse {
             session_id: request.session_id,
@@ -294,14 +298,18 @@ async fn run(
         () = operation.stopped.cancelled() => {
             Err(Fault::new(ErrorClass::Cancelled, "query-cancelled", "the operation was cancelled"))
         }
-        () = reached(deadline(limit)) => {
-            let message = "the statement took longer than the gateway's --statement-timeout: ask for less, or raise it";
-            Err(Fault::new(ErrorClass::Resource, "statement-timeout", message))
-        }
+        fault = timed_out(limit) => Err(fault),
         outcome = answer => outcome,
     };
     // Before the client learns of the end, so that what it has seen done outlives the gateway.
     Box::pin(sessions.write_down(&client)).await;
     client.touch();
     operation.end(outcome.map_err(|fault| refusal(&fault)));
+}
+
+/// Waits for `limit`; for ever when it is zero.
+async fn timed_out(limit: Duration) -> Fault {
+    reached(deadline(limit)).await;
+    let message = "the statement took longer than the gateway's --statement-timeout: ask for less, or raise it";
+    Fault::new(ErrorClass::Resource, "statement-timeout", message)
 }

@@ -24,8 +24,10 @@ use chrono::Utc;
 use lake_engine_base::EngineError;
 use lake_engine_warehouse::{Answer, Prepared, Session, User, Warehouse};
 use lake_gateway_base::apart;
+use lake_gateway_base::config::Config;
 use lake_gateway_base::credentials::Credentials;
 use lake_gateway_base::held::Held;
+use lake_gateway_base::interrupts::stricter;
 use lake_gateway_base::login::Users;
 use lake_http::{prefix, status_of};
 use lake_job::{Endpoint, LoadOptions, PathPart};
@@ -168,16 +170,11 @@ fn too_many(most: u32, wait: Duration) -> Response {
     ([(header::RETRY_AFTER, HeaderValue::from(wait.as_secs() + 1))], refusal).into_response()
 }
 
-/// Answers these endpoints, to the users in the file if there is one. `longest` is the time that an answer may take; zero is
-/// the usual one.
-pub(crate) fn router(
-    all: Vec<Endpoint>,
-    warehouse: &Held<Arc<Warehouse>>,
-    users: Option<&Path>,
-    longest: Duration,
-) -> Router {
-    let (warehouse, users) = (warehouse.clone(), users.map(|file| Users::of(file.to_owned())));
-    let longest = if longest.is_zero() { LONGEST } else { longest };
+/// Answers these endpoints, to the users of the gateway if it has some.
+pub(crate) fn router(all: Vec<Endpoint>, warehouse: &Held<Arc<Warehouse>>, config: &Config) -> Router {
+    let (warehouse, users) = (warehouse.clone(), config.users.clone().map(Users::of));
+    let usual = if config.statement_timeout.is_zero() { LONGEST } else { config.statement_timeout };
+    let longest = stricter(usual, config.max_statement_timeout);
     let (pace, ready) = (Mutex::default(), Mutex::default());
     let endpoints = Arc::new(Endpoints { all, warehouse, users, longest, pace, ready });
     let mut router = Router::new().route(&format!("{ROOT}/openapi.json"), get(describe));

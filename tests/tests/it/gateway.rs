@@ -909,6 +909,37 @@ fn a_client_that_reads_nothing_for_long_loses_its_answer() -> Result<()> {
     })
 }
 
+/// Each of these would take hours, and holds memory until its last thread has left it.
+#[test]
+fn joins_that_give_no_rows_end_at_a_timeout_that_their_client_cannot_lift() -> Result<()> {
+    let mut gateway = Gateway::start(&["--cores", "1", "--max-statement-timeout", "500ms"])?;
+    let http = gateway.process.listening("http")?;
+    let sides = "from range(1000000) a(x), range(1000000) b(y)";
+    let rejected = format!("select count(*) {sides} where md5((x + y)::text) = ''");
+    Runtime::new()?.block_on(async {
+        let mut tasks = JoinSet::new();
+        let client = gateway.connect(&mut tasks).await?;
+        client.batch_execute("set statement_timeout = 0").await?;
+        for sql in [
+            format!("{rejected} and x % 2 = y % 2"),
+            format!("select max(md5((x + y)::text)) {sides}"),
+            format!("create table public.pairs as select x {sides} where md5((x + y)::text) = ''"),
+            format!("declare pairs cursor with hold for {rejected}; fetch 1 from pairs"),
+            rejected,
+        ] {
+            let ended = tokio::time::timeout(DEADLINE, client.batch_execute(&sql)).await?;
+            let error = ended.err().context("the join has an answer")?;
+            assert_eq!(error.code(), Some(&SqlState::QUERY_CANCELED), "{sql}: {error:?}");
+            wait_for_words(
+                &http,
+                "/metrics",
+                &["lake_gateway_running_queries 0\n", "lake_gateway_memory_reserved_bytes 0\n"],
+            )?;
+        }
+        Ok(())
+    })
+}
+
 #[test]
 fn the_query_of_a_client_that_goes_away_ends() -> Result<()> {
     let mut gateway = Gateway::start(&[])?;

@@ -27,7 +27,8 @@ pub(super) struct Cursor {
 struct Rest {
     /// The end of the last batch.
     batch: Option<RecordBatch>,
-    batches: Batches,
+    /// A fetch takes them while it waits. So they are gone, and the query ends, when it is cancelled or fails.
+    batches: Option<Batches>,
 }
 
 impl Cursor {
@@ -50,10 +51,16 @@ impl Rest {
     async fn next(&mut self, most: usize) -> Result<Option<RecordBatch>, Problem> {
         let batch = match self.batch.take() {
             Some(batch) => batch,
-            None => match self.batches.next().await {
-                Some(batch) => batch?,
-                None => return Ok(None),
-            },
+            None => {
+                let failed = || {
+                    Problem::new("55000", "the cursor has failed before").with_hint("close it, and declare it again")
+                };
+                let mut batches = self.batches.take().ok_or_else(failed)?;
+                let batch = batches.next().await.transpose()?;
+                self.batches = Some(batches);
+                let Some(batch) = batch else { return Ok(None) };
+                batch
+            }
         };
         if batch.num_rows() > most {
             self.batch = Some(batch.slice(most, batch.num_rows() - most));
@@ -90,7 +97,7 @@ impl Connection {
         let warehouse::Answer::Rows(stream) = self.start(query, parameters).await? else {
             return Err(Problem::new("42601", "DECLARE CURSOR takes a query that gives rows"));
         };
-        let rest = Arc::new(Mutex::new(Rest { batch: None, batches: batches(stream) }));
+        let rest = Arc::new(Mutex::new(Rest { batch: None, batches: Some(batches(stream)) }));
         self.state.lock().cursors.insert(name.to_owned(), Cursor { columns: query.columns(), is_held, rest });
         Ok(Answer::done("DECLARE CURSOR"))
     }

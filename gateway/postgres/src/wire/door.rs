@@ -4,6 +4,7 @@ use std::any::Any;
 use std::collections::HashMap;
 use std::fmt::Debug;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::{Sink, SinkExt as _};
@@ -45,6 +46,8 @@ pub struct Shared {
     pub is_encrypted: bool,
     /// Variables that each connection begins with.
     pub variables: Vec<(String, String)>,
+    /// What no client can raise `statement_timeout` above; zero is no limit.
+    pub max_statement_timeout: Duration,
     pub stopping: CancellationToken,
     pub processes: RandomPidSecretKeyGenerator,
 }
@@ -59,6 +62,7 @@ impl Shared {
         let place = self.place()?;
         let parameters = HashMap::from([("user".to_owned(), name.to_owned())]);
         let (identity, variables) = greeting::read(&parameters, &self.variables, 0)?;
+        let variables = variables.with_max_timeout(self.max_statement_timeout);
         let interrupts = Arc::new(Interrupts::new(&self.stopping));
         let connection = Connection::open(&self.warehouse, user, &self.fixed, identity, variables, interrupts);
         Ok((Box::pin(connection).await?, place))
@@ -161,6 +165,7 @@ impl Door {
         let AuthOutcome::Authenticated { final_message: last, .. } = outcome else { return Ok(()) };
         let (process, secret) = self.shared.processes.generate(client);
         let (identity, variables) = greeting::read(client.metadata(), &self.shared.variables, process)?;
+        let variables = variables.with_max_timeout(self.shared.max_statement_timeout);
         let Shared { warehouse, fixed, cancels, users, .. } = &*self.shared;
         let user = match self.client.proof.get() {
             Some((users, proof)) if proof.name == identity.user => {
