@@ -58,6 +58,7 @@ mod padding;
 mod parts;
 mod pattern;
 mod patterns;
+mod poisson;
 mod printed;
 mod ranges;
 mod regexes;

@@ -3,13 +3,14 @@
 //! A function of one row knows nothing of the rows before it. So those with a seed are window functions, which the
 //! resolver calls by names that no one writes.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, ListArray, UInt64Array};
 use arrow::buffer::OffsetBuffer;
 use arrow::compute::take;
-use arrow::datatypes::{DataType, Field, FieldRef, Int32Type};
+use arrow::datatypes::{DataType, Field, FieldRef, Float64Type, Int32Type, Int64Type};
 use datafusion::common::{ScalarValue, exec_err, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::function::{PartitionEvaluatorArgs, WindowUDFFieldArgs};
@@ -22,13 +23,14 @@ use datafusion::physical_expr::expressions::Literal;
 use super::arguments::{Kind, takes};
 use super::call::Call;
 use super::function::{Names, by_chance, gives};
+use super::poisson::Poisson;
 use super::shuffle::{Twister, chance};
 use super::xor_shift::XorShift;
 
 /// Ends the names of the window functions with a seed.
 pub const BY_SEED: &str = "_by_seed";
 
-/// Those with a seed, which is their last argument.
+/// Those with a seed, which is their last argument. The rows that have the same one share a sequence.
 pub(super) fn windows() -> Vec<Arc<WindowUDF>> {
     vec![
         seeded("rand_by_seed", Made::Number),
@@ -36,6 +38,7 @@ pub(super) fn windows() -> Vec<Arc<WindowUDF>> {
         seeded("randstr_by_seed", Made::Text),
         seeded("uuid_by_seed", Made::Uuid),
         seeded("shuffle_by_seed", Made::Shuffled),
+        seeded("poisson_by_seed", Made::Poisson),
     ]
 }
 
@@ -72,6 +75,7 @@ enum Made {
     Text,
     Uuid,
     Shuffled,
+    Poisson,
 }
 
 impl Made {
@@ -81,6 +85,7 @@ impl Made {
             Self::Number | Self::Normal | Self::Uuid => &[Kind::Long],
             Self::Text => &[Kind::Long, Kind::Long],
             Self::Shuffled => &[Kind::List, Kind::Long],
+            Self::Poisson => &[Kind::Double, Kind::Long],
         }
     }
 }
@@ -114,6 +119,7 @@ impl WindowUDFImpl for Seeded {
         let kind = match self.made {
             Made::Number | Made::Normal => DataType::Float64,
             Made::Text | Made::Uuid => DataType::Utf8,
+            Made::Poisson => DataType::Int32,
             Made::Shuffled => match arguments.get_input_field(0) {
                 Some(items) => items.data_type().clone(),
                 None => return internal_err!("{} has no array", self.name()),
@@ -127,16 +133,8 @@ impl WindowUDFImpl for Seeded {
     }
 
     fn partition_evaluator(&self, arguments: PartitionEvaluatorArgs<'_>) -> Result<Box<dyn PartitionEvaluator>> {
-        let seed = constant(&arguments, self.made.takes().len() - 1)?;
-        let random = || XorShift::new(seed);
-        let twister = || Twister::new(seed.cast_unsigned());
-        Ok(Box::new(match self.made {
-            Made::Number => Rows::Numbers(random()),
-            Made::Normal => Rows::Normals(random()),
-            Made::Text => Rows::Texts { random: random(), length: checked(constant(&arguments, 0)?)? },
-            Made::Uuid => Rows::Uuids(twister()),
-            Made::Shuffled => Rows::Shuffled(twister()),
-        }))
+        let length = if self.made == Made::Text { checked(constant(&arguments, 0)?)? } else { 0 };
+        Ok(Box::new(Sequences { made: self.made, length, by_seed: BTreeMap::new() }))
     }
 }
 
@@ -144,7 +142,7 @@ fn constant(arguments: &PartitionEvaluatorArgs<'_>, at: usize) -> Result<i64> {
     let literal = arguments.input_exprs().get(at).and_then(|value| value.downcast_ref::<Literal>());
     match literal.map(Literal::value) {
         Some(ScalarValue::Int64(value)) => Ok(value.unwrap_or(0)),
-        _ => exec_err!("a seed, or the length of a random text, is a number that is the same for all rows"),
+        _ => exec_err!("the length of a random text is a number that is the same for all rows"),
     }
 }
 
@@ -153,12 +151,21 @@ fn constant(arguments: &PartitionEvaluatorArgs<'_>, at: usize) -> Result<i64> {
 enum Rows {
     Numbers(XorShift),
     Normals(XorShift),
-    Texts { random: XorShift, length: usize },
+    Texts(XorShift),
     Uuids(Twister),
     Shuffled(Twister),
+    Counts(Poisson),
 }
 
-impl PartitionEvaluator for Rows {
+#[derive(Debug)]
+struct Sequences {
+    made: Made,
+    /// Of strings.
+    length: usize,
+    by_seed: BTreeMap<i64, Rows>,
+}
+
+impl PartitionEvaluator for Sequences {
     fn is_causal(&self) -> bool {
         true
     }
@@ -168,14 +175,24 @@ impl PartitionEvaluator for Rows {
     }
 
     fn evaluate(&mut self, values: &[ArrayRef], range: &Range<usize>) -> Result<ScalarValue> {
-        Ok(match self {
-            Self::Numbers(random) => ScalarValue::Float64(Some(random.double())),
-            Self::Normals(random) => ScalarValue::Float64(Some(random.normal())),
-            Self::Texts { random, length } => ScalarValue::Utf8(Some(random.text(*length))),
-            Self::Uuids(twister) => ScalarValue::Utf8(Some(twister.uuid())),
-            Self::Shuffled(twister) => {
-                let Some(lists) = values.first() else { return internal_err!("nothing is shuffled") };
-                shuffled(lists.as_list::<i32>(), range.start, twister)?
+        let Some((first, seeds)) = values.first().zip(values.last()) else { return internal_err!("there is no seed") };
+        let (made, seed) = (self.made, seeds.as_primitive::<Int64Type>().value(range.start));
+        let rows = self.by_seed.entry(seed).or_insert_with(|| match made {
+            Made::Number => Rows::Numbers(XorShift::new(seed)),
+            Made::Normal => Rows::Normals(XorShift::new(seed)),
+            Made::Text => Rows::Texts(XorShift::new(seed)),
+            Made::Uuid => Rows::Uuids(Twister::new(seed.cast_unsigned())),
+            Made::Shuffled => Rows::Shuffled(Twister::new(seed.cast_unsigned())),
+            Made::Poisson => Rows::Counts(Poisson::new(seed)),
+        });
+        Ok(match rows {
+            Rows::Numbers(random) => ScalarValue::Float64(Some(random.double())),
+            Rows::Normals(random) => ScalarValue::Float64(Some(random.normal())),
+            Rows::Texts(random) => ScalarValue::Utf8(Some(random.text(self.length))),
+            Rows::Uuids(twister) => ScalarValue::Utf8(Some(twister.uuid())),
+            Rows::Shuffled(twister) => shuffled(first.as_list::<i32>(), range.start, twister)?,
+            Rows::Counts(poisson) => {
+                ScalarValue::Int32(Some(poisson.draw(first.as_primitive::<Float64Type>().value(range.start))))
             }
         })
     }

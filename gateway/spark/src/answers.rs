@@ -36,7 +36,7 @@ use super::part::Query;
 use super::plan::{self, Form, Frame, Print, Source, Work};
 use super::printed::Printed;
 use super::problem::unsupported;
-use super::python::{self, Function};
+use super::python::{self, Function, Kind};
 use super::rows::Rows;
 use super::shown::{self, rows, texts};
 use super::statement::{Statement, begins_query, read, temporary_view};
@@ -172,15 +172,19 @@ fn is_change(work: &Work) -> bool {
     }
 }
 
-/// `spark.udf.register(…)`
+/// `spark.udf.register(…)` and `spark.udtf.register(…)`
 async fn name_function(client: &Client, function: &Function) -> Result<(), Fault> {
     let name = function.name.to_lowercase();
+    if function.kind == Kind::Table {
+        client.table_functions.lock().insert(name, function.clone());
+        return Ok(());
+    }
     // An older one of this name is taken away before there is a new one.
     drop(client.named_functions().remove(&name));
     if client.functions().contains(&name) {
         return Err(unsupported(&format!("a Python function with the name {name}, which SQL has"), "give it another"));
     }
-    let lent = Box::pin(python::called(client, &name, function)).await?;
+    let lent = Box::pin(python::called(client, &function.name, function)).await?;
     client.named_functions().insert(name, lent);
     Ok(())
 }

@@ -103,7 +103,6 @@ impl<'a> Fact<'a> {
 fn call_refusal(name: &str) -> Option<Fault> {
     Some(match name {
         "cogroup" => refused::refusal(&RelType::CoGroupMap(Bytes::new())),
-        "udtf" => refused::refusal(&RelType::CommonInlineUserDefinedTableFunction(Bytes::new())),
         "pyspark.sql.datasource" => refused::refusal(&RelType::CommonInlineUserDefinedDataSource(Bytes::new())),
         "applyInPandasWithState" => refused::refusal(&RelType::ApplyInPandasWithState(Bytes::new())),
         "foreachBatch" | "df.writeStream.foreach" => stream_limits::function_refusal(),

@@ -38,6 +38,7 @@ use self::warnings::Warnings;
 use super::files::{Files, Listings};
 use super::operation::Operation;
 use super::pipelines::{Graph, Stream};
+use super::python::Function;
 use super::record::View;
 use super::records::Stored;
 use super::settings::{ANSI, MAP_KEYS, Settings, TIME_ZONE};
@@ -80,6 +81,8 @@ pub(super) struct Client {
     /// Whether it has given up an operation whose client was away.
     has_abandoned: AtomicBool,
     named_functions: Mutex<BTreeMap<String, Lent>>,
+    /// Those of `spark.udtf.register`, by their names in lower case.
+    pub(super) table_functions: Mutex<BTreeMap<String, Function>>,
     pub(super) persisted: Mutex<BTreeMap<FrameKey, PersistedFrame>>,
     /// What the program has said of its pipeline.
     pipeline: Mutex<Option<Graph>>,
@@ -128,6 +131,7 @@ impl Client {
             in_doubt: Mutex::default(),
             has_abandoned: AtomicBool::new(false),
             named_functions: Mutex::default(),
+            table_functions: Mutex::default(),
             persisted: Mutex::default(),
             pipeline: Mutex::default(),
             streams: Mutex::default(),
@@ -286,13 +290,13 @@ impl Client {
         self.tables.lock()
     }
 
-    /// The names of all functions.
+    /// The names of all functions, in lower case.
     pub(super) fn functions(&self) -> BTreeSet<String> {
         let state = self.session.context().state_ref();
         let state = state.read();
         let (scalar, window) = (state.scalar_functions().keys(), state.window_functions().keys());
         let others = state.aggregate_functions().keys().chain(state.higher_order_functions().keys());
-        scalar.chain(window).chain(others).cloned().collect()
+        scalar.chain(window).chain(others).map(|name| name.to_lowercase()).collect()
     }
 
     pub(super) fn is_aggregate(&self, function: &str) -> bool {

@@ -24,7 +24,7 @@ use super::rows::Rows;
 use super::saved::{Save, saved, written_to};
 use super::statement::{Statement, begins_query, read};
 use super::translator::{Streams, Translator, has_streams};
-use super::words::name;
+use super::words::{name, unquoted, words};
 
 const INSTEAD: &str = "write it in SQL, with spark.sql(…)";
 
@@ -252,7 +252,7 @@ async fn source(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Sour
             Extension::Statement(text) => return Ok(Source::Statement(text)),
             Extension::Table(_) | Extension::Known(_) => {}
         },
-        Some(RelType::Sql(query)) => {
+        Some(RelType::Sql(query)) if !calls_python_table(client, &query.query)? => {
             let query = translator.substitute(&query)?;
             let text = translator.with_values(&query)?;
             if client.session.is_interpreted(&text) || !matches!(read(&text), Statement::Other(_)) {
@@ -273,7 +273,7 @@ async fn command(client: &Client, bytes: &Bytes) -> Result<Work, Fault> {
         translator.note_source("write", write.source.as_deref(), path_in(write).as_slice());
     }
     match command.command_type {
-        Some(CommandType::SqlCommand(command)) => sql(&mut translator, command).await,
+        Some(CommandType::SqlCommand(command)) => sql(client, &mut translator, command).await,
         Some(CommandType::CreateDataframeView(view)) => {
             let CreateDataFrameViewCommand { input, name, is_global, replace: replaces } = view;
             Ok(Work::View { name, is_global, replaces, query: translator.translate(input.as_ref()).await? })
@@ -311,8 +311,8 @@ async fn command(client: &Client, bytes: &Bytes) -> Result<Work, Fault> {
             | CommandType::StreamingQueryCommand(_)
             | CommandType::StreamingQueryManagerCommand(_)),
         ) => Ok(Work::Stream(Box::new(asked))),
-        Some(CommandType::RegisterTableFunction(_)) => {
-            Err(unsupported("a table function in Python", "use mapInPandas()"))
+        Some(CommandType::RegisterTableFunction(sent)) => {
+            Ok(Work::Function(Box::new(Function::parse(&decode(&sent)?)?)))
         }
         _ => Err(unsupported("this command", INSTEAD)),
     }
@@ -344,11 +344,11 @@ fn relation_in(command: SqlCommand) -> Bytes {
     })
 }
 
-async fn sql(translator: &mut Translator<'_>, command: SqlCommand) -> Result<Work, Fault> {
+async fn sql(client: &Client, translator: &mut Translator<'_>, command: SqlCommand) -> Result<Work, Fault> {
     let relation = relation_in(command);
     let opened = decode::<Relation>(&relation)?;
     match opened.rel_type {
-        Some(RelType::Sql(sent)) => {
+        Some(RelType::Sql(sent)) if !calls_python_table(client, &sent.query)? => {
             let query = translator.substitute(&sent)?;
             let (text, is_rewritten) = (translator.with_values(&query)?, query.query != sent.query);
             let rewritten = Relation { rel_type: Some(RelType::Sql(query)), common: opened.common };
@@ -363,6 +363,24 @@ async fn sql(translator: &mut Translator<'_>, command: SqlCommand) -> Result<Wor
         }
         _ => Ok(Work::Query { query: translator.translate(Some(&relation)).await?, relation }),
     }
+}
+
+/// Whether a query calls a table function in Python. Only the translator knows these, and it takes no other statements.
+fn calls_python_table(client: &Client, text: &str) -> Result<bool, Fault> {
+    let functions = client.table_functions.lock();
+    let has_call = !functions.is_empty()
+        && words(text).windows(3).any(|three| {
+            let [before, function, bracket] = three else { return false };
+            let is_call = bracket.is("(") && ["from", "join", "lateral", ","].iter().any(|word| before.is(word));
+            is_call && functions.contains_key(&unquoted(function.text).to_lowercase())
+        });
+    if has_call && !begins_query(text) {
+        return Err(unsupported(
+            "a table function in Python outside a query",
+            "read a view: spark.sql(query).createTempView(…)",
+        ));
+    }
+    Ok(has_call)
 }
 
 #[cfg(test)]

@@ -96,3 +96,16 @@ def test_two_collects_of_a_small_join_or_aggregation_have_one_order(spark):
     outer.createTempView("w")
     for frame in (outer, spark.table("w")):
         assert frame.select("id").collect() == frame.select(F.coalesce("k", "id")).collect()
+
+
+def test_seeds_give_sparks_values_in_each_partition_of_a_range(spark):
+    def values(frame):
+        return [row[0] for row in frame.collect()]
+
+    frame, percent = spark.range(3, 23, 2, 3), (F.rand(5) * 100).cast("int")
+    assert values(frame.sample(0.5, 11)) == [3, 5, 7, 9, 15, 19]
+    assert values(frame.select((-frame.id).alias("k")).select(percent)) == [2, 9, 77, 7, 73, 48, 28, 45, 76, 66]
+    assert values(frame.where("id % 3 > 0").select(percent)) == [2, 9, 7, 73, 28, 45]
+    ids = frame.select(F.monotonically_increasing_id() + 1)
+    assert ids.columns == ["(monotonically_increasing_id() + 1)"] and values(ids)[2:7] == [3, 2**33 + 1, 2**33 + 2, 2**33 + 3, 2**34 + 1]
+    assert rows(spark.range(0, 3000, 1, 1).sample(True, 2.0, -5).agg(F.count("id"), F.sum("id"))) == [(5922, 8796949)]

@@ -3,6 +3,7 @@
 It reads from stdin and writes to stdout. Each message is a letter, the length of its body in four bytes, and the body. The daemon
 sends F (a function), B (rows) and E (no more rows). The answers are R (ready), B (rows), E (no more rows) and X (a failure). An F is
 followed by rows: for a function of columns each B has its answer, else the rows come and go as the function takes and gives them."""
+import contextlib
 import importlib.util
 import inspect
 import itertools
@@ -32,6 +33,8 @@ MOST_LETTERS = 700
 ROWS, PANDAS, PANDAS_ITERATOR, ARROW, ARROW_ITERATOR = (100, 101), 200, 204, 250, 251
 PANDAS_TOTAL, ARROW_TOTAL = 202, 252
 PANDAS_GROUPS, ARROW_GROUPS, PANDAS_PARTS, ARROW_PARTS = 201, 209, 205, 207
+TABLES, ARROW_TABLE = (300, 301, 302), 302
+BATCH_ROWS = 8192
 VECTOR = "struct<type:tinyint,size:int,indices:array<int>,values:array<double>>"
 
 
@@ -84,9 +87,7 @@ def end_with(parent: int) -> None:
 class Function:
     """One function, with what the gateway says about its calls."""
 
-    def __init__(self, body: bytes) -> None:
-        about, schema, command = cut(body, 3)
-        settings = json.loads(about)
+    def __init__(self, settings: dict[str, Any], schema: bytes, command: bytes) -> None:
         self.kind: int = settings["kind"]
         self.names: list[str | None] = settings["names"]
         self.keys: int = settings["keys"]
@@ -95,7 +96,8 @@ class Function:
         # Python's times without a zone are in that of the process.
         os.environ["TZ"] = self.zone
         time.tzset()
-        self.call: Callable[..., Any] = pickle.loads(command)[0]
+        self.call: Callable[..., Any] = pickle.loads(command) if self.kind in TABLES else pickle.loads(command)[0]
+        self.takes_parts = self.kind in (PANDAS_GROUPS, ARROW_GROUPS, PANDAS_PARTS, ARROW_PARTS)
 
     def of_columns(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         """One value for each row."""
@@ -127,15 +129,7 @@ class Function:
         """Plain Python values, as Spark's client makes them of Arrow."""
         if rows == 0:
             return pa.array([], type=self.schema.field(0).type)
-        given: Any = itertools.repeat((), rows)
-        if columns:
-            table = pa.table(columns, names=[f"_{at}" for at in range(len(columns))])
-            given = conversion.ArrowTableToRowsConversion.convert(table, with_vectors(from_arrow_schema(table.schema, True)))
-        values = [(self.called(row),) for row in given]
-        to_arrow = conversion.LocalDataToArrowConversion.convert
-        more = [False] if "use_large_var_types" in inspect.signature(to_arrow).parameters else []
-        found = to_arrow(values, with_vectors(from_arrow_schema(self.schema, True)), *more)
-        return joined(found.column(0).cast(self.schema.field(0).type))
+        return from_python([(self.called(row),) for row in to_python(columns, rows)], self.schema).column(0)
 
     def total(self, rows: pa.StructArray) -> Any:
         """One value for the rows of a group."""
@@ -201,6 +195,101 @@ class Function:
         if pa.types.is_timestamp(kind) and kind.tz and values.dtype.kind == "M" and getattr(values.dt, "tz", None) is None:
             values = values.dt.tz_localize(self.zone, ambiguous=False, nonexistent="shift_forward")
         return joined(pa.Array.from_pandas(values, type=kind))
+
+
+class TableFunction(Function):
+    """A class of `udtf` or `arrow_udtf`.
+
+    Of its options, `table` is the place of the argument that is a table, and `analysis` the pickled result of `analyze`. With a `mode`,
+    "analyze" or "lateral", it is a function of columns. Otherwise its rows have the number of their partition, and the arguments."""
+
+    def __init__(self, settings: dict[str, Any], schema: bytes, command: bytes) -> None:
+        super().__init__(settings, schema, command)
+        self.options: dict[str, Any] = settings["options"]
+        self.takes_parts = "mode" not in self.options
+        self.handler: Any = self.call
+        self.udtf: Any = importlib.import_module("pyspark.sql.udtf")
+
+    def of_columns(self, batch: pa.RecordBatch) -> pa.RecordBatch:
+        if self.options["mode"] == "analyze":
+            return from_python([(self.analyze(batch),)], self.schema)
+        if self.kind == ARROW_TABLE:
+            raise TypeError("an arrow_udtf cannot be in a lateral join: pass the rows with asTable()")
+        # A batch is a partition. What `terminate` gives belongs to its last row.
+        found: list[list[Any]] = [[] for _ in range(batch.num_rows)]
+        for index, row in self.run(to_python(batch.columns, batch.num_rows)):
+            found[index].append(checked_row(row, self.schema.field(0).type.value_type.num_fields))
+        return from_python([(rows,) for rows in found], self.schema)
+
+    def of_parts(self, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+        partitions = itertools.groupby((call for batch in batches for call in self.calls(batch)), lambda call: call[0])
+        found = (result for _, calls in partitions for _, result in self.run(call[1:] for call in calls))
+        if self.kind == ARROW_TABLE:
+            yield from self.frames(found)
+            return
+        while rows := [checked_row(row, len(self.schema)) for row in itertools.islice(found, BATCH_ROWS)]:
+            yield from_python(rows, self.schema)
+
+    def calls(self, batch: pa.RecordBatch) -> Iterator[Any]:
+        """The partition and the arguments of each call of `eval`."""
+        if self.kind != ARROW_TABLE:
+            yield from to_python(batch.columns[:len(self.names) + 1], batch.num_rows)
+            return
+        for _, rows in groups(iter([batch.select([0, *range(len(self.names) + 1)])]), 0):
+            partition, *arguments = map(joined, rows.columns)
+            if (table := self.options["table"]) is not None:
+                arguments[table] = pa.RecordBatch.from_struct_array(arguments[table])
+            yield partition[0], *arguments
+
+    def run(self, calls: Any) -> Iterator[tuple[int, Any]]:
+        """What one instance gives for a partition, with the numbers of the calls."""
+        takes_analysis = "analysis" in self.options and inspect.signature(self.handler).parameters
+        instance = self.handler(pickle.loads(bytes.fromhex(self.options["analysis"]))) if takes_analysis else self.handler()
+        self.call, index = instance.eval, 0
+        try:
+            with contextlib.suppress(getattr(self.udtf, "SkipRestOfInputTableException", ())):
+                for index, arguments in enumerate(calls):
+                    yield from zip(itertools.repeat(index), self.called(arguments) or ())
+            if hasattr(instance, "terminate"):
+                yield from zip(itertools.repeat(index), instance.terminate() or ())
+        finally:
+            if hasattr(instance, "cleanup"):
+                instance.cleanup()
+
+    def analyze(self, batch: pa.RecordBatch) -> str:
+        self.call, table = self.handler.analyze, self.options["table"]
+        [values] = to_python(batch.columns[:len(self.names)], 1)
+        arguments = enumerate(zip(from_arrow_schema(batch.schema, True), values))
+        result = self.called([self.udtf.AnalyzeArgument(field.dataType, value, at == table, at != table) for at, (field, value) in arguments])
+        lists = {name: list(map(vars, getattr(result, name))) for name in ("partitionBy", "orderBy", "select")}
+        divides = bool(result.withSinglePartition or result.partitionBy or result.orderBy)
+        if (divides or result.select) and table is None:
+            raise ValueError("analyze() divides a table or selects from it, but no argument is a table")
+        pickled = importlib.import_module("pyspark.cloudpickle").dumps(result).hex()
+        return json.dumps({"schema": result.schema.jsonValue(), "divides": divides, "pickled": pickled, **lists})
+
+
+def checked_row(row: Any, width: int) -> Any:
+    """The values of a row count by position, also those of a `Row`."""
+    if row is None:
+        return (None,) * width
+    if not isinstance(row, (tuple, list, dict)) or len(row) != width:
+        raise ValueError(f"the function gave {row!r}, expected a tuple of {width} values")
+    return dict(row) if isinstance(row, dict) else tuple(row)
+
+
+def to_python(columns: list[pa.Array], rows: int) -> Any:
+    if not columns:
+        return itertools.repeat((), rows)
+    table = pa.table(columns, names=[f"_{at}" for at in range(len(columns))])
+    return conversion.ArrowTableToRowsConversion.convert(table, with_vectors(from_arrow_schema(table.schema, True)))
+
+
+def from_python(rows: list[Any], schema: pa.Schema) -> pa.RecordBatch:
+    to_arrow = conversion.LocalDataToArrowConversion.convert
+    more = [False] if "use_large_var_types" in inspect.signature(to_arrow).parameters else []
+    found = to_arrow(rows, with_vectors(from_arrow_schema(schema, True)), *more)
+    return pa.record_batch([joined(column.cast(field.type)) for column, field in zip(found.columns, schema)], schema=schema)
 
 
 def with_vectors(kind: Any) -> Any:
@@ -289,8 +378,10 @@ def main() -> None:
         letter, body = receive()
         try:
             if letter == b"F":
-                function = Function(body)
-                if function.kind in (PANDAS_GROUPS, ARROW_GROUPS, PANDAS_PARTS, ARROW_PARTS):
+                about, schema, command = cut(body, 3)
+                settings = json.loads(about)
+                function = (TableFunction if settings["kind"] in TABLES else Function)(settings, schema, command)
+                if function.takes_parts:
                     rows = received()
                     for batch in function.of_parts(rows):
                         send(b"B", encoded(batch))

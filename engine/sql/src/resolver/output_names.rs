@@ -53,6 +53,8 @@ impl Printer<'_, '_> {
                 columns.iter().map(|column| &*column.name).collect::<Vec<_>>().join(", ")
             }
             ast::Expr::Parameter(name) => name.clone(),
+            // What a data frame computes in place of a call has the text of the call.
+            ast::Expr::Alias { names, .. } if names.concat().ends_with("()") => names.concat(),
             ast::Expr::Alias { value, names, .. } => format!("{} AS {}", self.text(*value), names.join(", ")),
             ast::Expr::Unary { op, value } => unary(*op, &self.text(*value)),
             ast::Expr::Binary { .. } => self.chain(id),

@@ -18,6 +18,7 @@ impl Client {
         let is_left_out = |view: &&String| views.iter().all(|source| source.name != **view);
         left_out.extend(self.views.lock().keys().filter(is_left_out).map(|view| view_words(view)));
         left_out.extend(self.named_functions().keys().map(|function| format!("the function {function}")));
+        left_out.extend(self.table_functions.lock().keys().map(|function| format!("the function {function}")));
         left_out.extend(self.tables().values().cloned());
         left_out.extend(self.streams().keys().map(|run| format!("the handle of the stream {run} (which goes on)")));
         left_out.extend(self.session.temporary_routines());

@@ -8,7 +8,7 @@ use lake_proto::Fault;
 use lake_spark_proto::common_inline_user_defined_function::Function as Sent;
 use lake_spark_proto::expression::ExprType;
 use lake_spark_proto::{CommonInlineUserDefinedFunction, Expression};
-use serde_json::json;
+use serde_json::{Map, Value, json};
 
 use crate::messages::decode;
 use crate::problem::unsupported;
@@ -27,6 +27,8 @@ pub(crate) enum Kind {
     Parts,
     /// Any rows for the rows of each group.
     Groups,
+    /// Any rows for its arguments, one of which may be a table.
+    Table,
 }
 
 /// A function that was not called yet.
@@ -40,10 +42,12 @@ pub(crate) struct Function {
     command: Bytes,
     /// The Python that has done so, such as `3.11`.
     pub(super) version: String,
-    /// The type of what it gives, in SQL.
+    /// The type of what it gives, in SQL. It is empty until a table function with `analyze` was asked.
     pub(crate) returns: String,
     /// Of the arguments that are given by name; none at all when only its calls say how many there are.
-    names: Vec<Option<String>>,
+    pub(crate) names: Vec<Option<String>>,
+    /// How a table function is called, as `worker.py` describes.
+    pub(crate) options: Map<String, Value>,
 }
 
 impl Function {
@@ -59,16 +63,23 @@ impl Function {
             202 | 252 => Kind::Total,
             205 | 207 => Kind::Parts,
             201 | 209 => Kind::Groups,
+            300..=302 => Kind::Table,
             other => {
                 let what = format!("the Python function {name} of Spark's kind {other}");
                 return Err(unsupported(&what, "use udf, pandas_udf, arrow_udf, mapInPandas or applyInPandas"));
             }
         };
-        let Some(returns) = &python.output_type else {
-            return Err(unsupported(&format!("the Python function {name} without a type"), "name what it returns"));
+        let returns = match &python.output_type {
+            Some(returns) => type_name(returns)?,
+            None if kind == Kind::Table => String::new(),
+            None => {
+                return Err(unsupported(&format!("the Python function {name} without a type"), "name what it returns"));
+            }
         };
         // `foreach` and `foreachPartition` give nothing, as a struct without fields, which SQL does not have.
-        let returns = match (type_name(returns)?, kind) {
+        let returns = match (returns, kind) {
+            (returns, Kind::Table) if returns.is_empty() || lake_syntax::parse_data_type(&returns).is_ok() => returns,
+            (columns, Kind::Table) => format!("STRUCT<{columns}>"),
             (returns, _) if returns != NOTHING => returns,
             (_, Kind::Values | Kind::Total) => "BOOLEAN".to_owned(),
             (_, Kind::Parts | Kind::Groups) => "STRUCT<`nothing`: BOOLEAN>".to_owned(),
@@ -76,7 +87,7 @@ impl Function {
         let names =
             sent.arguments.iter().map(|argument| Ok(split_argument(argument)?.0)).collect::<Result<_, Fault>>()?;
         let (command, version) = (python.command.clone(), python.python_ver.clone());
-        Ok(Self { name, kind, number: python.eval_type, command, version, returns, names })
+        Ok(Self { name, kind, number: python.eval_type, command, version, returns, names, options: Map::new() })
     }
 
     /// The message by which a process learns the function. It gives rows with these columns, of groups with so many `keys`.
@@ -84,7 +95,9 @@ impl Function {
     /// # Errors
     /// `internal` when the columns cannot be written.
     pub(super) fn message(&self, columns: &Schema, keys: usize, zone: &str) -> Result<Bytes, EngineError> {
-        let about = json!({ "kind": self.number, "names": self.names, "keys": keys, "zone": zone }).to_string();
+        let about =
+            json!({ "kind": self.number, "names": self.names, "keys": keys, "zone": zone, "options": self.options });
+        let about = about.to_string();
         let columns = stream(columns, &[])?;
         let mut message = Vec::with_capacity(about.len() + columns.len() + self.command.len() + 12);
         for part in [about.as_bytes(), columns.as_ref(), self.command.as_ref()] {

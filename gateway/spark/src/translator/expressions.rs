@@ -196,7 +196,7 @@ impl Translator<'_> {
         Ok(self.expr(expr))
     }
 
-    fn parse_expression(&mut self, text: &str) -> Result<ExprId, Fault> {
+    pub(super) fn parse_expression(&mut self, text: &str) -> Result<ExprId, Fault> {
         let plain = self.client.settings().with_plain_strings(text.into());
         let parsed = ast::parse_expression(&plain).map_err(syntax_error)?;
         let id = self.tree.graft_expr(&parsed.tree, parsed.root);
@@ -281,6 +281,11 @@ impl Translator<'_> {
                 }
                 Expr::Call(call)
             }
+            ("monotonically_increasing_id", _, []) => {
+                let id = self.expr(Expr::Call(call));
+                self.row_ids.push(id);
+                return Ok(id);
+            }
             ("spark_partition_id", ..) => {
                 let id = self.expr(Expr::Call(call));
                 self.partition_ids.push(id);
@@ -360,7 +365,7 @@ fn call_site(common: Option<Bytes>) -> Option<String> {
     Some(decode::<PythonOrigin>(&python).ok()?.call_site).filter(|site| !site.is_empty())
 }
 
-fn type_in_json(text: &str) -> Result<String, Fault> {
+pub(super) fn type_in_json(text: &str) -> Result<String, Fault> {
     let data_type = serde_json::from_str::<serde_json::Value>(text).ok().and_then(|json| of_json(&json, "UTC"));
     let refusal = || unsupported(&format!("the schema {text}"), "write it as 'a int, b string'");
     type_name(&of_value(&data_type.ok_or_else(refusal)?))

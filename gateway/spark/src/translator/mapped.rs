@@ -19,7 +19,15 @@ impl Translator<'_> {
             arguments.push(self.value(Some(&split_argument(argument)?.1))?);
         }
         match function.kind {
-            Kind::Values => Ok(self.call_function(function, arguments)),
+            Kind::Values => {
+                let keys: Vec<String> = function.names.iter().flatten().cloned().collect();
+                let named = arguments.split_off(arguments.len() - keys.len());
+                let id = self.call_function(function, arguments);
+                if let Expr::Call(call) = &mut self.tree[id] {
+                    call.named_arguments = keys.into_iter().zip(named).collect();
+                }
+                Ok(id)
+            }
             Kind::Total => {
                 let shown: Vec<String> = arguments.iter().map(|value| self.describe(*value).replace('`', "")).collect();
                 let name = format!("{}({})", function.name, shown.join(", "));
@@ -34,7 +42,7 @@ impl Translator<'_> {
                 let call = self.call_function(function, vec![rows]);
                 Ok(self.alias(call, &name))
             }
-            Kind::Parts | Kind::Groups => {
+            Kind::Parts | Kind::Groups | Kind::Table => {
                 let what = format!("the Python function {} over rows in an expression", function.name);
                 Err(unsupported(&what, "call it by mapInPandas() or applyInPandas()"))
             }
@@ -74,7 +82,7 @@ impl Translator<'_> {
     }
 
     /// The name of a column has only what stands before the `#`.
-    fn call_function(&mut self, function: Function, arguments: Vec<ExprId>) -> ExprId {
+    pub(super) fn call_function(&mut self, function: Function, arguments: Vec<ExprId>) -> ExprId {
         let known =
             self.lent.iter().position(|(_, lent)| matches!(lent, Lendable::Function(other) if **other == function));
         let name = format!("{}#{}_{}", function.name, self.id, known.unwrap_or(self.lent.len()));

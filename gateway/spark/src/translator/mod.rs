@@ -2,7 +2,7 @@
 //! columns or values of their input.
 //!
 //! `relations` has the steps, `sources` and `sql_files` what they read, `statistics`, `nearest_joins` and `mapped` those that are
-//! no node of the tree, `partitioning` what `repartition` decides,
+//! no node of the tree, `table_functions` those in Python, `partitioning` what `repartition` decides,
 //! `expressions` and `literals` their arguments. `seeds` makes random values repeatable, `cache` reads cached data frames,
 //! `text` describes a data frame to people, and `parameters` fills in those of `spark.sql`.
 //!
@@ -22,6 +22,7 @@ mod seeds;
 mod sources;
 mod sql_files;
 mod statistics;
+mod table_functions;
 mod text;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -75,6 +76,8 @@ pub(crate) struct Translator<'a> {
     has_partitions: bool,
     /// The calls of `spark_partition_id()` in the step at hand.
     partition_ids: Vec<ExprId>,
+    /// Those of `monotonically_increasing_id()`.
+    row_ids: Vec<ExprId>,
     step: Step,
     /// That of the expression at hand, and how many it is within.
     origin: Origin,
@@ -137,6 +140,7 @@ impl<'a> Translator<'a> {
             schemes: BTreeMap::new(),
             has_partitions: false,
             partition_ids: Vec::new(),
+            row_ids: Vec::new(),
             step: Step::default(),
             origin: Origin::Unknown,
             depth: 0,
@@ -175,6 +179,7 @@ impl<'a> Translator<'a> {
                 }
                 Visit::Leave { kind, step, first_input } => {
                     self.step = step;
+                    self.row_ids.clear();
                     let inputs = done.split_off(first_input);
                     let mut frame = Box::pin(self.add_step(&kind, inputs)).await?;
                     if let Some(id) = step.plan_id {

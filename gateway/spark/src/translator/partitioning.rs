@@ -13,6 +13,7 @@ use lake_syntax::{Call, Expr, ExprId, Literal, NodeId, Plan, PlanId, SortKey, Tr
 
 use super::Translator;
 use super::nodes::ascending;
+use super::seeds::is_by_partition;
 use crate::messages::decode;
 use crate::settings::{READS_PARTITION_ID, REPARTITION};
 
@@ -91,6 +92,59 @@ impl Translator<'_> {
             self.texts.insert(call, "spark_partition_id()".to_owned());
         }
         Ok(())
+    }
+
+    /// In a range with several partitions, `monotonically_increasing_id()` has the partition in its upper bits, as in Spark.
+    pub(super) fn fill_row_ids(&mut self, input: PlanId) -> Result<(), Fault> {
+        for call in std::mem::take(&mut self.row_ids) {
+            let Some(slice) = self.slice_by_position(input)? else { break };
+            let value = self.formula("shiftleft($1, 33) + monotonically_increasing_id() - $1 * $2 DIV $3", &slice)?;
+            let name = self.describe(call);
+            self.tree[call] = Expr::Alias { value, names: vec![name.clone()], metadata: None };
+            self.texts.insert(call, name);
+        }
+        Ok(())
+    }
+
+    /// Whether the rows are still in the several partitions of a `spark.range`.
+    pub(super) fn is_sliced_range(&self, plan: PlanId) -> bool {
+        let is_sliced = |found: Partitioning| {
+            matches!(found.scheme, Scheme::Slices { .. }) && found.count > 1 && found.merged == found.count
+        };
+        self.has_partitions && self.partitioning(plan).is_some_and(is_sliced) && self.has_fixed_order(plan)
+    }
+
+    /// Which of those a row is in, if its `id` or its position still says so.
+    pub(super) async fn slice_number(&mut self, plan: PlanId) -> Result<Option<ExprId>, Fault> {
+        let Some(partitioning) = self.is_sliced_range(plan).then(|| self.partitioning(plan)).flatten() else {
+            return Ok(None);
+        };
+        match self.partition_id(&partitioning).await? {
+            None => Ok(self.slice_by_position(plan)?.map(|[number, ..]| number)),
+            by_id => Ok(by_id),
+        }
+    }
+
+    /// The partition of a row, and the numbers of rows and partitions, if a plan has exactly the rows of such a range.
+    fn slice_by_position(&mut self, plan: PlanId) -> Result<Option<[ExprId; 3]>, Fault> {
+        let changes_rows = |step: &Plan| match step {
+            Plan::Select(select) => self.plain_columns(&select.items).is_none(),
+            Plan::Transform { transform, .. } => match &**transform {
+                Transform::WithColumns(items) => self.plain_columns(items).is_none(),
+                other => !matches!(other, Transform::ToDf(_) | Transform::Rename(_) | Transform::Drop { .. }),
+            },
+            other => matches!(other, Plan::Filter { .. }),
+        };
+        if !self.is_sliced_range(plan) || self.has_plan(plan, changes_rows) {
+            return Ok(None);
+        }
+        let Some(Partitioning { scheme: Scheme::Slices { start, end, step }, count, .. }) = self.partitioning(plan)
+        else {
+            return Ok(None);
+        };
+        let [rows, count] =
+            [range_length(start, end, step), i64::from(count)].map(|number| self.constant(Literal::BigInt(number)));
+        Ok(Some([self.formula("((monotonically_increasing_id() + 1) * $2 - 1) DIV $1", &[rows, count])?, rows, count]))
     }
 
     /// The number of files that a program wants its rows in, and the columns that choose among them.
@@ -187,7 +241,12 @@ impl Translator<'_> {
         for node in items.iter().flat_map(|item| self.tree.descendants(*item)) {
             let NodeId::Expr(id) = node else { return None };
             match &self.tree[id] {
-                Expr::Call(call) if call.window.is_some() || MAKE_ROWS.contains(&call.name.as_str()) => return None,
+                Expr::Call(call)
+                    if !call.window.as_ref().is_none_or(is_by_partition) || MAKE_ROWS.contains(&call.name.as_str()) =>
+                {
+                    return None;
+                }
+                Expr::Call(call) if self.client.is_aggregate(&call.name) => return None,
                 Expr::Alias { names, .. } => found.extend(names.iter().map(|name| name.to_lowercase())),
                 _ => {}
             }
@@ -224,7 +283,7 @@ impl Translator<'_> {
             }
             Scheme::Number(number) => self.formula("pmod(coalesce($1, 0), $2)", &[number, count])?,
             Scheme::Slices { start, end, step } => {
-                let rows = end.abs_diff(start).div_ceil(step.unsigned_abs().max(1)).max(1).cast_signed();
+                let rows = range_length(start, end, step);
                 let [start, step, rows] = [start, step, rows].map(|number| self.constant(Literal::BigInt(number)));
                 self.formula("(((id - $1) DIV $2 + 1) * $3 - 1) DIV $4", &[start, step, count, rows])?
             }
@@ -236,4 +295,9 @@ impl Translator<'_> {
         let window = Some(Window { order_by, ..Window::default() });
         self.expr(Expr::Call(Box::new(Call { window, ..Call::new(function, Vec::new()) })))
     }
+}
+
+/// At least 1, so that it can be divided by.
+fn range_length(start: i64, end: i64, step: i64) -> i64 {
+    end.abs_diff(start).div_ceil(step.unsigned_abs().max(1)).max(1).cast_signed()
 }

@@ -10,7 +10,6 @@ use crate::problem::unsupported;
 pub(crate) fn refusal(kind: &RelType) -> Fault {
     let (what, instead) = match kind {
         RelType::CoGroupMap(_) => ("cogroup()", "join the data frames, and use applyInPandas()"),
-        RelType::CommonInlineUserDefinedTableFunction(_) => ("a table function in Python", "use mapInPandas()"),
         RelType::CommonInlineUserDefinedDataSource(_) => {
             ("a data source in Python", "send its rows with spark.createDataFrame(…)")
         }

@@ -47,7 +47,8 @@ pub(super) fn inputs(kind: &RelType) -> Vec<(Option<Bytes>, bool)> {
         }
         RelType::SetOp(both) => vec![(both.left_input.clone(), false), (both.right_input.clone(), false)],
         RelType::WithRelations(query) => {
-            let are_subqueries = !is_sql(query);
+            let are_subqueries =
+                !matches!(root_of(query), Some(RelType::Sql(_) | RelType::CommonInlineUserDefinedTableFunction(_)));
             let references = query.references.iter().map(|reference| (Some(reference.clone()), are_subqueries));
             references.chain([(query.root.clone(), false)]).collect()
         }
@@ -74,6 +75,7 @@ impl Translator<'_> {
             return Ok(Translated { plan, description });
         }
         let plan = Box::pin(self.unary_step(kind, &last)).await?;
+        self.fill_row_ids(last.plan)?;
         if !self.partition_ids.is_empty() {
             Box::pin(self.fill_partition_ids(last.plan)).await?;
         }
@@ -127,6 +129,10 @@ impl Translator<'_> {
                 return Ok(self.repartition(input, Scheme::RoundRobin, Some(step.num_partitions)));
             }
             RelType::RepartitionByExpression(step) => return self.repartition_by(step, input),
+            RelType::Sample(step) if self.samples_partitions(step, input) => {
+                let share = self.double(step.upper_bound);
+                return self.bernoulli_sample(share, step.seed, input).await;
+            }
             RelType::SampleBy(step) => return self.sample_by(step, input).await,
             RelType::MapPartitions(step) => return self.map_partitions(step, input).await,
             RelType::GroupMap(step) => return self.map_groups(step, input).await,
@@ -320,7 +326,7 @@ impl Translator<'_> {
                 ctes.push(Cte { name: name.clone(), columns: Vec::new(), plan, max_depth: None });
             }
         }
-        if is_sql(query) {
+        if matches!(root_of(query), Some(RelType::Sql(_))) {
             root.plan = self.plan(Plan::With { ctes, is_recursive: false, body: root.plan });
         }
         root
@@ -366,8 +372,8 @@ impl Translator<'_> {
     }
 }
 
-fn is_sql(query: &WithRelations) -> bool {
-    matches!(query.root.as_ref().map(decode::<Relation>), Some(Ok(Relation { rel_type: Some(RelType::Sql(_)), .. })))
+fn root_of(query: &WithRelations) -> Option<RelType> {
+    decode::<Relation>(query.root.as_ref()?).ok()?.rel_type
 }
 
 fn set_operation(step: &SetOperation, left: PlanId, right: PlanId) -> Result<Plan, Fault> {

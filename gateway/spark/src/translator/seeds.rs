@@ -27,13 +27,42 @@ impl Translator<'_> {
     /// Seeds the random values of new columns. Rows that come in one order get the numbers that they get in Spark.
     pub(super) async fn seed_columns(&mut self, items: &[ExprId], input: PlanId) -> Result<(), Fault> {
         let calls = self.add_seeds(items);
-        if calls.is_empty() || self.has_fixed_order(input) { Ok(()) } else { self.order_by_values(calls, input).await }
+        if calls.is_empty() || self.seed_by_partition(&calls, input).await? || self.has_fixed_order(input) {
+            return Ok(());
+        }
+        self.order_by_values(calls, input).await
     }
 
     /// Seeds those that choose or order rows.
     pub(super) async fn seed_by_values(&mut self, values: &[ExprId], input: PlanId) -> Result<(), Fault> {
         let calls = self.add_seeds(values);
-        if calls.is_empty() { Ok(()) } else { self.order_by_values(calls, input).await }
+        if calls.is_empty() || self.seed_by_partition(&calls, input).await? {
+            return Ok(());
+        }
+        self.order_by_values(calls, input).await
+    }
+
+    /// Whether it is a plain sample of a range with several partitions.
+    pub(super) fn samples_partitions(&self, sample: &Sample, input: PlanId) -> bool {
+        let is_plain = !sample.with_replacement() && !sample.deterministic_order && sample.lower_bound <= 0.0;
+        is_plain && (0.0..=1.0).contains(&sample.upper_bound) && self.is_sliced_range(input)
+    }
+
+    /// Keeps each row with the probability `share`.
+    pub(super) async fn bernoulli_sample(
+        &mut self,
+        share: ExprId,
+        seed: Option<i64>,
+        input: PlanId,
+    ) -> Result<PlanId, Fault> {
+        let random = self.call("rand", Vec::new());
+        if let Some(seed) = seed {
+            let seed = self.constant(Literal::BigInt(seed));
+            self.seeds.insert(random, seed);
+        }
+        self.seed_by_values(&[random], input).await?;
+        let condition = self.formula("$1 < $2", &[random, share])?;
+        Ok(self.plan(Plan::Filter { input, condition }))
     }
 
     pub(super) fn sample_seed(&self, sample: &Sample) -> Option<i64> {
@@ -50,14 +79,7 @@ impl Translator<'_> {
         if !branches.is_empty() {
             share = self.expr(Expr::Case { operand: None, branches, otherwise: Some(share) });
         }
-        let random = self.call("rand", Vec::new());
-        if let Some(seed) = sample.seed {
-            let seed = self.constant(Literal::BigInt(seed));
-            self.seeds.insert(random, seed);
-        }
-        self.seed_by_values(&[random], input).await?;
-        let condition = self.formula("$1 < $2", &[random, share])?;
-        Ok(self.plan(Plan::Filter { input, condition }))
+        self.bernoulli_sample(share, sample.seed, input).await
     }
 
     /// Spark refuses random values in `agg()`.
@@ -120,6 +142,18 @@ impl Translator<'_> {
         Ok(ascending(&keys))
     }
 
+    /// In Spark each partition has a sequence of its own. Returns whether the partitions of the rows are known.
+    async fn seed_by_partition(&mut self, calls: &[ExprId], input: PlanId) -> Result<bool, Fault> {
+        let Some(partition) = Box::pin(self.slice_number(input)).await? else { return Ok(false) };
+        for id in calls {
+            if let Expr::Call(call) = &mut self.tree[*id] {
+                call.window =
+                    Some(Window { partition_by: vec![partition], order_by: Vec::new(), frame: Some(TIES_ONLY) });
+            }
+        }
+        Ok(true)
+    }
+
     async fn order_by_values(&mut self, calls: Vec<ExprId>, input: PlanId) -> Result<(), Fault> {
         let columns = Box::pin(self.columns(input)).await?;
         let window =
@@ -145,7 +179,7 @@ impl Translator<'_> {
     }
 
     /// Whether a plan reads one partition, of a range, a cache or the client's rows, and never shuffles it.
-    fn has_fixed_order(&self, root: PlanId) -> bool {
+    pub(super) fn has_fixed_order(&self, root: PlanId) -> bool {
         let is_one_partition = |name: &[String]| {
             self.lent.iter().any(|(table, lent)| name.last() == Some(table) && matches!(lent, Lendable::Rows(_)))
         };
@@ -161,7 +195,10 @@ impl Translator<'_> {
                     other => !matches!(other, Plan::Join(_) | Plan::SetOperation { .. } | Plan::Pivot(_)),
                 },
                 NodeId::Expr(id) => match &self.tree[id] {
-                    Expr::Call(call) => call.window.as_ref().is_none_or(|window| window.partition_by.is_empty()),
+                    Expr::Call(call) => call
+                        .window
+                        .as_ref()
+                        .is_none_or(|window| window.partition_by.is_empty() || is_by_partition(window)),
                     other => !matches!(other, Expr::Subquery { .. }),
                 },
             };
@@ -172,4 +209,9 @@ impl Translator<'_> {
         }
         true
     }
+}
+
+/// Whether the window only tells a random call the partitions of its rows, which stay where they are.
+pub(super) fn is_by_partition(window: &Window) -> bool {
+    window.frame == Some(TIES_ONLY) && window.order_by.is_empty()
 }

@@ -45,7 +45,9 @@ impl Translator<'_> {
                     return Err(syntax_error(lake_syntax::Parser::head(&over_files).expected("a SELECT")));
                 }
                 let query = lake_syntax::parse_query(&self.client.named(&over_files).await?).map_err(syntax_error)?;
-                return Ok(Translated { plan: self.tree.graft_plan(&query.tree, query.root), description: text });
+                let plan = self.tree.graft_plan(&query.tree, query.root);
+                Box::pin(self.link_table_functions(plan)).await?;
+                return Ok(Translated { plan, description: text });
             }
             RelType::Read(read) => return self.read(read).await,
             RelType::LocalRelation(rows) => (self.lend_rows(self.local(rows)?)?, "createDataFrame()".to_owned()),
@@ -68,6 +70,7 @@ impl Translator<'_> {
                 let shown = self.expr(Expr::Call(call.clone()));
                 (self.plan(Plan::TableFunction(call)), self.describe(shown))
             }
+            RelType::CommonInlineUserDefinedTableFunction(call) => Box::pin(self.python_table(call)).await?,
             RelType::Project(project) => {
                 let (row, items) = (self.plan(Plan::OneRow), self.expressions(&project.expressions)?);
                 let (plan, mut source) = (self.select(row, items), "range(1)".to_owned());

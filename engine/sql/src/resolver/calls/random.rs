@@ -44,7 +44,7 @@ impl Resolver<'_> {
         at: NodeId,
         name: &str,
         mut arguments: Vec<Expr>,
-        window: WindowSpec,
+        mut window: WindowSpec,
     ) -> Result<Expr> {
         let seed = self.evaluate(&arguments.pop().unwrap_or_default())?;
         let Some(Ok(ScalarValue::Int64(seed))) = seed.map(|seed| seed.cast_to(&DataType::Int64)) else {
@@ -56,7 +56,10 @@ impl Resolver<'_> {
             let fraction = self.seeded_call(at, "rand", vec![seed], window)?;
             return self.uniform(at, [min.clone(), max.clone()], fraction);
         }
-        arguments.push(seed);
+        arguments.push(match window.take_partition_id() {
+            Some(partition) => seed + cast(partition, DataType::Int64),
+            None => seed,
+        });
         let name = if name == "random" { "rand" } else { name };
         self.window_udf_call(at, &format!("{name}{BY_SEED}"), arguments, window, None)
     }

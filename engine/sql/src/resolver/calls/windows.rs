@@ -29,6 +29,12 @@ impl WindowSpec {
         Self { partition_by: Vec::new(), order_by: Vec::new(), frame: WindowFrame::new(None) }
     }
 
+    /// With a frame that starts at the current row, the key of a random function is the number of the row's partition in Spark.
+    pub(super) fn take_partition_id(&mut self) -> Option<Expr> {
+        let is_id = self.frame.start_bound == WindowFrameBound::CurrentRow && self.order_by.is_empty();
+        self.partition_by.pop_if(|_| is_id)
+    }
+
     pub(super) fn is_whole_partition(&self) -> bool {
         self.frame.start_bound.is_unbounded() && self.frame.end_bound.is_unbounded()
     }

@@ -81,15 +81,10 @@ impl Resolver<'_> {
             let message = format!("a sample has 0 to {MAX_COPIES} copies of a row: draw fewer, and unite them");
             return Err(self.unsupported(at, message));
         }
-        let (rows, draw) = self.draw(at, input, seed)?;
-        let (mut branches, mut probability, mut total, mut copies) = (Vec::new(), (-mean).exp(), 0.0, 0_i32);
-        while total < 1.0 - MIN_PROBABILITY {
-            total += probability;
-            branches.push((draw.clone().lt(lit(total)), lit(copies)));
-            copies += 1;
-            probability *= mean / f64::from(copies);
-        }
-        let copies = self.case(at.into(), branches, Some(lit(copies)))?;
+        let (rows, copies) = match seed {
+            Some(seed) => self.draw_by_seed(at, input, "poisson", vec![lit(mean), lit(seed)])?,
+            None => self.draw_copies(at, input, mean)?,
+        };
         let list = self.function(at.into(), "array_repeat", vec![lit(1), copies])?;
         let (rows, list) = self.append_unnamed(rows, list)?;
         let unnest = Unnest::try_new(Arc::new(rows.plan), vec![list.column], UnnestOptions::new())?;
@@ -97,13 +92,35 @@ impl Resolver<'_> {
         Ok(Relation::new(LogicalPlan::Unnest(unnest), rows.attributes))
     }
 
+    fn draw_copies(&mut self, at: PlanId, input: Relation, mean: f64) -> Result<(Relation, Expr)> {
+        let (rows, draw) = self.draw(at, input, None)?;
+        let (mut branches, mut probability, mut total, mut copies) = (Vec::new(), (-mean).exp(), 0.0, 0_i32);
+        while total < 1.0 - MIN_PROBABILITY {
+            total += probability;
+            branches.push((draw.clone().lt(lit(total)), lit(copies)));
+            copies += 1;
+            probability *= mean / f64::from(copies);
+        }
+        Ok((rows, self.case(at.into(), branches, Some(lit(copies)))?))
+    }
+
     /// The rows, and a column that has a number from 0 to 1 for each.
-    fn draw(&mut self, at: PlanId, mut rows: Relation, seed: Option<i64>) -> Result<(Relation, Expr)> {
+    fn draw(&mut self, at: PlanId, rows: Relation, seed: Option<i64>) -> Result<(Relation, Expr)> {
         let Some(seed) = seed else {
             let random = self.function(at.into(), "rand", Vec::new())?;
             return self.append_unnamed(rows, random).map(|(rows, column)| (rows, column.expr()));
         };
-        let mut call = WindowFunction::new(self.session.udwf(&format!("rand{BY_SEED}"))?, vec![lit(seed)]);
+        self.draw_by_seed(at, rows, "rand", vec![lit(seed)])
+    }
+
+    fn draw_by_seed(
+        &mut self,
+        at: PlanId,
+        mut rows: Relation,
+        function: &str,
+        arguments: Vec<Expr>,
+    ) -> Result<(Relation, Expr)> {
+        let mut call = WindowFunction::new(self.session.udwf(&format!("{function}{BY_SEED}"))?, arguments);
         for value in rows.visible().map(Attribute::expr) {
             let key = match self.data_type(&value)? {
                 DataType::Null => continue,

@@ -1,0 +1,196 @@
+//! Table functions in Python: `udtf` and `arrow_udtf`. Edge: runs their `analyze` methods.
+//!
+//! A call is a function of rows, which are its arguments. In a lateral join it is `inline` of a function that gives arrays.
+
+use arrow::array::AsArray as _;
+use arrow::compute::cast;
+use arrow::datatypes::DataType;
+use bytes::Bytes;
+use lake_engine_base::EngineError;
+use lake_proto::Fault;
+use lake_spark_proto::expression::ExprType;
+use lake_spark_proto::subquery_expression::SubqueryType;
+use lake_spark_proto::{CommonInlineUserDefinedFunction, Expression};
+use lake_syntax::{Call, Expr, ExprId, Literal, NodeId, Order, Plan, PlanId, SortKey, SubqueryKind};
+use serde_json::{Value, json};
+
+use super::expressions::type_in_json;
+use super::nodes::ascending;
+use super::{Translated, Translator, empty_frame};
+use crate::columns::unreadable;
+use crate::lending::rows_of_query;
+use crate::messages::decode;
+use crate::part::Lendable;
+use crate::problem::unsupported;
+use crate::python::{Function, Mapped, split_argument};
+
+/// `df.asTable()`
+struct TableArgument {
+    /// Among the arguments.
+    index: usize,
+    plan: PlanId,
+    columns: Vec<ExprId>,
+    partition_by: Vec<ExprId>,
+    order_by: Vec<SortKey>,
+}
+
+impl Translator<'_> {
+    /// The rows of a call, and its text. Its message has the same fields as that of other functions.
+    pub(super) async fn python_table(&mut self, bytes: &Bytes) -> Result<(PlanId, String), Fault> {
+        let sent: CommonInlineUserDefinedFunction = decode(bytes)?;
+        let (mut arguments, mut table) = (Vec::new(), None);
+        for (index, argument) in sent.arguments.iter().enumerate() {
+            let (_, value) = split_argument(argument)?;
+            match decode::<Expression>(&value)?.expr_type {
+                Some(ExprType::SubqueryExpression(rows)) if rows.subquery_type() == SubqueryType::TableArg => {
+                    let plan = *self.frames.get(&rows.plan_id).ok_or_else(empty_frame)?;
+                    let (options, columns) =
+                        (rows.table_arg_options.unwrap_or_default(), vec![self.expr(Expr::Star(Box::default()))]);
+                    let (partition_by, order_by) =
+                        (self.values(&options.partition_spec)?, self.sort_keys(&options.order_spec)?);
+                    if table.replace(TableArgument { index, plan, columns, partition_by, order_by }).is_some() {
+                        return Err(unsupported("a function of several tables", "join them first"));
+                    }
+                }
+                _ => arguments.push(self.value(Some(&value))?),
+            }
+        }
+        let plan = self.table_call(Function::parse(&sent)?, arguments, table).await?;
+        Ok((plan, format!("{}(…)", sent.function_name)))
+    }
+
+    /// Replaces the calls of what `spark.udtf.register` has named in a query of SQL.
+    pub(super) async fn link_table_functions(&mut self, root: PlanId) -> Result<(), Fault> {
+        for node in self.tree.descendants(root) {
+            let NodeId::Plan(id) = node else { continue };
+            let Plan::TableFunction(call) = &self.tree[id] else { continue };
+            let found = self.client.table_functions.lock().get(&call.name).cloned();
+            let Some(mut function) = found.filter(|_| call.qualifier.is_empty()) else { continue };
+            let (name, mut arguments) = (Some(call.name.clone()), call.arguments.clone());
+            function.names = vec![None; arguments.len()];
+            for (key, value) in &call.named_arguments {
+                function.names.push(Some(key.clone()));
+                arguments.push(*value);
+            }
+            if arguments.iter().any(|value| matches!(&self.tree[*value], Expr::Call(call) if call.name == "table")) {
+                return Err(unsupported("TABLE(…) as an argument in SQL", "call the function with df.asTable()"));
+            }
+            let input = self.table_call(function, arguments, None).await?;
+            self.tree[id] = Plan::Alias { input, name, columns: Vec::new() };
+        }
+        Ok(())
+    }
+
+    /// `arguments` are those besides the table.
+    async fn table_call(
+        &mut self,
+        mut function: Function,
+        mut arguments: Vec<ExprId>,
+        mut table: Option<TableArgument>,
+    ) -> Result<PlanId, Fault> {
+        let is_column = |node: NodeId| matches!(node, NodeId::Expr(id) if matches!(self.tree[id], Expr::Column { .. }));
+        let has_columns = arguments.iter().flat_map(|value| self.tree.descendants(*value)).any(is_column);
+        if has_columns && (function.returns.is_empty() || table.is_some()) {
+            let what = format!("a column as an argument of {}, which has analyze() or takes a table,", function.name);
+            return Err(unsupported(&what, "pass it within df.asTable()"));
+        }
+        function.options.insert("table".to_owned(), json!(table.as_ref().map(|table| table.index)));
+        if function.returns.is_empty() {
+            let result = Box::pin(self.analyze(function.clone(), arguments.clone(), table.as_ref())).await?;
+            function.returns = type_in_json(&result["schema"].to_string())?;
+            function.options.insert("analysis".to_owned(), result["pickled"].clone());
+            if let Some(table) = &mut table {
+                self.follow_analysis(&result, table)?;
+            }
+        }
+        if has_columns {
+            function.options.insert("mode".to_owned(), json!("lateral"));
+            function.returns = format!("ARRAY<{}>", function.returns);
+            let rows = self.call_function(function, arguments);
+            return Ok(self.plan(Plan::TableFunction(Box::new(Call::new("inline", vec![rows])))));
+        }
+        let (input, partition_by, order_by) = match table {
+            Some(table) => {
+                arguments.insert(table.index, self.call("struct", table.columns));
+                (table.plan, table.partition_by, table.order_by)
+            }
+            None => (self.plan(Plan::OneRow), Vec::new(), Vec::new()),
+        };
+        let rows = self.argument_rows(input, arguments, &partition_by, order_by);
+        let query = self.subtree(rows).await?;
+        Ok(self.lend(Lendable::Mapped(Box::new(Mapped { function, query, keys: 0 }))))
+    }
+
+    /// Each row has the number of its partition, the arguments, and its sort keys.
+    fn argument_rows(
+        &mut self,
+        input: PlanId,
+        mut items: Vec<ExprId>,
+        partition_by: &[ExprId],
+        order_by: Vec<SortKey>,
+    ) -> PlanId {
+        let (partition, mut keys) = match partition_by {
+            [] => (self.constant(Literal::Int(1)), Vec::new()),
+            _ => (self.ranking("dense_rank", ascending(partition_by)), ascending(&[self.expr(Expr::Ordinal(0))])),
+        };
+        items.insert(0, partition);
+        for key in order_by {
+            keys.push(SortKey { value: self.expr(Expr::Ordinal(items.len())), ..key });
+            items.push(key.value);
+        }
+        let items =
+            items.iter().enumerate().map(|(index, item)| self.alias(*item, &format!("_lake_{index}"))).collect();
+        let input = self.select(input, items);
+        if keys.is_empty() { input } else { self.plan(Plan::Sort { input, order: Order { keys, is_global: true } }) }
+    }
+
+    /// What `analyze` says to these arguments. A table is a NULL of the type of its rows.
+    async fn analyze(
+        &mut self,
+        mut function: Function,
+        mut arguments: Vec<ExprId>,
+        table: Option<&TableArgument>,
+    ) -> Result<Value, Fault> {
+        if let Some(table) = table {
+            let (row, limit) = (self.call("struct", table.columns.clone()), Some(self.constant(Literal::Int(0))));
+            let input = self.select(table.plan, vec![row]);
+            let plan = self.plan(Plan::Limit { input, offset: None, limit });
+            arguments.insert(table.index, self.expr(Expr::Subquery { kind: SubqueryKind::Scalar, plan }));
+        }
+        let description = format!("CALL {}.analyze", function.name);
+        function.options.insert("mode".to_owned(), json!("analyze"));
+        function.returns = "STRING".to_owned();
+        let (row, call) = (self.plan(Plan::OneRow), self.call_function(function, arguments));
+        let plan = self.select(row, vec![call]);
+        let query = self.finish(Translated { plan, description }).await?;
+        let mut text = String::new();
+        for batch in Box::pin(rows_of_query(self.client, query)).await?.batches {
+            let strings = cast(batch.column(0), &DataType::Utf8).map_err(EngineError::from)?;
+            text.extend(strings.as_string::<i32>().iter().flatten());
+        }
+        serde_json::from_str(&text).map_err(|error| unreadable(format!("analyze() gave no result: {error}")))
+    }
+
+    fn follow_analysis(&mut self, result: &Value, table: &mut TableArgument) -> Result<(), Fault> {
+        if result["divides"] == true && !(table.partition_by.is_empty() && table.order_by.is_empty()) {
+            return Err(unsupported("partitionBy() or orderBy() of a table that analyze() divides", "leave it out"));
+        }
+        let mut columns = Vec::new();
+        for list in ["partitionBy", "orderBy", "select"] {
+            for item in result[list].as_array().into_iter().flatten() {
+                let value = self.parse_expression(item["name"].as_str().unwrap_or_default())?;
+                let (is_ascending, nulls_first) = (item["ascending"] == true, item["overrideNullsFirst"].as_bool());
+                match (list, item["alias"].as_str().unwrap_or_default()) {
+                    ("partitionBy", _) => table.partition_by.push(value),
+                    ("orderBy", _) => table.order_by.push(SortKey { value, is_ascending, nulls_first }),
+                    (_, "") => columns.push(value),
+                    (_, alias) => columns.push(self.alias(value, alias)),
+                }
+            }
+        }
+        if !columns.is_empty() {
+            table.columns = columns;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,65 @@
+"""Table functions in Python, and the names of the columns of other functions."""
+import pyarrow as pa
+import pytest
+from pyspark.errors import PySparkException
+from pyspark.sql import functions as F
+from pyspark.sql.types import StructType
+from pyspark.sql.udtf import AnalyzeResult, OrderingColumn, PartitioningColumn, SelectedColumn, SkipRestOfInputTableException
+
+
+def rows(frame):
+    return sorted(map(tuple, frame.collect()))
+
+
+def test_table_functions_take_constants_and_lateral_columns(spark):
+    @F.udtf(returnType="word string, place int")
+    class Words:
+        def eval(self, text, start=0):
+            for place, word in enumerate(text.split(), start):
+                yield word, place
+
+    assert rows(Words(F.lit("a b"), start=F.lit(5))) == [("a", 5), ("b", 6)]
+    lines = spark.createDataFrame([(1, "a b"), (2, "")], "id int, line string")
+    assert rows(lines.lateralJoin(Words(F.col("line").outer())).select("id", "word")) == [(1, "a"), (1, "b")]
+    spark.udtf.register("Words", Words)
+    lines.createTempView("lines")
+    assert rows(spark.sql("SELECT id, w.place FROM lines, LATERAL words(line, start => id) w")) == [(1, 1), (1, 2)]
+    with pytest.raises(PySparkException, match="has no attribute 'split'"):
+        spark.sql("SELECT * FROM words(1)").collect()
+
+
+def test_each_partition_of_a_table_has_an_instance(spark):
+    class FirstTwo:
+        def __init__(self):
+            self.seen = []
+
+        def eval(self, row):
+            self.seen.append(row["n"])
+            if len(self.seen) == 2:
+                raise SkipRestOfInputTableException
+
+        def terminate(self):
+            yield tuple(self.seen)
+
+    class Analyzed(FirstTwo):
+        @staticmethod
+        def analyze(table):
+            schema = StructType().add("a", table.dataType["n"].dataType).add("b", "long")
+            return AnalyzeResult(schema, partitionBy=[PartitioningColumn("n % 2")], orderBy=[OrderingColumn("n")],
+                                 select=[SelectedColumn("n * 10", "n")])
+
+    @F.arrow_udtf(returnType="n long")
+    class Same:
+        def eval(self, batch):
+            yield pa.table({"n": batch.column("n")})
+
+    frame = spark.range(6).selectExpr("id AS n", "id % 2 AS k")
+    assert rows(F.udtf(FirstTwo, returnType="a long, b long")(frame.asTable().partitionBy("k").orderBy(F.desc("n")))) == [(4, 2), (5, 3)]
+    assert rows(F.udtf(Analyzed)(frame.asTable())) == [(0, 20), (10, 30)]
+    assert rows(Same(frame.asTable())) == rows(frame.select("n"))
+
+
+def test_columns_have_the_capitals_and_keywords_of_their_calls(spark):
+    minus = spark.udf.register("myMinus", lambda a, b: a - b, "long")
+    frame = spark.range(3, 4).select(F.expr("MYMINUS(id, 1)"), minus(b="id", a=F.lit(1)))
+    assert frame.first().asDict() == {"myMinus(id, 1)": 2, "myMinus(b => id, a => 1)": -2}
