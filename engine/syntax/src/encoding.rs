@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{ParseError, Result};
+use crate::limits::check_size;
 use crate::tree::{Expr, FrameId, NodeId, Origin, Plan, Position, Query, Tree};
 
 const PREFIX: &str = "LAKE PLAN ";
@@ -95,7 +96,7 @@ impl Query {
             last = Some(id);
         }
         match last {
-            Some(NodeId::Plan(root)) => Ok(Self { tree, root }),
+            Some(NodeId::Plan(root)) => check_size(&tree, root.into(), Position::START).map(|()| Self { tree, root }),
             _ => Err(invalid("its last node is no plan")),
         }
     }

@@ -98,7 +98,7 @@ fn scan(rest: &str, first: char, before: &[Token<'_>]) -> (Option<Kind>, usize) 
     let (kind, length) = match (first, rest.as_bytes().get(1).copied()) {
         ('(' | ')' | ',', _) => (Kind::Symbol, Some(1)),
         _ if first.is_whitespace() => return (None, first.len_utf8()),
-        ('-', Some(b'-')) => return (None, rest.find('\n').unwrap_or(rest.len())),
+        ('-', Some(b'-')) => return (None, rest.find(['\n', '\r']).unwrap_or(rest.len())),
         ('/', Some(b'*')) => {
             let follows_select = before.last().is_some_and(|last| last.is("SELECT") || last.kind == Kind::Hint);
             match comment_length(rest) {

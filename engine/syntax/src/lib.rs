@@ -6,6 +6,7 @@ mod encoding;
 mod error;
 mod intervals;
 mod lexer;
+mod limits;
 mod literals;
 mod parser;
 mod statements;

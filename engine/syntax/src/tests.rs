@@ -23,6 +23,7 @@ fn operators_bind_and_literals_are_read_as_in_spark() {
         ("p AND NOT a IS DISTINCT FROM b OR c", "(p AND (NOT (NOT (a <=> b)))) OR c"),
         ("a = b IS NULL", "(a == b) IS NULL"),
         ("a NOT BETWEEN 1 AND 2 AND b", "(!(a BETWEEN 1 AND 2)) AND b"),
+        ("a -- comment\r+ 1", "a + 1"),
         ("-a::int", "-(CAST(a AS INTEGER))"),
         ("((SELECT 1) + 1)", "(((SELECT 1))) + 1"),
         (r"'it''s' 'one'", r#""it'sone""#),
@@ -59,6 +60,7 @@ fn a_mistake_has_its_place_and_condition() {
         ("SELECT * FROM t WHERE ", 22, ParseError::SYNTAX),
         ("SELECT 1 > > 2", 12, ParseError::SYNTAX),
         ("SELECT 1; DROP TABLE t", 11, ParseError::MISPLACED),
+        ("SELECT a::TIMESTAMP(2)", 20, "UNSUPPORTED_DATATYPE"),
         ("SELECT 128Y", 8, "INVALID_NUMERIC_LITERAL_RANGE"),
         ("SELECT 1 /* /* */", 10, "UNCLOSED_BRACKETED_COMMENT"),
         ("SELECT INTERVAL '1-12' YEAR TO MONTH", 17, "INVALID_INTERVAL_FORMAT"),
@@ -79,6 +81,24 @@ fn long_chains_are_read_and_deep_nesting_is_refused() {
     for link in ["+1", " UNION TABLE t", " |> AS t"] {
         parsed(&format!("SELECT 1{}", link.repeat(5_000)));
         assert!(parse_query(&format!("SELECT 1{}", link.repeat(10_001))).is_err(), "{link}");
+    }
+}
+
+#[test]
+fn a_plan_that_is_too_high_or_doubles_too_often_is_refused() {
+    let sum = |levels: usize, right: fn(ExprId) -> ExprId| {
+        let mut tree = Tree::default();
+        let mut left = tree.add_expr(Expr::Literal(Literal::Int(1)), Origin::Unknown);
+        for _ in 0..levels {
+            left = tree.add_expr(Expr::Binary { left, op: BinaryOp::Plus, right: right(left) }, Origin::Unknown);
+        }
+        let root = tree.add_plan(Plan::Values(vec![vec![left]]), Origin::Unknown);
+        Query { tree, root }.encode()
+    };
+    parsed(&sum(5_000, |_| ExprId(0)));
+    let likes = format!("SELECT a{}", " LIKE ANY ('x', 'y')".repeat(40));
+    for text in [sum(10_000, |_| ExprId(0)), sum(40, |left| left), likes] {
+        assert_eq!(parse_query(&text).unwrap_err().condition, "FAILED_TO_PARSE_TOO_COMPLEX");
     }
 }
 

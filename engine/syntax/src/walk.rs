@@ -128,16 +128,6 @@ impl Tree {
         }
     }
 
-    /// The number of nodes on the longest path down from `root`.
-    pub(crate) fn height(&self, root: NodeId) -> usize {
-        let mut heights: BTreeMap<NodeId, usize> = BTreeMap::new();
-        for node in self.post_order(root) {
-            let below = self.children(node).iter().map(|child| heights[child]).max();
-            heights.insert(node, below.unwrap_or_default() + 1);
-        }
-        heights[&root]
-    }
-
     pub(crate) fn post_order(&self, root: NodeId) -> Vec<NodeId> {
         let (mut found, mut seen, mut stack) = (Vec::new(), BTreeSet::new(), vec![(root, false)]);
         while let Some((node, is_finished)) = stack.pop() {

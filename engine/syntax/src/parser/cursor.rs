@@ -2,12 +2,11 @@
 
 use crate::error::{ParseError, Result};
 use crate::lexer::{Kind, Token, tokenize};
+use crate::limits::{MAX_HEIGHT, check_size, too_complex};
 use crate::tree::{Call, Expr, ExprId, Literal, NodeId, Origin, Plan, PlanId, Position, Span, Transform, Tree};
 
 /// Levels of recursion: brackets, calls, subqueries.
 const MAX_NESTING: usize = 200;
-/// Levels of the tree, to which each operator of a chain adds one. DataFusion walks and frees its plans by recursion.
-const MAX_HEIGHT: usize = 10_000;
 const HEAD_TOKENS: usize = 8;
 const MAX_SHOWN_CHARACTERS: usize = 60;
 
@@ -213,9 +212,8 @@ impl<'t> Parser<'t> {
         self.window_references.clear();
         let node = self.nested(rule)?;
         self.check_windows(0)?;
-        if self.next - first > MAX_HEIGHT && self.tree.height(node.into()) > MAX_HEIGHT {
-            let message = format!("expected a statement that nests at most {MAX_HEIGHT} operators deep");
-            return Err(too_complex(start, message));
+        if self.next - first > MAX_HEIGHT {
+            check_size(&self.tree, node.into(), start)?;
         }
         Ok(node)
     }
@@ -250,8 +248,4 @@ impl<'t> Parser<'t> {
         }
         words.split(' ').try_fold(0, |count, word| self.ahead(count).is(word).then_some(count + 1))
     }
-}
-
-fn too_complex(position: Position, message: String) -> ParseError {
-    ParseError::new(position, "FAILED_TO_PARSE_TOO_COMPLEX", message)
 }

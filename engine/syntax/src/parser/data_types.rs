@@ -91,12 +91,7 @@ impl Parser<'_> {
             "BINARY" | "BYTEA" => DataType::Binary,
             "DATE" => DataType::Date,
             "TIME" => self.time_type()?,
-            "TIMESTAMP" => {
-                let has_precision = self.length()?.is_some();
-                let zones = [("WITH TIME ZONE", true), ("WITH LOCAL TIME ZONE", true), ("WITHOUT TIME ZONE", false)];
-                // In stored queries `TIMESTAMP(3)` has no zone.
-                if self.choose(&zones).unwrap_or(!has_precision) { DataType::Timestamp } else { DataType::TimestampNtz }
-            }
+            "TIMESTAMP" => self.timestamp_type()?,
             "TIMESTAMP_LTZ" | "TIMESTAMPTZ" => DataType::Timestamp,
             "TIMESTAMP_NTZ" => DataType::TimestampNtz,
             "INTERVAL" => DataType::Interval(self.interval_fields()?),
@@ -156,6 +151,20 @@ impl Parser<'_> {
         Ok(match self.length()? {
             Some(length) => with_length(length),
             None => DataType::String { collation: self.clause("COLLATE", Self::collation)? },
+        })
+    }
+
+    fn timestamp_type(&mut self) -> Result<DataType> {
+        let (start, precision) = (self.position(), self.length()?);
+        if !matches!(precision, None | Some(0 | 3 | 6 | 9)) {
+            return Err(ParseError::new(start, "UNSUPPORTED_DATATYPE", "expected TIMESTAMP without a precision"));
+        }
+        let zones = [("WITH TIME ZONE", true), ("WITH LOCAL TIME ZONE", true), ("WITHOUT TIME ZONE", false)];
+        // In stored queries `TIMESTAMP(3)` has no zone.
+        Ok(if self.choose(&zones).unwrap_or(precision.is_none()) {
+            DataType::Timestamp
+        } else {
+            DataType::TimestampNtz
         })
     }
 

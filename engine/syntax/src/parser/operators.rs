@@ -3,6 +3,7 @@
 use super::cursor::Parser;
 use crate::error::{ParseError, Result};
 use crate::lexer::Kind;
+use crate::limits::check_size;
 use crate::tree::{BinaryOp, Expr, ExprId, LikeKind, Literal, Position, SubqueryKind, UnaryOp};
 
 /// From the loosest to the tightest.
@@ -258,13 +259,17 @@ impl Parser<'_> {
             vec![self.operand(Precedence::Comparison)?]
         };
         let escape = self.clause("ESCAPE", Self::escape_character)?;
-        let mut all = None;
+        let (mut all, is_shared) = (None, patterns.len() > 1);
         for pattern in patterns {
             let one = self.add_expr(start, Expr::Like { kind, value, pattern, escape });
             let right = self.negate_if(start, is_negated, one);
             all = Some(all.map_or(right, |left| self.add_expr(start, Expr::Binary { left, op, right })));
         }
-        all.ok_or_else(|| self.expected("a pattern"))
+        let all = all.ok_or_else(|| self.expected("a pattern"))?;
+        if is_shared {
+            check_size(&self.tree, all.into(), start)?;
+        }
+        Ok(all)
     }
 
     fn escape_character(&mut self) -> Result<char> {
