@@ -1,4 +1,4 @@
-//! Merges long runs of projections and filters, as programs make them in loops. Pure.
+//! Merges long or wide runs of projections and filters, as programs make them in loops. Pure.
 //!
 //! DataFusion merges them too, but computes all schemas anew for each pair, after every rule of the analyzer has done the same.
 
@@ -6,15 +6,18 @@ use std::collections::HashMap;
 use std::mem::take;
 use std::sync::Arc;
 
-use datafusion::common::DFSchemaRef;
+use arrow::datatypes::Schema;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::{Column, DFSchema, DFSchemaRef};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, Filter, LogicalPlan, Projection};
 
 use crate::spark::is_sliding;
 
-/// Shorter runs stay as they are.
+/// Shorter runs stay as they are, unless they are wide.
 const MIN_RUN: usize = 8;
+/// The columns of a wide projection. DataFusion searches all columns of an input for each name, in every rule.
+pub(crate) const MIN_WIDTH: usize = 200;
 /// Nodes that an expression may gain from the values of its columns.
 pub const MAX_INLINED_NODES: usize = 32;
 
@@ -26,8 +29,12 @@ pub(crate) fn collapse(mut plan: LogicalPlan) -> Result<LogicalPlan> {
     }
     let plan = plan.map_children(|input| collapse(input).map(Transformed::yes))?.data;
     let (is_long, mut merged) = (run.len() >= MIN_RUN, MergedSteps { plan, values: HashMap::new(), schema: None });
+    let is_wide = run.iter().any(|step| matches!(step, LogicalPlan::Projection(step) if step.expr.len() >= MIN_WIDTH));
     for step in run.into_iter().rev() {
-        if is_long {
+        if is_long || is_wide {
+            if !is_long && merged.repeats_values(&step) {
+                merged.flush()?;
+            }
             merged.push(step)?;
         } else {
             merged.plan = step.map_children(|_| Ok(Transformed::yes(take(&mut merged.plan))))?.data;
@@ -47,6 +54,29 @@ pub fn count_nodes(expr: &Expr, size: &dyn Fn(&str) -> Option<usize>) -> (usize,
         Ok(TreeNodeRecursion::Continue)
     });
     (own, gained)
+}
+
+/// Whether a projection is wide, and can itself compute a value over its columns.
+pub(crate) fn can_extend(projection: &Projection, value: &Expr) -> bool {
+    let is_passed_on = |column: &Column| projection.expr.iter().any(|item| item.try_as_col() == Some(column));
+    projection.expr.len() >= MIN_WIDTH && is_local(value) && value.column_refs().into_iter().all(is_passed_on)
+}
+
+/// Appends the computed columns of another projection, for which [`can_extend`] holds.
+pub(crate) fn extend_projection(projection: &mut Projection, added: &LogicalPlan) -> Result<()> {
+    let mut fields = projection.schema.fields().to_vec();
+    let mut tables: Vec<_> = projection.schema.iter().map(|(table, _)| table.cloned()).collect();
+    for (item, field) in added.expressions().into_iter().zip(added.schema().fields()) {
+        if matches!(item, Expr::Alias(_)) {
+            projection.expr.push(item);
+            fields.push(Arc::clone(field));
+            tables.push(None);
+        }
+    }
+    // The other constructors sort all names to find duplicates.
+    let schema = DFSchema::try_from(Schema::new_with_metadata(fields, projection.schema.as_arrow().metadata.clone()))?;
+    projection.schema = Arc::new(schema.with_field_specific_qualified_schema(tables)?);
+    Ok(())
 }
 
 /// A plan, and a projection over it that is not built yet.
@@ -87,6 +117,15 @@ impl MergedSteps {
         Ok(())
     }
 
+    /// Whether a step reads a computed column twice.
+    fn repeats_values(&self, step: &LogicalPlan) -> bool {
+        let LogicalPlan::Projection(projection) = step else { return false };
+        let mut counts = datafusion::common::HashMap::new();
+        projection.expr.iter().for_each(|item| item.add_column_ref_counts(&mut counts));
+        let is_computed = |id: &String| self.values.get(id).is_some_and(|(_, nodes)| *nodes > 1);
+        counts.into_iter().any(|(column, count)| count > 1 && is_computed(&column.name))
+    }
+
     fn can_inline(&self, expr: &Expr) -> bool {
         count_nodes(expr, &|name| self.values.get(name).map(|(_, nodes)| *nodes)).1 <= MAX_INLINED_NODES
     }
@@ -113,14 +152,17 @@ impl MergedSteps {
     }
 }
 
-/// Takes the input from a node that can be merged. Subqueries read columns where they could not be replaced, and windows
-/// that overlap make rows.
-fn take_step_input(node: &mut LogicalPlan) -> Option<LogicalPlan> {
+/// Subqueries read columns where they could not be replaced, and windows that overlap make rows.
+fn is_local(value: &Expr) -> bool {
     let must_stay = |part: &Expr| {
         Ok(is_sliding(part)
             || matches!(part, Expr::Exists(_) | Expr::InSubquery(_) | Expr::ScalarSubquery(_) | Expr::SetComparison(_)))
     };
-    let is_local = |value: &Expr| matches!(value.exists(must_stay), Ok(false));
+    matches!(value.exists(must_stay), Ok(false))
+}
+
+/// Takes the input from a node that can be merged.
+fn take_step_input(node: &mut LogicalPlan) -> Option<LogicalPlan> {
     let is_plain = |item: &Expr| match item {
         Expr::Alias(alias) => alias.metadata.is_none() && is_local(&alias.expr),
         other => matches!(other, Expr::Column(_)),

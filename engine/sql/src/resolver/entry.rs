@@ -19,7 +19,7 @@ use lake_syntax as ast;
 use super::relation::{Attribute, Relation};
 use super::scope::Scope;
 use super::state::{Naming, Resolver};
-use crate::collapse::collapse;
+use crate::collapse::{MIN_WIDTH, collapse};
 
 /// Joins, aggregates, windows and their like on top of each other. DataFusion plans and runs them recursively.
 const MAX_OPERATORS: usize = 500;
@@ -157,7 +157,8 @@ impl Resolver<'_> {
                 attribute.expr().alias_qualified_with_metadata(table, &*attribute.name, metadata)
             });
         }
-        self.projection(rows.plan, items)
+        let plan = self.projection(rows.plan, items)?;
+        if are_unique && names.len() >= MIN_WIDTH { collapse(plan) } else { Ok(plan) }
     }
 }
 

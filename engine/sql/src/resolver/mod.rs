@@ -13,6 +13,7 @@ mod entry;
 mod expressions;
 mod former_names;
 mod hints;
+mod name_index;
 mod names;
 mod output_names;
 mod plans;

@@ -9,6 +9,7 @@ use lake_engine_base::missing_columns::UNRESOLVED;
 use lake_syntax::{ExprId, FrameId, NodeId, Origin};
 
 use super::former_names::is_former_name;
+use super::name_index::NameIndex;
 use super::relation::{Attribute, NamedExpr};
 use super::scope::{Layer, Scope};
 use super::state::{Naming, Resolver, same_name};
@@ -65,8 +66,10 @@ impl Resolver<'_> {
         }
         let at = NodeId::from(at);
         let origins = self.frame_columns(at, parts, frame)?;
-        self.search(at, parts, scope, &|resolver, layer| match layer {
-            Layer::Columns(attributes) if origins.is_empty() => resolver.match_attribute(at, parts, attributes),
+        self.search(at, parts, scope, &|resolver, layer, index| match layer {
+            Layer::Columns(attributes) if origins.is_empty() => {
+                resolver.match_attribute(at, parts, &index.candidates(attributes, parts))
+            }
             Layer::Columns(attributes) => resolver.match_frame_column(at, parts, &origins, attributes, 1),
             Layer::Values(values) if origins.is_empty() => resolver.match_value(at, parts, values),
             Layer::Values(_) | Layer::Boundary => Ok(None),
@@ -205,7 +208,7 @@ impl Resolver<'_> {
             return Err(self.error(at, "CANNOT_RESOLVE_DATAFRAME_COLUMN", message));
         }
         let synonym: Vec<String> = parts.iter().map(synonym).collect();
-        self.search(at, parts, scope, &|resolver, layer| {
+        self.search(at, parts, scope, &|resolver, layer, _| {
             let Layer::Columns(attributes) = layer else { return Ok(None) };
             if let Some(found) = resolver.match_frame_column(at, parts, &origins, attributes, usize::MAX)? {
                 return Ok(Some(found));
@@ -237,12 +240,12 @@ impl Resolver<'_> {
         at: NodeId,
         parts: &[String],
         scope: &Scope,
-        in_layer: &dyn Fn(&Self, &Layer) -> Result<Option<Match>>,
+        in_layer: &impl Fn(&Self, &Layer, &NameIndex) -> Result<Option<Match>>,
     ) -> Result<Option<NamedExpr>> {
         let mut is_outer = false;
-        for layer in scope.layers() {
+        for (layer, index) in scope.indexed_layers() {
             is_outer |= matches!(layer, Layer::Boundary);
-            if let Some((mut value, qualifiers)) = in_layer(self, layer)? {
+            if let Some((mut value, qualifiers)) = in_layer(self, layer, index)? {
                 if is_outer {
                     value.expr = self.as_outer_reference(value.expr)?;
                 }
@@ -270,7 +273,8 @@ impl Resolver<'_> {
     fn frame_columns(&self, at: NodeId, parts: &[String], frame: Option<FrameId>) -> Result<Vec<(usize, Match)>> {
         let mut found = Vec::new();
         for occurrence in frame.and_then(|frame| self.provenance.frames.get(&frame)).into_iter().flatten() {
-            let column = self.match_attribute(at, parts, &occurrence.attributes)?;
+            let column =
+                self.match_attribute(at, parts, &occurrence.index.candidates(&occurrence.attributes, parts))?;
             found.extend(column.map(|column| (occurrence.depth, column)));
         }
         found.sort_by_key(|(depth, _)| *depth);

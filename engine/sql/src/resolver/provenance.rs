@@ -6,6 +6,7 @@ use std::rc::Rc;
 use datafusion::common::Column;
 use lake_syntax::{ExprId, FrameId, PlanId};
 
+use super::name_index::NameIndex;
 use super::relation::{Attribute, NamedExpr};
 
 #[derive(Debug, Default)]
@@ -35,6 +36,7 @@ pub(super) struct FrameOccurrence {
     /// The number of data frames above it.
     pub(super) depth: usize,
     pub(super) attributes: Vec<Attribute>,
+    pub(super) index: NameIndex,
 }
 
 impl Provenance {

@@ -1,11 +1,15 @@
 //! What the names in an expression can refer to. Pure.
 
+use std::rc::Rc;
+
+use super::name_index::NameIndex;
 use super::relation::{Attribute, NamedExpr};
 
 /// Layers of names. The one that was added last is searched first.
 #[derive(Debug)]
 pub(super) struct Scope<'s> {
     layer: Layer<'s>,
+    index: Rc<NameIndex>,
     parent: Option<&'s Scope<'s>>,
     /// The scope within aggregates and window functions, where that is another one.
     aggregates: Option<&'s Scope<'s>>,
@@ -22,19 +26,24 @@ pub(super) enum Layer<'s> {
 
 impl<'s> Scope<'s> {
     pub(super) fn empty() -> Self {
-        Self { layer: Layer::Boundary, parent: None, aggregates: None }
+        Self { layer: Layer::Boundary, parent: None, aggregates: None, index: Rc::default() }
     }
 
     pub(super) fn with_columns(&'s self, attributes: &'s [Attribute]) -> Self {
-        Self { layer: Layer::Columns(attributes), parent: Some(self), aggregates: None }
+        Self { layer: Layer::Columns(attributes), parent: Some(self), aggregates: None, index: Rc::default() }
     }
 
     pub(super) fn with_values(&'s self, values: &'s [NamedExpr]) -> Self {
-        Self { layer: Layer::Values(values), parent: Some(self), aggregates: None }
+        Self { layer: Layer::Values(values), parent: Some(self), aggregates: None, index: Rc::default() }
     }
 
     pub(super) fn with_aggregate_scope(self, scope: &'s Self) -> Self {
         Self { aggregates: Some(scope), ..self }
+    }
+
+    /// For columns that are the last layer of many scopes.
+    pub(super) fn with_index(self, index: &Rc<NameIndex>) -> Self {
+        Self { index: Rc::clone(index), ..self }
     }
 
     pub(super) fn for_aggregate(&self) -> &Self {
@@ -43,7 +52,7 @@ impl<'s> Scope<'s> {
 
     /// The scope around a subquery that stands in this one.
     pub(super) fn for_subquery(&'s self) -> Self {
-        Self { layer: Layer::Boundary, parent: Some(self), aggregates: None }
+        Self { layer: Layer::Boundary, parent: Some(self), aggregates: None, index: Rc::default() }
     }
 
     /// The columns of the input of the innermost query.
@@ -64,6 +73,10 @@ impl<'s> Scope<'s> {
     }
 
     pub(super) fn layers(&self) -> impl Iterator<Item = &Layer<'s>> {
-        std::iter::successors(Some(self), |scope| scope.parent).map(|scope| &scope.layer)
+        self.indexed_layers().map(|(layer, _)| layer)
+    }
+
+    pub(super) fn indexed_layers(&self) -> impl Iterator<Item = (&Layer<'s>, &NameIndex)> {
+        std::iter::successors(Some(self), |scope| scope.parent).map(|scope| (&scope.layer, &*scope.index))
     }
 }

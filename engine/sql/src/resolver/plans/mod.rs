@@ -19,6 +19,7 @@ use datafusion::logical_expr::{Expr, Limit, LogicalPlan, lit};
 use lake_engine_base::sql_type::sql_type;
 use lake_syntax::{self as ast, ExprId, PlanId};
 
+use super::name_index::NameIndex;
 use super::provenance::FrameOccurrence;
 use super::relation::Relation;
 use super::scope::Scope;
@@ -141,7 +142,7 @@ impl Resolver<'_> {
     fn record_frame(&mut self, frame: ast::FrameId, rows: &Relation, first: usize) {
         if let Some(occurrences) = self.provenance.frames.get_mut(&frame) {
             let attributes = rows.attributes.iter().skip(first).cloned().collect();
-            occurrences.push(FrameOccurrence { depth: self.walk.frame_depth, attributes });
+            occurrences.push(FrameOccurrence { depth: self.walk.frame_depth, attributes, index: NameIndex::default() });
         }
     }
 

@@ -1,6 +1,6 @@
 //! Nodes that choose, add and rename columns, and rows without duplicates. Pure.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use datafusion::logical_expr::{
 };
 use lake_syntax::{self as ast, PlanId};
 
+use crate::collapse::{can_extend, extend_projection};
 use crate::resolver::relation::{Attribute, NamedExpr, Relation, Visibility};
 use crate::resolver::state::{Naming, Resolver};
 
@@ -48,6 +49,36 @@ impl Resolver<'_> {
             self.provenance.add_successor(&old.column, &new.column);
         }
         Ok(rows)
+    }
+
+    /// As [`Self::replace_columns`], with only the items that change, by position. A wide projection takes them in, so that a loop
+    /// over columns does not copy all of them for each.
+    pub(in crate::resolver) fn update_columns(
+        &mut self,
+        mut rows: Relation,
+        mut changes: BTreeMap<usize, NamedExpr>,
+    ) -> Result<Relation> {
+        if let LogicalPlan::Projection(projection) = &mut rows.plan
+            && changes.values().all(|item| can_extend(projection, &item.expr))
+        {
+            let (positions, items): (Vec<usize>, Vec<NamedExpr>) = changes.into_iter().unzip();
+            let added = self.project(LogicalPlan::default(), items)?;
+            extend_projection(projection, &added.plan)?;
+            for (position, new) in positions.into_iter().zip(added.attributes) {
+                match rows.attributes.get_mut(position) {
+                    Some(old) => {
+                        self.provenance.add_successor(&old.column, &new.column);
+                        *old = new;
+                    }
+                    None => rows.attributes.push(new),
+                }
+            }
+            return Ok(rows);
+        }
+        let item = |(position, old): (usize, &Attribute)| changes.remove(&position).unwrap_or_else(|| old.into());
+        let mut items: Vec<NamedExpr> = rows.attributes.iter().enumerate().map(item).collect();
+        items.extend(changes.into_values());
+        self.replace_columns(rows, items)
     }
 
     /// DataFusion would search the input's schema for each column.

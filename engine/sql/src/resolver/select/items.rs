@@ -11,6 +11,7 @@ use lake_syntax::{self as ast, ExprId};
 
 use super::block::Block;
 use super::inspect::{contains, is_aggregate, is_outer_aggregate, is_unnest, local_nodes};
+use crate::resolver::name_index::NameIndex;
 use crate::resolver::relation::{Attribute, NamedExpr, Relation};
 use crate::resolver::scope::Scope;
 use crate::resolver::state::Resolver;
@@ -93,20 +94,24 @@ impl Resolver<'_> {
         let has_generator = items.iter().any(|id| self.generator_call(*id).is_some());
         let (mut outputs, mut aliases, mut names) = (BTreeMap::new(), Vec::<Attribute>::new(), HashSet::new());
         let mut waiting: Vec<(usize, ExprId)> = items.iter().copied().enumerate().collect();
+        let index = Rc::new(NameIndex::default());
         // The columns of a generator can also be named before it, so such items wait for the next round.
         while !waiting.is_empty() {
             let (known, mut first_error) = (aliases.len(), None);
             for (position, id) in take(&mut waiting) {
                 let lateral = outer.with_columns(&aliases);
-                let (columns, are_aliases) =
-                    match self.select_item(block, id, &lateral.with_columns(input).with_values(values)) {
-                        Err(error) if has_generator => {
-                            waiting.push((position, id));
-                            first_error.get_or_insert(error);
-                            continue;
-                        }
-                        resolved => resolved?,
-                    };
+                let (columns, are_aliases) = match self.select_item(
+                    block,
+                    id,
+                    &lateral.with_columns(input).with_index(&index).with_values(values),
+                ) {
+                    Err(error) if has_generator => {
+                        waiting.push((position, id));
+                        first_error.get_or_insert(error);
+                        continue;
+                    }
+                    resolved => resolved?,
+                };
                 aliases.extend(
                     columns.iter().filter(|column| are_aliases && names.insert(column.name.to_lowercase())).cloned(),
                 );

@@ -1,5 +1,7 @@
 //! Operations that add, replace, rename and drop columns. Pure.
 
+use std::collections::BTreeMap;
+
 use datafusion::common::{ScalarValue, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::lit;
@@ -13,22 +15,23 @@ impl Resolver<'_> {
     pub(super) fn with_columns(&mut self, input: Relation, aliases: &[ExprId], outer: &Scope) -> Result<Relation> {
         let (input, values) = self.new_values(input, aliases, outer)?;
         let new_names: std::collections::BTreeSet<_> = values.iter().map(|value| value.name.clone()).collect();
-        let mut items = input.items();
+        let (mut changes, mut end) = (BTreeMap::<usize, NamedExpr>::new(), input.attributes.len());
         for value in values {
-            let mut is_new = true;
-            for (position, item) in items.iter_mut().enumerate() {
-                if same_name(&item.name, &value.name)
-                    && input.attributes.get(position).is_none_or(|old| old.is_visible())
-                {
-                    (*item, is_new) = (value.clone(), false);
-                }
+            let old = input.attributes.iter().enumerate().filter(|(_, old)| old.is_visible());
+            let added = changes.range(input.attributes.len()..).map(|(position, new)| (*position, &new.name));
+            let names = old.map(|(position, old)| (position, &old.name)).chain(added);
+            let mut positions: Vec<usize> =
+                names.filter(|(_, name)| same_name(name, &value.name)).map(|(position, _)| position).collect();
+            if positions.is_empty() {
+                positions.push(end);
+                end += 1;
             }
-            items.extend(is_new.then_some(value));
+            changes.extend(positions.into_iter().map(|position| (position, value.clone())));
         }
         // Unlike in Spark, the alias of a data frame finds its new columns, too.
         let mut qualifiers = input.attributes.iter().map(|old| &old.qualifier).filter(|parts| !parts.is_empty());
         let alias = qualifiers.next().filter(|first| qualifiers.all(|other| other == *first)).cloned();
-        let rows = self.replace_columns(input, items)?;
+        let rows = self.update_columns(input, changes)?;
         if let Some(alias) = alias {
             for new in rows.attributes.iter().filter(|new| new_names.contains(&new.name)) {
                 self.provenance.former_qualifiers.insert(new.column.name.clone(), alias.clone());
@@ -38,15 +41,16 @@ impl Resolver<'_> {
     }
 
     pub(super) fn with_columns_renamed(&mut self, input: Relation, pairs: &[(String, String)]) -> Result<Relation> {
-        let mut items = input.items();
-        for (item, _) in items.iter_mut().zip(&input.attributes).filter(|(_, attribute)| attribute.is_visible()) {
-            for (old, new) in pairs {
-                if same_name(&item.name, old) {
-                    item.name = new.as_str().into();
-                }
+        let mut changes = BTreeMap::new();
+        for (position, attribute) in input.attributes.iter().enumerate().filter(|(_, old)| old.is_visible()) {
+            let name = pairs
+                .iter()
+                .fold(&*attribute.name, |name, (old, new)| if same_name(name, old) { new.as_str() } else { name });
+            if name != &*attribute.name {
+                changes.insert(position, NamedExpr { name: name.into(), ..NamedExpr::from(attribute) });
             }
         }
-        self.replace_columns(input, items)
+        self.update_columns(input, changes)
     }
 
     pub(super) fn drop_columns(
