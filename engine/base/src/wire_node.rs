@@ -2,6 +2,8 @@
 //!
 //! Never here: the list of these nodes, which `lake_engine_session::codec` has. The rooms of the nodes need only this.
 
+mod segments;
+
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
@@ -14,11 +16,12 @@ use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning, PlanProperties};
 use datafusion_proto::physical_plan::{
-    AsExecutionPlan, PhysicalExtensionCodec, PhysicalPlanDecodeContext, PhysicalProtoConverterExtension,
+    PhysicalExtensionCodec, PhysicalPlanDecodeContext, PhysicalProtoConverterExtension,
 };
-use datafusion_proto::protobuf::{PhysicalExprNode, PhysicalPlanNode};
+use datafusion_proto::protobuf::PhysicalExprNode;
 use prost::Message;
 
+pub use self::segments::is_decodable;
 use crate::EngineError;
 
 /// How nodes turn the physical expressions they hold into bytes and back.
@@ -121,12 +124,10 @@ pub fn only_input(node: &str, inputs: &[Arc<dyn ExecutionPlan>]) -> Result<Arc<d
 /// Bytes of a plan.
 ///
 /// # Errors
-/// `internal` when a node has no encoding.
+/// `internal` when a node has no encoding; `invalid-job` for a plan that is too deep.
 pub fn encode_plan(plan: &Arc<dyn ExecutionPlan>, codec: &dyn PhysicalExtensionCodec) -> crate::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
     let plan = plan.clone().transform_up(separate_series_projection)?.data;
-    PhysicalPlanNode::try_from_physical_plan(plan, codec)?.try_encode(&mut bytes)?;
-    Ok(bytes)
+    Ok(segments::encode(&plan, codec)?)
 }
 
 /// DataFusion encodes `range()` without its projection, so one whose column is not read would fail after decoding.
@@ -152,5 +153,5 @@ pub fn decode_plan(
     context: &TaskContext,
     codec: &dyn PhysicalExtensionCodec,
 ) -> crate::Result<Arc<dyn ExecutionPlan>> {
-    Ok(PhysicalPlanNode::try_decode(bytes)?.try_into_physical_plan(context, codec)?)
+    Ok(segments::decode(bytes, context, codec)?)
 }

@@ -14,11 +14,10 @@ use datafusion::logical_expr::ScalarUDF;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::streaming::StreamingTableExec;
 use datafusion_proto::physical_plan::{
-    AsExecutionPlan, ComposedPhysicalExtensionCodec, PhysicalExtensionCodec, PhysicalProtoConverterExtension,
+    ComposedPhysicalExtensionCodec, PhysicalExtensionCodec, PhysicalProtoConverterExtension,
 };
-use datafusion_proto::protobuf::PhysicalPlanNode;
 use lake_engine_base::EngineError;
-use lake_engine_base::wire_node::{Expressions, WireNode};
+use lake_engine_base::wire_node::{Expressions, WireNode, is_decodable};
 pub use lake_engine_base::wire_node::{decode_plan, encode_plan};
 use lake_engine_delta::keyed::{HistoryExec, MergeExec};
 use lake_engine_delta::{DeltaFilesScanExec, DeltaWriteExec};
@@ -31,7 +30,7 @@ use lake_engine_postgres::PostgresScanExec;
 use crate::planning::recursion::MAX_CARRIED_BYTES;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 14;
+pub const VERSION: u32 = 15;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 
@@ -98,9 +97,10 @@ pub(crate) fn encode_query(plan: &Arc<dyn ExecutionPlan>) -> lake_engine_base::R
         )));
     }
     let bytes = encode_plan(plan, codec().as_ref())?;
-    // Bytes that were just written fail only by the decoder's limit of nested messages.
-    if PhysicalPlanNode::try_decode(&bytes).is_err() {
-        return Err(refusal("the query has about 50 or more operators and expressions inside each other"));
+    if !is_decodable(&bytes) {
+        return Err(refusal(
+            "the query has a type, or a key of a join or window, that is nested about 30 or more levels deep",
+        ));
     }
     Ok(bytes)
 }

@@ -87,6 +87,16 @@ fn full(sql: &str) -> String {
     format!("SELECT {sql} AS v FROM orders ORDER BY order_id")
 }
 
+#[tokio::test]
+async fn deep_plans_and_expressions_reach_a_worker() {
+    let spark = Spark::new(None).await;
+    let step = |rows: String, _| format!("SELECT max(n) + 1 AS n FROM ({rows})");
+    let steps = (0..40).fold("SELECT order_id AS n FROM orders".to_owned(), step);
+    assert_eq!(spark.answer(&steps).await.unwrap(), "43");
+    let calls = format!("{}customer{}", "reverse(".repeat(61), ")".repeat(61));
+    assert_eq!(spark.answer(&calls).await.unwrap(), "adA, neB, adA");
+}
+
 /// A gateway sends no query over `VALUES` to workers, but a job does.
 #[tokio::test]
 async fn the_examples_of_the_manual_give_the_same_rows_after_the_codec() {
