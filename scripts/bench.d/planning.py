@@ -23,13 +23,19 @@ SHAPES = {
     "renamed": lambda frame, n: frame.withColumnRenamed(f"c{n}", f"c{n + 1}"),
     "united": lambda frame, n: frame.union(frame.sparkSession.range(n, n + 1)),
 }
+# The columns are computed, or are those of a table.
+WIDE = ["wide", "stored"]
 
 
 def build(session: SparkSession, shape: str, share: float) -> DataFrame:
     frame = session.range(1).toDF("c0")
-    if shape == "wide":
+    if shape in WIDE:
         numbers = range(int(COLUMNS * share))
         frame = frame.select([(F.col("c0") + n).alias(f"c{n}") for n in numbers])
+        if shape == "stored":
+            table = f"wide_{len(numbers)}"
+            frame.write.mode("ignore").saveAsTable(table)
+            frame = session.table(table)
         return frame.filter("C1 > 0").select([F.col(f"C{n}") * 2 for n in numbers])
     for number in range(int(STEPS * share)):
         frame = SHAPES[shape](frame, number)
@@ -47,7 +53,7 @@ def seconds(frame: Any) -> float:
 def main(address: str, runs: str, *shapes: str) -> None:
     session = SparkSession.builder.remote(f"sc://{address}").getOrCreate()
     figures: dict[str, float] = {}
-    for shape in shapes or [*SHAPES, "wide"]:
+    for shape in shapes or [*SHAPES, *WIDE]:
         half, full = (statistics.median(seconds(build(session, shape, share)) for _ in range(int(runs))) for share in (0.5, 1))
         figures |= {f"{shape}_s": full, f"{shape}_growth": full / half}
     print(json.dumps(figures))

@@ -31,6 +31,23 @@ def test_merged_steps_compute_what_each_would(spark):
         spark.sql(f"WITH t0 AS (SELECT 1), {ctes} SELECT * FROM t501").collect()
 
 
+def test_steps_over_a_wide_data_frame_compute_what_each_would(spark):
+    wide = spark.range(2).select([(F.col("id") + n).alias(f"c{n}") for n in range(220)])
+    frame = wide.withColumn("r", F.rand()).withColumn("C1", F.col("c1") * 10).withColumn("c2", F.col("c2") * 10)
+    frame = frame.withColumnsRenamed({"c3": "x", "c4": "c3"}).withColumn("sum", F.col("c1") + F.col("x"))
+    frame = frame.withColumn("s", F.col("r")).filter("c4 = 5")
+    [row] = frame.collect()
+    assert frame.columns == ["c0", "C1", "c2", "x", "c3", *wide.columns[5:], "r", "sum", "s"]
+    assert tuple(row) == (1, 20, 30, *range(4, 221), row.r, 24, row.r)
+    assert wide.withColumn("c0", F.lit(0)).withColumns({name: F.lit(0) for name in wide.columns}).distinct().count() == 1
+
+    both = wide.alias("a").crossJoin(spark.range(7, 8).toDF("c219").alias("b")).filter("c0 = 0")
+    names = [name.upper() for name in wide.columns[:30]]
+    assert rows(both.select(*names, "a.c219", "b.c219")) == [(*range(30), 219, 7)]
+    with pytest.raises(AnalysisException, match="AMBIGUOUS_REFERENCE"):
+        both.select(*names, "c219").collect()
+
+
 def test_hints_decide_how_the_sides_of_a_join_meet(spark, capsys):
     def join_of(frame):
         frame.explain()
