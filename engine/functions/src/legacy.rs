@@ -20,6 +20,7 @@ use crate::arguments::{Kind, takes};
 use crate::call::{Call, OnError};
 use crate::function::{function, gives, gives_type_of};
 pub use crate::legacy_casts::cast_depends_on_mode;
+use crate::renamed::renamed_with;
 use crate::{converted, dates, numbers, written};
 
 mod arithmetic;
@@ -45,6 +46,8 @@ pub fn all() -> Vec<Arc<ScalarUDF>> {
         without_ansi("legacy_negative", math::negative(), 0),
         without_ansi("legacy_pmod", math::pmod(), 0),
         without_ansi("legacy_elt", string::elt(), 1),
+        renamed_with("legacy_ceil", takes(1, &[Kind::Number]), &math::ceil()),
+        renamed_with("legacy_floor", takes(1, &[Kind::Number]), &math::floor()),
         numbers::conv("legacy_conv", Some(u64::MAX)),
         function("legacy_next_day", takes(2, &[Kind::Date, Kind::Text]), gives(DataType::Date32), |call| {
             dates::next_day(call, OnError::Null)

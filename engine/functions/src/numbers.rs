@@ -8,7 +8,7 @@ use arrow::datatypes::{DataType, Decimal128Type, Float64Type, Int32Type, Int64Ty
 use datafusion::common::cast::as_float64_array;
 use datafusion::common::exec_err;
 use datafusion::error::Result;
-use datafusion::logical_expr::ScalarUDF;
+use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use datafusion_spark::function::{bitwise, math};
 
 use super::arguments::{Kind, takes};
@@ -26,8 +26,8 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     vec![
         renamed_with("abs", takes(1, &[Kind::Number]), &math::abs()),
         renamed_with("negative", takes(1, &[Kind::Number]), &math::negative()),
-        renamed_with("ceil ceiling", takes(1, &[Kind::Number]), &math::ceil()),
-        renamed_with("floor", takes(1, &[Kind::Number]), &math::floor()),
+        to_integral("ceil ceiling", math::ceil()),
+        to_integral("floor", math::floor()),
         renamed("pmod", &math::pmod()),
         renamed_with("factorial", takes(1, &[Kind::Int]), &math::factorial()),
         renamed("hex", &math::hex()),
@@ -77,6 +77,32 @@ pub(super) fn conv(names: &str, on_overflow: Option<u64>) -> Arc<ScalarUDF> {
             _ => Ok(None),
         })
     })
+}
+
+/// `inner` gives the nearest `bigint` for a float beyond that type.
+fn to_integral(names: &str, inner: Arc<ScalarUDF>) -> Arc<ScalarUDF> {
+    let typing = Arc::clone(&inner);
+    let result_type = move |arguments: &ReturnFieldArgs<'_>| -> Result<DataType> {
+        let arguments =
+            ReturnFieldArgs { arg_fields: arguments.arg_fields, scalar_arguments: arguments.scalar_arguments };
+        Ok(typing.return_field_from_args(arguments)?.data_type().clone())
+    };
+    function(names, takes(1, &[Kind::Number]), result_type, move |call| call.passed_as(&inner, check_bigint_range))
+}
+
+fn check_bigint_range(values: ArrayRef) -> Result<ArrayRef> {
+    if values.data_type().is_floating() {
+        let doubles = cast(&values, &DataType::Float64)?;
+        let doubles = as_float64_array(&doubles)?;
+        let is_beyond = |value: &f64| (*value < i64::MIN as f64) | (*value >= i64::MAX as f64);
+        // The first search is vectorized, but also sees what lies under a NULL.
+        if doubles.values().iter().fold(false, |has_one, value| has_one | is_beyond(value))
+            && let Some(value) = doubles.iter().flatten().find(is_beyond)
+        {
+            return exec_err!("overflow: {value:E} is out of range for bigint; rint(value) gives a double");
+        }
+    }
+    Ok(values)
 }
 
 fn of_double(names: &str, compute: fn(f64) -> Option<f64>) -> Arc<ScalarUDF> {

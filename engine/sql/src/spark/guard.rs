@@ -151,6 +151,10 @@ pub(super) fn may_fail(value: &Expr, schema: &dyn ExprSchema) -> bool {
                 [] => false,
             }
         }
+        Expr::ScalarFunction(ScalarFunction { func, args }) if matches!(func.name(), "spark_ceil" | "spark_floor") => {
+            args.iter()
+                .any(|value| value.any_column_refs() && value.get_type(schema).is_ok_and(|own| own.is_floating()))
+        }
         Expr::ScalarFunction(ScalarFunction { func, .. }) => FAILING.contains(&func.name()),
         Expr::Cast(Cast { expr, field }) if !matches!(expr.as_ref(), Expr::Literal(..)) => {
             !field.data_type().is_string() && expr.get_type(schema).is_ok_and(|from| from.is_string())

@@ -3,7 +3,7 @@
 //! `casts` makes of a cast what it is in Spark, and `totals` of a sum or an average. `sessions` finds the groups of
 //! `session_window`, and `sliding` those of windows that overlap. `ordered_rows` gives `first` and `last` the order of a subquery.
 //! `guard` keeps what may fail behind its condition, and `lambda_places` mends what the optimizer does to lambda functions.
-//! `arithmetic` has the functions that no one calls by name, and `known` finds the others.
+//! `arithmetic` has the functions that no one calls by name, and `known` finds the others. `nans` gives every NaN the same bits.
 //!
 //! Never here: names of columns, job.toml, stores, where a plan runs.
 
@@ -12,6 +12,7 @@ mod casts;
 pub(crate) mod guard;
 mod known;
 mod lambda_places;
+mod nans;
 mod ordered_rows;
 mod reordered_structs;
 mod sessions;
@@ -30,6 +31,7 @@ pub use lake_engine_functions::string_casts::show_intervals;
 use lake_engine_functions::{self as functions, string_casts};
 
 pub(crate) use self::arithmetic::Operation;
+pub(crate) use self::nans::{NAME as NORMALIZE_NAN, normalize_aggregate};
 pub use self::reordered_structs::has_reordered_structs;
 pub(crate) use self::reordered_structs::is_reordered;
 pub use self::sessions::FUNCTION as SESSION_WINDOW;
@@ -72,6 +74,7 @@ pub fn session_of(
         analyzer.add_function_rewrite(Arc::new(guard::Choices));
         analyzer.add_function_rewrite(Arc::new(string_casts::Texts));
         analyzer.add_function_rewrite(Arc::new(totals::Averages));
+        analyzer.add_function_rewrite(Arc::new(nans::Nans));
         analyzer.rules.insert(0, Arc::new(ordered_rows::OrderedRows));
         analyzer.rules.insert(0, Arc::new(sessions::Sessions));
         analyzer.rules.insert(0, Arc::new(sliding::SlidingWindows));
@@ -91,6 +94,7 @@ pub fn planned_functions() -> functions::Functions {
     let mut functions = functions::all();
     functions.scalar.extend(arithmetic::all());
     functions.scalar.extend(functions::legacy::all());
+    functions.scalar.push(nans::function());
     functions.scalar.push(string_casts::function());
     functions.scalar.push(functions::sliding_windows());
     functions.aggregate.extend(totals::all());

@@ -14,12 +14,12 @@ use lake_syntax::{self as ast, NodeId};
 use super::windows::{WindowSpec, null_treatment};
 use crate::resolver::scope::Scope;
 use crate::resolver::state::Resolver;
+use crate::spark::normalize_aggregate;
 
 /// Digits that the type of a sum has more than its decimals.
 const SUM_DIGITS: u8 = 10;
 
-/// They give one of their values, so an interval keeps its fields.
-const CHOOSING: &str = "any_value first first_value lag last last_value lead max max_by min min_by mode nth_value";
+pub(super) const UNSUPPORTED_SYNTAX: &str = "INVALID_SQL_SYNTAX.FUNCTION_WITH_UNSUPPORTED_SYNTAX";
 
 /// What a call says besides its arguments.
 #[derive(Clone, Default)]
@@ -68,14 +68,11 @@ impl Resolver<'_> {
             }
             _ if !call.within_group.is_empty() && !matches!(name, "listagg" | "string_agg") => {
                 let message = format!("{name} with these arguments takes no WITHIN GROUP");
-                return Err(self.error(at, "INVALID_SQL_SYNTAX.FUNCTION_WITH_UNSUPPORTED_SYNTAX", message));
+                return Err(self.error(at, UNSUPPORTED_SYNTAX, message));
             }
             _ => {}
         }
-        let chosen = arguments.first().filter(|_| CHOOSING.split(' ').any(|known| known == name));
-        let metadata = chosen.map(|value| self.type_metadata(value)).transpose()?.flatten();
-        let result = self.aggregate_function(at, name, arguments, clauses)?;
-        self.with_type_metadata(result, metadata)
+        self.aggregate_function(at, name, arguments, clauses)
     }
 
     pub(super) fn aggregate_function(
@@ -88,6 +85,13 @@ impl Resolver<'_> {
         match (name, arguments.as_slice()) {
             ("grouping" | "grouping_id", _) if clauses.filter.is_some() || clauses.window.is_some() => {
                 return Err(self.unsupported(at, format!("{name} takes no FILTER and no OVER")));
+            }
+            ("lag" | "lead" | "nth_value", _) if clauses.is_distinct => {
+                return Err(self.error(at, UNSUPPORTED_SYNTAX, format!("{name} takes no DISTINCT")));
+            }
+            ("max_by" | "min_by", _) if clauses.ignores_nulls == Some(true) => {
+                let message = format!("{name} takes no IGNORE NULLS: write FILTER (WHERE value IS NOT NULL)");
+                return Err(self.error(at, UNSUPPORTED_SYNTAX, message));
             }
             ("grouping", [_]) => return Ok(cast(grouping_udaf().call(arguments), DataType::Int8)),
             // NULL stands for all keys, because a call without arguments has no type.
@@ -163,7 +167,7 @@ impl Resolver<'_> {
         let Clauses { is_distinct, filter, order_by, mut ignores_nulls, window } = clauses;
         if !function.supports_null_handling_clause() && ignores_nulls.take() == Some(false) {
             let message = format!("{name} always ignores NULL: leave out RESPECT NULLS");
-            return Err(self.error(at, "INVALID_SQL_SYNTAX.FUNCTION_WITH_UNSUPPORTED_SYNTAX", message));
+            return Err(self.error(at, UNSUPPORTED_SYNTAX, message));
         }
         let arguments = self.coerce_arguments::<AggregateUDF>(at, name, &function, arguments)?;
         if self.dialect.mode == EvalMode::Legacy
@@ -176,7 +180,7 @@ impl Resolver<'_> {
         let (filter, nulls) = (filter.map(Box::new), null_treatment(ignores_nulls));
         let Some(mut window) = window else {
             let call = AggregateFunction::new_udf(function, arguments, is_distinct, filter, order_by, nulls);
-            return self.checked_call(at, Expr::AggregateFunction(call));
+            return Ok(normalize_aggregate(self.checked_call(at, Expr::AggregateFunction(call))?, &self.columns));
         };
         if !order_by.is_empty() {
             if is_distinct || !window.is_whole_partition() || function.supports_within_group_clause() {
@@ -188,6 +192,6 @@ impl Resolver<'_> {
         }
         let mut call = window.call(function.into(), arguments, nulls);
         (call.params.filter, call.params.distinct) = (filter, is_distinct);
-        self.checked_call(at, Expr::from(call))
+        Ok(normalize_aggregate(self.checked_call(at, Expr::from(call))?, &self.columns))
     }
 }

@@ -26,9 +26,11 @@ impl Resolver<'_> {
                 let pair =
                     self.function(at, "named_struct", vec![lit("key"), key.clone(), lit("value"), value.clone()])?;
                 let pairs = aggregate(self, "collect_list", vec![when(key.clone().is_not_null(), pair).end()?])?;
+                let has_keys = self.scalar_call(at, "size", vec![pairs.clone()])?.gt(lit(0_i32));
                 let sorted = self.scalar_call(at, "sort_array", vec![pairs, lit(name == "min_by")])?;
                 let first = self.scalar_call(at, "slice", vec![sorted, lit(1_i64), count.clone()])?;
-                self.scalar_call(at, "get_fields", vec![first, lit("value")])
+                let values = self.scalar_call(at, "get_fields", vec![first, lit("value")])?;
+                self.case(at, vec![(has_keys, values)], None)
             }
             // To DataFusion a NULL in an array is the greatest value, and one in a struct equals any.
             ("max" | "min", [value])

@@ -1,11 +1,13 @@
 //! The entry points for calls, and what kind of function a call has. Pure.
 
 use arrow::datatypes::DataType;
+use datafusion::common::tree_node::{TreeNode as _, TreeNodeRecursion};
 use datafusion::error::Result;
+use datafusion::logical_expr::binary::binary_numeric_coercion;
 use datafusion::logical_expr::{Expr, lit};
 use lake_syntax::{self as ast, ExprId, NodeId};
 
-use super::aggregates::Clauses;
+use super::aggregates::{Clauses, UNSUPPORTED_SYNTAX};
 use super::random::has_seed;
 use super::registry::NILADIC;
 use crate::resolver::scope::Scope;
@@ -36,6 +38,33 @@ impl Resolver<'_> {
                 format!("{name} is a function of one row: leave out its OVER, FILTER, WITHIN GROUP or DISTINCT");
             return Err(self.unsupported(at, message));
         }
+        let result = self.row_wise_call(at, call, scope)?;
+        if (call.ignores_nulls.is_some() || !call.order_by.is_empty()) && self.could_honour_clauses(call, &result)? {
+            let message =
+                format!("{name} is a function of one row: leave out its ORDER BY, IGNORE NULLS or RESPECT NULLS");
+            return Err(self.error(at, UNSUPPORTED_SYNTAX, message));
+        }
+        Ok(result)
+    }
+
+    /// Whether a call has values to sort or to leave out. For any other the clauses mean nothing, and stored queries may have them.
+    fn could_honour_clauses(&self, call: &ast::Call, result: &Expr) -> Result<bool> {
+        let mut has_values = match call.name.as_str() {
+            "coalesce" | "concat_ws" | "greatest" | "hash" | "ifnull" | "least" | "nvl" | "xxhash64" => {
+                return Ok(call.ignores_nulls == Some(false) || !call.order_by.is_empty());
+            }
+            "concat" | "elt" | "format_string" | "printf" => true,
+            _ => self.data_type(result)?.is_nested(),
+        };
+        result.apply_children(|argument| {
+            has_values |= self.data_type(argument)?.is_nested();
+            Ok(TreeNodeRecursion::Continue)
+        })?;
+        Ok(has_values)
+    }
+
+    fn row_wise_call(&mut self, at: ExprId, call: &ast::Call, scope: &Scope) -> Result<Expr> {
+        let (node, name) = (NodeId::from(at), call.name.as_str());
         if let Some(result) = self.higher_order_call(node, call, scope)? {
             return Ok(result);
         }
@@ -60,6 +89,12 @@ impl Resolver<'_> {
         if self.dialect.naming == Naming::Job
             && let Some(stored) = type_in_jobs(name, &self.argument_types(&arguments)?)
         {
+            // A string is cut between its characters.
+            for argument in &mut arguments {
+                if self.data_type(argument)?.is_binary() {
+                    *argument = self.cast(node, std::mem::take(argument), &stored)?;
+                }
+            }
             let result = self.function(node, name, arguments)?;
             return self.cast(node, result, &stored);
         }
@@ -106,7 +141,8 @@ fn type_in_jobs(function: &str, arguments: &[DataType]) -> Option<DataType> {
             [Float32],
         )
         | ("atan2", [Float32, Float32]) => Some(Float32),
-        ("pmod", [Float32, other] | [other, Float32]) if other.is_integer() => Some(Float32),
+        ("pmod", [left, right]) if left.is_floating() || right.is_floating() => binary_numeric_coercion(left, right),
+        ("elt", [_, value, ..]) | ("left" | "overlay", [value, ..]) if value.is_binary() => Some(DataType::Utf8),
         _ => None,
     }
 }

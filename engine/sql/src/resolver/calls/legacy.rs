@@ -36,7 +36,9 @@ impl Resolver<'_> {
             ("get_item", _) => call("get", arguments),
             ("element_at" | "make_interval" | "make_timestamp" | "make_timestamp_ntz" | "parse_url", _)
             | ("to_date" | "to_timestamp", [_, _]) => call(&format!("try_{function}"), arguments),
-            ("conv" | "elt" | "next_day" | "pmod", _) => call(&format!("legacy_{function}"), arguments),
+            ("ceil" | "conv" | "elt" | "floor" | "next_day" | "pmod", _) => {
+                call(&format!("legacy_{function}"), arguments)
+            }
             ("abs" | "negative", _) if first_type.is_signed_integer() => call(&format!("legacy_{function}"), arguments),
             ("size", _) => {
                 let size = call("array_size", arguments)?;

@@ -79,7 +79,7 @@ impl Resolver<'_> {
             ("levenshtein", [one, other, threshold]) => {
                 let distance = self.scalar_call(at, name, vec![one.clone(), other.clone()])?;
                 let is_more = self.binary(at, distance.clone(), BinaryOp::Gt, threshold.clone())?;
-                (vec![(is_more, lit(-1_i32))], Some(distance))
+                (vec![(threshold.clone().is_null(), lit(ScalarValue::Null)), (is_more, lit(-1_i32))], Some(distance))
             }
             _ => return Ok(None),
         };

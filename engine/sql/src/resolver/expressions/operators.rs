@@ -137,7 +137,7 @@ impl Resolver<'_> {
         Ok(Operand::new(binary_expr(left.value, op, right.value), data_type))
     }
 
-    fn bitwise_operation(&self, at: NodeId, sides: [Operand; 2], op: Operator) -> Result<Operand> {
+    fn bitwise_operation(&mut self, at: NodeId, sides: [Operand; 2], op: Operator) -> Result<Operand> {
         let common = match self.common_type(&sides.each_ref().map(|side| side.data_type.clone())) {
             Some(DataType::Null) => DataType::Int32,
             Some(common) if common.is_integer() => common,
@@ -146,8 +146,21 @@ impl Resolver<'_> {
             }
             _ => return Err(self.invalid_operands(at, &sides, op)),
         };
-        let [left, right] = sides.map(|side| self.coerce_operand(at, side, &common));
+        let [left, right] = sides.map(|side| self.whole_number(at, side, &common));
         Ok(Operand::new(binary_expr(left?, op, right?), common))
+    }
+
+    /// Spark takes only integers. Stored queries may have `flags & pow(2, n)`, which is right as long as no fraction is cut off.
+    fn whole_number(&mut self, at: NodeId, number: Operand, to: &DataType) -> Result<Expr> {
+        if !number.data_type.is_floating() && !number.data_type.is_decimal() {
+            return self.coerce_operand(at, number, to);
+        }
+        let fraction = self.binary(at, number.value.clone(), BinaryOp::Modulo, lit(1_i32))?;
+        let has_fraction = self.binary(at, fraction, BinaryOp::NotEq, lit(0_i32))?;
+        let failure =
+            self.kernel("raise_error", vec![lit("a number with a fraction has no bits: CAST it AS BIGINT")])?;
+        let whole = self.coerce_operand(at, number, to)?;
+        self.case(at, vec![(has_fraction, failure)], Some(whole))
     }
 
     fn concatenation(&mut self, at: NodeId, [left, right]: [Operand; 2]) -> Result<Operand> {

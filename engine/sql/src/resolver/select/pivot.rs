@@ -19,6 +19,7 @@ use super::items::columns_of;
 use crate::resolver::relation::{Attribute, NamedExpr, Relation};
 use crate::resolver::scope::Scope;
 use crate::resolver::state::Resolver;
+use crate::spark::NORMALIZE_NAN;
 
 impl Resolver<'_> {
     pub(in crate::resolver) fn pivot(
@@ -47,8 +48,7 @@ impl Resolver<'_> {
             let (condition, label) = self.pivot_value(id, &column, &scope)?;
             for aggregate in &aggregates {
                 let mut value = aggregate.expr.clone();
-                let is_null_anyway = matches!(&value, Expr::AggregateFunction(call) if matches!(call.func.name(), "sum" | "avg" | "min" | "max"));
-                if is_null_without_rows && !is_null_anyway {
+                if is_null_without_rows && !is_null_anyway(&value) {
                     value = when(count(lit(1_i64)).gt(lit(0_i64)), value).end()?;
                 }
                 let name = if aggregates.len() == 1 { label.clone() } else { format!("{label}_{}", aggregate.name) };
@@ -156,4 +156,13 @@ fn with_filter(value: Expr, condition: &Expr) -> Result<Expr> {
         Ok(Transformed::yes(Expr::AggregateFunction(call)))
     })?;
     Ok(filtered.data)
+}
+
+/// Whether the value is known to be NULL for no rows.
+fn is_null_anyway(value: &Expr) -> bool {
+    match value {
+        Expr::ScalarFunction(call) => call.name() == NORMALIZE_NAN && call.args.iter().all(is_null_anyway),
+        Expr::AggregateFunction(call) => matches!(call.func.name(), "sum" | "avg" | "min" | "max"),
+        _ => false,
+    }
 }
