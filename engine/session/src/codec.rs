@@ -28,6 +28,7 @@ use lake_engine_operators::ranges::RangeExec;
 use lake_engine_postgres::PostgresScanExec;
 
 use crate::planning::recursion::MAX_CARRIED_BYTES;
+use crate::shared_rows::SharedRowsExec;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
 pub const VERSION: u32 = 15;
@@ -64,7 +65,8 @@ wire_nodes!(
     MergeExec,
     PostgresScanExec,
     PythonMapExec,
-    RangeExec
+    RangeExec,
+    SharedRowsExec
 );
 
 /// The codec that drivers, masters and workers share.

@@ -17,6 +17,7 @@ pub mod planning;
 pub mod repeatable;
 pub mod runner;
 pub mod session;
+pub mod shared_rows;
 #[cfg(test)]
 mod tests;
 mod worker_cores;

@@ -9,11 +9,13 @@ pub use lake_engine_operators::ranges::{ROUTE_COLUMN, RangeExec, RangeStep};
 pub use lake_engine_operators::yielding;
 use lake_engine_operators::{quick_aggregates, spilling_joins};
 
+use crate::shared_rows;
+
 /// Replaces DataFusion's aggregations, windows and hash joins wherever ours can do their work, and makes all operators yield.
 ///
 /// # Errors
 /// Those of nodes that are rebuilt over other inputs.
 pub fn substitute(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let plan = quick_aggregates::put(plan, |node| node.is::<DeltaWriteExec>())?;
+    let plan = quick_aggregates::put(shared_rows::link(plan)?, |node| node.is::<DeltaWriteExec>())?;
     spilling_joins::put(yielding::put(plan)?)
 }

@@ -2,6 +2,7 @@
 
 mod barriers;
 pub(crate) mod recursion;
+mod shared_scans;
 
 use std::sync::Arc;
 
@@ -19,6 +20,7 @@ use lake_engine_sql::repeated_plans::align_repetitions;
 
 pub use crate::join_order::sizes::{estimated_join_pairs, estimated_scan_bytes, estimated_sort_bytes, row_bytes};
 use crate::session::is_for_cluster;
+use crate::shared_rows;
 
 /// The physical plan: hash joins, unless a build side that cannot spill is expected not to fit a task's memory.
 ///
@@ -36,6 +38,9 @@ pub async fn physical_plan(session: &SessionContext, query: &LogicalPlan) -> Res
         rewritten = Some(Box::new(align_repetitions(query.clone())?));
     }
     let query = rewritten.as_deref().unwrap_or(query);
+    if let Some(query) = shared_scans::with_scans(session, query)? {
+        return Ok(shared_rows::link(Box::pin(physical_plan(session, &query)).await?)?);
+    }
     if is_for_cluster(state.config()) {
         // The node that this rule makes cannot travel, so workers apply the rule to the plans of their tasks.
         state.config_mut().options_mut().optimizer.enable_window_topn = false;

@@ -15,6 +15,7 @@ pub mod overflow;
 pub mod recursion;
 pub mod repeated_plans;
 pub mod resolver;
+pub mod shared_rows;
 pub mod spark;
 pub mod spark_sql;
 pub mod token_cursor;

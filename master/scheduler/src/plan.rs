@@ -20,6 +20,7 @@ use lake_engine_session::effects::calls_python;
 use lake_engine_session::functions::functions;
 use lake_engine_session::partition_settings::PartitionSettings;
 use lake_engine_session::session::{task_context, with_settings};
+use lake_engine_session::shared_rows::has_shared_rows;
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, v1};
 use lake_scheduler_core::{QueryDefinition, Sizing, StageDefinition, StageId};
 
@@ -70,6 +71,10 @@ impl Planner {
         let (scan_bytes, join_bytes) = (request.estimated_scan_bytes, join_bytes(request.estimated_join_pairs));
         let extra_bytes = join_bytes.max(if calls_python(&plan) { python_bytes(scan_bytes) } else { 0 });
         let mut choice = choose(work_bytes(scan_bytes, extra_bytes, cluster, settings), cores_cap, cluster, settings);
+        let most_cores = cluster.largest.min(cap(cores_cap)).max(1);
+        if choice == Choice::Cut && has_shared_rows(&plan) {
+            choice = Choice::Whole { cores: most_cores };
+        }
         let mut switches = Switches::of(context.session_config().options());
         if join_bytes > scan_bytes && scan_bytes < settings.small_query_bytes {
             // Fusing and coalescing take few bytes for little work.
@@ -84,7 +89,6 @@ impl Planner {
             let sealed = sealed::seal(&plan, request.estimated_scan_bytes, settings.small_query_bytes);
             plan = sealed.map_err(|error| within(error.into()))?.unwrap_or(plan);
         }
-        let most_cores = cluster.largest.min(cap(cores_cap)).max(1);
         if choice == Choice::Cut && is_uncuttable(&plan) {
             choice = Choice::Whole { cores: most_cores };
         }

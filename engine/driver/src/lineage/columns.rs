@@ -11,6 +11,7 @@ use datafusion::common::{Column, DFSchema, JoinType};
 use datafusion::logical_expr::expr::InSubquery;
 use datafusion::logical_expr::{Distinct, Expr, Join, LogicalPlan};
 use lake_engine_base::new_rows::plain_name;
+use lake_engine_sql::shared_rows::as_shared;
 use lake_telemetry::lineage::Transformation;
 
 /// A column of something that is read.
@@ -163,7 +164,7 @@ fn origins(plan: &LogicalPlan) -> Vec<Origins> {
         LogicalPlan::Repartition(repartition) => origins(&repartition.input),
         LogicalPlan::SubqueryAlias(alias) => origins(&alias.input),
         LogicalPlan::Subquery(subquery) => origins(&subquery.subquery),
-        _ => Vec::new(),
+        _ => as_shared(plan).map(|shared| origins(&shared.input)).unwrap_or_default(),
     };
     let columns = plan.schema().fields().len();
     if found.len() == columns { found } else { vec![Origins::new(); columns] }

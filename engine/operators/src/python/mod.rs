@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::calls::Called;
 pub use self::need::{Need, need};
-pub use self::parts::{PythonMapExec, opened, table};
+pub use self::parts::{PythonMapExec, is_table, opened, table};
 pub use self::pool::Pool;
 pub use self::ready::{Pickled, Ready};
 

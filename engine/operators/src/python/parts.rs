@@ -45,6 +45,11 @@ pub fn table(input: Arc<dyn TableProvider>, function: Ready) -> Arc<dyn TablePro
     Arc::new(Table { input, function: Arc::new(function) })
 }
 
+/// Whether [`table`] has made it.
+pub fn is_table(rows: &dyn TableProvider) -> bool {
+    rows.is::<Table>()
+}
+
 #[derive(Debug)]
 struct Table {
     input: Arc<dyn TableProvider>,
@@ -57,8 +62,9 @@ impl TableProvider for Table {
         self.function.columns.clone()
     }
 
+    /// As with a view, a second scan may give other rows.
     fn table_type(&self) -> TableType {
-        TableType::Temporary
+        TableType::View
     }
 
     async fn scan(

@@ -6,11 +6,16 @@ use std::rc::Rc;
 use datafusion::logical_expr::LogicalPlan;
 use lake_syntax as ast;
 
+use crate::shared_rows::SharedId;
+
 /// A list that starts with the innermost CTE.
 pub(super) type CteScope = Option<Rc<CteBinding>>;
 
 pub(super) struct CteBinding {
     pub(super) cte: ast::Cte,
+    /// The WITH that defines it.
+    pub(super) with: ast::PlanId,
+    pub(super) shared: OnceCell<SharedId>,
     pub(super) kind: CteKind,
     /// The depth of the scope of columns around its WITH.
     pub(super) scope_depth: usize,

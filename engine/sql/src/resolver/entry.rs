@@ -129,7 +129,6 @@ fn resolve(session: &SessionState, query: &ast::Query, tables: Tables, naming: N
         MAX_OPERATORS,
     )?;
     check_height(&rows.plan, |_| true, MAX_HEIGHT)?;
-    resolver.check_random_columns(&rows.plan)?;
     rows.plan = collapse(rows.plan)?;
     resolver.check_calls_are_planned(query.root, &rows.plan)?;
     rows.plan = resolver.unnest_subqueries(rows.plan)?;

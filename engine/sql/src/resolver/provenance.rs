@@ -21,8 +21,6 @@ pub(super) struct Provenance {
     pub(super) optional_keys: HashSet<String>,
     /// While the condition of a self join is resolved: the columns whose side follows from what they are compared with.
     pub(super) assigned: HashMap<ExprId, NamedExpr>,
-    /// By the id of a random column, the query of its CTE and its number among the random columns of that.
-    pub(super) random_columns: HashMap<String, (PlanId, usize)>,
     /// By join, the ids of its columns that come from before the last comma of FROM.
     pub(super) before_comma: HashMap<PlanId, HashSet<String>>,
     /// By the id of a column, the id of the one that has taken its place under another name or type, or with NULL replaced.

@@ -3,6 +3,7 @@
 //! Correlated conditions move up as far as they can. Past a node that looks at several rows only equalities can, which become
 //! keys of that node. Where that is not enough, the rows are joined with the domain, whose columns then stand for the references.
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use datafusion::common::tree_node::TreeNode;
@@ -22,6 +23,7 @@ use super::builders::{
 use super::domain::domain;
 use super::limits::limit_as_window;
 use super::references::{is_same_reference, node_contains, outer_references, refers_to};
+use crate::shared_rows::SharedId;
 
 /// For each outer row, the subquery has those rows of `plan` that meet `conditions`.
 #[derive(Debug, Clone)]
@@ -61,15 +63,21 @@ impl Decorrelated {
 /// Removes the references to one outer plan. Those to queries further out are constants to it.
 pub(super) struct Decorrelator<'a> {
     outer: &'a LogicalPlan,
+    shared: &'a OnceCell<SharedId>,
     references: Vec<Expr>,
     names: &'a NameGenerator,
 }
 
 impl<'a> Decorrelator<'a> {
-    pub(super) fn new(outer: &'a LogicalPlan, subquery: &LogicalPlan, names: &'a NameGenerator) -> Self {
+    pub(super) fn new(
+        outer: &'a LogicalPlan,
+        shared: &'a OnceCell<SharedId>,
+        subquery: &LogicalPlan,
+        names: &'a NameGenerator,
+    ) -> Self {
         let mut references = outer_references(subquery);
         references.retain(|reference| refers_to(reference, outer.schema()));
-        Self { outer, references, names }
+        Self { outer, shared, references, names }
     }
 
     pub(super) fn decorrelate(&self, plan: &LogicalPlan) -> Result<Decorrelated> {
@@ -190,7 +198,8 @@ impl<'a> Decorrelator<'a> {
             Expr::OuterReferenceColumn(_, column) => Some(column.clone()),
             _ => None,
         };
-        let plan = domain(self.outer, &self.references.iter().filter_map(column).collect::<Vec<Column>>(), self.names)?;
+        let wanted: Vec<Column> = self.references.iter().filter_map(column).collect();
+        let plan = domain(self.outer, self.shared, &wanted, self.names)?;
         Ok(self.with_domain(columns(&plan), plan))
     }
 

@@ -3,11 +3,13 @@
 //! The last steps of a subquery are computed after the join where that is possible. They then have the outer row at hand, and
 //! need no domain.
 
+use std::cell::OnceCell;
 use std::mem::take;
 use std::sync::Arc;
 
 use datafusion::common::JoinType;
 use datafusion::common::metadata::FieldMetadata;
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::functions_aggregate::expr_fn::count;
 use datafusion::logical_expr::{Aggregate, Expr, Limit, LogicalPlan, ident, lit, when};
@@ -20,6 +22,7 @@ use super::decorrelate::{Decorrelated, Decorrelator};
 use super::domain::is_deterministic;
 use super::limits::{for_existence, is_single_row, limit_partitions, with_sort_keys};
 use super::references::{localize, outer_references, reads_only, subquery};
+use crate::shared_rows::SharedId;
 
 /// DataFusion's name for the result of a mark join.
 const MARK: &str = "mark";
@@ -30,12 +33,27 @@ pub(super) struct OuterRows<'a> {
     pub(super) plan: LogicalPlan,
     /// The rows before that. A domain of `plan` would double the plan with each subquery.
     input: LogicalPlan,
+    /// Set once a domain shares the rows of `input`.
+    shared: OnceCell<SharedId>,
     pub(super) names: &'a NameGenerator,
 }
 
 impl<'a> OuterRows<'a> {
     pub(super) fn new(plan: LogicalPlan, names: &'a NameGenerator) -> Self {
-        Self { input: plan.clone(), plan, names }
+        Self { input: plan.clone(), plan, shared: OnceCell::new(), names }
+    }
+
+    /// The rows with all that was joined.
+    pub(super) fn finish(self) -> Result<LogicalPlan> {
+        let Some(id) = self.shared.get() else { return Ok(self.plan) };
+        // The outer rows are the left side of each join, so they come before their copies.
+        let marked = self.plan.transform_down(|node| {
+            if node != self.input {
+                return Ok(Transformed::no(node));
+            }
+            Ok(Transformed::new(id.mark(node), true, TreeNodeRecursion::Stop))
+        })?;
+        Ok(marked.data)
     }
 
     /// The value of a subquery of which [`is_single_row`] holds.
@@ -233,7 +251,7 @@ impl<'a> OuterRows<'a> {
     }
 
     fn decorrelator(&self, plan: &LogicalPlan) -> Decorrelator<'_> {
-        Decorrelator::new(&self.input, plan, self.names)
+        Decorrelator::new(&self.input, &self.shared, plan, self.names)
     }
 
     fn decorrelate(&self, plan: &LogicalPlan) -> Result<Decorrelated> {

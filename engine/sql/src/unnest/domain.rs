@@ -1,7 +1,10 @@
 //! The domain of a dependent join: the distinct values of the outer columns that a subquery reads. Pure.
 //!
 //! It is computed from a second copy of the outer plan. A value that only the first copy has would lose its matches, whereas
-//! further values do no harm. So the copy leaves out every step that may give other rows the second time.
+//! further values do no harm. So the copy leaves out every step that may give other rows the second time. If such a
+//! step makes a column of the domain, both copies share their rows.
+
+use std::cell::OnceCell;
 
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::TreeNodeRecursion;
@@ -11,17 +14,27 @@ use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, TableType, WindowFrameUnits};
 
 use super::builders::{NameGenerator, aggregate, as_left_join, columns, filter, join, join_conditions, named, project};
-use super::references::{has_subquery, node_contains};
+use super::references::{has_subquery, node_contains, outer_references};
+use crate::shared_rows::SharedId;
 
 const SUFFIX: &str = "_domain";
 
-/// A plan with one new column for each of `wanted`.
-pub(super) fn domain(outer: &LogicalPlan, wanted: &[Column], names: &NameGenerator) -> Result<LogicalPlan> {
-    let Some(rows) = superset(outer, wanted) else {
-        return not_impl_err!(
-            "this subquery needs the query around it twice, and reads a column of it that may differ each time, such as \
-             rand(), row_number() or a sum of doubles: write those rows to a table first"
-        );
+/// A plan with one new column for each of `wanted`. If it sets `shared`, the first copy of `outer` needs that mark, too.
+pub(super) fn domain(
+    outer: &LogicalPlan,
+    shared: &OnceCell<SharedId>,
+    wanted: &[Column],
+    names: &NameGenerator,
+) -> Result<LogicalPlan> {
+    let rows = match superset(outer, wanted) {
+        Some(rows) => rows,
+        None if outer_references(outer).is_empty() => shared.get_or_init(SharedId::allocate).mark(outer.clone()),
+        None => {
+            return not_impl_err!(
+                "this subquery needs the correlated query around it twice, and reads a column of it that may differ each \
+                 time, such as rand(), row_number() or a sum of doubles: write those rows to a table first"
+            );
+        }
     };
     let key = |column: &Column| Expr::Column(column.clone()).alias(names.next().name + SUFFIX);
     let rows = project(rows, wanted.iter().map(key).collect())?;

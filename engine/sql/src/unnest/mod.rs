@@ -22,5 +22,5 @@ mod references;
 mod rewrite;
 
 pub use self::domain::{is_domain, view_type};
-pub(crate) use self::references::{mentions, subquery};
+pub(crate) use self::references::{mentions, node_contains, outer_references, subquery};
 pub(crate) use self::rewrite::unnest;

@@ -16,7 +16,7 @@ pub(crate) fn subquery(plan: LogicalPlan) -> Subquery {
 }
 
 /// The references to columns that are not in the plan, each once.
-pub(super) fn outer_references(plan: &LogicalPlan) -> Vec<Expr> {
+pub(crate) fn outer_references(plan: &LogicalPlan) -> Vec<Expr> {
     let (mut found, mut nodes) = (Vec::new(), vec![plan]);
     while let Some(node) = nodes.pop() {
         let mut inputs = node.inputs();
@@ -92,7 +92,7 @@ pub(super) fn contains(expr: &Expr, is_wanted: &mut dyn FnMut(&Expr) -> bool) ->
 }
 
 /// Searches the expressions of one node, without its inputs and the plans of its subqueries.
-pub(super) fn node_contains(node: &LogicalPlan, is_wanted: &mut dyn FnMut(&Expr) -> bool) -> bool {
+pub(crate) fn node_contains(node: &LogicalPlan, is_wanted: &mut dyn FnMut(&Expr) -> bool) -> bool {
     let search = node.apply_expressions(|expr| {
         Ok(if contains(expr, is_wanted) { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
     });

@@ -78,7 +78,7 @@ impl Unnester {
                     let name = names.save(&expr);
                     Ok(Transformed::yes(name.restore(rows.lower(as_value(expr)?, &mut joined)?)))
                 })?;
-                with_input(node.data, &rows.plan)
+                with_input(node.data, &rows.finish()?)
             }
         }
     }
@@ -126,7 +126,7 @@ impl Unnester {
         for condition in nested {
             rows.retain(condition)?;
         }
-        filter(rows.plan, last)
+        filter(rows.finish()?, last)
     }
 
     fn join(&self, node: &Join) -> Result<LogicalPlan> {
@@ -155,7 +155,7 @@ impl Unnester {
         };
         let on = on.into_iter().map(|condition| Ok(as_condition(condition).transform_down(&mut lower)?.data));
         let on = on.collect::<Result<Vec<Expr>>>()?;
-        join(left.plan, right.plan, kind, on)
+        join(left.finish()?, right.finish()?, kind, on)
     }
 
     fn lateral_join(
@@ -168,7 +168,7 @@ impl Unnester {
         let mut rows = OuterRows::new(left, &self.names);
         if kind == JoinType::Inner {
             rows.cross_join(&right)?;
-            return self.filter(rows.plan, on);
+            return self.filter(rows.finish()?, on);
         }
         if on.iter().any(has_subquery) {
             let mut reference = |part: &Expr| {
@@ -186,7 +186,7 @@ impl Unnester {
             JoinType::LeftSemi | JoinType::LeftAnti => rows.semi_join(&right, kind, conjunction(on))?,
             _ => return not_impl_err!("a subquery in the ON of a FULL JOIN can use the columns of one side only"),
         }
-        Ok(rows.plan)
+        rows.finish()
     }
 }
 

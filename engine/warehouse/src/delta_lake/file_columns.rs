@@ -9,10 +9,17 @@ use datafusion::functions::core::expr_fn::named_struct;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan, cast, ident, lit};
 use lake_engine_delta::DeltaTableProvider;
 use lake_engine_delta::scan::file_columns::{MODIFIED, NAME, PATH, SIZE, URL};
+use lake_engine_operators::python;
 
 /// The scan of a whole table with one more column: `_metadata` if it is a struct, or else the URL. `None` for other scans.
 pub(crate) fn scan_with_file(scan: &TableScan, column: &Field) -> Result<Option<LogicalPlan>> {
     let rows = source_as_provider(&scan.source)?;
+    let mut columns: Vec<Expr> = scan.projected_schema.columns().into_iter().map(Expr::Column).collect();
+    // The rows of a Python function come from no file.
+    if python::is_table(rows.as_ref()) && !column.data_type().is_nested() {
+        columns.push(lit("").alias(column.name()));
+        return LogicalPlanBuilder::from(LogicalPlan::TableScan(scan.clone())).project(columns)?.build().map(Some);
+    }
     let source = match rows.downcast_ref::<DeltaTableProvider>().and_then(DeltaTableProvider::table) {
         Some(table) => provider_as_source(Arc::new(DeltaTableProvider::with_file_columns(table)?)),
         // The query asks for both.
@@ -25,7 +32,6 @@ pub(crate) fn scan_with_file(scan: &TableScan, column: &Field) -> Result<Option<
         }
         kind => cast(ident(URL), kind.clone()),
     };
-    let mut columns: Vec<Expr> = scan.projected_schema.columns().into_iter().map(Expr::Column).collect();
     columns.push(value.alias(column.name()));
     LogicalPlanBuilder::scan(scan.table_name.clone(), source, None)?.project(columns)?.build().map(Some)
 }

@@ -17,6 +17,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, Window};
 use lake_engine_base::new_rows::plain_name;
 use lake_engine_base::{EngineError, Result, places};
 use lake_engine_sql::is_domain;
+use lake_engine_sql::shared_rows::as_shared;
 use lake_job::{Keyed, OnChange, Table, change};
 
 pub use self::groups::Whole;
@@ -123,6 +124,7 @@ impl Check<'_> {
             | LogicalPlan::Subquery(_)
             | LogicalPlan::SubqueryAlias(_)
             | LogicalPlan::Unnest(_) => Ok(Rows::New),
+            LogicalPlan::Extension(_) if as_shared(plan).is_some() => Ok(Rows::New),
             LogicalPlan::Sort(sort) if sort.fetch.is_none() => Ok(Rows::New),
             LogicalPlan::Sort(_) | LogicalPlan::Limit(_) => refused(of, "LIMIT would count anew in each run"),
             LogicalPlan::Distinct(_) => {

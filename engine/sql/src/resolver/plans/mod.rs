@@ -3,7 +3,6 @@
 mod as_of_joins;
 mod joins;
 mod projections;
-mod random_ctes;
 mod set_operations;
 mod struct_alignment;
 mod tables;
@@ -62,7 +61,7 @@ impl Resolver<'_> {
             ast::Plan::TableFunction(call) => self.table_function(id, call, outer),
             ast::Plan::Values(rows) => self.values(id, rows, outer),
             ast::Plan::With { ctes, is_recursive, body } => {
-                self.with_ctes(ctes, *is_recursive, outer, &mut |resolver| resolver.plan(*body, outer))
+                self.with_ctes(id, ctes, *is_recursive, outer, &mut |resolver| resolver.plan(*body, outer))
             }
             _ => Ok(Relation::one_row()),
         }?;

@@ -5,13 +5,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use arrow::datatypes::{Field, Schema};
-use datafusion::common::tree_node::TreeNode;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::{JoinType, TableReference};
 use datafusion::datasource::cte_worktable::CteWorkTable;
 use datafusion::datasource::provider_as_source;
 use datafusion::error::{DataFusionError, Result};
-use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, RecursiveQuery};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, RecursiveQuery};
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_functions::BY_SEED;
 use lake_syntax::{self as ast, PlanId};
 
 use crate::recursion::{reads_work_table, work_table_name};
@@ -19,11 +20,14 @@ use crate::resolver::ctes::{CteBinding, CteKind, WorkTable};
 use crate::resolver::relation::Relation;
 use crate::resolver::scope::Scope;
 use crate::resolver::state::{Resolver, same_name};
+use crate::shared_rows::SharedId;
+use crate::unnest::{node_contains, outer_references};
 
 impl Resolver<'_> {
     /// Resolves `body` where these CTEs are defined.
     pub(super) fn with_ctes(
         &mut self,
+        at: PlanId,
         ctes: &[ast::Cte],
         is_recursive: bool,
         outer: &Scope,
@@ -36,7 +40,7 @@ impl Resolver<'_> {
                 return Err(self.error(cte.plan, "DUPLICATED_CTE_NAMES", format!("WITH has '{}' twice", cte.name)));
             }
             let kind = if is_recursive && names_itself(self.tree, cte) { CteKind::Recursive } else { CteKind::Plain };
-            bindings.push(self.bind_cte(cte, kind, outer));
+            bindings.push(self.bind_cte(at, cte, kind, outer));
         }
         let rows = body(self);
         self.ctes = around;
@@ -63,7 +67,7 @@ impl Resolver<'_> {
             CteKind::Plain => self.plan(cte.plan, outer),
             CteKind::Recursive => {
                 let table = Rc::new(OnceCell::new());
-                self.bind_cte(cte, CteKind::SelfReference(table.clone()), outer);
+                self.bind_cte(binding.with, cte, CteKind::SelfReference(table.clone()), outer);
                 self.recursive_cte(cte.plan, cte, &table, outer)
             }
             CteKind::SelfReference(table) => match table.get() {
@@ -72,14 +76,18 @@ impl Resolver<'_> {
             },
         };
         self.ctes = at_use;
-        let rows = rows?;
-        self.record_random_columns(cte.plan, &rows.plan)?;
+        let mut rows = rows?;
+        // Spark, too, computes a correlated one for each use.
+        if is_random(&rows.plan)? && is_named_twice(self.tree, binding) && outer_references(&rows.plan).is_empty() {
+            rows.plan = binding.shared.get_or_init(SharedId::allocate).mark(rows.plan);
+        }
         self.alias_relation(cte.plan, rows, 0, Some(&cte.name), &cte.columns)
     }
 
-    fn bind_cte(&mut self, cte: &ast::Cte, kind: CteKind, outer: &Scope) -> Rc<CteBinding> {
+    fn bind_cte(&mut self, with: PlanId, cte: &ast::Cte, kind: CteKind, outer: &Scope) -> Rc<CteBinding> {
         let (scope_depth, parent) = (outer.depth(), self.ctes.take());
-        let binding = CteBinding { cte: cte.clone(), kind, scope_depth, is_used: Cell::new(false), parent };
+        let (shared, is_used) = (OnceCell::new(), Cell::new(false));
+        let binding = CteBinding { cte: cte.clone(), with, shared, kind, scope_depth, is_used, parent };
         self.ctes.insert(Rc::new(binding)).clone()
     }
 
@@ -94,7 +102,7 @@ impl Resolver<'_> {
         let (anchor, step) = match &tree[at] {
             ast::Plan::With { ctes, is_recursive, body } => {
                 let mut body = |resolver: &mut Self| resolver.recursive_cte(*body, cte, table, outer);
-                return self.with_ctes(ctes, *is_recursive, outer, &mut body);
+                return self.with_ctes(at, ctes, *is_recursive, outer, &mut body);
             }
             ast::Plan::SetOperation {
                 left,
@@ -145,10 +153,39 @@ impl Resolver<'_> {
 }
 
 fn names_itself(tree: &ast::Tree, cte: &ast::Cte) -> bool {
-    tree.tables(cte.plan).into_iter().any(|table| match &tree[table] {
-        ast::Plan::Table { name, .. } => matches!(name.as_slice(), [name] if same_name(name, &cte.name)),
+    tree.tables(cte.plan).into_iter().any(|table| names_cte(&tree[table], cte))
+}
+
+/// A use within another CTE counts once, because that one is random, too, and so is computed once.
+fn is_named_twice(tree: &ast::Tree, binding: &CteBinding) -> bool {
+    let is_use = |node: &ast::NodeId| matches!(node, ast::NodeId::Plan(id) if names_cte(&tree[*id], &binding.cte));
+    let uses = |root: PlanId| tree.descendants(root).into_iter().filter(is_use).count();
+    uses(binding.with) > uses(binding.cte.plan) + 1
+}
+
+fn names_cte(plan: &ast::Plan, cte: &ast::Cte) -> bool {
+    matches!(plan, ast::Plan::Table { name, .. } if matches!(name.as_slice(), [name] if same_name(name, &cte.name)))
+}
+
+/// Functions in Python and those for the names of files are volatile, too, and not random.
+fn is_random(plan: &LogicalPlan) -> Result<bool> {
+    let mut draws = |part: &Expr| match part {
+        Expr::ScalarFunction(call) => {
+            matches!(
+                call.name().trim_start_matches("spark_"),
+                "rand" | "randn" | "random" | "randstr" | "shuffle" | "uuid"
+            )
+        }
+        // A seed and `monotonically_increasing_id()` go by the order in which rows arrive.
+        Expr::WindowFunction(call) if call.params.order_by.is_empty() => {
+            call.fun.name().ends_with(BY_SEED) || call.fun.name() == "row_number"
+        }
         _ => false,
-    })
+    };
+    let search = plan.apply_with_subqueries(|node| {
+        Ok(if node_contains(node, &mut draws) { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+    })?;
+    Ok(search == TreeNodeRecursion::Stop)
 }
 
 /// The inputs for which one level after the other would give other rows than all at once.
