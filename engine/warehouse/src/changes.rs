@@ -27,7 +27,7 @@ use self::postgres::Leaves;
 pub use self::statement::{ChangeClause, ChangeStatement, Predicate, RowAction, When};
 use super::query::{Query, object_name};
 use super::statement::{PUBLIC, Reading, refused};
-use super::trees::{Build as _, Ctes, add_formula};
+use super::trees::{Ctes, add_cast, add_formula};
 
 /// The name under which the query finds the rows of the table with their places, in the schema [`PUBLIC`].
 pub(super) const NUMBERED: &str = "_lake_numbered";
@@ -166,7 +166,7 @@ impl RowChange {
             }
             // The resolver would find one type for the values of all clauses, which may not hold them.
             if self.leaves.is_none() && values.len() > 1 {
-                values = values.into_iter().map(|value| tree.cast_to(value, field.data_type())).collect();
+                values = values.into_iter().map(|value| add_cast(&mut tree, value, field.data_type())).collect();
             }
             items.push(chosen(&mut tree, &conditions, values, field.name()));
         }

@@ -20,7 +20,7 @@ use super::changes::Predicate;
 use super::query::Query;
 use super::schema_merge::find;
 use super::statement::{Asked, Reading, refused};
-use super::trees::{Build as _, add_formula, is_default};
+use super::trees::{add_cast, add_formula, is_default};
 use super::{Matching, SaveMode, TableWrite};
 
 pub(super) const INSERT_USAGE: &str = "INSERT INTO only adds rows: MERGE INTO changes those with a key that is there";
@@ -96,7 +96,9 @@ impl Insert {
             let column = columns.get(index).and_then(|name| find(fields, name));
             if let Some(column) = column.filter(|column| table.generation_expression(column.name()).is_none()) {
                 let value = match table.default_expression(column.name()) {
-                    Some(text) => add_formula(&mut tree, text).map(|value| tree.cast_to(value, column.data_type()))?,
+                    Some(text) => {
+                        add_formula(&mut tree, text).map(|value| add_cast(&mut tree, value, column.data_type()))?
+                    }
                     None => tree.constant(Literal::Null),
                 };
                 tree[id] = tree[value].clone();
@@ -108,7 +110,7 @@ impl Insert {
                 columns.get(index).and_then(|name| find(fields, name)).filter(|column| column.data_type().is_string())
             {
                 let value = tree.add_expr(tree[id].clone(), query.tree.origin(id).clone());
-                let value = tree.cast_to(value, column.data_type());
+                let value = add_cast(&mut tree, value, column.data_type());
                 tree[id] = tree[value].clone();
             }
         }

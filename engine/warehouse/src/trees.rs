@@ -6,60 +6,15 @@ use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
-use lake_syntax::{self as ast, ExprId, FrameId, Literal, Origin, Plan, PlanId, Tree};
+use lake_syntax::{self as ast, ExprId, Tree};
 
 /// The queries of a WITH, and whether it is recursive.
 pub(super) type Ctes = (Vec<ast::Cte>, bool);
 
-/// Adds nodes without an origin to a tree.
-pub(super) trait Build {
-    fn new_expr(&mut self, expr: ast::Expr) -> ExprId;
-
-    fn new_plan(&mut self, plan: Plan) -> PlanId;
-
-    fn constant(&mut self, value: Literal) -> ExprId {
-        self.new_expr(ast::Expr::Literal(value))
-    }
-
-    fn column_of(&mut self, frame: FrameId, path: &[&str]) -> ExprId {
-        self.new_expr(ast::Expr::Column {
-            parts: path.iter().copied().map(str::to_owned).collect(),
-            frame: Some(frame),
-        })
-    }
-
-    fn test_column(&mut self, frame: FrameId, path: &[&str], op: ast::UnaryOp) -> ExprId {
-        let value = self.column_of(frame, path);
-        self.new_expr(ast::Expr::Unary { op, value })
-    }
-
-    fn aliased(&mut self, value: ExprId, name: &str) -> ExprId {
-        self.new_expr(ast::Expr::Alias { value, names: vec![name.to_owned()], metadata: None })
-    }
-
-    /// The value as it is where SQL has no name for the type.
-    fn cast_to(&mut self, value: ExprId, to: &DataType) -> ExprId {
-        let Ok(data_type) = ast::parse_data_type(&sql_type(to)) else { return value };
-        self.new_expr(ast::Expr::Cast { value, data_type, is_try: false })
-    }
-
-    fn with(&mut self, (ctes, is_recursive): &Ctes, body: PlanId) -> PlanId {
-        if ctes.is_empty() {
-            body
-        } else {
-            self.new_plan(Plan::With { ctes: ctes.clone(), is_recursive: *is_recursive, body })
-        }
-    }
-}
-
-impl Build for Tree {
-    fn new_expr(&mut self, expr: ast::Expr) -> ExprId {
-        self.add_expr(expr, Origin::Unknown)
-    }
-
-    fn new_plan(&mut self, plan: Plan) -> PlanId {
-        self.add_plan(plan, Origin::Unknown)
-    }
+/// Adds a cast, unless SQL has no name for the type.
+pub(super) fn add_cast(tree: &mut Tree, value: ExprId, to: &DataType) -> ExprId {
+    let Ok(data_type) = ast::parse_data_type(&sql_type(to)) else { return value };
+    tree.new_expr(ast::Expr::Cast { value, data_type, is_try: false })
 }
 
 /// Adds the default or the formula of a column, which a table keeps in Spark's SQL.

@@ -3,6 +3,7 @@
 //! Nodes are in vectors and refer to each other by index, so that cloning, comparing and dropping a deep tree needs no recursion.
 
 mod arena;
+mod builders;
 mod data_type;
 mod expr;
 mod frame;

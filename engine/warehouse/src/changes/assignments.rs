@@ -6,7 +6,6 @@ use lake_syntax::{BinaryOp, Call, Expr, ExprId, Literal, Tree, UnaryOp};
 
 use super::{RowAction, RowChange, SOURCE, TARGET, wrong_columns};
 use crate::schema_merge::find;
-use crate::trees::Build as _;
 
 impl RowChange {
     /// The columns of the source that the table gets by schema evolution: all for a star, else those that are assigned by name.

@@ -11,7 +11,7 @@ use lake_syntax::{Expr, ExprId, Literal, Tree};
 use super::sides::free_columns;
 use super::{RowAction, RowChange, TARGET, assigned, last_name};
 use crate::schema_merge::find;
-use crate::trees::{Build as _, add_formula, is_default};
+use crate::trees::{add_cast, add_formula, is_default};
 
 impl RowChange {
     /// The statement without stars, if generated columns are all that its source lacks.
@@ -91,7 +91,7 @@ impl RowChange {
 /// A value in the type of its column, or a field of that. Structs are not cast, because that would pair their fields by position.
 fn as_stored(tree: &mut Tree, mut value: ExprId, data_type: &DataType, path: &[String]) -> ExprId {
     if tree[value] == Expr::Literal(Literal::Null) || !sql_type(data_type).contains("struct<") {
-        value = tree.cast_to(value, data_type);
+        value = add_cast(tree, value, data_type);
     }
     let [name, rest @ ..] = path else { return value };
     let key = tree.constant(Literal::String(name.clone()));

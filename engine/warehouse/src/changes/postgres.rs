@@ -23,7 +23,7 @@ use super::{
     UPDATE_USAGE, When, last_name,
 };
 use crate::statement::{PUBLIC, Reading, refused};
-use crate::trees::{Build as _, expression, named, template};
+use crate::trees::{expression, named, template};
 
 /// What the leaves of a tree stand for.
 #[derive(Debug, Clone)]

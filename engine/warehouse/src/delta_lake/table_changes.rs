@@ -21,7 +21,6 @@ use super::{ident, timestamp};
 use crate::names::Names;
 use crate::query::{Query, object_name};
 use crate::statement::{Reading, refused};
-use crate::trees::Build as _;
 use crate::writes;
 
 const FUNCTION: &str = "table_changes";

@@ -13,7 +13,7 @@ use lake_syntax::{self as ast, Literal, Plan, Select, Tree};
 use super::cursor::{ColumnType, Cursor};
 use crate::query::{Query, object_name};
 use crate::statement::{Asked, refused, unless};
-use crate::trees::{Build as _, expression, named, template};
+use crate::trees::{expression, named, template};
 
 const USAGE: &str = "CREATE TABLE takes columns, USING delta, PARTITIONED BY, CLUSTER BY, LOCATION, COMMENT, TBLPROPERTIES, \
                      OPTIONS and AS SELECT";

@@ -10,7 +10,7 @@ use crate::changes::{
 use crate::inserts::{INSERT_USAGE, Insert, Partition};
 use crate::query::Query;
 use crate::statement::{Asked, refused};
-use crate::trees::{Build as _, Ctes};
+use crate::trees::Ctes;
 use crate::{SaveMode, TableWrite};
 
 impl Cursor<'_> {

@@ -15,7 +15,6 @@ use super::Session;
 use crate::inserts::depends_on_table;
 use crate::query::Query;
 use crate::statement::Asked;
-use crate::trees::Build as _;
 use crate::view::{JobNaming, Planned, plan};
 
 /// Further functions that name their columns.
