@@ -12,7 +12,7 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, Schema, SchemaRef};
 use chrono::Utc;
 use datafusion::common::ScalarValue;
-use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, ScalarUDF};
+use datafusion::logical_expr::{ExplainOption, LogicalPlan, LogicalPlanBuilder, ScalarUDF};
 use datafusion::physical_plan::execute_stream;
 use datafusion::physical_plan::memory::MemoryStream;
 use datafusion::prelude::SessionContext;
@@ -312,9 +312,12 @@ impl Session {
 
     async fn run_planned(&self, asked: &Asked, planned: Planned) -> Result<Answer> {
         match asked {
-            Asked::Explanation { verbose, analyze, .. } => {
+            Asked::Explanation { verbose, analyze, format, .. } => {
+                let options = ExplainOption::default().with_verbose(*verbose).with_analyze(*analyze);
                 let Planned { context, plan, .. } = planned;
-                let plan = LogicalPlanBuilder::from(plan).explain(*verbose, *analyze)?.build()?;
+                let plan = LogicalPlanBuilder::from(plan)
+                    .explain_option_format(options.with_format(format.clone()))?
+                    .build()?;
                 let plan = Box::pin(physical_plan(&context, &plan)).await?;
                 Ok(Answer::Rows(execute_stream(operators::substitute(plan)?, self.task_context(&context))?))
             }

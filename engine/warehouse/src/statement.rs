@@ -1,6 +1,7 @@
 //! What a statement asks for, out of all that the parsers can read; what else there is gets a sentence that names what works.
 //! Pure.
 
+use datafusion::logical_expr::ExplainFormat;
 use datafusion::sql::sqlparser::ast::{
     CommentObject, CreateView, Expr, Ident, ObjectName, ObjectType, Set, ShowCreateObject, ShowStatementIn,
     ShowStatementOptions, Statement, Truncate, Use, Value, ValueWithSpan,
@@ -35,6 +36,7 @@ pub(super) enum Asked {
         query: Query,
         verbose: bool,
         analyze: bool,
+        format: ExplainFormat,
     },
     Tables {
         schema: Option<String>,
@@ -182,7 +184,12 @@ impl Reading<'_> {
         Ok(match statement {
             Statement::Query(query) => Asked::Rows(Query::Postgres(query)),
             Statement::Explain { statement, verbose, analyze, .. } => match *statement {
-                Statement::Query(query) => Asked::Explanation { query: Query::Postgres(query), verbose, analyze },
+                Statement::Query(query) => Asked::Explanation {
+                    query: Query::Postgres(query),
+                    verbose,
+                    analyze,
+                    format: ExplainFormat::Indent,
+                },
                 _ => return Err(refused("EXPLAIN takes a SELECT")),
             },
             Statement::ExplainTable { table_name, .. } => Asked::Columns(self.table(&table_name)?),

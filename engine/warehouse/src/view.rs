@@ -36,7 +36,7 @@ use super::byte_texts::with_bytes;
 use super::delta_lake::with_feeds;
 use super::doubles::beside_doubles;
 use super::file_tables::FileStorage;
-use super::grammar::ViewClauses;
+use super::grammar::{SCHEMA_EVOLUTION, ViewClauses};
 use super::legacy_times::mark_patterns;
 use super::local_times::in_zone;
 use super::mistakes;
@@ -52,7 +52,7 @@ const TIME_ZONE: &str = "spark.sql.session.timeZone";
 const SCHEMA: &str = "lake.view.schema";
 /// Whether a view was made without [`JobNaming`]. Views of releases that had no resolver lack the key.
 const SPARK_NAMES: &str = "lake.view.sparkNames";
-/// Of a view with a list of columns: what its query called them, as a JSON array.
+/// What the query of a view called its columns, as a JSON array. A view that lacks the key follows its tables.
 pub(super) const QUERY_COLUMNS: &str = "lake.view.queryColumns";
 /// Stands before the key of each of its TBLPROPERTIES.
 pub(super) const PROPERTY: &str = "lake.view.property.";
@@ -178,17 +178,28 @@ pub(super) fn parse(language: Language, definition: &str) -> Result<(Query, Box<
     }
 }
 
-/// The columns that the list of a view has named, although a star may have others, or another order, by now.
-fn listed_columns(plan: LogicalPlan, view: &View) -> Result<LogicalPlan> {
-    let stored = view.columns.metadata().get(QUERY_COLUMNS);
+/// The columns that a view was made with, although a star may have others, or another order, by now.
+fn original_columns(plan: LogicalPlan, view: &View, listed: &[String]) -> Result<LogicalPlan> {
+    let (metadata, (key, value)) = (view.columns.metadata(), SCHEMA_EVOLUTION);
+    let evolves = listed.is_empty() && metadata.get(&format!("{PROPERTY}{key}")).is_some_and(|mode| mode == value);
+    let stored = metadata.get(QUERY_COLUMNS).filter(|_| !evolves);
     let Some(names) = stored.and_then(|json| serde_json::from_str::<Vec<String>>(json).ok()) else { return Ok(plan) };
     let (mut left, mut columns) = (plan.schema().columns(), Vec::new());
+    if left.iter().map(|column| &column.name).eq(&names) {
+        return Ok(plan);
+    }
     for name in names {
-        // After a column was renamed, only the positions are left to go by.
-        let Some(index) = left.iter().position(|column| column.name.eq_ignore_ascii_case(&name)) else {
-            return Ok(plan);
-        };
-        columns.push(Expr::Column(left.remove(index)));
+        match left.iter().position(|column| column.name.eq_ignore_ascii_case(&name)) {
+            Some(index) => columns.push(Expr::Column(left.remove(index))),
+            // A list still has the positions to go by. The name of an expression may differ between releases.
+            None if !listed.is_empty() || old_names::is_generated(&name) => return Ok(plan),
+            None => {
+                let message = format!(
+                    "its query has no column '{name}' any more: create the view again [INCOMPATIBLE_VIEW_SCHEMA_CHANGE]"
+                );
+                return Err(EngineError::invalid("sql-plan", message));
+            }
+        }
     }
     Ok(LogicalPlanBuilder::from(plan).project(columns)?.build()?)
 }
@@ -231,7 +242,7 @@ pub(super) async fn planned(
     if columns.is_empty() && view.language == Language::Spark && !view.columns.metadata().contains_key(SPARK_NAMES) {
         columns = old_names::stored_names(view.columns.fields(), plan.schema().fields());
     }
-    let plan = with_columns(listed_columns(plan, view)?, &columns).map_err(within)?;
+    let plan = original_columns(plan, view, &columns).and_then(|plan| with_columns(plan, &columns)).map_err(within)?;
     let schema = planning::columns(&context, &plan).map_err(within)?;
     // What a plan gives may be NULL in fewer places than it says.
     let fields: Vec<Field> = schema.fields().iter().map(|field| field.as_ref().clone().with_nullable(true)).collect();

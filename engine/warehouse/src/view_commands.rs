@@ -38,7 +38,7 @@ impl Session {
         columns
             .metadata
             .extend(clauses.properties.iter().map(|(key, value)| (format!("{PROPERTY}{key}"), value.clone())));
-        if self.language == Language::Spark && !clauses.columns.is_empty() {
+        if self.language == Language::Spark {
             columns.metadata.insert(QUERY_COLUMNS.to_owned(), serde_json::json!(query_columns).to_string());
         }
         Ok(View {
@@ -51,19 +51,12 @@ impl Session {
 
     /// Refuses a statement in Spark's SQL that would destroy the view which it replaces.
     pub(crate) async fn check_replacement(&self, asked: &Asked, plan: &LogicalPlan) -> Result<()> {
-        let (Asked::NewView { name, clauses, otherwise: Otherwise::Replace, is_temporary, .. }, Language::Spark) =
+        let (Asked::NewView { name, otherwise: Otherwise::Replace, is_temporary, .. }, Language::Spark) =
             (asked, self.language)
         else {
             return Ok(());
         };
         let temporary = self.views.lock().get(name).map(|view| view.columns.clone());
-        if clauses.is_contradictory {
-            let is_stored = self.sight().await?.objects.views.contains_key(name);
-            let exists = if *is_temporary { temporary.is_some() } else { is_stored };
-            if exists {
-                return Err(refused("OR REPLACE and IF NOT EXISTS exclude each other: write one of them"));
-            }
-        }
         // A temporary and a stored view may have one name.
         let is_replaced = |view: &Behind| {
             let columns = view.declared.as_ref().zip(temporary.as_ref());

@@ -1,5 +1,6 @@
 //! Queries, EXPLAIN, INSERT, DELETE, UPDATE and MERGE in Spark's SQL. Pure.
 
+use datafusion::logical_expr::ExplainFormat;
 use lake_engine_base::Result;
 use lake_syntax::{self as ast, ExprId, Parser, Plan, PlanId};
 
@@ -19,13 +20,14 @@ impl Cursor<'_> {
         if self.take("EXPLAIN") {
             let analyze = self.take("ANALYZE");
             let verbose = self.take_any(&["VERBOSE", "EXTENDED"]);
-            self.take_any(&["FORMATTED", "QUERY PLAN", "ESTIMATE", "FORMAT TEXT"]);
-            if self.take("FORMAT") && !self.is_at_end() {
-                return Err(self.unsupported("EXPLAIN gives a text: leave out FORMAT"));
+            self.take_any(&["FORMATTED", "QUERY PLAN", "ESTIMATE"]);
+            let format = if self.take("FORMAT") { self.explain_format()? } else { ExplainFormat::Indent };
+            if analyze && format == ExplainFormat::Graphviz {
+                return Err(refused("EXPLAIN ANALYZE draws no graph: write FORMAT TEXT or FORMAT JSON"));
             }
             return self
                 .is_at_query()
-                .then(|| Ok(Asked::Explanation { query: self.query()?, verbose, analyze }))
+                .then(|| Ok(Asked::Explanation { query: self.query()?, verbose, analyze, format }))
                 .transpose();
         }
         if self.take_any(&["DESCRIBE", "DESC"]) {
@@ -44,6 +46,19 @@ impl Cursor<'_> {
         }
         self.spark()?.reset(start);
         (self.is_at_query() || self.is_next("(")).then(|| self.query().map(Asked::Rows)).transpose()
+    }
+
+    fn explain_format(&mut self) -> Result<ExplainFormat> {
+        self.take("=");
+        let formats = [
+            ("TEXT", ExplainFormat::Indent),
+            ("JSON", ExplainFormat::PostgresJSON),
+            ("GRAPHVIZ", ExplainFormat::Graphviz),
+        ];
+        let found = formats.into_iter().find(|(word, _)| self.take(word));
+        found
+            .map(|(_, format)| format)
+            .ok_or_else(|| self.unsupported("the FORMAT of EXPLAIN is TEXT, JSON or GRAPHVIZ"))
     }
 
     /// One INSERT, or several after a FROM that they share; `None` for a query that begins with FROM.

@@ -22,7 +22,7 @@ pub(super) use self::alter::Alteration;
 pub(super) use self::create::{ColumnClauses, TableClauses};
 pub(super) use self::cursor::ColumnType;
 use self::cursor::{Cursor, syntax};
-pub(super) use self::views::ViewClauses;
+pub(super) use self::views::{SCHEMA_EVOLUTION, ViewClauses};
 use super::statement::{Asked, Reading, refused, unless};
 
 const VERBS: [&str; 8] = ["CREATE", "REPLACE", "ALTER", "DROP", "REFRESH", "ANALYZE", "MSCK", "REPAIR"];

@@ -7,12 +7,15 @@ use lake_engine_base::Result;
 use lake_engine_tables::catalog::Otherwise;
 use lake_job::{Language, TableName};
 
+use super::alter::Alteration;
 use super::create::without_rows;
 use super::cursor::Cursor;
 use crate::statement::{Asked, MATERIALIZED, refused, unless};
 
 /// The schema of global temporary views.
 const GLOBAL: &str = "global_temp";
+/// The property of a view whose `*` follows its tables, and its value.
+pub(crate) const SCHEMA_EVOLUTION: (&str, &str) = ("view.schemaMode", "EVOLUTION");
 
 /// What CREATE VIEW says besides the name and the query.
 #[derive(Debug, Clone, Default)]
@@ -26,8 +29,6 @@ pub(crate) struct ViewClauses {
     pub(crate) column_comments: BTreeMap<String, String>,
     pub(crate) comment: Option<String>,
     pub(crate) properties: BTreeMap<String, String>,
-    /// OR REPLACE beside IF NOT EXISTS, which stored definitions may have.
-    pub(crate) is_contradictory: bool,
     /// ALTER VIEW makes no new one.
     pub(crate) must_exist: bool,
 }
@@ -54,7 +55,6 @@ impl Cursor<'_> {
         let definition = self.text.trim().trim_end_matches(';').to_owned();
         let mut clauses = ViewClauses { definition, name_span: name_start..self.offset()?, ..ViewClauses::default() };
         let otherwise = unless(stays || self.take("IF NOT EXISTS"));
-        clauses.is_contradictory = replaces && otherwise == Otherwise::Leave;
         let otherwise = if replaces { Otherwise::Replace } else { otherwise };
         let columns_start = self.spark()?.mark();
         self.skip_until(&["AS", "USING"]);
@@ -92,10 +92,11 @@ impl Cursor<'_> {
                 clauses.comment = Some(self.string()?);
             } else if self.take("WITH SCHEMA") {
                 if !self.take("EVOLUTION") {
-                    return Err(
-                        self.unsupported("a view follows the columns of its tables: write WITH SCHEMA EVOLUTION")
-                    );
+                    return Err(self.unsupported(
+                        "a view follows the types of its tables: leave out WITH SCHEMA, or write WITH SCHEMA EVOLUTION",
+                    ));
                 }
+                clauses.properties.extend(schema_evolution());
             } else if self.take_any(&["TBLPROPERTIES", "WITH"]) {
                 clauses.properties.extend(self.properties()?);
             } else if self.take("CLUSTER BY") {
@@ -125,7 +126,8 @@ impl Cursor<'_> {
             return self.alter_table();
         }
         if self.take("WITH SCHEMA EVOLUTION") {
-            return Ok(Asked::Refresh(name));
+            let alteration = Alteration::SetProperties(schema_evolution());
+            return Ok(Asked::Alter { name, alteration, query: None, otherwise: Otherwise::Fail });
         }
         let written = self.text.get(name_start..self.offset()?).unwrap_or_default();
         if !self.take("AS") && !self.is_at_query() {
@@ -136,4 +138,8 @@ impl Cursor<'_> {
         let clauses = Box::new(ViewClauses { definition, must_exist: true, ..ViewClauses::default() });
         Ok(Asked::NewView { name, query: self.query()?, clauses, otherwise: Otherwise::Replace, is_temporary })
     }
+}
+
+fn schema_evolution() -> BTreeMap<String, String> {
+    BTreeMap::from([(SCHEMA_EVOLUTION.0.to_owned(), SCHEMA_EVOLUTION.1.to_owned())])
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
+use datafusion::logical_expr::ExplainFormat;
 use lake_engine_base::Result;
 use lake_engine_tables::catalog::Otherwise;
 use lake_syntax as ast;
@@ -42,7 +43,9 @@ impl Session {
         let reading = Reading { language: self.language, schema: &schema };
         let asked = match statement {
             TreeStatement::Query(query) => Asked::Rows(query.into()),
-            TreeStatement::Explain(query) => Asked::Explanation { query: query.into(), verbose: true, analyze: false },
+            TreeStatement::Explain(query) => {
+                Asked::Explanation { query: query.into(), verbose: true, analyze: false, format: ExplainFormat::Indent }
+            }
             TreeStatement::TemporaryView { name, query, replaces } => Asked::NewView {
                 name: reading.table(&object_name(&name))?,
                 clauses: Box::new(ViewClauses { definition: query.encode(), ..ViewClauses::default() }),

@@ -26,7 +26,7 @@ pub(super) fn stored_names(stored: &Fields, planned: &Fields) -> Vec<String> {
     names
 }
 
-fn is_generated(name: &str) -> bool {
+pub(super) fn is_generated(name: &str) -> bool {
     name.contains(['(', '.', '[']) || name.strip_prefix("column").is_some_and(|number| number.parse::<u32>().is_ok())
 }
 
