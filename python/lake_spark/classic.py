@@ -18,7 +18,7 @@ from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.plan import LogicalPlan
 from pyspark.sql.connect.udf import UserDefinedFunction
 
-from lake_spark import context, spark_files
+from lake_spark import context, frames, spark_files
 from lake_spark.jvm import JavaDataFrame
 from lake_spark.py4j_names import publish
 from lake_spark.rdd import RDD, DataFrameRDD
@@ -36,6 +36,7 @@ def install() -> None:
     extend_data_frames()
     check_column_names(DataFrame)
     copy_arguments(LogicalPlan)
+    frames.send_call_sites(LogicalPlan)
     pickle_at_first_use(UserDefinedFunction)
     if pyspark.__version__.startswith("3."):
         from lake_spark import spark3
@@ -79,6 +80,10 @@ def extend_data_frames() -> None:
     add_attribute("createOrReplaceTempView", lambda frame: lambda name: frame._session._views.create(name, frame._plan, replace=True))
     add_attribute("createGlobalTempView", lambda frame: lambda name: frame._session._names.create_global_view(frame._plan, name, False))
     add_attribute("createOrReplaceGlobalTempView", lambda frame: lambda name: frame._session._names.create_global_view(frame._plan, name, True))
+    for name in ("__getattr__", "__getitem__"):
+        setattr(DataFrame, name, frames.with_sources(getattr(DataFrame, name)))
+    for method in (frames.drop, frames.fillna):
+        setattr(DataFrame, method.__name__, functools.partialmethod(method, getattr(DataFrame, method.__name__)))
     persist = DataFrame.persist
     add_attribute("persist", lambda frame: functools.partial(frame._session._views.persist, frame, persist))
     add_attribute("toJSON", lambda frame: lambda use_unicode=True: to_json(frame) if use_unicode else to_json(frame).map(str.encode))

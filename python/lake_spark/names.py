@@ -13,6 +13,7 @@ from pyspark.sql.connect import proto
 
 from lake_spark import wire
 from lake_spark.errors import unsupported
+from lake_spark.frames import note_tables
 from lake_spark.views import GAP, READ_VIEWS, WITH_RELATIONS, View, free_names, key_of
 
 USE = re.compile(rf"{GAP}*USE\b", re.IGNORECASE | re.DOTALL)
@@ -69,6 +70,7 @@ class Names:
         tables = [self._tables.setdefault(name, View(name, None)) for name in sorted(names) if name]
         views = [self._global_views.setdefault(key_of(name), View(name, None)) for name in GLOBAL_NAME.findall(table or query)]
         plan = self._session._views.bind(plan)
+        note_tables(plan, relation)
         plan.plan = functools.partial(qualified, plan.plan, tables, views)
         return plan
 

@@ -9,9 +9,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::{TreeNode as _, TreeNodeRecursion};
 use datafusion::datasource::source_as_provider;
+use datafusion::execution::SendableRecordBatchStream;
 use datafusion::logical_expr::{Expr, LogicalPlan, Volatility};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::Result;
@@ -94,6 +96,18 @@ impl Session {
             self.caches.lock().insert(name, entry);
         }
         Ok(is_cached)
+    }
+
+    /// Keeps rows as a table with these columns, until that is dropped.
+    ///
+    /// # Errors
+    /// Those of the rows, and of the disk.
+    pub async fn store_rows(
+        &self,
+        rows: SendableRecordBatchStream,
+        columns: SchemaRef,
+    ) -> Result<Arc<dyn TableProvider>> {
+        Ok(Arc::new(Box::pin(CachedTable::from_rows(rows, columns, self.warehouse.share())).await?))
     }
 
     /// Has a view keep the rows of its next scan, until it is replaced or dropped. A table is only noted as cached.

@@ -4,6 +4,7 @@ use arrow::datatypes::{Field, FieldRef};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use lake_engine_base::Result;
 use lake_engine_base::dialect::COLLATION;
+use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::Snapshot;
 use lake_engine_delta::char_type::{CHAR_TYPE, CharType};
 use lake_engine_delta::definition::TableDefinition;
@@ -45,13 +46,13 @@ impl Session {
     }
 }
 
-/// The type in SQL of a string column with a length or a collation; `None` for any other. `table` knows the lengths.
+/// The type in SQL of a column whose strings have a length or a collation; `None` for any other. `table` knows the lengths.
 pub fn string_type(column: &Field, table: Option<&Snapshot>) -> Option<String> {
     let length = table.and_then(|table| table.columns().find(column.name())?.char_type);
     let length =
         length.map(|CharType { length, is_padded }| format!("{}char({length})", if is_padded { "" } else { "var" }));
-    let collation = column.metadata().get(COLLATION).filter(|_| column.data_type().is_string());
-    length.or(collation.map(|name| format!("string collate {name}")))
+    let collated = |name: &String| sql_type(column.data_type()).replace("string", &format!("string collate {name}"));
+    length.or_else(|| column.metadata().get(COLLATION).map(collated))
 }
 
 /// Refuses a new length of a column that its values may not have.

@@ -10,6 +10,7 @@ use lake_engine_delta::Snapshot;
 use lake_engine_tables::maintain::Commit;
 use lake_job::TableName;
 
+use super::char_types::string_type;
 use super::{Entry, EntryKind};
 
 /// Columns of SHOW TABLES.
@@ -133,7 +134,8 @@ fn is_like(text: &str, pattern: &str) -> bool {
 pub(super) fn columns(table: &Schema) -> Result<RecordBatch> {
     let row = |field: &Arc<Field>| {
         let null = if field.is_nullable() { "" } else { "not null" };
-        vec![Some(field.name().clone()), Some(sql_type(field.data_type())), Some(null.to_owned())]
+        let data_type = string_type(field, None).unwrap_or_else(|| sql_type(field.data_type()));
+        vec![Some(field.name().clone()), Some(data_type), Some(null.to_owned())]
     };
     rows(COLUMNS, &table.fields().iter().map(row).collect::<Vec<_>>())
 }

@@ -1,5 +1,6 @@
 //! What a plan gives: rows as a stream, and the effects of commands. Edge.
 
+mod checkpoints;
 mod scripts;
 mod sending;
 mod views;
@@ -15,12 +16,9 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::{StreamExt as _, stream};
 use lake_engine_base::EngineError;
 use lake_engine_warehouse::{Answer, TreeStatement, show_intervals};
-use lake_gateway_base::schemas::PUBLIC;
 use lake_proto::v1::RowChanges;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::command::CommandType;
-use lake_spark_proto::execute_plan_response::ResponseType;
-use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePlanResponse};
 use lake_syntax::{Expr, NodeId, Plan};
 
 use self::sending::{send, send_relation};
@@ -115,29 +113,13 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
             observed::send(operation, found).await;
             Ok(())
         }
-        Work::Forget(table) => {
-            client.tables().remove(&table);
-            run(client, &format!("DROP TABLE IF EXISTS {table}")).await.map(drop)
-        }
-        Work::Keep(query) => Box::pin(checkpoint(client, operation, query)).await,
+        Work::Forget(relation_id) => Box::pin(checkpoints::remove(client, &relation_id)).await,
+        Work::Keep(query) => Box::pin(checkpoints::create(client, operation, query)).await,
         Work::Function(function) => name_function(client, &function).await,
         Work::Pipeline(asked) => Box::pin(pipelines::answer(client, operation, *asked)).await,
         Work::Stream(asked) => Box::pin(pipelines::answer_stream(client, operation, *asked)).await,
         Work::Nothing => Ok(()),
     }
-}
-
-async fn checkpoint(client: &Client, operation: &Operation, query: Query) -> Result<(), Fault> {
-    let relation_id = format!("kept_{}", uuid::Uuid::new_v4().simple());
-    let _lent = lend(client, &query.lent).await?;
-    let table =
-        TreeStatement::TemporaryTable { name: vec![PUBLIC.to_owned(), relation_id.clone()], query: query.to_tree()? };
-    client.run_tree(table, &format!("-- checkpoint\n{}", query.text)).await?;
-    client.tables().insert(format!("{PUBLIC}.{}", name(&relation_id)), "the rows of checkpoints".to_owned());
-    let relation = Some(CachedRemoteRelation { relation_id });
-    let response_type = Some(ResponseType::CheckpointCommandResult(CheckpointCommandResult { relation }));
-    operation.send(ExecutePlanResponse { response_type, ..Default::default() }).await;
-    Ok(())
 }
 
 /// As [`answer`] for the plan of a program that reads the files of a pipeline, in which queries are only written down.

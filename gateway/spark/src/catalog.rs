@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, ListBuilder, StringBuilder};
 use bytes::Bytes;
-use lake_engine_base::sql_type::sql_type;
 use lake_engine_warehouse::EntryKind;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::catalog::CatType;
@@ -14,7 +13,6 @@ use lake_spark_proto::{CreateTable, DataType};
 use super::answers::{as_drop_view, note_temporary, run};
 use super::cache_commands::CacheCommand;
 use super::client::Client;
-use super::columns::plain;
 use super::messages::decode;
 use super::problem::{no_schema, unsupported};
 use super::rows::Rows;
@@ -311,7 +309,7 @@ async fn of_columns(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
     rows([
         ("name", texts(fields.iter().map(|field| Some(field.name().clone())))),
         ("description", texts(fields.iter().map(|field| comment(field)))),
-        ("dataType", texts(fields.iter().map(|field| Some(sql_type(&plain(field.data_type())))))),
+        ("dataType", texts(fields.iter().map(|field| Some(shown::column_type(field, None))))),
         ("nullable", flags(fields.iter().map(|field| field.is_nullable()))),
         ("isPartition", flags(fields.iter().map(|field| partitions.contains(field.name())))),
         ("isBucket", flags(fields.iter().map(|_| false))),

@@ -31,7 +31,7 @@ use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-pub(super) use self::cache::{CachedFrame, FrameKey, PersistedFrame};
+pub(super) use self::cache::{CachedFrame, FrameKey, LocalCheckpoint, PersistedFrame};
 pub(super) use self::lent::Lent;
 use self::queries::Checked;
 use self::warnings::Warnings;
@@ -84,6 +84,8 @@ pub(super) struct Client {
     /// Those of `spark.udtf.register`, by their names in lower case.
     pub(super) table_functions: Mutex<BTreeMap<String, Function>>,
     pub(super) persisted: Mutex<BTreeMap<FrameKey, PersistedFrame>>,
+    /// By their ids.
+    pub(super) local_checkpoints: Mutex<BTreeMap<String, LocalCheckpoint>>,
     /// What the program has said of its pipeline.
     pipeline: Mutex<Option<Graph>>,
     /// Queries of the program that go on, by the ids of their runs.
@@ -133,6 +135,7 @@ impl Client {
             named_functions: Mutex::default(),
             table_functions: Mutex::default(),
             persisted: Mutex::default(),
+            local_checkpoints: Mutex::default(),
             pipeline: Mutex::default(),
             streams: Mutex::default(),
             operations: Mutex::default(),

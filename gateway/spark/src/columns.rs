@@ -5,37 +5,29 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef, TimeUnit};
 use bytes::Bytes;
 pub(super) use lake_engine_base::batches::{plain, plain_columns};
+use lake_engine_base::dialect::COLLATION;
 use lake_engine_base::ml_vector::{self, is_vector};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::COLUMN_METADATA;
 use lake_engine_sql::interval_units::{CALENDAR, DAY, Units, qualified_type_name, time_precision};
 use lake_engine_sql::variant_type;
+use lake_engine_warehouse::string_type;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::DataType as SparkType;
 use lake_spark_proto::data_type::{self as kinds, Kind};
 use serde_json::Value;
 
 use super::messages::encode;
+use super::problem::unsupported;
 
 /// The one user-defined type that is known.
 pub(super) const VECTOR_CLASS: &str = "org.apache.spark.ml.linalg.VectorUDT";
+/// In the metadata of a field in JSON: by the path of each string in it, the provider and the name of its collation.
+const COLLATIONS: &str = "__COLLATIONS";
 
 /// Columns as Spark's type of a row, in the bytes of its message.
 pub(super) fn of_row(columns: &Schema) -> Bytes {
     encode(&SparkType { kind: Some(of_fields(columns.fields())) })
-}
-
-/// The same columns with the metadata that a program has given them, by their places.
-pub(super) fn with_metadata(columns: &Schema, metadata: &[Option<String>]) -> SchemaRef {
-    let mut fields: Vec<FieldRef> = columns.fields().iter().cloned().collect();
-    for (field, json) in fields.iter_mut().zip(metadata) {
-        if let Some(json) = json {
-            let mut all = field.metadata().clone();
-            all.insert(COLUMN_METADATA.to_owned(), json.clone());
-            *field = Arc::new(Field::clone(field).with_metadata(all));
-        }
-    }
-    Arc::new(Schema::new(fields))
 }
 
 fn of_fields(fields: &Fields) -> Kind {
@@ -71,7 +63,8 @@ fn of_field(field: &Field) -> Bytes {
             })
         }
         DataType::Utf8 => {
-            Kind::String(kinds::String { collation: "UTF8_BINARY".to_owned(), ..kinds::String::default() })
+            let collation = field.metadata().get(COLLATION).map_or("UTF8_BINARY", String::as_str).to_owned();
+            Kind::String(kinds::String { collation, ..kinds::String::default() })
         }
         DataType::Binary => Kind::Binary(kinds::Binary::default()),
         DataType::Date32 => Kind::Date(kinds::Date::default()),
@@ -83,7 +76,7 @@ fn of_field(field: &Field) -> Bytes {
         DataType::Duration(_) | DataType::Interval(_) => of_interval(field),
         plain if plain == variant_type() => Kind::Variant(kinds::Variant::default()),
         DataType::List(item) => Kind::Array(kinds::Array {
-            element_type: Some(of_value(item.data_type())),
+            element_type: Some(of_field(&element(field, &item))),
             contains_null: item.is_nullable(),
             ..kinds::Array::default()
         }),
@@ -110,6 +103,12 @@ fn of_field(field: &Field) -> Bytes {
         _ => Kind::Null(kinds::Null::default()),
     };
     encode(&SparkType { kind: Some(kind) })
+}
+
+/// The collation of an array is that of its strings.
+fn element(array: &Field, item: &Field) -> Field {
+    let collation = array.metadata().get(COLLATION).map(|name| (COLLATION.to_owned(), name.clone()));
+    item.clone().with_metadata(collation.into_iter().collect())
 }
 
 fn of_interval(field: &Field) -> Kind {
@@ -150,13 +149,13 @@ fn branch(text: &mut String, name: &str, field: &Field, what: &str, indent: &str
         DataType::Struct(_) if is_variant => "variant".to_owned(),
         DataType::Struct(_) => "struct".to_owned(),
         DataType::Map(..) => "map".to_owned(),
-        other => qualified_type_name(field).unwrap_or_else(|| sql_type(other)),
+        other => qualified_type_name(field).or_else(|| string_type(field, None)).unwrap_or_else(|| sql_type(other)),
     };
     text.push_str(&format!("{indent} |-- {name}: {word} ({what})\n"));
     let indent = format!("{indent} |   ");
     match &kind {
         DataType::List(item) => {
-            branch(text, "element", item, &format!("containsNull = {}", item.is_nullable()), &indent);
+            branch(text, "element", &element(field, item), &format!("containsNull = {}", item.is_nullable()), &indent);
         }
         DataType::Struct(fields) if !is_vector(&kind) && !is_variant => branches(text, fields, &indent),
         DataType::Map(entries, _) => {
@@ -185,17 +184,31 @@ pub(super) fn described(text: &str, zone: &str) -> Result<SchemaRef, Fault> {
     }
 }
 
-/// As [`described`], with the metadata of the columns.
+/// As [`described`], with the metadata and the collations of the columns.
 ///
 /// # Errors
-/// As [`described`].
+/// As [`described`]; code `spark-unsupported` for a collation in a struct or a map.
 pub(super) fn described_with_metadata(text: &str, zone: &str) -> Result<SchemaRef, Fault> {
     let json: Value = serde_json::from_str(text).unwrap_or_default();
-    let fields = json.get("fields").and_then(Value::as_array).into_iter().flatten();
-    let has_entries = |metadata: &&Value| metadata.as_object().is_some_and(|entries| !entries.is_empty());
-    let metadata: Vec<_> =
-        fields.map(|field| field.get("metadata").filter(has_entries).map(Value::to_string)).collect();
-    Ok(with_metadata(described(text, zone)?.as_ref(), &metadata))
+    let refusal = || unsupported("a collation in a struct or a map", "use F.collate() where the strings are compared");
+    let mut fields: Vec<FieldRef> = described(text, zone)?.fields().to_vec();
+    for (field, sent) in fields.iter_mut().zip(json.get("fields").and_then(Value::as_array).into_iter().flatten()) {
+        if sent.get("type").is_some_and(|nested| nested.to_string().contains(COLLATIONS)) {
+            return Err(refusal());
+        }
+        let field = Arc::make_mut(field);
+        let mut entries = sent.get("metadata").and_then(Value::as_object).cloned().unwrap_or_default();
+        let collations = entries.remove(COLLATIONS).unwrap_or_default();
+        for (path, name) in collations.as_object().into_iter().flatten() {
+            let name = name.as_str().and_then(|name| name.rsplit('.').next());
+            let name = name.filter(|_| path.trim_end_matches(".element") == field.name()).ok_or_else(refusal)?;
+            field.metadata_mut().insert(COLLATION.to_owned(), name.to_owned());
+        }
+        if !entries.is_empty() {
+            field.metadata_mut().insert(COLUMN_METADATA.to_owned(), Value::Object(entries).to_string());
+        }
+    }
+    Ok(Arc::new(Schema::new(fields)))
 }
 
 pub(super) fn unreadable(message: String) -> Fault {

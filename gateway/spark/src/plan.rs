@@ -24,7 +24,7 @@ use super::rows::Rows;
 use super::saved::{Save, saved, written_to};
 use super::statement::{Statement, begins_query, read};
 use super::translator::{Streams, Translator, has_streams};
-use super::words::{name, unquoted, words};
+use super::words::{unquoted, words};
 
 const INSTEAD: &str = "write it in SQL, with spark.sql(…)";
 
@@ -60,7 +60,7 @@ pub(super) enum Work {
     Merge(Change),
     /// Rows are kept for the session.
     Keep(Query),
-    /// The table with such rows goes.
+    /// Those with this id are dropped.
     Forget(String),
     /// SQL may call it by its name.
     Function(Box<Function>),
@@ -284,7 +284,7 @@ async fn command(client: &Client, bytes: &Bytes) -> Result<Work, Fault> {
             translator.translate(wanted.relation.as_ref()).await.map(Work::Keep)
         }
         Some(CommandType::RemoveCachedRemoteRelationCommand(gone)) => {
-            Ok(Work::Forget(format!("public.{}", name(&gone.relation.unwrap_or_default().relation_id))))
+            Ok(Work::Forget(gone.relation.unwrap_or_default().relation_id))
         }
         Some(CommandType::WriteOperation(write)) => Box::pin(saved(&mut translator, &write)).await.map(Work::Save),
         Some(CommandType::WriteOperationV2(write)) => {

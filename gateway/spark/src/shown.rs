@@ -232,7 +232,7 @@ pub(super) async fn partition_columns(client: &Client, entry: Option<&Entry>) ->
     Ok(opened(client, entry).await?.map(|table| table.partition_columns().to_vec()).unwrap_or_default())
 }
 
-fn column_type(field: &Field, table: Option<&Snapshot>) -> String {
+pub(super) fn column_type(field: &Field, table: Option<&Snapshot>) -> String {
     string_type(field, table).unwrap_or_else(|| sql_type(&plain(field.data_type())))
 }
 

@@ -45,10 +45,45 @@ def test_an_error_names_the_line_of_the_program(shared_spark):
     assert failure.value.getCondition() == "UNRESOLVED_COLUMN.WITH_SUGGESTION"
 
 
+def test_an_error_names_the_line_of_its_step(spark):
+    joined, line = spark.range(1).join(spark.range(1), "idd"), sys._getframe().f_lineno
+    with pytest.raises(AnalysisException, match=rf"test_data_frames.py:{line}\b.*no column 'idd'"):
+        joined.distinct().collect()
+
+
+def test_columns_of_other_data_frames(spark):
+    people, teams = spark.createDataFrame([(1, "ann")], "id int, name string"), spark.sql("SELECT 1 AS id, 'hr' AS name")
+    people.createTempView("people")
+    assert people.drop(teams.name).columns == teams.drop(people["name"]).columns == ["id", "name"]
+    for related in (people.filter("id > 0"), spark.table("people"), people.localCheckpoint()):
+        assert people.drop(related.name).columns == related.drop(people.name).columns == ["id"]
+    for wrong in (people.filter(people.id == teams.id), people.join(teams, "name", "left_anti").select("id").select(teams["*"])):
+        with pytest.raises(AnalysisException, match="CANNOT_RESOLVE_DATAFRAME_COLUMN"):
+            wrong.collect()
+
+
+def test_steps_lose_no_name_and_no_value(spark):
+    frame = spark.sql("SELECT * FROM VALUES (1, 5), (1, NULL) AS v(k, n)")
+    assert frame.select(F.udf(lambda a, b: a)("k", b=F.col("n") + 1), F.col("k").alias("b").cast("string")).columns == [
+        "<lambda>(k, b => (n + 1))", "b"]
+    assert rows(frame.na.fill({"n": "7"})) == [(1, 5), (1, 7)] and rows(frame.fillna("7", ["n"])) == rows(frame)
+    assert frame.transpose().columns == ["key", "1", "1"] and set(frame.transpose().first()) == {"n", 5, None}
+    with pytest.raises(AnalysisException, match="COLUMN_ALREADY_EXISTS"):
+        frame.withColumns({"x": F.lit(1), "X": F.lit(2)}).collect()
+    with pytest.raises(AnalysisException, match="REPLACE_NESTED_COLUMN"):
+        frame.selectExpr("struct(n) AS s").replace(5, 1, "s.n").collect()
+    odd = frame.selectExpr("NULL AS v", "INTERVAL 1 DAY AS d", "k", "n AS k")
+    kept = odd.localCheckpoint()
+    assert kept.dtypes == [("v", "void"), ("d", "interval day"), ("k", "int"), ("k", "int")] and rows(kept) == rows(odd)
+    names = spark.createDataFrame([("a",), ("A",)], "s string collate utf8_lcase")
+    assert names.dtypes == [("s", "string collate UTF8_LCASE")] and names.distinct().count() == 1
+
+
 def test_names_and_texts_that_spark_refuses_are_understood(spark):
     frame = spark.createDataFrame([(1, 2)] * 2, ["No. of items", "k"]).alias("f").withColumn("z", F.lit(3))
     assert rows(frame.select("No. of items", "f.z")) == [(1, 3)] * 2
     assert rows(frame.selectExpr("DISTINCT k, z")) == [(2, 3)]
+    assert rows(spark.range(2).filter("t.id > 0").select("t.id", "t.*")) == [(1, 1)]
     assert spark.sql("SELECT 7%:x", {"x": F.expr("2 + 2 -- four")}).first()[0] == 3
 
 

@@ -53,6 +53,14 @@ impl CachedTable {
         Self { rows: query, tables, pending: Some((slot, runtime)) }
     }
 
+    pub(super) async fn from_rows(
+        rows: SendableRecordBatchStream,
+        schema: SchemaRef,
+        runtime: Arc<RuntimeEnv>,
+    ) -> Result<Self> {
+        Ok(Self { rows: store(rows, schema, runtime).await?, tables: BTreeSet::new(), pending: None })
+    }
+
     async fn materialize(&self, runtime: &Arc<RuntimeEnv>) -> Result<Self> {
         let Some(query) = self.rows.downcast_ref::<Behind>() else { return internal_err!("only a query is cached") };
         let plan = Box::pin(planning::physical_plan(&query.context, &query.plan)).await?;

@@ -28,6 +28,13 @@ pub(crate) struct PersistedFrame {
     pub(crate) table: Option<TableName>,
 }
 
+/// The rows of a checkpoint that is no Delta table.
+pub(crate) struct LocalCheckpoint {
+    /// Those of the columns, which the table has by numbers.
+    pub(crate) names: Vec<String>,
+    pub(crate) _table: Lent,
+}
+
 /// A cached query of the engine. It lives as long as a view or another data frame reads it.
 pub(crate) struct CachedFrame {
     pub(crate) name: TableName,

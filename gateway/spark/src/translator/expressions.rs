@@ -219,8 +219,10 @@ impl Translator<'_> {
             None => return Err(unsupported("a cast to no type", INSTEAD)),
         };
         let data_type = ast::parse_data_type(&name).map_err(syntax_error)?;
-        let (value, is_try) = (self.value(cast.expr.as_ref())?, cast.eval_mode() == EvalMode::Try);
-        let id = self.expr(Expr::Cast { value, data_type, is_try });
+        // The column of a cast has the alias of its value.
+        let named = self.expression(&cast.expr.clone().unwrap_or_default())?;
+        let (value, is_try) = (self.without_alias(named), cast.eval_mode() == EvalMode::Try);
+        let id = self.expr(Expr::Cast { value: named, data_type, is_try });
         self.texts.insert(id, format!("{}CAST({} AS {name})", if is_try { "TRY_" } else { "" }, self.describe(value)));
         Ok(id)
     }

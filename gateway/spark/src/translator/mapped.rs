@@ -14,22 +14,22 @@ impl Translator<'_> {
     /// A function of groups gets all their rows as one list.
     pub(super) fn python_call(&mut self, sent: &CommonInlineUserDefinedFunction) -> Result<ExprId, Fault> {
         let function = Function::parse(sent)?;
-        let mut arguments = Vec::new();
+        let mut call = Call::default();
         for argument in &sent.arguments {
-            arguments.push(self.value(Some(&split_argument(argument)?.1))?);
+            match split_argument(argument)? {
+                (Some(key), value) => call.named_arguments.push((key, self.value(Some(&value))?)),
+                (None, value) if call.named_arguments.is_empty() => call.arguments.push(self.value(Some(&value))?),
+                (None, _) => return Err(unsupported("an argument without a name after a named one", "name it, too")),
+            }
         }
         match function.kind {
-            Kind::Values => {
-                let keys: Vec<String> = function.names.iter().flatten().cloned().collect();
-                let named = arguments.split_off(arguments.len() - keys.len());
-                let id = self.call_function(function, arguments);
-                if let Expr::Call(call) = &mut self.tree[id] {
-                    call.named_arguments = keys.into_iter().zip(named).collect();
-                }
-                Ok(id)
-            }
+            Kind::Values => Ok(self.call_function(function, call)),
             Kind::Total => {
-                let shown: Vec<String> = arguments.iter().map(|value| self.describe(*value).replace('`', "")).collect();
+                let Call { mut arguments, named_arguments, .. } = call;
+                let show = |value: &ExprId| self.describe(*value).replace('`', "");
+                let named = named_arguments.iter().map(|(key, value)| format!("{key} => {}", show(value)));
+                let shown: Vec<String> = arguments.iter().map(show).chain(named).collect();
+                arguments.extend(named_arguments.iter().map(|(_, value)| *value));
                 let name = format!("{}({})", function.name, shown.join(", "));
                 let fields = arguments
                     .into_iter()
@@ -39,7 +39,7 @@ impl Translator<'_> {
                 let row = self.call("named_struct", fields);
                 let rows = Call { is_distinct: sent.is_distinct, ..Call::new("collect_list", vec![row]) };
                 let rows = self.expr(Expr::Call(Box::new(rows)));
-                let call = self.call_function(function, vec![rows]);
+                let call = self.call_function(function, Call::new("", vec![rows]));
                 Ok(self.alias(call, &name))
             }
             Kind::Parts | Kind::Groups | Kind::Table => {
@@ -82,14 +82,14 @@ impl Translator<'_> {
     }
 
     /// The name of a column has only what stands before the `#`.
-    pub(super) fn call_function(&mut self, function: Function, arguments: Vec<ExprId>) -> ExprId {
+    pub(super) fn call_function(&mut self, function: Function, call: Call) -> ExprId {
         let known =
             self.lent.iter().position(|(_, lent)| matches!(lent, Lendable::Function(other) if **other == function));
         let name = format!("{}#{}_{}", function.name, self.id, known.unwrap_or(self.lent.len()));
         if known.is_none() {
             self.lent.push((name.clone(), Lendable::Function(Box::new(function))));
         }
-        self.expr(Expr::Call(Box::new(Call { name, arguments, ..Call::default() })))
+        self.expr(Expr::Call(Box::new(Call { name, ..call })))
     }
 }
 

@@ -4,12 +4,14 @@
 //! `relations` has the steps, `sources` and `sql_files` what they read, `statistics`, `nearest_joins` and `mapped` those that are
 //! no node of the tree, `table_functions` those in Python, `partitioning` what `repartition` decides,
 //! `expressions` and `literals` their arguments. `seeds` makes random values repeatable, `cache` reads cached data frames,
-//! `text` describes a data frame to people, and `parameters` fills in those of `spark.sql`.
+//! `text` describes a data frame to people, and `parameters` fills in those of `spark.sql`. `foreign_columns` finds those of
+//! data frames that a query does not read.
 //!
 //! Never here: which column a name means, or what a column is called. That is the resolver's.
 
 mod cache;
 mod expressions;
+mod foreign_columns;
 mod literals;
 mod mapped;
 mod nearest_joins;
@@ -32,10 +34,11 @@ use arrow::datatypes::SchemaRef;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use lake_proto::Fault;
-use lake_spark_proto::Relation;
 use lake_spark_proto::relation::RelType;
+use lake_spark_proto::{Relation, RelationCommon};
 use lake_syntax::{self as ast, ExprId, FrameId, Origin, Plan, PlanId, Tree};
 
+pub(crate) use self::sources::numbered_names;
 use crate::client::{CachedFrame, Client};
 use crate::lending::columns_of_query;
 use crate::messages::decode;
@@ -79,7 +82,7 @@ pub(crate) struct Translator<'a> {
     /// Those of `monotonically_increasing_id()`.
     row_ids: Vec<ExprId>,
     step: Step,
-    /// That of the expression at hand, and how many it is within.
+    /// That of the step or expression at hand, and how many expressions it is within.
     origin: Origin,
     depth: usize,
 }
@@ -113,7 +116,7 @@ struct Step {
 
 enum Visit {
     Enter { relation: Option<Bytes>, is_correlated: bool },
-    Leave { kind: Box<RelType>, step: Step, first_input: usize },
+    Leave { kind: Box<RelType>, step: Step, origin: Origin, first_input: usize },
 }
 
 impl<'a> Translator<'a> {
@@ -165,20 +168,22 @@ impl<'a> Translator<'a> {
                 Visit::Enter { relation, is_correlated } => {
                     let bytes = relation.ok_or_else(empty_frame)?;
                     let Relation { common, rel_type } = decode(&bytes)?;
-                    let step = Step { plan_id: common.and_then(|common| common.plan_id), is_correlated };
+                    let RelationCommon { plan_id, source_info: line, .. } = common.unwrap_or_default();
+                    let step = Step { plan_id, is_correlated };
+                    let origin = if line.is_empty() { Origin::Unknown } else { Origin::CallSite(line) };
                     if let Some(frame) = step.plan_id.and_then(|id| self.read_cache((id, bytes.len()))) {
                         done.push(frame);
                         continue;
                     }
                     let kind = Box::new(rel_type.ok_or_else(empty_frame)?);
                     let inputs = relations::inputs(&kind);
-                    visits.push(Visit::Leave { kind, step, first_input: done.len() });
+                    visits.push(Visit::Leave { kind, step, origin, first_input: done.len() });
                     for (relation, is_subquery) in inputs.into_iter().rev() {
                         visits.push(Visit::Enter { relation, is_correlated: is_correlated || is_subquery });
                     }
                 }
-                Visit::Leave { kind, step, first_input } => {
-                    self.step = step;
+                Visit::Leave { kind, step, origin, first_input } => {
+                    (self.step, self.origin) = (step, origin);
                     self.row_ids.clear();
                     let inputs = done.split_off(first_input);
                     let mut frame = Box::pin(self.add_step(&kind, inputs)).await?;
@@ -190,7 +195,10 @@ impl<'a> Translator<'a> {
                 }
             }
         }
-        done.pop().ok_or_else(empty_frame)
+        self.origin = Origin::Unknown;
+        let frame = done.pop().ok_or_else(empty_frame)?;
+        self.check_foreign_columns(frame.plan)?;
+        Ok(frame)
     }
 
     /// A data frame of the tree as a query.

@@ -1,14 +1,14 @@
 //! Shorthands for new nodes of the tree. Pure.
 
 use lake_proto::Fault;
-use lake_syntax::{Call, Expr, ExprId, Literal, NodeId, Order, Origin, Plan, PlanId, Select, SortKey, Transform};
+use lake_syntax::{Call, Expr, ExprId, Literal, NodeId, Order, Plan, PlanId, Select, SortKey, Transform};
 
 use super::Translator;
 use crate::problem::syntax_error;
 
 impl Translator<'_> {
     pub(crate) fn plan(&mut self, plan: Plan) -> PlanId {
-        self.tree.add_plan(plan, Origin::Unknown)
+        self.tree.add_plan(plan, self.origin.clone())
     }
 
     pub(super) fn transform(&mut self, input: PlanId, transform: Transform) -> PlanId {

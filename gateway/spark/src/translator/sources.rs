@@ -3,13 +3,14 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use lake_engine_base::dialect::COLLATION;
 use lake_engine_delta::COLUMN_METADATA;
 use lake_gateway_base::schemas::PUBLIC;
 use lake_proto::Fault;
 use lake_spark_proto::read::{DataSource, ReadType};
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{ChunkedCachedLocalRelation, LocalRelation, Read};
-use lake_syntax::{Call, Expr, Literal, Plan, PlanId};
+use lake_syntax::{Call, Expr, Literal, Plan, PlanId, Transform};
 
 use super::partitioning::Scheme;
 use super::refused::refusal;
@@ -54,7 +55,7 @@ impl Translator<'_> {
             RelType::ChunkedCachedLocalRelation(rows) => {
                 (self.lend_rows(self.chunks(rows)?)?, "createDataFrame()".to_owned())
             }
-            RelType::CachedRemoteRelation(kept) => (self.session_table(&kept.relation_id), "checkpoint()".to_owned()),
+            RelType::CachedRemoteRelation(kept) => (self.checkpoint(&kept.relation_id), "checkpoint()".to_owned()),
             RelType::Range(range) => {
                 let (start, end, step) = (range.start(), range.end, range.step);
                 let bounds = [start, end, step].map(|bound| self.constant(Literal::BigInt(bound)));
@@ -87,6 +88,12 @@ impl Translator<'_> {
             other => return Err(refusal(other)),
         };
         Ok(Translated { plan, description: format!("FROM {source}") })
+    }
+
+    fn checkpoint(&mut self, relation_id: &str) -> PlanId {
+        let names = self.client.local_checkpoints.lock().get(relation_id).map(|kept| kept.names.clone());
+        let table = self.session_table(relation_id);
+        names.map_or(table, |names| self.transform(table, Transform::ToDf(names)))
     }
 
     /// A table by what stands for it in SQL. The program has not written that, so errors have no place in it.
@@ -194,6 +201,8 @@ impl Translator<'_> {
         let mut items = Vec::new();
         for (index, field) in schema.fields().iter().enumerate() {
             let (value, metadata) = (self.expr(Expr::Ordinal(index)), field.metadata().get(COLUMN_METADATA).cloned());
+            let collation = field.metadata().get(COLLATION).cloned();
+            let value = collation.map_or(value, |collation| self.expr(Expr::Collate { value, collation }));
             items.push(self.expr(Expr::Alias { value, names: vec![field.name().clone()], metadata }));
         }
         let rows = rows.with_columns(plain_columns(&schema))?.with_names(&numbered_names(items.len()))?;
@@ -236,7 +245,8 @@ impl Translator<'_> {
     }
 }
 
-pub(super) fn numbered_names(count: usize) -> Vec<String> {
+/// Names for the columns of a table whose own may repeat.
+pub(crate) fn numbered_names(count: usize) -> Vec<String> {
     (0..count).map(|index| format!("_lake_column_{index}")).collect()
 }
 

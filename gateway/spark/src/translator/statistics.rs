@@ -12,6 +12,7 @@ use lake_syntax::{
 };
 
 use super::expressions::split_name;
+use super::nodes::ascending;
 use super::refused::refusal;
 use super::{INSTEAD, Translated, Translator};
 use crate::columns::plain;
@@ -60,16 +61,27 @@ impl Translator<'_> {
         column: ExprId,
         frame: &Translated,
     ) -> Result<Vec<Option<String>>, Fault> {
+        let distinct = self.group_by(frame.plan, vec![column], Vec::new());
+        self.sorted_values(distinct, column, frame).await
+    }
+
+    /// The same for all rows of `step`, which has made `column` of `frame` its only one.
+    async fn sorted_values(
+        &mut self,
+        step: PlanId,
+        column: ExprId,
+        frame: &Translated,
+    ) -> Result<Vec<Option<String>>, Fault> {
         if self.job.is_some() {
             let instead = "name them, as in pivot(\"kind\", [\"new\", \"old\"])";
             return Err(unsupported("pivot() without values in a pipeline", instead));
         }
-        let (distinct, first) = (self.group_by(frame.plan, vec![column], Vec::new()), self.expr(Expr::Ordinal(0)));
-        let (sorted, limit) = (self.sort_by(distinct, &[first]), self.constant(Literal::Int((MAX_VALUES + 1).into())));
+        let first = self.expr(Expr::Ordinal(0));
+        let (sorted, limit) = (self.sort_by(step, &[first]), self.constant(Literal::Int((MAX_VALUES + 1).into())));
         let limited = self.plan(Plan::Limit { input: sorted, offset: None, limit: Some(limit) });
         let string = self.formula("CAST($1 AS STRING) AS value", &[first])?;
         let (plan, mut description) = (self.select(limited, vec![string]), frame.description.clone());
-        self.describe_step(distinct, None, &mut description);
+        self.describe_step(step, None, &mut description);
         let query = self.finish(Translated { plan, description }).await?;
         let mut values = Vec::new();
         for batch in Box::pin(rows_of_query(self.client, query)).await?.batches {
@@ -181,29 +193,34 @@ impl Translator<'_> {
         Ok(self.group_by(frame.plan, vec![key], counts))
     }
 
-    /// A row for each column, and a column for each value of the first one or of another.
+    /// A row for each column, and a column for each row, which is named by its first value or by another.
     async fn transpose(&mut self, step: &Transpose, frame: &Translated) -> Result<PlanId, Fault> {
         let first = self.expr(Expr::Ordinal(0));
         let index = self.optional_value(step.index_columns.first())?.unwrap_or(first);
-        let values: Vec<String> = self.distinct_values(index, frame).await?.into_iter().flatten().collect();
-        let key = self.select(frame.plan, vec![index]);
+        let condition = self.formula("$1 IS NOT NULL", &[index])?;
+        let input = self.plan(Plan::Filter { input: frame.plan, condition });
+        let key = self.select(input, vec![index]);
+        let values: Vec<String> = self.sorted_values(key, index, frame).await?.into_iter().flatten().collect();
+        let items = vec![self.expr(Expr::Star(Box::default())), self.ranking("row_number", ascending(&[index]))];
+        let numbered = self.select(input, items);
         let key = self.columns(key).await?;
         let (schema, mut rows) = (self.columns(frame.plan).await?, Vec::new());
+        let number = self.expr(Expr::Ordinal(schema.fields().len()));
         for (position, field) in schema.fields().iter().enumerate() {
             if key.fields().iter().any(|key| key.name().eq_ignore_ascii_case(field.name())) {
                 continue;
             }
             let (column, mut row) = (self.expr(Expr::Ordinal(position)), vec![self.string(field.name())]);
-            for value in &values {
-                let value = self.string(value);
-                row.push(self.formula("max(CASE WHEN CAST($1 AS STRING) = $2 THEN $3 END)", &[index, value, column])?);
+            for wanted in (1..).take(values.len()) {
+                let wanted = self.constant(Literal::Int(wanted));
+                row.push(self.formula("max(CASE WHEN $1 = $2 THEN $3 END)", &[number, wanted, column])?);
             }
             rows.push(row);
         }
         if rows.is_empty() {
             return Err(unsupported("transpose() of one column", INSTEAD));
         }
-        Ok(self.stack(frame.plan, rows, std::iter::once("key".to_owned()).chain(values).collect()))
+        Ok(self.stack(numbered, rows, std::iter::once("key".to_owned()).chain(values).collect()))
     }
 
     /// Rows of aggregates, from one pass over the input.

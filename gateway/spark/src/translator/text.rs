@@ -67,9 +67,11 @@ impl Translator<'_> {
             Expr::Call(call) => {
                 let name = call.name.split('#').next().unwrap_or_default();
                 let distinct = if call.is_distinct { "DISTINCT " } else { "" };
-                let rest = if call.named_arguments.is_empty() { "" } else { " …" };
+                let named =
+                    call.named_arguments.iter().map(|(key, value)| format!("{key} => {}", self.describe(*value)));
+                let arguments: Vec<String> = call.arguments.iter().map(|id| self.describe(*id)).chain(named).collect();
                 let over = if call.window.is_some() { " OVER (…)" } else { "" };
-                format!("{name}({distinct}{}{rest}){over}", self.describe_all(&call.arguments))
+                format!("{name}({distinct}{}){over}", arguments.join(", "))
             }
             _ => self.describe_other(id),
         }

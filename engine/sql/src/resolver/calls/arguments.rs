@@ -79,6 +79,11 @@ impl Resolver<'_> {
         positional: Vec<Expr>,
         scope: &Scope,
     ) -> Result<Vec<Expr>> {
+        // The Python function of a data frame has got the names with its code.
+        if call.name.contains('#') {
+            let named = call.named_arguments.iter().map(|(_, id)| self.expression(*id, scope));
+            return positional.into_iter().map(Ok).chain(named).collect();
+        }
         let (function, parameters) = (&call.name, self.function_parameters(at, &call.name)?);
         let mut values: Vec<Option<Expr>> = positional.into_iter().map(Some).collect();
         for (name, id) in &call.named_arguments {

@@ -1,0 +1,95 @@
+"""What classic Spark knows about a step of a data frame, and Connect does not send. Edge: reads the stack."""
+from __future__ import annotations
+
+import os
+import re
+import sys
+from collections.abc import Callable
+from typing import Any
+
+import pyspark
+from pyspark.sql.connect import plan as plans
+from pyspark.sql.connect.column import Column
+from pyspark.sql.connect.dataframe import DataFrame
+
+from lake_spark.views import BoundQuery, key_of
+
+LIBRARIES = tuple(os.path.dirname(file) + os.sep for file in (pyspark.__file__, __file__))
+# A source that may have the columns of any other, as a checkpoint does.
+UNKNOWN = "?"
+NEW_ROWS = {"CachedLocalRelation", "ChunkedCachedLocalRelation", "DataSource", "LocalRelation", "Range"}
+TABLE_NAME = re.compile(r"\b(?:FROM|JOIN|TABLE)\s+(?!VALUES\b|range\s*\()([\w.`]+)", re.IGNORECASE)
+
+
+def send_call_sites(plan_class: Any) -> None:
+    """A mistake is found at the action, whose traceback does not have the line of its step."""
+    initialize, create = plan_class.__init__, plan_class._create_proto_relation
+
+    def with_call_site(plan: Any, *arguments: Any, **options: Any) -> None:
+        initialize(plan, *arguments, **options)
+        caller = sys._getframe()
+        while caller.f_back and caller.f_code.co_filename.startswith(LIBRARIES):
+            caller = caller.f_back
+        plan._call_site = f"{caller.f_code.co_filename}:{caller.f_lineno}".encode(errors="replace").decode()
+
+    def create_relation(plan: Any) -> Any:
+        relation = create(plan)
+        relation.common.source_info = getattr(plan, "_call_site", "")
+        return relation
+
+    plan_class.__init__, plan_class._create_proto_relation = with_call_site, create_relation
+
+
+def fillna(frame: Any, original: Callable[..., Any], value: Any, subset: Any = None) -> Any:
+    """The values of a dict are cast to their columns. Connect sends a single one as `fillna(value, [name])`, which is not."""
+    filled = original(frame, value, subset)
+    if isinstance(value, dict) and len(value) == 1:
+        filled._plan.cols, filled._plan.values = filled._plan.cols * 2, filled._plan.values * 2
+    return filled
+
+
+def drop(frame: Any, original: Callable[..., Any], *columns: Any) -> Any:
+    """A column of an unrelated data frame drops nothing. The gateway would find it by its name."""
+    def is_unrelated(column: Any) -> bool:
+        theirs = getattr(column._expr, "_sources", {UNKNOWN}) if isinstance(column, Column) else {UNKNOWN}
+        return UNKNOWN not in theirs and sources(frame._plan).isdisjoint({UNKNOWN, *theirs})
+
+    related = [column for column in columns if not is_unrelated(column)]
+    return original(frame, *related) if related else frame.select("*")
+
+
+def with_sources(get_column: Callable[[DataFrame, Any], Any]) -> Callable[[DataFrame, Any], Any]:
+    """Makes `df.name` or `df["name"]` note what its data frame reads."""
+    def get(frame: DataFrame, name: Any) -> Any:
+        column = get_column(frame, name)
+        if isinstance(column, Column):
+            vars(column._expr)["_sources"] = sources(frame._plan)
+        return column
+
+    return get
+
+
+def sources(root: Any) -> frozenset[int | str]:
+    """The numbers of a plan's leaves, and the names of its tables. It may have thousands of steps, so this does not call itself."""
+    pending = [root]
+    while pending:
+        plan = pending.pop()
+        if hasattr(plan, "_sources"):
+            continue
+        views = plan._views.values() if isinstance(plan, BoundQuery) else ()
+        members = [*vars(plan).values(), *getattr(plan, "_references", ()), *views]
+        inputs = [member for member in members if isinstance(member, plans.LogicalPlan)]
+        if missing := [each for each in inputs if not hasattr(each, "_sources")]:
+            pending += [plan, *missing]
+        else:
+            own = getattr(plan, "_tables", [] if inputs else [plan._plan_id if type(plan).__name__ in NEW_ROWS else UNKNOWN])
+            plan._sources = frozenset(own).union(*(vars(each)["_sources"] for each in inputs))
+    return frozenset(root._sources)
+
+
+def note_tables(plan: Any, relation: Any) -> None:
+    """Two reads of a table or view have the same columns. `plan` is that of `spark.sql()` or `spark.table()`."""
+    table = relation.read.named_table.unparsed_identifier
+    names = [table] if table else TABLE_NAME.findall(relation.sql.query)
+    is_known = relation.WhichOneof("rel_type") != "with_relations" and not any("global_temp" in name.lower() for name in names)
+    plan._tables = [plan._plan_id, *(key_of(name.split(".")[-1]) for name in names)] if is_known else [UNKNOWN]
