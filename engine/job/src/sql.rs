@@ -296,8 +296,8 @@ fn is_statement_start(token: &TokenWithSpan) -> bool {
 /// The words and signs of a text, as they are written, without white space and comments: where they are the same, so is
 /// the meaning. `None` for a text that the language cannot read.
 pub fn tokens(language: Language, text: &str) -> Option<Vec<String>> {
-    if lake_syntax::Query::is_encoded(text) {
-        return spark::encoded_tokens(text);
+    if let Some(line) = lake_syntax::Query::encoded_line(text) {
+        return spark::encoded_tokens(line);
     }
     let tokens = Tokenizer::new(dialect(language), text).with_unescape(false).tokenize().ok()?;
     let tokens = tokens.iter().filter(|token| !matches!(token, Token::Whitespace(_)));

@@ -62,12 +62,26 @@ impl Query {
         format!("{PREFIX}{VERSION} {}", json.replace('$', "\\u0024"))
     }
 
-    /// Whether a text comes from [`Self::encode`], and is no SQL.
-    pub fn is_encoded(text: &str) -> bool {
-        text.trim_start().starts_with(PREFIX)
+    /// The same below a comment that describes it to people, and is no part of its meaning.
+    pub fn encode_with_comment(&self, comment: &str) -> String {
+        comment.lines().flat_map(|line| ["-- ", line, "\n"]).collect::<String>() + &self.encode()
     }
 
-    pub(crate) fn decode(text: &str) -> Result<Self> {
+    /// The line of [`Self::encode`] in a text; `None` for SQL.
+    pub fn encoded_line(text: &str) -> Option<&str> {
+        let mut rest = text.trim();
+        while rest.starts_with("--") {
+            rest = rest.split_once('\n')?.1.trim_start();
+        }
+        rest.starts_with(PREFIX).then_some(rest)
+    }
+
+    /// Whether a text comes from [`Self::encode`], and is no SQL.
+    pub fn is_encoded(text: &str) -> bool {
+        Self::encoded_line(text).is_some()
+    }
+
+    pub(crate) fn decode(line: &str) -> Result<Self> {
         let invalid = |reason: &str| {
             ParseError::new(
                 Position::START,
@@ -75,7 +89,7 @@ impl Query {
                 format!("cannot read the plan of a data frame: {reason}"),
             )
         };
-        let Some((VERSION, json)) = text.trim_start().trim_start_matches(PREFIX).split_once(' ') else {
+        let Some((VERSION, json)) = line.trim_start_matches(PREFIX).split_once(' ') else {
             return Err(invalid("a newer release of Lake has written it"));
         };
         let nodes: Vec<Node> = serde_json::from_str(json).map_err(|error| invalid(&error.to_string()))?;

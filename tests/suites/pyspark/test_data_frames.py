@@ -57,7 +57,7 @@ def test_columns_of_other_data_frames(spark):
     assert people.drop(teams.name).columns == teams.drop(people["name"]).columns == ["id", "name"]
     for related in (people.filter("id > 0"), spark.table("people"), people.localCheckpoint()):
         assert people.drop(related.name).columns == related.drop(people.name).columns == ["id"]
-    for wrong in (people.filter(people.id == teams.id), people.join(teams, "name", "left_anti").select("id").select(teams["*"])):
+    for wrong in (people.filter(people.id == teams.id), people.join(teams, people.name == teams.name, "left_anti").select(teams["*"])):
         with pytest.raises(AnalysisException, match="CANNOT_RESOLVE_DATAFRAME_COLUMN"):
             wrong.collect()
 
@@ -72,6 +72,10 @@ def test_steps_lose_no_name_and_no_value(spark):
         frame.withColumns({"x": F.lit(1), "X": F.lit(2)}).collect()
     with pytest.raises(AnalysisException, match="REPLACE_NESTED_COLUMN"):
         frame.selectExpr("struct(n) AS s").replace(5, 1, "s.n").collect()
+    for text in ("SELECT 1 AS a, 2 AS a, a + 1", "SELECT id AS a, -id AS a FROM range(2) ORDER BY a"):
+        with pytest.raises(AnalysisException, match="'a' is ambiguous"):
+            spark.sql(text).collect()
+    assert spark.range(1, 100_001).approxQuantile("id", [0.25, 0.5, 0.75], 0) == [25_000, 50_000, 75_000]
     odd = frame.selectExpr("NULL AS v", "INTERVAL 1 DAY AS d", "k", "n AS k")
     kept = odd.localCheckpoint()
     assert kept.dtypes == [("v", "void"), ("d", "interval day"), ("k", "int"), ("k", "int")] and rows(kept) == rows(odd)

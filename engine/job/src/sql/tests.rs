@@ -125,3 +125,12 @@ fn tokens_are_the_same_however_a_text_is_laid_out_and_differ_where_a_value_does(
         assert_eq!(tokens(language, "SELECT 'x"), None);
     }
 }
+
+#[test]
+fn the_description_of_a_data_frame_is_no_part_of_its_meaning() {
+    let query = lake_syntax::parse_query("SELECT a FROM t").unwrap();
+    let text = query.encode_with_comment("FROM t\nLAKE PLAN '\r\n");
+    assert!(text.starts_with("-- FROM t\n"), "{text}");
+    assert_eq!(lake_syntax::parse_query(&text), Ok(query.canonical()));
+    assert_eq!(tokens(Language::Spark, &text), Some(vec![query.encode()]));
+}

@@ -6,7 +6,7 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::{Expr, lit};
 use lake_engine_base::dialect::FILE_METADATA;
 use lake_engine_base::missing_columns::UNRESOLVED;
-use lake_syntax::{ExprId, FrameId, NodeId, Origin};
+use lake_syntax::{ExprId, FrameId, NodeId, Origin, Plan, PlanId};
 
 use super::former_names::is_former_name;
 use super::name_index::NameIndex;
@@ -17,6 +17,8 @@ use super::state::{Naming, Resolver, same_name};
 /// Catalogue, schema and table.
 const MAX_QUALIFIER_PARTS: usize = 3;
 const MAX_LISTED_COLUMNS: usize = 30;
+/// Programs may call a data frame so without having given it this alias. Spark refuses that.
+const DEFAULT_ALIAS: &str = "t";
 
 /// What the first parts of a name mean, and the number of its qualifiers.
 type Match = (NamedExpr, usize);
@@ -35,6 +37,12 @@ impl Resolver<'_> {
         }
         if let Some(found) = self.find_former_column(at, parts, frame, scope)? {
             return Ok(found);
+        }
+        if let [alias, name @ ..] = parts
+            && self.is_default_alias(alias, scope)
+            && let Some(found) = self.match_attribute(at.into(), name, scope.input())?
+        {
+            return self.with_fields(at.into(), found, name);
         }
         if let [name] = parts
             && let Some(call) = self.niladic_call(at, name)?
@@ -228,6 +236,25 @@ impl Resolver<'_> {
         })
     }
 
+    /// Before the expressions of a plan are resolved.
+    pub(super) fn note_frame_step(&mut self, at: PlanId) {
+        let (tree, is_step) = (self.tree, self.walk.frame_depth > 0 && !self.is_sql(at.into()));
+        self.provenance.is_frame_step = is_step && !matches!(tree[at], Plan::Join(_));
+        self.provenance.has_named_default_alias |=
+            is_step && matches!(&tree[at], Plan::Alias { name: Some(name), .. } if same_name(name, DEFAULT_ALIAS));
+    }
+
+    /// Whether a name stands for the input of a data frame's step, because no table or column has it.
+    pub(super) fn is_default_alias(&self, name: &str, scope: &Scope) -> bool {
+        let has_name = |column: &Attribute| {
+            same_name(&column.name, name) || column.qualifier.iter().any(|part| same_name(part, name))
+        };
+        same_name(name, DEFAULT_ALIAS)
+            && self.provenance.is_frame_step
+            && !self.provenance.has_named_default_alias
+            && !scope.input().iter().any(has_name)
+    }
+
     /// `col1` for `column1`, and in jobs the other way round.
     pub(super) fn values_synonym(&self, name: &str) -> Option<String> {
         let name = name.to_ascii_lowercase();
@@ -322,6 +349,15 @@ impl Resolver<'_> {
         });
         if candidates.len() < 2 {
             return Ok(candidates.pop());
+        }
+        if candidates
+            .iter()
+            .filter_map(|value| value.expr.try_as_col())
+            .any(|id| self.provenance.repeated_aliases.contains(&id.name))
+        {
+            let message =
+                format!("the alias '{}' is ambiguous, because several values have it: rename one", name.join("."));
+            return Err(self.error(at, "AMBIGUOUS_LATERAL_COLUMN_ALIAS", message));
         }
         let remedy = if self.is_sql(at) {
             "it may be one of several tables: put the name of its table before it, or rename one with AS"

@@ -17,6 +17,14 @@ pub(super) struct Provenance {
     pub(super) former_qualifiers: HashMap<String, Rc<[String]>>,
     /// The ids of columns whose name means an earlier column of their subquery.
     pub(super) shadowed: HashSet<String>,
+    /// While a SELECT list is resolved: the ids of its items whose alias an earlier one has, too.
+    pub(super) repeated_aliases: HashSet<String>,
+    /// Whether the plan at hand is a step of a data frame with one input.
+    pub(super) is_frame_step: bool,
+    /// Whether the program has given a data frame the alias that they otherwise have by default.
+    pub(super) has_named_default_alias: bool,
+    /// Whether a join so far has rows that one of its sides has no part in.
+    pub(super) has_outer_join: bool,
     /// The ids of keys of USING that may be NULL where the key that the join shows is not. No other column stands for them.
     pub(super) optional_keys: HashSet<String>,
     /// While the condition of a self join is resolved: the columns whose side follows from what they are compared with.

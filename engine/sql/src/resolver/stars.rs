@@ -18,6 +18,10 @@ impl Resolver<'_> {
         let of_frame = star.frame.and_then(|frame| self.frame_star(frame, scope.input()));
         let mut items: Vec<NamedExpr> = match of_frame {
             _ if !star.qualifier.is_empty() => self.qualified_star(at, star, scope)?,
+            Some(items) if items.is_empty() => {
+                let message = "the columns of the data frame in df[\"*\"] are gone: select them in an earlier step";
+                return Err(self.error(at, "CANNOT_RESOLVE_DATAFRAME_COLUMN", message));
+            }
             Some(items) => items,
             None => scope.input().iter().filter(|attribute| attribute.is_visible()).map(NamedExpr::from).collect(),
         };
@@ -34,6 +38,28 @@ impl Resolver<'_> {
             }
         }
         Ok(items)
+    }
+
+    /// Whether `count` of these arguments is the number of rows. Spark refuses `count(t.*)`; it is taken unless an outer join makes
+    /// it unclear whether rows without a match count.
+    pub(super) fn counts_rows(&mut self, arguments: &[ExprId], scope: &Scope) -> Result<bool> {
+        let (tree, &[at]) = (self.tree, arguments) else { return Ok(false) };
+        let ast::Expr::Star(star) = &tree[at] else { return Ok(false) };
+        if !star.except.is_empty() || star.pattern.is_some() {
+            return Ok(false);
+        }
+        if star.qualifier.is_empty() {
+            return Ok(true);
+        }
+        let items = self.qualified_star(at, star, scope)?;
+        let is_table = items.iter().all(|item| item.expr.try_as_col().is_some());
+        if is_table && self.provenance.has_outer_join && items.len() < scope.input().len() {
+            let table = star.qualifier.join(".");
+            let message =
+                format!("count({table}.*) is unclear after an outer join: write count(*), or count a key of {table}");
+            return Err(self.error(at, "INVALID_USAGE_OF_STAR_WITH_TABLE_IDENTIFIER_IN_COUNT", message));
+        }
+        Ok(is_table)
     }
 
     /// The items without the columns, or the fields of columns, that have these names.
@@ -76,11 +102,12 @@ impl Resolver<'_> {
             let mut ids = self.provenance.lineage(&attribute.column);
             ids.find_map(|id| input.iter().find(|other| other.column.name == *id)).map(NamedExpr::from)
         };
-        let occurrences = self.provenance.frames.get(&frame)?.iter().map(|occurrence| {
+        let occurrences = self.provenance.frames.get(&frame)?.iter().filter(|found| !found.attributes.is_empty());
+        let occurrences = occurrences.map(|occurrence| {
             let visible = occurrence.attributes.iter().filter(|attribute| attribute.is_visible());
             (occurrence.depth, visible.filter_map(current).collect::<Vec<_>>())
         });
-        occurrences.filter(|(_, items)| !items.is_empty()).min_by_key(|(depth, _)| *depth).map(|(_, items)| items)
+        occurrences.min_by_key(|(depth, items)| (items.is_empty(), *depth)).map(|(_, items)| items)
     }
 
     /// The columns of a table, or the fields of a struct.
@@ -106,6 +133,9 @@ impl Resolver<'_> {
             if !items.is_empty() {
                 return Ok(items);
             }
+        }
+        if matches!(star.qualifier.as_slice(), [alias] if self.is_default_alias(alias, scope)) {
+            return self.star(at, &ast::Star::default(), scope);
         }
         let value = self.column(at, &star.qualifier, star.frame, scope)?;
         self.fields_of_struct(at.into(), &value)

@@ -9,8 +9,8 @@ use crate::tree::{DataType, Expression, Query};
 /// # Errors
 /// What is wrong with the text.
 pub fn parse_query(text: &str) -> Result<Query> {
-    if Query::is_encoded(text) {
-        return Query::decode(text);
+    if let Some(line) = Query::encoded_line(text) {
+        return Query::decode(line);
     }
     let mut parser = Parser::new(text);
     while parser.accept(";") {}

@@ -97,8 +97,11 @@ impl Queries<'_> {
         let (graph, mut tree, mut roots) = (self.graph, Tree::default(), Vec::new());
         let Some(output) = graph.outputs.get(target) else { return Ok(()) };
         let flows: Vec<&Flow> = graph.flows_into(target).collect();
+        let mut descriptions = Vec::new();
         for flow in flows {
             let query = Box::pin(self.translate(flow)).await?;
+            descriptions.push(query.text.clone());
+            let query = Box::pin(self.for_job(query)).await?;
             if output.kind == Kind::StreamingTable && !self.has_streams(&query) {
                 let what = format!("the streaming table '{target}' over a query that reads no stream");
                 let instead = "read with spark.readStream, or STREAM in SQL, or make it a materialized view";
@@ -120,11 +123,12 @@ impl Queries<'_> {
         query.root = query.tree.add_plan(Plan::Transform { input: root, transform: Box::new(names) }, Origin::Unknown);
         let rows = MemTable::try_new(columns, vec![Vec::new()]).map_err(EngineError::from)?;
         self.lent.push(self.client.lend_as(target, Arc::new(rows))?);
-        self.steps.push(Step { name: target.clone(), output: output.clone(), query: query.encode() });
+        let query = query.encode_with_comment(&descriptions.join("\nUNION ALL BY NAME\n"));
+        self.steps.push(Step { name: target.clone(), output: output.clone(), query });
         Ok(())
     }
 
-    async fn translate(&mut self, flow: &Flow) -> Result<ast::Query, Fault> {
+    async fn translate(&mut self, flow: &Flow) -> Result<Query, Fault> {
         let (relation, streams) = match flow {
             Flow::Text(text) => {
                 let sql = RelType::Sql(Sql { query: text.clone(), ..Sql::default() });
@@ -136,7 +140,7 @@ impl Queries<'_> {
         let client = self.client;
         let query = Translator::with_streams(client, streams, Some(&mut *self)).translate(Some(&relation)).await?;
         client.check_job_query(&query.text)?;
-        self.for_job(query).await
+        Ok(query)
     }
 
     /// The columns of a query of the job, whose names without a schema are not in the one that the client has chosen.

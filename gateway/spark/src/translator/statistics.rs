@@ -147,13 +147,17 @@ impl Translator<'_> {
     fn quantiles(&mut self, step: &StatApproxQuantile, input: PlanId, schema: &Schema) -> Result<PlanId, Fault> {
         let shares = step.probabilities.iter().map(|share| self.double(*share)).collect();
         let (shares, mut columns) = (self.call("array", shares), Vec::new());
+        let accuracy =
+            (4..10).map(|digits| 10_i32.pow(digits)).find(|rows| f64::from(*rows) * step.relative_error >= 1.0);
+        let accuracy = self.constant(Literal::Int(accuracy.unwrap_or(i32::MAX)));
         for name in &step.cols {
             let column = self.column_in(schema, name);
             let number =
                 self.formula("CASE WHEN NOT isnan(CAST($1 AS DOUBLE)) THEN CAST($1 AS DOUBLE) END", &[column])?;
-            columns.push(
-                self.formula("coalesce(percentile_approx($1, $2), CAST(array() AS ARRAY<DOUBLE>))", &[number, shares])?,
-            );
+            columns.push(self.formula(
+                "coalesce(percentile_approx($1, $2, $3), CAST(array() AS ARRAY<DOUBLE>))",
+                &[number, shares, accuracy],
+            )?);
         }
         let all = self.call("array", columns);
         let item = self.alias(all, "approx_quantile");

@@ -106,7 +106,7 @@ impl Translator<'_> {
         if has_columns {
             function.options.insert("mode".to_owned(), json!("lateral"));
             function.returns = format!("ARRAY<{}>", function.returns);
-            let rows = self.call_function(function, arguments);
+            let rows = self.call_function(function, Call { arguments, ..Call::default() });
             return Ok(self.plan(Plan::TableFunction(Box::new(Call::new("inline", vec![rows])))));
         }
         let (input, partition_by, order_by) = match table {
@@ -160,7 +160,8 @@ impl Translator<'_> {
         let description = format!("CALL {}.analyze", function.name);
         function.options.insert("mode".to_owned(), json!("analyze"));
         function.returns = "STRING".to_owned();
-        let (row, call) = (self.plan(Plan::OneRow), self.call_function(function, arguments));
+        let (row, call) =
+            (self.plan(Plan::OneRow), self.call_function(function, Call { arguments, ..Call::default() }));
         let plan = self.select(row, vec![call]);
         let query = self.finish(Translated { plan, description }).await?;
         let mut text = String::new();

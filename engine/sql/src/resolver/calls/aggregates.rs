@@ -34,9 +34,8 @@ pub(super) struct Clauses {
 impl Resolver<'_> {
     /// The call of an aggregate or a window function.
     pub(super) fn aggregate_call(&mut self, at: NodeId, call: &ast::Call, scope: &Scope) -> Result<Expr> {
-        let (tree, name) = (self.tree, call.name.as_str());
-        let is_star = matches!(call.arguments.as_slice(), [only] if matches!(&tree[*only], ast::Expr::Star(star) if star.except.is_empty()));
-        let counts_rows = name == "count" && is_star && !call.is_distinct;
+        let name = call.name.as_str();
+        let counts_rows = name == "count" && !call.is_distinct && self.counts_rows(&call.arguments, scope)?;
         let mut arguments = if counts_rows { Vec::new() } else { self.call_arguments(at, call, scope)? };
         if !call.order_by.is_empty() && !call.within_group.is_empty() {
             return Err(self.unsupported(at, format!("{name} has two orders: leave out the one in its brackets")));

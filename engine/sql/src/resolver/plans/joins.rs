@@ -14,6 +14,7 @@ use crate::resolver::state::{Resolver, same_name};
 
 impl Resolver<'_> {
     pub(super) fn join(&mut self, at: PlanId, left: Relation, join: &ast::Join, outer: &Scope) -> Result<Relation> {
+        self.provenance.has_outer_join |= matches!(join.kind, JoinKind::Left | JoinKind::Right | JoinKind::Full);
         if let Some((call, above)) = lateral_call(self.tree, join).filter(|(call, _)| self.is_generator(call)) {
             return self.join_generator(left, join, call, &above, outer);
         }

@@ -34,7 +34,9 @@ impl Resolver<'_> {
     /// Resolves a plan in which the names of `outer` can be used besides its own.
     pub(in crate::resolver) fn plan(&mut self, id: PlanId, outer: &Scope) -> Result<Relation> {
         self.walk.nesting += 1;
+        let is_frame_step = self.provenance.is_frame_step;
         let resolved = self.chain(id, outer);
+        self.provenance.is_frame_step = is_frame_step;
         self.walk.nesting -= 1;
         resolved
     }
@@ -70,6 +72,7 @@ impl Resolver<'_> {
             above.iter().position(|id| matches!(tree[*id], ast::Plan::Filter { .. } | ast::Plan::Sort { .. }));
         let mut dropped = DroppedColumns::default();
         while let Some(next) = above.pop() {
+            self.note_frame_step(next);
             let may_drop = matches!(tree[next], ast::Plan::Select(_) | ast::Plan::Transform { .. });
             let is_read = last_reader.is_some_and(|position| position < above.len());
             let before = if may_drop && is_read { rows.attributes.clone() } else { Vec::new() };

@@ -75,7 +75,16 @@ impl Resolver<'_> {
             None => self.group_by_values(&mut block, Vec::new())?.0,
         };
 
-        let aliases = first_of_each_name(&outputs);
+        let mut aliases = first_of_each_name(&outputs);
+        if aliases.len() < outputs.len() {
+            let is_rival = |later: &&Attribute| {
+                aliases
+                    .iter()
+                    .any(|first| same_name(&first.name, &later.name) && self.is_rival_alias(&block, first, later))
+            };
+            let rivals: Vec<Attribute> = outputs.iter().filter(is_rival).cloned().collect();
+            aliases.extend(rivals);
+        }
         let aliases = outer.with_columns(&aliases);
         let columns = aliases.with_columns(&input);
         let mut clauses =

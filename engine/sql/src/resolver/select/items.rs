@@ -1,6 +1,6 @@
 //! The items of a SELECT list: stars, aliases, lateral aliases, and the column of a time window. Pure.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::mem::take;
 use std::rc::Rc;
 
@@ -14,7 +14,7 @@ use super::inspect::{contains, is_aggregate, is_outer_aggregate, is_unnest, loca
 use crate::resolver::name_index::NameIndex;
 use crate::resolver::relation::{Attribute, NamedExpr, Relation};
 use crate::resolver::scope::Scope;
-use crate::resolver::state::Resolver;
+use crate::resolver::state::{Naming, Resolver};
 
 pub(super) fn columns_of(attributes: &[Attribute]) -> Vec<Column> {
     attributes.iter().map(|attribute| attribute.column.clone()).collect()
@@ -92,7 +92,8 @@ impl Resolver<'_> {
         outer: &Scope,
     ) -> Result<Vec<Attribute>> {
         let has_generator = items.iter().any(|id| self.generator_call(*id).is_some());
-        let (mut outputs, mut aliases, mut names) = (BTreeMap::new(), Vec::<Attribute>::new(), HashSet::new());
+        let (mut outputs, mut aliases, mut names) = (BTreeMap::new(), Vec::<Attribute>::new(), HashMap::new());
+        let around = take(&mut self.provenance.repeated_aliases);
         let mut waiting: Vec<(usize, ExprId)> = items.iter().copied().enumerate().collect();
         let index = Rc::new(NameIndex::default());
         // The columns of a generator can also be named before it, so such items wait for the next round.
@@ -112,16 +113,28 @@ impl Resolver<'_> {
                     }
                     resolved => resolved?,
                 };
-                aliases.extend(
-                    columns.iter().filter(|column| are_aliases && names.insert(column.name.to_lowercase())).cloned(),
-                );
+                for column in columns.iter().filter(|_| are_aliases) {
+                    let first = names.entry(column.name.to_lowercase()).or_insert_with(|| column.clone());
+                    if first.column == column.column {
+                        aliases.push(column.clone());
+                    } else if self.is_rival_alias(block, first, column) {
+                        self.provenance.repeated_aliases.insert(column.column.name.clone());
+                        aliases.push(column.clone());
+                    }
+                }
                 outputs.insert(position, columns);
             }
             if let Some(error) = first_error.filter(|_| aliases.len() == known) {
                 return Err(error);
             }
         }
+        self.provenance.repeated_aliases = around;
         Ok(outputs.into_values().flatten().collect())
+    }
+
+    /// Whether a later item makes the name of the `first` ambiguous. Jobs and stored views may rely on the first.
+    pub(super) fn is_rival_alias(&self, block: &Block, first: &Attribute, later: &Attribute) -> bool {
+        self.dialect.naming == Naming::Spark && block.definition(&first.expr()) != block.definition(&later.expr())
     }
 
     /// The columns of an item, and whether other items can name them.

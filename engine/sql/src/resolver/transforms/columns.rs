@@ -12,7 +12,13 @@ use crate::resolver::scope::Scope;
 use crate::resolver::state::{Resolver, same_name};
 
 impl Resolver<'_> {
-    pub(super) fn with_columns(&mut self, input: Relation, aliases: &[ExprId], outer: &Scope) -> Result<Relation> {
+    pub(super) fn with_columns(
+        &mut self,
+        at: PlanId,
+        input: Relation,
+        aliases: &[ExprId],
+        outer: &Scope,
+    ) -> Result<Relation> {
         let (input, values) = self.new_values(input, aliases, outer)?;
         let new_names: std::collections::BTreeSet<_> = values.iter().map(|value| value.name.clone()).collect();
         let (mut changes, mut end) = (BTreeMap::<usize, NamedExpr>::new(), input.attributes.len());
@@ -22,6 +28,13 @@ impl Resolver<'_> {
             let names = old.map(|(position, old)| (position, &old.name)).chain(added);
             let mut positions: Vec<usize> =
                 names.filter(|(_, name)| same_name(name, &value.name)).map(|(position, _)| position).collect();
+            if positions.iter().any(|position| changes.contains_key(position)) {
+                return Err(self.error(
+                    at,
+                    "COLUMN_ALREADY_EXISTS",
+                    format!("withColumns has the column '{}' twice", value.name),
+                ));
+            }
             if positions.is_empty() {
                 positions.push(end);
                 end += 1;

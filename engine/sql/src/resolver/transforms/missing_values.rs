@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
-use datafusion::logical_expr::{Expr, Filter, LogicalPlan, cast, lit, try_cast};
+use datafusion::logical_expr::{Expr, Filter, LogicalPlan, cast, lit};
 use lake_syntax::{BinaryOp, ExprId, PlanId};
 
 use crate::resolver::relation::{Attribute, Relation};
@@ -27,7 +27,12 @@ impl Resolver<'_> {
             let value = if is_same_kind(&resolver.data_type(&value)?, data_type) {
                 resolver.explicit_cast(at.into(), value, data_type)?
             } else if values.len() > 1 && !data_type.is_nested() && !data_type.is_null() {
-                try_cast(value, data_type.clone())
+                // A value that does not fit fills nothing.
+                let Ok(value) = resolver.explicit_cast(at.into(), value, data_type) else { return Ok(column) };
+                if resolver.evaluate(&value).ok().flatten().is_none() {
+                    return Ok(column);
+                }
+                value
             } else {
                 return Ok(column);
             };
@@ -43,6 +48,12 @@ impl Resolver<'_> {
         names: Option<&[String]>,
         replacements: &[(ExprId, ExprId)],
     ) -> Result<Relation> {
+        for name in names.unwrap_or_default() {
+            if self.listed_columns(at, &input, name)?.iter().any(|value| value.try_as_col().is_none()) {
+                let message = format!("replace() cannot change the field '{name}': use withField()");
+                return Err(self.error(at, "UNSUPPORTED_FEATURE.REPLACE_NESTED_COLUMN", message));
+            }
+        }
         let (mut pairs, scope) = (Vec::new(), Scope::empty());
         for (old, new) in replacements {
             pairs.push((self.expression(*old, &scope)?, self.expression(*new, &scope)?));

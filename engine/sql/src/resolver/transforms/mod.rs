@@ -26,7 +26,7 @@ impl Resolver<'_> {
         outer: &Scope,
     ) -> Result<Relation> {
         match transform {
-            Transform::WithColumns(aliases) => self.with_columns(input, aliases, outer),
+            Transform::WithColumns(aliases) => self.with_columns(at, input, aliases, outer),
             Transform::Rename(pairs) => self.with_columns_renamed(input, pairs),
             Transform::Drop { names, columns } => self.drop_columns(input, names, columns),
             Transform::ToDf(names) => {
