@@ -48,7 +48,10 @@ impl Session {
             }
             TreeStatement::TemporaryView { name, query, replaces } => Asked::NewView {
                 name: reading.table(&object_name(&name))?,
-                clauses: Box::new(ViewClauses { definition: query.encode(), ..ViewClauses::default() }),
+                clauses: Box::new(ViewClauses {
+                    definition: query.encode_with_comment(description),
+                    ..ViewClauses::default()
+                }),
                 query: query.into(),
                 otherwise: if replaces { Otherwise::Replace } else { Otherwise::Fail },
                 is_temporary: true,
