@@ -6,7 +6,7 @@ use arrow::array::BooleanArray;
 use arrow::compute::kernels::cmp::eq;
 use arrow::compute::kernels::zip::zip;
 use arrow::compute::{is_null, nullif};
-use arrow::datatypes::{DataType, Float64Type};
+use arrow::datatypes::{DataType, FieldRef, Float64Type};
 use datafusion::common::{ScalarValue, exec_err, plan_err};
 use datafusion::error::Result;
 use datafusion::functions::core::expr_fn::{greatest, least};
@@ -150,21 +150,22 @@ fn takes_floats(types: &[DataType]) -> Result<Vec<DataType>> {
 
 /// As `typeof` has it: `struct<a:map<int,string>>`.
 fn type_name(kind: &DataType) -> String {
+    let inner =
+        |field: &FieldRef| Units::from_field(field).map_or_else(|| type_name(field.data_type()), Units::type_name);
     match kind {
         kind if *kind == variant_type() => "variant".to_owned(),
         // With the digits of a second's fraction.
         DataType::Time64(_) => "time(6)".to_owned(),
         DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
-            format!("array<{}>", type_name(item.data_type()))
+            format!("array<{}>", inner(item))
         }
         DataType::Struct(fields) => {
-            let fields: Vec<String> =
-                fields.iter().map(|field| format!("{}:{}", field.name(), type_name(field.data_type()))).collect();
+            let fields: Vec<String> = fields.iter().map(|field| format!("{}:{}", field.name(), inner(field))).collect();
             format!("struct<{}>", fields.join(","))
         }
         DataType::Map(entries, _) => {
             let DataType::Struct(sides) = entries.data_type() else { return sql_type(kind) };
-            let sides: Vec<String> = sides.iter().map(|side| type_name(side.data_type())).collect();
+            let sides: Vec<String> = sides.iter().map(inner).collect();
             format!("map<{}>", sides.join(","))
         }
         plain => Units::from_type(plain).map_or_else(|| sql_type(plain), Units::type_name),

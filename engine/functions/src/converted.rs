@@ -8,7 +8,7 @@ use arrow::array::{
 };
 use arrow::compute::{CastOptions, cast, cast_with_options};
 use arrow::datatypes::{
-    DataType, Date32Type, Decimal128Type, FieldRef, Float64Type, Time64MicrosecondType, TimeUnit,
+    DataType, Date32Type, Decimal128Type, Field, FieldRef, Float64Type, Time64MicrosecondType, TimeUnit,
     TimestampMicrosecondType,
 };
 use arrow::util::display::FormatOptions;
@@ -26,7 +26,7 @@ use super::function::{argument_type, function, gives_type_of};
 use super::rounding::unscaled;
 use super::times::{from_seconds, timestamp, wall_clock};
 use super::written;
-use crate::interval_units::is_interval;
+use crate::interval_units::{CALENDAR, DAY, Units, is_interval, qualified_type, replace_intervals};
 use crate::legacy_casts::numerals;
 use crate::{intervals, legacy_casts, string_casts, variant_type};
 
@@ -84,6 +84,14 @@ pub fn convert_constant(value: &ScalarValue, to: &DataType, zone: Zone) -> Resul
     ScalarValue::try_from_array(&conversion.of(&value.to_array()?, to)?, 0)
 }
 
+/// The values of a column, with the intervals at any depth cast to `other`.
+pub(super) fn convert_intervals(values: &ArrayRef, column: &Field, other: &DataType) -> Result<ArrayRef> {
+    let conversion = Conversion { zone: Zone::UTC, on_error: OnError::Fail, mode: EvalMode::Ansi };
+    let from = column.clone().with_data_type(values.data_type().clone());
+    let to = Field::new("", replace_intervals(values.data_type(), other), true);
+    conversion.with_units(&conversion.of(values, &qualified_type(&from))?, &from, &to)
+}
+
 /// The first argument as `CAST` gives it when ANSI mode is off.
 pub(super) fn convert_without_ansi(call: &Call<'_>) -> Result<ArrayRef> {
     Conversion { zone: call.zone()?, on_error: OnError::Null, mode: EvalMode::Legacy }.of(&call.array(0)?, call.gives())
@@ -129,8 +137,8 @@ impl Conversion {
         let converted: ArrayRef = match (values.data_type(), to) {
             (from, to) if from == to => return Ok(values.clone()),
             (DataType::List(_), DataType::List(item)) => {
-                let (_, offsets, items, nulls) = values.as_list::<i32>().clone().into_parts();
-                Arc::new(ListArray::try_new(item.clone(), offsets, self.of(&items, item.data_type())?, nulls)?)
+                let (own, offsets, items, nulls) = values.as_list::<i32>().clone().into_parts();
+                Arc::new(ListArray::try_new(item.clone(), offsets, self.with_units(&items, &own, item)?, nulls)?)
             }
             (DataType::Map(..), DataType::Map(entry, is_sorted)) => {
                 let (_, offsets, entries, nulls, _) = values.as_map().clone().into_parts();
@@ -138,9 +146,9 @@ impl Conversion {
                 Arc::new(MapArray::try_new(entry.clone(), offsets, entries.as_struct().clone(), nulls, *is_sorted)?)
             }
             // Fields go by their place.
-            (DataType::Struct(_), DataType::Struct(fields)) => {
-                let columns = values.as_struct().columns().iter().zip(fields);
-                let columns = columns.map(|(column, field)| self.of(column, field.data_type()));
+            (DataType::Struct(own), DataType::Struct(fields)) => {
+                let columns = values.as_struct().columns().iter().zip(own).zip(fields);
+                let columns = columns.map(|((column, own), field)| self.with_units(column, own, field));
                 Arc::new(StructArray::try_new(
                     fields.clone(),
                     columns.collect::<Result<_>>()?,
@@ -187,6 +195,25 @@ impl Conversion {
         };
         let options = CastOptions { safe: self.on_error == OnError::Null, format_options: FormatOptions::default() };
         Ok(cast_with_options(&converted, to, &options)?)
+    }
+
+    /// The same from one field to another, either of which may have the units of an interval.
+    fn with_units(&self, values: &ArrayRef, from: &Field, to: &Field) -> Result<ArrayRef> {
+        let wanted = to.data_type();
+        let converted = match (Units::from_field(from), Units::from_field(to)) {
+            (Some(own), None) if wanted.is_string() => string_casts::with_units(values, own)?,
+            (Some(own), None) if wanted.is_numeric() => intervals::convert(values, wanted, Some(own), self.on_error)?,
+            // 36 hours stay hours.
+            (Some(own), None) if own.first > DAY && *wanted == CALENDAR => {
+                let strict = CastOptions { safe: false, ..CastOptions::default() };
+                cast_with_options(values, wanted, &strict).unwrap_or_else(|_| values.clone())
+            }
+            (own, Some(units)) if own != Some(units) && !from.data_type().is_null() => {
+                intervals::convert(values, wanted, Some(units), self.on_error)?
+            }
+            _ => values.clone(),
+        };
+        self.of(&converted, wanted)
     }
 
     /// What texts say.

@@ -6,144 +6,86 @@ use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Field, Fields};
 use datafusion::common::plan_datafusion_err;
 use datafusion::error::Result;
 use lake_engine_base::sql_type::sql_type;
+use lake_job::syntax as ast;
 
 use super::arguments::time_of_day;
 use super::times::{timestamp, wall_clock};
+use crate::interval_units::{CALENDAR, MAX_TIME_PRECISION, Units};
 use crate::variant_type;
-
-/// How many types may be within each other.
-const MOST_DEEP: usize = 200;
 
 /// The type that a text means. Columns without a type around them are a struct.
 ///
 /// # Errors
 /// With what is expected instead.
 pub fn read(text: &str) -> Result<DataType> {
-    let whole = |read: fn(&mut &str) -> Option<DataType>| {
-        let mut rest = text;
-        read(&mut rest).filter(|_| rest.trim().is_empty())
+    let refusal =
+        || plan_datafusion_err!("'{text}' is no schema; write one as 'id BIGINT, tags ARRAY<STRING>, at TIMESTAMP'");
+    let written = ast::parse_schema(text).map_err(|_| refusal())?;
+    arrow_type(&written, &DataType::Utf8, &mut |part| if is_readable(part) { Ok(()) } else { Err(refusal()) })
+}
+
+/// Whether the readers of JSON, CSV and XML honour all that the type says.
+fn is_readable(written: &ast::DataType) -> bool {
+    use ast::DataType::{Char, Decimal, Interval, Time, Unsigned, Varchar, Void};
+    match written {
+        Char(_) | Interval(_) | Unsigned { .. } | Varchar(_) | Void => false,
+        Decimal { precision, .. } => *precision <= DECIMAL128_MAX_PRECISION,
+        Time { precision } => *precision == MAX_TIME_PRECISION,
+        ast::DataType::String { collation } => collation.is_none(),
+        _ => true,
+    }
+}
+
+/// Arrow's type for a written one, with `string` for strings. Every field may be NULL.
+///
+/// # Errors
+/// Those of `visit`, which sees each type in the order of the text.
+pub fn arrow_type(
+    written: &ast::DataType,
+    string: &DataType,
+    visit: &mut dyn FnMut(&ast::DataType) -> Result<()>,
+) -> Result<DataType> {
+    visit(written)?;
+    let mut field = |name: &str, inner: &ast::DataType| -> Result<Field> {
+        Ok(Field::new(name, arrow_type(inner, string, visit)?, true))
     };
-    let columns = |rest: &mut &str| Some(DataType::Struct(columns(rest)?));
-    let found = if is_too_deep(text) { None } else { whole(kind).or_else(|| whole(columns)) };
-    found.ok_or_else(|| {
-        plan_datafusion_err!("'{text}' is no schema; write one as 'id BIGINT, tags ARRAY<STRING>, at TIMESTAMP'")
+    Ok(match written {
+        ast::DataType::Void => DataType::Null,
+        ast::DataType::Boolean => DataType::Boolean,
+        ast::DataType::TinyInt => DataType::Int8,
+        ast::DataType::SmallInt => DataType::Int16,
+        ast::DataType::Int => DataType::Int32,
+        ast::DataType::BigInt => DataType::Int64,
+        ast::DataType::Unsigned { bits: 8 } => DataType::UInt8,
+        ast::DataType::Unsigned { bits: 16 } => DataType::UInt16,
+        ast::DataType::Unsigned { bits: 32 } => DataType::UInt32,
+        ast::DataType::Unsigned { .. } => DataType::UInt64,
+        ast::DataType::Float => DataType::Float32,
+        ast::DataType::Double => DataType::Float64,
+        ast::DataType::Decimal { precision, scale } if *precision > DECIMAL128_MAX_PRECISION => {
+            DataType::Decimal256(*precision, *scale)
+        }
+        ast::DataType::Decimal { precision, scale } => DataType::Decimal128(*precision, *scale),
+        ast::DataType::String { .. } | ast::DataType::Char(_) | ast::DataType::Varchar(_) => string.clone(),
+        ast::DataType::Binary => DataType::Binary,
+        ast::DataType::Date => DataType::Date32,
+        ast::DataType::Time { .. } => time_of_day(),
+        ast::DataType::Timestamp => timestamp(),
+        ast::DataType::TimestampNtz => wall_clock(),
+        ast::DataType::Interval(fields) => fields.map_or(CALENDAR, |fields| Units::from(fields).data_type()),
+        ast::DataType::Variant => variant_type(),
+        ast::DataType::Geometry(_) | ast::DataType::Geography(_) => {
+            return Err(plan_datafusion_err!("GEOMETRY and GEOGRAPHY are not supported as types"));
+        }
+        ast::DataType::Array(item) => DataType::List(Arc::new(field(Field::LIST_FIELD_DEFAULT_NAME, item)?)),
+        ast::DataType::Map(key, value) => {
+            let sides = vec![field("key", key)?.with_nullable(false), field("value", value)?];
+            DataType::Map(Arc::new(Field::new_struct("entries", sides, false)), false)
+        }
+        ast::DataType::Struct(fields) => {
+            DataType::Struct(fields.iter().map(|own| field(&own.name, &own.data_type)).collect::<Result<Fields>>()?)
+        }
     })
-}
-
-/// Types are read, and used, by recursion.
-fn is_too_deep(text: &str) -> bool {
-    let mut depth = 0_usize;
-    text.bytes().any(|byte| {
-        match byte {
-            b'<' => depth += 1,
-            b'>' => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-        depth > MOST_DEEP
-    })
-}
-
-fn kind(rest: &mut &str) -> Option<DataType> {
-    let name = word(rest)?;
-    Some(match name.to_ascii_lowercase().as_str() {
-        "boolean" => DataType::Boolean,
-        "tinyint" | "byte" => DataType::Int8,
-        "smallint" | "short" => DataType::Int16,
-        "int" | "integer" => DataType::Int32,
-        "bigint" | "long" => DataType::Int64,
-        "float" | "real" => DataType::Float32,
-        "double" => DataType::Float64,
-        "string" => DataType::Utf8,
-        "binary" => DataType::Binary,
-        "date" => DataType::Date32,
-        "timestamp" | "timestamp_ltz" => timestamp(),
-        "timestamp_ntz" => wall_clock(),
-        "time" => {
-            *rest = rest.trim_start().trim_start_matches("(6)");
-            time_of_day()
-        }
-        "variant" => variant_type(),
-        "decimal" | "dec" | "numeric" => decimal(rest)?,
-        "array" => {
-            let item = inside(rest, kind)?;
-            DataType::new_list(item, true)
-        }
-        "struct" => {
-            DataType::Struct(inside(
-                rest,
-                |rest| if rest.starts_with('>') { Some(Fields::empty()) } else { columns(rest) },
-            )?)
-        }
-        "map" => {
-            let (key, value) = inside(rest, |rest| {
-                let key = kind(rest)?;
-                skip(rest, ',')?;
-                Some((key, kind(rest)?))
-            })?;
-            let sides = Fields::from(vec![Field::new("key", key, false), Field::new("value", value, true)]);
-            DataType::Map(Arc::new(Field::new("entries", DataType::Struct(sides), false)), false)
-        }
-        _ => return None,
-    })
-}
-
-fn decimal(rest: &mut &str) -> Option<DataType> {
-    if skip(rest, '(').is_none() {
-        return Some(DataType::Decimal128(10, 0));
-    }
-    let precision =
-        word(rest)?.parse::<u8>().ok().filter(|precision| (1..=DECIMAL128_MAX_PRECISION).contains(precision))?;
-    let scale = if skip(rest, ',').is_some() { word(rest)?.parse().ok()? } else { 0 };
-    skip(rest, ')')?;
-    Some(DataType::Decimal128(precision, scale))
-}
-
-/// Names and types with commas between them, as in `a INT NOT NULL, b: STRING`.
-fn columns(rest: &mut &str) -> Option<Fields> {
-    let mut fields = Vec::new();
-    loop {
-        let name = match skip(rest, '`') {
-            Some(()) => {
-                let (name, after) = rest.split_once('`')?;
-                *rest = after;
-                name
-            }
-            None => word(rest)?,
-        };
-        let _ = skip(rest, ':');
-        // What a text says is never known to be there.
-        fields.push(Field::new(name, kind(rest)?, true));
-        for unused in ["NOT", "NULL"] {
-            let mut after = *rest;
-            if word(&mut after).is_some_and(|word| word.eq_ignore_ascii_case(unused)) {
-                *rest = after;
-            }
-        }
-        if skip(rest, ',').is_none() {
-            return Some(fields.into());
-        }
-    }
-}
-
-/// What is between `<` and `>`.
-fn inside<T>(rest: &mut &str, read: impl Fn(&mut &str) -> Option<T>) -> Option<T> {
-    skip(rest, '<')?;
-    let found = read(rest)?;
-    skip(rest, '>')?;
-    Some(found)
-}
-
-fn word<'a>(rest: &mut &'a str) -> Option<&'a str> {
-    let text = rest.trim_start();
-    let length = text.find(|character: char| !character.is_alphanumeric() && character != '_').unwrap_or(text.len());
-    let (word, after) = text.split_at_checked(length).filter(|_| length > 0)?;
-    *rest = after;
-    Some(word)
-}
-
-fn skip(rest: &mut &str, character: char) -> Option<()> {
-    *rest = rest.trim_start().strip_prefix(character)?;
-    Some(())
 }
 
 /// `STRUCT<a: BIGINT, b: ARRAY<STRING>>`

@@ -17,7 +17,7 @@ use datafusion::logical_expr::{
 
 use super::call::Call;
 use super::ranges::{self, DaysOf};
-use crate::interval_units::common_metadata;
+use crate::interval_units::{common_metadata, is_qualified};
 
 /// The types that arguments are cast to, given those that they have.
 type Takes = Box<dyn Fn(&[DataType]) -> Result<Vec<DataType>> + Send + Sync>;
@@ -216,6 +216,9 @@ impl ScalarUDFImpl for Function {
 
     fn return_field_from_args(&self, arguments: ReturnFieldArgs<'_>) -> Result<FieldRef> {
         let field = Field::new(self.name(), (self.gives)(&arguments)?, true);
+        if !arguments.arg_fields.iter().any(|own| is_qualified(own) && own.data_type() == field.data_type()) {
+            return Ok(Arc::new(field));
+        }
         Ok(Arc::new(match common_metadata(field.data_type(), arguments.arg_fields) {
             Some(metadata) => metadata.add_to_field(field),
             None => field,

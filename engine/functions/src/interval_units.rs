@@ -1,13 +1,17 @@
 //! The fields of intervals and the precision of times, which Arrow's types do not have: `INTERVAL DAY TO HOUR`, `TIME(3)`. Pure.
 //!
 //! A column has them in its metadata, so that a query around it knows them too. Without that it has all fields, or 6 digits.
+//! An array, a map or a struct has a list there, with the units of each interval in its type from left to right. They are not in
+//! the type itself, because DataFusion's functions rebuild nested fields and then compare types.
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit, TimeUnit};
 use datafusion::common::metadata::FieldMetadata;
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND};
+use lake_job::syntax::{IntervalField, IntervalFields};
 
 /// What a column's units are called in its metadata. A cast to another type drops this key, and would keep any other one:
 /// then the columns of a table had it.
@@ -44,6 +48,20 @@ impl fmt::Display for Units {
     }
 }
 
+impl From<IntervalFields> for Units {
+    fn from(fields: IntervalFields) -> Self {
+        Self { first: fields.start as usize, last: fields.end as usize }
+    }
+}
+
+impl From<Units> for IntervalFields {
+    fn from(units: Units) -> Self {
+        use IntervalField::{Day, Hour, Minute, Month, Second, Year};
+        let all = [Year, Month, Day, Hour, Minute, Second];
+        Self { start: all[units.first], end: all[units.last] }
+    }
+}
+
 impl Units {
     pub(super) const YEAR_TO_MONTH: Self = Self { first: 0, last: 1 };
     pub(super) const DAY_TO_SECOND: Self = Self { first: DAY, last: SECOND };
@@ -74,6 +92,37 @@ impl Units {
     pub fn from_field(field: &Field) -> Option<Self> {
         let all = Self::from_type(field.data_type())?;
         Some(field.metadata().get(KEY).and_then(|names| Self::read(names)).unwrap_or(all))
+    }
+
+    /// As [`Self::from_type`], for each interval at any depth.
+    pub fn within_type(data_type: &DataType) -> Vec<Self> {
+        match data_type {
+            DataType::List(child) | DataType::Map(child, _) => Self::within_type(child.data_type()),
+            DataType::Struct(fields) => fields.iter().flat_map(|field| Self::within_type(field.data_type())).collect(),
+            other => Self::from_type(other).into_iter().collect(),
+        }
+    }
+
+    /// As [`Self::from_field`], for each interval at any depth.
+    pub fn within_field(field: &Field) -> Vec<Self> {
+        let all = Self::within_type(field.data_type());
+        let own: Option<Vec<Self>> =
+            field.metadata().get(KEY).and_then(|list| list.split(',').map(Self::read).collect());
+        own.filter(|own| own.len() == all.len()).unwrap_or(all)
+    }
+
+    /// For each interval in the type, the units that have room for those of the sources: at the same place where a source has as
+    /// many intervals, else at any.
+    pub fn common(data_type: &DataType, sources: &[Vec<Self>]) -> Vec<Self> {
+        let all = Self::within_type(data_type);
+        let widest = |(place, kind): (usize, &Self)| {
+            let given = sources
+                .iter()
+                .flat_map(|own| if own.len() == all.len() { &own[place..=place] } else { own.as_slice() });
+            let alike = given.copied().filter(|own| own.is_of_months() == kind.is_of_months());
+            alike.reduce(|one, other| one.with(other).unwrap_or(*kind)).unwrap_or(*kind)
+        };
+        all.iter().enumerate().map(widest).collect()
     }
 
     pub fn data_type(self) -> DataType {
@@ -144,16 +193,63 @@ pub fn time_metadata(precision: u8) -> FieldMetadata {
     FieldMetadata::from(BTreeMap::from([(KEY.to_owned(), precision.to_string())]))
 }
 
-/// The metadata of a value of this type that has room for each of the columns with that type.
+/// The metadata of a value of this type that has room for each of the columns.
 pub fn common_metadata(data_type: &DataType, columns: &[FieldRef]) -> Option<FieldMetadata> {
-    let columns = columns.iter().filter(|column| column.data_type() == data_type);
     if matches!(data_type, DataType::Time64(_)) {
-        return columns.map(|column| time_precision(column)).max().map(time_metadata);
+        let times = columns.iter().filter(|column| column.data_type() == data_type);
+        return times.map(|column| time_precision(column)).max().map(time_metadata);
     }
-    Units::from_type(data_type)?;
-    let mut all = columns.filter_map(|column| Units::from_field(column));
-    let first = all.next()?;
-    all.try_fold(first, Units::with).map(Units::metadata)
+    let sources: Vec<Vec<Units>> = columns.iter().map(|column| Units::within_field(column)).collect();
+    units_metadata(&Units::common(data_type, &sources))
+}
+
+/// `None` for a type without intervals.
+pub fn units_metadata(units: &[Units]) -> Option<FieldMetadata> {
+    let names: Vec<String> = units.iter().map(Units::to_string).collect();
+    (!names.is_empty()).then(|| FieldMetadata::from(BTreeMap::from([(KEY.to_owned(), names.join(","))])))
+}
+
+pub fn field_with_units(field: Field, units: &[Units]) -> Field {
+    match units_metadata(units) {
+        Some(metadata) => metadata.add_to_field(field),
+        None => field,
+    }
+}
+
+/// Whether a column names its units or its precision. A difference of timestamps does not.
+pub(crate) fn is_qualified(field: &Field) -> bool {
+    field.metadata().contains_key(KEY)
+}
+
+/// The type of a column, in which each nested field has its own units.
+pub fn qualified_type(field: &Field) -> DataType {
+    if !is_qualified(field) {
+        return field.data_type().clone();
+    }
+    let mut units = Units::within_field(field).into_iter();
+    map_children(field.data_type(), |child| {
+        let own: Vec<Units> = units.by_ref().take(Units::within_type(child.data_type()).len()).collect();
+        let child = field_with_units(child.clone(), &own);
+        let data_type = qualified_type(&child);
+        child.with_data_type(data_type)
+    })
+}
+
+/// The type with `other` in the place of each interval.
+pub fn replace_intervals(data_type: &DataType, other: &DataType) -> DataType {
+    if is_interval(data_type) {
+        return other.clone();
+    }
+    map_children(data_type, |child| child.clone().with_data_type(replace_intervals(child.data_type(), other)))
+}
+
+fn map_children(data_type: &DataType, mut change: impl FnMut(&Field) -> Field) -> DataType {
+    match data_type {
+        DataType::List(item) => DataType::List(Arc::new(change(item))),
+        DataType::Map(entries, is_sorted) => DataType::Map(Arc::new(change(entries)), *is_sorted),
+        DataType::Struct(fields) => DataType::Struct(fields.iter().map(|field| change(field)).collect()),
+        other => other.clone(),
+    }
 }
 
 /// The name of a column's type, if it has fields or a precision.

@@ -3,14 +3,11 @@
 use std::fmt::{self, Debug, LowerExp, Write as _};
 use std::sync::Arc;
 
-use arrow::array::{
-    Array, ArrayRef, ArrowPrimitiveType, AsArray, PrimitiveArray, RecordBatch, RecordBatchOptions, StringArray,
-    StringBuilder,
-};
+use arrow::array::{Array, ArrayRef, ArrowPrimitiveType, AsArray, PrimitiveArray, StringArray, StringBuilder};
 use arrow::compute::cast;
 use arrow::datatypes::{
-    DataType, Field, FieldRef, Fields, Float32Type, Float64Type, IntervalMonthDayNano, IntervalMonthDayNanoType,
-    IntervalUnit, Schema, SchemaRef, Time64MicrosecondType, TimeUnit, TimestampMicrosecondType,
+    DataType, Float32Type, Float64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit,
+    Time64MicrosecondType, TimeUnit, TimestampMicrosecondType,
 };
 use chrono::NaiveDate;
 use datafusion::common::config::ConfigOptions;
@@ -111,37 +108,8 @@ impl ScalarUDFImpl for Text {
     }
 }
 
-/// Rows whose intervals are texts, as Spark shows them, with their columns.
-///
-/// # Errors
-/// `internal` when the rows have other columns.
-pub fn show_intervals(
-    columns: &SchemaRef,
-    batches: &[RecordBatch],
-) -> lake_engine_base::Result<(SchemaRef, Vec<RecordBatch>)> {
-    let is_interval = |field: &FieldRef| matches!(field.data_type(), DataType::Interval(_) | DataType::Duration(_));
-    let shown = |field: &FieldRef| {
-        if is_interval(field) { Arc::new(Field::new(field.name(), DataType::Utf8, true)) } else { field.clone() }
-    };
-    let texts: SchemaRef = Arc::new(Schema::new(columns.fields().iter().map(shown).collect::<Fields>()));
-    let mut rows = Vec::with_capacity(batches.len());
-    for batch in batches {
-        let mut values = Vec::with_capacity(batch.num_columns());
-        for (field, column) in columns.fields().iter().zip(batch.columns()) {
-            values.push(match Units::from_field(field) {
-                Some(units) => with_units(column, units)?,
-                None if is_interval(field) => written(column, "UTC")?,
-                None => column.clone(),
-            });
-        }
-        let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
-        rows.push(RecordBatch::try_new_with_options(texts.clone(), values, &options)?);
-    }
-    Ok((texts, rows))
-}
-
 /// Intervals as texts: `INTERVAL '1' YEAR`.
-fn with_units(values: &ArrayRef, units: Units) -> Result<ArrayRef> {
+pub(super) fn with_units(values: &ArrayRef, units: Units) -> Result<ArrayRef> {
     let values = to_counts(values)?;
     let texts: StringArray = values.iter().map(|value| value.map(|value| units.write(value))).collect();
     Ok(Arc::new(texts))
@@ -266,9 +234,7 @@ pub(super) fn write_number<T: Debug + LowerExp + Into<f64> + Copy>(value: T, tex
 
 #[cfg(test)]
 mod tests {
-    use arrow::array::{
-        Float32Array, Float64Array, IntervalYearMonthArray, Time64NanosecondArray, TimestampMicrosecondArray,
-    };
+    use arrow::array::{Float32Array, Float64Array, Time64NanosecondArray, TimestampMicrosecondArray};
 
     use super::*;
 
@@ -312,19 +278,6 @@ mod tests {
         let times: ArrayRef = Arc::new(Time64NanosecondArray::from(vec![52_200_500_000_000, 0]));
         let texts = written(&times, "UTC").unwrap();
         assert_eq!(texts.as_string::<i32>(), &StringArray::from(vec!["14:30:00.5", "00:00:00"]));
-    }
-
-    #[test]
-    fn intervals_of_a_column_are_shown_with_its_units() {
-        let units = Units::read("YEAR").unwrap().metadata();
-        let years: ArrayRef = Arc::new(IntervalYearMonthArray::from(vec![36]));
-        let field = |name: &str| Field::new(name, years.data_type().clone(), true);
-        let columns = Arc::new(Schema::new(vec![units.add_to_field(field("a")), field("b")]));
-        let batch = RecordBatch::try_new(columns.clone(), vec![years.clone(), years.clone()]).unwrap();
-        let (shown, rows) = show_intervals(&columns, &[batch]).unwrap();
-        assert_eq!(shown.field(0).data_type(), &DataType::Utf8);
-        let texts: Vec<&str> = rows[0].columns().iter().map(|column| column.as_string::<i32>().value(0)).collect();
-        assert_eq!(texts, ["INTERVAL '3' YEAR", "INTERVAL '3-0' YEAR TO MONTH"]);
     }
 
     #[test]

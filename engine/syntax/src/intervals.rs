@@ -6,6 +6,7 @@ use crate::tree::{IntervalField, IntervalFields, Literal};
 /// Amounts are counted in billionths.
 const ONE: i128 = 1_000_000_000;
 const NANOS_PER_DAY: i128 = 86_400 * ONE;
+const MICROS_PER_DAY: i128 = NANOS_PER_DAY / 1_000;
 
 /// The field of a unit, and its size in months or nanoseconds.
 pub(crate) type Unit = (IntervalField, i128);
@@ -27,6 +28,34 @@ const UNITS: [(&str, &[&str], Unit); 12] = [
 ];
 /// So many of the units, from the first, are fields.
 const FIELDS: usize = 6;
+
+/// The months, days and microseconds of a string that is cast to `INTERVAL`: `1 month -2 days 3.5 seconds`.
+pub fn parse_calendar_interval(text: &str) -> Option<(i32, i32, i64)> {
+    let has_unit = text.trim_end().ends_with(char::is_alphabetic);
+    totals(&quantities(text).filter(|found| has_unit && !found.is_empty())?)
+}
+
+/// The months or microseconds of a string that is cast to an interval with these fields: `-1 02:03`, or
+/// `INTERVAL -'1 02:03' DAY TO MINUTE`.
+pub fn parse_interval(text: &str, fields: IntervalFields) -> Option<i64> {
+    let (sign, value) = match text.split('\'').collect::<Vec<_>>().as_slice() {
+        [keyword, value, names] => {
+            let keyword = keyword.trim().to_ascii_lowercase();
+            let (sign, rest) = split_sign(keyword.strip_prefix("interval")?);
+            let (start, end) = match names.split_whitespace().collect::<Vec<_>>().as_slice() {
+                [only] => (field(only)?, field(only)?),
+                [start, to, end] if to.eq_ignore_ascii_case("TO") => (field(start)?, field(end)?),
+                _ => return None,
+            };
+            (rest.is_empty() && (start, end) == (fields.start, fields.end)).then_some((sign, *value))?
+        }
+        _ => (1, text),
+    };
+    let signed: Vec<_> =
+        field_quantities(value, fields)?.into_iter().map(|(amount, unit)| (sign * amount, unit)).collect();
+    let Literal::Interval { months, micros, .. } = sum(&signed)? else { return None };
+    Some(if fields.end <= Month { i64::from(months) } else { micros })
+}
 
 /// The unit of this name, in the singular or plural.
 pub(crate) fn unit(word: &str) -> Option<Unit> {
@@ -93,10 +122,25 @@ pub(crate) fn field_quantities(text: &str, fields: IntervalFields) -> Option<Vec
     Some(found)
 }
 
-/// The interval of all quantities together. A fraction goes to the smaller fields, where a month has 30 days.
+/// The interval of all quantities together.
 pub(crate) fn sum(quantities: &[(i128, Unit)]) -> Option<Literal> {
-    const MICROS_PER_DAY: i128 = NANOS_PER_DAY / 1_000;
-    let (mut months, mut days, mut micros, mut used) = (0_i128, 0_i128, 0_i128, Vec::new());
+    let mut used = Vec::new();
+    for &(amount, (field, _)) in quantities {
+        used.push(field);
+        used.extend((amount % ONE != 0).then_some(if field == Year { Month } else { Second }));
+    }
+    let (start, end) = (*used.iter().min()?, *used.iter().max()?);
+    let fields = (end <= Month || start >= Day).then_some(IntervalFields { start, end });
+    let (months, mut days, mut micros) = totals(quantities)?;
+    if fields.is_some() {
+        (days, micros) = (0, i64::try_from(i128::from(micros) + i128::from(days) * MICROS_PER_DAY).ok()?);
+    }
+    Some(Literal::Interval { months, days, micros, fields })
+}
+
+/// Months, days and microseconds. A fraction goes to the smaller fields, where a month has 30 days.
+fn totals(quantities: &[(i128, Unit)]) -> Option<(i32, i32, i64)> {
+    let (mut months, mut days, mut micros) = (0_i128, 0_i128, 0_i128);
     for &(amount, (field, size)) in quantities {
         let scaled = amount.checked_mul(size)?;
         let nanos = match field {
@@ -108,16 +152,8 @@ pub(crate) fn sum(quantities: &[(i128, Unit)]) -> Option<Literal> {
         months += if field <= Month { scaled / ONE } else { 0 };
         days += whole_days;
         micros += nanos / 1_000 - whole_days * MICROS_PER_DAY;
-        used.push(field);
-        used.extend((amount % ONE != 0).then_some(if field == Year { Month } else { Second }));
     }
-    let (start, end) = (*used.iter().min()?, *used.iter().max()?);
-    let fields = (end <= Month || start >= Day).then_some(IntervalFields { start, end });
-    if fields.is_some() {
-        (days, micros) = (0, micros + days * MICROS_PER_DAY);
-    }
-    let (months, days, micros) = (i32::try_from(months).ok()?, i32::try_from(days).ok()?, i64::try_from(micros).ok()?);
-    Some(Literal::Interval { months, days, micros, fields })
+    Some((i32::try_from(months).ok()?, i32::try_from(days).ok()?, i64::try_from(micros).ok()?))
 }
 
 fn split_sign(text: &str) -> (i128, &str) {

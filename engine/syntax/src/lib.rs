@@ -16,7 +16,8 @@ mod tree;
 mod walk;
 
 pub use self::error::ParseError;
+pub use self::intervals::{parse_calendar_interval, parse_interval};
 pub use self::literals::quote_name;
-pub use self::parser::{Parser, parse_data_type, parse_expression, parse_name, parse_query};
+pub use self::parser::{Parser, parse_data_type, parse_expression, parse_name, parse_query, parse_schema};
 pub use self::statements::*;
 pub use self::tree::*;

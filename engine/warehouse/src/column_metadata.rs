@@ -14,7 +14,7 @@ use futures::StreamExt as _;
 use lake_engine_base::batches::shaped;
 use lake_engine_delta::column_origin::column_origin;
 use lake_engine_delta::{COLUMN_METADATA, DeltaTableProvider};
-use lake_engine_sql::interval_units::qualified_type_name;
+use lake_engine_sql::interval_units::{Units, qualified_type_name};
 
 use super::view::Behind;
 
@@ -38,7 +38,9 @@ pub(super) fn annotated(columns: &Schema, plan: &LogicalPlan, given: &[Option<St
 pub(super) fn with_declared_types(rows: SendableRecordBatchStream, declared: &Schema) -> SendableRecordBatchStream {
     let mut fields: Vec<FieldRef> = rows.schema().fields().to_vec();
     for (field, wanted) in fields.iter_mut().zip(declared.fields()) {
-        if field.data_type() == wanted.data_type() && qualified_type_name(field) != qualified_type_name(wanted) {
+        let differs = qualified_type_name(field) != qualified_type_name(wanted)
+            || Units::within_field(field) != Units::within_field(wanted);
+        if differs && field.data_type() == wanted.data_type() {
             Arc::make_mut(field).set_metadata(wanted.metadata().clone());
         }
     }

@@ -91,9 +91,9 @@ use std::time::Duration;
 
 use arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::physical_plan::SendableRecordBatchStream;
+pub use lake_engine_functions::{show_intervals, with_calendar_intervals};
 pub use lake_engine_session::runner::{Masters, ProgramOptions};
 pub use lake_engine_sql::overflow::ADDEND;
-pub use lake_engine_sql::spark::show_intervals;
 pub use lake_engine_tables::catalog::{Grants, Outside, Right, Scope, User, table_url};
 use lake_job::{Language, StorageProfile, TableName};
 use lake_proto::Fault;

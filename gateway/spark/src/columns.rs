@@ -9,7 +9,7 @@ use lake_engine_base::dialect::COLLATION;
 use lake_engine_base::ml_vector::{self, is_vector};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::COLUMN_METADATA;
-use lake_engine_sql::interval_units::{CALENDAR, DAY, Units, qualified_type_name, time_precision};
+use lake_engine_sql::interval_units::{CALENDAR, DAY, Units, qualified_type, qualified_type_name, time_precision};
 use lake_engine_sql::variant_type;
 use lake_engine_warehouse::string_type;
 use lake_proto::{ErrorClass, Fault};
@@ -47,7 +47,7 @@ pub(super) fn of_value(kind: &DataType) -> Bytes {
 
 fn of_field(field: &Field) -> Bytes {
     let kind = field.data_type();
-    let kind = match plain(kind) {
+    let kind = match spark_type(field) {
         DataType::Boolean => Kind::Boolean(kinds::Boolean::default()),
         DataType::Int8 => Kind::Byte(kinds::Byte::default()),
         DataType::Int16 => Kind::Short(kinds::Short::default()),
@@ -90,7 +90,7 @@ fn of_field(field: &Field) -> Bytes {
         DataType::Struct(fields) => of_fields(&fields),
         DataType::Map(entries, _) => match entries.data_type() {
             DataType::Struct(pair) => {
-                let side = |at: usize| pair.get(at).map(|side| of_value(side.data_type()));
+                let side = |at: usize| pair.get(at).map(|side| of_field(side));
                 Kind::Map(kinds::Map {
                     key_type: side(0),
                     value_type: side(1),
@@ -108,7 +108,11 @@ fn of_field(field: &Field) -> Bytes {
 /// The collation of an array is that of its strings.
 fn element(array: &Field, item: &Field) -> Field {
     let collation = array.metadata().get(COLLATION).map(|name| (COLLATION.to_owned(), name.clone()));
-    item.clone().with_metadata(collation.into_iter().collect())
+    item.clone().with_metadata(item.metadata().clone().into_iter().chain(collation).collect())
+}
+
+fn spark_type(field: &Field) -> DataType {
+    qualified_type(&field.clone().with_data_type(plain(field.data_type())))
 }
 
 fn of_interval(field: &Field) -> Kind {
@@ -137,7 +141,7 @@ fn branches(text: &mut String, fields: &Fields, indent: &str) {
 }
 
 fn branch(text: &mut String, name: &str, field: &Field, what: &str, indent: &str) {
-    let kind = plain(field.data_type());
+    let kind = spark_type(field);
     let is_variant = kind == variant_type();
     let word = match &kind {
         DataType::Int8 => "byte".to_owned(),

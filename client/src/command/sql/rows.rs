@@ -13,6 +13,7 @@ use futures::{Stream, StreamExt};
 use lake_engine_base::EngineError;
 use lake_engine_base::batches::with_text_keys;
 use lake_engine_base::parquet_file::ParquetWriter;
+use lake_engine_warehouse::with_calendar_intervals;
 use lake_proto::{ErrorClass, Fault};
 use parquet::file::properties::WriterProperties;
 
@@ -47,7 +48,11 @@ where
         let taken = batch.num_rows().min(left);
         written.has_more = taken < batch.num_rows();
         if taken > 0 {
-            sink.write(&batch.slice(0, taken)).map_err(failed)?;
+            let mut batch = batch.slice(0, taken);
+            if !matches!(sink.kind, Kind::Parquet { .. }) {
+                batch = with_calendar_intervals(columns, &batch)?;
+            }
+            sink.write(&batch).map_err(failed)?;
             written.rows += u64::try_from(taken).unwrap_or(u64::MAX);
         }
         if written.has_more || sink.is_over.load(Ordering::Relaxed) {

@@ -4,16 +4,15 @@ use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, Int64Array, IntervalMonthDayNanoArray};
 use arrow::compute::cast;
-use arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
 use arrow::datatypes::{DataType, Decimal128Type, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType};
 use datafusion::common::exec_err;
 use datafusion::error::Result;
 use lake_engine_base::sql_type::sql_type;
+use lake_job::syntax::{parse_calendar_interval, parse_interval};
 
 use super::{NANOS_PER_MICRO, from_counts, micros, multiply_by_fraction, to_calendar, to_counts};
 use crate::call::OnError;
-use crate::interval_units::{CALENDAR, DAY, LENGTHS, LIMITS, SECOND, Units, YEAR_MONTH, is_interval};
-use crate::written::fraction;
+use crate::interval_units::{CALENDAR, LENGTHS, SECOND, Units, YEAR_MONTH, is_interval};
 
 /// `units` are those of the result if that is an interval, else those of the values. `None` is all that the type has.
 pub(crate) fn convert(values: &ArrayRef, to: &DataType, units: Option<Units>, on_error: OnError) -> Result<ArrayRef> {
@@ -51,7 +50,7 @@ fn counts(values: &ArrayRef, to: &DataType, units: Units) -> Result<Int64Array> 
     let (from, length) = (values.data_type(), LENGTHS[units.last]);
     let counts: Int64Array = if from.is_string() {
         let strings = cast(values, &DataType::Utf8View)?;
-        strings.as_string_view().iter().map(|string| parse(string?, units)).collect()
+        strings.as_string_view().iter().map(|string| parse_interval(string?, units.into())).collect()
     } else if *from == CALENDAR {
         values.as_primitive::<IntervalMonthDayNanoType>().unary_opt(|interval| {
             let (months, micros) = (i64::from(interval.months), micros(interval)?);
@@ -68,79 +67,7 @@ fn counts(values: &ArrayRef, to: &DataType, units: Units) -> Result<Int64Array> 
     Ok(if units.last == SECOND { counts } else { counts.unary(|count| count - count % length) })
 }
 
-/// `-1 02:03`, or `INTERVAL -'1 02:03' DAY TO MINUTE`.
-fn parse(string: &str, units: Units) -> Option<i64> {
-    let string = string.trim().to_ascii_uppercase();
-    let Some(literal) = string.strip_prefix("INTERVAL") else { return parse_fields(&string, units, 1) };
-    let (sign, literal) = split_sign(literal.trim_start());
-    let (fields, names) = literal.strip_prefix('\'')?.split_once('\'')?;
-    let written = Units::read(&names.split_whitespace().collect::<Vec<_>>().join(" "))?;
-    parse_fields(fields, units, sign).filter(|_| written == units)
-}
-
-fn parse_fields(string: &str, units: Units, outer_sign: i128) -> Option<i64> {
-    let (sign, mut rest) = split_sign(string);
-    let mut total = 0_i128;
-    for unit in units.first..=units.last {
-        if unit > units.first {
-            rest = rest.strip_prefix(["", "-", "", " ", ":", ":"][unit])?;
-        }
-        let count;
-        (count, rest) = split_digits(rest)?;
-        if unit > units.first && count >= LIMITS[unit] {
-            return None;
-        }
-        total += i128::from(count) * i128::from(LENGTHS[unit]);
-    }
-    if let Some(digits) = rest.strip_prefix('.').filter(|_| units.last == SECOND) {
-        let micros;
-        (micros, rest) = fraction(digits)?;
-        total += i128::from(micros);
-    }
-    i64::try_from(total * sign * outer_sign).ok().filter(|_| rest.is_empty())
-}
-
-/// `1 month -2 days 3.5 seconds`. Days and hours stay apart. Arrow reads further units, such as `1.5 mins`.
 fn parse_calendar(string: &str) -> Option<IntervalMonthDayNano> {
-    let string = string.trim().to_ascii_lowercase();
-    let string = string.strip_prefix("interval").unwrap_or(&string).trim_start();
-    let has_unit = string.ends_with(char::is_alphabetic);
-    has_unit.then(|| parse_units(string).or_else(|| parse_interval_month_day_nano(string).ok())).flatten()
-}
-
-fn parse_units(mut rest: &str) -> Option<IntervalMonthDayNano> {
-    let (mut months, mut days, mut micros) = (0_i128, 0_i128, 0_i128);
-    while !rest.is_empty() {
-        let (sign, number) = split_sign(rest);
-        let (count, after) = split_digits(number.trim_start())?;
-        let (part, after) = after.strip_prefix('.').map_or(Some((0, after)), fraction)?;
-        let after = after.trim_start();
-        let (word, after) = after.split_once(char::is_whitespace).unwrap_or((after, ""));
-        let (total, length) = match word.strip_suffix('s').unwrap_or(word) {
-            "second" => (&mut micros, LENGTHS[SECOND]),
-            _ if part != 0 => return None,
-            "year" => (&mut months, 12),
-            "month" => (&mut months, 1),
-            "week" => (&mut days, 7),
-            "day" => (&mut days, 1),
-            "hour" => (&mut micros, LENGTHS[DAY + 1]),
-            "minute" => (&mut micros, LENGTHS[SECOND - 1]),
-            "millisecond" => (&mut micros, 1000),
-            "microsecond" => (&mut micros, 1),
-            _ => return None,
-        };
-        *total += sign * (i128::from(count) * i128::from(length) + i128::from(part));
-        rest = after.trim_start();
-    }
-    let nanos = i64::try_from(micros).ok()?.checked_mul(NANOS_PER_MICRO)?;
-    Some(IntervalMonthDayNano::new(i32::try_from(months).ok()?, i32::try_from(days).ok()?, nanos))
-}
-
-fn split_sign(string: &str) -> (i128, &str) {
-    string.strip_prefix('-').map_or((1, string.strip_prefix('+').unwrap_or(string)), |rest| (-1, rest))
-}
-
-fn split_digits(string: &str) -> Option<(i64, &str)> {
-    let (digits, rest) = string.split_at_checked(string.bytes().take_while(u8::is_ascii_digit).count())?;
-    Some((digits.parse().ok()?, rest))
+    let (months, days, micros) = parse_calendar_interval(string)?;
+    Some(IntervalMonthDayNano::new(months, days, micros.checked_mul(NANOS_PER_MICRO)?))
 }

@@ -1,6 +1,5 @@
 //! What the resolver has while it works on one query, and its errors. Pure.
 
-use std::cell::Cell;
 use std::collections::HashMap;
 use std::fmt::Display;
 use std::sync::Arc;
@@ -43,8 +42,6 @@ pub(super) struct Walk {
     pub(super) nodes: usize,
     /// The expressions around the node.
     pub(super) expression_depth: usize,
-    /// Whether an interval that counts days, for example, was put into an array, a map or a struct, which keep no fields.
-    pub(super) has_lost_interval_fields: Cell<bool>,
 }
 
 /// The settings that decide what a tree means.

@@ -27,7 +27,6 @@ use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use lake_engine_base::EngineError;
 use lake_engine_base::dialect::{EvalMode, Spoken};
-pub use lake_engine_functions::string_casts::show_intervals;
 use lake_engine_functions::{self as functions, string_casts};
 
 pub(crate) use self::arithmetic::Operation;

@@ -3,6 +3,7 @@
 use super::cursor::Parser;
 use crate::error::{ParseError, Result};
 use crate::intervals;
+use crate::lexer::Kind;
 use crate::literals::MAX_PRECISION;
 use crate::tree::{DataType, IntervalField, IntervalFields, StructField};
 
@@ -57,13 +58,14 @@ impl Parser<'_> {
     }
 
     pub(super) fn struct_field(&mut self) -> Result<StructField> {
-        let name = self.identifier()?;
+        // In stored schemas, names such as `2024` and `7d` have no backticks.
+        let name = if self.ahead(0).kind == Kind::Number { self.advance().to_owned() } else { self.identifier()? };
         self.accept(":");
         self.field_type(name)
     }
 
     fn field_type(&mut self, name: String) -> Result<StructField> {
-        let (data_type, is_nullable) = (self.data_type()?, !self.accept("NOT NULL"));
+        let (data_type, is_nullable) = (self.data_type()?, self.accept("NULL") || !self.accept("NOT NULL"));
         let comment = self.clause("COMMENT", Self::string)?;
         let metadata = comment.map(|comment| serde_json::json!({ "comment": comment }).to_string());
         Ok(StructField { name, data_type, is_nullable, metadata })

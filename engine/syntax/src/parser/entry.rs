@@ -43,6 +43,20 @@ pub fn parse_data_type(text: &str) -> Result<DataType> {
     parser.expect_end_of("type").map(|()| data_type)
 }
 
+/// A type, or the fields of a struct without brackets: `id INT, tags ARRAY<STRING>`.
+///
+/// # Errors
+/// What is wrong with the text as a list of fields.
+pub fn parse_schema(text: &str) -> Result<DataType> {
+    parse_data_type(text).or_else(|_| {
+        let (mut parser, mut fields) = (Parser::new(text), Vec::new());
+        while fields.is_empty() || parser.accept(",") {
+            fields.push(parser.struct_field()?);
+        }
+        parser.expect_end_of("schema").map(|()| DataType::Struct(fields))
+    })
+}
+
 /// The parts of the name in `text`: ``silver.`order items` ``.
 ///
 /// # Errors

@@ -23,4 +23,4 @@ mod variables;
 mod windows;
 
 pub use self::cursor::Parser;
-pub use self::entry::{parse_data_type, parse_expression, parse_name, parse_query};
+pub use self::entry::{parse_data_type, parse_expression, parse_name, parse_query, parse_schema};

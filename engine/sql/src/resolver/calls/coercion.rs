@@ -119,14 +119,9 @@ impl Resolver<'_> {
     }
 
     /// The call, if it has a type. That is where functions check their constants.
-    pub(super) fn checked_call(&self, at: NodeId, call: Expr) -> Result<Expr> {
+    pub(in crate::resolver) fn checked_call(&self, at: NodeId, call: Expr) -> Result<Expr> {
         match self.data_type(&call) {
-            Ok(result) => {
-                if result.is_nested() && sql_type(&result).contains("interval") {
-                    self.note_nested_intervals(&call)?;
-                }
-                self.collated_call(at, call)
-            }
+            Ok(result) => self.keep_units(self.collated_call(at, call)?, &result),
             Err(error @ DataFusionError::External(_)) => Err(error),
             Err(error) => Err(self.locate(at, "sql-plan", EngineError::from(error).0.message)),
         }

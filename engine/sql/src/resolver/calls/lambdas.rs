@@ -10,6 +10,7 @@ use datafusion::logical_expr::expr::{HigherOrderFunction, Lambda, LambdaVariable
 use datafusion::logical_expr::type_coercion::functions::value_fields_with_higher_order_udf;
 use datafusion::logical_expr::{Expr, HigherOrderUDF, LambdaParametersProgress, ValueOrLambda, not};
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_functions::interval_units::{Units, units_metadata};
 use lake_engine_functions::{map_sides, with_field_names, with_map_sides};
 use lake_syntax::{self as ast, ExprId, NodeId};
 
@@ -41,8 +42,16 @@ impl Resolver<'_> {
         };
         let mut arguments = values.iter().map(|id| self.expression(*id, scope)).collect::<Result<Vec<_>>>()?;
         let parameters = self.coerce_collections(at, name, &function, &mut arguments, lambdas.len())?;
+        let mut units = Vec::new();
+        for value in &arguments {
+            units.push(Units::within_field(self.field(value)?.as_ref()));
+        }
+        if matches!(name, "aggregate" | "reduce") {
+            units.reverse();
+        }
+        let units = units.concat();
         for (index, (id, fields)) in lambdas.iter().zip(parameters).enumerate() {
-            let (names, mut body) = self.lambda_function(*id, &fields, scope)?;
+            let (names, mut body) = self.lambda_function(*id, &fields, &units, scope)?;
             let given = self.data_type(&body)?;
             match (name, index, fields.first().map(|field| field.data_type())) {
                 ("exists" | "filter" | "forall" | "map_filter", ..) if given.is_null() => {
@@ -104,8 +113,15 @@ impl Resolver<'_> {
         Ok(parameters)
     }
 
-    /// The parameters and the body. Any other expression is a body that uses no parameter.
-    fn lambda_function(&mut self, id: ExprId, fields: &[FieldRef], scope: &Scope) -> Result<(Vec<String>, Expr)> {
+    /// The parameters and the body. Any other expression is a body that uses no parameter. The intervals in the parameters
+    /// take `units` in turn.
+    fn lambda_function(
+        &mut self,
+        id: ExprId,
+        fields: &[FieldRef],
+        units: &[Units],
+        scope: &Scope,
+    ) -> Result<(Vec<String>, Expr)> {
         let tree = self.tree;
         let ast::Expr::Lambda { parameters, body } = &tree[id] else {
             return Ok((vec![unused_name("_", scope)?], self.expression(id, scope)?));
@@ -115,6 +131,7 @@ impl Resolver<'_> {
             return Err(self.error(id, "INVALID_LAMBDA_FUNCTION_CALL.NUM_ARGS_MISMATCH", message));
         }
         let (mut names, mut variables) = (Vec::new(), Vec::<NamedExpr>::new());
+        let mut units = units.iter().copied().cycle();
         for (parameter, field) in parameters.iter().zip(fields) {
             if variables.iter().any(|earlier| same_name(&earlier.name, parameter)) {
                 let message = format!("the lambda function has the parameter '{parameter}' twice");
@@ -122,8 +139,9 @@ impl Resolver<'_> {
             }
             let name = unused_name(&format!("${}", names.len()), scope)?;
             let field = Arc::new(field.as_ref().clone().with_name(&name));
-            variables
-                .push(NamedExpr::new(Expr::LambdaVariable(LambdaVariable::new(name.clone(), Some(field))), parameter));
+            let own: Vec<Units> = units.by_ref().take(Units::within_type(field.data_type()).len()).collect();
+            let variable = Expr::LambdaVariable(LambdaVariable::new(name.clone(), Some(field)));
+            variables.push(NamedExpr::new(self.with_type_metadata(variable, units_metadata(&own))?, parameter));
             names.push(name);
         }
         Ok((names, self.expression(*body, &scope.with_values(&variables))?))

@@ -3,20 +3,21 @@
 //! Most are casts of DataFusion, which the optimizer knows. Where Spark computes them in another way, `spark/casts.rs` replaces them.
 
 use arrow::compute::can_cast_types;
-use arrow::datatypes::DataType;
+use arrow::datatypes::{DataType, Field};
 use datafusion::common::ScalarValue;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::FunctionRegistry as _;
 use datafusion::logical_expr::{Expr, cast, lit, try_cast, when};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::Zone;
-use lake_engine_functions::interval_units::{MAX_TIME_PRECISION, is_interval, time_metadata};
+use lake_engine_functions::interval_units::{MAX_TIME_PRECISION, Units, is_interval, time_metadata, units_metadata};
 use lake_engine_functions::legacy::{self, cast_depends_on_mode};
 use lake_engine_functions::{convert_constant, is_converted, timestamp, variant_type, with_field_names};
 use lake_syntax::{self as ast, NodeId};
 
+use super::nested_intervals::has_nested_intervals;
 use super::operand::{OnError, Operand, typed_null};
-use super::types::{TIME, interval_units};
+use super::types::TIME;
 use crate::resolver::collations::Strength;
 use crate::resolver::state::Resolver;
 
@@ -55,7 +56,7 @@ impl Resolver<'_> {
         let data_type = self.arrow_type(at, to)?;
         match to {
             ast::DataType::Interval(Some(fields)) => {
-                self.interval_cast(at, self.operand(value)?, &data_type, Some(interval_units(*fields)), on_error)
+                self.interval_cast(at, self.operand(value)?, &data_type, Some(Units::from(*fields)), on_error)
             }
             ast::DataType::Time { precision } => {
                 let mut time = self.cast_to_arrow_type(at, value, &data_type, on_error)?;
@@ -63,6 +64,9 @@ impl Resolver<'_> {
                     time = self.kernel("time_floor", vec![time, lit(10_i64.pow(9 - u32::from(*precision)))])?;
                 }
                 self.with_type_metadata(time, Some(time_metadata(MAX_TIME_PRECISION.min(*precision))))
+            }
+            _ if has_nested_intervals(&data_type) && is_cast_by_position(&self.data_type(&value)?, &data_type) => {
+                self.nested_interval_cast(value, &self.arrow_field(at, to)?, on_error)
             }
             _ => self.cast_to_arrow_type(at, value, &data_type, on_error),
         }
@@ -116,6 +120,19 @@ impl Resolver<'_> {
         if !operand.data_type.is_null() && (is_interval(&operand.data_type) || is_interval(to)) {
             return self.interval_cast(at, operand, to, None, on_error);
         }
+        if !has_nested_intervals(&operand.data_type) {
+            return self.cast_without_units(at, operand, to, on_error);
+        }
+        if Units::within_type(&operand.data_type) != Units::within_type(to)
+            && is_cast_by_position(&operand.data_type, to)
+        {
+            return self.nested_interval_cast(operand.value, &Field::new("", to.clone(), true), on_error);
+        }
+        let units = Units::common(to, &[Units::within_field(self.field(&operand.value)?.as_ref())]);
+        self.with_type_metadata(self.cast_without_units(at, operand, to, on_error)?, units_metadata(&units))
+    }
+
+    fn cast_without_units(&self, at: NodeId, operand: Operand, to: &DataType, on_error: OnError) -> Result<Expr> {
         let Operand { value, data_type: from } = operand;
         if let Expr::Literal(constant, _) = &value
             && let Some(folded) = self.fold_cast(constant, to)
@@ -183,6 +200,25 @@ impl Resolver<'_> {
             }
         };
         self.error(at, "DATATYPE_MISMATCH.CAST_WITH_FUNC_SUGGESTION", message)
+    }
+}
+
+/// Whether both types have one shape, and each part can be cast.
+fn is_cast_by_position(from: &DataType, to: &DataType) -> bool {
+    match (from, to) {
+        (DataType::List(from), DataType::List(to)) | (DataType::Map(from, _), DataType::Map(to, _)) => {
+            is_cast_by_position(from.data_type(), to.data_type())
+        }
+        (DataType::Struct(from), DataType::Struct(to)) => {
+            from.len() == to.len()
+                && from.iter().zip(to).all(|(from, to)| is_cast_by_position(from.data_type(), to.data_type()))
+        }
+        (interval, other) | (other, interval)
+            if Units::from_type(interval).is_some() && (other.is_numeric() || other.is_string()) =>
+        {
+            true
+        }
+        _ => is_castable(from, to),
     }
 }
 

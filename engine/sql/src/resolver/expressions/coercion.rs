@@ -13,6 +13,7 @@ use lake_engine_functions::{timestamp, variant_type, wall_clock};
 use lake_syntax::NodeId;
 
 use super::decimals::Decimal;
+use super::nested_intervals::has_nested_intervals;
 use super::operand::Operand;
 use super::types::TIME;
 use crate::resolver::state::Resolver;
@@ -31,7 +32,7 @@ impl Resolver<'_> {
         let types = values.iter().map(|value| self.data_type(value)).collect::<Result<Vec<_>>>()?;
         let common = self.common_type(&types).ok_or_else(|| self.different_types(at, &types))?;
         let mut metadata = None;
-        if is_interval(&common) || common == TIME {
+        if is_interval(&common) || common == TIME || has_nested_intervals(&common) {
             let fields = values.iter().map(|value| self.field(value)).collect::<Result<Vec<_>>>()?;
             metadata = common_metadata(&common, &fields);
         }

@@ -13,11 +13,10 @@ use datafusion::logical_expr::{Expr, LogicalPlanBuilder, lit};
 use datafusion::optimizer::simplify_expressions::ExprSimplifier;
 use lake_engine_base::moment::Moment;
 use lake_engine_base::zone::MICROS_PER_DAY;
-use lake_engine_functions::interval_units::{YEAR_MONTH, time_metadata};
+use lake_engine_functions::interval_units::{Units, YEAR_MONTH, time_metadata};
 use lake_syntax::{self as ast, Literal, NodeId};
 
 use super::operand::OnError;
-use super::types::interval_units;
 use crate::resolver::state::Resolver;
 
 impl Resolver<'_> {
@@ -103,7 +102,7 @@ impl Resolver<'_> {
 }
 
 fn interval(months: i32, days: i32, micros: i64, fields: Option<ast::IntervalFields>) -> Option<Expr> {
-    let Some(units) = fields.map(interval_units) else {
+    let Some(units) = fields.map(Units::from) else {
         let value = IntervalMonthDayNano::new(months, days, micros.checked_mul(1000)?);
         return Some(lit(ScalarValue::IntervalMonthDayNano(Some(value))));
     };

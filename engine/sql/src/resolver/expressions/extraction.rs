@@ -8,6 +8,7 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_functions::variant_type;
 use lake_syntax::{ExprId, NodeId};
 
+use super::nested_intervals::has_nested_intervals;
 use super::operand::OnError;
 use crate::resolver::scope::Scope;
 use crate::resolver::state::{Resolver, same_name};
@@ -16,7 +17,16 @@ impl Resolver<'_> {
     /// `value[key]` and `value.key`.
     pub(in crate::resolver) fn extract(&mut self, at: NodeId, value: Expr, key: Expr) -> Result<Expr> {
         let data_type = self.data_type(&value)?;
-        let key_type = match &data_type {
+        let part = self.extraction(at, value, &data_type, key)?;
+        if !has_nested_intervals(&data_type) {
+            return Ok(part);
+        }
+        let part_type = self.data_type(&part)?;
+        self.keep_units(part, &part_type)
+    }
+
+    fn extraction(&mut self, at: NodeId, value: Expr, data_type: &DataType, key: Expr) -> Result<Expr> {
+        let key_type = match data_type {
             DataType::Null => return Ok(value),
             DataType::Struct(fields) => return Ok(get_field(value, self.struct_field_name(at, fields, &key)?)),
             DataType::Map(entries, _) => match entries.data_type() {
@@ -36,7 +46,7 @@ impl Resolver<'_> {
         };
         let Some(key_type) = key_type else {
             let part = if let Expr::Literal(name, _) = &key { format!("field '{name}'") } else { "items".to_owned() };
-            let message = format!("a value of the type {} has no {part}", sql_type(&data_type));
+            let message = format!("a value of the type {} has no {part}", sql_type(data_type));
             return Err(self.error(at, "INVALID_EXTRACT_BASE_FIELD_TYPE", message));
         };
         let key = self.cast(at, key, &key_type)?;

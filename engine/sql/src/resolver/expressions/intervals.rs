@@ -7,16 +7,17 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field};
 use datafusion::common::ScalarValue;
 use datafusion::common::metadata::FieldMetadata;
-use datafusion::common::tree_node::{TreeNode as _, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Cast, Expr, lit};
 use lake_engine_base::zone::Zone;
 use lake_engine_functions::interval_units::{
-    CALENDAR, DAY, NAMES, SECOND, Units, common_metadata, is_interval, qualified_type_name, time_precision,
+    CALENDAR, DAY, NAMES, SECOND, Units, common_metadata, is_interval, qualified_type_name, replace_intervals,
+    time_precision,
 };
 use lake_engine_functions::{convert_constant, string_casts};
 use lake_syntax::{BinaryOp, NodeId};
 
+use super::nested_intervals::has_nested_intervals;
 use super::operand::{OnError, Operand, typed_null};
 use super::types::TIME;
 use crate::resolver::state::Resolver;
@@ -44,6 +45,18 @@ impl Resolver<'_> {
         arguments: &[Expr],
     ) -> Result<Option<Expr>> {
         let value = match (name, arguments) {
+            ("typeof", [value]) if has_nested_intervals(&self.data_type(value)?) => {
+                return self.kernel(name, vec![self.with_qualified_type(value.clone())?]).map(Some);
+            }
+            ("to_csv" | "to_json" | "to_xml", [value, options @ ..])
+                if has_nested_intervals(&self.data_type(value)?) =>
+            {
+                let strings = replace_intervals(&self.data_type(value)?, &DataType::Utf8);
+                let value = self.cast(at, value.clone(), &strings)?;
+                return self
+                    .function(at, name, std::iter::once(value).chain(options.iter().cloned()).collect())
+                    .map(Some);
+            }
             ("abs" | "negative" | "sign" | "signum" | "typeof", [value])
             | ("extract" | "date_part" | "datepart", [_, value]) => value,
             ("current_time", [digits]) => return self.current_time_with_precision(at, digits).map(Some),
@@ -146,30 +159,9 @@ impl Resolver<'_> {
         if !is_valid {
             return Err(self.invalid_cast(at, &from, to));
         }
-        let may_be_an_item =
-            own == Units::from_type(&from) && !matches!(value, Expr::BinaryExpr(_) | Expr::Literal(..));
-        if to.is_numeric() && may_be_an_item && self.walk.has_lost_interval_fields.get() {
-            let message = "an interval from an array, a map or a struct has no unit to count: \
-                           name one, as in CAST(CAST(value AS INTERVAL DAY) AS INT)";
-            return Err(self.unsupported(at, message));
-        }
         let fields = if is_interval(to) { wanted } else { own }.map(|units| units.to_string()).unwrap_or_default();
         let result = self.fallible_kernel("cast_interval", vec![value, typed_null(to)?, lit(fields)], on_error)?;
         self.with_type_metadata(result, wanted.map(Units::metadata))
-    }
-
-    /// Notes it if a call with a nested result takes an interval that counts another unit than months or seconds.
-    pub(in crate::resolver) fn note_nested_intervals(&self, call: &Expr) -> Result<()> {
-        call.apply_children(|argument| {
-            let value = if let Expr::Lambda(lambda) = argument { lambda.body.as_ref() } else { argument };
-            if let Some(all) = Units::from_type(&self.data_type(value)?)
-                && Units::from_field(self.field(value)?.as_ref()).is_some_and(|own| own.last != all.last)
-            {
-                self.walk.has_lost_interval_fields.set(true);
-            }
-            Ok(TreeNodeRecursion::Continue)
-        })?;
-        Ok(())
     }
 
     /// The months of a year-month interval or the seconds of a day-time one, as a decimal.
@@ -196,7 +188,11 @@ impl Resolver<'_> {
     /// The fields of an interval, or the precision of a time.
     pub(in crate::resolver) fn type_metadata(&self, value: &Expr) -> Result<Option<FieldMetadata>> {
         let data_type = self.data_type(value)?;
-        Ok(if data_type.is_temporal() { common_metadata(&data_type, &[self.field(value)?]) } else { None })
+        Ok(if data_type.is_temporal() || has_nested_intervals(&data_type) {
+            common_metadata(&data_type, &[self.field(value)?])
+        } else {
+            None
+        })
     }
 
     pub(in crate::resolver) fn with_type_metadata(&self, value: Expr, metadata: Option<FieldMetadata>) -> Result<Expr> {

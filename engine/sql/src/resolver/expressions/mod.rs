@@ -11,6 +11,7 @@ mod decimals;
 mod extraction;
 mod intervals;
 mod logic;
+mod nested_intervals;
 mod operand;
 mod operators;
 mod predicates;

@@ -134,7 +134,8 @@ impl<'a> Resolver<'a> {
             }
             ("explode" | "posexplode", [map], [DataType::Map(..)]) => {
                 let map = Expr::Column(self.define_once(block, map.clone())?);
-                vec![NamedExpr::new(map_keys(map.clone()), "key"), NamedExpr::new(map_values(map), "value")]
+                let keys = self.checked_call(at, map_keys(map.clone()))?;
+                vec![NamedExpr::new(keys, "key"), NamedExpr::new(self.checked_call(at, map_values(map))?, "value")]
             }
             ("variant_explode", [variant], [given]) if *given == variant_type() => {
                 let variant = Expr::Column(self.define_once(block, variant.clone())?);
@@ -185,8 +186,9 @@ impl<'a> Resolver<'a> {
     ) -> Result<Vec<NamedExpr>> {
         let (mut generator, mut elements) = (Vec::new(), Vec::new());
         for array in arrays {
+            let units = self.type_metadata(&array.expr)?;
             let column = self.define(block, "element", Expr::Unnest(Unnest { expr: Box::new(array.expr), outer }))?;
-            elements.push(NamedExpr::new(Expr::Column(column.clone()), &array.name));
+            elements.push(NamedExpr::new(self.with_type_metadata(Expr::Column(column.clone()), units)?, &array.name));
             generator.push(column);
         }
         block.generators.push(generator);
@@ -245,11 +247,11 @@ impl<'a> Resolver<'a> {
     /// `None` for what is no struct.
     fn struct_columns(&self, value: &Expr) -> Result<Option<Vec<NamedExpr>>> {
         let DataType::Struct(fields) = self.data_type(value)? else { return Ok(None) };
-        Ok(Some(
-            fields
-                .iter()
-                .map(|field| NamedExpr::new(get_field(value.clone(), field.name().as_str()), field.name()))
-                .collect(),
-        ))
+        let mut columns = Vec::with_capacity(fields.len());
+        for field in &fields {
+            let part = self.keep_units(get_field(value.clone(), field.name().as_str()), field.data_type())?;
+            columns.push(NamedExpr::new(part, field.name()));
+        }
+        Ok(Some(columns))
     }
 }
