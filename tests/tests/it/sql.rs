@@ -62,6 +62,15 @@ fn what_a_job_has_written_is_answered_in_every_format() -> Result<()> {
 }
 
 #[test]
+fn the_shell_keeps_its_forms_of_intervals_and_the_types_of_jobs() -> Result<()> {
+    let query = "select interval 1 day, interval 36 hours, array(interval 14 months), \
+                 timestamp '2026-01-02' - timestamp '2026-01-01', left(binary('äb'), 1), elt(1, X'61'), pmod(5F, 1.5)";
+    let answer = sql(&filled()?, &[query, "--output", "csv"])?.succeeded()?;
+    assert_eq!(answer.stdout.lines().last(), Some("1 days,36 hours,[14 mons],PT86400S,ä,a,0.5000000"));
+    Ok(())
+}
+
+#[test]
 fn the_clocks_of_a_job_are_those_of_its_shell() -> Result<()> {
     let workspace = filled()?;
     let job = workspace.file("job.toml", BERLIN)?;
