@@ -81,7 +81,7 @@ async fn attempt(run: &Run, index: usize, export: &Export) -> Result<StepRecord>
     check_streams(table, &frame, &inputs, &session)?;
     let frame = Box::pin(query::answered(planning, &session, frame)).await?;
     let frame = as_sent(table, frame, &inputs, &session)?;
-    let (frame, _) = in_order(export, frame, &session)?;
+    let (frame, columns) = in_order(export, frame, &session)?;
     run.report(index, StepEvent::Resolved(frame.logical_plan()));
     let plan = Box::pin(physical_plan(&session, frame.logical_plan())).await;
     let plan = plan.map_err(|error| places::in_query(table, error))?;
@@ -90,6 +90,7 @@ async fn attempt(run: &Run, index: usize, export: &Export) -> Result<StepRecord>
         Some(rows) => rows,
         None => execute_stream(yielding::put(Arc::clone(&plan))?, session.task_ctx())?,
     };
+    let rows = export::with_readable_intervals(export, rows, columns)?;
     let permission = Box::pin(permit(run, index, export, inputs.digest()));
     let advance = known.map(|known| Advance::of(export, &known, inputs.table_positions()));
     let sent = export::send(&run.stores, export, &sending, advance.as_ref(), rows, permission).await?;

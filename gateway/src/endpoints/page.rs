@@ -9,6 +9,7 @@ use bytes::{BufMut as _, BytesMut};
 use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::StreamExt as _;
 use lake_engine_base::EngineError;
+use lake_engine_warehouse::with_calendar_intervals;
 use lake_gateway_base::problem::Problem;
 use lake_gateway_postgres::types::cells::Cells;
 use lake_gateway_postgres::types::json;
@@ -61,7 +62,7 @@ impl Page {
         if batch.num_rows() == 0 {
             return Ok(());
         }
-        let rows: ArrayRef = Arc::new(StructArray::from(batch.clone()));
+        let rows: ArrayRef = Arc::new(StructArray::from(with_calendar_intervals(batch.schema_ref(), batch)?));
         let cells = Cells::of(&rows)?;
         for row in 0..batch.num_rows() {
             if self.rows == limit || self.text.len() > MOST_BYTES {

@@ -17,12 +17,16 @@ mod web;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use arrow::datatypes::Schema;
+use arrow::array::RecordBatch;
+use arrow::datatypes::{Schema, SchemaRef};
 use datafusion::physical_plan::SendableRecordBatchStream;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_functions::with_calendar_intervals;
 use lake_engine_stores::Stores;
-use lake_job::{Export, ExportTarget, OnChange, Pipeline, Start};
+use lake_job::{Export, ExportFormat, ExportTarget, OnChange, Pipeline, Start};
 
 pub use self::files::note_writer;
 pub use self::folder::{FILE_NUMBER, FolderTarget, Found, SUCCESS_OPTION, has_delta_table, partition_folder, save};
@@ -146,6 +150,29 @@ pub async fn check(
         ExportTarget::Clickhouse(target) => Box::pin(clickhouse::check(stores, target, run, columns)).await,
         ExportTarget::Http(target) => http::check(stores, target),
     }
+}
+
+/// The rows with intervals that are written as `1 days`, for targets that get them as strings. `columns` are those of the query
+/// before it is optimized, which have the units.
+///
+/// # Errors
+/// `internal` when the rows have other columns.
+pub fn with_readable_intervals(
+    export: &Export,
+    rows: SendableRecordBatchStream,
+    columns: SchemaRef,
+) -> Result<SendableRecordBatchStream> {
+    let writes_strings = match &export.target {
+        ExportTarget::Files(target) => !matches!(target.format, ExportFormat::Parquet),
+        ExportTarget::Http(_) => true,
+        ExportTarget::Postgres(_) | ExportTarget::Clickhouse(_) => false,
+    };
+    if !writes_strings {
+        return Ok(rows);
+    }
+    let schema = with_calendar_intervals(&columns, &RecordBatch::new_empty(rows.schema()))?.schema();
+    let batches = rows.map(move |batch| batch.and_then(|batch| Ok(with_calendar_intervals(&columns, &batch)?)));
+    Ok(Box::pin(RecordBatchStreamAdapter::new(schema, batches)))
 }
 
 /// Sends the rows, which have the [`order`] that the target needs. When it fails, the target is as it was; of files in several
