@@ -35,6 +35,7 @@ use tokio::time::timeout;
 use super::Task;
 use super::process::{decoded, encoded, read, write};
 use super::ready::{Ready, Wire, damaged};
+use crate::yielding;
 
 const NAME: &str = "PythonMapExec";
 /// Batches that wait for their reader.
@@ -178,7 +179,9 @@ impl ExecutionPlan for PythonMapExec {
     }
 
     fn execute(&self, _: usize, context: Arc<TaskContext>) -> DataFusionResult<SendableRecordBatchStream> {
-        let rows = through(self.function.clone(), execute_stream(self.input.clone(), context)?);
+        // No pass over the plan has seen the input of a closed node.
+        let input = if self.is_open { self.input.clone() } else { yielding::put(self.input.clone())? };
+        let rows = through(self.function.clone(), execute_stream(input, context)?);
         let projection = self.projection.clone();
         let rows = rows.map(move |batch| -> DataFusionResult<RecordBatch> { Ok(batch?.project(&projection)?) });
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows)))
