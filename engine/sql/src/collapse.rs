@@ -18,6 +18,7 @@ use crate::spark::is_sliding;
 const MIN_RUN: usize = 8;
 /// The columns of a wide projection. DataFusion searches all columns of an input for each name, in every rule.
 pub(crate) const MIN_WIDTH: usize = 200;
+const MIN_UNION_INPUTS: usize = 100;
 /// Nodes that an expression may gain from the values of its columns.
 pub const MAX_INLINED_NODES: usize = 32;
 
@@ -42,6 +43,23 @@ pub(crate) fn collapse(mut plan: LogicalPlan) -> Result<LogicalPlan> {
     }
     merged.flush()?;
     Ok(merged.plan)
+}
+
+/// Gives the inputs of a long union its names. The analyzer does that late, and until then each rule merges their schemas in
+/// quadratic time.
+pub(crate) fn align_union_names(plan: LogicalPlan) -> Result<LogicalPlan> {
+    let aligned = plan.transform_up(|node| {
+        if node.inputs().len() < MIN_UNION_INPUTS {
+            return Ok(Transformed::no(node));
+        }
+        let columns = node.schema().columns();
+        node.map_children(|input| {
+            let LogicalPlan::Projection(side) = input else { return Ok(Transformed::no(input)) };
+            let items = side.expr.into_iter().zip(&columns).map(|(item, column)| item.unalias().alias(&column.name));
+            Ok(Transformed::yes(LogicalPlan::Projection(Projection::try_new(items.collect(), side.input)?)))
+        })
+    });
+    Ok(aligned?.data)
 }
 
 /// The nodes of an expression, and how many more it has when each column is replaced by a value of `size` nodes.

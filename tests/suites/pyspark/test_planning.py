@@ -48,6 +48,11 @@ def test_steps_over_a_wide_data_frame_compute_what_each_would(spark):
         both.select(*names, "c219").collect()
 
 
+def test_a_long_union_matches_columns_by_position(spark):
+    sides = " UNION ALL ".join(f"SELECT id AS {'ab'[n % 2]}, {n} AS {'ba'[n % 2]} FROM range(2)" for n in range(101))
+    assert rows(spark.sql(f"SELECT sum(a), sum(b) FROM ({sides}) WHERE a = 1")) == [(101, 5050)]
+
+
 def test_hints_decide_how_the_sides_of_a_join_meet(spark, capsys):
     def join_of(frame):
         frame.explain()
