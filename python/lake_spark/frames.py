@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pyspark
+from pyspark.errors import utils as error_utils
 from pyspark.sql.connect import plan as plans
 from pyspark.sql.connect.column import Column
 from pyspark.sql.connect.dataframe import DataFrame
@@ -27,10 +28,7 @@ def send_call_sites(plan_class: Any) -> None:
 
     def with_call_site(plan: Any, *arguments: Any, **options: Any) -> None:
         initialize(plan, *arguments, **options)
-        caller = sys._getframe()
-        while caller.f_back and caller.f_code.co_filename.startswith(LIBRARIES):
-            caller = caller.f_back
-        plan._call_site = f"{caller.f_code.co_filename}:{caller.f_lineno}".encode(errors="replace").decode()
+        plan._call_site = call_site()
 
     def create_relation(plan: Any) -> Any:
         relation = create(plan)
@@ -38,6 +36,15 @@ def send_call_sites(plan_class: Any) -> None:
         return relation
 
     plan_class.__init__, plan_class._create_proto_relation = with_call_site, create_relation
+    # For columns PySpark 4 finds the line itself, but would stop in this package.
+    vars(error_utils)["_capture_call_site"] = lambda *_: call_site()
+
+
+def call_site() -> str:
+    caller = sys._getframe()
+    while caller.f_back and caller.f_code.co_filename.startswith(LIBRARIES):
+        caller = caller.f_back
+    return f"{caller.f_code.co_filename}:{caller.f_lineno}".encode(errors="replace").decode()
 
 
 def fillna(frame: Any, original: Callable[..., Any], value: Any, subset: Any = None) -> Any:

@@ -16,7 +16,7 @@ use lake_spark_proto::analyze_plan_response::{
 
 use super::answers::{columns, explanation, semantic_key};
 use super::client::Client;
-use super::columns::{of_row, of_value, tree, unreadable};
+use super::columns::{of_field, of_row, tree, unreadable};
 use super::lending::lend;
 use super::plan::{is_local, is_streaming, query_of};
 use super::problem::unsupported;
@@ -155,7 +155,7 @@ async fn parsed(client: &Client, text: &str) -> Result<Bytes, Fault> {
     }
     let columns = client.columns(&format!("SELECT CAST(NULL AS {text}) AS value")).await?;
     let field = columns.fields().first().ok_or_else(|| unreadable(format!("'{text}' is no type")))?;
-    Ok(of_value(field.data_type()))
+    Ok(of_field(field))
 }
 
 #[cfg(test)]

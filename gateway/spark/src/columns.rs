@@ -19,6 +19,7 @@ use serde_json::Value;
 
 use super::messages::encode;
 use super::problem::unsupported;
+use super::words::words;
 
 /// The one user-defined type that is known.
 pub(super) const VECTOR_CLASS: &str = "org.apache.spark.ml.linalg.VectorUDT";
@@ -45,7 +46,8 @@ pub(super) fn of_value(kind: &DataType) -> Bytes {
     of_field(&Field::new("", kind.clone(), true))
 }
 
-fn of_field(field: &Field) -> Bytes {
+/// The same with the collation of a string, or the fields of an interval.
+pub(super) fn of_field(field: &Field) -> Bytes {
     let kind = field.data_type();
     let kind = match spark_type(field) {
         DataType::Boolean => Kind::Boolean(kinds::Boolean::default()),
@@ -213,6 +215,20 @@ pub(super) fn described_with_metadata(text: &str, zone: &str) -> Result<SchemaRe
         }
     }
     Ok(Arc::new(Schema::new(fields)))
+}
+
+/// Refuses a collation in a schema or type, as JSON or in SQL, of a `place` that would drop it.
+pub(super) fn refuse_collations(schema: &str, place: &str) -> Result<(), Fault> {
+    let is_collated = if schema.starts_with('{') {
+        schema.contains(COLLATIONS) || schema.contains("\"string collate ")
+    } else {
+        words(schema).windows(3).any(|three| matches!(three, [kind, word, name] if kind.is("string") && word.is("collate") && !name.is("utf8_binary")))
+    };
+    if is_collated {
+        Err(unsupported(&format!("a collation in {place}"), "use F.collate() on the strings"))
+    } else {
+        Ok(())
+    }
 }
 
 pub(super) fn unreadable(message: String) -> Fault {

@@ -46,9 +46,10 @@ def test_an_error_names_the_line_of_the_program(shared_spark):
 
 
 def test_an_error_names_the_line_of_its_step(spark):
-    joined, line = spark.range(1).join(spark.range(1), "idd"), sys._getframe().f_lineno
-    with pytest.raises(AnalysisException, match=rf"test_data_frames.py:{line}\b.*no column 'idd'"):
-        joined.distinct().collect()
+    frame = spark.range(1)
+    for step in (lambda: frame.join(frame, "idd"), lambda: frame.filter("idd > 0"), lambda: frame["idd"]):
+        with pytest.raises(AnalysisException, match=rf"test_data_frames.py:{step.__code__.co_firstlineno}\b.*no column 'idd'"):
+            step().distinct().collect()
 
 
 def test_columns_of_other_data_frames(spark):
@@ -80,7 +81,10 @@ def test_steps_lose_no_name_and_no_value(spark):
     kept = odd.localCheckpoint()
     assert kept.dtypes == [("v", "void"), ("d", "interval day"), ("k", "int"), ("k", "int")] and rows(kept) == rows(odd)
     names = spark.createDataFrame([("a",), ("A",)], "s string collate utf8_lcase")
-    assert names.dtypes == [("s", "string collate UTF8_LCASE")] and names.distinct().count() == 1
+    assert names.dtypes == [("s", "string collate UTF8_LCASE")] and names.to(names.schema).distinct().count() == 1
+    for dropping in (F.from_json(F.lit("{}"), names.schema), F.udf(str, "string collate utf8_lcase")("k")):
+        with pytest.raises(PySparkException, match="a collation in"):
+            frame.select(dropping).collect()
 
 
 def test_names_and_texts_that_spark_refuses_are_understood(spark):

@@ -239,7 +239,7 @@ impl Resolver<'_> {
     /// Before the expressions of a plan are resolved.
     pub(super) fn note_frame_step(&mut self, at: PlanId) {
         let (tree, is_step) = (self.tree, self.walk.frame_depth > 0 && !self.is_sql(at.into()));
-        self.provenance.is_frame_step = is_step && !matches!(tree[at], Plan::Join(_));
+        self.provenance.frame_step = (is_step && !matches!(tree[at], Plan::Join(_))).then_some(at);
         self.provenance.has_named_default_alias |=
             is_step && matches!(&tree[at], Plan::Alias { name: Some(name), .. } if same_name(name, DEFAULT_ALIAS));
     }
@@ -250,7 +250,7 @@ impl Resolver<'_> {
             same_name(&column.name, name) || column.qualifier.iter().any(|part| same_name(part, name))
         };
         same_name(name, DEFAULT_ALIAS)
-            && self.provenance.is_frame_step
+            && self.provenance.frame_step.is_some()
             && !self.provenance.has_named_default_alias
             && !scope.input().iter().any(has_name)
     }

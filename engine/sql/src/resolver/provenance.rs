@@ -19,8 +19,8 @@ pub(super) struct Provenance {
     pub(super) shadowed: HashSet<String>,
     /// While a SELECT list is resolved: the ids of its items whose alias an earlier one has, too.
     pub(super) repeated_aliases: HashSet<String>,
-    /// Whether the plan at hand is a step of a data frame with one input.
-    pub(super) is_frame_step: bool,
+    /// The plan at hand, if it is a step of a data frame with one input.
+    pub(super) frame_step: Option<PlanId>,
     /// Whether the program has given a data frame the alias that they otherwise have by default.
     pub(super) has_named_default_alias: bool,
     /// Whether a join so far has rows that one of its sides has no part in.

@@ -119,6 +119,10 @@ impl<'a> Resolver<'a> {
             Origin::Unknown => EngineError::invalid(code, message).into(),
             Origin::CallSite(line) => EngineError::invalid(code, message).within(line).into(),
             Origin::Sql(span) => {
+                let message = match self.provenance.frame_step.map(|step| self.tree.origin(step)) {
+                    Some(Origin::CallSite(line)) => format!("{line}: {message}"),
+                    _ => message,
+                };
                 let span = Span::new(location(span.start), location(span.end));
                 let diagnostic = Diagnostic::new_error(message.clone(), Some(span));
                 DataFusionError::from(EngineError::invalid(code, message)).with_diagnostic(diagnostic)

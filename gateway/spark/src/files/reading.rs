@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 
 use super::request::{engine_options, file_format};
 use crate::client::Client;
-use crate::columns::{described, unreadable};
+use crate::columns::{described, refuse_collations, unreadable};
 use crate::options::Direction;
 use crate::statement::columns_of;
 
@@ -104,6 +104,7 @@ impl Reading {
     /// # Errors
     /// `invalid-job` for a text that describes none.
     pub(crate) async fn declared_columns(&self, client: &Client) -> Result<Option<SchemaRef>, Fault> {
+        refuse_collations(self.schema.as_deref().unwrap_or_default(), "the schema of a reader")?;
         Ok(match &self.schema {
             Some(text) if text.starts_with('{') => Some(described(text, &client.time_zone())?),
             Some(text) => {

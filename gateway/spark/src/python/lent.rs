@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::function::Function;
 use crate::client::{Client, Lent};
-use crate::columns::{plain, plain_columns, unreadable};
+use crate::columns::{plain, plain_columns, refuse_collations, unreadable};
 use crate::problem::unsupported;
 
 /// The processes of a gateway; `None` where the operator has named no Python.
@@ -105,6 +105,7 @@ fn pool(client: &Client, function: &Function) -> Result<Pool, Fault> {
 /// # Errors
 /// `invalid-job` for what is no type.
 async fn returned(client: &Client, function: &Function) -> Result<DataType, Fault> {
+    refuse_collations(&function.returns, "the type of a Python function")?;
     let columns = client.columns(&format!("SELECT CAST(NULL AS {}) AS value", function.returns)).await?;
     let value = columns.fields().first();
     let value = value.ok_or_else(|| unreadable(format!("'{}' is no type", function.returns)))?;

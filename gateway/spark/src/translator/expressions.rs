@@ -16,7 +16,7 @@ use lake_syntax::{
 use prost::Message;
 
 use super::{INSTEAD, Translator};
-use crate::columns::{of_json, of_value};
+use crate::columns::{of_json, of_value, refuse_collations};
 use crate::messages::decode;
 use crate::problem::{syntax_error, unsupported};
 use crate::python::split_argument;
@@ -368,6 +368,7 @@ fn call_site(common: Option<Bytes>) -> Option<String> {
 }
 
 pub(super) fn type_in_json(text: &str) -> Result<String, Fault> {
+    refuse_collations(text, "the schema of a function")?;
     let data_type = serde_json::from_str::<serde_json::Value>(text).ok().and_then(|json| of_json(&json, "UTC"));
     let refusal = || unsupported(&format!("the schema {text}"), "write it as 'a int, b string'");
     type_name(&of_value(&data_type.ok_or_else(refusal)?))

@@ -34,6 +34,7 @@ impl Resolver<'_> {
             if !self.function_names().any(|known| known.eq_ignore_ascii_case(name)) {
                 return Err(self.unknown_function(node, name));
             }
+            let name = name.split('#').next().unwrap_or(name);
             let message =
                 format!("{name} is a function of one row: leave out its OVER, FILTER, WITHIN GROUP or DISTINCT");
             return Err(self.unsupported(at, message));

@@ -34,9 +34,9 @@ impl Resolver<'_> {
     /// Resolves a plan in which the names of `outer` can be used besides its own.
     pub(in crate::resolver) fn plan(&mut self, id: PlanId, outer: &Scope) -> Result<Relation> {
         self.walk.nesting += 1;
-        let is_frame_step = self.provenance.is_frame_step;
+        let frame_step = self.provenance.frame_step.take();
         let resolved = self.chain(id, outer);
-        self.provenance.is_frame_step = is_frame_step;
+        self.provenance.frame_step = frame_step;
         self.walk.nesting -= 1;
         resolved
     }

@@ -96,15 +96,19 @@ impl Resolver<'_> {
     ) -> Result<Relation> {
         let mut items = Vec::with_capacity(fields.len());
         for field in fields {
-            let wanted = self.arrow_type(at.into(), &field.data_type)?;
             let name = std::slice::from_ref(&field.name);
             let old = match self.match_attribute(at.into(), name, &input.attributes)? {
                 Some((found, _)) => found,
                 None if field.is_nullable => NamedExpr::new(lit(ScalarValue::Null), &field.name),
                 None => return Err(self.unresolved_column(at.into(), name, &input.attributes)),
             };
-            let arranged = self.arrange_fields(old.expr, &wanted)?;
-            let expr = self.explicit_cast(at.into(), arranged, &wanted)?;
+            let arranged = if matches!(field.data_type, ast::DataType::String { .. }) {
+                old.expr
+            } else {
+                let wanted = self.arrow_type(at.into(), &field.data_type)?;
+                self.arrange_fields(old.expr, &wanted)?
+            };
+            let expr = self.cast_to_declared(at.into(), arranged, &field.data_type)?;
             let metadata = field.metadata.as_deref().filter(|json| *json != "{}").map(Into::into).or(old.metadata);
             items.push(NamedExpr { expr, name: field.name.as_str().into(), qualifier: old.qualifier, metadata });
         }
