@@ -21,6 +21,8 @@ pub(crate) const MIN_WIDTH: usize = 200;
 const MIN_UNION_INPUTS: usize = 100;
 /// Nodes that an expression may gain from the values of its columns.
 pub const MAX_INLINED_NODES: usize = 32;
+/// The same for a condition. Each filter of a run has its own copy, and the analyzer takes cubic time in its depth.
+const MAX_CONDITION_NODES: usize = 12;
 
 /// The same columns and rows, with fewer projections.
 pub(crate) fn collapse(mut plan: LogicalPlan) -> Result<LogicalPlan> {
@@ -109,14 +111,18 @@ impl MergedSteps {
     fn push(&mut self, step: LogicalPlan) -> Result<()> {
         match step {
             LogicalPlan::Filter(filter) => {
-                if !self.can_inline(&filter.predicate) {
+                if self.gained_nodes(&filter.predicate) > MAX_CONDITION_NODES {
                     self.flush()?;
                 }
                 let predicate = self.inline(filter.predicate)?;
                 self.plan = LogicalPlan::Filter(Filter::new(predicate, Arc::new(take(&mut self.plan))));
             }
             LogicalPlan::Projection(projection) => {
-                if !projection.expr.iter().all(|item| matches!(item, Expr::Column(_)) || self.can_inline(item)) {
+                if !projection
+                    .expr
+                    .iter()
+                    .all(|item| matches!(item, Expr::Column(_)) || self.gained_nodes(item) <= MAX_INLINED_NODES)
+                {
                     self.flush()?;
                 }
                 let mut values = Vec::new();
@@ -144,8 +150,8 @@ impl MergedSteps {
         counts.into_iter().any(|(column, count)| count > 1 && is_computed(&column.name))
     }
 
-    fn can_inline(&self, expr: &Expr) -> bool {
-        count_nodes(expr, &|name| self.values.get(name).map(|(_, nodes)| *nodes)).1 <= MAX_INLINED_NODES
+    fn gained_nodes(&self, expr: &Expr) -> usize {
+        count_nodes(expr, &|name| self.values.get(name).map(|(_, nodes)| *nodes)).1
     }
 
     fn inline(&self, expr: Expr) -> Result<Expr> {
