@@ -61,6 +61,7 @@ fn a_mistake_has_its_place_and_condition() {
         ("SELECT 1 > > 2", 12, ParseError::SYNTAX),
         ("SELECT 1; DROP TABLE t", 11, ParseError::MISPLACED),
         ("SELECT a::TIMESTAMP(2)", 20, "UNSUPPORTED_DATATYPE"),
+        ("FROM range(3 ORDER BY 1)", 6, ParseError::SYNTAX),
         ("SELECT 128Y", 8, "INVALID_NUMERIC_LITERAL_RANGE"),
         ("SELECT 1 /* /* */", 10, "UNCLOSED_BRACKETED_COMMENT"),
         ("SELECT INTERVAL '1-12' YEAR TO MONTH", 17, "INVALID_INTERVAL_FORMAT"),

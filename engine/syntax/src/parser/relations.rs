@@ -5,7 +5,7 @@ use super::operators::Precedence;
 use crate::error::{ParseError, Result};
 use crate::lexer::Kind;
 use crate::literals;
-use crate::tree::{Expr, ExprId, Plan, PlanId, Position, TableVersion, Transform};
+use crate::tree::{Call, Expr, ExprId, Plan, PlanId, Position, TableVersion, Transform};
 
 impl Parser<'_> {
     /// One table, function or subquery with its alias.
@@ -45,6 +45,10 @@ impl Parser<'_> {
             return self.table();
         }
         let call = self.call(name)?;
+        if call.is_distinct || call.ignores_nulls.is_some() || !call.order_by.is_empty() {
+            let message = "expected a table function without DISTINCT, ORDER BY or IGNORE NULLS";
+            return Err(ParseError::new(start, ParseError::SYNTAX, message));
+        }
         Ok(self.add_plan(start, Plan::TableFunction(call)))
     }
 
@@ -137,7 +141,9 @@ impl Parser<'_> {
         let has_names = alias.as_ref().is_some_and(|(_, columns)| columns.len() > 1);
         let fields = |row: ExprId| match &self.tree[row] {
             Expr::Row(fields) => fields.clone(),
-            Expr::Call(call) if (has_names || is_bare) && call.name == "struct" => call.arguments.clone(),
+            Expr::Call(call) if (has_names || is_bare) && **call == Call::new("struct", call.arguments.clone()) => {
+                call.arguments.clone()
+            }
             _ => vec![row],
         };
         let rows = rows.into_iter().map(fields).collect();
