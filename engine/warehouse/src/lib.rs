@@ -229,7 +229,7 @@ pub struct Prepared {
     text: Arc<str>,
     columns: SchemaRef,
     parameters: Vec<Option<DataType>>,
-    /// A hash of the plan of a query with parameters. While that stays the same, so do its columns.
+    /// A hash of the plan of a query. While that stays the same, so do its columns.
     fingerprint: Option<u64>,
     /// Which of its rows it gives; `None` for all.
     part: Option<Part>,

@@ -27,7 +27,7 @@ use super::journal::Watch;
 use super::partition_order::{coalesce_in_order, execute_in_order, is_serial, is_small, mixes_rows, serial};
 use super::queue::{Place, needs_place};
 use super::remembered::Question;
-use super::session::Session;
+use super::session::{Session, fingerprint};
 use super::view::{Behind, Planned};
 use super::{Answer, Prepared, parts};
 
@@ -39,7 +39,7 @@ impl Session {
         };
         let planned = of_part.as_ref().unwrap_or(planned);
         let Planned { context, plan: query, .. } = planned;
-        if prepared.parameters.is_empty() {
+        if prepared.parameters.is_empty() && prepared.fingerprint != Some(fingerprint(planned)) {
             check_columns(&prepared.columns, planning::columns(context, query)?.as_ref())?;
         }
         let is_work = needs_place(query)?;

@@ -231,7 +231,7 @@ impl Session {
             (Asked::Columns(_) | Asked::QueryColumns(_), _) => shown::texts(shown::COLUMNS),
             _ => Arc::new(Schema::empty()),
         };
-        let is_checked = matches!(asked, Asked::Rows(_)) && !parameters.is_empty();
+        let is_checked = matches!(asked, Asked::Rows(_));
         let fingerprint = planned.as_ref().filter(|_| is_checked).map(fingerprint);
         Ok(Prepared { asked: Arc::new(asked), text: text.into(), columns, parameters, fingerprint, part: None })
     }
@@ -454,7 +454,7 @@ fn columns(planned: &Planned, parameters: &[Option<DataType>]) -> Result<SchemaR
 }
 
 /// Covers the columns of each table that is read, and not its version. It costs far less than [`columns`].
-fn fingerprint(planned: &Planned) -> u64 {
+pub(super) fn fingerprint(planned: &Planned) -> u64 {
     let mut hasher = DefaultHasher::new();
     planned.plan.hash(&mut hasher);
     hasher.finish()
