@@ -1,6 +1,6 @@
 """Long data frames, hints for joins, and steps that depend on the columns of their input."""
 import pytest
-from pyspark.errors import AnalysisException
+from pyspark.errors import AnalysisException, PySparkException
 from pyspark.sql import functions as F
 
 
@@ -51,6 +51,14 @@ def test_steps_over_a_wide_data_frame_compute_what_each_would(spark):
 def test_a_long_union_matches_columns_by_position(spark):
     sides = " UNION ALL ".join(f"SELECT id AS {'ab'[n % 2]}, {n} AS {'ba'[n % 2]} FROM range(2)" for n in range(101))
     assert rows(spark.sql(f"SELECT sum(a), sum(b) FROM ({sides}) WHERE a = 1")) == [(101, 5050)]
+
+
+def test_a_long_sum_adds_from_the_left(spark):
+    terms = " + ".join(["n"] * 20)
+    assert rows(spark.sql(f"SELECT {terms} + 1 FROM VALUES 2, NULL AS t(n) GROUP BY {terms}")) == [(41,), (None,)]
+    assert rows(spark.sql(f"SELECT {terms} + -20 + 2147483647 FROM VALUES 1, NULL AS t(n)")) == [(2147483647,), (None,)]
+    with pytest.raises(PySparkException, match="(?i)overflow"):
+        spark.sql(f"SELECT {terms} + 2147483647 + -20 FROM VALUES 1 AS t(n)").collect()
 
 
 def test_hints_decide_how_the_sides_of_a_join_meet(spark, capsys):

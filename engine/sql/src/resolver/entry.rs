@@ -20,6 +20,7 @@ use super::relation::{Attribute, Relation};
 use super::scope::Scope;
 use super::state::{Naming, Resolver};
 use crate::collapse::{MIN_WIDTH, align_union_names, collapse};
+use crate::spark::flatten_sums;
 
 /// Joins, aggregates, windows and their like on top of each other. DataFusion plans and runs them recursively.
 const MAX_OPERATORS: usize = 500;
@@ -131,7 +132,7 @@ fn resolve(session: &SessionState, query: &ast::Query, tables: Tables, naming: N
     check_height(&rows.plan, |_| true, MAX_HEIGHT)?;
     rows.plan = collapse(rows.plan)?;
     resolver.check_calls_are_planned(query.root, &rows.plan)?;
-    rows.plan = align_union_names(resolver.unnest_subqueries(rows.plan)?)?;
+    rows.plan = align_union_names(flatten_sums(resolver.unnest_subqueries(rows.plan)?)?)?;
     resolver.output(rows)
 }
 

@@ -9,14 +9,19 @@ use arrow::array::{Array, ArrayRef, AsArray, Datum};
 use arrow::compute::kernels::numeric::{add, div, mul, neg, rem, sub};
 use arrow::datatypes::{DataType, Field, FieldRef, Float64Type};
 use arrow::error::ArrowError;
+use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{ScalarValue, exec_datafusion_err, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{
-    ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+    ColumnarValue, Expr, LogicalPlan, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    Volatility,
 };
 use datafusion::physical_expr_common::datum::apply;
 use lake_engine_base::sql_type::sql_type;
+
+/// Shorter sums stay nested.
+const MIN_ADDITIONS: usize = 16;
 
 /// What is computed of numbers of one type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -71,6 +76,32 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     Operation::ALL.into_iter().map(|operation| Arc::new(function(operation))).collect()
 }
 
+/// Makes one call of each long `a + b + c …`, which adds from the left, too. DataFusion takes cubic time in the depth of calls.
+/// Keys of groups must have been matched before, because `a + b` is no part of it any more.
+pub(crate) fn flatten_sums(plan: LogicalPlan) -> Result<LogicalPlan> {
+    let flatten = |sum: Expr| -> Result<Transformed<Expr>> {
+        let (mut terms, mut rest) = (Vec::new(), &sum);
+        while let Expr::ScalarFunction(call) = rest
+            && let ("lake_add", [left, right]) = (call.name(), call.args.as_slice())
+        {
+            terms.push(right);
+            rest = left;
+        }
+        if terms.len() < MIN_ADDITIONS {
+            return Ok(Transformed::no(sum));
+        }
+        terms.push(rest);
+        Ok(Transformed::yes(function(Operation::Add).call(terms.into_iter().rev().cloned().collect())))
+    };
+    let flat = plan.transform_up(|node| match node {
+        LogicalPlan::Projection(_) | LogicalPlan::Filter(_) => {
+            node.map_expressions(|expr| expr.transform_down(flatten))
+        }
+        other => Ok(Transformed::no(other)),
+    });
+    Ok(flat?.data)
+}
+
 fn function(operation: Operation) -> ScalarUDF {
     ScalarUDF::from(Checked::new(operation))
 }
@@ -86,7 +117,11 @@ struct Checked {
 
 impl Checked {
     fn new(operation: Operation) -> Self {
-        let signature = Signature::any(if operation == Operation::Negate { 1 } else { 2 }, Volatility::Immutable);
+        let signature = match operation {
+            Operation::Add => Signature::variadic_any(Volatility::Immutable),
+            Operation::Negate => Signature::any(1, Volatility::Immutable),
+            _ => Signature::any(2, Volatility::Immutable),
+        };
         Self { operation, name: format!("lake_{}", operation.names().0), is_operator: false, signature }
     }
 }
@@ -102,7 +137,7 @@ impl ScalarUDFImpl for Checked {
         match arguments {
             [value] => Ok(format!("({sign} {})", value.schema_name())),
             [left, right] => Ok(format!("{} {sign} {}", left.schema_name(), right.schema_name())),
-            _ => internal_err!("{} takes 1 or 2 arguments", self.name()),
+            terms => Ok(terms.iter().map(|term| term.schema_name().to_string()).collect::<Vec<_>>().join(" + ")),
         }
     }
 
@@ -125,7 +160,9 @@ impl ScalarUDFImpl for Checked {
 
     fn invoke_with_args(&self, arguments: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let result = match (self.operation, arguments.args.as_slice()) {
-            (Operation::Add, [left, right]) => apply(left, right, add),
+            (Operation::Add, [first, terms @ ..]) => {
+                terms.iter().try_fold(first.clone(), |sum, term| apply(&sum, term, add))
+            }
             (Operation::Subtract, [left, right]) => apply(left, right, sub),
             (Operation::Multiply, [left, right]) => apply(left, right, mul),
             (Operation::Negate, [ColumnarValue::Scalar(value)]) => match neg(value.to_array()?.as_ref()) {

@@ -29,7 +29,7 @@ use lake_engine_base::EngineError;
 use lake_engine_base::dialect::{EvalMode, Spoken};
 use lake_engine_functions::{self as functions, string_casts};
 
-pub(crate) use self::arithmetic::Operation;
+pub(crate) use self::arithmetic::{Operation, flatten_sums};
 pub(crate) use self::nans::{NAME as NORMALIZE_NAN, normalize_aggregate};
 pub use self::reordered_structs::has_reordered_structs;
 pub(crate) use self::reordered_structs::is_reordered;
