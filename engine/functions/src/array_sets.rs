@@ -1,6 +1,6 @@
 //! What two arrays have in common, and what only one has. Pure.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef};
@@ -10,7 +10,7 @@ use datafusion::common::plan_err;
 use datafusion::error::Result;
 use datafusion::logical_expr::ScalarUDF;
 
-use super::arguments::{Kind, cast_type};
+use super::arguments::{Kind, cast_type, takes};
 use super::call::Call;
 use super::conditions::common_type;
 use super::function::{function, gives, gives_type_of};
@@ -21,6 +21,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         function("array_intersect", takes_arrays, gives_type_of(0), |call| chosen(call, true)),
         function("array_except", takes_arrays, gives_type_of(0), |call| chosen(call, false)),
         function("arrays_overlap", takes_arrays, gives(DataType::Boolean), overlap),
+        function("items_by_keys", takes(3, &[Kind::List, Kind::List, Kind::List]), gives_type_of(0), items_by_keys),
     ]
 }
 
@@ -47,6 +48,20 @@ fn chosen(call: &Call<'_>, are_shared: bool) -> Result<ArrayRef> {
             let item = ours.row(*place);
             others.contains(&item) == are_shared && seen.insert(item)
         }));
+        Ok(true)
+    })
+}
+
+/// Of items, their keys and wanted keys: the first item with each wanted key.
+fn items_by_keys(call: &Call<'_>) -> Result<ArrayRef> {
+    let (items, keys, wanted) = (call.lists(0)?, call.lists(1)?, call.lists(2)?);
+    let (ours, theirs) = comparable(keys.items(), wanted.items())?;
+    lists(call, items.items(), |row, places| {
+        let (Some(items), Some(keys), Some(wanted)) = (items.range(row), keys.range(row), wanted.range(row)) else {
+            return Ok(false);
+        };
+        let first: HashMap<Row<'_>, usize> = keys.map(|place| ours.row(place)).zip(items).rev().collect();
+        places.extend(wanted.filter_map(|place| first.get(&theirs.row(place)).copied()));
         Ok(true)
     })
 }

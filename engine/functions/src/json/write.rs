@@ -51,13 +51,52 @@ pub(super) fn to_json(call: &Call<'_>) -> Result<ArrayRef> {
     if !values.data_type().is_nested() {
         return exec_err!("to_json takes a struct, an array or a map, not {}", values.data_type());
     }
-    let options = Options::of(call, 1, &["dateFormat", "ignoreNullFields", "timestampFormat"])?;
+    let options = Options::of(call, 1, &["dateFormat", "ignoreNullFields", "pretty", "timestampFormat"])?;
     let formats = Formats {
         times: TimeWriter::new(call, &options)?,
         keeps_nulls: options.get("ignoreNullFields").is_some_and(|value| value.eq_ignore_ascii_case("false")),
     };
-    let write = writer(&values, &formats)?;
+    let mut write = writer(&values, &formats)?;
+    if options.get("pretty").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+        write = pretty(write);
+    }
     call.write_texts(|row, text| if values.is_null(row) { Ok(None) } else { write(row, text).map(Some) })
+}
+
+/// Each member of an object has a line, and the items of an array share one.
+fn pretty(write: Write<'_>) -> Write<'_> {
+    Box::new(move |row, text| {
+        let mut compact = String::new();
+        write(row, &mut compact)?;
+        let (mut open, mut is_quoted, mut letters) = (Vec::<char>::new(), false, compact.chars());
+        let gap = |open: &[char], bracket: Option<char>| match bracket {
+            Some('{') => format!("\n{}", "  ".repeat(open.iter().filter(|outer| **outer == '{').count())),
+            _ => " ".to_owned(),
+        };
+        while let Some(letter) = letters.next() {
+            is_quoted ^= letter == '"';
+            match letter {
+                '\\' => text.extend([letter].into_iter().chain(letters.next())),
+                _ if is_quoted => text.push(letter),
+                ':' => text.push_str(" : "),
+                '{' | '[' if letters.as_str().starts_with(['}', ']']) => {
+                    text.extend([letter, ' '].into_iter().chain(letters.next()));
+                }
+                '{' | '[' | ',' => {
+                    open.extend((letter != ',').then_some(letter));
+                    text.push(letter);
+                    text.push_str(&gap(&open, open.last().copied()));
+                }
+                '}' | ']' => {
+                    let bracket = open.pop();
+                    text.push_str(&gap(&open, bracket));
+                    text.push(letter);
+                }
+                _ => text.push(letter),
+            }
+        }
+        Ok(())
+    })
 }
 
 fn writer<'a>(values: &'a ArrayRef, formats: &'a Formats) -> Result<Write<'a>> {

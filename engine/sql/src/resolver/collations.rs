@@ -172,6 +172,18 @@ impl Resolver<'_> {
                 let keys = arguments.iter().map(|value| self.collation_key(value.clone(), collation));
                 self.collation_kernel(name, keys.collect::<Result<_>>()?)?
             }
+            "array_distinct" | "array_except" | "array_intersect" | "array_union"
+                if !arguments.iter().any(Expr::is_volatile) =>
+            {
+                let collation = collation?;
+                let keys = arguments.iter().map(|value| self.collation_key(value.clone(), collation));
+                let wanted = self.session.udf(name)?.call(keys.collect::<Result<_>>()?);
+                let items = self.collation_kernel("concat", arguments.to_vec())?;
+                self.collation_kernel(
+                    "items_by_keys",
+                    vec![items.clone(), self.collation_key(items, collation)?, wanted],
+                )?
+            }
             "greatest" | "least" => {
                 let (collation, mut pairs) = (collation?, Vec::new());
                 for value in arguments.iter() {

@@ -52,7 +52,12 @@ impl Resolver<'_> {
     }
 
     /// All arguments by position.
-    pub(super) fn call_arguments(&mut self, at: NodeId, call: &ast::Call, scope: &Scope) -> Result<Vec<Expr>> {
+    pub(in crate::resolver) fn call_arguments(
+        &mut self,
+        at: NodeId,
+        call: &ast::Call,
+        scope: &Scope,
+    ) -> Result<Vec<Expr>> {
         let (tree, mut arguments) = (self.tree, Vec::with_capacity(call.arguments.len()));
         for &id in &call.arguments {
             match &tree[id] {

@@ -64,7 +64,7 @@ impl Resolver<'_> {
             }
             ast::Expr::InList { value, list } => {
                 let value = self.expression(*value, scope)?;
-                let list = list.iter().map(|item| self.expression(*item, scope)).collect::<Result<_>>()?;
+                let list = self.call_arguments(at, &ast::Call::new("array", list.clone()), scope)?;
                 self.in_list(at, value, list)
             }
             ast::Expr::Like { kind, value, pattern, escape } => self
