@@ -66,6 +66,9 @@ impl Resolver<'_> {
             let nulls_first = key.nulls_first.unwrap_or(key.is_ascending);
             resolved.push(self.comparison_key(value)?.sort(key.is_ascending, nulls_first));
         }
+        if let Some((_, leading)) = resolved.split_last_mut() {
+            self.normalize_zeros(leading)?;
+        }
         Ok(resolved)
     }
 
@@ -132,6 +135,10 @@ impl Resolver<'_> {
             }
         }
         let mut order_by = self.sort_keys(&window.order_by, scope)?;
+        // The ties of the last key are peers.
+        if let Some(last) = order_by.last_mut() {
+            self.normalize_zeros(std::slice::from_mut(last))?;
+        }
         let Some(frame) = window.frame else {
             let frame = WindowFrame::new((!order_by.is_empty()).then_some(false));
             return Ok(WindowSpec { partition_by, order_by, frame });

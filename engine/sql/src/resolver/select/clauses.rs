@@ -4,10 +4,10 @@ use std::mem::take;
 use std::sync::Arc;
 
 use arrow::datatypes::DataType;
-use datafusion::common::Column;
 use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::{Column, ScalarValue};
 use datafusion::error::Result;
-use datafusion::logical_expr::{Distinct, DistinctOn, Expr, LogicalPlan, Sort, SortExpr};
+use datafusion::logical_expr::{Distinct, DistinctOn, Expr, LogicalPlan, Sort, SortExpr, lit};
 use lake_syntax::{self as ast, ExprId, PlanId};
 
 use super::aggregate::Source;
@@ -33,11 +33,6 @@ impl Clauses {
         let keys = self.distinct_on.iter_mut().chain(&mut self.order).map(|key| &mut key.expr);
         self.having.iter_mut().chain(&mut self.qualify).chain(keys).collect()
     }
-}
-
-/// SORT BY sorts all rows, too: then those of each partition are sorted.
-pub(super) fn sorted(plan: LogicalPlan, expr: Vec<SortExpr>) -> LogicalPlan {
-    if expr.is_empty() { plan } else { LogicalPlan::Sort(Sort { expr, input: Arc::new(plan), fetch: None }) }
 }
 
 impl Resolver<'_> {
@@ -206,6 +201,24 @@ impl Resolver<'_> {
         Ok(self.comparison_key(value)?.sort(key.is_ascending, nulls_first))
     }
 
+    /// SORT BY sorts all rows, too: then those of each partition are sorted.
+    pub(super) fn sorted(&self, plan: LogicalPlan, mut expr: Vec<SortExpr>) -> Result<LogicalPlan> {
+        let Some((_, leading)) = expr.split_last_mut() else { return Ok(plan) };
+        self.normalize_zeros(leading)?;
+        Ok(LogicalPlan::Sort(Sort { expr, input: Arc::new(plan), fetch: None }))
+    }
+
+    /// For keys whose ties matter. Arrow sorts `-0.0` before `0.0`, and their sum is `0.0`.
+    pub(in crate::resolver) fn normalize_zeros(&self, keys: &mut [SortExpr]) -> Result<()> {
+        for key in keys {
+            let data_type = self.data_type(&key.expr)?;
+            if data_type.is_floating() {
+                key.expr = take(&mut key.expr) + lit(ScalarValue::new_zero(&data_type)?);
+            }
+        }
+        Ok(())
+    }
+
     /// The operators above the aggregation.
     fn plan_clauses(
         &mut self,
@@ -239,7 +252,7 @@ impl Resolver<'_> {
         columns.extend(further);
         let plan = self.project_block(block, columns)?;
         if select.distinct.is_none() {
-            return Ok(sorted(plan, order));
+            return self.sorted(plan, order);
         }
         let all: Vec<Expr> = plan.schema().iter().map(Expr::from).collect();
         if !is_distinct {
@@ -253,7 +266,7 @@ impl Resolver<'_> {
         } else {
             Distinct::On(DistinctOn::try_new(keys, all, None, Arc::new(plan))?)
         };
-        Ok(sorted(LogicalPlan::Distinct(distinct), order))
+        self.sorted(LogicalPlan::Distinct(distinct), order)
     }
 }
 

@@ -13,7 +13,6 @@ use lake_syntax::{self as ast, ExprId};
 
 use super::aggregate::Source;
 use super::block::Block;
-use super::clauses::sorted;
 use super::inspect::{contains, is_aggregate, is_unnest, is_window, local_nodes, references};
 use crate::resolver::relation::{Attribute, Relation, Visibility};
 use crate::resolver::scope::Scope;
@@ -109,7 +108,8 @@ impl Resolver<'_> {
             && self.means_all(key.value, &visible)
             && self.means_all(key.value, &dropped.attributes)
         {
-            return Ok(Relation::new(sorted(input.plan, self.order_by_all(key, &visible)?), input.attributes));
+            let keys = self.order_by_all(key, &visible)?;
+            return Ok(Relation::new(self.sorted(input.plan, keys)?, input.attributes));
         }
         let mut keys = Vec::with_capacity(order.keys.len());
         for key in &order.keys {
@@ -121,7 +121,7 @@ impl Resolver<'_> {
         }
         let mut block = Block::new(input.plan);
         self.compute_windows(&mut block, &[], keys.iter_mut().map(|key| &mut key.expr).collect())?;
-        Ok(Relation::new(sorted(block.plan, keys), input.attributes))
+        Ok(Relation::new(self.sorted(block.plan, keys)?, input.attributes))
     }
 
     /// Columns that were left out come last, and within an aggregate first.
