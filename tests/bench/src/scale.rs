@@ -68,7 +68,11 @@ fn stage_machine(workers: u32, cores: u32, tasks_per_stage: u32) -> anyhow::Resu
                 Action::Ended { end: Err(fault), .. } | Action::Refused { fault, .. } => {
                     bail!("the query failed: {fault}")
                 }
-                Action::Cancel { .. } | Action::Adopted { .. } | Action::SizeStage { .. } | Action::Retired { .. } => {}
+                Action::Cancel { .. }
+                | Action::Adopted { .. }
+                | Action::SizeStage { .. }
+                | Action::Restored { .. }
+                | Action::Retired { .. } => {}
             }
         }
     }
