@@ -68,7 +68,8 @@ impl<O> Queries<O> {
                 let tried = graph.stages.get(&booking.stage).and_then(|stage| stage.avoid(booking.task)).cloned();
                 self.health.succeeded(now, worker, tried.unwrap_or_default());
             }
-            Outcome::FailedTransiently(fault) if fault.code == codes::STORE => {
+            // A connection to a store that is refused or has no route fails as `io`.
+            Outcome::FailedTransiently(fault) if [codes::STORE, "io"].contains(&fault.code.as_str()) => {
                 self.health.store_failed(worker, fault.message.clone());
             }
             Outcome::FailedTransiently(fault) if is_of_disk(fault) => {

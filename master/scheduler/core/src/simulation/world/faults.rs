@@ -69,7 +69,7 @@ impl World {
                         self.queries.get_mut(&attempt.launch.attempt.query).unwrap().user_error = true;
                         Outcome::Failed(Fault::new(ErrorClass::InvalidJob, "sql-runtime", "the user's fault"))
                     } else {
-                        Outcome::FailedTransiently(Fault::new(ErrorClass::Unavailable, "io", "for a while"))
+                        Outcome::FailedTransiently(Fault::new(ErrorClass::Unavailable, "away", "for a while"))
                     };
                     self.report(&attempt.launch, fault);
                 }
