@@ -15,6 +15,9 @@
 //!
 //! Never here: how a query is planned and run, which is the engine's (`lake_engine_warehouse`).
 
+// The future of an operation holds plans, and the compiler follows their types to see that it is `Send`.
+#![recursion_limit = "256"]
+
 mod analysis;
 mod answers;
 mod buckets;
