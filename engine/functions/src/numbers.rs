@@ -54,9 +54,9 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         // DataFusion's refuses what is below 0.
         of_double("sqrt", |value| Some(value.sqrt())),
         // Where a logarithm has no value, it is NULL.
-        of_double("ln", |value| has_logarithm(&value).then(|| value.ln())),
+        of_double("ln", |value| has_logarithm(&value).then(|| exponentials::ln(value))),
         of_double("log10", |value| has_logarithm(&value).then(|| value.log10())),
-        of_double("log2", |value| has_logarithm(&value).then(|| value.ln() / std::f64::consts::LN_2)),
+        of_double("log2", |value| has_logarithm(&value).then(|| exponentials::ln(value) / std::f64::consts::LN_2)),
         of_double("log1p", |value| (value > -1.0 || value.is_nan()).then(|| value.ln_1p())),
         function("log", takes(1, &[Kind::Double, Kind::Double]), gives(DataType::Float64), log),
         function("e", takes(0, &[]), gives(DataType::Float64), |call| {
@@ -159,8 +159,8 @@ fn log(call: &Call<'_>) -> Result<ArrayRef> {
     let second = if call.len() > 1 { Some(call.numbers::<Float64Type>(1)?) } else { None };
     let logarithm = |row| {
         let first = first.get(row).filter(has_logarithm)?;
-        let Some(second) = &second else { return Some(first.ln()) };
-        Some(second.get(row).filter(has_logarithm)?.ln() / first.ln())
+        let Some(second) = &second else { return Some(exponentials::ln(first)) };
+        Some(exponentials::ln(second.get(row).filter(has_logarithm)?) / exponentials::ln(first))
     };
     Ok(call.find::<Float64Type>(logarithm))
 }

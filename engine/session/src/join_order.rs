@@ -7,7 +7,7 @@
 //! - `graph`: the rows of any part of a region, and the search for the best order.
 //! - `estimate` and `conditions`: the rows and values of any node.
 //! - `sides`: which side is kept in memory, and whether all tasks share it. `hints` overrules it.
-//! - `not_in`, `exchanges` and `sizes`: what else follows from the estimates.
+//! - `not_in`, `exchanges`, `sizes` and `small_products`: what else follows from the estimates.
 
 mod conditions;
 mod estimate;
@@ -18,6 +18,7 @@ mod not_in;
 mod region;
 mod sides;
 pub(crate) mod sizes;
+mod small_products;
 #[cfg(test)]
 mod tests;
 
@@ -39,6 +40,7 @@ use self::exchanges::Exchanges;
 use self::hints::HintedJoins;
 use self::not_in::NotIn;
 use self::region::Region;
+use self::small_products::SmallProducts;
 
 /// A query whose tables all have fewer rows stays as it is.
 const LEAST_ROWS: f64 = 100_000.0;
@@ -55,6 +57,8 @@ pub(crate) fn rules() -> Vec<Rule> {
 fn rules_with(rule: JoinOrder) -> Vec<Rule> {
     let (mut rules, selection) = (PhysicalOptimizer::new().rules, JoinSelection::new());
     if let Some(position) = rules.iter().position(|rule| rule.name() == selection.name()) {
+        rules.remove(position);
+        rules.insert(position, Arc::new(SmallProducts(selection)));
         rules.insert(position + 1, Arc::new(NotIn));
         rules.insert(position + 2, Arc::new(rule));
         rules.insert(position + 3, Arc::new(HintedJoins));

@@ -30,6 +30,16 @@ const SAME: &str = "SAME TEXT AS ABOVE";
 /// A `StorageLevel` of Spark that keeps nothing, and has one replica.
 const NOT_STORED: &[u8] = &[0x28, 1];
 
+/// How lines of the engine's plans begin, and Spark's names for the same strategies, which people and their tests look for.
+const STRATEGIES: [(&str, &str); 6] = [
+    ("HashJoinExec: mode=CollectLeft", "BroadcastHashJoin"),
+    ("HashJoinExec: mode=Partitioned", "ShuffledHashJoin"),
+    ("NestedLoopJoinExec", "BroadcastNestedLoopJoin"),
+    ("CrossJoinExec", "BroadcastNestedLoopJoin"),
+    ("RepartitionExec: partitioning=Hash", "Exchange hashpartitioning"),
+    ("AggregateExec", "HashAggregate"),
+];
+
 /// What one request gives.
 ///
 /// # Errors
@@ -134,10 +144,31 @@ fn sections(plans: &[(String, String)], mode: ExplainMode) -> String {
     let mut text = String::new();
     for (kind, title) in titles {
         if let Some((_, plan)) = plans.iter().rev().find(|(other, _)| other == kind) {
-            text.push_str(&format!("== {title} ==\n{plan}\n\n"));
+            text.push_str(&format!("== {title} ==\n{}\n\n", with_branches(plan)));
         }
     }
     text
+}
+
+/// An indented plan as Spark draws it.
+fn with_branches(plan: &str) -> String {
+    // By depth, whether a later sibling follows.
+    let (mut lines, mut is_continued) = (Vec::new(), Vec::new());
+    for line in plan.lines().rev() {
+        let operator = line.trim_start();
+        is_continued.resize((line.len() - operator.len()) / 2, false);
+        let mut text = String::new();
+        if let Some((own, above)) = is_continued.split_last_mut() {
+            text.extend(above.iter().map(|goes_on| if *goes_on { ":  " } else { "   " }));
+            text.push_str(if std::mem::replace(own, true) { ":- " } else { "+- " });
+        }
+        lines.push(match STRATEGIES.iter().find(|(start, _)| operator.starts_with(*start)) {
+            Some((_, strategy)) => format!("{text}{strategy} ({operator})"),
+            None => text + operator,
+        });
+    }
+    lines.reverse();
+    lines.join("\n")
 }
 
 /// A tree with its upper levels only.
@@ -172,6 +203,12 @@ mod tests {
         let plans =
             [plan("initial_logical_plan", "a"), plan("logical_plan", "b"), plan("physical_plan_with_stats", "d")];
         assert_eq!(sections(&plans, ExplainMode::Cost), "== Optimized Logical Plan ==\nb\n\n== Statistics ==\nd\n\n");
+    }
+
+    #[test]
+    fn a_plan_has_branches_and_sparks_names_of_joins() {
+        let drawn = "a\n+- BroadcastNestedLoopJoin (CrossJoinExec)\n   :- b\n   :  +- c\n   +- d";
+        assert_eq!(with_branches("a\n  CrossJoinExec\n    b\n      c\n    d"), drawn);
     }
 
     #[test]
