@@ -134,7 +134,7 @@ impl FunctionRewrite for Choices {
 
 /// Whether the value cannot be computed for each row. What can is left as it is, because files are left out by plain conditions
 /// alone.
-pub(super) fn may_fail(value: &Expr, schema: &dyn ExprSchema) -> bool {
+pub(crate) fn may_fail(value: &Expr, schema: &dyn ExprSchema) -> bool {
     exists(value, |node| match node {
         Expr::BinaryExpr(BinaryExpr { op: Operator::Divide | Operator::Modulo, right, .. }) => {
             !is_other_than_zero(right)

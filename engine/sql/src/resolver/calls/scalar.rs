@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::common::ScalarValue;
+use datafusion::common::tree_node::TreeNode as _;
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ScalarUDF, cast, lit};
@@ -13,6 +14,7 @@ use lake_syntax::{BinaryOp, NodeId};
 
 use super::coercion::sql_name;
 use crate::resolver::state::Resolver;
+use crate::spark::guard::may_fail;
 
 impl Resolver<'_> {
     /// Exactly this function with coerced arguments, in any mode.
@@ -37,6 +39,16 @@ impl Resolver<'_> {
             self.cast_legacy_strings(at, known_as, &mut arguments)?;
         }
         let arguments = self.coerce_arguments::<ScalarUDF>(at, name, &function, arguments)?;
+        // As a CASE, it would draw one value to test for NULL and another one to give.
+        if let ("coalesce" | "nvl", [tested @ .., _], [_, later @ ..]) =
+            (known_as, arguments.as_slice(), arguments.as_slice())
+            && tested.iter().any(is_random)
+            && !later.iter().any(|value| may_fail(value, &self.columns))
+        {
+            let all = self.scalar_call(at, "array", arguments)?;
+            let known = self.scalar_call(at, "array_compact", vec![all])?;
+            return self.scalar_call(at, "get", vec![known, lit(0_i32)]);
+        }
         // `array_size` is `size` as it is in ANSI mode.
         let depends_on_mode = is_legacy && name != "array_size" && known_as != function.name();
         if depends_on_mode && let Some(result) = self.legacy_call(at, known_as, &arguments)? {
@@ -119,6 +131,14 @@ impl Resolver<'_> {
         }
         Ok(())
     }
+}
+
+/// Functions in Python are volatile, too, but need not be random.
+fn is_random(value: &Expr) -> bool {
+    let is_builtin = |name: &str| matches!(name, "random" | "uuid") || name != sql_name(name);
+    let draws =
+        |node: &Expr| node.is_volatile_node() && matches!(node, Expr::ScalarFunction(call) if is_builtin(call.name()));
+    value.exists(|node| Ok(draws(node))).unwrap_or(false)
 }
 
 /// Whether the type of the result depends on the value of this argument, which DataFusion shows a function only as a literal.
