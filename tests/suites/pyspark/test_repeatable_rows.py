@@ -1,4 +1,7 @@
 """Cached data frames, random values and sorted rows are the same at each read."""
+import uuid
+
+import pyarrow as pa
 from pyspark.sql import Window
 from pyspark.sql import functions as F
 
@@ -109,3 +112,13 @@ def test_seeds_give_sparks_values_in_each_partition_of_a_range(spark):
     ids = frame.select(F.monotonically_increasing_id() + 1)
     assert ids.columns == ["(monotonically_increasing_id() + 1)"] and values(ids)[2:7] == [3, 2**33 + 1, 2**33 + 2, 2**33 + 3, 2**34 + 1]
     assert rows(spark.range(0, 3000, 1, 1).sample(True, 2.0, -5).agg(F.count("id"), F.sum("id"))) == [(5922, 8796949)]
+
+
+def test_a_subquery_sees_the_rows_that_a_map_function_has_given(shared_spark):
+    def keys(batches):
+        for batch in batches:
+            yield pa.record_batch({"key": [uuid.uuid4().hex for _ in range(batch.num_rows)]})
+
+    shared_spark.range(5).mapInArrow(keys, "key string").createTempView("keyed")
+    both = "SELECT key = copy FROM keyed, LATERAL (SELECT key AS copy UNION ALL SELECT '')"
+    assert rows(shared_spark.sql(both)) == [(False,)] * 5 + [(True,)] * 5
