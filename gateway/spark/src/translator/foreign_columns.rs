@@ -24,8 +24,11 @@ impl Translator<'_> {
                 NodeId::Expr(id) => expressions.push(id),
             }
         }
-        let is_foreign =
-            |id: ExprId| matches!(&self.tree[id], Expr::Column { frame: Some(frame), .. } if !frames.contains(frame));
+        let is_foreign = |id: ExprId| match &self.tree[id] {
+            Expr::Column { frame: Some(frame), .. } => !frames.contains(frame),
+            Expr::Star(star) => star.frame.is_some_and(|frame| !frames.contains(&frame)),
+            _ => false,
+        };
         let problem =
             |id: ExprId| format!("the column {} is of a data frame that the query does not read", self.describe(id));
         // In a join or a subquery, one name may mean two columns.

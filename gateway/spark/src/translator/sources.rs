@@ -92,7 +92,9 @@ impl Translator<'_> {
 
     fn checkpoint(&mut self, relation_id: &str) -> PlanId {
         let names = self.client.local_checkpoints.lock().get(relation_id).map(|kept| kept.names.clone());
-        let table = self.session_table(relation_id);
+        let input = self.session_table(relation_id);
+        // Errors would show the name of the table, which the program does not know.
+        let table = self.plan(Plan::Alias { input, name: None, columns: Vec::new() });
         names.map_or(table, |names| self.transform(table, Transform::ToDf(names)))
     }
 
