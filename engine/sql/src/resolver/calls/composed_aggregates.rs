@@ -25,7 +25,8 @@ impl Resolver<'_> {
             ("max_by" | "min_by", [value, key, count]) => {
                 let pair =
                     self.function(at, "named_struct", vec![lit("key"), key.clone(), lit("value"), value.clone()])?;
-                let pairs = aggregate(self, "collect_list", vec![when(key.clone().is_not_null(), pair).end()?])?;
+                let pair = self.case(at, vec![(key.clone().is_not_null(), pair)], None)?;
+                let pairs = aggregate(self, "collect_list", vec![pair])?;
                 let has_keys = self.scalar_call(at, "size", vec![pairs.clone()])?.gt(lit(0_i32));
                 let sorted = self.scalar_call(at, "sort_array", vec![pairs, lit(name == "min_by")])?;
                 let first = self.scalar_call(at, "slice", vec![sorted, lit(1_i64), count.clone()])?;
@@ -37,6 +38,11 @@ impl Resolver<'_> {
                 if self.data_type(value)?.is_list() || matches!(self.data_type(value)?, DataType::Struct(_)) =>
             {
                 aggregate(self, &format!("{name}_by"), vec![value.clone(); 2])
+            }
+            ("array_agg" | "collect_list" | "collect_set", [value])
+                if (clauses.is_distinct || name == "collect_set") && !clauses.order_by.is_empty() =>
+            {
+                self.sorted_set(at, name, value, clauses.clone())
             }
             ("array_agg" | "collect_list" | "collect_set", [value]) if clauses.ignores_nulls == Some(false) => {
                 let (row, mut clauses) =
@@ -78,6 +84,20 @@ impl Resolver<'_> {
             _ => return self.temporal_aggregate(at, name, arguments, clauses),
         };
         result.map(Some)
+    }
+
+    /// The aggregates of distinct values keep no order.
+    fn sorted_set(&mut self, at: NodeId, name: &str, value: &Expr, mut clauses: Clauses) -> Result<Expr> {
+        let (own, order) = (self.comparison_key(value.clone())?, std::mem::take(&mut clauses.order_by));
+        let has_nulls = clauses.ignores_nulls == Some(false);
+        let Some(key) = order.first().filter(|key| key.expr == own && (key.nulls_first == key.asc || !has_nulls))
+        else {
+            return Err(
+                self.unsupported(at, format!("{name} can order distinct values only by themselves: write array_sort"))
+            );
+        };
+        let values = self.aggregate_function(at, name, vec![value.clone()], clauses)?;
+        self.scalar_call(at, "sort_array", vec![values, lit(key.asc)])
     }
 
     /// An aggregate of numbers over intervals, dates or timestamps.

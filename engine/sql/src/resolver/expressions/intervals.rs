@@ -46,7 +46,7 @@ impl Resolver<'_> {
     ) -> Result<Option<Expr>> {
         let value = match (name, arguments) {
             ("typeof", [value]) if has_nested_intervals(&self.data_type(value)?) => {
-                return self.kernel(name, vec![self.with_qualified_type(value.clone())?]).map(Some);
+                return self.nested_type_name(at, value.clone()).map(Some);
             }
             ("to_csv" | "to_json" | "to_xml", [value, options @ ..])
                 if has_nested_intervals(&self.data_type(value)?) =>

@@ -2,15 +2,18 @@
 
 use arrow::datatypes::{DataType, Field};
 use datafusion::error::Result;
-use datafusion::logical_expr::Expr;
+use datafusion::functions::core::expr_fn::{get_field, named_struct};
+use datafusion::logical_expr::{Expr, lit};
 use lake_engine_functions::interval_units::{Units, qualified_type, replace_intervals, units_metadata};
 use lake_engine_functions::legacy;
+use lake_syntax::NodeId;
 
 use super::operand::{OnError, typed_null};
 use crate::resolver::state::Resolver;
 
 /// How the names of DataFusion's and our functions of nested values begin. A user's function may give any interval.
 const BUILTIN: [&str; 8] = ["array_", "flatten", "get_field", "greatest", "least", "map", "named_struct", "spark_"];
+const VALUE: &str = "value";
 
 impl Resolver<'_> {
     /// The call with the units that its result takes from its arguments.
@@ -54,26 +57,41 @@ impl Resolver<'_> {
         self.with_type_metadata(call, units_metadata(&units))
     }
 
-    /// The value in a type that has the units in its fields, which is where functions see them. It must not become a column.
-    pub(super) fn with_qualified_type(&self, value: Expr) -> Result<Expr> {
-        let qualified = qualified_type(self.field(&value)?.as_ref());
-        self.kernel("converted", vec![value, typed_null(&qualified)?])
+    /// `typeof(value)`.
+    pub(super) fn nested_type_name(&mut self, at: NodeId, value: Expr) -> Result<Expr> {
+        let name = self.kernel("typeof", vec![self.qualified_row(value)?])?;
+        self.function(at, "regexp_extract", vec![name, lit("(?s):(.*)>")])
     }
 
     /// A cast in which the units of the value or of the result count.
     pub(super) fn nested_interval_cast(&self, value: Expr, to: &Field, on_error: OnError) -> Result<Expr> {
-        let (from, wanted) = (self.data_type(&value)?, qualified_type(to));
-        let mut value = self.with_qualified_type(value)?;
-        if wanted.is_string() {
-            value = self.kernel("converted", vec![value, typed_null(&replace_intervals(&from, &DataType::Utf8))?])?;
+        let (from, wanted) = (self.data_type(&value)?, row_type(qualified_type(to)));
+        let mut row = self.qualified_row(value)?;
+        if to.data_type().is_string() {
+            row = self.convert_row(row, replace_intervals(&from, &DataType::Utf8))?;
         }
-        let value = match on_error {
-            OnError::Legacy => legacy::cast(value, &wanted)?,
-            _ => self.fallible_kernel("converted", vec![value, typed_null(&wanted)?], on_error)?,
+        let row = match on_error {
+            OnError::Legacy => legacy::cast(row, &wanted)?,
+            _ => self.fallible_kernel("converted", vec![row, typed_null(&wanted)?], on_error)?,
         };
-        let value = self.kernel("converted", vec![value, typed_null(to.data_type())?])?;
+        let value = get_field(self.convert_row(row, to.data_type().clone())?, VALUE);
         self.with_type_metadata(value, units_metadata(&Units::within_field(to)))
     }
+
+    /// The value in a type that has the units in its fields, which is where functions see them. It is the field of a struct,
+    /// because a constant array loses the metadata of its items.
+    fn qualified_row(&self, value: Expr) -> Result<Expr> {
+        let qualified = qualified_type(self.field(&value)?.as_ref());
+        self.convert_row(named_struct(vec![lit(VALUE), value]), qualified)
+    }
+
+    fn convert_row(&self, row: Expr, to: DataType) -> Result<Expr> {
+        self.kernel("converted", vec![row, typed_null(&row_type(to))?])
+    }
+}
+
+fn row_type(value: DataType) -> DataType {
+    DataType::Struct(vec![Field::new(VALUE, value, true)].into())
 }
 
 pub(super) fn has_nested_intervals(data_type: &DataType) -> bool {
