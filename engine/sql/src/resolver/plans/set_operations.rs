@@ -40,13 +40,14 @@ impl Resolver<'_> {
             let [left, right] = sides;
             return self.union_all(left, right.plan);
         }
-        self.unify_spellings(&mut sides[0])?;
         let mut keys = [Vec::new(), Vec::new()];
         for (side, keys) in sides.iter_mut().zip(&mut keys) {
             *keys = self.row_keys(side)?;
             let number = self.append_row_number(&mut side.plan, keys)?;
             keys.push(number);
         }
+        // DataFusion computes the keys of adjacent windows below all of them, so no key may read a window.
+        self.unify_spellings(&mut sides[0])?;
         match_rows(sides, keys, op)
     }
 
