@@ -39,7 +39,7 @@ pub async fn physical_plan(session: &SessionContext, query: &LogicalPlan) -> Res
     }
     let query = rewritten.as_deref().unwrap_or(query);
     if let Some(query) = shared_scans::with_scans(session, query)? {
-        return Ok(shared_rows::link(Box::pin(physical_plan(session, &query)).await?)?);
+        return Box::pin(physical_plan(session, &query)).await;
     }
     if is_for_cluster(state.config()) {
         // The node that this rule makes cannot travel, so workers apply the rule to the plans of their tasks.
@@ -48,10 +48,10 @@ pub async fn physical_plan(session: &SessionContext, query: &LogicalPlan) -> Res
     let plan = Box::pin(barriers::create_physical_plan(&state, query)).await?;
     let must_merge = has_large_build_side(&plan)? || (is_for_cluster(state.config()) && joins_sorted_shuffle(&plan)?);
     if !must_merge {
-        return Ok(plan);
+        return Ok(shared_rows::link(plan)?);
     }
     state.config_mut().options_mut().optimizer.prefer_hash_join = false;
-    Ok(Box::pin(barriers::create_physical_plan(&state, query)).await?)
+    Ok(shared_rows::link(Box::pin(barriers::create_physical_plan(&state, query)).await?)?)
 }
 
 /// As [`physical_plan`], with joins of which each task has a part of both sides. A join that gives out rows of a side that all

@@ -36,15 +36,27 @@ pub fn has_shared_rows(plan: &Arc<dyn ExecutionPlan>) -> bool {
     plan.is::<SharedRowsExec>() || plan.children().into_iter().any(has_shared_rows)
 }
 
-/// Connects the readers of each id for one run of the plan.
+/// Connects the readers of each id for one run of the plan, and opens them.
 pub(crate) fn link(plan: Plan) -> Result<Plan> {
     let mut slots: BTreeMap<SharedId, Slot> = BTreeMap::new();
     let linked = plan.transform_down(|node| {
         let Some(reader) = node.downcast_ref::<SharedRowsExec>() else { return Ok(Transformed::no(node)) };
-        let slot = Some(slots.entry(reader.id).or_default().clone());
-        Ok(Transformed::yes(Arc::new(SharedRowsExec { slot, ..reader.clone() }) as Plan))
+        let slot = slots.entry(reader.id).or_default().clone();
+        Ok(Transformed::yes(Arc::new(SharedRowsExec { slot, is_open: true, ..reader.clone() }) as Plan))
     });
     linked.data()
+}
+
+/// For a finished plan that becomes a part of another.
+///
+/// # Errors
+/// Those of nodes that are rebuilt over other inputs.
+pub fn close(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    let closed = plan.transform_down(|node| {
+        let Some(reader) = node.downcast_ref::<SharedRowsExec>() else { return Ok(Transformed::no(node)) };
+        Ok(Transformed::yes(Arc::new(SharedRowsExec { is_open: false, ..reader.clone() }) as Plan))
+    });
+    closed.data()
 }
 
 /// One reader, with one partition.
@@ -52,15 +64,16 @@ pub(crate) fn link(plan: Plan) -> Result<Plan> {
 pub(crate) struct SharedRowsExec {
     id: SharedId,
     input: Plan,
-    /// Without one the node looks like a leaf, because the optimizer would take the order out of its input.
-    slot: Option<Slot>,
+    slot: Slot,
+    /// A closed one looks like a leaf, because the optimizer would take the order out of its input.
+    is_open: bool,
     properties: Arc<PlanProperties>,
 }
 
 impl SharedRowsExec {
     pub(crate) fn new(id: SharedId, input: Plan) -> Self {
         let properties = properties(input.schema(), &input).with_partitioning(Partitioning::UnknownPartitioning(1));
-        Self { id, input, slot: None, properties: Arc::new(properties) }
+        Self { id, input, slot: Slot::default(), is_open: false, properties: Arc::new(properties) }
     }
 }
 
@@ -86,7 +99,7 @@ impl ExecutionPlan for SharedRowsExec {
     }
 
     fn children(&self) -> Vec<&Plan> {
-        if self.slot.is_some() { vec![&self.input] } else { Vec::new() }
+        if self.is_open { vec![&self.input] } else { Vec::new() }
     }
 
     fn apply_expressions(
@@ -102,8 +115,8 @@ impl ExecutionPlan for SharedRowsExec {
     }
 
     fn execute(&self, _: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let slot = self.slot.as_ref().ok_or_else(|| internal_datafusion_err!("shared rows are not linked"))?;
-        let stored = slot.get_or_init(|| store(self.input.clone(), context).map_err(Arc::new).boxed().shared()).clone();
+        let stored =
+            self.slot.get_or_init(|| store(self.input.clone(), context).map_err(Arc::new).boxed().shared()).clone();
         let rows = async move {
             let stored = stored.await.map_err(DataFusionError::Shared)?;
             let rest = stored.rest.clone().map(|file| stored.spills.read_spill_as_stream(file, None));
@@ -126,7 +139,7 @@ impl WireNode for SharedRowsExec {
     fn from_bytes(bytes: &[u8], inputs: &[Plan], _: &Expressions<'_>) -> Result<Self> {
         let id = <[u8; 8]>::try_from(bytes).map_err(|_| internal_datafusion_err!("shared rows have no id"))?;
         let reader = Self::new(SharedId(u64::from_le_bytes(id)), only_input(NAME, inputs)?);
-        Ok(Self { slot: Some(Slot::default()), ..reader })
+        Ok(Self { is_open: true, ..reader })
     }
 }
 

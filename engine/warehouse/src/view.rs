@@ -25,8 +25,8 @@ use lake_engine_base::moment::{Moment, asks_for_time};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models::scores;
-use lake_engine_session::planning;
 use lake_engine_session::session::{for_workers, is_for_cluster};
+use lake_engine_session::{planning, shared_rows};
 use lake_engine_sql::resolver::{resolve_job_query, resolve_query};
 use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::View;
@@ -330,13 +330,13 @@ impl TableProvider for Behind {
         }
         let plan = plan.build()?;
         if is_serial(session.config()) {
-            return Ok(Box::pin(planning::physical_plan(&serial(&self.context), &plan)).await?);
+            return shared_rows::close(Box::pin(planning::physical_plan(&serial(&self.context), &plan)).await?);
         }
         if is_for_cluster(session.config()) {
             let context = for_workers(&self.context, session.config().options());
-            return Ok(Box::pin(planning::physical_plan(&context, &plan)).await?);
+            return shared_rows::close(Box::pin(planning::physical_plan(&context, &plan)).await?);
         }
-        Ok(Box::pin(planning::physical_plan(&self.context, &plan)).await?)
+        shared_rows::close(Box::pin(planning::physical_plan(&self.context, &plan)).await?)
     }
 }
 
