@@ -912,7 +912,7 @@ fn a_client_that_reads_nothing_for_long_loses_its_answer() -> Result<()> {
 /// Each of these would take hours, and holds memory until its last thread has left it.
 #[test]
 fn joins_that_give_no_rows_end_at_a_timeout_that_their_client_cannot_lift() -> Result<()> {
-    let mut gateway = Gateway::start(&["--cores", "1", "--max-statement-timeout", "500ms"])?;
+    let mut gateway = Gateway::start(&["--cores", "1", "--max-statement-timeout", "1s"])?;
     let http = gateway.process.listening("http")?;
     let sides = "from range(1000000) a(x), range(1000000) b(y)";
     let rejected = format!("select count(*) {sides} where md5((x + y)::text) = ''");
