@@ -148,7 +148,7 @@ impl ExecutionPlan for YieldingExec {
 }
 
 /// The same rows from a stream that is pending once in each time slice. The time of its consumer counts, too.
-fn time_sliced(mut rows: SendableRecordBatchStream) -> SendableRecordBatchStream {
+pub(crate) fn time_sliced(mut rows: SendableRecordBatchStream) -> SendableRecordBatchStream {
     let schema = rows.schema();
     let mut busy_since: Option<Instant> = None;
     let sliced = stream::poll_fn(move |context| {

@@ -218,6 +218,8 @@ impl Joining {
     async fn write(&self, rows: SendableRecordBatchStream, keys: Vec<PhysicalExprRef>) -> Result<Vec<Bucket>> {
         let files = SpillManager::new(self.context.runtime_env(), self.spilled.clone(), rows.schema());
         let files = files.with_compression_type(self.context.session_config().spill_compression());
+        // Rows that were collected before come from no operator that would yield.
+        let rows = yielding::time_sliced(rows);
         Division { keys, nulls: self.join.null_equality(), depth: self.depth }.write(rows, files).await
     }
 }
