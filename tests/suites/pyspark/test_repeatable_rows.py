@@ -122,3 +122,8 @@ def test_a_subquery_sees_the_rows_that_a_map_function_has_given(shared_spark):
     shared_spark.range(5).mapInArrow(keys, "key string").createTempView("keyed")
     both = "SELECT key = copy FROM keyed, LATERAL (SELECT key AS copy UNION ALL SELECT '')"
     assert rows(shared_spark.sql(both)) == [(False,)] * 5 + [(True,)] * 5
+
+
+def test_a_small_cross_join_has_the_order_of_its_left_side(spark):
+    days, shops = spark.createDataFrame([(n,) for n in range(40)], "day int"), spark.createDataFrame([(7,), (8,)], "shop int")
+    assert days.crossJoin(shops).collect() == [(day, shop) for day in range(40) for shop in (7, 8)]
