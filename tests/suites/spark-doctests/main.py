@@ -26,8 +26,6 @@ MODULES = {
 FLAGS = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE | doctest.IGNORE_EXCEPTION_DETAIL
 # Seconds that one entry may take. Some wait for streams, which never come.
 LONGEST = 60
-# These print the size of a sample. They count as failed, so that the kept numbers hold in every run.
-BY_CHANCE = ["DataFrame.sample", "DataFrame.sampleBy", "DataFrameStatFunctions.sampleBy"]
 
 
 class TooLong(BaseException):
@@ -48,7 +46,7 @@ def main(address: str, module: str, outcomes: pathlib.Path, only: str | None = N
             entry.globs = names.copy()
             # They expect the session in the zone of the client, and some of them change it.
             names["spark"].conf.set("spark.sql.session.timeZone", os.environ.get("TZ", "UTC"))
-            found[name] = outcome(entry) or ("passed by chance" if name in BY_CHANCE else "")
+            found[name] = outcome(entry)
             if only:
                 print(f"{name}: {found[name] or 'passes'}")
     outcomes.write_text(json.dumps(found))
