@@ -2,14 +2,13 @@
 
     python planning.py ADDRESS RUNS [SHAPE…]
 
-Prints JSON. A time is that of `collect`, less what the client needs to build its message.
+Prints JSON. A time is that of `collect`, less the CPU time of the client.
 """
 import json
 import statistics
 import sys
 import threading
 import time
-from typing import Any
 
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
@@ -42,12 +41,10 @@ def build(session: SparkSession, shape: str, share: float) -> DataFrame:
     return frame
 
 
-def seconds(frame: Any) -> float:
-    started = time.monotonic()
-    frame._plan.to_proto(frame.sparkSession.client)
-    built = time.monotonic()
+def seconds(frame: DataFrame) -> float:
+    started, used = time.monotonic(), time.process_time()
     frame.collect()
-    return time.monotonic() - built - (built - started)
+    return time.monotonic() - started - (time.process_time() - used)
 
 
 def main(address: str, runs: str, *shapes: str) -> None:
