@@ -17,6 +17,7 @@ STEPS, COLUMNS = 1000, 2000
 # What the step with a number does with a data frame.
 SHAPES = {
     "added": lambda frame, n: frame.withColumn(f"c{n + 1}", F.col("c0") + n),
+    "chained": lambda frame, n: frame.withColumn(f"c{n + 1}", F.col(f"c{n}") + 1),
     "replaced": lambda frame, n: frame.withColumn("c0", F.col("c0") + n),
     "filtered": lambda frame, n: frame.filter(F.col("c0") != -n) if n % 2 else frame.withColumn("c0", F.col("c0") + 1),
     "renamed": lambda frame, n: frame.withColumnRenamed(f"c{n}", f"c{n + 1}"),
