@@ -136,7 +136,7 @@ mod tests {
             Ok(RecordBatch::try_from_iter([("id", ids)]).unwrap())
         };
         let batches: Vec<Result<RecordBatch, Problem>> = sizes.iter().map(batch).collect();
-        let rest = Rest { batch: None, batches: futures::stream::iter(batches).boxed() };
+        let rest = Rest { batch: None, batches: Some(futures::stream::iter(batches).boxed()) };
         let columns = Arc::new(arrow::datatypes::Schema::empty());
         Cursor { columns, is_held: false, rest: Arc::new(Mutex::new(rest)) }
     }
