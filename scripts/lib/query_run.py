@@ -50,8 +50,12 @@ class QueryRun:
     def stages(self) -> list[dict[str, Any]]:
         """In the order in which they were planned."""
         ids = [found["id"] for found in self.cluster.listed() if found["name"] == self.folder.name]
-        stages = ids and self.cluster.get(f"/api/v1/applications/{ids[0]}/stages?limit=1000", self.cluster.leader())
-        return sorted(stages or [], key=lambda stage: stage["stageId"])
+
+        def answer() -> tuple[Any] | None:
+            # A busy master that gives no answer in time must not look like a query without stages.
+            found = ids and self.cluster.get(f"/api/v1/applications/{ids[0]}/stages?limit=1000", self.cluster.leader())
+            return None if found is None else (found,)
+        return sorted(wait_for("the stages", answer)[0], key=lambda stage: stage["stageId"])
 
     def wait_for_stage(self, index: int) -> None:
         def has_begun() -> bool:
