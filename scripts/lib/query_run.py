@@ -58,12 +58,11 @@ class QueryRun:
         return sorted(wait_for("the stages", answer)[0], key=lambda stage: stage["stageId"])
 
     def wait_for_stage(self, index: int) -> None:
-        def has_begun() -> bool:
+        def stages_once_begun() -> list[dict[str, Any]]:
             assert self.is_running(), f"the run ended before the fault:\n{self.output()}"
             stages = self.stages()
-            return bool(stages) and stages[index]["status"] != "PENDING"
-        wait_for(f"stage {index}", has_begun)
-        stages = self.stages()
+            return stages if stages and stages[index]["status"] != "PENDING" else []
+        stages = wait_for(f"stage {index}", stages_once_begun)
         assert len(stages) > 1, f"a query without a shuffle shows nothing about the network: raise --scale\n{stages}"
 
     def verify(self) -> float:
