@@ -56,7 +56,7 @@ fn joined(worker: WorkerId, cores: u32) -> Event<Output> {
 }
 
 fn transient() -> Outcome<Output> {
-    Outcome::FailedTransiently(Fault::new(ErrorClass::Unavailable, "away", "a source is away"))
+    Outcome::FailedTransiently(Fault::new(ErrorClass::Unavailable, "source-unavailable", "a source is away"))
 }
 
 fn done() -> Outcome<Output> {
@@ -197,7 +197,7 @@ fn a_transient_failure_is_tried_four_times_on_another_worker_where_there_is_one(
     assert_eq!(table.wait(), ["launch q/1.0#3@w0"], "none is left, so any will do");
     assert!(table.ends(0, "q", 3, transient()).is_empty());
     assert_eq!(table.wait(), ["launch q/1.0#4@w0"]);
-    assert_eq!(table.ends(0, "q", 4, transient()), ["failed q away", "retired q"]);
+    assert_eq!(table.ends(0, "q", 4, transient()), ["failed q source-unavailable", "retired q"]);
 }
 
 #[test]
@@ -610,7 +610,7 @@ fn however_a_superseded_attempt_ends_it_counts_for_nothing() {
         assert!(table.ends(0, "q", attempt, transient()).is_empty());
         assert_eq!(table.wait().len(), 1);
     }
-    assert_eq!(table.ends(0, "q", 15, transient())[0], "failed q away");
+    assert_eq!(table.ends(0, "q", 15, transient())[0], "failed q source-unavailable");
 }
 
 #[test]

@@ -122,7 +122,7 @@ fn a_task_fails_four_times_also_when_the_leader_was_another_one() {
     assert_eq!(next.ends(0, "q", 4, transient()), [format!("launch q/1.1#{FIRST}@w0")], "the third failure of task 0");
     assert!(next.ends(0, "q", FIRST, done()).is_empty());
     assert_eq!(next.wait(), [format!("launch q/1.0#{}@w0", FIRST + 1)]);
-    assert_eq!(next.ends(0, "q", FIRST + 1, transient()), ["failed q away", "retired q"]);
+    assert_eq!(next.ends(0, "q", FIRST + 1, transient()), ["failed q source-unavailable", "retired q"]);
     assert_eq!(next.machine.spent(&query("q")), None);
 }
 

@@ -112,7 +112,7 @@ fn the_failure_of_one_of_two_counts_and_the_other_goes_on() {
     assert!(table.straggle("q", &[2]).is_empty(), "it has failed on all others");
     assert!(table.ends(1, "q", 2, transient()).is_empty());
     assert_eq!(table.wait(), ["launch q/1.0#4@w0"]);
-    assert_eq!(table.ends(0, "q", 4, transient()), ["failed q away", "retired q"], "four in all");
+    assert_eq!(table.ends(0, "q", 4, transient()), ["failed q source-unavailable", "retired q"], "four in all");
 }
 
 #[test]

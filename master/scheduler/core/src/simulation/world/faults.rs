@@ -69,7 +69,11 @@ impl World {
                         self.queries.get_mut(&attempt.launch.attempt.query).unwrap().user_error = true;
                         Outcome::Failed(Fault::new(ErrorClass::InvalidJob, "sql-runtime", "the user's fault"))
                     } else {
-                        Outcome::FailedTransiently(Fault::new(ErrorClass::Unavailable, "away", "for a while"))
+                        Outcome::FailedTransiently(Fault::new(
+                            ErrorClass::Unavailable,
+                            "source-unavailable",
+                            "for a while",
+                        ))
                     };
                     self.report(&attempt.launch, fault);
                 }
