@@ -98,5 +98,8 @@ def note_tables(plan: Any, relation: Any) -> None:
     """Two reads of a table or view have the same columns. `plan` is that of `spark.sql()` or `spark.table()`."""
     table = relation.read.named_table.unparsed_identifier
     names = [table] if table else TABLE_NAME.findall(relation.sql.query)
+    if names:
+        # Columns follow commas, too. A name too many leaves the decision to the gateway.
+        names += re.findall(r",\s*([\w.`]+)", relation.sql.query)
     is_known = relation.WhichOneof("rel_type") != "with_relations" and not any("global_temp" in name.lower() for name in names)
     plan._tables = [plan._plan_id, *(key_of(name.split(".")[-1]) for name in names)] if is_known else [UNKNOWN]

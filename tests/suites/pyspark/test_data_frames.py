@@ -63,6 +63,12 @@ def test_columns_of_other_data_frames(spark):
             wrong.collect()
 
 
+def test_a_table_after_a_comma_is_related(spark):
+    spark.sql("SELECT 1 AS x").write.saveAsTable("before_comma")
+    spark.sql("SELECT 2 AS y").write.saveAsTable("after_comma")
+    assert spark.sql("SELECT * FROM before_comma, after_comma").drop(spark.table("after_comma").y).columns == ["x"]
+
+
 def test_steps_lose_no_name_and_no_value(spark):
     frame = spark.sql("SELECT * FROM VALUES (1, 5), (1, NULL) AS v(k, n)")
     assert frame.select(F.udf(lambda a, b: a)("k", b=F.col("n") + 1), F.col("k").alias("b").cast("string")).columns == [
