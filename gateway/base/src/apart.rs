@@ -61,7 +61,7 @@ pub async fn relation(session: &Held<Session>, query: Query) -> Result<Arc<dyn T
     apart(move || async move { session.relation(query).await }).await
 }
 
-/// Starts a statement. Its rows are made on the compute threads, whoever reads them.
+/// Starts a statement. Its rows are made on the compute threads, not on that of their reader.
 ///
 /// # Errors
 /// As [`Session::run`].
