@@ -246,8 +246,9 @@ class TableFunction(Function):
         takes_analysis = "analysis" in self.options and inspect.signature(self.handler).parameters
         instance = self.handler(pickle.loads(bytes.fromhex(self.options["analysis"]))) if takes_analysis else self.handler()
         self.call, index = instance.eval, 0
+        skip_rest: Any = getattr(self.udtf, "SkipRestOfInputTableException", ())
         try:
-            with contextlib.suppress(getattr(self.udtf, "SkipRestOfInputTableException", ())):
+            with contextlib.suppress(skip_rest):
                 for index, arguments in enumerate(calls):
                     yield from zip(itertools.repeat(index), self.called(arguments) or ())
             if hasattr(instance, "terminate"):
