@@ -1,5 +1,7 @@
 //! Marks the parts of a plan that must all have the same rows, although each run of them gives others. Pure.
 //!
+//! The one exception is the counter of [`SharedId`], which the whole process shares.
+//!
 //! Trap: the marks must become scans before the plan is optimized, because DataFusion moves conditions without columns below them.
 
 use std::fmt;
