@@ -46,10 +46,10 @@ GIVEN_PORTS: set[int] = set()
 
 
 def free_port():
-    """Never the same twice: the system may offer a port again before its daemon listens there."""
+    """Never the same twice. It is left in TIME_WAIT, so for a minute only a server that names the port gets it."""
     while True:
-        with socket.socket() as free:
-            free.bind(("127.0.0.1", 0))
+        with socket.create_server(("127.0.0.1", 0)) as free, socket.create_connection(free.getsockname()):
+            free.accept()[0].close()
             port = free.getsockname()[1]
         if port not in GIVEN_PORTS:
             GIVEN_PORTS.add(port)

@@ -27,6 +27,7 @@ pub mod s3;
 pub mod schema;
 pub mod submit;
 
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
 /// How long anything in a test may take before it has failed.
@@ -47,4 +48,21 @@ pub fn wait_for<T>(what: &str, deadline: Duration, mut condition: impl FnMut() -
         anyhow::ensure!(started.elapsed() < deadline, "waited {} s in vain for {what}", deadline.as_secs());
         std::thread::park_timeout(POLL);
     }
+}
+
+/// An address on loopback where nothing listens, for a daemon whose port must be known before it starts.
+///
+/// A closed connection leaves the port in `TIME_WAIT` for a minute. The kernel gives it to no other socket meanwhile, while a
+/// server that names it can bind it.
+///
+/// # Errors
+/// When no port is free.
+pub fn reserve_address() -> anyhow::Result<SocketAddr> {
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let address = listener.local_addr()?;
+    let client = TcpStream::connect(address)?;
+    // The side that closes first is the one that waits.
+    drop(listener.accept()?);
+    drop(client);
+    Ok(address)
 }

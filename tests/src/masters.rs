@@ -1,7 +1,7 @@
 //! The masters of a cluster: one, or a group, each with its data directory and addresses that it keeps over restarts.
 
 use std::collections::BTreeMap;
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use crate::http::answer;
 use crate::process::{Process, binary};
 use crate::submit::{Run, Submit};
-use crate::{DEADLINE, wait_for};
+use crate::{DEADLINE, reserve_address, wait_for};
 
 /// The masters by position; a member's number in its group is one more.
 #[derive(Debug)]
@@ -59,7 +59,7 @@ impl Masters {
     pub fn start(count: usize, settings: Settings, directory: &Path) -> Result<Self> {
         let mut masters = Self { members: Vec::new(), peers: String::new(), settings, directory: directory.to_owned() };
         for _ in 0..count {
-            let grpc = if count > 1 { free_address()? } else { "127.0.0.1:0".to_owned() };
+            let grpc = if count > 1 { reserve_address()?.to_string() } else { "127.0.0.1:0".to_owned() };
             masters.members.push(Member::new(grpc, false));
         }
         if count > 1 {
@@ -162,7 +162,7 @@ impl Masters {
     /// When it does not start.
     pub fn join(&mut self) -> Result<usize> {
         let at = self.members.len();
-        let grpc = free_address()?;
+        let grpc = reserve_address()?.to_string();
         self.members.push(Member::new(grpc, true));
         self.run(at)?;
         Ok(at)
@@ -268,9 +268,4 @@ impl Masters {
         command.args(&self.settings.arguments);
         Ok(command)
     }
-}
-
-/// An address that was free a moment ago: the members of a group know each other's ports before they start.
-fn free_address() -> Result<String> {
-    Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string())
 }

@@ -1,6 +1,5 @@
 //! `lake-submit` and the masters: silence, wrong addresses, more than one address.
 
-use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
@@ -9,7 +8,7 @@ use lake_tests::submit::Submit;
 
 /// A port at which nobody listens.
 fn free_port() -> Result<u16> {
-    Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
+    Ok(lake_tests::reserve_address()?.port())
 }
 
 #[test]

@@ -1,7 +1,5 @@
 //! A worker behind mapped ports, as in a container: others reach it only where it says, which a proxy forwards.
 
-use std::net::TcpListener;
-
 use anyhow::{Context, Result};
 use lake_tests::cluster::Cluster;
 use lake_tests::fixture::{Workspace, example};
@@ -11,7 +9,7 @@ use serde_json::Value;
 
 /// A port that was free a moment ago, and a proxy that forwards to it.
 fn mapped() -> Result<(String, Proxy)> {
-    let target = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+    let target = lake_tests::reserve_address()?;
     Ok((target.port().to_string(), Proxy::start("127.0.0.1:0", &target.to_string(), 1)?))
 }
 

@@ -1,6 +1,5 @@
 //! Three masters as real processes: their leader killed, stopped in order and frozen; members lost and added.
 
-use std::net::TcpListener;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -168,7 +167,7 @@ fn a_master_that_lost_its_disk_is_refused_and_joins_under_a_new_number() -> Resu
 #[test]
 fn adding_a_master_that_is_not_there_fails_within_seconds_and_names_its_address() -> Result<()> {
     let cluster = Cluster::builder().start(0)?;
-    let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
+    let address = lake_tests::reserve_address()?.to_string();
     let since = Instant::now();
     let run = cluster.masters.operate(&["add", &format!("2@{address}")])?;
     assert!(since.elapsed() < Duration::from_secs(5), "it took {:?}", since.elapsed());
