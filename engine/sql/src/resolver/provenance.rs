@@ -23,8 +23,8 @@ pub(super) struct Provenance {
     pub(super) frame_step: Option<PlanId>,
     /// Whether the program has given a data frame the alias that they otherwise have by default.
     pub(super) has_named_default_alias: bool,
-    /// Whether a join so far has rows that one of its sides has no part in.
-    pub(super) has_outer_join: bool,
+    /// By the id of a column that an outer join fills with NULL, the qualifier that it has in that join.
+    pub(super) null_extended: HashMap<String, Rc<[String]>>,
     /// The ids of keys of USING that may be NULL where the key that the join shows is not. No other column stands for them.
     pub(super) optional_keys: HashSet<String>,
     /// While the condition of a self join is resolved: the columns whose side follows from what they are compared with.

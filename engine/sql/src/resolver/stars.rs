@@ -53,7 +53,11 @@ impl Resolver<'_> {
         }
         let items = self.qualified_star(at, star, scope)?;
         let is_table = items.iter().all(|item| item.expr.try_as_col().is_some());
-        if is_table && self.provenance.has_outer_join && items.len() < scope.input().len() {
+        let is_null_extended = |item: &NamedExpr| {
+            let qualifier = item.expr.try_as_col().and_then(|column| self.provenance.null_extended.get(&column.name));
+            qualifier == Some(&item.qualifier)
+        };
+        if is_table && items.iter().any(is_null_extended) && items.len() < scope.input().len() {
             let table = star.qualifier.join(".");
             let message =
                 format!("count({table}.*) is unclear after an outer join: write count(*), or count a key of {table}");

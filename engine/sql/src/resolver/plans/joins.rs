@@ -14,13 +14,16 @@ use crate::resolver::state::{Resolver, same_name};
 
 impl Resolver<'_> {
     pub(super) fn join(&mut self, at: PlanId, left: Relation, join: &ast::Join, outer: &Scope) -> Result<Relation> {
-        self.provenance.has_outer_join |= matches!(join.kind, JoinKind::Left | JoinKind::Right | JoinKind::Full);
         if let Some((call, above)) = lateral_call(self.tree, join).filter(|(call, _)| self.is_generator(call)) {
-            return self.join_generator(left, join, call, &above, outer);
+            let left_width = left.attributes.len();
+            let rows = self.join_generator(left, join, call, &above, outer)?;
+            self.mark_null_extended(join.kind, &[], rows.attributes.get(left_width..).unwrap_or_default());
+            return Ok(rows);
         }
         let lateral = outer.with_columns(&left.attributes);
         let lateral = lateral.for_subquery();
         let right = self.plan(join.right, if join.is_lateral { &lateral } else { outer })?;
+        self.mark_null_extended(join.kind, &left.attributes, &right.attributes);
         match join.as_of {
             Some(condition) => self.as_of_join([left, right], condition, &join.constraint, outer),
             None => self.join_sides(at, [left, right], join, outer),
@@ -39,6 +42,14 @@ impl Resolver<'_> {
         let join = Join::try_new(left, right, Vec::new(), on, kind, JoinConstraint::On, nulls, false)?;
         self.columns.update(&join.schema);
         Ok(LogicalPlan::Join(join))
+    }
+
+    fn mark_null_extended(&mut self, kind: JoinKind, left: &[Attribute], right: &[Attribute]) {
+        let left = if matches!(kind, JoinKind::Right | JoinKind::Full) { left } else { &[] };
+        let right = if matches!(kind, JoinKind::Left | JoinKind::Full) { right } else { &[] };
+        for attribute in left.iter().chain(right) {
+            self.provenance.null_extended.insert(attribute.column.name.clone(), attribute.qualifier.clone());
+        }
     }
 
     fn join_sides(&mut self, at: PlanId, sides: [Relation; 2], join: &ast::Join, outer: &Scope) -> Result<Relation> {
