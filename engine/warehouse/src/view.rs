@@ -188,11 +188,12 @@ fn original_columns(plan: LogicalPlan, view: &View, listed: &[String]) -> Result
     if left.iter().map(|column| &column.name).eq(&names) {
         return Ok(plan);
     }
+    let has_same_width = left.len() == names.len();
     for name in names {
         match left.iter().position(|column| column.name.eq_ignore_ascii_case(&name)) {
             Some(index) => columns.push(Expr::Column(left.remove(index))),
             // A list still has the positions to go by. The name of an expression may differ between releases.
-            None if !listed.is_empty() || old_names::is_generated(&name) => return Ok(plan),
+            None if !listed.is_empty() || (has_same_width && old_names::is_generated(&name)) => return Ok(plan),
             None => {
                 let message = format!(
                     "its query has no column '{name}' any more: create the view again [INCOMPATIBLE_VIEW_SCHEMA_CHANGE]"
