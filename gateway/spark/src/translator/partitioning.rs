@@ -242,7 +242,7 @@ impl Translator<'_> {
             let NodeId::Expr(id) = node else { return None };
             match &self.tree[id] {
                 Expr::Call(call)
-                    if !call.window.as_ref().is_none_or(is_by_partition) || MAKE_ROWS.contains(&call.name.as_str()) =>
+                    if (call.window.is_some() && !is_by_partition(call)) || MAKE_ROWS.contains(&call.name.as_str()) =>
                 {
                     return None;
                 }

@@ -10,7 +10,7 @@ use lake_job::MAKE_ROWS;
 use lake_proto::Fault;
 use lake_spark_proto::{Sample, StatSampleBy};
 use lake_syntax::{
-    Expr, ExprId, FrameBound, FrameUnits, Literal, NodeId, Plan, PlanId, SortKey, Transform, Window, WindowFrame,
+    Call, Expr, ExprId, FrameBound, FrameUnits, Literal, NodeId, Plan, PlanId, SortKey, Transform, Window, WindowFrame,
 };
 
 use super::nodes::ascending;
@@ -198,7 +198,7 @@ impl Translator<'_> {
                     Expr::Call(call) => call
                         .window
                         .as_ref()
-                        .is_none_or(|window| window.partition_by.is_empty() || is_by_partition(window)),
+                        .is_none_or(|window| window.partition_by.is_empty() || is_by_partition(call)),
                     other => !matches!(other, Expr::Subquery { .. }),
                 },
             };
@@ -212,6 +212,7 @@ impl Translator<'_> {
 }
 
 /// Whether the window only tells a random call the partitions of its rows, which stay where they are.
-pub(super) fn is_by_partition(window: &Window) -> bool {
-    window.frame == Some(TIES_ONLY) && window.order_by.is_empty()
+pub(super) fn is_by_partition(call: &Call) -> bool {
+    RANDOM.contains(&call.name.as_str())
+        && call.window.as_ref().is_some_and(|window| window.frame == Some(TIES_ONLY) && window.order_by.is_empty())
 }
