@@ -22,13 +22,17 @@ pub(crate) fn check_size(tree: &Tree, root: NodeId, start: Position) -> Result<(
         if height > MAX_HEIGHT {
             return Err(too_complex(
                 start,
-                format!("expected a statement that nests at most {MAX_HEIGHT} operators deep"),
+                format!(
+                    "expected a statement that nests at most {MAX_HEIGHT} operators deep: write a part of it to a table first"
+                ),
             ));
         }
         if size > nodes.len() + MAX_COPIES {
             return Err(too_complex(
                 start,
-                format!("expected a statement that repeats at most {MAX_COPIES} expressions"),
+                format!(
+                    "expected a statement that repeats at most {MAX_COPIES} expressions: make a column of what is used several times"
+                ),
             ));
         }
         // The resolver counts the uses of plans.

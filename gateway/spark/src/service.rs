@@ -310,6 +310,6 @@ async fn run(
 /// Waits for `limit`; for ever when it is zero.
 async fn timed_out(limit: Duration) -> Fault {
     reached(deadline(limit)).await;
-    let message = "the statement took longer than the gateway's --statement-timeout: ask for less, or raise it";
+    let message = "the statement took longer than the gateway's --statement-timeout or --max-statement-timeout: ask for less, or raise them";
     Fault::new(ErrorClass::Resource, "statement-timeout", message)
 }

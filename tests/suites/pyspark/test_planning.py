@@ -1,4 +1,5 @@
 """Long data frames, hints for joins, and steps that depend on the columns of their input."""
+import json
 import pytest
 from pyspark.errors import AnalysisException, PySparkException
 from pyspark.sql import functions as F
@@ -87,3 +88,8 @@ def test_steps_find_their_columns(spark):
     assert rows(a.fillna({"x": "7", "k": 0})) == [(1, 2), (3, 7)]
     one, other = spark.sql("SELECT named_struct('a', 1, 'b', 2) AS s"), spark.sql("SELECT named_struct('c', 3, 'A', 4) AS s")
     assert rows(one.unionByName(other, allowMissingColumns=True).select("s.*")) == [(1, 2, None), (4, None, 3)]
+
+
+def test_explain_format_json_gives_json(spark):
+    [row] = spark.sql("EXPLAIN FORMAT JSON SELECT id FROM range(3)").collect()
+    assert json.loads(row[-1])[0]["Plan"]["Node Type"]
