@@ -4,6 +4,7 @@
 
 Prints JSON. A time is that of `collect`, less the CPU time of the client.
 """
+import gc
 import json
 import statistics
 import sys
@@ -43,6 +44,7 @@ def build(session: SparkSession, shape: str, share: float) -> DataFrame:
 
 
 def seconds(frame: DataFrame) -> float:
+    gc.collect()
     started, used = time.monotonic(), time.process_time()
     frame.collect()
     return time.monotonic() - started - (time.process_time() - used)
@@ -58,6 +60,8 @@ def main(address: str, runs: str, *shapes: str) -> None:
 
 
 if __name__ == "__main__":
+    # A collection within a call of gRPC can finalise another call, which then waits for a lock for ever.
+    gc.disable()
     # The client builds its message recursively.
     sys.setrecursionlimit(100_000)
     threading.stack_size(256 << 20)
