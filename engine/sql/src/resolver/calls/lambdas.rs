@@ -8,7 +8,7 @@ use datafusion::common::{internal_err, plan_datafusion_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::{HigherOrderFunction, Lambda, LambdaVariable};
 use datafusion::logical_expr::type_coercion::functions::value_fields_with_higher_order_udf;
-use datafusion::logical_expr::{Expr, HigherOrderUDF, LambdaParametersProgress, ValueOrLambda, not};
+use datafusion::logical_expr::{Expr, HigherOrderUDF, LambdaParametersProgress, ValueOrLambda, lit, not};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_functions::interval_units::{Units, units_metadata};
 use lake_engine_functions::{map_sides, with_field_names, with_map_sides};
@@ -68,6 +68,32 @@ impl Resolver<'_> {
         }
         let result = self.checked_call(at, Expr::HigherOrderFunction(HigherOrderFunction::new(function, arguments)))?;
         Ok(Some(if name == "forall" { not(result) } else { result }))
+    }
+
+    /// A call that computes its first argument once: `get(transform(array(first), x -> name(x, others…)), 0)`.
+    pub(super) fn call_with_bound_argument(
+        &mut self,
+        at: NodeId,
+        name: &str,
+        first: Expr,
+        mut others: Vec<Expr>,
+    ) -> Result<Expr> {
+        let Some(function) = self.session.higher_order_functions().get("transform").cloned() else {
+            return internal_err!("the session has no function transform");
+        };
+        let mut arguments = vec![self.scalar_call(at, "array", vec![first])?];
+        let parameters = self.coerce_collections(at, "transform", &function, &mut arguments, 1)?;
+        let Some(field) = parameters.first().and_then(|fields| fields.first()) else {
+            return internal_err!("the lambda function of transform has no parameter");
+        };
+        let parameter = format!("$bound{}_{}", self.walk.expression_depth, others.len());
+        let field = Arc::new(field.as_ref().clone().with_name(&parameter));
+        others.insert(0, Expr::LambdaVariable(LambdaVariable::new(parameter.clone(), Some(field))));
+        let body = self.scalar_function(at, name, others)?;
+        arguments.push(Expr::Lambda(Lambda::new(vec![parameter], body)));
+        let results =
+            self.checked_call(at, Expr::HigherOrderFunction(HigherOrderFunction::new(function, arguments)))?;
+        self.scalar_call(at, "get", vec![results, lit(0_i32)])
     }
 
     /// Casts the values, and gives the parameters of each lambda function.

@@ -39,15 +39,10 @@ impl Resolver<'_> {
             self.cast_legacy_strings(at, known_as, &mut arguments)?;
         }
         let arguments = self.coerce_arguments::<ScalarUDF>(at, name, &function, arguments)?;
-        // As a CASE, it would draw one value to test for NULL and another one to give.
-        if let ("coalesce" | "nvl", [tested @ .., _], [_, later @ ..]) =
-            (known_as, arguments.as_slice(), arguments.as_slice())
-            && tested.iter().any(is_random)
-            && !later.iter().any(|value| may_fail(value, &self.columns))
+        if matches!(known_as, "coalesce" | "nanvl" | "nvl")
+            && let Some(result) = self.choice_of_random(at, known_as, &arguments)?
         {
-            let all = self.scalar_call(at, "array", arguments)?;
-            let known = self.scalar_call(at, "array_compact", vec![all])?;
-            return self.scalar_call(at, "get", vec![known, lit(0_i32)]);
+            return Ok(result);
         }
         // `array_size` is `size` as it is in ANSI mode.
         let depends_on_mode = is_legacy && name != "array_size" && known_as != function.name();
@@ -55,6 +50,29 @@ impl Resolver<'_> {
             return Ok(result);
         }
         self.checked_call(at, Expr::ScalarFunction(ScalarFunction::new_udf(Arc::clone(&function), arguments)))
+    }
+
+    /// As a CASE, the function would draw one value to test and another one to give. `None` where it stays one.
+    fn choice_of_random(&mut self, at: NodeId, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
+        let position = arguments.iter().position(is_random);
+        let parts = position.and_then(|position| arguments.split_at_checked(position));
+        let Some((earlier, [random, later @ ..])) = parts else { return Ok(None) };
+        if later.is_empty() {
+            return Ok(None);
+        }
+        if name != "nanvl" && !arguments.iter().skip(1).any(|value| may_fail(value, &self.columns)) {
+            let all = self.scalar_call(at, "array", arguments.to_vec())?;
+            let known = self.scalar_call(at, "array_compact", vec![all])?;
+            return self.scalar_call(at, "get", vec![known, lit(0_i32)]).map(Some);
+        }
+        if later.iter().any(needs_operator) {
+            return Ok(None);
+        }
+        let rest = self.call_with_bound_argument(at, name, random.clone(), later.to_vec())?;
+        if earlier.is_empty() {
+            return Ok(Some(rest));
+        }
+        self.scalar_call(at, name, earlier.iter().cloned().chain([rest]).collect()).map(Some)
     }
 
     /// Gives the arguments that are compared or chosen from their common type. Without one the function decides.
@@ -139,6 +157,24 @@ fn is_random(value: &Expr) -> bool {
     let draws =
         |node: &Expr| node.is_volatile_node() && matches!(node, Expr::ScalarFunction(call) if is_builtin(call.name()));
     value.exists(|node| Ok(draws(node))).unwrap_or(false)
+}
+
+/// Whether a part of the value is planned outside of its expression.
+fn needs_operator(value: &Expr) -> bool {
+    let is_planned = |node: &Expr| {
+        matches!(
+            node,
+            Expr::AggregateFunction(_)
+                | Expr::WindowFunction(_)
+                | Expr::Unnest(_)
+                | Expr::OuterReferenceColumn(..)
+                | Expr::ScalarSubquery(_)
+                | Expr::Exists(_)
+                | Expr::InSubquery(_)
+                | Expr::SetComparison(_)
+        )
+    };
+    value.exists(|node| Ok(is_planned(node))).unwrap_or(true)
 }
 
 /// Whether the type of the result depends on the value of this argument, which DataFusion shows a function only as a literal.
