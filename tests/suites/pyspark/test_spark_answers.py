@@ -6,6 +6,7 @@ import pytest
 from pyspark.errors import AnalysisException, ArithmeticException, PySparkException, UnsupportedOperationException
 from pyspark.sql import Window
 from pyspark.sql import functions as F
+from pyspark.sql.types import StructType
 
 import delta_reader
 from conftest import PROGRAMS
@@ -198,3 +199,11 @@ def test_an_expression_that_is_nested_too_deeply_is_refused(spark):
     with pytest.raises(PySparkException, match="levels"):
         spark.sql("SELECT array(1)" + "[0]" * 9000).collect()
     assert rows(spark, "SELECT 1") == [(1,)]
+
+
+def test_to_lets_no_null_into_a_not_null_column(spark):
+    schema = StructType().add("id", "long", nullable=False)
+    spark.range(2).createTempView("v")
+    assert sorted(spark.table("v").to(schema).collect()) == [(0,), (1,)]
+    with pytest.raises(PySparkException, match="NOT NULL column 'id'"):
+        spark.sql("SELECT nullif(id, 1) AS id FROM v").to(schema).collect()

@@ -97,11 +97,20 @@ impl Resolver<'_> {
         let mut items = Vec::with_capacity(fields.len());
         for field in fields {
             let name = std::slice::from_ref(&field.name);
-            let old = match self.match_attribute(at.into(), name, &input.attributes)? {
+            let mut old = match self.match_attribute(at.into(), name, &input.attributes)? {
                 Some((found, _)) => found,
                 None if field.is_nullable => NamedExpr::new(lit(ScalarValue::Null), &field.name),
                 None => return Err(self.unresolved_column(at.into(), name, &input.attributes)),
             };
+            // Spark refuses any nullable column. More columns are nullable here, such as those of views, so the rows decide.
+            if !field.is_nullable && !self.dialect.is_lenient && self.field(&old.expr)?.is_nullable() {
+                let message = format!(
+                    "to() found NULL in the NOT NULL column '{}': fill it first [NULLABLE_COLUMN_OR_FIELD]",
+                    field.name
+                );
+                let failure = self.scalar_call(at.into(), "raise_error", vec![lit(message)])?;
+                old.expr = self.case(at.into(), vec![(old.expr.clone().is_null(), failure)], Some(old.expr))?;
+            }
             let arranged = if matches!(field.data_type, ast::DataType::String { .. }) {
                 old.expr
             } else {
