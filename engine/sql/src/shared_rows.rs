@@ -9,15 +9,24 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use datafusion::catalog::TableProvider;
 use datafusion::common::{DFSchemaRef, internal_datafusion_err};
 use datafusion::error::Result;
-use datafusion::logical_expr::{Expr, Extension, LogicalPlan, UserDefinedLogicalNodeCore};
+use datafusion::logical_expr::{Expr, Extension, LogicalPlan, ScalarUDF, UserDefinedLogicalNodeCore};
 
 /// Of the nodes with one id, one runs its input, and all give out these rows. Their columns correspond by position.
 #[derive(Debug, PartialEq, Eq, PartialOrd)]
 pub struct SharedRows {
     pub id: SharedId,
     pub input: LogicalPlan,
+}
+
+/// An extension of a session, by which the resolver finds random values in the views and functions of other crates.
+pub struct RandomSources {
+    /// The plan behind a table that is a view.
+    pub view_plan: fn(&dyn TableProvider) -> Option<&LogicalPlan>,
+    /// Whether a user has declared the function nondeterministic.
+    pub is_nondeterministic: fn(&ScalarUDF) -> bool,
 }
 
 /// Unique in the process, because a query and its views are resolved separately.

@@ -25,9 +25,11 @@ use lake_engine_base::moment::{Moment, asks_for_time};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models::scores;
+use lake_engine_operators::python::Called;
 use lake_engine_session::session::{for_workers, is_for_cluster};
 use lake_engine_session::{planning, shared_rows};
 use lake_engine_sql::resolver::{resolve_job_query, resolve_query};
+use lake_engine_sql::shared_rows::RandomSources;
 use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::View;
 use lake_job::{Language, TableName};
@@ -82,6 +84,8 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
         Query::Spark(mut query) => {
             let stored = names.link_functions(&state, &mut query)?;
             state.config_mut().set_extension(Arc::new(stored));
+            let sources = RandomSources { view_plan, is_nondeterministic: Called::is_nondeterministic };
+            state.config_mut().set_extension(Arc::new(sources));
             names.bypass_temporary_views(&mut query);
             match state.config().get_extension::<JobNaming>() {
                 Some(_) => Box::pin(resolve_job_query(&state, &query)).await,

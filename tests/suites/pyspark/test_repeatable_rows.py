@@ -127,3 +127,11 @@ def test_a_subquery_sees_the_rows_that_a_map_function_has_given(shared_spark):
 def test_a_small_cross_join_has_the_order_of_its_left_side(spark):
     days, shops = spark.createDataFrame([(n,) for n in range(40)], "day int"), spark.createDataFrame([(7,), (8,)], "shop int")
     assert days.crossJoin(shops).collect() == [(day, shop) for day in range(40) for shop in (7, 8)]
+
+
+def test_a_nondeterministic_function_is_called_once_for_a_cte_and_for_coalesce(spark):
+    spark.udf.register("new_key", F.udf(lambda _: uuid.uuid4().hex).asNondeterministic())
+    twice = "WITH keyed AS (SELECT new_key(id) AS k FROM range(50)) SELECT count(*) FROM keyed JOIN keyed AS other USING (k)"
+    assert rows(spark.sql(twice)) == [(50,)]
+    sometimes = F.udf(lambda _: uuid.uuid4().int % 2 or None, "int").asNondeterministic()
+    assert rows(spark.range(100).select(F.coalesce(sometimes("id"), F.lit(1)))) == [(1,)] * 100

@@ -11,7 +11,7 @@ use arrow::compute::cast;
 use arrow::datatypes::{DataType, Field, Schema};
 use datafusion::error::Result as DataFusionResult;
 use datafusion::logical_expr::{
-    ColumnarValue, ScalarFunctionArgs, ScalarUDFImpl, Signature, TypeSignature, Volatility,
+    ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, TypeSignature, Volatility,
 };
 use lake_engine_base::batches::{plain, stream};
 use lake_engine_base::{EngineError, Result};
@@ -41,6 +41,8 @@ pub struct Called {
     signature: Signature,
     returns: DataType,
     pub(super) function: Ready,
+    /// Only the resolver asks, so the bytes of a plan do not have it.
+    is_deterministic: bool,
     /// When its query has ended, or its task.
     ended: CancellationToken,
 }
@@ -51,7 +53,18 @@ impl Called {
         // Volatile functions are neither called while a plan is made nor remembered, and each call stays one.
         let any = vec![TypeSignature::Nullary, TypeSignature::VariadicAny];
         let signature = Signature::one_of(any, Volatility::Volatile);
-        Self { name: name.to_owned(), signature, returns, function, ended }
+        Self { name: name.to_owned(), signature, returns, function, is_deterministic: true, ended }
+    }
+
+    /// With what its author has declared: PySpark's `asNondeterministic()` makes it false.
+    #[must_use]
+    pub fn with_determinism(self, is_deterministic: bool) -> Self {
+        Self { is_deterministic, ..self }
+    }
+
+    /// Whether it is a function in Python that was declared nondeterministic.
+    pub fn is_nondeterministic(function: &ScalarUDF) -> bool {
+        function.inner().downcast_ref::<Self>().is_some_and(|called| !called.is_deterministic)
     }
 
     /// # Errors

@@ -36,6 +36,7 @@ pub(crate) enum Kind {
 pub(crate) struct Function {
     pub(crate) name: String,
     pub(crate) kind: Kind,
+    pub(super) is_deterministic: bool,
     /// How Spark numbers it.
     number: i32,
     /// What Python has pickled.
@@ -87,7 +88,9 @@ impl Function {
         let names =
             sent.arguments.iter().map(|argument| Ok(split_argument(argument)?.0)).collect::<Result<_, Fault>>()?;
         let (command, version) = (python.command.clone(), python.python_ver.clone());
-        Ok(Self { name, kind, number: python.eval_type, command, version, returns, names, options: Map::new() })
+        // Table functions are sent as nondeterministic unless their author says otherwise.
+        let (number, is_deterministic) = (python.eval_type, sent.deterministic || kind == Kind::Table);
+        Ok(Self { name, kind, is_deterministic, number, command, version, returns, names, options: Map::new() })
     }
 
     /// The message by which a process learns the function. It gives rows with these columns, of groups with so many `keys`.

@@ -14,6 +14,7 @@ use lake_syntax::{BinaryOp, NodeId};
 
 use super::coercion::sql_name;
 use crate::resolver::state::Resolver;
+use crate::shared_rows::RandomSources;
 use crate::spark::guard::may_fail;
 
 impl Resolver<'_> {
@@ -54,7 +55,8 @@ impl Resolver<'_> {
 
     /// As a CASE, the function would draw one value to test and another one to give. `None` where it stays one.
     fn choice_of_random(&mut self, at: NodeId, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
-        let position = arguments.iter().position(is_random);
+        let sources = self.session.config().get_extension::<RandomSources>();
+        let position = arguments.iter().position(|value| is_random(value, sources.as_deref()));
         let parts = position.and_then(|position| arguments.split_at_checked(position));
         let Some((earlier, [random, later @ ..])) = parts else { return Ok(None) };
         if later.is_empty() {
@@ -152,10 +154,13 @@ impl Resolver<'_> {
 }
 
 /// Functions in Python are volatile, too, but need not be random.
-fn is_random(value: &Expr) -> bool {
+fn is_random(value: &Expr, sources: Option<&RandomSources>) -> bool {
     let is_builtin = |name: &str| matches!(name, "random" | "uuid") || name != sql_name(name);
-    let draws =
-        |node: &Expr| node.is_volatile_node() && matches!(node, Expr::ScalarFunction(call) if is_builtin(call.name()));
+    let is_declared = |function: &ScalarUDF| sources.is_some_and(|sources| (sources.is_nondeterministic)(function));
+    let draws = |node: &Expr| {
+        node.is_volatile_node()
+            && matches!(node, Expr::ScalarFunction(call) if is_builtin(call.name()) || is_declared(&call.func))
+    };
     value.exists(|node| Ok(draws(node))).unwrap_or(false)
 }
 

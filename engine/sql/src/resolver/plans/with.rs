@@ -8,7 +8,7 @@ use arrow::datatypes::{Field, Schema};
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::{JoinType, TableReference};
 use datafusion::datasource::cte_worktable::CteWorkTable;
-use datafusion::datasource::provider_as_source;
+use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, RecursiveQuery};
 use lake_engine_base::sql_type::sql_type;
@@ -20,7 +20,7 @@ use crate::resolver::ctes::{CteBinding, CteKind, WorkTable};
 use crate::resolver::relation::Relation;
 use crate::resolver::scope::Scope;
 use crate::resolver::state::{Resolver, same_name};
-use crate::shared_rows::SharedId;
+use crate::shared_rows::{RandomSources, SharedId};
 use crate::unnest::{node_contains, outer_references};
 
 impl Resolver<'_> {
@@ -77,8 +77,12 @@ impl Resolver<'_> {
         };
         self.ctes = at_use;
         let mut rows = rows?;
+        let sources = self.session.config().get_extension::<RandomSources>();
         // Spark, too, computes a correlated one for each use.
-        if is_random(&rows.plan)? && is_named_twice(self.tree, binding) && outer_references(&rows.plan).is_empty() {
+        if is_random(&rows.plan, sources.as_deref())?
+            && is_named_twice(self.tree, binding)
+            && outer_references(&rows.plan).is_empty()
+        {
             rows.plan = binding.shared.get_or_init(SharedId::allocate).mark(rows.plan);
         }
         self.alias_relation(cte.plan, rows, 0, Some(&cte.name), &cte.columns)
@@ -167,9 +171,10 @@ fn names_cte(plan: &ast::Plan, cte: &ast::Cte) -> bool {
     matches!(plan, ast::Plan::Table { name, .. } if matches!(name.as_slice(), [name] if same_name(name, &cte.name)))
 }
 
-/// Functions in Python and those for the names of files are volatile, too, and not random.
-fn is_random(plan: &LogicalPlan) -> Result<bool> {
+/// Functions in Python and those for the names of files are volatile, too, but need not be random.
+fn is_random(plan: &LogicalPlan, sources: Option<&RandomSources>) -> Result<bool> {
     let mut draws = |part: &Expr| match part {
+        Expr::ScalarFunction(call) if sources.is_some_and(|sources| (sources.is_nondeterministic)(&call.func)) => true,
         Expr::ScalarFunction(call) => {
             matches!(
                 call.name().trim_start_matches("spark_"),
@@ -183,6 +188,14 @@ fn is_random(plan: &LogicalPlan) -> Result<bool> {
         _ => false,
     };
     let search = plan.apply_with_subqueries(|node| {
+        if let LogicalPlan::TableScan(scan) = node
+            && let Some(known) = sources
+            && let Ok(provider) = source_as_provider(&scan.source)
+            && let Some(view) = (known.view_plan)(provider.as_ref())
+            && is_random(view, sources)?
+        {
+            return Ok(TreeNodeRecursion::Stop);
+        }
         Ok(if node_contains(node, &mut draws) { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
     })?;
     Ok(search == TreeNodeRecursion::Stop)
