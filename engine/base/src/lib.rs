@@ -9,6 +9,7 @@
 
 pub mod as_of;
 pub mod batches;
+pub mod cancellation;
 pub mod column_cache;
 pub mod config;
 pub mod curve;

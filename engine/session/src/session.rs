@@ -41,6 +41,7 @@ use lake_engine_optimizer::workarounds::written_decimals::WrittenDecimals;
 use lake_engine_optimizer::workarounds::{
     chance_rows, late_conditions, lossy_casts, null_safe_joins, summed_sums, zoned_times,
 };
+use lake_engine_sql::long_chains::GroupConjuncts;
 use lake_engine_sql::spark;
 use lake_engine_sql::spark_sql;
 use lake_engine_sql::version1::{Correlated, CountedSets, MarkedRows};
@@ -197,7 +198,9 @@ pub fn builder(
     unique_keys::guard(&mut optimizer);
     optimizer.rules.insert(0, Arc::new(NullXor));
     optimizer.rules.insert(0, Arc::new(MarkedRows));
+    optimizer.rules.insert(0, Arc::new(GroupConjuncts));
     *builder.optimizer() = Some(optimizer);
+    crate::checkpoints::install(&mut builder);
     builder
 }
 

@@ -8,6 +8,7 @@ use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::dialect;
 use lake_job::Language;
 
+use crate::limits::PlanSize;
 use crate::resolver::{is_deterministic, resolve_expression, resolve_job_query};
 use crate::version1::planner;
 pub use crate::version1::planner::plan;
@@ -27,6 +28,7 @@ pub async fn query(session: &SessionContext, text: &str) -> Result<DataFrame> {
         Language::Spark => Box::pin(resolve_job_query(&state, &lake_job::spark_query(text)?)).await?,
         Language::DataFusion => Box::pin(planner::query(&state, text)).await?,
     };
+    PlanSize::measure(&plan, |_| None)?;
     session.execute_logical_plan(plan).await
 }
 

@@ -122,7 +122,7 @@ fn resolve(session: &SessionState, query: &ast::Query, tables: Tables, naming: N
         }
         let message =
             format!("the query has more than {limit} operators on top of each other: write a part of it to a table");
-        Err(resolver.unsupported(query.root, message))
+        Err(resolver.too_large(query.root, message))
     };
     check_height(
         &rows.plan,
