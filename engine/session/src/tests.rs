@@ -2,6 +2,7 @@
 
 mod constraints;
 mod functions;
+mod large_queries;
 mod latest_rows;
 mod lossy_casts;
 mod moment;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use datafusion::catalog::TableProvider;
 use datafusion::common::ScalarValue;
 use datafusion::sql::sqlparser::ast::Statement;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, Result, cancellation};
 use lake_engine_delta::{LiveFile, Snapshot};
 use lake_engine_warehouse::{
     Answer, Entry, Grants, LocalVariables, Part, Prepared, Session, TreeStatement, User, Warehouse,
@@ -135,7 +135,8 @@ pub async fn files(table: &Snapshot) -> Result<Arc<[LiveFile]>> {
     apart(move || async move { table.live_files().await }).await
 }
 
-/// Runs the future that `work` makes, with its tasks on the compute threads. Dropping this one drops that one, too.
+/// Runs the future that `work` makes, with its tasks on the compute threads. Dropping this one drops that one, too,
+/// or ends its planning at the next checkpoint.
 ///
 /// # Errors
 /// Its own; `internal` when it panics.
@@ -150,9 +151,11 @@ where
     let locals = LocalVariables::current();
     let working = compute::handle().spawn_blocking(move || {
         runtime.block_on(async move {
+            let token = dropped.clone();
             tokio::select! {
-                done = locals.scope(work()) => Some(done),
+                biased;
                 () = dropped.cancelled() => None,
+                done = cancellation::scope(move || token.is_cancelled(), locals.scope(work())) => Some(done),
             }
         })
     });
@@ -165,6 +168,24 @@ mod tests {
     use tokio::sync::oneshot;
 
     use super::*;
+
+    #[tokio::test]
+    async fn work_that_does_not_yield_ends_at_its_next_checkpoint() {
+        let ((started, starting), (checked, outcome)) = (oneshot::channel(), oneshot::channel());
+        let (resume, paused) = std::sync::mpsc::sync_channel(1);
+        let waiting = apart(move || async move {
+            started.send(cancellation::checkpoint().is_ok()).unwrap();
+            paused.recv().unwrap();
+            checked.send(cancellation::checkpoint().is_ok()).unwrap();
+            Ok(())
+        });
+        tokio::select! {
+            _ = waiting => panic!("it is paused"),
+            may_go_on = starting => assert!(may_go_on.unwrap()),
+        }
+        resume.send(()).unwrap();
+        assert!(!outcome.await.unwrap());
+    }
 
     #[tokio::test]
     async fn work_ends_when_nobody_waits_for_it() {
