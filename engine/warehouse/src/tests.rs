@@ -1,6 +1,7 @@
 //! Statements over small tables on disk, as a client sends them.
 
 mod describing;
+mod limits;
 mod overflow;
 mod partitions;
 mod parts;
