@@ -1,7 +1,7 @@
 //! What every crate of the engine stands on: errors, session configuration, work lists, and the memory pool.
 //!
 //! ```text
-//! config + switches ─► a session's settings          column_cache, query_share ─► its memory
+//! config + switches ─► a session's settings          memory, column_cache, query_share ─► its memory
 //! worklist ─► scan node (wire_node) ─► batches       flow, malformed ─► what a scan counts
 //! ```
 //!
@@ -17,6 +17,7 @@ pub mod dialect;
 pub mod error;
 pub mod flow;
 pub mod malformed;
+pub mod memory;
 pub mod missing_columns;
 pub mod ml_vector;
 pub mod moment;
