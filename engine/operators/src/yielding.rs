@@ -30,6 +30,7 @@ use datafusion::physical_plan::{
     ReplaceChildrenOptions, StatisticsArgs,
 };
 use futures::{StreamExt, stream};
+use lake_engine_base::memory;
 
 use self::checkpoint::{TIME_SLICE, pausing, unless_paused};
 
@@ -152,6 +153,7 @@ pub(crate) fn time_sliced(mut rows: SendableRecordBatchStream) -> SendableRecord
     let schema = rows.schema();
     let mut busy_since: Option<Instant> = None;
     let sliced = stream::poll_fn(move |context| {
+        memory::check()?;
         let began = match busy_since.take() {
             Some(began) if began.elapsed() >= TIME_SLICE => return yield_thread(context),
             Some(began) => began,

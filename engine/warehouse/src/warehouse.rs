@@ -10,6 +10,7 @@ use chrono::Utc;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::dialect::EvalMode;
+use lake_engine_base::memory::{self, QueryPool};
 use lake_engine_base::query_share::Share;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
@@ -310,7 +311,8 @@ impl Warehouse {
     /// What one query runs in: spill space of all, and its part of their memory.
     pub(super) fn share(&self) -> Arc<RuntimeEnv> {
         let Some(limits) = self.limits.get() else { return self.runtime.clone() };
-        let share = Share::new(limits.memory_bytes, self.runtime.memory_pool.clone());
+        let whole = QueryPool::over(self.runtime.memory_pool.clone());
+        let share = Share::new(memory::pool_bytes(limits.memory_bytes), whole);
         Arc::new(RuntimeEnv { memory_pool: Arc::new(share), ..self.runtime.as_ref().clone() })
     }
 
