@@ -78,7 +78,7 @@ pub struct Config {
     pub cluster_above_bytes: u64,
     /// Cores that one query may use. At least 1.
     pub cores: usize,
-    /// Memory that all queries share. At least 256 MiB.
+    /// Limit of the resident memory of the process. At least 256 MiB.
     pub memory_bytes: usize,
     /// Where queries write what does not fit.
     pub work_dir: PathBuf,
@@ -194,7 +194,7 @@ struct Flags {
     /// Memory that one query may have before it writes to disk or fails [default: that of all queries]
     #[arg(long, env = "LAKE_GATEWAY_QUERY_MEMORY", value_name = "SIZE")]
     query_memory: Option<String>,
-    /// Memory for small answers, which are given again until their tables change; 0 for none [default: 64m]
+    /// Memory for small answers, which are given again until their tables change; 0 for none [default: 64m, at most 1/16 of --memory]
     #[arg(long, env = "LAKE_GATEWAY_RESULT_CACHE", value_name = "SIZE")]
     result_cache: Option<String>,
     /// Masters of a cluster whose workers run large queries: lake://host:port[,host:port...] [default: all run here]
@@ -209,7 +209,7 @@ struct Flags {
     /// Cores that one query may use [default: all cores]
     #[arg(short, long, env = "LAKE_GATEWAY_CORES")]
     cores: Option<usize>,
-    /// Memory that all queries share, for example 8g [default: half of the host's]
+    /// Limit of this process's memory, for example 8g [default: 3/4 of the host's or container's]
     #[arg(short, long, env = "LAKE_GATEWAY_MEMORY")]
     memory: Option<String>,
     /// Directory for what does not fit into memory [default: ./work]
@@ -263,7 +263,7 @@ fn effective(matches: ArgMatches) -> Result<Request, Fault> {
 
 /// In the order in which they are shown.
 fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
-    let here = memory_bytes().map_or(1 << 30, |total| (total / 2).max(SMALLEST_MEMORY));
+    let here = memory_bytes().map_or(1 << 30, |total| (total / 4 * 3).max(SMALLEST_MEMORY));
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let warehouse = settings.pick("warehouse", |keys| &keys.warehouse, String::new());
     let host = settings.pick("host", |keys| &keys.host, "127.0.0.1".to_owned());
@@ -290,7 +290,6 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
     let queue_timeout = settings.pick("queue_timeout", |keys| &keys.queue_timeout, "5m".to_owned());
     let read_timeout = settings.pick("read_timeout", |keys| &keys.read_timeout, "30m".to_owned());
     let max_rows = settings.pick("max_rows", |keys| &keys.max_rows, 0);
-    let result_cache = settings.pick("result_cache", |keys| &keys.result_cache, "64m".to_owned());
     let master = settings.pick("master", |keys| &keys.master, String::new());
     if settings.pick("local", |keys| &keys.local, false) && !master.is_empty() {
         return Err(invalid("--local is without a cluster, and --master names one: leave out one of them"));
@@ -298,6 +297,7 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
     let above = settings.pick("cluster_above", |keys| &keys.cluster_above, "64m".to_owned());
     let cores = settings.pick("cores", |keys| &keys.cores, cores);
     let memory = settings.pick("memory", |keys| &keys.memory, here.to_string());
+    let result_cache = settings.pick("result_cache", |keys| &keys.result_cache, default_result_cache(&memory));
     let query_memory = settings.pick("query_memory", |keys| &keys.query_memory, memory.clone());
     let bytes = |key: &str, size: &str| {
         let bytes = quantity::parse_bytes(size).map_err(|why| invalid(format!("{key}: {why}")))?;
@@ -363,6 +363,10 @@ fn validate(config: &Config) -> Result<(), Fault> {
         return Err(invalid("query_memory is too small for a query: expected at least 64m"));
     }
     Ok(())
+}
+
+fn default_result_cache(memory: &str) -> String {
+    format!("{}m", quantity::parse_bytes(memory).map_or(64, |bytes| ((bytes / 16) >> 20).min(64)))
 }
 
 #[cfg(test)]
