@@ -10,6 +10,9 @@ metrics! {
     UPTIME = Gauge "lake_gateway_uptime_seconds" [] "Time since this gateway started";
     CONNECTIONS = Gauge "lake_gateway_connections" [] "Clients that are connected";
     MOST_CONNECTIONS = Gauge "lake_gateway_max_connections" [] "Clients that may be connected before more are refused";
+    MEMORY_LIMIT = Gauge "lake_gateway_memory_limit_bytes" [] "Limit of the resident memory of this process, beyond its idle size";
+    MEMORY_USED = Gauge "lake_gateway_memory_used_bytes" [] "Resident memory that counts against the limit";
+    MEMORY_KILLS = Counter "lake_gateway_memory_kills_total" [] "Queries that were ended to hold the memory limit";
     MEMORY_POOL = Gauge "lake_gateway_memory_pool_bytes" [] "Memory that all queries may reserve together before they spill";
     MEMORY_RESERVED = Gauge "lake_gateway_memory_reserved_bytes" [] "Memory that queries have reserved";
     RUNNING_QUERIES = Gauge "lake_gateway_running_queries" [] "Queries that run";
@@ -34,6 +37,12 @@ pub struct Figures {
     pub pool_bytes: usize,
     /// What they have reserved.
     pub reserved_bytes: usize,
+    /// The memory limit of the process.
+    pub limit_bytes: usize,
+    /// What counts against it.
+    pub used_bytes: usize,
+    /// Queries that were ended for it.
+    pub memory_kills: u64,
     /// Queries that run.
     pub running_queries: usize,
     /// Queries that wait for others to end.
@@ -60,6 +69,9 @@ pub fn write(page: &mut Page, figures: &Figures, tally: &Tally) {
     page.value(&UPTIME, figures.uptime.as_secs_f64());
     page.value(&CONNECTIONS, figures.connections);
     page.value(&MOST_CONNECTIONS, figures.most_connections);
+    page.value(&MEMORY_LIMIT, figures.limit_bytes);
+    page.value(&MEMORY_USED, figures.used_bytes);
+    page.value(&MEMORY_KILLS, figures.memory_kills);
     page.value(&MEMORY_POOL, figures.pool_bytes);
     page.value(&MEMORY_RESERVED, figures.reserved_bytes);
     page.value(&RUNNING_QUERIES, figures.running_queries);
