@@ -50,6 +50,7 @@ pub struct ColumnCache {
 }
 
 pub(crate) struct Shared {
+    configured_bytes: usize,
     memory: usize,
     limit: Option<Arc<Limit>>,
     pool: FairSpillPool,
@@ -61,12 +62,21 @@ pub(crate) struct Shared {
 }
 
 impl ColumnCache {
-    /// For so many bytes of queries and chunks together.
-    pub fn new(memory: usize) -> Self {
+    /// For so many bytes of queries and chunks together, or fewer if the limit of the process demands it.
+    pub fn new(configured_bytes: usize) -> Self {
+        let memory = memory::pool_bytes(configured_bytes);
         let pool = FairSpillPool::new(memory);
         let loads: Arc<dyn MemoryPool> = Arc::new(GreedyMemoryPool::new(memory / MEMORY_FOR_LOADS));
         let limit = memory::limit();
-        let shared = Arc::new(Shared { memory, limit, pool, loads, shelf: Mutex::default(), sweeper: OnceLock::new() });
+        let shared = Arc::new(Shared {
+            configured_bytes,
+            memory,
+            limit,
+            pool,
+            loads,
+            shelf: Mutex::default(),
+            sweeper: OnceLock::new(),
+        });
         if let Some(limit) = &shared.limit {
             limit.add_cache(Arc::downgrade(&shared));
         }
@@ -80,6 +90,11 @@ impl ColumnCache {
             Some(whole) => Self::of(whole),
             None => pool.downcast_ref::<Self>().cloned(),
         }
+    }
+
+    /// The argument of [`Self::new`].
+    pub fn configured_bytes(&self) -> usize {
+        self.shared.configured_bytes
     }
 
     /// Whether anything of the file was read or is kept.

@@ -84,7 +84,7 @@ pub fn runtime(memory_bytes: usize, spill_directory: &Path) -> Result<Arc<Runtim
         .with_mode(DiskManagerMode::Directories(vec![spill_directory.to_owned()]))
         .with_max_spill_merge_fan_in(SPILL_MERGE_FAN_IN);
     let runtime = RuntimeEnvBuilder::new()
-        .with_memory_pool(Arc::new(ColumnCache::new(memory::pool_bytes(memory_bytes))))
+        .with_memory_pool(Arc::new(ColumnCache::new(memory_bytes)))
         .with_metadata_cache_limit(memory::cache_bytes(DEFAULT_METADATA_CACHE_LIMIT))
         .with_disk_manager_builder(disk)
         .build_arc()?;

@@ -1,6 +1,5 @@
 //! Limits of their own, over a process whose resident memory the test sets.
 
-use std::alloc::System;
 use std::hint::black_box;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -14,6 +13,7 @@ use datafusion::prelude::{SessionConfig, SessionContext};
 use futures::{StreamExt, stream};
 use lake_kernels::blocks::Block;
 use lake_proto::ErrorClass;
+use mimalloc::MiMalloc;
 use tokio::sync::oneshot;
 
 use super::policy::Load;
@@ -21,7 +21,7 @@ use super::*;
 use crate::column_cache::{Chunk, ColumnCache, Key};
 
 #[global_allocator]
-static ALLOCATOR: MetricAlloc<System> = MetricAlloc::new(System);
+static ALLOCATOR: MetricAlloc<MiMalloc> = MetricAlloc::new(MiMalloc);
 
 const MIB: usize = 1 << 20;
 
@@ -105,6 +105,20 @@ fn only_the_largest_query_is_a_victim_and_none_within_its_minimum() {
     ] {
         assert_eq!(policy::victim(1600, used, &Load { sizes, is_freeing }), expected, "{used}");
     }
+}
+
+#[test]
+fn a_purge_returns_freed_pages_to_the_system() {
+    let resident = resident::Resident::open().unwrap();
+    let held = black_box(vec![vec![1_u8; MIB]; 256]);
+    let before = resident.bytes();
+    drop(held);
+    // It does nothing while another thread of the tests purges.
+    let is_returned = (0..100).any(|_| {
+        resident::purge();
+        resident.bytes() + 128 * MIB < before
+    });
+    assert!(is_returned, "{} of {before}", resident.bytes());
 }
 
 #[test]
