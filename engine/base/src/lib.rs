@@ -16,6 +16,7 @@ pub mod curve;
 pub mod dialect;
 pub mod error;
 pub mod flow;
+pub mod large_values;
 pub mod malformed;
 pub mod memory;
 pub mod missing_columns;

@@ -1,5 +1,6 @@
 //! Rules, operators and SQL in whole sessions, where all of them act together.
 
+mod bounded_batches;
 mod constraints;
 mod functions;
 mod large_queries;

@@ -40,6 +40,23 @@ async fn changes_come_in_any_order_and_each_is_counted_once() {
 }
 
 #[tokio::test]
+async fn files_that_are_rewritten_do_not_enter_the_column_cache() {
+    let folder = folder();
+    run(&folder, &merge("(1, 1, 'Wien', 'i'), (2, 1, 'Graz', 'i')", ""), 1).await.unwrap();
+    let pipeline = job(&folder, &merge("(2, 2, 'Linz', 'u')", ""));
+    let stores = Arc::new(Stores::new(profiles(&pipeline)));
+    let runtime = session::runtime(256 << 20, folder.path()).unwrap();
+    let identity = Identity { run_id: "run-2".to_owned(), run_number: 2, moment: DateTime::UNIX_EPOCH };
+    let (runner, (progress, _watched)) = (Arc::new(LocalRunner::new(1, runtime.clone())), watch::channel(Vec::new()));
+    let second = Run::new(pipeline, identity, stores, runtime.clone(), runner, Arc::new(Alone), progress);
+    second.execute(Vec::new()).await.unwrap();
+    assert_eq!(rows(&folder).await, ["1|1|Wien", "2|2|Linz"]);
+    // Of the staged decisions, only their outcomes are read twice with the cache.
+    let loads = lake_engine_base::column_cache::counts(runtime.memory_pool.as_ref()).loads;
+    assert!(loads < 3, "{loads} columns were loaded");
+}
+
+#[tokio::test]
 async fn a_newer_row_with_the_same_values_keeps_older_ones_out() {
     // Names that begin with `_` are left out where rows are compared, but not this one.
     let history = "mode = \"scd2\"\nlate = \"ignore\"";
