@@ -6,7 +6,7 @@ use arrow::array::RecordBatch;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::logical_expr::Operator;
-use datafusion::physical_expr::expressions::{BinaryExpr, CaseExpr, Literal};
+use datafusion::physical_expr::expressions::{BinaryExpr, CaseExpr, InListExpr, Literal};
 use datafusion::physical_expr::{HigherOrderFunctionExpr, PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_plan::displayable;
 use datafusion::physical_plan::filter::FilterExec;
@@ -15,11 +15,14 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use lake_engine_base::large_values::{Growth, logical_bytes, measure};
 
 use super::Plan;
+use crate::python::Called;
 
 type Expression = Arc<dyn PhysicalExpr>;
 
 /// A batch of copies of a smaller constant is small enough.
 const MIN_LARGE_CONSTANT_BYTES: usize = 1 << 10;
+/// Functions that take an item of a constant array or map without a copy of it.
+const LOOKUPS: [&str; 4] = ["spark_element_at", "spark_try_element_at", "spark_get", "spark_get_item"];
 
 #[derive(Default)]
 pub(super) struct LargeExpressions {
@@ -65,10 +68,18 @@ impl LargeExpressions {
 
     fn add_calls(&mut self, root: &Expression) -> Result<TreeNodeRecursion> {
         root.apply(|expression| {
-            if let Some(growth) = growth(expression) {
-                self.calls.push((growth, expression.children().into_iter().cloned().collect()));
-            } else if !is_conditional(expression) {
+            let own = growth(expression);
+            if own.is_none() && !is_conditional(expression) {
                 return Ok(TreeNodeRecursion::Continue);
+            }
+            // A user's function may have effects, so no prediction calls it.
+            if expression
+                .exists(|inner| Ok(ScalarFunctionExpr::try_downcast_func::<Called>(inner.as_ref()).is_some()))?
+            {
+                return Ok(TreeNodeRecursion::Jump);
+            }
+            if let Some(growth) = own {
+                self.calls.push((growth, expression.children().into_iter().cloned().collect()));
             } else if expression.exists(|inner| Ok(growth(inner).is_some()))? {
                 self.trials.push(Arc::clone(expression));
             }
@@ -104,10 +115,12 @@ fn is_conditional(expression: &Expression) -> bool {
 fn is_copied(parent: &Expression, child: &Expression) -> bool {
     let Some(constant) = child.downcast_ref::<Literal>() else { return false };
     let is_constructor = |name: &str| name.contains("concat") || name.ends_with("array") || name.ends_with("struct");
-    constant.value().data_type().is_nested()
+    let name = parent.downcast_ref::<ScalarFunctionExpr>().map_or("", |call| call.fun().name());
+    let is_lookup = LOOKUPS.contains(&name) || parent.downcast_ref::<InListExpr>().is_some();
+    (constant.value().data_type().is_nested() && !is_lookup)
         || parent.downcast_ref::<CaseExpr>().is_some()
         || parent.downcast_ref::<BinaryExpr>().is_some_and(|binary| *binary.op() == Operator::StringConcat)
-        || parent.downcast_ref::<ScalarFunctionExpr>().is_some_and(|call| is_constructor(call.fun().name()))
+        || is_constructor(name)
 }
 
 fn large_constant_bytes(expression: &Expression) -> Result<usize> {
