@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::Stream;
 use lake_gateway_base::interrupts::{deadline, reached};
+use lake_proto::listener::SlotHandle;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::artifact_statuses_response::ArtifactStatus;
 use lake_spark_proto::config_request::operation::OpType;
@@ -47,15 +48,27 @@ pub(super) struct Service {
     pub(super) statement_timeout: Duration,
 }
 
+/// The headers and the connection of a call.
+struct Caller {
+    metadata: MetadataMap,
+    slot: SlotHandle,
+}
+
+fn split<T>(request: Request<T>) -> (Caller, T) {
+    let (metadata, mut extensions, message) = request.into_parts();
+    (Caller { metadata, slot: extensions.remove::<SlotHandle>().unwrap_or_default() }, message)
+}
+
 impl Service {
     async fn client(
         &self,
-        metadata: &MetadataMap,
+        caller: &Caller,
         user: Option<UserContext>,
         session: &str,
         observed: Option<&str>,
     ) -> Result<Arc<Client>, Status> {
-        let user = self.sessions.user(metadata, user.unwrap_or_default().user_id).await?;
+        let user = self.sessions.user(&caller.metadata, user.unwrap_or_default().user_id).await?;
+        caller.slot.set_logged_in();
         Box::pin(self.sessions.client(user, session.to_owned(), observed)).await
     }
 }
@@ -66,10 +79,10 @@ impl SparkConnectService for Service {
     type ReattachExecuteStream = Responses;
 
     async fn execute_plan(&self, request: Request<ExecutePlanRequest>) -> Answer<Responses> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
         let is_pipeline = pipelines::is_read(request.user_context.as_ref());
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         client.set_kind(request.client_type.as_deref().unwrap_or_default());
         let id = request.operation_id.filter(|id| !id.is_empty());
         let id = id.unwrap_or_else(|| uuid::Uuid::new_v4().to_string());
@@ -94,9 +107,9 @@ impl SparkConnectService for Service {
     }
 
     async fn reattach_execute(&self, request: Request<ReattachExecuteRequest>) -> Answer<Responses> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         let operation = client.operations().get(&request.operation_id).cloned();
         let operation = operation.ok_or_else(|| {
             client.miss(&request.operation_id);
@@ -108,9 +121,9 @@ impl SparkConnectService for Service {
     }
 
     async fn release_execute(&self, request: Request<ReleaseExecuteRequest>) -> Answer<ReleaseExecuteResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         let operation = client.operations().get(&request.operation_id).cloned();
         match (&operation, request.release) {
             (Some(operation), Some(Release::ReleaseUntil(until))) => operation.release(&until.response_id),
@@ -130,9 +143,9 @@ impl SparkConnectService for Service {
     }
 
     async fn analyze_plan(&self, request: Request<AnalyzePlanRequest>) -> Answer<AnalyzePlanResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         client.set_kind(request.client_type.as_deref().unwrap_or_default());
         if let Some(loss) = client.take_loss() {
             return Err(refusal(&loss));
@@ -151,9 +164,9 @@ impl SparkConnectService for Service {
     }
 
     async fn config(&self, request: Request<ConfigRequest>) -> Answer<ConfigResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         client.set_kind(request.client_type.as_deref().unwrap_or_default());
         let operation = request.operation.and_then(|operation| operation.op_type);
         // Clients show the warnings of these answers only.
@@ -172,7 +185,7 @@ impl SparkConnectService for Service {
     }
 
     async fn add_artifacts(&self, request: Request<Streaming<AddArtifactsRequest>>) -> Answer<AddArtifactsResponse> {
-        let (metadata, _, mut messages) = request.into_parts();
+        let (caller, mut messages) = split(request);
         let (mut client, mut parcels) = (None, Parcels::default());
         let mut response = AddArtifactsResponse::default();
         while let Some(message) = messages.message().await? {
@@ -180,7 +193,7 @@ impl SparkConnectService for Service {
                 Some(client) => Arc::clone(client),
                 None => {
                     let observed = message.client_observed_server_side_session_id.as_deref();
-                    let owner = self.client(&metadata, message.user_context, &message.session_id, observed).await?;
+                    let owner = self.client(&caller, message.user_context, &message.session_id, observed).await?;
                     response.session_id = message.session_id;
                     response.server_side_session_id.clone_from(&owner.id);
                     client.insert(owner).clone()
@@ -203,9 +216,9 @@ impl SparkConnectService for Service {
     }
 
     async fn artifact_status(&self, request: Request<ArtifactStatusesRequest>) -> Answer<ArtifactStatusesResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         let kept = client.kept();
         let status = |name: String| {
             let exists = kept.contains_key(&name);
@@ -219,9 +232,9 @@ impl SparkConnectService for Service {
     }
 
     async fn interrupt(&self, request: Request<InterruptRequest>) -> Answer<InterruptResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         let is_meant = |operation: &Operation| match &request.interrupt {
             None => true,
             Some(Interrupt::OperationTag(tag)) => operation.tags.contains(tag),
@@ -242,8 +255,8 @@ impl SparkConnectService for Service {
     }
 
     async fn release_session(&self, request: Request<ReleaseSessionRequest>) -> Answer<ReleaseSessionResponse> {
-        let (metadata, _, request) = request.into_parts();
-        let (name, _) = self.sessions.user(&metadata, request.user_context.unwrap_or_default().user_id).await?;
+        let (caller, request) = split(request);
+        let (name, _) = self.sessions.user(&caller.metadata, request.user_context.unwrap_or_default().user_id).await?;
         let released = Box::pin(self.sessions.release(name, request.session_id.clone())).await;
         Ok(Response::new(ReleaseSessionResponse {
             session_id: request.session_id,
@@ -256,9 +269,9 @@ impl SparkConnectService for Service {
         &self,
         request: Request<FetchErrorDetailsRequest>,
     ) -> Answer<FetchErrorDetailsResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         Ok(Response::new(FetchErrorDetailsResponse {
             session_id: request.session_id,
             server_side_session_id: client.id.clone(),
