@@ -45,6 +45,7 @@ fn run_gateway(arguments: Vec<String>) -> Result<(), Fault> {
     raise_open_files();
     memory::set_limit(config.memory_bytes)?;
     compute::start(config.cores, FILE_THREADS)?;
+    compute::start_background(config.cores, FILE_THREADS)?;
     let runtime = runtime(config.cores.saturating_add(SERVICE_THREADS), FILE_THREADS)?;
     let outcome = runtime.block_on(Box::pin(serve(config)));
     // What still reads a file must not hold up the end. Nor are threads detached, as a shutdown in the background does:

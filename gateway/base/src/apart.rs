@@ -8,7 +8,10 @@ use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
 use datafusion::common::ScalarValue;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::sql::sqlparser::ast::Statement;
+use futures::StreamExt as _;
+use lake_engine_base::commit_gate::CommitGate;
 use lake_engine_base::{EngineError, Result, cancellation};
 use lake_engine_delta::{LiveFile, Snapshot};
 use lake_engine_warehouse::{
@@ -68,7 +71,9 @@ pub async fn relation(session: &Held<Session>, query: Query) -> Result<Arc<dyn T
 pub async fn run(session: &Held<Session>, prepared: &Held<Prepared>, values: Vec<ScalarValue>) -> Result<Answer> {
     let (session, prepared) = (session.clone(), prepared.clone());
     Ok(match apart(move || async move { session.run(&prepared, values).await }).await? {
-        Answer::Rows(rows) => Answer::Rows(compute::offload(rows, compute::handle())),
+        Answer::Rows(rows) => {
+            Answer::Rows(Box::pin(RecordBatchStreamAdapter::new(rows.schema(), compute::offload(rows.boxed()))))
+        }
         done @ Answer::Done { .. } => done,
     })
 }
@@ -148,14 +153,15 @@ where
 {
     let (runtime, dropped) = (compute::handle(), CancellationToken::new());
     let _guard = dropped.clone().drop_guard();
-    let locals = LocalVariables::current();
+    let (locals, gate, budget) = (LocalVariables::current(), CommitGate::current(), compute::new_budget());
     let working = compute::handle().spawn_blocking(move || {
         runtime.block_on(async move {
             let token = dropped.clone();
+            let scoped = budget.scope(gate.scope(locals.scope(Box::pin(work()))));
             tokio::select! {
                 biased;
                 () = dropped.cancelled() => None,
-                done = cancellation::scope(move || token.is_cancelled(), locals.scope(work())) => Some(done),
+                done = cancellation::scope(move || token.is_cancelled(), scoped) => Some(done),
             }
         })
     });

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::Stream;
-use lake_gateway_base::interrupts::{deadline, reached};
+use lake_gateway_base::compute;
+use lake_gateway_base::interrupts::{deadline, race, reached};
 use lake_proto::listener::SlotHandle;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::artifact_statuses_response::ArtifactStatus;
@@ -150,9 +151,11 @@ impl SparkConnectService for Service {
         if let Some(loss) = client.take_loss() {
             return Err(refusal(&loss));
         }
+        let (asking, asked) = (client.clone(), request.analyze);
+        let analyzing = compute::run(Box::pin(async move { Box::pin(analysis::answer(&asking, asked)).await }));
         let result = tokio::select! {
             fault = timed_out(self.statement_timeout) => Err(fault),
-            result = Box::pin(analysis::answer(&client, request.analyze)) => result,
+            result = analyzing => result,
         };
         let result = result.map_err(|fault| refusal(&fault))?;
         Box::pin(self.sessions.write_down(&client)).await;
@@ -288,36 +291,45 @@ impl SparkConnectService for Service {
     }
 }
 
-/// Runs one plan to its end, or until it is stopped. `is_pipeline`: it stands in a file of a pipeline.
+/// Runs one plan to its end, or until it is stopped.
 async fn run(
     sessions: Arc<Sessions>,
     client: Arc<Client>,
     operation: Arc<Operation>,
-    (plan, is_pipeline): (Option<Bytes>, bool),
+    plan: (Option<Bytes>, bool),
     limit: Duration,
 ) {
-    let answer = async {
-        client.warehouse.check_not_killed().map_err(Fault::from)?;
-        if let Some(loss) = client.take_loss() {
-            return Err(loss);
-        }
-        match is_pipeline {
-            true => Box::pin(answers::note(&client, &operation, plan)).await,
-            false => Box::pin(answers::answer(&client, &operation, plan)).await,
+    let interrupted = async {
+        tokio::select! {
+            biased;
+            () = operation.stopped.cancelled() => {
+                Fault::new(ErrorClass::Cancelled, "query-cancelled", "the operation was cancelled")
+            }
+            fault = timed_out(limit) => fault,
         }
     };
-    let outcome = tokio::select! {
-        biased;
-        () = operation.stopped.cancelled() => {
-            Err(Fault::new(ErrorClass::Cancelled, "query-cancelled", "the operation was cancelled"))
-        }
-        fault = timed_out(limit) => Err(fault),
-        outcome = answer => outcome,
-    };
+    let answering = compute::run(Box::pin(answer(client.clone(), operation.clone(), plan)));
+    let outcome = race(Box::pin(answering), interrupted).await.unwrap_or_else(|why| Err(why.into()));
     // Before the client learns of the end, so that what it has seen done outlives the gateway.
     Box::pin(sessions.write_down(&client)).await;
     client.touch();
     operation.end(outcome.map_err(|fault| refusal(&fault)));
+}
+
+/// `is_pipeline`: the plan stands in a file of a pipeline.
+async fn answer(
+    client: Arc<Client>,
+    operation: Arc<Operation>,
+    (plan, is_pipeline): (Option<Bytes>, bool),
+) -> Result<(), Fault> {
+    client.warehouse.check_not_killed().map_err(Fault::from)?;
+    if let Some(loss) = client.take_loss() {
+        return Err(loss);
+    }
+    match is_pipeline {
+        true => Box::pin(answers::note(&client, &operation, plan)).await,
+        false => Box::pin(answers::answer(&client, &operation, plan)).await,
+    }
 }
 
 /// Waits for `limit`; for ever when it is zero.

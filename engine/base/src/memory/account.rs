@@ -22,6 +22,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::{Limit, exhausted, policy};
+use crate::priority;
 
 thread_local! {
     static CURRENT: RefCell<Option<Arc<Balance>>> = const { RefCell::new(None) };
@@ -195,7 +196,7 @@ pub(super) fn promise(limit: &Limit, bytes: usize) -> usize {
     available
 }
 
-/// Has the tasks that DataFusion spawns work for the account of their parent.
+/// Has the tasks that DataFusion spawns work for the account of their parent, and at its priority.
 pub(super) fn follow_tasks() {
     // It fails only when it was done before.
     let _ = set_join_set_tracer(&Tracer);
@@ -286,11 +287,14 @@ struct Tracer;
 
 impl JoinSetTracer for Tracer {
     fn trace_future(&self, mut task: BoxFuture<'static, Output>) -> BoxFuture<'static, Output> {
-        let Some(balance) = current().as_ref().map(Arc::downgrade) else { return task };
-        Box::pin(poll_fn(move |context| {
-            let _entered = Entered::new(balance.upgrade());
-            task.poll_unpin(context)
-        }))
+        let Some(balance) = current().as_ref().map(Arc::downgrade) else { return priority::inherit(task) };
+        priority::inherit(
+            poll_fn(move |context| {
+                let _entered = Entered::new(balance.upgrade());
+                task.poll_unpin(context)
+            })
+            .boxed(),
+        )
     }
 
     fn trace_block(&self, task: Box<dyn FnOnce() -> Output + Send>) -> Box<dyn FnOnce() -> Output + Send> {
