@@ -7,6 +7,7 @@ mod sizes;
 use std::cell::Cell;
 use std::sync::Arc;
 
+use arrow::array::Array;
 use arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::{ScalarValue, resources_err};
 use datafusion::error::Result;
@@ -64,7 +65,8 @@ struct Reserving {
 }
 
 impl Reserving {
-    fn reserve(&self, arguments: &[ColumnarValue], rows: usize) -> Result<()> {
+    fn reserve(&self, call: &ScalarFunctionArgs) -> Result<()> {
+        let (arguments, rows) = (call.args.as_slice(), call.number_rows);
         if rows == 0 || self.growth.is_modest(|at| arguments.get(at).and_then(constant)) {
             return Ok(());
         }
@@ -75,8 +77,33 @@ impl Reserving {
         }
         let is_computed_once = self.signature().volatility != Volatility::Volatile
             && arguments.iter().all(|argument| constant(argument).is_some());
-        let bytes = if is_computed_once { bytes / rows } else { bytes };
+        let mut bytes = if is_computed_once { bytes / rows } else { bytes };
+        if self.growth == Growth::RegexpReplace && bytes > MAX_BATCH_BYTES {
+            bytes = self.replacement_bytes(call)?;
+        }
         ensure_room(bytes.saturating_mul(COPIES), &self.subject)
+    }
+
+    /// What `regexp_replace` inserts. Only the function knows its syntax of patterns, so it counts the matches itself: a
+    /// replacement of one byte adds a byte for each.
+    fn replacement_bytes(&self, call: &ScalarFunctionArgs) -> Result<usize> {
+        let Some(replacements) = call.args.get(2) else { return Ok(0) };
+        let replaced = |replacement: &str| {
+            let mut trial = call.clone();
+            if let Some(argument) = trial.args.get_mut(2) {
+                *argument = ColumnarValue::Scalar(ScalarValue::from(replacement).cast_to(&argument.data_type())?);
+            }
+            self.function.invoke_with_args(trial)?.into_array(1)
+        };
+        let (marked, removed, replacements) = (replaced("x")?, replaced("")?, replacements.to_array(1)?);
+        // A constant has one value for all rows.
+        let length =
+            |values: &dyn Array, row: usize| logical_bytes(values, if values.len() == 1 { 0..1 } else { row..row + 1 });
+        let inserted = (0..marked.len().max(replacements.len())).map(|row| {
+            let matches = length(marked.as_ref(), row).saturating_sub(length(removed.as_ref(), row));
+            matches.saturating_mul(length(replacements.as_ref(), row))
+        });
+        Ok(inserted.fold(0, usize::saturating_add))
     }
 }
 
@@ -122,7 +149,7 @@ impl ScalarUDFImpl for Reserving {
     }
 
     fn invoke_with_args(&self, arguments: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        self.reserve(&arguments.args, arguments.number_rows)?;
+        self.reserve(&arguments)?;
         self.function.invoke_with_args(arguments)
     }
 }

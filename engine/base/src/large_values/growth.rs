@@ -13,7 +13,7 @@ const NANOS_PER_DAY: i128 = 86_400_000_000_000;
 /// Of a number in a series, and of the index by which an item is copied.
 const WORD_BYTES: usize = 8;
 const MAX_MODEST_LENGTH: i64 = 256;
-const MAX_MODEST_INSERTION_BYTES: usize = 8;
+const MAX_MODEST_INSERTION_BYTES: usize = 32;
 
 /// How the result of a function grows with its arguments.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -38,6 +38,8 @@ pub enum Growth {
     ArrayJoin,
     /// `(string, search [, replacement])`
     Replace,
+    /// `(string, pattern, replacement, …)`. The size is an upper bound: a match at every position.
+    RegexpReplace,
 }
 
 impl Growth {
@@ -54,6 +56,7 @@ impl Growth {
             "array_insert" => Self::ArrayInsert,
             "array_join" | "array_to_string" => Self::ArrayJoin,
             "replace" => Self::Replace,
+            "regexp_replace" => Self::RegexpReplace,
             _ => return None,
         })
     }
@@ -73,7 +76,7 @@ impl Growth {
             Self::Characters => is_small(0),
             Self::Pad => is_small(1),
             Self::ArrayJoin => is_short(1),
-            Self::Replace => is_short(2),
+            Self::Replace | Self::RegexpReplace => is_short(2),
             Self::Range | Self::Sequence | Self::Repeat | Self::ArrayRepeat | Self::ArrayResize | Self::ArrayInsert => {
                 false
             }
@@ -123,6 +126,7 @@ impl Growth {
                 let at = first.valid(row)?;
                 (i128::try_from(items(first.values.as_ref(), &(at..at + 1)).len()).ok()?, separator.bytes(row)?)
             }
+            (Self::RegexpReplace, Some(_)) => (i128::try_from(first.bytes(row)?).ok()? + 1, third?.bytes(row)?),
             (Self::Replace, Some(search)) => {
                 let added = third?.bytes(row)?.checked_sub(search.bytes(row)?)?;
                 let search = search.string(row).filter(|search| !search.is_empty())?;

@@ -21,8 +21,6 @@ type Expression = Arc<dyn PhysicalExpr>;
 
 /// A batch of copies of a smaller constant is small enough.
 const MIN_LARGE_CONSTANT_BYTES: usize = 1 << 10;
-/// Functions that take an item of a constant array or map without a copy of it.
-const LOOKUPS: [&str; 4] = ["spark_element_at", "spark_try_element_at", "spark_get", "spark_get_item"];
 
 #[derive(Default)]
 pub(super) struct LargeExpressions {
@@ -116,7 +114,7 @@ fn is_copied(parent: &Expression, child: &Expression) -> bool {
     let Some(constant) = child.downcast_ref::<Literal>() else { return false };
     let is_constructor = |name: &str| name.contains("concat") || name.ends_with("array") || name.ends_with("struct");
     let name = parent.downcast_ref::<ScalarFunctionExpr>().map_or("", |call| call.fun().name());
-    let is_lookup = LOOKUPS.contains(&name) || parent.downcast_ref::<InListExpr>().is_some();
+    let is_lookup = parent.downcast_ref::<InListExpr>().is_some();
     (constant.value().data_type().is_nested() && !is_lookup)
         || parent.downcast_ref::<CaseExpr>().is_some()
         || parent.downcast_ref::<BinaryExpr>().is_some_and(|binary| *binary.op() == Operator::StringConcat)

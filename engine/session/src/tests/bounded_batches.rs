@@ -88,6 +88,14 @@ async fn a_value_beyond_all_memory_is_refused_before_it_is_made() {
     }
 }
 
+#[tokio::test]
+async fn a_long_replacement_needs_memory_only_for_its_matches() {
+    let text = "SELECT regexp_replace(repeat(pad, 2000), '^0', repeat(pad, 2000)) FROM t WHERE id = 0";
+    for language in [DataFusion, Spark] {
+        assert_eq!(largest(&run(&session(language, 1), text).await.unwrap()), 3_999_999);
+    }
+}
+
 #[test]
 fn the_functions_of_workers_reserve() {
     for (name, function) in crate::functions::functions().scalar_functions {
