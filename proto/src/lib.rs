@@ -19,6 +19,7 @@ pub mod map_status;
 pub mod masters;
 pub mod places;
 pub mod point;
+pub mod pools;
 pub mod program;
 pub mod pyspark;
 pub mod quantity;

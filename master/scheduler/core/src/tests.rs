@@ -11,6 +11,7 @@ mod attempts;
 mod demand;
 mod handover;
 mod hosts;
+mod pools;
 mod scale;
 
 type Output = &'static str;
