@@ -93,13 +93,16 @@ impl Gateway {
         };
         let warehouse = Held::new(Box::pin(Warehouse::open(options)).await?);
         warehouse.allow_outside(files.outside.clone());
-        warehouse.limit(QueryLimits {
-            at_once: config.max_queries,
-            longest_wait: config.queue_timeout,
-            longest_pause: config.read_timeout,
-            memory_bytes: config.query_memory_bytes,
-            most_rows: config.max_rows,
-        });
+        warehouse.limit(
+            QueryLimits {
+                at_once: config.max_queries,
+                longest_wait: config.queue_timeout,
+                longest_pause: config.read_timeout,
+                memory_bytes: config.query_memory_bytes,
+                most_rows: config.max_rows,
+            },
+            config.pools.clone(),
+        );
         if config.result_cache_bytes > 0 {
             warehouse.remember_answers(config.result_cache_bytes);
         }

@@ -83,6 +83,7 @@ async fn show_metrics(Extract(view): Extract<Arc<View>>) -> impl IntoResponse {
         reserved_bytes: view.runtime.memory_pool.reserved(),
         running_queries,
         waiting_queries,
+        pools: view.warehouse.pool_usage(),
         result_cache_bytes: bytes,
         result_cache_hits: found,
         result_cache_misses: missed,

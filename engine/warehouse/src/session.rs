@@ -37,7 +37,7 @@ use super::file_tables::ResolveOptions;
 use super::journal::Watch;
 use super::legacy_times::POLICY;
 use super::names::{Names, Own, ReaderSettings};
-use super::queue::Place;
+use super::queue::{Place, Size};
 use super::rounding::rounded;
 use super::routines::{LocalVariables, Routines};
 use super::rows::check_columns;
@@ -246,7 +246,7 @@ impl Session {
         let running = self.warehouse.journal.begin(&self.user, &prepared.text);
         let watch = running.watch();
         let changed = Box::pin(self.changed_location(&prepared.asked)).await;
-        let account = Account::open();
+        let account = Account::open().with_quota(self.warehouse.quota(&self.user));
         let start = account.scope(Box::pin(self.start(prepared, parameters, &watch)));
         // The rows of other statements report a commit, which a kill must not turn into a failure.
         let is_query = matches!(*prepared.asked, Asked::Rows(_) | Asked::Explanation { .. });
@@ -269,7 +269,7 @@ impl Session {
         }
         Box::pin(self.permit(&prepared.asked)).await?;
         if prepared.asked.is_work() || (prepared.asked.query().is_some() && self.has_pending_cache()) {
-            self.take_place(watch, self.shared_place.get()).await?;
+            self.take_place(watch, Size::Large, self.shared_place.get()).await?;
         }
         let _held = Box::pin(self.hold(&prepared.asked)).await?;
         if let Asked::Rework(change) = prepared.asked.as_ref() {

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use clap::{ArgAction, ArgMatches, CommandFactory, FromArgMatches, Parser};
 use lake_proto::host::memory_bytes;
+use lake_proto::pools::Pools;
 use lake_proto::{Fault, quantity};
-use lake_settings::{Settings, certified, invalid, listed};
+use lake_settings::{Settings, certified, invalid, listed, read_pools};
 pub use lake_telemetry::LogFormat;
 use serde::Deserialize;
 
@@ -62,6 +63,8 @@ pub struct Config {
     pub max_statement_timeout: Duration,
     /// Queries that run at once; others wait. At least 1.
     pub max_queries: usize,
+    /// How teams share the gateway.
+    pub pools: Pools,
     /// The longest that a query waits for others to end; zero is no limit.
     pub queue_timeout: Duration,
     /// The longest that a query waits for its client to read on; zero is no limit.
@@ -182,6 +185,9 @@ struct Flags {
     /// Queries that run at once; others wait in a queue [default: 32]
     #[arg(long, env = "LAKE_GATEWAY_MAX_QUERIES", value_name = "N")]
     max_queries: Option<usize>,
+    /// TOML file with pools: the weights and limits of teams [default: one pool]
+    #[arg(long, env = "LAKE_GATEWAY_POOLS_FILE", value_name = "FILE")]
+    pools_file: Option<PathBuf>,
     /// The longest that a query waits in the queue; 0 for no limit [default: 5m]
     #[arg(long, env = "LAKE_GATEWAY_QUEUE_TIMEOUT", value_name = "TIME")]
     queue_timeout: Option<String>,
@@ -327,6 +333,7 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
         statement_timeout: time("statement_timeout", &timeout)?,
         max_statement_timeout: time("max_statement_timeout", &max_timeout)?,
         max_queries,
+        pools: read_pools(&settings.pick("pools_file", |keys| &keys.pools_file, PathBuf::new()))?,
         queue_timeout: time("queue_timeout", &queue_timeout)?,
         read_timeout: time("read_timeout", &read_timeout)?,
         max_rows,
@@ -345,6 +352,9 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
 fn validate(config: &Config) -> Result<(), Fault> {
     if config.warehouse.is_empty() {
         return Err(invalid("no warehouse: give --warehouse with the folder or URL that jobs write their tables to"));
+    }
+    if config.users.is_none() && config.pools.iter().any(|pool| !pool.members.is_empty()) {
+        return Err(invalid("--pools-file lists members, but clients prove no name: give --users, too"));
     }
     if !config.max_statement_timeout.is_zero() && config.statement_timeout > config.max_statement_timeout {
         return Err(invalid("--statement-timeout is above --max-statement-timeout: lower it, or leave it out"));

@@ -157,7 +157,7 @@ fn scheduling(random: &mut Random, world: &mut World, state: &State, now_ms: u64
     let job = format!("job-{}", random.below(3));
     match random.below(12) {
         0 | 1 => {
-            let mut submission = submission(random);
+            let mut submission = Submission { submitter: None, ..submission(random) };
             submission.options.deploy_mode = DeployMode::Cluster;
             let when = match random.below(5) {
                 0 => When::After([job].into()),

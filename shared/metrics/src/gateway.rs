@@ -1,6 +1,9 @@
 //! Every metric of a gateway, what it counts, and its page. Pure.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
+
+use lake_proto::pools::Usage;
 
 use crate::declared::metrics;
 use crate::instrument::{ByClass, Counter};
@@ -17,6 +20,8 @@ metrics! {
     MEMORY_RESERVED = Gauge "lake_gateway_memory_reserved_bytes" [] "Memory that queries have reserved";
     RUNNING_QUERIES = Gauge "lake_gateway_running_queries" [] "Queries that run";
     WAITING_QUERIES = Gauge "lake_gateway_waiting_queries" [] "Queries that wait in the queue for others to end";
+    POOL_RUNNING = Gauge "lake_gateway_pool_running_queries" ["pool"] "Queries of a pool that run";
+    POOL_WAITING = Gauge "lake_gateway_pool_waiting_queries" ["pool"] "Queries of a pool that wait in the queue";
     CACHE_BYTES = Gauge "lake_gateway_result_cache_bytes" [] "Memory that remembered answers take";
     CACHE_HITS = Counter "lake_gateway_result_cache_hits_total" [] "Queries that got a remembered answer";
     CACHE_MISSES = Counter "lake_gateway_result_cache_misses_total" [] "Queries whose answer could have been remembered, and was not";
@@ -47,6 +52,8 @@ pub struct Figures {
     pub running_queries: usize,
     /// Queries that wait for others to end.
     pub waiting_queries: usize,
+    /// Both for each pool.
+    pub pools: BTreeMap<String, Usage>,
     /// Memory that remembered answers take.
     pub result_cache_bytes: usize,
     /// Queries that got one.
@@ -76,6 +83,8 @@ pub fn write(page: &mut Page, figures: &Figures, tally: &Tally) {
     page.value(&MEMORY_RESERVED, figures.reserved_bytes);
     page.value(&RUNNING_QUERIES, figures.running_queries);
     page.value(&WAITING_QUERIES, figures.waiting_queries);
+    page.values(&POOL_RUNNING, figures.pools.iter().map(|(pool, usage)| (pool, usage.running)));
+    page.values(&POOL_WAITING, figures.pools.iter().map(|(pool, usage)| (pool, usage.queued)));
     page.value(&CACHE_BYTES, figures.result_cache_bytes);
     page.value(&CACHE_HITS, figures.result_cache_hits);
     page.value(&CACHE_MISSES, figures.result_cache_misses);

@@ -23,6 +23,7 @@ use tokio::sync::Notify;
 
 use super::{Limit, exhausted, policy};
 use crate::priority;
+use crate::quota::{Meter, Quota, Throttle};
 
 thread_local! {
     static CURRENT: RefCell<Option<Arc<Balance>>> = const { RefCell::new(None) };
@@ -44,6 +45,7 @@ pub(super) struct Balance {
     allocated: AtomicUsize,
     /// In its pools, which may outlive it.
     pub(super) reserved: Arc<AtomicUsize>,
+    meter: OnceLock<Arc<Meter>>,
     kill_reason: OnceLock<String>,
     killed: Notify,
 }
@@ -57,6 +59,20 @@ impl Account {
     /// The account that this thread works for, or else a new one.
     pub fn current() -> Self {
         current().map_or_else(Self::open, Self)
+    }
+
+    /// The same account, within the quota of a pool. Only the first quota counts.
+    #[must_use]
+    pub fn with_quota(self, quota: Option<Arc<Quota>>) -> Self {
+        if let Some(quota) = quota {
+            self.0.meter.get_or_init(|| Arc::new(Meter::new(quota)));
+        }
+        self
+    }
+
+    /// The quota of the account that this thread works for.
+    pub fn current_quota() -> Option<Arc<Quota>> {
+        current()?.meter.get().map(|meter| meter.quota.clone())
     }
 
     pub(super) fn under(limit: Option<Arc<Limit>>) -> Self {
@@ -76,7 +92,8 @@ impl Account {
     /// As [`Self::enter`], for each poll. A kill never drops the future, which may be committing: it fails its next check.
     pub fn scope<F: Future + Unpin>(&self, mut work: F) -> impl Future<Output = F::Output> + use<F> {
         let account = self.clone();
-        poll_fn(move |context| account.enter(|| work.poll_unpin(context)))
+        let mut throttle = Throttle::new(self.0.meter.get());
+        poll_fn(move |context| throttle.poll(context, |context| account.enter(|| work.poll_unpin(context))))
     }
 
     /// As [`Self::enter`], for each batch. A kill drops `rows` even if nobody reads them. Needs a runtime.
@@ -97,9 +114,10 @@ impl Account {
                 tokio::time::sleep(std::time::Duration::from_millis(5)).await;
             }
         });
+        let mut throttle = Throttle::new(self.0.meter.get());
         let batches = stream::poll_fn(move |context| {
             let _watcher = &watcher;
-            open.lock().poll(context)
+            throttle.poll(context, |context| open.lock().poll(context))
         });
         Box::pin(RecordBatchStreamAdapter::new(schema, batches))
     }
@@ -288,10 +306,11 @@ struct Tracer;
 impl JoinSetTracer for Tracer {
     fn trace_future(&self, mut task: BoxFuture<'static, Output>) -> BoxFuture<'static, Output> {
         let Some(balance) = current().as_ref().map(Arc::downgrade) else { return priority::inherit(task) };
+        let mut throttle = Throttle::new(current().as_ref().and_then(|balance| balance.meter.get()));
         priority::inherit(
             poll_fn(move |context| {
                 let _entered = Entered::new(balance.upgrade());
-                task.poll_unpin(context)
+                throttle.poll(context, |context| task.poll_unpin(context))
             })
             .boxed(),
         )

@@ -87,6 +87,13 @@ impl Application {
         Self { masters, name, warehouse, stores, certified, most_cores: 0, program: None, steps, is_killed, registered }
     }
 
+    /// Another session of this process, with a suffix to its name.
+    #[must_use]
+    pub fn sibling(&self, suffix: &str) -> Self {
+        let name = format!("{} ({suffix})", self.name);
+        Self::new(self.masters.clone(), name, self.warehouse.clone(), self.stores.clone(), self.certified)
+    }
+
     /// The same for a PySpark program, which does not go on after it was killed. The masters show its `steps`.
     #[must_use]
     pub fn for_program(

@@ -184,6 +184,11 @@ impl Connection {
         self.session.queue_number()
     }
 
+    /// The pool of its user, where pools are defined.
+    pub(crate) fn pool_name(&self) -> Option<&str> {
+        self.session.pool().map(|pool| pool.name.as_str())
+    }
+
     /// What the last statement warns of.
     pub(crate) fn take_warning(&self) -> Option<String> {
         self.session.take_warning()

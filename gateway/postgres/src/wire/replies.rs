@@ -56,7 +56,7 @@ where
                 Ok(()) = queue.changed() => {}
             }
             let number = *queue.borrow_and_update();
-            client.send(PgWireBackendMessage::NoticeResponse(waiting(number).into())).await?;
+            client.send(PgWireBackendMessage::NoticeResponse(waiting(number, connection.pool_name()).into())).await?;
         }
     };
     if answer.is_err() && matches!(statement.action(), Action::Command(Command::Commit)) {
@@ -78,10 +78,11 @@ where
 }
 
 /// What a client reads while its statement waits for others.
-fn waiting(number: usize) -> ErrorInfo {
+fn waiting(number: usize, pool: Option<&str>) -> ErrorInfo {
+    let pool = pool.map(|name| format!(", in pool '{name}'")).unwrap_or_default();
     let message = match number {
         0 => "the query runs now".to_owned(),
-        number => format!("the query waits for others to end: it is number {number} in the queue"),
+        number => format!("the query waits for others to end: it is number {number} in the queue{pool}"),
     };
     ErrorInfo::new("NOTICE".to_owned(), "00000".to_owned(), message)
 }
