@@ -44,6 +44,10 @@ class Limit:
             if self.current_bytes > self.allowed_bytes:
                 process.kill()
 
+    def reset_peak(self) -> int:
+        self.peak_bytes = self.current_bytes
+        return self.peak_bytes
+
     def has_killed(self) -> bool:
         files = [self.group / name for name in ("memory.events", "memory.oom_control")] if self.group else []
         events = dict(line.split() for file in files if file.exists() for line in file.read_text().splitlines())

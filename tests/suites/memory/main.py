@@ -50,12 +50,12 @@ def main() -> None:
         if not probe.group:
             print("no control group can be made here: the peak of the resident memory is judged instead")
     chosen = [parts.load(name) for name in options.parts]
-    known = {query.name for part in chosen for query in part.queries if query.target in (None, *options.targets)}
+    known = {query.name for part in chosen for query in part.queries if any(map(query.runs_on, options.targets))}
     if unknown := [name for name in options.only if name not in known]:
         sys.exit(f"these parts and targets have no query {', '.join(unknown)}")
     failures = []
     for memory_mb, part, kind in itertools.product(options.memory, chosen, options.targets):
-        queries = [query for query in part.queries if query.target in (None, kind) and query.name in (options.only or known)]
+        queries = [query for query in part.queries if query.runs_on(kind) and query.name in (options.only or known)]
         if queries:
             failures += run_part(dataclasses.replace(part, queries=queries), kind, memory_mb, options)
     if failures:
@@ -89,7 +89,7 @@ def run_part(part: parts.Part, kind: str, memory_mb: int, options: argparse.Name
         target.close()
     ratio = p99_ms(beside) / p99_ms(idle)
     print(f"== {title}: {', '.join(f'{len(names)} {outcome}' for outcome, names in outcomes.items())}; peak {peak_bytes // MB} of "
-          f"{target.limit.allowed_bytes // MB} MB; {len(beside)} small queries with p99 {p99_ms(beside):.0f} ms, {ratio:.1f} times "
+          f"{target.limits[0].allowed_bytes // MB} MB; {len(beside)} small queries with p99 {p99_ms(beside):.0f} ms, {ratio:.1f} times "
           f"the idle {p99_ms(idle):.0f} ms", flush=True)
     command = f"scripts/test memory {'--quick' if options.quick else f'--parts {part.name}'} --targets {kind} --memory {memory_mb}"
     failures = [f"{command} --only {','.join(outcomes['FAILED'])}"] if outcomes["FAILED"] else []
@@ -102,7 +102,7 @@ def measure(target: Target, query: Query, row_bytes: int, seconds: float) -> Mea
     """Runs the query beside the small ones. Ends the daemons if it takes too long or fills the disk."""
     found = Measurement()
     shuffle_before, disk_before = target.shuffle_bytes(), target.disk_bytes()
-    memory_before = target.limit.peak_bytes = target.limit.current_bytes
+    memory_before = max(limit.reset_peak() for limit in target.limits)
     started = time.monotonic()
     pool = futures.ThreadPoolExecutor()
     large = pool.submit(target.ask, query)
@@ -112,7 +112,7 @@ def measure(target: Target, query: Query, row_bytes: int, seconds: float) -> Mea
         found.faults += excess("work files", target.disk_bytes() - disk_before, row_bytes)
         if time.monotonic() - started > seconds:
             found.faults.append(f"no answer {'to a small query ' if large.done() else ''}after {seconds:g} s")
-    found.seconds, found.peak_bytes = time.monotonic() - started, target.limit.peak_bytes
+    found.seconds, found.peak_bytes = time.monotonic() - started, max(limit.peak_bytes for limit in target.limits)
     if death := target.death():
         found.faults.append(death)
     if found.faults:
@@ -127,7 +127,7 @@ def measure(target: Target, query: Query, row_bytes: int, seconds: float) -> Mea
         found.faults.append(f"a small query failed: {error}")
     if query.client == "cancel" and not target.becomes_idle():
         found.faults.append("the work goes on after the timeout")
-    found.shuffle_bytes = target.shuffle_bytes() - shuffle_before
+    found.shuffle_bytes = max(after - before for before, after in zip(shuffle_before, target.shuffle_bytes()))
     found.faults += excess("memory", found.peak_bytes - memory_before, row_bytes) + excess("shuffle", found.shuffle_bytes, row_bytes)
     return found
 

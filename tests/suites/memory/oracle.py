@@ -29,7 +29,7 @@ def expected_table(folder: pathlib.Path, query: Query, setting: str = "") -> pya
         with tempfile.TemporaryDirectory() as scratch, connect(folder, AMPLE_MB, scratch) as database:
             # With it, a LIMIT gets lost above an outer join with an empty table.
             database.execute(f"SET disabled_optimizers = 'statistics_propagation'; {setting}")
-            table: pyarrow.Table = database.execute(query.reference).to_arrow_table()
+            table = database.sql(query.reference).to_arrow_table()
         unfinished = file.with_suffix(f".{os.getpid()}")
         with pyarrow.ipc.new_file(unfinished, table.schema) as writer:
             writer.write_table(table)

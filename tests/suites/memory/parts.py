@@ -124,7 +124,7 @@ def random_queries(file: pathlib.Path) -> list[Query]:
     """The first ones that DuckDB answers, under their numbers in scripts/test queries."""
     if not file.exists():
         print(f"making {RANDOM_QUERIES} random queries in {file}", flush=True)
-        queries: list[Query] = []
+        queries = []
         with tables.make(SEED) as database:
             for number in range(1, 2 * RANDOM_QUERIES):
                 try:
@@ -132,11 +132,11 @@ def random_queries(file: pathlib.Path) -> list[Query]:
                     expected_rows(database, case.query.text())
                 except duckdb.Error:
                     continue
-                queries.append(random_query(str(number), case.query.text(), case.is_ordered))
+                queries.append({"name": str(number), "sql": case.query.text(), "is_ordered": case.is_ordered})
                 if len(queries) == RANDOM_QUERIES:
                     break
-        file.write_text(json.dumps([dataclasses.asdict(query) for query in queries]))
-    return [Query(**fields) for fields in json.loads(file.read_text())]
+        file.write_text(json.dumps(queries))
+    return [random_query(query["name"], query["sql"], query["is_ordered"]) for query in json.loads(file.read_text())]
 
 
 def random_query(name: str, sql: str, is_ordered: bool) -> Query:

@@ -22,11 +22,14 @@ class Query:
     generated_bytes: int = 0
     # `cancel` runs it until a timeout, twice. `login` connects while silent connections are open.
     client: Literal["spark", "postgres", "step", "cancel", "login"] = "spark"
-    # Where it runs, if not on both targets.
-    target: Literal["gateway", "worker"] | None = None
+    # Workers would get nothing of it.
+    stays_in_gateway: bool = False
     # It passes a documented limit of statements, so Lake may refuse it whatever DuckDB does.
     is_beyond_limits: bool = False
 
     def __post_init__(self) -> None:
         self.duckdb = self.duckdb or self.sql
         self.reference = self.reference or self.duckdb
+
+    def runs_on(self, target: str) -> bool:
+        return self.client != "step" if target == "gateway" else not self.stays_in_gateway

@@ -21,19 +21,18 @@ def tables(rows: int) -> dict[str, str]:
 
 def queries() -> list[Query]:
     return [*joins_and_sorts(), *windows_and_aggregates(), *large_values(), *large_plans(),
-            Query("silent-connections", "SELECT count(*) FROM m.s", client="login", target="gateway")]
+            Query("silent-connections", "SELECT count(*) FROM m.s", client="login", stays_in_gateway=True)]
 
 
 def joins_and_sorts() -> list[Query]:
     return [
         Query("self-join", SELF_JOIN),
-        Query("self-join-step", SELF_JOIN, client="step", target="worker"),
+        Query("self-join-step", SELF_JOIN, client="step"),
         Query("underestimated-join", f"{SELF_JOIN} WHERE length(a.h) = 32 AND a.pad LIKE '%x' AND a.id % 1 = 0"),
         Query("hot-key-join", "SELECT count(*), max(a.pad), max(b.pad) FROM m.t a JOIN m.t b ON a.k = b.id"),
         Query("sort", "SELECT h, pad FROM m.t ORDER BY h", is_ordered=True),
         Query("sorted-answer", "SELECT * FROM m.names ORDER BY name", is_ordered=True),
-        Query("sort-step", "SELECT * FROM m.events ORDER BY token", reference="FROM m.events ORDER BY id", client="step",
-              target="worker"),
+        Query("sort-step", "SELECT * FROM m.events ORDER BY token", reference="FROM m.events ORDER BY id", client="step"),
         Query("cross-join", "SELECT max(a.pad), max(b.pad) FROM m.t a CROSS JOIN m.t b WHERE a.id + b.id = 7", client="cancel"),
         Query("cancelled-join", "SELECT count(*) FROM m.t a, m.t b WHERE (a.id + b.id) % 7 = 9", client="cancel"),
     ]
@@ -71,7 +70,7 @@ def large_values() -> list[Query]:
         Query("long-strings", "SELECT sum(ascii(repeat(pad, 1000))) FROM m.t WHERE id < 8000",
               reference="SELECT sum(ascii(pad)) FROM m.t WHERE id < 8000", generated_bytes=740 * MB),
         Query("huge-list", "SELECT cardinality(range(1, 300000000))", "SELECT len(range(1, 300000000))", "SELECT 299999999",
-              generated_bytes=2400 * MB, client="postgres", target="gateway"),
+              generated_bytes=2400 * MB, client="postgres", stays_in_gateway=True),
     ]
 
 
@@ -84,11 +83,11 @@ def large_plans() -> list[Query]:
     size = 1024 * MB
     return [
         Query("doubled-ctes", f"WITH c0 AS (SELECT 1 AS x){doubled} SELECT count(*) FROM c22", reference=f"SELECT {2**22}",
-              generated_bytes=size, client="postgres", target="gateway", is_beyond_limits=True),
-        Query("deep-type", f"SELECT CAST(NULL AS int{'[]' * 10_000})", reference="SELECT NULL", client="postgres", target="gateway",
+              generated_bytes=size, client="postgres", stays_in_gateway=True, is_beyond_limits=True),
+        Query("deep-type", f"SELECT CAST(NULL AS int{'[]' * 10_000})", reference="SELECT NULL", client="postgres", stays_in_gateway=True,
               is_beyond_limits=True),
         Query("many-unions", f"SELECT sum(x) FROM ({unions}) u", reference="SELECT sum(x) FROM range(5000) r(x)",
-              generated_bytes=size, target="gateway"),
+              generated_bytes=size, stays_in_gateway=True),
         Query("long-in-list", f"SELECT count(*) FROM m.s WHERE id IN ({evens})", reference="SELECT 50", generated_bytes=size),
         Query("many-ors", f"SELECT count(*) FROM m.s WHERE {alternatives}", reference="SELECT 50", generated_bytes=size),
     ]

@@ -23,6 +23,7 @@ from pyspark.sql.connect.session import SparkSession
 from query import MB, Query
 
 CORES = 2
+WORKERS = {"gateway": 0, "worker": 1, "cluster": 2}
 # Of the gateway in front of a worker.
 FRONT_MB = 1024
 SILENT_CONNECTIONS = {"postgres": 150, "flight": 260, "connect": 150, "http": 150}
@@ -35,7 +36,7 @@ class Refusal(Exception):
 
 
 class Target:
-    """A gateway under the limit, or a worker under the limit behind a gateway that sends it every query over tables."""
+    """A gateway under the limit, or workers, each under the limit, behind a gateway that sends them every query over tables."""
 
     def __init__(self, kind: str, memory_mb: int, warehouse: pathlib.Path) -> None:
         self.warehouse, self.numbers = warehouse, itertools.count()
@@ -44,20 +45,21 @@ class Target:
         with contextlib.ExitStack() as stack:
             self.folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="lake-memory-")))
             options = ["--local"]
-            if kind == "worker":
-                limit = stack.enter_context(contextlib.closing(Limit(memory_mb)))
-                cluster = self.cluster = processes.Cluster(self.folder, workers=1, cores=CORES, memory=f"{memory_mb}m",
-                                                           programs=PROGRAMS, wrap=lambda _, command: [*limit.prefix, *command])
+            if workers := WORKERS[kind]:
+                limits = [stack.enter_context(contextlib.closing(Limit(memory_mb))) for _ in range(workers)]
+                cluster = self.cluster = processes.Cluster(self.folder, workers, CORES // workers, f"{memory_mb}m", shares_work_dir=False,
+                                                           programs=PROGRAMS, wrap=lambda at, command: [*limits[at].prefix, *command])
                 for daemon in cluster.daemons:
                     stack.callback(daemon.kill)
-                self.limited["worker"] = cluster.workers[0], limit
+                self.limited = {f"worker {at}": pair for at, pair in enumerate(zip(cluster.workers, limits))}
                 options, memory_mb = ["--master", cluster.url, "--cluster-above=0"], FRONT_MB
             limit = stack.enter_context(contextlib.closing(Limit(memory_mb)))
             self.gateway = processes.Gateway(self.folder / "gateway", warehouse, "--host=127.0.0.1", f"--cores={CORES}",
                                              f"--memory={memory_mb}m", *options, programs=PROGRAMS, prefix=limit.prefix)
             stack.callback(self.gateway.kill)
-            self.limited["gateway"] = self.gateway, limit
-            self.daemon, self.limit = self.limited[kind]
+            self.limited["the gateway"] = self.gateway, limit
+            self.daemons: list[processes.Daemon] = cluster.workers if workers else [self.gateway]
+            self.limits = limits if workers else [limit]
             for daemon, limit in self.limited.values():
                 limit.enforce(daemon.process)
             self.spark = SparkSession.builder.remote(f"sc://{self.gateway.ports['connect']}").create().client
@@ -126,7 +128,7 @@ class Target:
         self.stack.callback(driver.kill)
         output = driver.communicate()[0]
         if driver.returncode:
-            raise Refusal(output[-400:])
+            raise Refusal(output[max(0, output.rfind("error")):])
         table = pyarrow.parquet.read_table(job.with_name("table"))
         return table.sort_by(table.column_names[0])
 
@@ -138,27 +140,30 @@ class Target:
         """Empty while all daemons run."""
         for name, (daemon, limit) in self.limited.items():
             if limit.has_killed():
-                return f"the {name} was killed at its limit of {limit.allowed_bytes // MB} MB"
+                return f"{name} was killed at its limit of {limit.allowed_bytes // MB} MB"
             if not daemon.runs():
-                return f"the {name} ended with {daemon.process.returncode}"
+                return f"{name} ended with {daemon.process.returncode}"
         return ""
 
     def becomes_idle(self) -> bool:
-        """Whether the daemon soon uses next to no processor time."""
+        """Whether the daemons soon use next to no processor time."""
+        def cpu_seconds() -> float:
+            return sum(processes.cpu_seconds(daemon.process.pid) for daemon in self.daemons)
         for _ in range(20):
-            before = processes.cpu_seconds(self.daemon.process.pid)
+            before = cpu_seconds()
             time.sleep(0.5)
-            if processes.cpu_seconds(self.daemon.process.pid) - before < 0.035:
+            if cpu_seconds() - before < 0.035:
                 return True
         return False
 
-    def shuffle_bytes(self) -> int:
-        """Since the start, with the answers that the worker has written."""
-        def scrape() -> list[float]:
+    def shuffle_bytes(self) -> list[int]:
+        """What the workers have written since their start, and what they have served, which includes answers."""
+        def scrape() -> list[int]:
             with contextlib.suppress(OSError):
-                return [self.daemon.metric("lake_worker_shuffle_written_bytes_total")]
-            return [0] if self.death() else []
-        return int(processes.wait_for("the worker's metrics", scrape)[0]) if self.cluster else 0
+                return [sum(int(daemon.metric(f"lake_worker_shuffle_{what}_bytes_total")) for daemon in self.daemons)
+                        for what in ("written", "served")]
+            return [0, 0] if self.death() else []
+        return processes.wait_for("the workers' metrics", scrape) if self.cluster else [0, 0]
 
     def disk_bytes(self) -> int:
         total = 0
