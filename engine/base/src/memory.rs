@@ -24,6 +24,7 @@ pub use self::account::{Account, charge};
 pub(crate) use self::account::{discharge, unaccounted};
 pub(crate) use self::limit::Limit;
 pub use self::query_pool::QueryPool;
+pub use self::resident::ChildMemory;
 use crate::EngineError;
 
 static LIMIT: OnceLock<Arc<Limit>> = OnceLock::new();
@@ -51,7 +52,8 @@ pub fn set_limit(bytes: usize) -> crate::Result<()> {
     // Without /proc nothing can be measured.
     let Some(resident) = resident::Resident::open() else { return Ok(()) };
     let bytes = policy::effective_limit(bytes, *HOST_BYTES);
-    let limit = Limit::new(bytes, Box::new(move || resident.bytes()), Box::new(resident::purge));
+    let limit =
+        Limit::new(bytes, Box::new(move || resident.bytes() + resident::children_bytes()), Box::new(resident::purge));
     if LIMIT.set(limit.clone()).is_err() {
         return Ok(());
     }

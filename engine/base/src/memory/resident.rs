@@ -3,8 +3,43 @@
 use std::fs::File;
 use std::hint::black_box;
 use std::os::unix::fs::FileExt;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use lake_proto::host::proc_bytes;
+
+static CHILDREN_BYTES: AtomicUsize = AtomicUsize::new(0);
+
+/// A child process whose memory counts against the limit of this one, until this is dropped.
+#[derive(Debug)]
+pub struct ChildMemory {
+    status: Option<File>,
+    bytes: usize,
+}
+
+impl ChildMemory {
+    /// Counts nothing before [`Self::measure`].
+    pub fn new(pid: u32) -> Self {
+        Self { status: File::open(format!("/proc/{pid}/status")).ok(), bytes: 0 }
+    }
+
+    /// Counts what the child has now.
+    pub fn measure(&mut self) {
+        let bytes = self.status.as_ref().and_then(anonymous_bytes).unwrap_or(0);
+        // One wrapping addition, so no reader sees the child twice or not at all.
+        CHILDREN_BYTES.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
+        self.bytes = bytes;
+    }
+}
+
+impl Drop for ChildMemory {
+    fn drop(&mut self) {
+        CHILDREN_BYTES.fetch_sub(self.bytes, Relaxed);
+    }
+}
+
+pub(super) fn children_bytes() -> usize {
+    CHILDREN_BYTES.load(Relaxed)
+}
 
 /// Anonymous pages only: the kernel can drop those of files, such as the program's code.
 pub(super) struct Resident {

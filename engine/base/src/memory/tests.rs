@@ -122,6 +122,16 @@ fn a_purge_returns_freed_pages_to_the_system() {
 }
 
 #[test]
+fn a_child_counts_until_it_is_dropped() {
+    let mut child = ChildMemory::new(std::process::id());
+    child.measure();
+    child.measure();
+    assert!(resident::children_bytes() > 0);
+    drop(child);
+    assert_eq!(resident::children_bytes(), 0);
+}
+
+#[test]
 fn a_container_lowers_the_limit() {
     for (asked, host, expected) in
         [(1024, 1300, 1024), (512, 500, 400), (4096, 1000, 800), (7168, 8192, 7168), (8, 8192, 256)]
