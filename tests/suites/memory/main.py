@@ -20,7 +20,7 @@ import pyarrow
 from limit import Limit
 from needs import run_main
 from query import MB, Query
-from target import Refusal, Target
+from target import CANCEL_SECONDS, Refusal, Target
 
 # How many times the size of its rows a query may take, and what any query may take on top of that.
 MAX_GROWTH = {"memory": (10, 128 * MB), "work files": (10, 16 * MB), "shuffle": (4, 4 * MB), "answer": (4, MB)}
@@ -66,13 +66,13 @@ def run_part(part: parts.Part, kind: str, memory_mb: int, options: argparse.Name
     """Prints a line for each query and a summary. Returns the commands that repeat what has failed."""
     title = f"{part.name} {kind} {memory_mb} MB"
     outcomes: dict[str, list[str]] = collections.defaultdict(list)
-    beside: list[float] = []
+    latencies: dict[str, list[float]] = {}
     peak_bytes = 0
     target = Target(kind, memory_mb, part.folder / "warehouse")
     try:
         idle = [target.ask_small() for _ in range(QUICK_SMALL_QUERIES if options.quick else SMALL_QUERIES)]
         for query in part.queries:
-            found = measure(target, query, part.row_bytes(query), options.timeout)
+            found = measure(target, query, part.row_bytes(query), options)
             outcome, reason = judge(part, query, found, memory_mb, options.timeout)
             print(f"{title} {query.name:>19} {found.seconds:6.1f} s, peak {found.peak_bytes // MB:4} MB, shuffle "
                   f"{found.shuffle_bytes // MB:4} MB, {len(found.small_seconds):4} small with p99 {p99_ms(found.small_seconds):5.0f} ms: "
@@ -80,25 +80,28 @@ def run_part(part: parts.Part, kind: str, memory_mb: int, options: argparse.Name
             if options.verbose:
                 print(query.sql[:20_000], *(target.log_tails() if outcome == "FAILED" else []), sep="\n", flush=True)
             outcomes[outcome].append(query.name)
-            beside += found.small_seconds
+            latencies[query.name] = found.small_seconds
             peak_bytes = max(peak_bytes, found.peak_bytes)
             if found.faults and query is not part.queries[-1]:
                 target.close()
                 target = Target(kind, memory_mb, part.folder / "warehouse")
     finally:
         target.close()
+    beside = latencies["the whole part"] = list(itertools.chain(*latencies.values()))
     ratio = p99_ms(beside) / p99_ms(idle)
     print(f"== {title}: {', '.join(f'{len(names)} {outcome}' for outcome, names in outcomes.items())}; peak {peak_bytes // MB} of "
           f"{target.limits[0].allowed_bytes // MB} MB; {len(beside)} small queries with p99 {p99_ms(beside):.0f} ms, {ratio:.1f} times "
           f"the idle {p99_ms(idle):.0f} ms", flush=True)
     command = f"scripts/test memory {'--quick' if options.quick else f'--parts {part.name}'} --targets {kind} --memory {memory_mb}"
     failures = [f"{command} --only {','.join(outcomes['FAILED'])}"] if outcomes["FAILED"] else []
-    if kind == "gateway" and not options.any_latency and len(beside) >= SMALL_QUERIES and ratio >= MAX_P99_RATIO:
-        failures.append(f"{command}    # the p99 of small queries is {ratio:.1f} times the idle one")
+    slow = [name for name, seconds in latencies.items()
+            if len(seconds) >= SMALL_QUERIES and p99_ms(seconds) >= MAX_P99_RATIO * p99_ms(idle)]
+    if slow and kind == "gateway" and not options.any_latency:
+        failures.append(f"{command}    # small queries are slow beside {', '.join(slow)}")
     return failures
 
 
-def measure(target: Target, query: Query, row_bytes: int, seconds: float) -> Measurement:
+def measure(target: Target, query: Query, row_bytes: int, options: argparse.Namespace) -> Measurement:
     """Runs the query beside the small ones. Ends the daemons if it takes too long or fills the disk."""
     found = Measurement()
     shuffle_before, disk_before = target.shuffle_bytes(), target.disk_bytes()
@@ -110,8 +113,8 @@ def measure(target: Target, query: Query, row_bytes: int, seconds: float) -> Mea
     pool.shutdown(wait=False)
     while not found.faults and not target.death() and futures.wait([large, small], WATCH_SECONDS).not_done:
         found.faults += excess("work files", target.disk_bytes() - disk_before, row_bytes)
-        if time.monotonic() - started > seconds:
-            found.faults.append(f"no answer {'to a small query ' if large.done() else ''}after {seconds:g} s")
+        if time.monotonic() - started > options.timeout:
+            found.faults.append(f"no answer {'to a small query ' if large.done() else ''}after {options.timeout:g} s")
     found.seconds, found.peak_bytes = time.monotonic() - started, max(limit.peak_bytes for limit in target.limits)
     if death := target.death():
         found.faults.append(death)
@@ -125,7 +128,9 @@ def measure(target: Target, query: Query, row_bytes: int, seconds: float) -> Mea
         found.refusal = str(refusal)
     if error := small.exception():
         found.faults.append(f"a small query failed: {error}")
-    if query.client == "cancel" and not target.becomes_idle():
+    if query.client == "cancel" and not options.any_latency and found.seconds > 2 * (CANCEL_SECONDS + 1):
+        found.faults.append("a timeout came more than a second late")
+    if query.client == "cancel" and not target.becomes_idle(30 if options.any_latency else 2):
         found.faults.append("the work goes on after the timeout")
     found.shuffle_bytes = max(after - before for before, after in zip(shuffle_before, target.shuffle_bytes()))
     found.faults += excess("memory", found.peak_bytes - memory_before, row_bytes) + excess("shuffle", found.shuffle_bytes, row_bytes)

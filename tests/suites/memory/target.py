@@ -18,8 +18,8 @@ from limit import Limit
 from parts import SMALL_ROWS, SMALL_TABLE
 from project import PROGRAMS
 from pyspark.errors import PySparkException
+from pyspark.sql.connect.client import SparkConnectClient
 from pyspark.sql.connect.plan import SQL
-from pyspark.sql.connect.session import SparkSession
 from query import MB, Query
 
 CORES = 2
@@ -28,7 +28,7 @@ WORKERS = {"gateway": 0, "worker": 1, "cluster": 2}
 FRONT_MB = 1024
 SILENT_CONNECTIONS = {"postgres": 150, "flight": 260, "connect": 150, "http": 150}
 LOGIN_SECONDS = 30
-CANCEL_AFTER = "2s"
+CANCEL_SECONDS = 2
 
 
 class Refusal(Exception):
@@ -62,9 +62,8 @@ class Target:
             self.limits = limits if workers else [limit]
             for daemon, limit in self.limited.values():
                 limit.enforce(daemon.process)
-            self.spark = SparkSession.builder.remote(f"sc://{self.gateway.ports['connect']}").create().client
+            self.spark = SparkConnectClient(f"sc://{self.gateway.ports['connect']}", use_reattachable_execute=False)
             self.spark.set_retry_policies([])
-            self.spark.disable_reattachable_execute()
             stack.callback(self.spark.close)
             self.other = stack.enter_context(contextlib.closing(self.connect("other")))
             self.ask_small()
@@ -110,7 +109,7 @@ class Target:
 
     def cancel_twice(self, sql: str) -> None:
         with self.connect("lake") as connection:
-            connection.execute(f"SET statement_timeout = '{CANCEL_AFTER}'")
+            connection.execute(f"SET statement_timeout = '{CANCEL_SECONDS}s'")
             for _ in range(2):
                 with contextlib.suppress(psycopg.errors.QueryCanceled):
                     connection.execute(sql)
@@ -145,11 +144,11 @@ class Target:
                 return f"{name} ended with {daemon.process.returncode}"
         return ""
 
-    def becomes_idle(self) -> bool:
+    def becomes_idle(self, seconds: int) -> bool:
         """Whether the daemons soon use next to no processor time."""
         def cpu_seconds() -> float:
             return sum(processes.cpu_seconds(daemon.process.pid) for daemon in self.daemons)
-        for _ in range(20):
+        for _ in range(2 * seconds):
             before = cpu_seconds()
             time.sleep(0.5)
             if cpu_seconds() - before < 0.035:
