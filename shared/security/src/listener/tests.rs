@@ -148,7 +148,7 @@ async fn a_token_is_not_sent_to_another_cluster_and_the_reason_survives_the_chan
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let way = Dialer::with_token(Token::create(Role::Admin, own.pin()).unwrap()).unwrap().way();
-    let serving = async { server.accept(listener.accept().await.unwrap().0).await.is_err() };
+    let serving = async { server.accept(listener.accept().await.unwrap().0, Slot::default()).await.is_err() };
     let (is_refused, called) = tokio::join!(serving, way.connect(&address));
     let fault = called.err().unwrap();
     assert_eq!((fault.class, fault.code.as_str()), (ErrorClass::Denied, "wrong-cluster"));
