@@ -1,7 +1,7 @@
 //! Our physical operators. Those of [`python`] and [`ranges`] travel in plans. The others replace DataFusion's where a plan runs:
 //!
 //! ```text
-//! physical plan ─► latest_rows ─► quick_aggregates ─► yielding ─► spilling_joins ─► bounded_batches ─► execution
+//! physical plan ─► latest_rows ─► quick_aggregates ─► spilling_sorts ─► yielding ─► spilling_joins ─► bounded_batches ─► execution
 //! ```
 //!
 //! Never here: scans and writes, which belong to the crate of their format.
@@ -12,5 +12,7 @@ pub mod latest_rows;
 pub mod python;
 pub mod quick_aggregates;
 pub mod ranges;
+mod spill_files;
 pub mod spilling_joins;
+pub mod spilling_sorts;
 pub mod yielding;

@@ -33,6 +33,7 @@ use futures::{StreamExt, stream};
 use lake_engine_base::memory;
 
 use self::checkpoint::{TIME_SLICE, pausing, unless_paused};
+pub(crate) use self::offload::start_blocking;
 
 type Plan = Arc<dyn ExecutionPlan>;
 

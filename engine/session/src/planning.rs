@@ -16,7 +16,7 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::memory::Account;
 use lake_engine_base::{EngineError, Result, dialect};
-use lake_engine_operators::spilling_joins::{MAX_BUILD_BYTES, can_spill, passes_order};
+use lake_engine_operators::spilling_joins::{MAX_BUILD_BYTES, passes_order, spills_cheaply};
 use lake_engine_sql::repeated_plans::align_repetitions;
 
 pub use crate::join_order::sizes::{estimated_join_pairs, estimated_scan_bytes, estimated_sort_bytes, row_bytes};
@@ -96,7 +96,7 @@ fn joins_sorted_shuffle(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
 fn has_large_build_side(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
     let mut found = false;
     plan.apply(|node| {
-        if let Some(join) = node.downcast_ref::<HashJoinExec>().filter(|join| !can_spill(join)) {
+        if let Some(join) = node.downcast_ref::<HashJoinExec>().filter(|join| !spills_cheaply(join)) {
             let build = join.left();
             let partitions = match join.partition_mode() {
                 PartitionMode::Partitioned => build.output_partitioning().partition_count().max(1),
