@@ -17,6 +17,7 @@ mod probe;
 mod pruning;
 mod query;
 mod result;
+mod retry;
 mod supervise;
 #[cfg(test)]
 mod tests;

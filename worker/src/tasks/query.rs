@@ -96,6 +96,13 @@ impl Query {
         let context = task_context(Some(task), &self.id, config.clone(), &shared.functions, runtime);
         Ok(Arc::new(context))
     }
+
+    /// The context of the same attempt, with batches of so many rows.
+    pub(super) fn with_batch_size(&self, context: &TaskContext, rows: usize) -> Result<Arc<TaskContext>, Fault> {
+        let Session { shared, .. } = self.session.as_ref().map_err(Clone::clone)?;
+        let config = context.session_config().clone().with_batch_size(rows);
+        Ok(Arc::new(task_context(context.task_id(), &self.id, config, &shared.functions, context.runtime_env())))
+    }
 }
 
 fn config(message: &PrepareQuery, cores: usize, guard: &Guard) -> Result<SessionConfig, Fault> {

@@ -114,7 +114,7 @@ impl<O> Queries<O> {
                 self.due_at = Some(self.due_at.map_or(not_before, |due| due.min(not_before)));
                 continue;
             }
-            let cores = stage.cores.min(widest);
+            let cores = stage.task_cores(task).min(widest);
             if self.ledger.used_by(&query.app).saturating_add(cores) > cap {
                 break;
             }

@@ -33,7 +33,7 @@ impl<O> Queries<O> {
             let Some(avoid) = graph.avoid_beside(*slow, booking) else { continue };
             let Some(stage) = graph.stages.get(&stage_id) else { continue };
             let pool = self.ledger.shares.pool(app);
-            let cores = stage.cores.min(largest).min(cap).min(pool.max_cores.unwrap_or(u32::MAX));
+            let cores = stage.task_cores(task).min(largest).min(cap).min(pool.max_cores.unwrap_or(u32::MAX));
             if self.ledger.used_by(app).saturating_add(cores) > cap
                 || !self.ledger.shares.has_room(pool, cores)
                 || graph.reads_from(stage_id, &awaited)
