@@ -3,8 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::array::{Array, AsArray, OffsetSizeTrait, RecordBatch};
-use arrow::datatypes::{DataType, SchemaRef};
+use arrow::array::RecordBatch;
+use arrow::datatypes::SchemaRef;
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::MemoryLimit;
 use datafusion::execution::{SendableRecordBatchStream, SpillFile, TaskContext};
@@ -13,6 +13,7 @@ use datafusion::physical_plan::metrics::SpillMetrics;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::SessionConfig;
 use futures::{Stream, TryStreamExt, stream};
+use lake_engine_base::large_values::{MAX_BATCH_BYTES, batch_bytes};
 
 use crate::yielding::time_sliced;
 
@@ -85,29 +86,11 @@ pub(crate) fn unlimited(config: &SessionConfig) -> Arc<TaskContext> {
 
 /// About the size of a copy of the rows, however large the buffers are that they lie in.
 pub(crate) fn value_bytes(batch: &RecordBatch) -> usize {
-    batch.columns().iter().map(|column| column_bytes(column.as_ref())).sum()
+    batch_bytes(batch, 0..batch.num_rows())
 }
 
-fn column_bytes(column: &dyn Array) -> usize {
-    let views = column.len() * size_of::<u128>();
-    match column.data_type() {
-        DataType::Utf8View => views + column.as_string_view().total_buffer_bytes_used(),
-        DataType::BinaryView => views + column.as_binary_view().total_buffer_bytes_used(),
-        DataType::Struct(_) => column.as_struct().columns().iter().map(|field| column_bytes(field.as_ref())).sum(),
-        DataType::List(_) => {
-            let lists = column.as_list::<i32>();
-            item_bytes(lists.values().as_ref(), lists.value_offsets())
-        }
-        DataType::LargeList(_) => {
-            let lists = column.as_list::<i64>();
-            item_bytes(lists.values().as_ref(), lists.value_offsets())
-        }
-        DataType::Map(..) => item_bytes(column.as_map().entries(), column.as_map().value_offsets()),
-        _ => column.to_data().get_slice_memory_size().unwrap_or(0),
-    }
-}
-
-fn item_bytes<O: OffsetSizeTrait>(items: &dyn Array, offsets: &[O]) -> usize {
-    let (Some(start), Some(end)) = (offsets.first(), offsets.last()) else { return 0 };
-    size_of_val(offsets) + column_bytes(items.slice(start.as_usize(), end.as_usize() - start.as_usize()).as_ref())
+/// Where batches end decides the order of unsorted rows. A session that needs the same order for wide rows as for narrow ones
+/// raises the size that is sorted in place.
+pub(crate) fn max_batch_bytes(config: &SessionConfig) -> usize {
+    MAX_BATCH_BYTES.max(config.options().execution.sort_in_place_threshold_bytes)
 }

@@ -23,7 +23,7 @@ pub use crate::join_order::sizes::{estimated_join_pairs, estimated_scan_bytes, e
 use crate::session::is_for_cluster;
 use crate::shared_rows;
 
-/// The physical plan: hash joins, unless a build side that cannot spill is expected not to fit a task's memory.
+/// The physical plan: hash joins, unless a build side that is costly to spill is expected not to fit a task's memory.
 ///
 /// # Errors
 /// `invalid-job` when the query does not plan.

@@ -66,10 +66,11 @@ impl BlockJoin {
                 return Ok(Some((self.mark(batch)?, self)));
             }
             if let Some(block) = self.next_block().await? {
-                self.current = match &self.marks {
-                    Some((kind, _)) => self.grace.join_block(*kind, block, numbered(self.right.read()))?,
-                    None => self.grace.join_block(self.grace.join.kind, block, self.right.read())?,
+                let (kind, right) = match &self.marks {
+                    Some((kind, _)) => (*kind, numbered(self.right.read())),
+                    None => (self.grace.join.kind, self.right.read()),
                 };
+                self.current = self.grace.join_block(kind, block, right).await?;
             } else if let Some((_, mut bits)) = self.marks.take() {
                 self.current = self.right_rows(bits.finish());
             } else {

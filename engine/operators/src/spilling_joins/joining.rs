@@ -80,7 +80,7 @@ impl Joining {
         let GraceJoin { join, metrics, .. } = &self.grace;
         let left = match self.left.clone().await.map_err(DataFusionError::Shared)? {
             BuildSide::InMemory(probe) => {
-                let (rows, figures) = probe.rows(if join.is_partitioned() { 0 } else { partition }, right)?;
+                let (rows, figures) = probe.rows(if join.is_partitioned() { 0 } else { partition }, right).await?;
                 figures.into_iter().for_each(|metric| metrics.register(metric));
                 return Ok(rows);
             }

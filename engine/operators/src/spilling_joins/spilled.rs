@@ -94,7 +94,7 @@ impl GraceJoin {
         let mut rest = left.read();
         let block = Block::read(&self.join, &mut rest, &self.context).await?;
         if block.rows == left.rows {
-            return self.join_block(self.join.kind, block, right.read());
+            return self.join_block(self.join.kind, block, right.read()).await;
         }
         let reread_bytes = (left.rows / block.rows.max(1)).saturating_mul(right.bytes);
         if depth >= MAX_DEPTH || reread_bytes <= READS_PER_DIVISION * (left.bytes + right.bytes) {
@@ -106,9 +106,14 @@ impl GraceJoin {
     }
 
     /// All columns of a join of this kind.
-    pub(super) fn join_block(&self, kind: JoinType, left: Block, right: SendableRecordBatchStream) -> Result<Batches> {
+    pub(super) async fn join_block(
+        &self,
+        kind: JoinType,
+        left: Block,
+        right: SendableRecordBatchStream,
+    ) -> Result<Batches> {
         let join = self.join.plain(kind, self.join.left.schema(), right.schema())?;
-        let (rows, metrics) = Probe::new(&join, Table::new(&join, left)?, &self.context)?.rows(0, right)?;
+        let (rows, metrics) = Probe::new(&join, Table::new(&join, left)?, &self.context)?.rows(0, right).await?;
         for metric in metrics {
             // Its rows are not yet those of the answer.
             if matches!(metric.value(), MetricValue::Time { .. } | MetricValue::ElapsedCompute(_)) {

@@ -15,6 +15,7 @@ use datafusion::physical_plan::metrics::Metric;
 use datafusion::physical_plan::{
     ChildrenPropertiesMode, ExecutionPlan, ExecutionPlanProperties, ReplaceChildrenOptions,
 };
+use datafusion::prelude::SessionConfig;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::memory::has_room;
 use parking_lot::Mutex;
@@ -22,13 +23,16 @@ use parking_lot::Mutex;
 use super::condition::Join;
 use super::kept::{compact, copy_bytes};
 use super::{Batches, Plan, Side, holding, passes_order};
-use crate::spill_files::{guaranteed_bytes, unlimited, with_schema};
+use crate::spill_files::{guaranteed_bytes, max_batch_bytes, unlimited, value_bytes, with_schema};
 use crate::yielding;
 
 /// What a hash table takes for a row.
 const ROW_BYTES: usize = 32;
 /// The copy of a side leaves one of so many parts of all memory to others.
 const SPARE_PARTS: usize = 8;
+/// The width of rows is taken from so many batches, and from so many rows of each.
+const SAMPLED_BATCHES: usize = 16;
+const SAMPLED_ROWS: usize = 256;
 /// A larger table may take more than a time slice to build.
 const MAX_INLINE_BYTES: usize = 8 << 20;
 
@@ -103,6 +107,8 @@ pub(super) struct Table {
     /// All joins that are made from this one share its hash table, and its metrics.
     hashed: Option<HashJoinExec>,
     memory: MemoryReservation,
+    /// None without rows.
+    row_bytes: Option<usize>,
     /// Until the table is built and the batches are dropped.
     copy: MemoryReservation,
     /// Held while a partition starts and finds its metrics.
@@ -112,6 +118,7 @@ pub(super) struct Table {
 impl Table {
     pub(super) fn new(join: &Join, block: Block) -> Result<Arc<Self>> {
         let Block { schema, batches, memory, copy_bytes, .. } = block;
+        let row_bytes = batches.iter().step_by(batches.len() / SAMPLED_BATCHES + 1).filter_map(row_bytes).max();
         let copy = memory.new_empty();
         if memory.size() > MAX_INLINE_BYTES {
             copy.grow(copy_bytes);
@@ -123,7 +130,7 @@ impl Table {
             Some(hash) => Some(hash.builder().reset_state().recompute_properties().with_new_children(sides)?.build()?),
             None => None,
         };
-        Ok(Arc::new(Self { left, hashed, memory, copy, starting: Mutex::new(()) }))
+        Ok(Arc::new(Self { left, hashed, memory, row_bytes, copy, starting: Mutex::new(()) }))
     }
 }
 
@@ -131,7 +138,9 @@ impl Table {
 pub(super) struct Probe {
     running: Plan,
     right: Arc<Side>,
-    context: Arc<TaskContext>,
+    config: SessionConfig,
+    /// Whether right rows may be wide, and may be read before the table is built.
+    peeks: bool,
     table: Arc<Table>,
 }
 
@@ -150,30 +159,54 @@ impl Probe {
             let options = ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute);
             Arc::clone(&join.node).replace_children(sides, options)?
         };
-        Ok(Arc::new(Self {
-            running: yielding::wrap(running)?,
-            right,
-            context: unlimited(context.session_config()),
-            table,
-        }))
+        let is_narrow = join.right.schema().fields().iter().all(|field| field.data_type().is_primitive());
+        // A scan that starts before its filter is filled in skips nothing.
+        let peeks = !is_narrow && table.row_bytes.is_some() && dynamic_filter(join).is_none();
+        let config = context.session_config().clone();
+        Ok(Arc::new(Self { running: yielding::wrap(running)?, right, config, peeks, table }))
     }
 
     /// The joined rows of one partition, and their metrics.
-    pub(super) fn rows(
+    pub(super) async fn rows(
         self: Arc<Self>,
         partition: usize,
         right: SendableRecordBatchStream,
     ) -> Result<(Batches, Vec<Arc<Metric>>)> {
-        let is_large = self.table.memory.size() > MAX_INLINE_BYTES;
+        if !self.peeks {
+            return self.start(partition, right, 0);
+        }
+        let (schema, mut right) = (right.schema(), right.fuse());
+        let first = right.try_next().await?;
+        let bytes = first.as_ref().and_then(row_bytes).unwrap_or(0);
+        self.start(partition, with_schema(schema, stream::iter(first).map(Ok).chain(right)), bytes)
+    }
+
+    fn start(
+        self: Arc<Self>,
+        partition: usize,
+        right: SendableRecordBatchStream,
+        right_row_bytes: usize,
+    ) -> Result<(Batches, Vec<Arc<Metric>>)> {
+        let batch_rows = max_batch_bytes(&self.config) / (self.table.row_bytes.unwrap_or(0) + right_row_bytes).max(1);
+        let mut config = self.config.clone();
+        if batch_rows < config.batch_size() {
+            config = config.with_batch_size(batch_rows.max(1));
+        }
+        let (context, is_large) = (unlimited(&config), self.table.memory.size() > MAX_INLINE_BYTES);
         let starting = self.table.starting.lock();
         self.right.push(if is_large { after_build(Arc::clone(&self.table), right) } else { right });
         let others = self.running.metrics().unwrap_or_default().iter().count();
-        let rows = self.running.execute(partition, Arc::clone(&self.context))?;
+        let rows = self.running.execute(partition, context)?;
         let metrics = self.running.metrics().unwrap_or_default().iter().skip(others).cloned().collect();
         drop(starting);
         let rows = holding(rows.boxed(), self);
         Ok((if is_large { yielding::start_blocking(rows) } else { rows }, metrics))
     }
+}
+
+fn row_bytes(batch: &RecordBatch) -> Option<usize> {
+    let rows = batch.num_rows().min(SAMPLED_ROWS);
+    value_bytes(&batch.slice(0, rows)).checked_div(rows)
 }
 
 /// A join first reads its right side when it has built its table. That ends the poll on the blocking thread.

@@ -106,6 +106,24 @@ async fn a_join_whose_answer_depends_on_all_keys_or_on_their_order_spills_too() 
     }
 }
 
+#[tokio::test]
+async fn wide_rows_leave_joins_and_sorts_in_short_batches() {
+    let directory = tempfile::tempdir().unwrap();
+    let session = session_of(1, MUCH, directory.path());
+    let wide = "(SELECT value % 2 AS k, repeat('a', 100000) || value AS t FROM range(10)) a";
+    let narrow = "(SELECT value % 2 AS k FROM range(20)) b";
+    for sql in [
+        format!("SELECT t FROM {wide} FULL JOIN {narrow} ON a.k = b.k"),
+        format!("SELECT t FROM {narrow} FULL JOIN {wide} ON a.k = b.k"),
+        "SELECT repeat('a', 100000) || value, value % 7 FROM range(100) ORDER BY 2".to_owned(),
+    ] {
+        let plan = put(crate::spilling_sorts::put(planned(&session, &sql).await).unwrap()).unwrap();
+        let rows: Vec<usize> =
+            collect(plan, session.task_ctx()).await.unwrap().iter().map(RecordBatch::num_rows).collect();
+        assert_eq!((rows.iter().sum::<usize>(), rows.iter().max()), (100, Some(&41)), "{sql}");
+    }
+}
+
 /// A join of 10 MB of rows, in 20 batches, with one row. It is made by hand, so that the large side is the one that is kept.
 fn lopsided(kind: JoinType) -> Arc<dyn ExecutionPlan> {
     let side = |batches: i64, rows: i64| -> Arc<dyn ExecutionPlan> {

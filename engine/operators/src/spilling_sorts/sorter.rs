@@ -19,16 +19,15 @@ use datafusion::physical_plan::sorts::streaming_merge::StreamingMergeBuilder;
 use datafusion::physical_plan::{ChildrenPropertiesMode, ExecutionPlan, ReplaceChildrenOptions};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
+use lake_engine_base::large_values::MAX_BATCH_BYTES;
 use lake_kernels::views::compact;
 use tokio::sync::oneshot;
 
 use super::{MAX_TOP_K_ROWS, Plan};
-use crate::spill_files::{SpilledRows, guaranteed_bytes, unlimited, value_bytes, with_schema};
+use crate::spill_files::{SpilledRows, guaranteed_bytes, max_batch_bytes, unlimited, value_bytes, with_schema};
 use crate::spilling_joins::{Side, holding};
 use crate::yielding::{start_blocking, time_sliced};
 
-/// Of the batches that are sorted at once, and of those that come out.
-const MAX_BATCH_BYTES: usize = 4 << 20;
 /// Of the batches in a file.
 const RUN_BATCH_BYTES: usize = 256 << 10;
 /// A run that is merged has two batches in memory, their keys, and a buffer.
@@ -69,8 +68,7 @@ impl Sorter {
     }
 
     pub(super) async fn sort(mut self, input: SendableRecordBatchStream) -> Result<Batches> {
-        let in_place_bytes = self.context.session_config().options().execution.sort_in_place_threshold_bytes;
-        let mut input = sliced(input, MAX_BATCH_BYTES.max(in_place_bytes));
+        let mut input = sliced(input, max_batch_bytes(self.context.session_config()));
         let (mut batches, mut bytes, mut held) = (Vec::new(), 0, 0);
         while let Some(batch) = input.try_next().await? {
             let values = value_bytes(&batch);
