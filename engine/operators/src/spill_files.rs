@@ -86,7 +86,9 @@ pub(crate) fn unlimited(config: &SessionConfig) -> Arc<TaskContext> {
 
 /// About the size of a copy of the rows, however large the buffers are that they lie in.
 pub(crate) fn value_bytes(batch: &RecordBatch) -> usize {
-    batch_bytes(batch, 0..batch.num_rows())
+    let variable = batch.schema_ref().fields().iter().filter(|field| !field.data_type().is_primitive());
+    // Short strings take less than their views.
+    batch_bytes(batch, 0..batch.num_rows()) + variable.count() * batch.num_rows() * size_of::<u128>()
 }
 
 /// Where batches end decides the order of unsorted rows. A session that needs the same order for wide rows as for narrow ones
