@@ -32,6 +32,7 @@ use datafusion::physical_plan::{
 use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::large_values::batch_bytes;
 
+pub(crate) use self::coalesce::coalesced;
 use self::expressions::LargeExpressions;
 use self::slices::sliced;
 use crate::yielding::time_sliced;
@@ -226,7 +227,7 @@ impl ExecutionPlan for BoundedExec {
         let schema = rows.schema();
         let batches = match self.step.clone() {
             Step::Pass | Step::Unbounded => return Ok(rows),
-            Step::Coalesce => coalesce::coalesced(rows, batch_rows),
+            Step::Coalesce => coalesced(rows, batch_rows),
             Step::SliceArguments(expressions) => sliced(rows, move |slice| expressions.bytes(slice)),
             Step::SliceLists(lists) => unnest::sliced_lists(rows, lists),
             Step::MeasureBuildSide(widest) => {

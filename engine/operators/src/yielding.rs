@@ -167,6 +167,24 @@ pub(crate) fn time_sliced(mut rows: SendableRecordBatchStream) -> SendableRecord
     Box::pin(RecordBatchStreamAdapter::new(schema, sliced))
 }
 
+/// As [`time_sliced`], for a loop that reads no stream.
+pub(crate) struct TimeSlice(Instant);
+
+impl TimeSlice {
+    pub(crate) fn start() -> Self {
+        Self(Instant::now())
+    }
+
+    pub(crate) async fn checkpoint(&mut self) -> Result<()> {
+        if self.0.elapsed() >= TIME_SLICE {
+            memory::check()?;
+            tokio::task::yield_now().await;
+            *self = Self::start();
+        }
+        Ok(())
+    }
+}
+
 /// A task that woke itself would run again before Tokio looks at timers and sockets.
 fn yield_thread<T>(context: &mut Context<'_>) -> Poll<T> {
     if pin!(tokio::task::yield_now()).poll(context).is_ready() {

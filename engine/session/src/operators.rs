@@ -7,7 +7,9 @@ use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_delta::DeltaWriteExec;
 pub use lake_engine_operators::ranges::{ROUTE_COLUMN, RangeExec, RangeStep};
 pub use lake_engine_operators::yielding;
-use lake_engine_operators::{bounded_batches, quick_aggregates, spilling_joins, spilling_sorts};
+use lake_engine_operators::{
+    bounded_batches, quick_aggregates, spilling_aggregates, spilling_joins, spilling_sorts, spilling_windows,
+};
 
 use crate::shared_rows;
 
@@ -17,5 +19,6 @@ use crate::shared_rows;
 /// Those of nodes that are rebuilt over other inputs.
 pub fn substitute(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let plan = quick_aggregates::put(shared_rows::link(plan)?, |node| node.is::<DeltaWriteExec>())?;
+    let plan = spilling_windows::put(spilling_aggregates::put(plan)?)?;
     bounded_batches::put(spilling_joins::put(yielding::put(spilling_sorts::put(plan)?)?)?)
 }
