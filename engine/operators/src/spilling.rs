@@ -12,7 +12,7 @@ use arrow::datatypes::SchemaRef;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::error::{DataFusionError, Result};
-use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, SpillFile, TaskContext};
 use datafusion::physical_expr::{PhysicalExpr, PhysicalExprRef};
 use datafusion::physical_plan::metrics::{
@@ -24,6 +24,7 @@ use datafusion::physical_plan::{
 use futures::TryStreamExt;
 use futures::stream::BoxStream;
 use lake_engine_base::large_values::batch_bytes;
+use lake_engine_base::memory;
 use lake_kernels::views::compact;
 
 pub(crate) use self::key_changes::KeyChanges;
@@ -138,6 +139,22 @@ impl Resources {
             return memory.try_resize(bytes);
         }
         memory.resize(bytes);
+        Ok(())
+    }
+
+    /// For what cannot spill. A sort below may have reserved the whole pool, and gives nothing back before its last row. So up to
+    /// the size of the pool, the limit of the process decides, if there is one.
+    pub(crate) fn require(&self, reservation: &MemoryReservation, bytes: usize) -> Result<()> {
+        let Err(refusal) = self.reserve(reservation, bytes) else { return Ok(()) };
+        let fits_alone =
+            matches!(self.context.memory_pool().memory_limit(), MemoryLimit::Finite(limit) if bytes <= limit);
+        if !fits_alone
+            || memory::usage().limit_bytes == 0
+            || !memory::has_room(bytes.saturating_sub(reservation.size()))
+        {
+            return Err(refusal);
+        }
+        reservation.resize(bytes);
         Ok(())
     }
 

@@ -26,8 +26,7 @@ use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::large_values::MAX_BATCH_BYTES;
 use parking_lot::Mutex;
 
-use self::buffer::held_bytes;
-use crate::spill_files::with_schema;
+use crate::spill_files::{value_bytes, with_schema};
 use crate::spilling::{Batches, Operator, Plan, Resources, SpillingExec};
 use crate::spilling_joins::Side;
 
@@ -56,7 +55,7 @@ fn execute_bounded(node: &Plan, input: SendableRecordBatchStream, resources: Res
     let input = input.map(move |batch| -> Result<RecordBatch> {
         let (batch, mut backlog) = (batch?, arriving.lock());
         // The operator copies these rows to append the batch. Like any operator, it holds one batch without asking.
-        resources.reserve(&memory, 2 * backlog.bytes.saturating_sub(MAX_BATCH_BYTES))?;
+        resources.require(&memory, 2 * backlog.bytes.saturating_sub(MAX_BATCH_BYTES))?;
         backlog.push(&batch);
         Ok(batch)
     });
@@ -85,7 +84,7 @@ struct Backlog {
 
 impl Backlog {
     fn push(&mut self, batch: &RecordBatch) {
-        let row_bytes = held_bytes(batch) / batch.num_rows().max(1);
+        let row_bytes = value_bytes(batch) / batch.num_rows().max(1);
         self.batches.push_back((batch.num_rows(), row_bytes));
         self.bytes += batch.num_rows() * row_bytes;
     }

@@ -116,7 +116,7 @@ async fn merge_indivisible(merging: Aggregation, states: SpilledRows) -> Result<
     let (memory, mut rows) = (merging.resources.unspillable(), states.read());
     while let Some(batch) = rows.try_next().await? {
         table.add(&batch)?;
-        merging.resources.reserve(&memory, table.state_bytes())?;
+        merging.resources.require(&memory, table.state_bytes())?;
     }
     let mut counted: Vec<(usize, ArrayRef)> = Vec::new();
     for (column, state) in distinct_counts {

@@ -34,7 +34,8 @@ impl PartitionBuffer {
 
     pub(super) async fn push(&mut self, batch: RecordBatch) -> Result<()> {
         self.rows += batch.num_rows();
-        if self.file.is_none() && self.resources.reserve(&self.memory, self.memory.size() + held_bytes(&batch)).is_err()
+        if self.file.is_none()
+            && self.resources.reserve(&self.memory, self.memory.size() + value_bytes(&batch)).is_err()
         {
             self.file = Some(self.resources.create_file(Arc::clone(&self.schema))?);
         }
@@ -88,10 +89,4 @@ impl Partition {
         let batches = (0_usize..).map_while(move |at| partition.batches.get(at).cloned().map(Ok));
         time_sliced(with_schema(Arc::clone(&self.schema), stream::iter(batches)))
     }
-}
-
-/// The values, and a view for each that has no fixed width.
-pub(super) fn held_bytes(batch: &RecordBatch) -> usize {
-    let views = batch.schema_ref().fields().iter().filter(|field| !field.data_type().is_primitive()).count();
-    value_bytes(batch) + views * batch.num_rows() * size_of::<u128>()
 }

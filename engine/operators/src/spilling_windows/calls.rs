@@ -18,10 +18,11 @@ use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use lake_engine_base::large_values::{MAX_BATCH_BYTES, logical_bytes};
 use lake_engine_base::volatile::{window_aggregate, window_function};
 
-use super::buffer::{Partition, held_bytes};
+use super::buffer::Partition;
 use super::cursors::{Arrays, Peers};
 use super::execute_bounded;
 use super::frames::{FrameAggregate, FrameStart, FrameValue};
+use crate::spill_files::value_bytes;
 use crate::spilling::{Batches, Plan, offload, slices};
 use crate::spilling_joins::holding;
 use crate::yielding::TimeSlice;
@@ -198,13 +199,13 @@ async fn in_memory(call: Arc<dyn WindowExpr>, partition: Arc<Partition>) -> Resu
         let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
         let batch = RecordBatch::try_new_with_options(Arc::clone(&schema), columns, &options)?;
         resources
-            .reserve(&memory, memory.size() + 2 * held_bytes(&batch) + batch.num_rows() * size_of::<ScalarValue>())?;
+            .require(&memory, memory.size() + 2 * value_bytes(&batch) + batch.num_rows() * size_of::<ScalarValue>())?;
         // The columns of a batch from a file share one allocation.
         batches.push(copy(&batch)?);
     }
     let results = offload(move || call.evaluate(&concat_batches(&schema, &batches)?)).await?;
     let results = RecordBatch::try_from_iter([("result", results)])?;
-    memory.resize(held_bytes(&results));
+    memory.resize(value_bytes(&results));
     let results = stream::iter(slices(results, resources.batch_rows(), MAX_BATCH_BYTES).map(Ok));
     Ok(last_column(holding(results.boxed(), memory)))
 }

@@ -77,7 +77,7 @@ impl FrameAggregate {
         while let Some(batch) = rows.try_next().await? {
             let _timer = partition.resources.time.timer();
             accumulator.update_batch(&evaluate(&arguments, &batch)?)?;
-            partition.resources.reserve(&memory, accumulator.size())?;
+            partition.resources.require(&memory, accumulator.size())?;
         }
         let leaving = arguments.into_iter().map(|argument| Cursor::new(column(partition, argument))).collect();
         let empty = function.default_value(function.field().data_type())?;
