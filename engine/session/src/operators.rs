@@ -6,9 +6,8 @@ use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_delta::DeltaWriteExec;
 pub use lake_engine_operators::ranges::{ROUTE_COLUMN, RangeExec, RangeStep};
-pub use lake_engine_operators::yielding;
 use lake_engine_operators::{
-    bounded_batches, quick_aggregates, spilling_aggregates, spilling_joins, spilling_sorts, spilling_windows,
+    bounded_batches, quick_aggregates, spilling_aggregates, spilling_joins, spilling_sorts, spilling_windows, yielding,
 };
 
 use crate::shared_rows;
