@@ -189,6 +189,7 @@ impl Evaluator {
 async fn in_memory(call: Arc<dyn WindowExpr>, partition: Arc<Partition>) -> Result<Arrays> {
     let (resources, mut rows, mut batches) = (&partition.resources, partition.read(), Vec::new());
     let (memory, schema) = (resources.unspillable(), Arc::new(narrow_schema(call.as_ref(), &partition.schema)));
+    let read: Vec<usize> = (0..schema.fields().len()).filter(|at| !schema.field(*at).data_type().is_null()).collect();
     while let Some(batch) = rows.try_next().await? {
         let mut columns = batch.columns().to_vec();
         for (column, field) in columns.iter_mut().zip(schema.fields()) {
@@ -198,8 +199,10 @@ async fn in_memory(call: Arc<dyn WindowExpr>, partition: Arc<Partition>) -> Resu
         }
         let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
         let batch = RecordBatch::try_new_with_options(Arc::clone(&schema), columns, &options)?;
-        resources
-            .require(&memory, memory.size() + 2 * value_bytes(&batch) + batch.num_rows() * size_of::<ScalarValue>())?;
+        resources.require(
+            &memory,
+            memory.size() + 2 * value_bytes(&batch.project(&read)?) + batch.num_rows() * size_of::<ScalarValue>(),
+        )?;
         // The columns of a batch from a file share one allocation.
         batches.push(copy(&batch)?);
     }
