@@ -23,12 +23,12 @@ BATCH_ROWS = 2048
 OUT_OF_MEMORY = 5
 
 
-def expected_table(folder: pathlib.Path, query: Query, setting: str = "") -> pyarrow.Table:
-    file = cache_file(folder, setting + query.reference, "arrow")
+def expected_table(folder: pathlib.Path, query: Query) -> pyarrow.Table:
+    file = cache_file(folder, query.reference, "arrow")
     if not file.exists():
         with tempfile.TemporaryDirectory() as scratch, connect(folder, AMPLE_MB, scratch) as database:
             # With it, a LIMIT gets lost above an outer join with an empty table.
-            database.execute(f"SET disabled_optimizers = 'statistics_propagation'; {setting}")
+            database.execute("SET disabled_optimizers = 'statistics_propagation'")
             table = database.sql(query.reference).to_arrow_table()
         unfinished = file.with_suffix(f".{os.getpid()}")
         with pyarrow.ipc.new_file(unfinished, table.schema) as writer:
