@@ -16,6 +16,8 @@ pub(crate) const TOO_LARGE: &str = "sql-too-large";
 /// SELECTs, tables and their like. A CTE counts for each use, so a short query can have very many.
 pub(crate) const MAX_PARTS: usize = 50_000;
 pub(crate) const MAX_EXPRESSIONS: usize = 5_000_000;
+/// Operators on top of each other, with projections and filters, most of which are merged.
+pub(crate) const MAX_HEIGHT: usize = 5_000;
 /// Nodes of the logical plan, of which a part makes several.
 const MAX_OPERATORS: usize = 200_000;
 /// At all levels of one type. `struct(x, x)` doubles them.
@@ -89,7 +91,7 @@ pub fn ensure_room_to_parse(text: &str) -> Result<()> {
 }
 
 /// The refusal of a query that has this.
-pub fn too_large(found: impl Display) -> DataFusionError {
+pub(crate) fn too_large(found: impl Display) -> DataFusionError {
     EngineError::invalid(TOO_LARGE, format!("the query has {found}: write a part of it to a table")).into()
 }
 
@@ -107,6 +109,17 @@ pub(crate) fn count_expressions(expr: &Expr) -> usize {
         Ok(TreeNodeRecursion::Continue)
     });
     count
+}
+
+/// The most nodes of a kind between the root and a leaf.
+pub(crate) fn height(plan: &LogicalPlan, is_counted: fn(&LogicalPlan) -> bool) -> usize {
+    let (mut pending, mut most) = (vec![(plan, 0)], 0);
+    while let Some((node, above)) = pending.pop() {
+        let count = above + usize::from(is_counted(node));
+        most = count.max(most);
+        pending.extend(node.inputs().into_iter().map(|input| (input, count)));
+    }
+    most
 }
 
 pub(crate) fn is_oversized(data_type: &DataType) -> bool {

@@ -29,7 +29,7 @@ pub async fn query(session: &SessionContext, text: &str) -> Result<DataFrame> {
         Language::Spark => account.scope(Box::pin(resolve_job_query(&state, &lake_job::spark_query(text)?))).await?,
         Language::DataFusion => account.scope(Box::pin(planner::query(&state, text))).await?,
     };
-    PlanSize::measure(&plan, |_| None)?;
+    account.enter(|| PlanSize::measure(&plan, |_| None))?;
     session.execute_logical_plan(plan).await
 }
 

@@ -16,6 +16,8 @@ use super::walk::{Tree, walk_mut};
 const MAX_LINKS: usize = 64;
 /// Of the expressions of a balanced tree, which is cloned by recursion.
 const MAX_DEPTH: usize = 5_000;
+/// The same of its set operations.
+const MAX_SET_DEPTH: usize = 1_000;
 
 /// Finishes a tree that the parser has just made: binds `IS DISTINCT FROM` as SQL does, and balances long chains.
 ///
@@ -39,6 +41,15 @@ impl VisitorMut for Balancer {
         while let SetExpr::SetOperation { left, .. } = body {
             balance_unions(left);
             body = left.as_mut();
+        }
+        let mut pending = vec![(query.body.as_ref(), 0)];
+        while let Some((body, depth)) = pending.pop() {
+            if depth > MAX_SET_DEPTH {
+                return ControlFlow::Break(ParserError::RecursionLimitExceeded);
+            }
+            if let SetExpr::SetOperation { left, right, .. } = body {
+                pending.extend([(left.as_ref(), depth + 1), (right.as_ref(), depth + 1)]);
+            }
         }
         ControlFlow::Continue(())
     }

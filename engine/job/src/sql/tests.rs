@@ -90,6 +90,7 @@ fn long_chains_are_balanced_in_their_order() {
         assert_eq!(super::parse_statement(Language::DataFusion, &text).unwrap().to_string(), text);
         assert!(problem(&format!("{start}{}", chain(10_001))).message.contains("at most 10000"), "{link}");
     }
+    assert!(problem(&format!("SELECT 1{}", " EXCEPT SELECT 1".repeat(1_001))).message.contains("less deeply"));
     reads(&format!("SELECT CASE {}END", "WHEN x = 1 THEN 2 ".repeat(3_000)));
 }
 

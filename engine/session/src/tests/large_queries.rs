@@ -64,6 +64,14 @@ async fn ctes_that_double_a_plan_or_deepen_a_type_are_refused() {
 }
 
 #[tokio::test]
+async fn coalesce_may_nest_deeply_only_in_its_last_argument() {
+    let session = session(Language::DataFusion);
+    let nested = |open: &str, close: &str| format!("SELECT {}1{} AS x", open.repeat(13), close.repeat(13));
+    assert_eq!(plan(&session, &nested("coalesce(", ", 2)")).await.unwrap_err().code(), "sql-too-large");
+    plan(&session, &nested("coalesce(2, ", ")")).await.unwrap();
+}
+
+#[tokio::test]
 async fn planning_ends_at_the_first_checkpoint_after_a_cancellation() {
     let text = format!("SELECT x FROM {ROWS} WHERE x > 1");
     for session in LANGUAGES.map(session) {

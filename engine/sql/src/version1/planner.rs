@@ -27,6 +27,7 @@ use lake_job::{check_depth, reassociate, unchained};
 
 use super::using_joins::UsingJoins;
 use super::{counted_sets, expanded_size};
+use crate::limits::{MAX_HEIGHT, height, too_large};
 
 pub(crate) async fn query(state: &SessionState, text: &str) -> Result<LogicalPlan> {
     let mut statement = only_statement(text)?;
@@ -102,6 +103,9 @@ async fn planned_as_written(state: &SessionState, mut parsed: Box<Parsed>, joins
             Err(error) if respell(parsed.as_mut(), &error) || joins.resolve(parsed.as_mut(), &error) => {}
             Err(error) if with_keys.is_none() && unique_keys::may_need_keys(&error) => {
                 with_keys = Some(unique_keys::with_keys(state));
+            }
+            Ok(plan) if height(&plan, |_| true) > MAX_HEIGHT => {
+                return Err(too_large(format_args!("more than {MAX_HEIGHT} operators on top of each other")));
             }
             planned => return only_reading(planned?),
         }
