@@ -64,10 +64,6 @@ pub fn main(words: &[OsString], package: Package) -> ExitCode {
     let log_filter = options.log_filter().to_owned();
     let threads = if options.runs_engine() {
         allow_huge_pages();
-        #[cfg(feature = "local")]
-        if let Err(fault) = crate::engine::limit_memory(options.driver_memory) {
-            return refused(fault);
-        }
         None
     } else {
         Some(CONNECTION_THREADS)
@@ -93,9 +89,6 @@ pub fn check(arguments: Vec<OsString>, package: Package, judge: Judge) -> ExitCo
 #[cfg(feature = "local")]
 pub fn sql(arguments: Vec<OsString>) -> ExitCode {
     let options = SqlOptions::parse_from(arguments);
-    if let Err(fault) = crate::engine::limit_memory(None) {
-        return refused(fault);
-    }
     run(ERROR_LOG_FILTER, async move || crate::command::sql(&options).await)
 }
 
@@ -103,9 +96,6 @@ pub fn sql(arguments: Vec<OsString>) -> ExitCode {
 #[cfg(feature = "local")]
 pub fn table(arguments: Vec<OsString>) -> ExitCode {
     let options = TableOptions::parse_from(arguments);
-    if let Err(fault) = crate::engine::limit_memory(None) {
-        return refused(fault);
-    }
     run(ERROR_LOG_FILTER, async move || crate::command::table(&options).await)
 }
 

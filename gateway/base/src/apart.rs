@@ -8,11 +8,8 @@ use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
 use datafusion::common::ScalarValue;
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::sql::sqlparser::ast::Statement;
-use futures::StreamExt as _;
-use lake_engine_base::commit_gate::CommitGate;
-use lake_engine_base::{EngineError, Result, cancellation};
+use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{LiveFile, Snapshot};
 use lake_engine_warehouse::{
     Answer, Entry, Grants, LocalVariables, Part, Prepared, Session, TreeStatement, User, Warehouse,
@@ -71,9 +68,7 @@ pub async fn relation(session: &Held<Session>, query: Query) -> Result<Arc<dyn T
 pub async fn run(session: &Held<Session>, prepared: &Held<Prepared>, values: Vec<ScalarValue>) -> Result<Answer> {
     let (session, prepared) = (session.clone(), prepared.clone());
     Ok(match apart(move || async move { session.run(&prepared, values).await }).await? {
-        Answer::Rows(rows) => {
-            Answer::Rows(Box::pin(RecordBatchStreamAdapter::new(rows.schema(), compute::offload(rows.boxed()))))
-        }
+        Answer::Rows(rows) => Answer::Rows(compute::offload(rows, compute::handle())),
         done @ Answer::Done { .. } => done,
     })
 }
@@ -140,8 +135,7 @@ pub async fn files(table: &Snapshot) -> Result<Arc<[LiveFile]>> {
     apart(move || async move { table.live_files().await }).await
 }
 
-/// Runs the future that `work` makes, with its tasks on the compute threads. Dropping this one drops that one, too,
-/// or ends its planning at the next checkpoint.
+/// Runs the future that `work` makes, with its tasks on the compute threads. Dropping this one drops that one, too.
 ///
 /// # Errors
 /// Its own; `internal` when it panics.
@@ -153,15 +147,12 @@ where
 {
     let (runtime, dropped) = (compute::handle(), CancellationToken::new());
     let _guard = dropped.clone().drop_guard();
-    let (locals, gate, budget) = (LocalVariables::current(), CommitGate::current(), compute::new_budget());
+    let locals = LocalVariables::current();
     let working = compute::handle().spawn_blocking(move || {
         runtime.block_on(async move {
-            let token = dropped.clone();
-            let scoped = budget.scope(gate.scope(locals.scope(Box::pin(work()))));
             tokio::select! {
-                biased;
+                done = locals.scope(work()) => Some(done),
                 () = dropped.cancelled() => None,
-                done = cancellation::scope(move || token.is_cancelled(), scoped) => Some(done),
             }
         })
     });
@@ -174,24 +165,6 @@ mod tests {
     use tokio::sync::oneshot;
 
     use super::*;
-
-    #[tokio::test]
-    async fn work_that_does_not_yield_ends_at_its_next_checkpoint() {
-        let ((started, starting), (checked, outcome)) = (oneshot::channel(), oneshot::channel());
-        let (resume, paused) = std::sync::mpsc::sync_channel(1);
-        let waiting = apart(move || async move {
-            started.send(cancellation::checkpoint().is_ok()).unwrap();
-            paused.recv().unwrap();
-            checked.send(cancellation::checkpoint().is_ok()).unwrap();
-            Ok(())
-        });
-        tokio::select! {
-            _ = waiting => panic!("it is paused"),
-            may_go_on = starting => assert!(may_go_on.unwrap()),
-        }
-        resume.send(()).unwrap();
-        assert!(!outcome.await.unwrap());
-    }
 
     #[tokio::test]
     async fn work_ends_when_nobody_waits_for_it() {

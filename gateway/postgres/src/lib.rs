@@ -8,7 +8,6 @@
 
 pub mod catalog;
 pub mod connection;
-mod parsing;
 pub mod statement;
 mod transaction;
 pub mod types;

@@ -10,7 +10,6 @@ use bytes::BytesMut;
 use futures::StreamExt as _;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_warehouse::{Right, Scope, User};
-use lake_gateway_base::compute;
 use lake_gateway_base::problem::Problem;
 use lake_gateway_postgres::catalog::Listing;
 use lake_gateway_postgres::connection::Connection;
@@ -114,7 +113,7 @@ impl Reading {
         drop(running);
         let Some(batch) = next?.transpose()? else { return Ok(None) };
         let (_, zone) = connection.facts.variables().time_zone()?;
-        compute::run(Box::pin(async move { lines(&batch, &zone).map(Some) })).await
+        Ok(Some(lines(&batch, &zone)?))
     }
 
     /// So many rows at most, and whether there are more.

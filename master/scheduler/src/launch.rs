@@ -241,7 +241,6 @@ impl LaunchBatch {
             epoch: 0,
             lineage: self.lineage,
             compresses: false,
-            memory_failures: 0,
             traceparent: String::new(),
         })
     }
