@@ -153,7 +153,7 @@ services:
       LAKE_GATEWAY_USERS: /run/secrets/gateway-users
       LAKE_GATEWAY_MASTER: lake://master-1:7077,master-2:7077,master-3:7077
       LAKE_TOKEN_FILE: *submitting
-      LAKE_GATEWAY_MEMORY: ${GATEWAY_MEMORY:-512m}
+      LAKE_GATEWAY_MEMORY: ${GATEWAY_MEMORY:-704m}
       LAKE_GATEWAY_WEBUI_ALLOWED_HOSTS: gateway,${LAKE_UI_HOSTS:-}
       LAKE_LOG_FORMAT: ${LAKE_LOG_FORMAT:-text}
     secrets: [gateway-users, lake-submit]

@@ -38,6 +38,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         // Within the record of a step, which has its name.
         .field_attribute("StepRounds.table", "#[serde(skip_serializing_if = \"String::is_empty\")] #[schemars(skip)]")
         .field_attribute("ApplicationStatus.rounds", "#[serde(skip_serializing_if = \"Vec::is_empty\")]")
+        .field_attribute("ApplicationStatus.pool", "#[serde(skip_serializing_if = \"String::is_empty\")]")
         .field_attribute("Failure.class", "#[serde(serialize_with = \"crate::error::known_class\")]")
         // Masters send each other theirs as JSON.
         .type_attribute("EffectiveSetting", "#[derive(serde::Serialize, serde::Deserialize)]")

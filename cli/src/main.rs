@@ -10,10 +10,12 @@ mod manual;
 use std::ffi::{CString, OsString};
 use std::process::ExitCode;
 
+use alloc_metrics::MetricAlloc;
 use called::{Called, Program};
+use mimalloc::MiMalloc;
 
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: MetricAlloc<MiMalloc> = MetricAlloc::new(MiMalloc);
 
 /// The files of `python/lake_spark`, as `build.rs` lists them.
 const LAKE_SPARK: lake_client::Package = include!(concat!(env!("OUT_DIR"), "/lake_spark.rs"));

@@ -4,7 +4,7 @@
 #[cfg(feature = "local")]
 pub(crate) use open::{Stop, dry_run, is_done, run_attached, run_local, show, test, upgrade, verify};
 #[cfg(feature = "local")]
-pub(crate) use open::{local_memory, resources};
+pub(crate) use open::{limit_memory, local_memory, resources};
 #[cfg(not(feature = "local"))]
 pub(crate) use shut::{Stop, dry_run, is_done, run_attached, run_local, show, test, upgrade, verify};
 
@@ -163,6 +163,12 @@ mod open {
             memory_bytes: usize::try_from(local_memory()).unwrap_or(usize::MAX),
             spill_directory: directory.to_owned(),
         }
+    }
+
+    /// Limits the memory of this process; without `bytes`, to what its host or container can give.
+    pub(crate) fn limit_memory(bytes: Option<u64>) -> Result<(), Fault> {
+        let bytes = bytes.and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(usize::MAX);
+        Ok(lake_engine_base::memory::set_limit(bytes)?)
     }
 
     /// Bytes that queries in this process may use.

@@ -229,7 +229,7 @@ pub struct Options {
     )]
     pub total_executor_cores: Option<u32>,
 
-    /// Memory of the driver, in local mode of the whole run: `512m`, `8g`. Default: 512m, local: 60 % of the host's.
+    /// Memory of the driver, in local mode of the whole run: `512m`, `8g`. Default: 512m, local: most of the host's.
     #[arg(long, value_name = "SIZE", value_parser = parse_memory, env = "LAKE_DRIVER_MEMORY")]
     pub driver_memory: Option<u64>,
 

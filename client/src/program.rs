@@ -64,6 +64,10 @@ pub fn main(words: &[OsString], package: Package) -> ExitCode {
     let log_filter = options.log_filter().to_owned();
     let threads = if options.runs_engine() {
         allow_huge_pages();
+        #[cfg(feature = "local")]
+        if let Err(fault) = crate::engine::limit_memory(options.driver_memory) {
+            return refused(fault);
+        }
         None
     } else {
         Some(CONNECTION_THREADS)
@@ -89,6 +93,9 @@ pub fn check(arguments: Vec<OsString>, package: Package, judge: Judge) -> ExitCo
 #[cfg(feature = "local")]
 pub fn sql(arguments: Vec<OsString>) -> ExitCode {
     let options = SqlOptions::parse_from(arguments);
+    if let Err(fault) = crate::engine::limit_memory(None) {
+        return refused(fault);
+    }
     run(ERROR_LOG_FILTER, async move || crate::command::sql(&options).await)
 }
 
@@ -96,6 +103,9 @@ pub fn sql(arguments: Vec<OsString>) -> ExitCode {
 #[cfg(feature = "local")]
 pub fn table(arguments: Vec<OsString>) -> ExitCode {
     let options = TableOptions::parse_from(arguments);
+    if let Err(fault) = crate::engine::limit_memory(None) {
+        return refused(fault);
+    }
     run(ERROR_LOG_FILTER, async move || crate::command::table(&options).await)
 }
 

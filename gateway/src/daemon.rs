@@ -21,6 +21,7 @@ use lake_gateway_spark as connect;
 use lake_http::Certificate;
 use lake_job::Language;
 use lake_metrics::gateway::Tally;
+use lake_proto::listener::{Listener, Slot, first_byte};
 use lake_proto::{ErrorClass, Fault, MASTER_SEARCH};
 use lake_security::{bundle, source};
 use lake_settings::invalid;
@@ -31,21 +32,17 @@ use tokio::io::Interest;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::{JoinError, JoinSet};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::iceberg::Catalog;
 use crate::pages::Pages;
 use crate::{endpoints, flight, http};
 
-/// Beyond one for each core, which may be busy encoding rows: other clients are served meanwhile.
+/// Beyond one for each core, which may be busy sending rows: other clients are served meanwhile.
 pub(crate) const SERVICE_THREADS: usize = 2;
 /// Threads for files; each costs only what it touches.
 pub(crate) const FILE_THREADS: usize = 512;
-/// Sockets beyond those of clients: for requests to cancel, and for those who are refused.
-const SPARE_SOCKETS: usize = 32;
-/// After the operating system has refused a connection, for example because no file descriptor is left.
-const PAUSE: Duration = Duration::from_millis(100);
 /// What clients of PostgreSQL name the protocol when they begin with TLS at once.
 const PROTOCOL: &[u8] = b"postgresql";
 /// How long the last messages from a client and to it may take.
@@ -96,13 +93,16 @@ impl Gateway {
         };
         let warehouse = Held::new(Box::pin(Warehouse::open(options)).await?);
         warehouse.allow_outside(files.outside.clone());
-        warehouse.limit(QueryLimits {
-            at_once: config.max_queries,
-            longest_wait: config.queue_timeout,
-            longest_pause: config.read_timeout,
-            memory_bytes: config.query_memory_bytes,
-            most_rows: config.max_rows,
-        });
+        warehouse.limit(
+            QueryLimits {
+                at_once: config.max_queries,
+                longest_wait: config.queue_timeout,
+                longest_pause: config.read_timeout,
+                memory_bytes: config.query_memory_bytes,
+                most_rows: config.max_rows,
+            },
+            config.pools.clone(),
+        );
         if config.result_cache_bytes > 0 {
             warehouse.remember_answers(config.result_cache_bytes);
         }
@@ -117,13 +117,11 @@ impl Gateway {
         let (http_listener, http) = bind(&addresses, &config.host, config.http_port, "--http-port").await?;
         let places = Arc::new(Semaphore::new(config.max_connections.min(Semaphore::MAX_PERMITS)));
         let (stopping, tally) = (CancellationToken::new(), Arc::new(Tally::default()));
-        let sockets = config.max_connections.saturating_add(SPARE_SOCKETS);
         let settings = grpc::Settings {
             warehouse: warehouse.clone(),
             users: config.users.clone(),
             tls: grpc_tls,
             places: places.clone(),
-            sockets: sockets.min(Semaphore::MAX_PERMITS),
             statement_timeout,
             stopping: stopping.clone(),
             tally: tally.clone(),
@@ -155,7 +153,7 @@ impl Gateway {
         let pages = Pages::new(shared.clone(), config.users.clone().map(Users::of));
         let warehouse = shared.warehouse.clone();
         let (mut doors, for_connect) = (JoinSet::new(), settings.clone());
-        doors.spawn(take_clients(listener, tls, shared, sockets));
+        doors.spawn(take_clients(Listener::new(listener), tls, shared));
         doors.spawn(async move {
             if let Err(fault) = Box::pin(flight::serve(flight_listener, settings)).await {
                 tracing::error!("clients of Flight SQL are not served any more: {fault}");
@@ -225,20 +223,17 @@ async fn bind(
 }
 
 /// Serves clients until the gateway stops and all have ended.
-async fn take_clients(listener: TcpListener, tls: Option<TlsAcceptor>, shared: Arc<Shared>, sockets: usize) {
+async fn take_clients(mut listener: Listener, tls: Option<TlsAcceptor>, shared: Arc<Shared>) {
     let mut clients = JoinSet::new();
     loop {
         tokio::select! {
             () = shared.stopping.cancelled() => break,
             Some(ended) = clients.join_next() => log_end(ended),
-            accepted = listener.accept(), if clients.len() < sockets => match accepted {
-                Ok((socket, _)) => {
-                    clients.spawn(Box::pin(serve(socket, tls.clone(), shared.clone())));
+            accepted = listener.accept() => match accepted {
+                Ok((socket, _, slot)) => {
+                    clients.spawn(Box::pin(serve(socket, slot, tls.clone(), shared.clone())));
                 }
-                Err(error) => {
-                    tracing::warn!("a client could not connect: {error}");
-                    sleep(PAUSE).await;
-                }
+                Err(error) => tracing::warn!("a client could not connect: {error}"),
             },
         }
     }
@@ -257,11 +252,12 @@ fn log_end(ended: Result<io::Result<()>, JoinError>) {
 }
 
 /// Serves one client until it leaves or the gateway stops.
-async fn serve(socket: TcpStream, tls: Option<TlsAcceptor>, shared: Arc<Shared>) -> io::Result<()> {
-    socket.set_nodelay(true)?;
+async fn serve(socket: TcpStream, slot: Slot, tls: Option<TlsAcceptor>, shared: Arc<Shared>) -> io::Result<()> {
+    let Some(arrived) = shared.stopping.run_until_cancelled(first_byte(&socket)).await else { return Ok(()) };
+    arrived?;
     let watched = again(&socket)?;
     let stopping = shared.stopping.clone();
-    let door = Arc::new(Door::new(shared));
+    let door = Arc::new(Door::new(shared, move || slot.handle().set_logged_in()));
     let mut client = Box::pin(process_socket(socket, tls, Handlers(door.clone())));
     let has_left = tokio::select! {
         ended = &mut client => return ended,

@@ -10,6 +10,7 @@ use axum::http::header;
 use axum::response::IntoResponse;
 use axum::routing::get;
 use datafusion::execution::runtime_env::RuntimeEnv;
+use lake_engine_base::memory;
 use lake_engine_warehouse::{AnswerCounts, Warehouse};
 use lake_gateway_base::held::Held;
 use lake_http::{Certificate, Guard, Hosts, Limits, harden, own_host_name, refusal_in_text};
@@ -70,14 +71,19 @@ fn router(view: View, catalog: Catalog, pages: Pages) -> Router {
 async fn show_metrics(Extract(view): Extract<Arc<View>>) -> impl IntoResponse {
     let (running_queries, waiting_queries) = view.warehouse.queue_counts();
     let AnswerCounts { bytes, found, missed } = view.warehouse.answer_counts();
+    let usage = memory::usage();
     let figures = gateway::Figures {
         uptime: view.started.elapsed(),
         connections: view.most_connections.saturating_sub(view.places.available_permits()),
         most_connections: view.most_connections,
-        pool_bytes: view.memory_bytes,
+        limit_bytes: usage.limit_bytes,
+        used_bytes: usage.used_bytes,
+        memory_kills: usage.kills,
+        pool_bytes: memory::pool_bytes(view.memory_bytes),
         reserved_bytes: view.runtime.memory_pool.reserved(),
         running_queries,
         waiting_queries,
+        pools: view.warehouse.pool_usage(),
         result_cache_bytes: bytes,
         result_cache_hits: found,
         result_cache_misses: missed,

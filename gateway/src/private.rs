@@ -15,6 +15,7 @@ use std::os::unix::process::parent_id;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lake_engine_base::memory;
 use lake_engine_warehouse::{ClusterOptions, Masters, Warehouse, WarehouseOptions};
 use lake_gateway_base::compute;
 use lake_gateway_base::config::NAME;
@@ -65,6 +66,7 @@ fn start() -> Result<(), Fault> {
     let settings = Settings { service: NAME, format: LogFormat::Text, filter: &config.log_filter };
     let _telemetry = lake_telemetry::start(&settings)?;
     raise_open_files();
+    memory::set_limit(config.memory_bytes)?;
     let directory = Directory::create(&config.local_directory)?;
     compute::start(config.cores, FILE_THREADS)?;
     let runtime = runtime(config.cores.saturating_add(SERVICE_THREADS), FILE_THREADS)?;

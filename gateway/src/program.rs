@@ -4,6 +4,7 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
+use lake_engine_base::memory;
 use lake_gateway_base::compute;
 use lake_gateway_base::config::{self, Config, Request};
 use lake_proto::Fault;
@@ -42,7 +43,9 @@ fn run_gateway(arguments: Vec<String>) -> Result<(), Fault> {
     let settings = Settings { service: config::NAME, format: config.log_format, filter: &config.log_level };
     let _telemetry = lake_telemetry::start(&settings)?;
     raise_open_files();
+    memory::set_limit(config.memory_bytes)?;
     compute::start(config.cores, FILE_THREADS)?;
+    compute::start_background(config.cores, FILE_THREADS)?;
     let runtime = runtime(config.cores.saturating_add(SERVICE_THREADS), FILE_THREADS)?;
     let outcome = runtime.block_on(Box::pin(serve(config)));
     // What still reads a file must not hold up the end. Nor are threads detached, as a shutdown in the background does:

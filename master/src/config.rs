@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use lake_master_core::admission::DEFAULT_MAX_QUEUED;
+use lake_proto::pools::Pools;
 use lake_proto::v1::EffectiveSetting;
 use lake_proto::{AlertSettings, DEFAULT_WORKER_TIMEOUT, Fault};
 use lake_raft::Directory;
@@ -65,6 +66,8 @@ pub struct Config {
     pub secrets_file: Option<PathBuf>,
     /// Applications that may wait for a driver; more are refused. 1 to 1,000,000. Default 20,000.
     pub max_queued_applications: u64,
+    /// How teams share the cluster. Default one pool without limits.
+    pub pools: Pools,
     /// Cores of each worker that jobs leave to queries of people, where the worker has more. Default 0.
     pub interactive_cores: u32,
     /// How long a silent worker keeps its outputs, tasks and drivers. 4 s to 1 h. Default 60 s.
@@ -103,6 +106,7 @@ impl Default for Config {
             token_file: None,
             secrets_file: None,
             max_queued_applications: DEFAULT_MAX_QUEUED,
+            pools: Pools::default(),
             interactive_cores: 0,
             worker_timeout: DEFAULT_WORKER_TIMEOUT,
             security: Protection::Permissive,

@@ -101,7 +101,8 @@ async fn look(master: &Arc<Master>, leadership: &Arc<Leadership>, term: &mut Ter
     }
     for _ in 0..MAX_ROUNDS {
         follow_up(master, leadership, term).await;
-        let observed = leadership.fleet.observed(term.since_ms, master.raft.may_have_older_member());
+        let _starting = master.starting.lock().await;
+        let observed = leadership.fleet.observed(term.since_ms, master.raft.may_have_older_member(), &master.pools);
         let commands = master.raft.read(|state| decide(state, &observed));
         if commands.is_empty() {
             break;
@@ -113,7 +114,7 @@ async fn look(master: &Arc<Master>, leadership: &Arc<Leadership>, term: &mut Ter
             }
         }
     }
-    let observed = leadership.fleet.observed(term.since_ms, master.raft.may_have_older_member());
+    let observed = leadership.fleet.observed(term.since_ms, master.raft.may_have_older_member(), &master.pools);
     track_silence(master, leadership, term, &observed).await;
     let effects = master.raft.read(|state| reconcile(state, &observed));
     for effect in effects {

@@ -9,6 +9,7 @@ use lake_master_core::view::{Live, LiveWorker};
 use lake_master_core::{Observed, ObservedWorker, State, Timeouts};
 use lake_proto::channel::Probe;
 use lake_proto::host::now_ms;
+use lake_proto::pools::Pools;
 use lake_proto::{DriverId, WorkerId, v1};
 use lake_scheduler::{LossCause, Overview};
 use lake_security::listener::Hangup;
@@ -341,7 +342,7 @@ impl Fleet {
     }
 
     /// What `decide` and `reconcile` look at.
-    pub(crate) fn observed(&self, leading_since_ms: u64, may_have_older_master: bool) -> Observed {
+    pub(crate) fn observed(&self, leading_since_ms: u64, may_have_older_master: bool, pools: &Pools) -> Observed {
         let seeing = self.seeing.lock();
         Observed {
             now_ms: now_ms(),
@@ -352,6 +353,7 @@ impl Fleet {
             calls: seeing.calls.clone(),
             hangups: seeing.hangups.iter().filter_map(|(id, hangup)| Some((id.clone(), hangup.at_ms()?))).collect(),
             may_have_older_master,
+            pools: pools.clone(),
             timeouts: self.timeouts,
         }
     }

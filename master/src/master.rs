@@ -6,13 +6,14 @@ use std::time::Instant;
 
 use lake_engine_stores::ClusterProfiles;
 use lake_master_core::view::{self, ApplicationView, Before, Live};
-use lake_master_core::{Application, QueueBound, Timeouts};
+use lake_master_core::{Application, QueueBound, State, Timeouts, pools};
 use lake_metrics::Tally;
+use lake_proto::pools::Pools;
 use lake_proto::v1::EffectiveSetting;
 use lake_proto::{AppId, Fault};
 use lake_raft::Raft;
 use lake_scheduler::QueryOverview;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Mutex, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -54,6 +55,11 @@ pub(crate) struct Master {
     pub(crate) ports: Ports,
     /// What this master asks for when it proposes a submission.
     pub(crate) queue: QueueBound,
+    pub(crate) pools: Pools,
+    /// The state machine does not check the limits of pools. So this is held from the check until a run is queued.
+    pub(crate) queueing: Mutex<()>,
+    /// The same for the start of a run.
+    pub(crate) starting: Mutex<()>,
     /// Host in URLs given to drivers; `None` when it is bound to every address.
     pub(crate) reachable_host: Option<String>,
     pub(crate) history: History,
@@ -106,6 +112,9 @@ impl Master {
             tasks: TaskTracker::new(),
             ports,
             queue: QueueBound::of(config.max_queued_applications),
+            pools: config.pools.clone(),
+            queueing: Mutex::new(()),
+            starting: Mutex::new(()),
             reachable_host,
             history,
             fresh: Fresh::default(),
@@ -167,6 +176,15 @@ impl Master {
         (live, queries)
     }
 
+    /// As [`pools::annotate`].
+    pub(crate) fn with_pool(&self, state: &State, view: ApplicationView) -> ApplicationView {
+        pools::annotate(state, &self.pools, view)
+    }
+
+    pub(crate) fn with_pools(&self, state: &State, views: Vec<ApplicationView>) -> Vec<ApplicationView> {
+        views.into_iter().map(|view| self.with_pool(state, view)).collect()
+    }
+
     /// The newest applications that are `wanted` first; `limit` 0 = all.
     pub(crate) fn applications(&self, wanted: impl Fn(&Application) -> bool, limit: usize) -> Vec<ApplicationView> {
         let limit = if limit == 0 { usize::MAX } else { limit };
@@ -175,7 +193,7 @@ impl Master {
         while let Some(before) = next.filter(|_| found.len() < limit) {
             let at_once = SHOWN_AT_ONCE.min(limit - found.len());
             let (more, after) = self.raft.read(|state| view::newest(state, &wanted, before, at_once));
-            found.extend(more);
+            found.extend(self.raft.read(|state| self.with_pools(state, more)));
             next = after;
         }
         found

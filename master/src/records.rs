@@ -56,7 +56,7 @@ impl Master {
         let is_wanted = |application: &Application| takes(filter, application);
         while self.raft.read(|state| open.look(state, is_wanted, LOOKED_AT_ONCE)) {}
         let mut page = Vec::new();
-        for view in open.found {
+        for view in self.raft.read(|state| self.with_pools(state, open.found)) {
             let launches = self.launches(&view.summary.app_id);
             page.push(summary(view.summary, &launches));
         }
@@ -214,7 +214,11 @@ fn assembled(
     let Seen { view, launches, pipeline } = master.raft.read(|state| {
         let application = state.application(app).filter(|_| known.is_none());
         let pipeline = application.and_then(|application| application.pipeline.clone());
-        Some(Seen { view: view::application(state, app)?, launches: view::launches(state, app), pipeline })
+        Some(Seen {
+            view: master.with_pool(state, view::application(state, app)?),
+            launches: view::launches(state, app),
+            pipeline,
+        })
     })?;
     let written = leadership.pipelines.written(app).or_else(|| pipeline.as_deref().and_then(lake_record::written_in));
     let pipeline = known.or_else(|| pipeline.and_then(|text| Pipeline::from_json(text.as_bytes()).ok()).map(Arc::new));

@@ -267,7 +267,7 @@ impl Security {
         self.raft.propose(Command::CreateToken(kept)).await.map(|_| ())
     }
 
-    /// Who calls, by the connection of the call, when that may reach its service.
+    /// Who calls, by the connection of the call, when that may reach its service. The connection then counts as logged in.
     ///
     /// # Errors
     /// `denied`, with what is missing.
@@ -287,8 +287,12 @@ impl Security {
         };
         let admitted = Admitted::new(name, caller);
         let is_decided_here = !rule(name).is_some_and(|rule| rule.needs_message());
-        if is_decided_here || matches!(admitted.caller, Access::Checked(Caller::Unknown)) {
+        let is_stranger = matches!(admitted.caller, Access::Checked(Caller::Unknown));
+        if is_decided_here || is_stranger {
             self.check(Some(&admitted), None, |_| None)?;
+        }
+        if !is_stranger && let Some(peer) = extensions.get::<Peer>() {
+            peer.slot.set_logged_in();
         }
         Ok(admitted)
     }

@@ -29,6 +29,9 @@ pub const NO_ANSWER: &str = "no-answer";
 /// they get this code, too. Code that writes rows replaces it.
 pub const SHUFFLE_FETCH: &str = "shuffle-fetch";
 
+/// `resource`: a query has no more memory. The scheduler tries the task again with more cores and smaller batches.
+pub const MEMORY: &str = "memory";
+
 /// `resource`: a disk has no room. The scheduler excludes the worker for a while.
 pub const DISK_FULL: &str = "disk-full";
 

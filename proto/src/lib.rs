@@ -1,7 +1,7 @@
 //! What crosses between processes: messages, ids, error classes, the one way to open a channel; and what more than one
 //! of our programs must say in the same words: quantities, remedies, pages, defaults, how long silence is borne.
 //!
-//! Never here: decisions. Pure, except for [`channel`], [`host`], [`last_word`], [`masters`], [`point`] and
+//! Never here: decisions. Pure, except for [`channel`], [`host`], [`last_word`], [`listener`], [`masters`], [`point`] and
 //! [`program`].
 
 pub mod alert;
@@ -14,10 +14,12 @@ pub mod folders;
 pub mod host;
 pub mod ids;
 pub mod last_word;
+pub mod listener;
 pub mod map_status;
 pub mod masters;
 pub mod places;
 pub mod point;
+pub mod pools;
 pub mod program;
 pub mod pyspark;
 pub mod quantity;

@@ -8,13 +8,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{Mutex, watch};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
-use crate::channel::Way;
+use crate::channel::{Opening, Way};
 use crate::codes;
 use crate::error::{ErrorClass, Fault, names_class};
+use crate::program::heartbeat_runtime;
 use crate::quantity::duration;
 
 /// The header in which a master that does not lead names the one that does, as `host:port`.
@@ -66,6 +68,7 @@ pub struct Masters {
     shared: Arc<Mutex<Shared>>,
     time_limit: Arc<watch::Sender<Duration>>,
     way: Way,
+    carries_heartbeats: bool,
 }
 
 struct Shared {
@@ -121,13 +124,19 @@ impl Masters {
         let (tried, forwarded_to) = (BTreeSet::new(), BTreeSet::new());
         let shared = Shared { addresses, open: None, turn: Turn::default(), listed, tried, forwarded_to };
         let time_limit = Arc::new(watch::Sender::new(time_limit));
-        Ok(Self { shared: Arc::new(Mutex::new(shared)), time_limit, way: Way::default() })
+        Ok(Self { shared: Arc::new(Mutex::new(shared)), time_limit, way: Way::default(), carries_heartbeats: false })
     }
 
     /// The same masters, to which channels are opened in this way.
     #[must_use]
     pub fn by(self, way: Way) -> Self {
         Self { way, ..self }
+    }
+
+    /// The same masters, whose channels are served by the [`heartbeat_runtime`] instead of that of their first caller.
+    #[must_use]
+    pub fn for_heartbeats(self) -> Self {
+        Self { carries_heartbeats: true, ..self }
     }
 
     /// How long a call looks for a leader.
@@ -220,7 +229,7 @@ impl Masters {
             // Before the attempt, because its caller may not wait for the end.
             shared.tried.insert(address.clone());
             let user_agent = shared.user_agent();
-            match self.way.connect_as(&address, &user_agent).await {
+            match self.connect(address, user_agent).await {
                 Ok(channel) => {
                     shared.open = Some(channel);
                     shared.tried.clear();
@@ -234,6 +243,17 @@ impl Masters {
                 }
             }
         }
+    }
+
+    async fn connect(&self, address: String, user_agent: String) -> Result<Channel, Fault> {
+        let way = self.way.clone();
+        let opening: Opening = Box::pin(async move { way.connect_as(&address, &user_agent).await });
+        if !self.carries_heartbeats {
+            return opening.await;
+        }
+        let mut task = JoinSet::new();
+        task.spawn_on(opening, heartbeat_runtime()?);
+        task.join_next().await.and_then(Result::ok).ok_or_else(|| Fault::internal("opening a channel panicked"))?
     }
 
     /// The present choice of a master.

@@ -3,8 +3,9 @@
 use std::io::{Write, stdout};
 use std::os::unix::process::CommandExt;
 use std::process::Command;
+use std::sync::OnceLock;
 
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::Fault;
@@ -42,6 +43,17 @@ pub fn runtime(threads: usize, file_threads: usize) -> Result<Runtime, Fault> {
         .enable_all()
         .build()
         .map_err(|error| Fault::internal(format!("cannot start threads: {error}")))
+}
+
+/// A thread for heartbeats and their connections, on which no query runs. It starts with its first use.
+///
+/// # Errors
+/// As [`runtime`].
+pub fn heartbeat_runtime() -> Result<&'static Handle, Fault> {
+    /// For looking up the names of masters.
+    const BLOCKING_THREADS: usize = 16;
+    static RUNTIME: OnceLock<Result<Runtime, Fault>> = OnceLock::new();
+    RUNTIME.get_or_init(|| runtime(1, BLOCKING_THREADS)).as_ref().map(Runtime::handle).map_err(Fault::clone)
 }
 
 /// From now on the process gets this signal instead of being ended by it.

@@ -172,13 +172,13 @@ def server(command: list[object], log: pathlib.Path, environment: dict[str, str]
 
 
 class Gateway(Daemon):
-    """Over the tables of a warehouse, with a work directory in `folder`."""
+    """Over the tables of a warehouse, with a work directory in `folder`. `prefix` is a command that starts it."""
 
-    def __init__(self, folder, warehouse, *options, programs=None):
+    def __init__(self, folder, warehouse, *options, programs=None, prefix=()):
         folder.mkdir(parents=True, exist_ok=True)
         ports = [word for door in ("", "flight-", "connect-", "http-") for word in (f"--{door}port", 0)]
-        super().__init__([(programs or BIN) / "lake-gateway", "--warehouse", warehouse, "--work-dir", folder / "work", *ports,
-                          *options], folder / "gateway.log")
+        super().__init__([*prefix, (programs or BIN) / "lake-gateway", "--warehouse", warehouse, "--work-dir", folder / "work",
+                          *ports, *options], folder / "gateway.log")
         with ended_on_failure(self):
             self.listening("postgres", "flight", "connect", "http")
 

@@ -26,7 +26,9 @@ pub(crate) const NAME: &str = "lake-worker";
 pub(crate) const COMMAND: &str = "lake worker";
 
 const GIBIBYTE: u64 = 1 << 30;
-const SMALLEST_MEMORY: u64 = 512 << 20;
+const SMALLEST_MEMORY: u64 = 256 << 20;
+/// Enough to be given a driver of the default size.
+const SMALLEST_DEFAULT_MEMORY: u64 = 512 << 20;
 /// What jobs of other people may use where the operator has not said it: where containers get secrets, and what reaches stores.
 const USUAL_SECRETS: &str = "/run/secrets,AWS_*";
 
@@ -55,7 +57,7 @@ pub struct Config {
     pub webui_plain: bool,
     /// Tasks at once. At least 1, at most 4 for each core of the host.
     pub cores: u32,
-    /// Memory that tasks and drivers share. At least 512 MiB, at most twice the host's.
+    /// Memory that tasks and drivers share. At least 256 MiB, at most twice the host's.
     pub memory_bytes: u64,
     /// Shuffle files, spills and drivers' directories; workers of one host may share it.
     pub work_dir: PathBuf,
@@ -249,7 +251,8 @@ fn effective(matches: ArgMatches, here: &Host, usual: Protection) -> Result<Requ
 fn picked(settings: &mut Settings<Flags>, here: &Host, usual: Protection) -> Result<Config, Fault> {
     let duration =
         |key: &str, text: &str| quantity::parse_duration(text).map_err(|why| invalid(format!("{key}: {why}")));
-    let memory = here.memory_bytes.map_or(GIBIBYTE, |total| total.saturating_sub(GIBIBYTE).max(SMALLEST_MEMORY));
+    let memory =
+        here.memory_bytes.map_or(GIBIBYTE, |total| total.saturating_sub(GIBIBYTE).max(SMALLEST_DEFAULT_MEMORY));
     let host = settings.pick_or_else("host", |keys| &keys.host, host::default_host);
     let port = settings.pick("port", |keys| &keys.port, 7078);
     let flight_port = settings.pick("flight_port", |keys| &keys.flight_port, 7079);
@@ -323,7 +326,7 @@ fn validate(config: &Config, here: &Host) -> Result<(), Fault> {
         return Err(invalid("cores is 0: expected at least 1"));
     }
     if config.memory_bytes < SMALLEST_MEMORY {
-        return Err(invalid(format!("memory is {}: expected at least 512m", quantity::bytes(config.memory_bytes))));
+        return Err(invalid(format!("memory is {}: expected at least 256m", quantity::bytes(config.memory_bytes))));
     }
     here.check(config.cores, config.memory_bytes).map_err(invalid)?;
     // Drivers have folders of their own, from which a relative path would lead elsewhere.

@@ -19,6 +19,7 @@ use lake_proto::masters::master_addresses;
 use lake_proto::v1::EffectiveSetting;
 use lake_proto::v1::worker_logs_server::WorkerLogsServer;
 use lake_proto::{ErrorClass, Fault, QueryId};
+use lake_security::listener::Peer;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
@@ -376,6 +377,9 @@ fn admitting(
 ) -> impl FnMut(Request<()>) -> Result<Request<()>, Status> + Clone + Send + Sync + 'static {
     move |request: Request<()>| {
         membership.admit(call, request.extensions())?;
+        if let Some(peer) = request.extensions().get::<Peer>() {
+            peer.slot.set_logged_in();
+        }
         Ok(request)
     }
 }

@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::io::stdout;
 use std::process::ExitCode;
 
+use lake_engine_base::memory;
 use lake_proto::Fault;
 use lake_proto::host::{raise_open_files, refuse_huge_pages};
 use lake_proto::program::{keep_memory, listen, print, runtime};
@@ -56,6 +57,7 @@ fn run_worker(arguments: Vec<String>) -> Result<(), Fault> {
         tracing::warn!("{remark}");
     }
     raise_open_files();
+    memory::set_limit(usize::try_from(config.memory_bytes).unwrap_or(usize::MAX))?;
     runtime(SERVICE_THREADS, FILE_THREADS)?.block_on(Box::pin(serve(config)))
 }
 
@@ -119,6 +121,8 @@ fn drive(runtime: &Runtime, arguments: Vec<String>) -> Result<(), Fault> {
     let command = driver_mode::read(arguments);
     lake_telemetry::name_run(&command.app_id, command.driver_id.as_str());
     let _telemetry = start_telemetry("lake-driver", command.log_format, &command.log_level)?;
+    // Zero is no limit.
+    memory::set_limit(usize::try_from(command.memory).ok().filter(|bytes| *bytes > 0).unwrap_or(usize::MAX))?;
     runtime.block_on(Box::pin(driver_mode::run(command)))
 }
 

@@ -17,6 +17,7 @@ mod probe;
 mod pruning;
 mod query;
 mod result;
+mod retry;
 mod supervise;
 #[cfg(test)]
 mod tests;
@@ -29,6 +30,7 @@ use std::time::{Duration, Instant};
 
 use lake_engine_base::EngineError;
 use lake_engine_base::column_cache::{self, CacheCounts};
+use lake_engine_base::memory;
 use lake_engine_operators::python::Pool;
 use lake_engine_session::{functions, session};
 use lake_engine_stores::{Guard, guard_files};
@@ -319,7 +321,8 @@ impl Tasks {
 
     /// Bytes that tasks may reserve in the pool they share.
     pub fn memory_limit(&self) -> u64 {
-        pool_bytes(self.memory_bytes)
+        let bytes = memory::pool_bytes(usize::try_from(self.memory_bytes).unwrap_or(usize::MAX));
+        u64::try_from(bytes).unwrap_or(u64::MAX)
     }
 
     /// Bytes that tasks have reserved in the pool they share.
@@ -362,11 +365,6 @@ impl Tasks {
             tracing::warn!(attempts = self.attempts.lock().len(), "tasks did not end in time");
         }
     }
-}
-
-/// The rest is for what no pool counts: merge and upload buffers, decoders, the allocator.
-const fn pool_bytes(memory_bytes: u64) -> u64 {
-    memory_bytes / 5 * 3
 }
 
 fn status(task: &TaskRef, outcome: Outcome, metrics: TaskMetrics) -> TaskStatus {

@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 
 use self::shelf::Shelf;
 pub use self::shelf::{Chunk, Key};
+use crate::memory::{self, Limit, QueryPool};
 use crate::query_share::Share;
 
 /// How often chunks are looked for that have not been used for long.
@@ -48,8 +49,10 @@ pub struct ColumnCache {
     shared: Arc<Shared>,
 }
 
-struct Shared {
+pub(crate) struct Shared {
+    configured_bytes: usize,
     memory: usize,
+    limit: Option<Arc<Limit>>,
     pool: FairSpillPool,
     /// Apart from `pool`, so that no query fails for a load.
     loads: Arc<dyn MemoryPool>,
@@ -59,17 +62,39 @@ struct Shared {
 }
 
 impl ColumnCache {
-    /// For so many bytes of queries and chunks together.
-    pub fn new(memory: usize) -> Self {
+    /// For so many bytes of queries and chunks together, or fewer if the limit of the process demands it.
+    pub fn new(configured_bytes: usize) -> Self {
+        let memory = memory::pool_bytes(configured_bytes);
         let pool = FairSpillPool::new(memory);
         let loads: Arc<dyn MemoryPool> = Arc::new(GreedyMemoryPool::new(memory / MEMORY_FOR_LOADS));
-        Self { shared: Arc::new(Shared { memory, pool, loads, shelf: Mutex::default(), sweeper: OnceLock::new() }) }
+        let limit = memory::limit();
+        let shared = Arc::new(Shared {
+            configured_bytes,
+            memory,
+            limit,
+            pool,
+            loads,
+            shelf: Mutex::default(),
+            sweeper: OnceLock::new(),
+        });
+        if let Some(limit) = &shared.limit {
+            limit.add_cache(Arc::downgrade(&shared));
+        }
+        Self { shared }
     }
 
     /// The cache of the process that a query's pool belongs to.
     pub fn of(pool: &dyn MemoryPool) -> Option<Self> {
-        let whole = pool.downcast_ref::<Share>().map_or(pool, Share::whole);
-        whole.downcast_ref::<Self>().cloned()
+        let of_share = pool.downcast_ref::<Share>().map(Share::whole);
+        match of_share.or_else(|| pool.downcast_ref::<QueryPool>().map(QueryPool::whole)) {
+            Some(whole) => Self::of(whole),
+            None => pool.downcast_ref::<Self>().cloned(),
+        }
+    }
+
+    /// The argument of [`Self::new`].
+    pub fn configured_bytes(&self) -> usize {
+        self.shared.configured_bytes
     }
 
     /// Whether anything of the file was read or is kept.
@@ -102,6 +127,9 @@ impl ColumnCache {
 
     /// Memory to load chunks of about so many bytes; `None` when they would not be kept, or other loads have that memory.
     pub fn admit(&self, bytes: usize) -> Option<MemoryReservation> {
+        if self.shared.limit.as_ref().is_some_and(|limit| !limit.has_room_for_cache(bytes)) {
+            return None;
+        }
         let memory = MemoryConsumer::new("columns for the cache").register(&self.shared.loads);
         memory.try_grow(bytes).ok()?;
         let most = self.most();
@@ -112,7 +140,8 @@ impl ColumnCache {
     /// Keeps the chunk if there is room. Needs a runtime.
     pub fn put(&self, key: Key, chunk: Chunk) {
         let most = self.most();
-        self.shared.shelf.lock().put(key, chunk, most, Instant::now());
+        memory::discharge(chunk.iter().map(|block| block.bytes()).sum());
+        memory::unaccounted(|| self.shared.shelf.lock().put(key, chunk, most, Instant::now()));
         self.shared.sweeper.get_or_init(|| SpawnedTask::spawn(sweep(Arc::downgrade(&self.shared))));
     }
 
@@ -126,8 +155,18 @@ impl ColumnCache {
         let most = self.most();
         let mut shelf = self.shared.shelf.lock();
         if shelf.counts().bytes > most {
-            shelf.shrink_to(most.saturating_sub(self.shared.memory / MEMORY_PER_EVICTION));
+            memory::unaccounted(|| shelf.shrink_to(most.saturating_sub(self.shared.memory / MEMORY_PER_EVICTION)));
         }
+    }
+}
+
+impl Shared {
+    /// Drops at least `bytes` of chunks, or all. False when there were none.
+    pub(crate) fn evict(&self, bytes: usize) -> bool {
+        let mut shelf = self.shelf.lock();
+        let held = shelf.counts().bytes;
+        shelf.shrink_to(held.saturating_sub(bytes));
+        held > 0
     }
 }
 
@@ -174,6 +213,9 @@ impl MemoryPool for ColumnCache {
     }
 
     fn try_grow(&self, reservation: &MemoryReservation, additional: usize) -> Result<()> {
+        if let Some(limit) = &self.shared.limit {
+            limit.admit(reservation, additional)?;
+        }
         self.shared.pool.try_grow(reservation, additional)?;
         self.make_way();
         Ok(())

@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use ballista_core::config::BallistaConfig;
 use ballista_core::extension::SessionConfigExt;
+use datafusion::execution::cache::cache_manager::DEFAULT_METADATA_CACHE_LIMIT;
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::prelude::{SessionConfig, SessionContext};
 
 use crate::Result;
 use crate::column_cache::ColumnCache;
+use crate::memory;
 use crate::switches::Switches;
 
 /// Spill files that one merge reads at once; more of them are merged in several passes. Each has a reader with buffers
@@ -50,7 +52,7 @@ fn with_stages(config: SessionConfig) -> SessionConfig {
 
 /// Settings for plans that run in this process.
 pub fn local_config(cores: usize) -> SessionConfig {
-    with_defaults(SessionConfig::new(), cores)
+    with_defaults(SessionConfig::new(), memory::partitions(cores))
 }
 
 /// What holds wherever a plan runs.
@@ -83,6 +85,7 @@ pub fn runtime(memory_bytes: usize, spill_directory: &Path) -> Result<Arc<Runtim
         .with_max_spill_merge_fan_in(SPILL_MERGE_FAN_IN);
     let runtime = RuntimeEnvBuilder::new()
         .with_memory_pool(Arc::new(ColumnCache::new(memory_bytes)))
+        .with_metadata_cache_limit(memory::cache_bytes(DEFAULT_METADATA_CACHE_LIMIT))
         .with_disk_manager_builder(disk)
         .build_arc()?;
     Ok(runtime)

@@ -1,7 +1,7 @@
 //! What every crate of the engine stands on: errors, session configuration, work lists, and the memory pool.
 //!
 //! ```text
-//! config + switches ─► a session's settings          column_cache, query_share ─► its memory
+//! config + switches ─► a session's settings          memory, column_cache, query_share ─► its memory
 //! worklist ─► scan node (wire_node) ─► batches       flow, malformed ─► what a scan counts
 //! ```
 //!
@@ -9,13 +9,17 @@
 
 pub mod as_of;
 pub mod batches;
+pub mod cancellation;
 pub mod column_cache;
+pub mod commit_gate;
 pub mod config;
 pub mod curve;
 pub mod dialect;
 pub mod error;
 pub mod flow;
+pub mod large_values;
 pub mod malformed;
+pub mod memory;
 pub mod missing_columns;
 pub mod ml_vector;
 pub mod moment;
@@ -24,7 +28,9 @@ pub mod older_versions;
 pub mod origins;
 pub mod parquet_file;
 pub mod places;
+pub mod priority;
 pub mod query_share;
+pub mod quota;
 pub mod spreadsheet;
 pub mod sql_type;
 pub mod switches;

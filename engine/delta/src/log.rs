@@ -11,6 +11,7 @@ use delta_kernel::actions::{Metadata, Protocol};
 use deltalake_core::kernel::{Add, AddCDCFile, CommitInfo, DeletionVectorDescriptor, Remove, Transaction};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
+use lake_engine_base::commit_gate::CommitGate;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::if_there;
 use lake_proto::ErrorClass;
@@ -235,6 +236,9 @@ pub(super) fn damaged(number: u32, error: &serde_json::Error) -> EngineError {
 
 /// Creates the entry of `version` unless one is there: the atomic step of every commit.
 pub(super) async fn put(root: &dyn ObjectStore, version: i64, body: Bytes) -> Put {
+    if let Err(cancelled) = CommitGate::current().pass() {
+        return Put::Doubtful(cancelled);
+    }
     let options = PutOptions { mode: PutMode::Create, ..PutOptions::default() };
     match root.put_opts(&entry_path(version), body.into(), options).await {
         Ok(_) => Put::Written,

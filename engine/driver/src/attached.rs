@@ -16,6 +16,7 @@ use lake_engine_stores::{Guard, Stores};
 use lake_job::Pipeline;
 use lake_proto::channel::Way;
 use lake_proto::places::Places;
+use lake_proto::program::heartbeat_runtime;
 use lake_proto::pyspark::{self, DriverFile};
 use lake_proto::v1::drivers_client::DriversClient;
 use lake_proto::v1::{self, DriverIdentity, StepProgress, StepRecord};
@@ -23,6 +24,7 @@ use lake_proto::{DEFAULT_WORKER_TIMEOUT, DriverId, ErrorClass, Fault, MIN_DRIVER
 use lake_telemetry::lineage::Catalogue;
 use lake_telemetry::trace::traced;
 use tokio::sync::{Notify, watch};
+use tokio::task::JoinSet;
 use tonic::transport::Channel;
 use tracing::{Instrument, Span};
 
@@ -83,7 +85,7 @@ pub async fn run_attached(args: DriverArgs, lease_ended: impl FnOnce(Fault) + Se
 }
 
 async fn attached(args: DriverArgs, lease_ended: impl FnOnce(Fault) + Send + 'static) -> Result<(), Fault> {
-    let masters = Masters::new(&args.master_url, DEFAULT_WORKER_TIMEOUT)?.by(args.way.clone());
+    let masters = Masters::new(&args.master_url, DEFAULT_WORKER_TIMEOUT)?.by(args.way.clone()).for_heartbeats();
     let driver = DriverIdentity { driver_id: args.driver_id.to_string(), epoch: args.epoch };
     let catalogue = Catalogue::of_environment();
     let outcome = run(&args, &masters, &driver, &catalogue, lease_ended).await;
@@ -201,7 +203,7 @@ async fn run(
     });
     let outcome = tokio::select! {
         outcome = &mut steps => outcome,
-        ended = report_progress(masters, driver, watched.clone(), lease, stop, |answer| runner.set_cores(answer.cores)) => {
+        ended = spawn_reports(masters, driver, watched.clone(), lease, stop, runner)? => {
             if ended.class() == ErrorClass::Cancelled && stop.ask(Why::Killed) {
                 // The commit that is under way gets its end, and the masters get the steps.
                 let _ = steps.await;
@@ -345,6 +347,28 @@ impl Commits for AtMaster {
         let answer = tokio::time::timeout(REPORT_TIMEOUT, send_progress(&self.masters, nothing)).await;
         matches!(answer, Ok(Err(error)) if error.class() == ErrorClass::Cancelled)
     }
+}
+
+/// Starts [`report_progress`] on the heartbeat thread, because planning holds that of the steps. Dropping the future ends it.
+fn spawn_reports(
+    masters: &Masters,
+    driver: &DriverIdentity,
+    watched: watch::Receiver<Vec<StepProgress>>,
+    lease: &Arc<Lease>,
+    stop: &Stop,
+    runner: Arc<ClusterRunner>,
+) -> Result<impl Future<Output = EngineError> + use<>> {
+    let (masters, driver, lease, stop) = (masters.clone(), driver.clone(), lease.clone(), stop.clone());
+    let on_answer = move |answer: &v1::DriverProgressResponse| runner.set_cores(answer.cores);
+    let reports = async move { report_progress(&masters, &driver, watched, &lease, &stop, on_answer).await };
+    let mut task = JoinSet::new();
+    task.spawn_on(reports.in_current_span(), heartbeat_runtime()?);
+    Ok(async move {
+        match task.join_next().await {
+            Some(Ok(ended)) => ended,
+            _ => EngineError::internal("the reports to the master panicked"),
+        }
+    })
 }
 
 /// Sends the steps that changed, and a sign of life when none did: each answer renews the lease, and a driver that says

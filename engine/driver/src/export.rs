@@ -15,7 +15,7 @@ use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::{EngineError, Result, places};
 use lake_engine_connectors::export::{self, Advance, Known, Sent};
 use lake_engine_connectors::source::stream::{self, Reader};
-use lake_engine_session::operators::yielding;
+use lake_engine_session::operators::substitute;
 use lake_engine_session::planning::{self, estimated_join_pairs, estimated_scan_bytes, physical_plan};
 use lake_engine_session::runner::local::LocalRunner;
 use lake_engine_session::runner::{Query, fresh_query_id};
@@ -88,7 +88,7 @@ async fn attempt(run: &Run, index: usize, export: &Export) -> Result<StepRecord>
     run.report(index, StepEvent::Planned { inputs: &inputs, plan: &plan });
     let rows = match Box::pin(rows_from_workers(run, index, table, &frame, &plan)).await? {
         Some(rows) => rows,
-        None => execute_stream(yielding::put(Arc::clone(&plan))?, session.task_ctx())?,
+        None => execute_stream(substitute(Arc::clone(&plan))?, session.task_ctx())?,
     };
     let rows = export::with_readable_intervals(export, rows, columns)?;
     let permission = Box::pin(permit(run, index, export, inputs.digest()));

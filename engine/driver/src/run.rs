@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use datafusion::execution::runtime_env::RuntimeEnv;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, Result, cancellation};
 use lake_engine_connectors::source::script::Python;
 use lake_engine_postgres::wal;
 use lake_engine_session::runner::QueryRunner;
@@ -218,15 +219,16 @@ impl Run {
         let timeout = self.pipeline.timeout_ms;
         let name = self.pipeline.name.clone();
         let steps = self.execute_steps(recorded);
-        match timeout {
-            None => steps.await,
-            Some(limit) => {
-                tokio::time::timeout(std::time::Duration::from_millis(limit), steps).await.map_err(|_| {
-                    let message = format!("job '{name}' did not end within its timeout of {} s", limit / 1000);
-                    EngineError::new(ErrorClass::Resource, codes::TIMEOUT, message)
-                })?
-            }
+        let Some(limit) = timeout.map(Duration::from_millis) else { return steps.await };
+        let began = Instant::now();
+        let is_late = move || began.elapsed() >= limit;
+        match tokio::time::timeout(limit, cancellation::scope(is_late, steps)).await {
+            Ok(Err(error)) if error.class() == ErrorClass::Cancelled && is_late() => {}
+            Ok(outcome) => return outcome,
+            Err(_) => {}
         }
+        let message = format!("job '{name}' did not end within its timeout of {} s", limit.as_secs());
+        Err(EngineError::new(ErrorClass::Resource, codes::TIMEOUT, message))
     }
 
     async fn execute_steps(self, recorded: Vec<StepRecord>) -> Result<Vec<StepRecord>> {
@@ -279,9 +281,8 @@ impl Run {
                 for (index, slot) in started.iter_mut().enumerate() {
                     if !*slot && waits.get(index).is_some_and(Vec::is_empty) {
                         *slot = true;
-                        running.spawn(
-                            run.clone().execute_step(index, limits.clone()).instrument(spans::step(&run, index)),
-                        );
+                        let step = cancellation::inherit(run.clone().execute_step(index, limits.clone()));
+                        running.spawn(step.instrument(spans::step(&run, index)));
                     }
                 }
             }

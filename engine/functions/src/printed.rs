@@ -55,6 +55,9 @@ fn print(call: &Call<'_>) -> Result<ArrayRef> {
 fn write(how: ConversionSpecifier, value: &ScalarValue, text: &mut String) -> Result<()> {
     let is_text = matches!(how.conversion_type, ConversionType::StringLower | ConversionType::StringUpper);
     let is_flag = matches!(how.conversion_type, ConversionType::BooleanLower | ConversionType::BooleanUpper);
+    if let NumericParam::Literal(width) = how.width {
+        lake_engine_base::memory::ensure_room(2 * usize::try_from(width).unwrap_or(0), "the result of format_string")?;
+    }
     let mut written = String::new();
     match value {
         _ if value.is_null() => {

@@ -188,7 +188,10 @@ impl PartitionEvaluator for Sequences {
         Ok(match rows {
             Rows::Numbers(random) => ScalarValue::Float64(Some(random.double())),
             Rows::Normals(random) => ScalarValue::Float64(Some(random.normal())),
-            Rows::Texts(random) => ScalarValue::Utf8(Some(random.text(self.length))),
+            Rows::Texts(random) => {
+                lake_engine_base::memory::ensure_room(self.length, "the result of randstr")?;
+                ScalarValue::Utf8(Some(random.text(self.length)))
+            }
             Rows::Uuids(twister) => ScalarValue::Utf8(Some(twister.uuid())),
             Rows::Shuffled(twister) => shuffled(first.as_list::<i32>(), range.start, twister)?,
             Rows::Counts(poisson) => {

@@ -3,8 +3,10 @@
 //!
 //! Never here: columns and types; the engine plans with real schemas.
 
+mod balance;
 mod chains;
 mod columns;
+mod depth;
 mod distinct;
 mod doubled_quotes;
 mod models;
@@ -27,9 +29,10 @@ use sqlparser::dialect::{Dialect, GenericDialect, PostgreSqlDialect};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
+pub use self::balance::reassociate;
 pub use self::chains::unchained;
 pub use self::columns::{MAKE_ROWS, Unnamed};
-pub use self::distinct::bind_distinct;
+pub use self::depth::{MAX_TYPE_DEPTH, check_depth};
 pub use self::doubled_quotes::drop_doubled_quotes;
 pub(crate) use self::models::MODELS;
 pub use self::models::{ASK_MODELS, DRIFT, DRIFT_BY_FEATURE, PREDICT};
@@ -43,9 +46,6 @@ pub use self::streams::{stream_of, streamed};
 pub(crate) use self::values::named_values;
 use crate::as_of::AsOf;
 use crate::errors::Code;
-
-/// How many levels of operators a statement may nest. Trees are walked and freed by recursion, here and in the engine.
-const MAX_DEPTH: usize = 10_000;
 
 const QUERY_IN_CONDITION: &str = "expected a condition over the columns of a row, found a query: make it a column of the \
                                   table's query, as in docs/guides/quality.md#rules-across-rows-and-tables";
@@ -195,7 +195,7 @@ fn first_statement(parser: &mut Parser<'_>, expected: &str) -> Result<(TokenWith
     }
     let first = parser.peek_token();
     let mut parsed = parser.parse_statement().map_err(|error| syntax(&error, parser))?;
-    bind_distinct(&mut parsed);
+    reassociate(&mut parsed).map_err(|error| syntax(&error, parser))?;
     Ok((first, parsed))
 }
 
@@ -238,7 +238,7 @@ fn expression(text: &str) -> Result<Expr, Problem> {
         return Err(not_sql("expected a condition, found none", Location::empty()));
     }
     let mut expression: Expr = parser.parse_expr().map_err(|error| syntax(&error, &parser))?;
-    bind_distinct(&mut expression);
+    reassociate(&mut expression).map_err(|error| syntax(&error, &parser))?;
     let after = parser.peek_token();
     if after.token != Token::EOF {
         return Err(not_sql(format!("expected one condition, found {} after it", after.token), after.span.start));
@@ -334,32 +334,11 @@ fn located_tokens(language: Language, text: &str) -> Result<Vec<TokenWithSpan>, 
     let mut tokenizer = Tokenizer::new(dialect, text).with_unescape(language == Language::DataFusion);
     let tokens = tokenizer.tokenize_with_location();
     let tokens = tokens.map_err(|error| not_sql(lower_first(&error.message), error.location))?;
-    check_depth(&tokens)?;
+    depth::check(&tokens)?;
     Ok(match language {
         Language::DataFusion => tokens,
         Language::Spark => numeric_names::join_numeric_names(spark_dialect::unescaped(tokens)),
     })
-}
-
-/// Operators in a row make a tree as deep as they are many. What stands between two commas, parentheses included, is
-/// at least as long as its tree is deep.
-fn check_depth(tokens: &[TokenWithSpan]) -> Result<(), Problem> {
-    let mut open: Vec<usize> = Vec::new();
-    let mut depth = 0;
-    for token in tokens {
-        match token.token {
-            Token::Whitespace(_) => {}
-            Token::LParen | Token::LBracket | Token::LBrace => open.push(depth),
-            Token::RParen | Token::RBracket | Token::RBrace => depth = open.pop().map_or(depth, |base| base + 1),
-            Token::Comma => depth = open.last().copied().unwrap_or(0),
-            _ => depth += 1,
-        }
-        if depth > MAX_DEPTH {
-            let message = format!("expected a statement that nests at most {MAX_DEPTH} operators deep");
-            return Err(not_sql(message, token.span.start));
-        }
-    }
-    Ok(())
 }
 
 /// The parser tells the place of an error in its text only, in one fixed form.

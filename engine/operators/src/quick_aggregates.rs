@@ -1,7 +1,7 @@
 //! `GROUP BY` over integers, dates, decimals and texts. Pure.
 //!
 //! The groups are found by our own loops, and most functions are DataFusion's. When there are too many long texts or memory is
-//! refused, DataFusion's operator gets what was computed so far and the remaining rows.
+//! refused, the general operator of `spilling_aggregates` gets what was computed so far and the remaining rows.
 //!
 //! The node is put in where a plan runs. It never travels, so masters and the codec do not know it.
 
@@ -98,15 +98,21 @@ fn over(aggregate: &Arc<AggregateExec>, inputs: Vec<Arc<dyn ExecutionPlan>>) -> 
 /// Stands in the place of an aggregation, and has its input.
 #[derive(Debug)]
 struct QuickAggregateExec {
-    /// It runs itself when the switch is off.
     aggregate: Arc<AggregateExec>,
+    /// It runs when the switch is off.
+    general: Arc<dyn ExecutionPlan>,
     metrics: ExecutionPlanMetricsSet,
 }
 
 impl QuickAggregateExec {
     fn of(node: &Arc<dyn ExecutionPlan>) -> Option<Arc<dyn ExecutionPlan>> {
         let aggregate = node.downcast_ref::<AggregateExec>().filter(|aggregate| is_covered(aggregate))?;
-        Some(Arc::new(Self { aggregate: Arc::new(aggregate.clone()), metrics: ExecutionPlanMetricsSet::new() }))
+        let general = crate::spilling_aggregates::wrap(node).unwrap_or_else(|| Arc::clone(node));
+        Some(Arc::new(Self {
+            aggregate: Arc::new(aggregate.clone()),
+            general,
+            metrics: ExecutionPlanMetricsSet::new(),
+        }))
     }
 }
 
@@ -144,7 +150,7 @@ impl ExecutionPlan for QuickAggregateExec {
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         if !Switches::of(context.session_config().options()).quick_aggregates {
-            return self.aggregate.execute(partition, context);
+            return self.general.execute(partition, context);
         }
         if self.aggregate.group_expr().has_grouping_set() {
             return Ok(Rollup::new(Arc::clone(&self.aggregate), partition, context, &self.metrics)?.rows());
@@ -154,7 +160,7 @@ impl ExecutionPlan for QuickAggregateExec {
 
     fn metrics(&self) -> Option<MetricsSet> {
         let mut metrics = self.metrics.clone_inner();
-        for metric in self.aggregate.metrics().unwrap_or_default().iter() {
+        for metric in self.general.metrics().unwrap_or_default().iter() {
             metrics.push(Arc::clone(metric));
         }
         Some(metrics)

@@ -1,54 +1,61 @@
-//! Hash joins that go on when their smaller side does not fit into memory. Pure; `spilling_joins/` reads and writes.
+//! Joins that go on when their left side does not fit into memory. Pure; `spilling_joins/` reads and writes.
 //!
-//! DataFusion's join fails then. This node collects that side itself. When it fits, DataFusion's join gets it. Otherwise both
-//! sides are divided into files by their keys, and each pair of files is joined in the same way.
+//! This node collects that side itself. When it fits, DataFusion's hash, nested-loop or cross join gets it. Otherwise both sides
+//! are divided into files by their keys, and each pair of files is joined by itself. What keys cannot divide is joined block by block.
 //!
 //! The node is put in where a plan runs. It never travels, so masters and the codec do not know it.
 
-mod broadcast;
+mod blocks;
 mod buckets;
+mod condition;
 mod joining;
 mod kept;
 mod side;
+mod spilled;
+mod table;
 #[cfg(test)]
 mod tests;
 
 use std::fmt;
 use std::sync::Arc;
 
+use arrow::array::RecordBatch;
 use datafusion::common::JoinType;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
-use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion::physical_plan::joins::{CrossJoinExec, HashJoinExec, NestedLoopJoinExec, PartitionMode};
 use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties};
-use futures::{TryStreamExt, stream};
+use datafusion::physical_plan::{
+    ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
+    ReplaceChildrenOptions,
+};
+use futures::stream::BoxStream;
+use futures::{StreamExt, future, stream};
+use parking_lot::Mutex;
 
-pub use self::broadcast::BroadcastTable;
+use self::condition::{Join, marks_left};
+pub use self::joining::BroadcastTable;
 use self::joining::Joining;
-pub(crate) use self::joining::holding;
-use self::kept::Kept;
 pub(crate) use self::side::Side;
-use crate::yielding;
 
-/// Above this estimate per partition, a hash join that cannot spill sorts and merges instead.
+type Plan = Arc<dyn ExecutionPlan>;
+type Batches = BoxStream<'static, Result<RecordBatch>>;
+
+/// Above this estimate per partition, a hash join sorts and merges instead, unless it [`spills_cheaply`].
 pub const MAX_BUILD_BYTES: usize = 1 << 30;
 
-/// The plan, with joins that spill where they can.
+/// The plan, with joins that spill.
 ///
 /// # Errors
 /// Those of nodes that are made anew with other inputs.
-pub fn put(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let changed = plan.transform_up(|node| match node.downcast_ref::<HashJoinExec>() {
-        Some(join) if can_spill(join) => Ok(Transformed::yes(SpillingJoinExec::of(join.builder().build()?, None))),
-        Some(join) => {
-            let sides = vec![Kept::of(Arc::clone(join.left())), Arc::clone(join.right())];
-            Ok(Transformed::yes(yielding::wrap(join.builder().with_new_children(sides)?.build_exec()?)?))
+pub fn put(plan: Plan) -> Result<Plan> {
+    let changed = plan.transform_up(|node| {
+        if node.is::<HashJoinExec>() || node.is::<NestedLoopJoinExec>() || node.is::<CrossJoinExec>() {
+            return SpillingJoinExec::wrap(node, None).map(Transformed::yes);
         }
-        None => Ok(Transformed::no(node)),
+        Ok(Transformed::no(node))
     });
     changed.data()
 }
@@ -61,30 +68,23 @@ pub type TableOf<'a> = dyn FnMut(&Arc<dyn ExecutionPlan>) -> Option<Arc<Broadcas
 ///
 /// # Errors
 /// As [`put`].
-pub fn share(plan: Arc<dyn ExecutionPlan>, table_of: &mut TableOf<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+pub fn share(plan: Plan, table_of: &mut TableOf<'_>) -> Result<Plan> {
     let changed = plan.transform_up(|node| {
-        let ours = node.downcast_ref::<SpillingJoinExec>().map(|ours| ours.join.as_ref());
-        let Some(join) = ours.or_else(|| node.downcast_ref::<HashJoinExec>()) else { return Ok(Transformed::no(node)) };
-        // The other kinds mark rows of the table.
-        let only_reads = matches!(
-            join.join_type(),
-            JoinType::Inner | JoinType::Right | JoinType::RightSemi | JoinType::RightAnti | JoinType::RightMark
-        );
-        match table_of(join.left()).filter(|_| only_reads && *join.partition_mode() == PartitionMode::CollectLeft) {
-            Some(table) => Ok(Transformed::yes(SpillingJoinExec::of(join.builder().build()?, Some(table)))),
+        let join = node.downcast_ref::<SpillingJoinExec>().map(|ours| Arc::clone(&ours.join));
+        let Some(join) = join.filter(|join| join.hash().is_some()) else { return Ok(Transformed::no(node)) };
+        match table_of(&join.left).filter(|_| !marks_left(join.kind) && !join.is_partitioned()) {
+            Some(table) => SpillingJoinExec::wrap(Arc::clone(&join.node), Some(table)).map(Transformed::yes),
             None => Ok(Transformed::no(node)),
         }
     });
     changed.data()
 }
 
-/// Whether the join gives the same answer for each part of its keys by itself, and in any order.
-pub fn can_spill(join: &HashJoinExec) -> bool {
+/// Whether dividing both sides once is all that it costs the join to spill.
+pub fn spills_cheaply(join: &HashJoinExec) -> bool {
     let is_shared = *join.partition_mode() != PartitionMode::Partitioned
         && join.right().output_partitioning().partition_count() > 1;
-    let is_ordered = keeps_order(join) || passes_order(join) || join.properties().output_ordering().is_some();
-    // With `NOT IN`, one NULL decides about all rows.
-    !is_shared && !is_ordered && !join.null_aware && join.fetch().is_none()
+    !is_shared && !keeps_order(join) && !passes_order(join)
 }
 
 /// Whether the plan may rely on the order of the right side. It may also when the join does not give out the sorted columns.
@@ -97,60 +97,91 @@ pub fn keeps_order(join: &HashJoinExec) -> bool {
     *join.join_type() == JoinType::RightSemi && *join.partition_mode() != PartitionMode::Partitioned
 }
 
+/// The rows; the memory is given back behind the last one.
+pub(crate) fn holding(rows: Batches, memory: impl Send + 'static) -> Batches {
+    let end = stream::once(async move { drop(memory) }).filter_map(|()| future::ready(None));
+    rows.chain(end).boxed()
+}
+
 /// Stands in the place of a join, and has its inputs.
-#[derive(Debug)]
 struct SpillingJoinExec {
-    /// It never runs itself.
-    join: Arc<HashJoinExec>,
+    join: Arc<Join>,
     table: Option<Arc<BroadcastTable>>,
+    /// The left side that partitions share, and how many of them have not started. It is freed with the last of their streams.
+    shared: Mutex<Option<(Arc<Joining>, usize)>>,
     metrics: ExecutionPlanMetricsSet,
 }
 
 impl SpillingJoinExec {
-    fn of(join: HashJoinExec, table: Option<Arc<BroadcastTable>>) -> Arc<dyn ExecutionPlan> {
-        Arc::new(Self { join: Arc::new(join), table, metrics: ExecutionPlanMetricsSet::new() })
+    fn wrap(node: Plan, table: Option<Arc<BroadcastTable>>) -> Result<Plan> {
+        let join = Arc::new(Join::new(node)?);
+        Ok(Arc::new(Self { join, table, shared: Mutex::new(None), metrics: ExecutionPlanMetricsSet::new() }))
+    }
+
+    fn joining(&self, partition: usize, context: &Arc<TaskContext>) -> Result<Arc<Joining>> {
+        let start = |left| Joining::start(&self.join, left, self.table.clone(), context, &self.metrics);
+        if self.join.is_partitioned() {
+            return start(partition);
+        }
+        let mut shared = self.shared.lock();
+        let (joining, waiting) = match shared.take() {
+            Some(started) => started,
+            None => (start(0)?, self.join.probe_partitions()),
+        };
+        *shared = (waiting > 1).then(|| (Arc::clone(&joining), waiting - 1));
+        Ok(joining)
+    }
+}
+
+impl fmt::Debug for SpillingJoinExec {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&self.join.node, f)
     }
 }
 
 impl DisplayAs for SpillingJoinExec {
     fn fmt_as(&self, kind: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.join.fmt_as(kind, f)
+        self.join.node.fmt_as(kind, f)
     }
 }
 
 impl ExecutionPlan for SpillingJoinExec {
     /// That of the join: masters find the figures of an operator by it.
-    fn name(&self) -> &'static str {
-        "HashJoinExec"
+    fn name(&self) -> &str {
+        self.join.node.name()
     }
 
     fn properties(&self) -> &Arc<PlanProperties> {
-        self.join.properties()
+        self.join.node.properties()
     }
 
-    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
-        self.join.children()
+    fn children(&self) -> Vec<&Plan> {
+        self.join.node.children()
     }
 
     fn apply_expressions(
         &self,
         visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
     ) -> Result<TreeNodeRecursion> {
-        self.join.apply_expressions(visit)
+        self.join.node.apply_expressions(visit)
     }
 
-    fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> Result<Arc<dyn ExecutionPlan>> {
-        Ok(Self::of(self.join.builder().with_new_children(children)?.build()?, self.table.clone()))
+    fn replace_children(self: Arc<Self>, children: Vec<Plan>, options: ReplaceChildrenOptions) -> Result<Plan> {
+        Self::wrap(Arc::clone(&self.join.node).replace_children(children, options)?, self.table.clone())
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {
+        self.replace_children(children, ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute))
+    }
+
+    /// A recursive query runs its plan again and again.
+    fn reset_state(self: Arc<Self>) -> Result<Plan> {
+        Self::wrap(Arc::clone(&self.join.node).reset_state()?, self.table.clone())
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let joining = Joining::new(Arc::clone(&self.join), partition, Arc::clone(&context), self.metrics.clone());
-        let Some(table) = self.table.clone() else {
-            let left = self.join.left().execute(partition, Arc::clone(&context))?;
-            return Ok(joining.rows(left, self.join.right().execute(partition, context)?));
-        };
-        let rows = Box::pin(table.join(joining, self.join.right().execute(partition, context)?));
-        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), stream::once(rows).try_flatten())))
+        let joining = self.joining(partition, &context)?;
+        Ok(joining.rows(partition, self.join.right.execute(partition, context)?))
     }
 
     fn metrics(&self) -> Option<MetricsSet> {

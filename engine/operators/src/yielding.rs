@@ -30,8 +30,10 @@ use datafusion::physical_plan::{
     ReplaceChildrenOptions, StatisticsArgs,
 };
 use futures::{StreamExt, stream};
+use lake_engine_base::memory;
 
 use self::checkpoint::{TIME_SLICE, pausing, unless_paused};
+pub(crate) use self::offload::start_blocking;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -152,6 +154,7 @@ pub(crate) fn time_sliced(mut rows: SendableRecordBatchStream) -> SendableRecord
     let schema = rows.schema();
     let mut busy_since: Option<Instant> = None;
     let sliced = stream::poll_fn(move |context| {
+        memory::check()?;
         let began = match busy_since.take() {
             Some(began) if began.elapsed() >= TIME_SLICE => return yield_thread(context),
             Some(began) => began,
@@ -162,6 +165,24 @@ pub(crate) fn time_sliced(mut rows: SendableRecordBatchStream) -> SendableRecord
         polled
     });
     Box::pin(RecordBatchStreamAdapter::new(schema, sliced))
+}
+
+/// As [`time_sliced`], for a loop that reads no stream.
+pub(crate) struct TimeSlice(Instant);
+
+impl TimeSlice {
+    pub(crate) fn start() -> Self {
+        Self(Instant::now())
+    }
+
+    pub(crate) async fn checkpoint(&mut self) -> Result<()> {
+        if self.0.elapsed() >= TIME_SLICE {
+            memory::check()?;
+            tokio::task::yield_now().await;
+            *self = Self::start();
+        }
+        Ok(())
+    }
 }
 
 /// A task that woke itself would run again before Tokio looks at timers and sockets.

@@ -2,7 +2,7 @@
 
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::functions_nested::all_default_nested_functions;
-use lake_engine_base::curve;
+use lake_engine_base::{curve, large_values};
 use lake_engine_models as models;
 use lake_engine_optimizer::clock_changes;
 use lake_engine_optimizer::rules::{short_decimals, text_decimal};
@@ -28,6 +28,9 @@ pub fn functions() -> BallistaFunctionRegistry {
     let spark = spark::planned_functions();
     for function in spark.scalar {
         functions.scalar_functions.entry(function.name().to_owned()).or_insert(function);
+    }
+    for function in functions.scalar_functions.values_mut() {
+        *function = large_values::reserving(function.clone());
     }
     for function in spark.higher_order {
         functions.higher_order_functions.entry(function.name().to_owned()).or_insert(function);

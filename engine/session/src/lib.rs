@@ -7,6 +7,7 @@
 //!
 //! Never here: names of tables, write modes, steps.
 
+mod checkpoints;
 pub mod codec;
 pub mod effects;
 pub mod functions;

@@ -6,16 +6,18 @@ use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_delta::DeltaWriteExec;
 pub use lake_engine_operators::ranges::{ROUTE_COLUMN, RangeExec, RangeStep};
-pub use lake_engine_operators::yielding;
-use lake_engine_operators::{quick_aggregates, spilling_joins};
+use lake_engine_operators::{
+    bounded_batches, quick_aggregates, spilling_aggregates, spilling_joins, spilling_sorts, spilling_windows, yielding,
+};
 
 use crate::shared_rows;
 
-/// Replaces DataFusion's aggregations, windows and hash joins wherever ours can do their work, and makes all operators yield.
+/// Replaces DataFusion's aggregations, windows, sorts and joins wherever ours can do their work, and makes all operators yield.
 ///
 /// # Errors
 /// Those of nodes that are rebuilt over other inputs.
 pub fn substitute(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let plan = quick_aggregates::put(shared_rows::link(plan)?, |node| node.is::<DeltaWriteExec>())?;
-    spilling_joins::put(yielding::put(plan)?)
+    let plan = spilling_windows::put(spilling_aggregates::put(plan)?)?;
+    bounded_batches::put(spilling_joins::put(yielding::put(spilling_sorts::put(plan)?)?)?)
 }

@@ -14,15 +14,16 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionContext;
+use lake_engine_base::memory::Account;
 use lake_engine_base::{EngineError, Result, dialect};
-use lake_engine_operators::spilling_joins::{MAX_BUILD_BYTES, can_spill, passes_order};
+use lake_engine_operators::spilling_joins::{MAX_BUILD_BYTES, passes_order, spills_cheaply};
 use lake_engine_sql::repeated_plans::align_repetitions;
 
 pub use crate::join_order::sizes::{estimated_join_pairs, estimated_scan_bytes, estimated_sort_bytes, row_bytes};
 use crate::session::is_for_cluster;
 use crate::shared_rows;
 
-/// The physical plan: hash joins, unless a build side that cannot spill is expected not to fit a task's memory.
+/// The physical plan: hash joins, unless a build side that is costly to spill is expected not to fit a task's memory.
 ///
 /// # Errors
 /// `invalid-job` when the query does not plan.
@@ -45,13 +46,14 @@ pub async fn physical_plan(session: &SessionContext, query: &LogicalPlan) -> Res
         // The node that this rule makes cannot travel, so workers apply the rule to the plans of their tasks.
         state.config_mut().options_mut().optimizer.enable_window_topn = false;
     }
-    let plan = Box::pin(barriers::create_physical_plan(&state, query)).await?;
+    let account = Account::current();
+    let plan = account.scope(Box::pin(barriers::create_physical_plan(&state, query))).await?;
     let must_merge = has_large_build_side(&plan)? || (is_for_cluster(state.config()) && joins_sorted_shuffle(&plan)?);
     if !must_merge {
         return Ok(shared_rows::link(plan)?);
     }
     state.config_mut().options_mut().optimizer.prefer_hash_join = false;
-    Ok(shared_rows::link(Box::pin(barriers::create_physical_plan(&state, query)).await?)?)
+    Ok(shared_rows::link(account.scope(Box::pin(barriers::create_physical_plan(&state, query))).await?)?)
 }
 
 /// As [`physical_plan`], with joins of which each task has a part of both sides. A join that gives out rows of a side that all
@@ -94,7 +96,7 @@ fn joins_sorted_shuffle(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
 fn has_large_build_side(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
     let mut found = false;
     plan.apply(|node| {
-        if let Some(join) = node.downcast_ref::<HashJoinExec>().filter(|join| !can_spill(join)) {
+        if let Some(join) = node.downcast_ref::<HashJoinExec>().filter(|join| !spills_cheaply(join)) {
             let build = join.left();
             let partitions = match join.partition_mode() {
                 PartitionMode::Partitioned => build.output_partitioning().partition_count().max(1),

@@ -46,6 +46,7 @@ use lake_engine_delta::DeltaFilesScanExec;
 use lake_engine_files::FilesScanExec;
 use lake_engine_operators::ranges::RangeExec;
 use lake_engine_operators::spilling_joins;
+use lake_engine_operators::spilling_sorts::MAX_TOP_K_ROWS;
 use lake_engine_optimizer::rules::whole_batches;
 use lake_engine_optimizer::workarounds::distinct_aggregates;
 use lake_engine_postgres::PostgresScanExec;
@@ -110,7 +111,11 @@ fn order(node: &Arc<dyn ExecutionPlan>) -> Option<Order> {
         return leaf(node);
     }
     if let Some(sort) = node.downcast_ref::<SortExec>() {
-        return sorted(node, sort.expr(), sort.fetch().map(|_| input));
+        return sorted(
+            node,
+            sort.expr(),
+            sort.fetch().map(|rows| if rows > MAX_TOP_K_ROWS { Order::Any } else { input }),
+        );
     }
     if let Some(sort) = node.downcast_ref::<PartialSortExec>() {
         return sorted(node, sort.expr(), sort.fetch().map(|_| input));

@@ -17,6 +17,7 @@ use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::prelude::{SessionConfig, SessionContext};
 pub use lake_engine_base::config::{cluster_config, for_cluster, is_for_cluster, local_config, runtime};
 use lake_engine_base::dialect::{EvalMode, ExpressionPlanner, SparkExpressionPlanner};
+use lake_engine_base::large_values;
 use lake_engine_base::moment::Moment;
 use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models as models;
@@ -41,6 +42,7 @@ use lake_engine_optimizer::workarounds::written_decimals::WrittenDecimals;
 use lake_engine_optimizer::workarounds::{
     chance_rows, late_conditions, lossy_casts, null_safe_joins, summed_sums, zoned_times,
 };
+use lake_engine_sql::long_chains::GroupConjuncts;
 use lake_engine_sql::spark;
 use lake_engine_sql::spark_sql;
 use lake_engine_sql::version1::{Correlated, CountedSets, MarkedRows};
@@ -182,6 +184,7 @@ pub fn builder(
         .with_physical_optimizer_rule(Arc::new(EarlyKeys::default()))
         .with_physical_optimizer_rule(Arc::new(WholeBatches));
     let functions = builder.scalar_functions().get_or_insert_default();
+    *functions = std::mem::take(functions).into_iter().map(large_values::reserving).collect();
     functions.extend(zoned_times::functions().into_iter().chain([models::unanswered()]));
     functions.extend(models::mllib::scalar_functions());
     builder.aggregate_functions().get_or_insert_default().extend(models::drifts());
@@ -197,7 +200,9 @@ pub fn builder(
     unique_keys::guard(&mut optimizer);
     optimizer.rules.insert(0, Arc::new(NullXor));
     optimizer.rules.insert(0, Arc::new(MarkedRows));
+    optimizer.rules.insert(0, Arc::new(GroupConjuncts));
     *builder.optimizer() = Some(optimizer);
+    crate::checkpoints::install(&mut builder);
     builder
 }
 

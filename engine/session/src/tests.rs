@@ -1,7 +1,9 @@
 //! Rules, operators and SQL in whole sessions, where all of them act together.
 
+mod bounded_batches;
 mod constraints;
 mod functions;
+mod large_queries;
 mod latest_rows;
 mod lossy_casts;
 mod moment;

@@ -11,6 +11,8 @@
 
 pub mod collapse;
 pub mod join_hints;
+pub mod limits;
+pub mod long_chains;
 pub mod overflow;
 pub mod recursion;
 pub mod repeated_plans;

@@ -16,6 +16,7 @@ use datafusion::execution::session_state::SessionStateBuilder;
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
 use datafusion::logical_expr::{BinaryExpr, Cast, Expr, ExprSchemable, Operator, ScalarUDF, TryCast, cast, try_cast};
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
+use lake_engine_base::cancellation::checkpoint;
 use lake_engine_base::dialect::EvalMode;
 
 pub use self::addend::ADDEND;
@@ -89,6 +90,7 @@ impl FunctionRewrite for Operators {
     }
 
     fn rewrite(&self, expression: Expr, schema: &DFSchema, _: &ConfigOptions) -> Result<Transformed<Expr>> {
+        checkpoint()?;
         Ok(match call(&expression, schema) {
             Some(checked) => Transformed::yes(checked),
             None => Transformed::no(expression),

@@ -6,8 +6,10 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::Expr;
 use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::dialect;
+use lake_engine_base::memory::Account;
 use lake_job::Language;
 
+use crate::limits::PlanSize;
 use crate::resolver::{is_deterministic, resolve_expression, resolve_job_query};
 use crate::version1::planner;
 pub use crate::version1::planner::plan;
@@ -22,11 +24,12 @@ pub fn language(state: &SessionState) -> Language {
 /// # Errors
 /// `invalid-job`: the text is no query, uses what is not supported, or does not fit the tables. With its place where that is known.
 pub async fn query(session: &SessionContext, text: &str) -> Result<DataFrame> {
-    let state = session.state();
+    let (state, account) = (session.state(), Account::current());
     let plan = match language(&state) {
-        Language::Spark => Box::pin(resolve_job_query(&state, &lake_job::spark_query(text)?)).await?,
-        Language::DataFusion => Box::pin(planner::query(&state, text)).await?,
+        Language::Spark => account.scope(Box::pin(resolve_job_query(&state, &lake_job::spark_query(text)?))).await?,
+        Language::DataFusion => account.scope(Box::pin(planner::query(&state, text))).await?,
     };
+    account.enter(|| PlanSize::measure(&plan, |_| None))?;
     session.execute_logical_plan(plan).await
 }
 

@@ -9,6 +9,7 @@ use datafusion::prelude::{SessionConfig, SessionContext};
 pub use lake_engine_base::config::{local_config, runtime};
 use lake_engine_base::dialect::ExpressionPlanner;
 use lake_engine_optimizer::workarounds::lossy_casts;
+pub use lake_engine_optimizer::workarounds::window_calls::WindowCalls;
 use lake_engine_stores::Stores;
 
 /// Builds a session whose scans and writes use `stores`.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chrono::Utc;
 use datafusion::catalog::TableProvider as _;
-use lake_engine_base::Result;
+use lake_engine_base::{Result, cancellation};
 use lake_engine_tables::catalog::Edit;
 use parking_lot::MutexGuard;
 
@@ -25,7 +25,13 @@ impl Session {
     /// `conflict` when others have changed the same meanwhile. Then nothing of it is there, unless they took a name between the
     /// two commits.
     pub async fn commit(&self) -> Result<()> {
-        let Some(mut transaction) = self.transaction().take() else { return Ok(()) };
+        let taken = {
+            let mut open = self.transaction();
+            // After a cancelled COMMIT, the open transaction may be the client's next one.
+            cancellation::checkpoint()?;
+            open.take()
+        };
+        let Some(mut transaction) = taken else { return Ok(()) };
         let holds = std::mem::take(&mut transaction.holds);
         let (rows, mut edits) = transaction.into_parts();
         if !edits.is_empty() {

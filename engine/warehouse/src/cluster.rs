@@ -3,6 +3,7 @@
 //! A small query is answered here within milliseconds, also while the masters are away. A large one is planned again for the
 //! cluster, and its rows come back as they are read.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use datafusion::execution::runtime_env::RuntimeEnv;
@@ -18,7 +19,9 @@ use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
 use lake_engine_session::runner::{Application, Query, QueryRunner, fresh_query_id};
 use lake_engine_session::session::{for_cluster, for_workers, task_context};
 use lake_engine_stores::Stores;
+use lake_proto::pools::Pool;
 use lake_proto::{ErrorClass, quantity};
+use parking_lot::Mutex;
 
 use super::ClusterOptions;
 
@@ -28,13 +31,19 @@ const LABEL_CHARACTERS: usize = 200;
 /// The cluster of a warehouse.
 pub(super) struct Cluster {
     pub(super) application: Application,
+    /// Where pools are defined, each is an application of its own, with its limit of cores.
+    by_pool: Mutex<BTreeMap<String, Arc<Application>>>,
     pub(super) above_bytes: u64,
 }
 
 impl Cluster {
     pub(super) fn new(options: ClusterOptions, warehouse: String, stores: Arc<Stores>) -> Self {
         let ClusterOptions { masters, name, certified, above_bytes } = options;
-        Self { application: Application::new(masters, name, warehouse, stores, certified), above_bytes }
+        Self {
+            application: Application::new(masters, name, warehouse, stores, certified),
+            by_pool: Mutex::default(),
+            above_bytes,
+        }
     }
 
     /// The rows of a query that reads more than this process is to read; `None` when it is to run here, as `here`. One with
@@ -44,6 +53,7 @@ impl Cluster {
     /// `unavailable` when no master or no worker is there for it; what goes wrong in its tasks.
     pub(super) async fn rows(
         &self,
+        pool: Option<&Pool>,
         session: &SessionContext,
         query: &LogicalPlan,
         here: &Arc<dyn ExecutionPlan>,
@@ -61,7 +71,8 @@ impl Cluster {
             tracing::debug!("a large query runs here, because it has functions or tables of this process");
             return Ok(None);
         }
-        let runner = match self.application.runner().await {
+        let own = pool.map(|pool| self.pool_application(pool));
+        let runner = match own.as_deref().unwrap_or(&self.application).runner().await {
             Ok(runner) if needed == Need::Python && !runner.has_python() => {
                 return Ok(stays("the cluster has no workers, or one without --python"));
             }
@@ -93,6 +104,15 @@ impl Cluster {
 
     pub(super) async fn close(&self) {
         self.application.close().await;
+        let by_pool = std::mem::take(&mut *self.by_pool.lock());
+        for application in by_pool.into_values() {
+            application.close().await;
+        }
+    }
+
+    fn pool_application(&self, pool: &Pool) -> Arc<Application> {
+        let create = || Arc::new(self.application.sibling(&pool.name).with_most_cores(pool.max_cores.unwrap_or(0)));
+        self.by_pool.lock().entry(pool.name.clone()).or_insert_with(create).clone()
     }
 }
 

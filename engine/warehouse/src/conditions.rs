@@ -63,6 +63,7 @@ const CONDITIONS: &[(&str, &str, Thrown<'static>)] = &[
     ("sql-unsupported", "unsupported CAST", (ANALYSIS, "DATATYPE_MISMATCH.CAST_WITHOUT_SUGGESTION", "42K09")),
     ("sql-unsupported", "of the join has no column", (ANALYSIS, "UNRESOLVED_USING_COLUMN_FOR_JOIN", "42703")),
     // For SQL, Spark throws another one than for data frames, and dbt waits for that.
+    ("sql-too-large", "", (ANALYSIS, "UNSUPPORTED_FEATURE", "0A000")),
     ("sql-unsupported", "", (ANALYSIS, "UNSUPPORTED_FEATURE", "0A000")),
     ("not-supported", "", (ANALYSIS, "UNSUPPORTED_FEATURE", "0A000")),
     ("sql-plan", "' is ambiguous", (ANALYSIS, "AMBIGUOUS_REFERENCE", "42704")),

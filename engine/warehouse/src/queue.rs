@@ -1,6 +1,7 @@
 //! Which queries run at once, and which wait until one of them ends. Edge: a clock.
 //!
-//! A free place goes to the user with the fewest, so many queries of one user do not hold up those of the others.
+//! A free place goes to the pool with the fewest for its weight, and there to the user with the fewest. Large queries leave
+//! a quarter of the places to small ones.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_tables::catalog::User;
+use lake_proto::pools::{Pool, Pools, Usage};
 use lake_proto::{ErrorClass, quantity};
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -18,7 +20,7 @@ use tokio::time::timeout;
 /// Clients hear nothing of shorter waits: a message for each would cost more than the wait.
 const UNNOTICED: Duration = Duration::from_millis(500);
 /// Queries that wait. Each may hold a thread of its process, which the queries that run need, too.
-const MOST_WAITING: usize = 200;
+const MOST_WAITING: u64 = 200;
 /// Lists of tables, which tools read before each query. They wait for nobody.
 const CATALOGUES: [&str; 2] = ["pg_catalog", "information_schema"];
 
@@ -34,9 +36,17 @@ pub(super) fn needs_place(plan: &LogicalPlan) -> Result<bool> {
     Ok(reads)
 }
 
+/// What a query is expected to read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Size {
+    Small,
+    Large,
+}
+
 /// The queries of a process.
 pub(super) struct Queue {
     places: usize,
+    pools: Pools,
     /// The longest that a query waits; zero is no limit.
     longest_wait: Duration,
     line: Mutex<Line>,
@@ -52,6 +62,8 @@ struct Line {
 struct Entry {
     id: u64,
     user: User,
+    pool: Arc<Pool>,
+    size: Size,
     /// Its number among those that wait; 0 once it runs.
     number: watch::Sender<usize>,
 }
@@ -63,8 +75,19 @@ pub(super) struct Place {
 }
 
 impl Queue {
-    pub(super) fn new(places: usize, longest_wait: Duration) -> Self {
-        Self { places: places.max(1), longest_wait, line: Mutex::default() }
+    pub(super) fn new(places: usize, longest_wait: Duration, pools: Pools) -> Self {
+        Self { places: places.max(1), pools, longest_wait, line: Mutex::default() }
+    }
+
+    pub(super) fn pools(&self) -> &Pools {
+        &self.pools
+    }
+
+    pub(super) fn pool(&self, user: &User) -> &Arc<Pool> {
+        self.pools.for_member(match user {
+            User::Named(name) => name.as_str(),
+            User::Administrator | User::Unknown => "",
+        })
     }
 
     /// Waits until a query of this user may run. `report` gets its number in the queue soon after that has changed, and 0 at the
@@ -72,11 +95,13 @@ impl Queue {
     ///
     /// # Errors
     /// `resource` (code `query-queue`) when that takes too long, or too many wait already.
-    pub(super) async fn enter(self: &Arc<Self>, user: &User, report: impl Fn(usize)) -> Result<Place> {
-        if self.counts().1 >= MOST_WAITING {
-            return Err(full(&format!("{MOST_WAITING} queries wait in the queue already")));
+    pub(super) async fn enter(self: &Arc<Self>, user: &User, size: Size, report: impl Fn(usize)) -> Result<Place> {
+        let (place, mut number) = self.join(user, size);
+        let pool = self.pool(user);
+        let (must_wait, max_queued) = (*number.borrow() > 0, self.pools.max_queued(pool, MOST_WAITING));
+        if must_wait && self.usage(pool).queued > max_queued {
+            return Err(full(&format!("the queue of pool '{}' is full, with {max_queued} waiting", pool.name)));
         }
-        let (place, mut number) = self.join(user);
         let waiting = async {
             let mut reported = None;
             while timeout(UNNOTICED, number.wait_for(|number| *number == 0)).await.is_err() {
@@ -93,7 +118,7 @@ impl Queue {
             waiting.await;
         } else if timeout(self.longest_wait, waiting).await.is_err() {
             let waited = quantity::period(self.longest_wait);
-            return Err(full(&format!("the query has waited {waited} in the queue")));
+            return Err(full(&format!("the query has waited {waited} in the queue of pool '{}'", pool.name)));
         }
         Ok(place)
     }
@@ -105,12 +130,22 @@ impl Queue {
         (running, line.queries.len() - running)
     }
 
-    fn join(self: &Arc<Self>, user: &User) -> (Place, watch::Receiver<usize>) {
+    /// The same for one pool, without its memory.
+    pub(super) fn usage(&self, pool: &Pool) -> Usage {
+        let mut usage = Usage::default();
+        for query in self.line.lock().queries.iter().filter(|query| query.pool.name == pool.name) {
+            usage.running += u64::from(query.is_running());
+            usage.queued += u64::from(!query.is_running());
+        }
+        usage
+    }
+
+    fn join(self: &Arc<Self>, user: &User, size: Size) -> (Place, watch::Receiver<usize>) {
         let mut line = self.line.lock();
         line.last_id += 1;
         let id = line.last_id;
         let (sender, number) = watch::channel(usize::MAX);
-        line.queries.push(Entry { id, user: user.clone(), number: sender });
+        line.queries.push(Entry { id, user: user.clone(), pool: self.pool(user).clone(), size, number: sender });
         line.move_up(self.places);
         (Place { queue: self.clone(), id }, number)
     }
@@ -120,8 +155,11 @@ impl Line {
     /// Gives free places away, and numbers those who still wait.
     fn move_up(&self, places: usize) {
         let (running, waiting): (Vec<&Entry>, Vec<&Entry>) = self.queries.iter().partition(|query| query.is_running());
-        let mut held: BTreeMap<&User, usize> = BTreeMap::new();
+        let mut held: BTreeMap<&User, u64> = BTreeMap::new();
+        let (mut all, mut by_pool) = (Taken::default(), BTreeMap::<&str, Taken>::new());
         for query in &running {
+            all.add(query.size);
+            by_pool.entry(&query.pool.name).or_default().add(query.size);
             *held.entry(&query.user).or_default() += 1;
         }
         // By how many places its user would have with this one. Of equal ones the first that came stays before the others.
@@ -132,15 +170,51 @@ impl Line {
             order.push((*with_this, query));
         }
         order.sort_by_key(|(with_this, _)| *with_this);
-        let free = places.saturating_sub(running.len());
-        for (at, (_, query)) in order.into_iter().enumerate() {
-            let number = (at + 1).saturating_sub(free);
+        // Then by what its pool would have before it.
+        let mut before = by_pool.clone();
+        for &mut (ref mut rank, query) in &mut order {
+            let taken = before.entry(&query.pool.name).or_default();
+            *rank = query.pool.load(taken.all);
+            taken.add(query.size);
+        }
+        order.sort_by_key(|(load, _)| *load);
+        let mut last_number = 0;
+        for (_, query) in order {
+            let in_pool = by_pool.entry(&query.pool.name).or_default();
+            let may_run = all.has_room(places as u64, query.size)
+                && in_pool.has_room(query.pool.max_running.unwrap_or(u64::MAX), query.size);
+            let number = if may_run {
+                all.add(query.size);
+                in_pool.add(query.size);
+                0
+            } else {
+                last_number += 1;
+                last_number
+            };
             // Only a query that may run is woken. Waking all at each move would cost the square of their number.
             query.number.send_if_modified(|known| {
                 *known = number;
                 number == 0
             });
         }
+    }
+}
+
+/// Places that are taken, in the process or in a pool.
+#[derive(Clone, Default)]
+struct Taken {
+    all: u64,
+    large: u64,
+}
+
+impl Taken {
+    fn add(&mut self, size: Size) {
+        self.all += 1;
+        self.large += u64::from(size == Size::Large);
+    }
+
+    fn has_room(&self, places: u64, size: Size) -> bool {
+        self.all < places && (size == Size::Small || self.large < places - places / 4)
     }
 }
 
@@ -172,10 +246,36 @@ mod tests {
     }
 
     #[test]
+    fn places_go_by_weight_within_limits_and_some_are_left_to_small_queries() {
+        let etl = || Pool::new("etl", &["a"]);
+        // A letter is a query of that user, a capital a large one.
+        for (pool, queries, expected) in [
+            (Pool::default(), "AAAAAa", "AAAa"),
+            (etl(), "aaaabbcc", "aabc"),
+            (Pool { weight: 3, ..etl() }, "bbccaaaa", "baaa"),
+            (Pool { max_running: Some(1), ..etl() }, "aaab", "ab"),
+        ] {
+            let queue = Arc::new(Queue::new(4, Duration::ZERO, Pools::new([pool])));
+            let join = |letter: char| {
+                let size = if letter.is_uppercase() { Size::Large } else { Size::Small };
+                queue.join(&named(&letter.to_lowercase().to_string()), size)
+            };
+            let _earlier: Vec<_> = "zzzz".chars().map(join).collect();
+            let places: Vec<_> = queries.chars().map(join).collect();
+            let mut line = queue.line.lock();
+            line.queries.retain(|query| query.user != named("z"));
+            line.move_up(4);
+            drop(line);
+            let running = queries.chars().zip(&places).filter(|(_, (_, number))| *number.borrow() == 0);
+            assert_eq!(running.map(|(letter, _)| letter).collect::<String>(), expected);
+        }
+    }
+
+    #[test]
     fn a_free_place_goes_to_the_user_with_the_fewest() {
-        let queue = Arc::new(Queue::new(2, Duration::ZERO));
+        let queue = Arc::new(Queue::new(2, Duration::ZERO, Pools::default()));
         let mut places: Vec<_> = ["ann", "ann", "ann", "ann", "bob", "cyd", "bob"]
-            .map(|user| Some(queue.join(&named(user))))
+            .map(|user| Some(queue.join(&named(user), Size::Large)))
             .into_iter()
             .collect();
         let numbers = |places: &[Option<(Place, watch::Receiver<usize>)>]| -> Vec<usize> {
@@ -194,9 +294,9 @@ mod tests {
 
     #[test]
     fn a_free_place_wakes_only_the_query_that_gets_it() {
-        let queue = Arc::new(Queue::new(1, Duration::ZERO));
-        let (running, _) = queue.join(&User::Unknown);
-        let waiting: Vec<_> = (0..3).map(|_| queue.join(&User::Unknown)).collect();
+        let queue = Arc::new(Queue::new(1, Duration::ZERO, Pools::default()));
+        let (running, _) = queue.join(&User::Unknown, Size::Large);
+        let waiting: Vec<_> = (0..3).map(|_| queue.join(&User::Unknown, Size::Large)).collect();
         let woken = || -> Vec<bool> { waiting.iter().map(|(_, number)| number.has_changed().unwrap()).collect() };
         assert_eq!(woken(), [false, false, false]);
         drop(running);
@@ -208,26 +308,26 @@ mod tests {
 
     #[tokio::test]
     async fn a_query_reports_its_number_and_waits_no_longer_than_the_limit() {
-        let queue = Arc::new(Queue::new(1, UNNOTICED + Duration::from_millis(1)));
-        let running = queue.enter(&User::Unknown, |_| panic!("it waits for no other")).await.unwrap();
+        let queue = Arc::new(Queue::new(1, UNNOTICED + Duration::from_millis(1), Pools::default()));
+        let running = queue.enter(&User::Unknown, Size::Large, |_| panic!("it waits for no other")).await.unwrap();
         let numbers = watch::Sender::new(Vec::new());
         let report = |number| numbers.send_modify(|numbers| numbers.push(number));
-        let error = queue.enter(&User::Unknown, report).await.err().unwrap();
+        let error = queue.enter(&User::Unknown, Size::Large, report).await.err().unwrap();
         assert_eq!((error.class(), error.code()), (ErrorClass::Resource, "query-queue"));
-        let waiting: Vec<_> = (0..MOST_WAITING).map(|_| queue.join(&User::Unknown)).collect();
-        assert_eq!(queue.enter(&User::Unknown, report).await.err().unwrap().code(), "query-queue");
+        let waiting: Vec<_> = (0..MOST_WAITING).map(|_| queue.join(&User::Unknown, Size::Large)).collect();
+        assert_eq!(queue.enter(&User::Unknown, Size::Large, report).await.err().unwrap().code(), "query-queue");
         drop(waiting);
         assert_eq!((queue.counts(), numbers.borrow().as_slice()), ((1, 0), [1].as_slice()));
         drop(running);
 
-        let patient = Arc::new(Queue::new(1, Duration::ZERO));
-        let running = patient.enter(&User::Unknown, report).await.unwrap();
+        let patient = Arc::new(Queue::new(1, Duration::ZERO, Pools::default()));
+        let running = patient.enter(&User::Unknown, Size::Large, report).await.unwrap();
         let mut reported = numbers.subscribe();
         let end = async {
             reported.changed().await.unwrap();
             drop(running);
         };
-        let (entered, ()) = tokio::join!(patient.enter(&User::Unknown, report), end);
+        let (entered, ()) = tokio::join!(patient.enter(&User::Unknown, Size::Large, report), end);
         assert_eq!(numbers.borrow().as_slice(), [1, 1, 0]);
         drop(entered);
         assert_eq!(patient.counts(), (0, 0));

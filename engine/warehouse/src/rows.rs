@@ -19,13 +19,14 @@ use futures::{StreamExt as _, stream};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_session::operators;
 use lake_engine_session::planning::{self, physical_plan};
+use lake_proto::pools::Pool;
 use lake_proto::{ErrorClass, quantity};
 use parking_lot::Mutex;
 
 use super::grammar::without_leading_comments;
 use super::journal::Watch;
 use super::partition_order::{coalesce_in_order, execute_in_order, is_serial, is_small, mixes_rows, serial};
-use super::queue::{Place, needs_place};
+use super::queue::{Place, Size, needs_place};
 use super::remembered::Question;
 use super::session::{Session, fingerprint};
 use super::view::{Behind, Planned};
@@ -57,7 +58,8 @@ impl Session {
         if is_work {
             // A client that reads one part after the other may ask for all of them first. They would wait for each other.
             let shared = if prepared.part.is_some() { Some(&self.place_of_parts) } else { self.shared_place.get() };
-            self.take_place(watch, shared).await?;
+            let size = if is_small(&plan) { Size::Small } else { Size::Large };
+            self.take_place(watch, size, shared).await?;
         }
         let mut rows = None;
         if self.warehouse.is_private() {
@@ -65,7 +67,7 @@ impl Session {
         } else if let Some(cluster) = self.warehouse.cluster.get() {
             // Tools such as dbt begin each statement with a comment that would fill its label.
             let text = Some(without_leading_comments(&prepared.text)).filter(|text| !text.is_empty());
-            rows = Box::pin(cluster.rows(context, query, &plan, text.unwrap_or(&prepared.text))).await?;
+            rows = Box::pin(cluster.rows(self.pool(), context, query, &plan, text.unwrap_or(&prepared.text))).await?;
         }
         let rows = match rows {
             Some(rows) => rows,
@@ -102,8 +104,19 @@ impl Session {
         }))
     }
 
+    /// The pool of its user; `None` where no pools are defined.
+    pub fn pool(&self) -> Option<&Pool> {
+        let queue = self.warehouse.queue().filter(|queue| queue.pools().are_configured())?;
+        Some(queue.pool(&self.user).as_ref())
+    }
+
     /// Waits until a query of this client may run. It may at once while another one has the place that they share.
-    pub(super) async fn take_place(&self, watch: &Watch, shared: Option<&Mutex<Weak<Place>>>) -> Result<()> {
+    pub(super) async fn take_place(
+        &self,
+        watch: &Watch,
+        size: Size,
+        shared: Option<&Mutex<Weak<Place>>>,
+    ) -> Result<()> {
         let Some(queue) = self.warehouse.queue().filter(|_| !watch.has_place()) else { return Ok(()) };
         let began = Instant::now();
         let known = shared.and_then(|place| place.lock().upgrade());
@@ -114,7 +127,7 @@ impl Session {
                     watch.wait(number);
                     self.queue_number.send_replace(number);
                 };
-                Arc::new(queue.enter(&self.user, report).await?)
+                Arc::new(queue.enter(&self.user, size, report).await?)
             }
         };
         if let Some(shared) = shared {

@@ -18,6 +18,7 @@ use datafusion::physical_plan::memory::MemoryStream;
 use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::Statement;
 use lake_engine_base::dialect::EvalMode;
+use lake_engine_base::memory::Account;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::CONFLICT;
 use lake_engine_session::operators;
@@ -36,7 +37,7 @@ use super::file_tables::ResolveOptions;
 use super::journal::Watch;
 use super::legacy_times::POLICY;
 use super::names::{Names, Own, ReaderSettings};
-use super::queue::Place;
+use super::queue::{Place, Size};
 use super::rounding::rounded;
 use super::routines::{LocalVariables, Routines};
 use super::rows::check_columns;
@@ -199,8 +200,8 @@ impl Session {
 
     async fn prepare_asked(&self, asked: Asked, text: &str) -> Result<Prepared> {
         let planned = match (&asked, asked.query()) {
-            (Asked::Rework(change), _) => Some(Box::pin(self.found(change)).await?.planned),
-            (_, Some(query)) => Some(Box::pin(self.plan_statement(&asked, query)).await?),
+            (Asked::Rework(change), _) => Some(Account::current().scope(Box::pin(self.found(change))).await?.planned),
+            (_, Some(query)) => Some(Account::current().scope(Box::pin(self.plan_statement(&asked, query))).await?),
             (_, None) => None,
         };
         let mut parameters =
@@ -245,7 +246,14 @@ impl Session {
         let running = self.warehouse.journal.begin(&self.user, &prepared.text);
         let watch = running.watch();
         let changed = Box::pin(self.changed_location(&prepared.asked)).await;
-        let answer = running.answer(Box::pin(self.start(prepared, parameters, &watch))).await?;
+        let account = Account::open().with_quota(self.warehouse.quota(&self.user));
+        let start = account.scope(Box::pin(self.start(prepared, parameters, &watch)));
+        // The rows of other statements report a commit, which a kill must not turn into a failure.
+        let is_query = matches!(*prepared.asked, Asked::Rows(_) | Asked::Explanation { .. });
+        let answer = match running.answer(start).await? {
+            Answer::Rows(rows) if is_query => Answer::Rows(account.stream(rows)),
+            answer => answer,
+        };
         self.invalidate_caches(&prepared.asked, changed.as_deref());
         Ok(match (answer, self.warehouse.longest_pause()) {
             (Answer::Rows(rows), Some(longest_pause)) => Answer::Rows(unread::limited(rows, longest_pause)),
@@ -261,7 +269,7 @@ impl Session {
         }
         Box::pin(self.permit(&prepared.asked)).await?;
         if prepared.asked.is_work() || (prepared.asked.query().is_some() && self.has_pending_cache()) {
-            self.take_place(watch, self.shared_place.get()).await?;
+            self.take_place(watch, Size::Large, self.shared_place.get()).await?;
         }
         let _held = Box::pin(self.hold(&prepared.asked)).await?;
         if let Asked::Rework(change) = prepared.asked.as_ref() {

@@ -1,6 +1,7 @@
 //! Statements over small tables on disk, as a client sends them.
 
 mod describing;
+mod limits;
 mod overflow;
 mod partitions;
 mod parts;
@@ -949,13 +950,10 @@ async fn an_answer_is_remembered_until_its_tables_change_and_only_where_it_would
 async fn an_answer_with_too_many_rows_fails_and_a_table_may_have_them() {
     let client = client(Language::DataFusion).await.with_sales().await;
     let (longest_wait, longest_pause) = (Duration::ZERO, Duration::ZERO);
-    client.warehouse.limit(QueryLimits {
-        at_once: 4,
-        longest_wait,
-        longest_pause,
-        memory_bytes: 64 << 20,
-        most_rows: 2,
-    });
+    client.warehouse.limit(
+        QueryLimits { at_once: 4, longest_wait, longest_pause, memory_bytes: 64 << 20, most_rows: 2 },
+        Default::default(),
+    );
     assert_eq!(client.run("SELECT id FROM gold.sales ORDER BY id").await, ["1", "2"]);
     let every = "SELECT a.id FROM gold.sales AS a CROSS JOIN gold.sales AS b";
     let error = client.error(every).await;
@@ -969,7 +967,7 @@ async fn a_query_waits_for_those_of_others_and_not_for_its_own_client() {
     let client = client(Language::DataFusion).await.with_sales().await;
     let (longest_wait, longest_pause) = (Duration::ZERO, Duration::ZERO);
     let limits = QueryLimits { at_once: 1, longest_wait, longest_pause, memory_bytes: 64 << 20, most_rows: 0 };
-    client.warehouse.limit(limits);
+    client.warehouse.limit(limits, Default::default());
     client.session.share_place();
     let prepared = client.session.prepare("SELECT id FROM gold.sales").await.unwrap();
     let open = client.session.run(&prepared, Vec::new()).await.unwrap();

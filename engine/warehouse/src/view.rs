@@ -13,9 +13,12 @@ use chrono::{DateTime, Utc};
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::Column;
 use datafusion::common::tree_node::TreeNode;
+use datafusion::datasource::source_as_provider;
 use datafusion::error::Result as DataFusionResult;
 use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableProviderFilterPushDown, TableType};
+use datafusion::logical_expr::{
+    Expr, LogicalPlan, LogicalPlanBuilder, TableProviderFilterPushDown, TableScan, TableType,
+};
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::physical_plan::ExecutionPlan;
@@ -28,6 +31,7 @@ use lake_engine_models::scores;
 use lake_engine_operators::python::Called;
 use lake_engine_session::session::{for_workers, is_for_cluster};
 use lake_engine_session::{planning, shared_rows};
+use lake_engine_sql::limits::PlanSize;
 use lake_engine_sql::resolver::{resolve_job_query, resolve_query};
 use lake_engine_sql::shared_rows::RandomSources;
 use lake_engine_sql::spark_sql;
@@ -100,6 +104,7 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     };
     match planned {
         Ok(plan) => {
+            PlanSize::measure(&plan, view_size)?;
             let plan = Box::pin(scores::answer(plan, &context, || Ok(context.clone()))).await?;
             let has_time = asks_for_time(&plan)?;
             let mut plan = rounded(at(names.moment, plan, &state)?, &state)?;
@@ -115,6 +120,11 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
         }
         Err(error) => Err(Box::pin(mistakes::explained(names, query, error)).await),
     }
+}
+
+fn view_size(scan: &TableScan) -> Option<PlanSize> {
+    let provider = source_as_provider(&scan.source).ok()?;
+    provider.downcast_ref::<Behind>().map(|view| view.size)
 }
 
 fn view_plan(provider: &dyn TableProvider) -> Option<&LogicalPlan> {
@@ -254,6 +264,7 @@ pub(super) async fn planned(
     let schema = Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()));
     Ok(Arc::new(Behind {
         name: name.clone(),
+        size: PlanSize::measure(&plan, view_size)?,
         language: view.language,
         context,
         plan,
@@ -271,7 +282,8 @@ pub(super) fn unnamed(language: Language, planned: Planned) -> Result<Arc<dyn Ta
     let Planned { context, plan, has_time } = planned;
     let name = TableName { schema: String::new(), table: "a query".to_owned() };
     let schema = planning::columns(&context, &plan)?;
-    Ok(Arc::new(Behind { name, language, context, plan, has_time, schema, declared: None }))
+    let size = PlanSize::measure(&plan, view_size)?;
+    Ok(Arc::new(Behind { name, size, language, context, plan, has_time, schema, declared: None }))
 }
 
 /// What a scan of a view reads.
@@ -280,6 +292,8 @@ pub(super) struct Behind {
     pub(super) language: Language,
     pub(super) context: SessionContext,
     pub(super) plan: LogicalPlan,
+    /// With the views that it reads.
+    size: PlanSize,
     /// As [`Planned`] has it.
     pub(super) has_time: bool,
     schema: SchemaRef,

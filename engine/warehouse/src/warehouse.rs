@@ -1,5 +1,6 @@
 //! A warehouse that a process has opened: what all of its clients share. Edge.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -7,10 +8,13 @@ use std::time::{Duration, Instant};
 
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use chrono::Utc;
+use datafusion::execution::memory_pool::MemoryLimit;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::dialect::EvalMode;
+use lake_engine_base::memory::{self, Account, QueryPool};
 use lake_engine_base::query_share::Share;
+use lake_engine_base::quota::Quota;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
 use lake_engine_files::with_table_files;
@@ -21,6 +25,7 @@ use lake_engine_stores::{Profiles, RetryLimit, Stores, parse_url};
 use lake_engine_tables::catalog::{Found, Grants, Objects, Outside, Right, Stored, Tables, User};
 use lake_engine_tables::log_audit::LogAudit;
 use lake_job::{Language, Pipeline, SENSITIVE, TableName};
+use lake_proto::pools::{Pools, Usage};
 use tokio::sync::Mutex;
 use url::Url;
 
@@ -60,6 +65,8 @@ pub struct Warehouse {
 /// What holds where many clients ask.
 struct Limits {
     queue: Arc<Queue>,
+    /// By pool.
+    quotas: BTreeMap<String, Arc<Quota>>,
     longest_pause: Duration,
     /// Of one query.
     memory_bytes: usize,
@@ -144,10 +151,12 @@ impl Warehouse {
 
     /// Has queries wait when many run, and bounds the memory of each. Without it, as many run as are sent. Only the first call
     /// counts.
-    pub fn limit(&self, limits: QueryLimits) {
+    pub fn limit(&self, limits: QueryLimits, pools: Pools) {
         let QueryLimits { at_once, longest_wait, longest_pause, memory_bytes, most_rows } = limits;
-        let queue = || Arc::new(Queue::new(at_once, longest_wait));
-        self.limits.get_or_init(|| Limits { queue: queue(), longest_pause, memory_bytes, most_rows });
+        let memory = &self.runtime.memory_pool;
+        let quotas = pools.iter().map(|pool| (pool.name.clone(), Arc::new(Quota::new(pool, memory.clone())))).collect();
+        let queue = Arc::new(Queue::new(at_once, longest_wait, pools));
+        self.limits.get_or_init(|| Limits { queue, quotas, longest_pause, memory_bytes, most_rows });
     }
 
     /// Lets all clients use the Delta tables in these folders, by the names of [`Outside::name`]. Only the first call counts.
@@ -185,6 +194,12 @@ impl Warehouse {
     /// How many queries run, and how many wait; none where there is no limit.
     pub fn queue_counts(&self) -> (usize, usize) {
         self.queue().map_or((0, 0), |queue| queue.counts())
+    }
+
+    /// The same for each pool.
+    pub fn pool_usage(&self) -> BTreeMap<String, Usage> {
+        let Some(queue) = self.queue() else { return BTreeMap::new() };
+        queue.pools().iter().map(|pool| (pool.name.clone(), queue.usage(pool))).collect()
     }
 
     /// To be called before the process ends. Says to the cluster, if there is one, that no query comes any more, so that those
@@ -297,6 +312,11 @@ impl Warehouse {
         self.limits.get().map(|limits| &limits.queue)
     }
 
+    pub(super) fn quota(&self, user: &User) -> Option<Arc<Quota>> {
+        let limits = self.limits.get()?;
+        limits.quotas.get(&limits.queue.pool(user).name).cloned()
+    }
+
     /// How long a query waits for its client to read on, if there is a limit.
     pub(super) fn longest_pause(&self) -> Option<Duration> {
         self.limits.get().map(|limits| limits.longest_pause).filter(|pause| !pause.is_zero())
@@ -307,10 +327,15 @@ impl Warehouse {
         self.limits.get().map(|limits| limits.most_rows).filter(|rows| *rows > 0)
     }
 
-    /// What one query runs in: spill space of all, and its part of their memory.
+    /// What the statement on this thread runs in: spill space of all, and its part of its pool's memory.
     pub(super) fn share(&self) -> Arc<RuntimeEnv> {
         let Some(limits) = self.limits.get() else { return self.runtime.clone() };
-        let share = Share::new(limits.memory_bytes, self.runtime.memory_pool.clone());
+        let whole = Account::current_quota().map_or_else(|| self.runtime.memory_pool.clone(), |quota| quota.memory());
+        let bytes = match whole.memory_limit() {
+            MemoryLimit::Finite(bytes) => bytes.min(limits.memory_bytes),
+            MemoryLimit::Infinite | MemoryLimit::Unknown => limits.memory_bytes,
+        };
+        let share = Share::new(memory::pool_bytes(bytes), QueryPool::over(whole));
         Arc::new(RuntimeEnv { memory_pool: Arc::new(share), ..self.runtime.as_ref().clone() })
     }
 

@@ -8,8 +8,11 @@ use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
 use datafusion::common::ScalarValue;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::sql::sqlparser::ast::Statement;
-use lake_engine_base::{EngineError, Result};
+use futures::StreamExt as _;
+use lake_engine_base::commit_gate::CommitGate;
+use lake_engine_base::{EngineError, Result, cancellation};
 use lake_engine_delta::{LiveFile, Snapshot};
 use lake_engine_warehouse::{
     Answer, Entry, Grants, LocalVariables, Part, Prepared, Session, TreeStatement, User, Warehouse,
@@ -68,7 +71,9 @@ pub async fn relation(session: &Held<Session>, query: Query) -> Result<Arc<dyn T
 pub async fn run(session: &Held<Session>, prepared: &Held<Prepared>, values: Vec<ScalarValue>) -> Result<Answer> {
     let (session, prepared) = (session.clone(), prepared.clone());
     Ok(match apart(move || async move { session.run(&prepared, values).await }).await? {
-        Answer::Rows(rows) => Answer::Rows(compute::offload(rows, compute::handle())),
+        Answer::Rows(rows) => {
+            Answer::Rows(Box::pin(RecordBatchStreamAdapter::new(rows.schema(), compute::offload(rows.boxed()))))
+        }
         done @ Answer::Done { .. } => done,
     })
 }
@@ -135,7 +140,8 @@ pub async fn files(table: &Snapshot) -> Result<Arc<[LiveFile]>> {
     apart(move || async move { table.live_files().await }).await
 }
 
-/// Runs the future that `work` makes, with its tasks on the compute threads. Dropping this one drops that one, too.
+/// Runs the future that `work` makes, with its tasks on the compute threads. Dropping this one drops that one, too,
+/// or ends its planning at the next checkpoint.
 ///
 /// # Errors
 /// Its own; `internal` when it panics.
@@ -147,12 +153,15 @@ where
 {
     let (runtime, dropped) = (compute::handle(), CancellationToken::new());
     let _guard = dropped.clone().drop_guard();
-    let locals = LocalVariables::current();
+    let (locals, gate, budget) = (LocalVariables::current(), CommitGate::current(), compute::new_budget());
     let working = compute::handle().spawn_blocking(move || {
         runtime.block_on(async move {
+            let token = dropped.clone();
+            let scoped = budget.scope(gate.scope(locals.scope(Box::pin(work()))));
             tokio::select! {
-                done = locals.scope(work()) => Some(done),
+                biased;
                 () = dropped.cancelled() => None,
+                done = cancellation::scope(move || token.is_cancelled(), scoped) => Some(done),
             }
         })
     });
@@ -165,6 +174,24 @@ mod tests {
     use tokio::sync::oneshot;
 
     use super::*;
+
+    #[tokio::test]
+    async fn work_that_does_not_yield_ends_at_its_next_checkpoint() {
+        let ((started, starting), (checked, outcome)) = (oneshot::channel(), oneshot::channel());
+        let (resume, paused) = std::sync::mpsc::sync_channel(1);
+        let waiting = apart(move || async move {
+            started.send(cancellation::checkpoint().is_ok()).unwrap();
+            paused.recv().unwrap();
+            checked.send(cancellation::checkpoint().is_ok()).unwrap();
+            Ok(())
+        });
+        tokio::select! {
+            _ = waiting => panic!("it is paused"),
+            may_go_on = starting => assert!(may_go_on.unwrap()),
+        }
+        resume.send(()).unwrap();
+        assert!(!outcome.await.unwrap());
+    }
 
     #[tokio::test]
     async fn work_ends_when_nobody_waits_for_it() {

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use clap::{ArgAction, ArgMatches, CommandFactory, FromArgMatches, Parser};
 use lake_proto::host::memory_bytes;
+use lake_proto::pools::Pools;
 use lake_proto::{Fault, quantity};
-use lake_settings::{Settings, certified, invalid, listed};
+use lake_settings::{Settings, certified, invalid, listed, read_pools};
 pub use lake_telemetry::LogFormat;
 use serde::Deserialize;
 
@@ -62,6 +63,8 @@ pub struct Config {
     pub max_statement_timeout: Duration,
     /// Queries that run at once; others wait. At least 1.
     pub max_queries: usize,
+    /// How teams share the gateway.
+    pub pools: Pools,
     /// The longest that a query waits for others to end; zero is no limit.
     pub queue_timeout: Duration,
     /// The longest that a query waits for its client to read on; zero is no limit.
@@ -78,7 +81,7 @@ pub struct Config {
     pub cluster_above_bytes: u64,
     /// Cores that one query may use. At least 1.
     pub cores: usize,
-    /// Memory that all queries share. At least 256 MiB.
+    /// Limit of the resident memory of the process. At least 256 MiB.
     pub memory_bytes: usize,
     /// Where queries write what does not fit.
     pub work_dir: PathBuf,
@@ -182,6 +185,9 @@ struct Flags {
     /// Queries that run at once; others wait in a queue [default: 32]
     #[arg(long, env = "LAKE_GATEWAY_MAX_QUERIES", value_name = "N")]
     max_queries: Option<usize>,
+    /// TOML file with pools: the weights and limits of teams [default: one pool]
+    #[arg(long, env = "LAKE_GATEWAY_POOLS_FILE", value_name = "FILE")]
+    pools_file: Option<PathBuf>,
     /// The longest that a query waits in the queue; 0 for no limit [default: 5m]
     #[arg(long, env = "LAKE_GATEWAY_QUEUE_TIMEOUT", value_name = "TIME")]
     queue_timeout: Option<String>,
@@ -194,7 +200,7 @@ struct Flags {
     /// Memory that one query may have before it writes to disk or fails [default: that of all queries]
     #[arg(long, env = "LAKE_GATEWAY_QUERY_MEMORY", value_name = "SIZE")]
     query_memory: Option<String>,
-    /// Memory for small answers, which are given again until their tables change; 0 for none [default: 64m]
+    /// Memory for small answers, which are given again until their tables change; 0 for none [default: 64m, at most 1/16 of --memory]
     #[arg(long, env = "LAKE_GATEWAY_RESULT_CACHE", value_name = "SIZE")]
     result_cache: Option<String>,
     /// Masters of a cluster whose workers run large queries: lake://host:port[,host:port...] [default: all run here]
@@ -209,7 +215,7 @@ struct Flags {
     /// Cores that one query may use [default: all cores]
     #[arg(short, long, env = "LAKE_GATEWAY_CORES")]
     cores: Option<usize>,
-    /// Memory that all queries share, for example 8g [default: half of the host's]
+    /// Limit of this process's memory, for example 8g [default: 3/4 of the host's or container's]
     #[arg(short, long, env = "LAKE_GATEWAY_MEMORY")]
     memory: Option<String>,
     /// Directory for what does not fit into memory [default: ./work]
@@ -263,7 +269,7 @@ fn effective(matches: ArgMatches) -> Result<Request, Fault> {
 
 /// In the order in which they are shown.
 fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
-    let here = memory_bytes().map_or(1 << 30, |total| (total / 2).max(SMALLEST_MEMORY));
+    let here = memory_bytes().map_or(1 << 30, |total| (total / 4 * 3).max(SMALLEST_MEMORY));
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let warehouse = settings.pick("warehouse", |keys| &keys.warehouse, String::new());
     let host = settings.pick("host", |keys| &keys.host, "127.0.0.1".to_owned());
@@ -290,7 +296,6 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
     let queue_timeout = settings.pick("queue_timeout", |keys| &keys.queue_timeout, "5m".to_owned());
     let read_timeout = settings.pick("read_timeout", |keys| &keys.read_timeout, "30m".to_owned());
     let max_rows = settings.pick("max_rows", |keys| &keys.max_rows, 0);
-    let result_cache = settings.pick("result_cache", |keys| &keys.result_cache, "64m".to_owned());
     let master = settings.pick("master", |keys| &keys.master, String::new());
     if settings.pick("local", |keys| &keys.local, false) && !master.is_empty() {
         return Err(invalid("--local is without a cluster, and --master names one: leave out one of them"));
@@ -298,6 +303,7 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
     let above = settings.pick("cluster_above", |keys| &keys.cluster_above, "64m".to_owned());
     let cores = settings.pick("cores", |keys| &keys.cores, cores);
     let memory = settings.pick("memory", |keys| &keys.memory, here.to_string());
+    let result_cache = settings.pick("result_cache", |keys| &keys.result_cache, default_result_cache(&memory));
     let query_memory = settings.pick("query_memory", |keys| &keys.query_memory, memory.clone());
     let bytes = |key: &str, size: &str| {
         let bytes = quantity::parse_bytes(size).map_err(|why| invalid(format!("{key}: {why}")))?;
@@ -327,6 +333,7 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
         statement_timeout: time("statement_timeout", &timeout)?,
         max_statement_timeout: time("max_statement_timeout", &max_timeout)?,
         max_queries,
+        pools: read_pools(&settings.pick("pools_file", |keys| &keys.pools_file, PathBuf::new()))?,
         queue_timeout: time("queue_timeout", &queue_timeout)?,
         read_timeout: time("read_timeout", &read_timeout)?,
         max_rows,
@@ -346,6 +353,9 @@ fn validate(config: &Config) -> Result<(), Fault> {
     if config.warehouse.is_empty() {
         return Err(invalid("no warehouse: give --warehouse with the folder or URL that jobs write their tables to"));
     }
+    if config.users.is_none() && config.pools.iter().any(|pool| !pool.members.is_empty()) {
+        return Err(invalid("--pools-file lists members, but clients prove no name: give --users, too"));
+    }
     if !config.max_statement_timeout.is_zero() && config.statement_timeout > config.max_statement_timeout {
         return Err(invalid("--statement-timeout is above --max-statement-timeout: lower it, or leave it out"));
     }
@@ -363,6 +373,10 @@ fn validate(config: &Config) -> Result<(), Fault> {
         return Err(invalid("query_memory is too small for a query: expected at least 64m"));
     }
     Ok(())
+}
+
+fn default_result_cache(memory: &str) -> String {
+    format!("{}m", quantity::parse_bytes(memory).map_or(64, |bytes| ((bytes / 16) >> 20).min(64)))
 }
 
 #[cfg(test)]

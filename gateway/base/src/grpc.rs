@@ -11,11 +11,12 @@ use futures::stream::poll_fn;
 use lake_engine_warehouse::Warehouse;
 use lake_metrics::gateway::Tally;
 use lake_proto::Fault;
+use lake_proto::listener::{Listener, Slot, SlotHandle, first_byte};
 use pgwire::tokio::TlsAcceptor;
 use pgwire::tokio::tokio_rustls::server::TlsStream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::net::TcpStream;
+use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tokio_util::either::Either;
@@ -28,13 +29,11 @@ use crate::held::Held;
 
 /// What clients name the protocol when they begin with TLS.
 pub const PROTOCOL: &[u8] = b"h2";
-/// From the connection to the end of its TLS handshake.
+/// From the first byte to the end of the TLS handshake.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
 /// A client that has gone without a word is noticed after both.
 const SILENCE: Duration = Duration::from_secs(30);
 const LAST_CHANCE: Duration = Duration::from_secs(20);
-/// After the operating system has refused a connection, for example because no file descriptor is left.
-const PAUSE: Duration = Duration::from_millis(100);
 /// How long clients may take to read the end of their answers when the gateway stops.
 const LAST_WORDS: Duration = Duration::from_secs(2);
 
@@ -48,26 +47,23 @@ pub struct Settings {
     pub tls: Option<TlsAcceptor>,
     /// One for each client that may be connected.
     pub places: Arc<Semaphore>,
-    /// Connections at once, those included that are refused.
-    pub sockets: usize,
     /// The longest that a statement may take; zero is no limit.
     pub statement_timeout: Duration,
     pub stopping: CancellationToken,
     pub tally: Arc<Tally>,
 }
 
-/// Serves clients until the gateway stops and their answers have ended. More than `sockets` wait until others leave. Calls find
-/// what `visitor` gives for their connection in their extensions.
+/// Serves clients until the gateway stops and their answers have ended. Calls find what `visitor` gives for their connection
+/// in their extensions.
 ///
 /// # Errors
 /// `internal` when the port fails.
 pub async fn serve<V: Clone + Send + Sync + Unpin + 'static>(
-    listener: TcpListener,
+    listener: Listener,
     tls: Option<TlsAcceptor>,
-    sockets: usize,
     stopping: CancellationToken,
     routes: Routes,
-    visitor: impl Fn() -> V,
+    visitor: impl Fn(SlotHandle) -> V,
 ) -> Result<(), Fault> {
     let (accepted, mut connections) = mpsc::channel(1);
     let serving = Server::builder()
@@ -89,54 +85,38 @@ pub async fn serve<V: Clone + Send + Sync + Unpin + 'static>(
         }
     };
     // The first one ends when the other takes no more connections.
-    let ((), served) = tokio::join!(accept(listener, tls, sockets, visitor, accepted), Box::pin(serving));
+    let ((), served) = tokio::join!(accept(listener, tls, visitor, accepted), Box::pin(serving));
     served.map_err(|error| Fault::internal(format!("the port has failed: {error}")))
 }
 
 type Accepted<V> = mpsc::Sender<io::Result<Socket<V>>>;
 
 async fn accept<V: Send + 'static>(
-    listener: TcpListener,
+    mut listener: Listener,
     tls: Option<TlsAcceptor>,
-    sockets: usize,
-    visitor: impl Fn() -> V,
+    visitor: impl Fn(SlotHandle) -> V,
     accepted: Accepted<V>,
 ) {
-    let (mut handshakes, sockets) = (JoinSet::new(), Arc::new(Semaphore::new(sockets)));
+    let mut handshakes = JoinSet::new();
     loop {
-        let next = async {
-            let slot = sockets.clone().acquire_owned().await;
-            (listener.accept().await, slot)
-        };
-        let (connection, slot) = tokio::select! {
+        let next = tokio::select! {
             () = accepted.closed() => return,
             Some(_) = handshakes.join_next() => continue,
-            next = next => next,
+            next = listener.accept() => next,
         };
-        match (connection, slot) {
-            (Ok((stream, _)), Ok(slot)) => {
-                handshakes.spawn(shake_hands(stream, tls.clone(), visitor(), slot, accepted.clone()));
+        match next {
+            Ok((stream, _, slot)) => {
+                handshakes.spawn(shake_hands(stream, tls.clone(), visitor(slot.handle()), slot, accepted.clone()));
             }
-            (Err(error), _) => {
-                tracing::warn!("a client could not connect: {error}");
-                sleep(PAUSE).await;
-            }
-            // Nothing closes the semaphore.
-            (_, Err(_)) => return,
+            Err(error) => tracing::warn!("a client could not connect: {error}"),
         }
     }
 }
 
 /// In a task of its own, so that a silent client stops no other.
-async fn shake_hands<V>(
-    stream: TcpStream,
-    tls: Option<TlsAcceptor>,
-    visitor: V,
-    slot: OwnedSemaphorePermit,
-    accepted: Accepted<V>,
-) {
-    if let Err(error) = stream.set_nodelay(true) {
-        tracing::trace!("nodelay: {error}");
+async fn shake_hands<V>(stream: TcpStream, tls: Option<TlsAcceptor>, visitor: V, slot: Slot, accepted: Accepted<V>) {
+    if let Err(error) = first_byte(&stream).await {
+        return tracing::debug!("a connection was not accepted: {error}");
     }
     let stream = match tls {
         None => Either::Left(stream),
@@ -153,7 +133,7 @@ async fn shake_hands<V>(
 struct Socket<V> {
     stream: Either<TcpStream, Box<TlsStream<TcpStream>>>,
     visitor: V,
-    _slot: OwnedSemaphorePermit,
+    _slot: Slot,
 }
 
 impl<V: Clone + Send + Sync + 'static> Connected for Socket<V> {

@@ -102,6 +102,7 @@ impl From<Problem> for PgWireError {
 fn state(fault: &Fault) -> &'static str {
     match (fault.class, fault.code.as_str()) {
         (ErrorClass::InvalidJob, "sql-syntax") => "42601",
+        (ErrorClass::InvalidJob, "sql-too-large") => "54001",
         (ErrorClass::InvalidJob, "sql-unsupported" | "not-supported") => "0A000",
         (ErrorClass::InvalidJob, "setting" | "time-zone") => "22023",
         (ErrorClass::InvalidJob, "sql-runtime") if fault.message.contains("division by zero") => "22012",

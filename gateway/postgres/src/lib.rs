@@ -8,6 +8,7 @@
 
 pub mod catalog;
 pub mod connection;
+mod parsing;
 pub mod statement;
 mod transaction;
 pub mod types;

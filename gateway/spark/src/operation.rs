@@ -99,6 +99,10 @@ impl Operation {
 
     fn add(&self, mut response: ExecutePlanResponse) {
         let mut kept = self.kept.lock();
+        // A stopped query runs until it next yields.
+        if kept.end.is_some() {
+            return;
+        }
         response.session_id.clone_from(&self.session_id);
         response.server_side_session_id.clone_from(&self.server_id);
         response.operation_id.clone_from(&self.id);

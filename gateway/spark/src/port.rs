@@ -9,6 +9,7 @@ use lake_gateway_base::held::Held;
 use lake_gateway_base::login::Users;
 use lake_proto::Fault;
 use lake_proto::channel::MAX_MESSAGE_BYTES;
+use lake_proto::listener::{GRACE, Listener};
 use lake_spark_proto::spark_connect_service_server::SparkConnectServiceServer;
 use tokio::net::TcpListener;
 use tokio::time::{MissedTickBehavior, interval, timeout};
@@ -40,8 +41,9 @@ pub async fn serve(listener: TcpListener, settings: Settings, files: Arc<Files>)
     let sessions = Arc::new(Sessions::new(warehouse, files, users.map(Users::of), ending.clone())?);
     let tasks = TaskTracker::new();
     let service = Service { sessions: sessions.clone(), tasks: tasks.clone(), statement_timeout };
+    let listener = Listener::new(listener).with_limit(MOST_SOCKETS, GRACE);
     let served = tokio::select! {
-        served = Box::pin(grpc::serve(listener, tls, MOST_SOCKETS, stopping, routes(service), || ())) => served,
+        served = Box::pin(grpc::serve(listener, tls, stopping, routes(service), |slot| slot)) => served,
         () = sweep(&sessions) => Ok(()),
         () = Box::pin(sweep_records(&sessions)) => Ok(()),
     };
@@ -75,9 +77,10 @@ impl PrivateServer {
     /// `internal` when the port fails.
     pub async fn serve(&self, listener: TcpListener) -> Result<(), Fault> {
         let (sessions, tasks) = (self.sessions.clone(), self.tasks.clone());
+        let listener = Listener::new(listener).with_limit(MOST_SOCKETS, GRACE);
         let routes = routes(Service { sessions, tasks, statement_timeout: Duration::ZERO });
         tokio::select! {
-            served = Box::pin(grpc::serve(listener, None, MOST_SOCKETS, self.stopping.clone(), routes, || ())) => served,
+            served = Box::pin(grpc::serve(listener, None, self.stopping.clone(), routes, |slot| slot)) => served,
             () = sweep(&self.sessions) => Ok(()),
         }
     }

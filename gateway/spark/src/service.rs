@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::Stream;
-use lake_gateway_base::interrupts::{deadline, reached};
+use lake_gateway_base::compute;
+use lake_gateway_base::interrupts::{deadline, race, reached};
+use lake_proto::listener::SlotHandle;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::artifact_statuses_response::ArtifactStatus;
 use lake_spark_proto::config_request::operation::OpType;
@@ -47,15 +49,27 @@ pub(super) struct Service {
     pub(super) statement_timeout: Duration,
 }
 
+/// The headers and the connection of a call.
+struct Caller {
+    metadata: MetadataMap,
+    slot: SlotHandle,
+}
+
+fn split<T>(request: Request<T>) -> (Caller, T) {
+    let (metadata, mut extensions, message) = request.into_parts();
+    (Caller { metadata, slot: extensions.remove::<SlotHandle>().unwrap_or_default() }, message)
+}
+
 impl Service {
     async fn client(
         &self,
-        metadata: &MetadataMap,
+        caller: &Caller,
         user: Option<UserContext>,
         session: &str,
         observed: Option<&str>,
     ) -> Result<Arc<Client>, Status> {
-        let user = self.sessions.user(metadata, user.unwrap_or_default().user_id).await?;
+        let user = self.sessions.user(&caller.metadata, user.unwrap_or_default().user_id).await?;
+        caller.slot.set_logged_in();
         Box::pin(self.sessions.client(user, session.to_owned(), observed)).await
     }
 }
@@ -66,10 +80,10 @@ impl SparkConnectService for Service {
     type ReattachExecuteStream = Responses;
 
     async fn execute_plan(&self, request: Request<ExecutePlanRequest>) -> Answer<Responses> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
         let is_pipeline = pipelines::is_read(request.user_context.as_ref());
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         client.set_kind(request.client_type.as_deref().unwrap_or_default());
         let id = request.operation_id.filter(|id| !id.is_empty());
         let id = id.unwrap_or_else(|| uuid::Uuid::new_v4().to_string());
@@ -94,9 +108,9 @@ impl SparkConnectService for Service {
     }
 
     async fn reattach_execute(&self, request: Request<ReattachExecuteRequest>) -> Answer<Responses> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         let operation = client.operations().get(&request.operation_id).cloned();
         let operation = operation.ok_or_else(|| {
             client.miss(&request.operation_id);
@@ -108,9 +122,9 @@ impl SparkConnectService for Service {
     }
 
     async fn release_execute(&self, request: Request<ReleaseExecuteRequest>) -> Answer<ReleaseExecuteResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         let operation = client.operations().get(&request.operation_id).cloned();
         match (&operation, request.release) {
             (Some(operation), Some(Release::ReleaseUntil(until))) => operation.release(&until.response_id),
@@ -130,16 +144,18 @@ impl SparkConnectService for Service {
     }
 
     async fn analyze_plan(&self, request: Request<AnalyzePlanRequest>) -> Answer<AnalyzePlanResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         client.set_kind(request.client_type.as_deref().unwrap_or_default());
         if let Some(loss) = client.take_loss() {
             return Err(refusal(&loss));
         }
+        let (asking, asked) = (client.clone(), request.analyze);
+        let analyzing = compute::run(Box::pin(async move { Box::pin(analysis::answer(&asking, asked)).await }));
         let result = tokio::select! {
             fault = timed_out(self.statement_timeout) => Err(fault),
-            result = Box::pin(analysis::answer(&client, request.analyze)) => result,
+            result = analyzing => result,
         };
         let result = result.map_err(|fault| refusal(&fault))?;
         Box::pin(self.sessions.write_down(&client)).await;
@@ -151,9 +167,9 @@ impl SparkConnectService for Service {
     }
 
     async fn config(&self, request: Request<ConfigRequest>) -> Answer<ConfigResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         client.set_kind(request.client_type.as_deref().unwrap_or_default());
         let operation = request.operation.and_then(|operation| operation.op_type);
         // Clients show the warnings of these answers only.
@@ -172,7 +188,7 @@ impl SparkConnectService for Service {
     }
 
     async fn add_artifacts(&self, request: Request<Streaming<AddArtifactsRequest>>) -> Answer<AddArtifactsResponse> {
-        let (metadata, _, mut messages) = request.into_parts();
+        let (caller, mut messages) = split(request);
         let (mut client, mut parcels) = (None, Parcels::default());
         let mut response = AddArtifactsResponse::default();
         while let Some(message) = messages.message().await? {
@@ -180,7 +196,7 @@ impl SparkConnectService for Service {
                 Some(client) => Arc::clone(client),
                 None => {
                     let observed = message.client_observed_server_side_session_id.as_deref();
-                    let owner = self.client(&metadata, message.user_context, &message.session_id, observed).await?;
+                    let owner = self.client(&caller, message.user_context, &message.session_id, observed).await?;
                     response.session_id = message.session_id;
                     response.server_side_session_id.clone_from(&owner.id);
                     client.insert(owner).clone()
@@ -203,9 +219,9 @@ impl SparkConnectService for Service {
     }
 
     async fn artifact_status(&self, request: Request<ArtifactStatusesRequest>) -> Answer<ArtifactStatusesResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         let kept = client.kept();
         let status = |name: String| {
             let exists = kept.contains_key(&name);
@@ -219,9 +235,9 @@ impl SparkConnectService for Service {
     }
 
     async fn interrupt(&self, request: Request<InterruptRequest>) -> Answer<InterruptResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         let is_meant = |operation: &Operation| match &request.interrupt {
             None => true,
             Some(Interrupt::OperationTag(tag)) => operation.tags.contains(tag),
@@ -242,8 +258,8 @@ impl SparkConnectService for Service {
     }
 
     async fn release_session(&self, request: Request<ReleaseSessionRequest>) -> Answer<ReleaseSessionResponse> {
-        let (metadata, _, request) = request.into_parts();
-        let (name, _) = self.sessions.user(&metadata, request.user_context.unwrap_or_default().user_id).await?;
+        let (caller, request) = split(request);
+        let (name, _) = self.sessions.user(&caller.metadata, request.user_context.unwrap_or_default().user_id).await?;
         let released = Box::pin(self.sessions.release(name, request.session_id.clone())).await;
         Ok(Response::new(ReleaseSessionResponse {
             session_id: request.session_id,
@@ -256,9 +272,9 @@ impl SparkConnectService for Service {
         &self,
         request: Request<FetchErrorDetailsRequest>,
     ) -> Answer<FetchErrorDetailsResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (caller, request) = split(request);
         let observed = request.client_observed_server_side_session_id.as_deref();
-        let client = self.client(&metadata, request.user_context, &request.session_id, observed).await?;
+        let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         Ok(Response::new(FetchErrorDetailsResponse {
             session_id: request.session_id,
             server_side_session_id: client.id.clone(),
@@ -275,36 +291,45 @@ impl SparkConnectService for Service {
     }
 }
 
-/// Runs one plan to its end, or until it is stopped. `is_pipeline`: it stands in a file of a pipeline.
+/// Runs one plan to its end, or until it is stopped.
 async fn run(
     sessions: Arc<Sessions>,
     client: Arc<Client>,
     operation: Arc<Operation>,
-    (plan, is_pipeline): (Option<Bytes>, bool),
+    plan: (Option<Bytes>, bool),
     limit: Duration,
 ) {
-    let answer = async {
-        client.warehouse.check_not_killed().map_err(Fault::from)?;
-        if let Some(loss) = client.take_loss() {
-            return Err(loss);
-        }
-        match is_pipeline {
-            true => Box::pin(answers::note(&client, &operation, plan)).await,
-            false => Box::pin(answers::answer(&client, &operation, plan)).await,
+    let interrupted = async {
+        tokio::select! {
+            biased;
+            () = operation.stopped.cancelled() => {
+                Fault::new(ErrorClass::Cancelled, "query-cancelled", "the operation was cancelled")
+            }
+            fault = timed_out(limit) => fault,
         }
     };
-    let outcome = tokio::select! {
-        biased;
-        () = operation.stopped.cancelled() => {
-            Err(Fault::new(ErrorClass::Cancelled, "query-cancelled", "the operation was cancelled"))
-        }
-        fault = timed_out(limit) => Err(fault),
-        outcome = answer => outcome,
-    };
+    let answering = compute::run(Box::pin(answer(client.clone(), operation.clone(), plan)));
+    let outcome = race(Box::pin(answering), interrupted).await.unwrap_or_else(|why| Err(why.into()));
     // Before the client learns of the end, so that what it has seen done outlives the gateway.
     Box::pin(sessions.write_down(&client)).await;
     client.touch();
     operation.end(outcome.map_err(|fault| refusal(&fault)));
+}
+
+/// `is_pipeline`: the plan stands in a file of a pipeline.
+async fn answer(
+    client: Arc<Client>,
+    operation: Arc<Operation>,
+    (plan, is_pipeline): (Option<Bytes>, bool),
+) -> Result<(), Fault> {
+    client.warehouse.check_not_killed().map_err(Fault::from)?;
+    if let Some(loss) = client.take_loss() {
+        return Err(loss);
+    }
+    match is_pipeline {
+        true => Box::pin(answers::note(&client, &operation, plan)).await,
+        false => Box::pin(answers::answer(&client, &operation, plan)).await,
+    }
 }
 
 /// Waits for `limit`; for ever when it is zero.

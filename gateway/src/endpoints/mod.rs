@@ -23,12 +23,12 @@ use axum::{Extension, Json, Router};
 use chrono::Utc;
 use lake_engine_base::EngineError;
 use lake_engine_warehouse::{Answer, Prepared, Session, User, Warehouse};
-use lake_gateway_base::apart;
 use lake_gateway_base::config::Config;
 use lake_gateway_base::credentials::Credentials;
 use lake_gateway_base::held::Held;
 use lake_gateway_base::interrupts::stricter;
 use lake_gateway_base::login::Users;
+use lake_gateway_base::{apart, compute};
 use lake_http::{prefix, status_of};
 use lake_job::{Endpoint, LoadOptions, PathPart};
 use lake_proto::{ErrorClass, Fault};
@@ -153,7 +153,8 @@ impl Endpoints {
             return Err(Fault::internal("an endpoint has no query"));
         };
         let zone = endpoint.time_zone.as_deref().unwrap_or("UTC").parse::<Tz>().map_err(EngineError::from)?;
-        let page = Box::pin(Page::read(rows, asked.offset, asked.limit, &zone)).await?;
+        let (offset, limit) = (asked.offset, asked.limit);
+        let page = compute::run(Box::pin(async move { Page::read(rows, offset, limit, &zone).await })).await?;
         let next = page.is_cut.then(|| asked.next(endpoint, &caller.root, page.rows));
         let headers = [
             (header::CONTENT_TYPE, HeaderValue::from_static("application/json")),

@@ -10,10 +10,11 @@ use arrow_flight::encode::FlightDataEncoderBuilder;
 use arrow_flight::error::FlightError;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::stream::{self, BoxStream};
-use futures::{StreamExt as _, TryStreamExt as _};
+use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
 use lake_engine_base::EngineError;
 use lake_engine_base::batches::shaped;
-use lake_gateway_base::interrupts::{deadline, reached};
+use lake_gateway_base::compute;
+use lake_gateway_base::interrupts::{deadline, interruptible, race, reached};
 use lake_metrics::gateway::Tally;
 use lake_proto::{ErrorClass, Fault};
 use tokio::time::Instant;
@@ -41,14 +42,10 @@ impl Limit {
     /// # Errors
     /// Those of the part; why the statement ends.
     pub(super) async fn unless<T>(&self, part: impl Future<Output = Result<T, Fault>>) -> Result<T, Fault> {
-        tokio::select! {
-            biased;
-            why = self.reached() => Err(why),
-            outcome = part => outcome,
-        }
+        race(Box::pin(part), self.clone().reached()).await?
     }
 
-    async fn reached(&self) -> Fault {
+    async fn reached(self) -> Fault {
         tokio::select! {
             () = self.stopping.cancelled() => {
                 Fault::new(ErrorClass::Unavailable, "gateway-stopping", "the gateway is stopping: connect again")
@@ -65,23 +62,16 @@ impl Limit {
 pub(super) fn frames(rows: SendableRecordBatchStream, limit: Limit, tally: Arc<Tally>) -> Frames {
     let columns = plain(&rows.schema());
     let target = columns.clone();
-    let limited = stream::unfold((rows, limit, false), |(mut rows, limit, has_ended)| async move {
-        if has_ended {
-            return None;
-        }
-        let next = limit.unless(async { Ok(rows.next().await) }).await.transpose()?;
-        let next = next.and_then(|batch| batch.map_err(|error| EngineError::from(error).into()));
-        let has_failed = next.is_err();
-        Some((next, (rows, limit, has_failed)))
+    let batches = rows.map(move |batch| {
+        let batch =
+            batch.map_err(EngineError::from).and_then(|batch| shaped(&batch, &target).map_err(EngineError::from));
+        batch.map_err(|error| FlightError::from(Status::from(Fault::from(error))))
     });
-    let batches = limited.map(move |batch| {
-        let batch = batch.and_then(|batch| shaped(&batch, &target).map_err(|error| EngineError::from(error).into()));
-        batch.map_err(|fault: Fault| {
-            tally.failures.add_one(fault.class);
-            FlightError::from(Status::from(fault))
-        })
-    });
-    encoded(columns, batches)
+    let frames = compute::offload(encoded(columns, batches).map(Ok::<_, Fault>).boxed());
+    interruptible(frames, move || limit.clone().reached().boxed())
+        .map(|frame| frame.unwrap_or_else(|fault| Err(Status::from(fault))))
+        .inspect_err(move |status| tally.failures.add_one(Fault::from(status.clone()).class))
+        .boxed()
 }
 
 /// An answer that is there already.

@@ -13,10 +13,11 @@ use lake_engine_warehouse::{User, Warehouse};
 use lake_gateway_base::credentials::{Credentials, of_scheme};
 use lake_gateway_base::held::Held;
 use lake_gateway_base::login::{Proof, Users};
+use lake_proto::listener::SlotHandle;
 use lake_proto::{ErrorClass, Fault};
 use parking_lot::Mutex;
 use ring::rand::{SecureRandom as _, SystemRandom};
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Request, Status};
@@ -49,19 +50,26 @@ struct Login {
 pub(super) struct Visitor(Arc<Seat>);
 
 struct Seat {
-    /// `None` when as many clients are connected as may be.
-    place: Option<OwnedSemaphorePermit>,
+    places: Arc<Semaphore>,
+    /// `None` until a call has passed the login.
+    place: Mutex<Option<OwnedSemaphorePermit>>,
+    slot: SlotHandle,
     /// For calls without a token.
     client: OnceLock<Arc<Client>>,
 }
 
 impl Visitor {
-    pub(super) fn new(place: Option<OwnedSemaphorePermit>) -> Self {
-        Self(Arc::new(Seat { place, client: OnceLock::new() }))
+    pub(super) fn new(places: Arc<Semaphore>, slot: SlotHandle) -> Self {
+        Self(Arc::new(Seat { places, place: Mutex::default(), slot, client: OnceLock::new() }))
     }
 
-    fn check(&self) -> Result<(), Fault> {
-        if self.0.place.is_some() {
+    fn take_place(&self) -> Result<(), Fault> {
+        let mut place = self.0.place.lock();
+        if place.is_none() {
+            *place = self.0.places.clone().try_acquire_owned().ok();
+        }
+        if place.is_some() {
+            self.0.slot.set_logged_in();
             return Ok(());
         }
         let message = "as many clients are connected as --max-connections allows: close others, or connect again later";
@@ -79,20 +87,24 @@ impl Callers {
     /// # Errors
     /// `denied` for a client that must log in, first or again, `resource` when too many are connected.
     pub(super) fn client<'a, T>(&'a self, request: &Request<T>) -> BoxFuture<'a, Result<Arc<Client>, Status>> {
-        Box::pin(self.confirmed(self.login(request)))
+        Box::pin(self.confirmed(self.login(request), visitor(request).cloned()))
     }
 
-    async fn confirmed(&self, login: Result<Login, Status>) -> Result<Arc<Client>, Status> {
+    async fn confirmed(
+        &self,
+        login: Result<Login, Status>,
+        visitor: Result<Visitor, Fault>,
+    ) -> Result<Arc<Client>, Status> {
         let Login { client, proof, .. } = login?;
         if let (Some(users), Some(proof)) = (&self.users, &proof) {
             users.confirm(proof).await.map_err(|problem| denied(&problem.message))?;
         }
+        visitor?.take_place()?;
         Ok(client)
     }
 
     fn login<T>(&self, request: &Request<T>) -> Result<Login, Status> {
         let visitor = visitor(request)?;
-        visitor.check()?;
         match token(request.metadata()) {
             Some(token) => self.logged_in(token).ok_or_else(|| denied("the login has expired: connect again")),
             None if self.users.is_some() => Err(denied("this gateway has users: connect with a name and a password")),
@@ -118,8 +130,8 @@ impl Callers {
     /// A token for this user, with a session.
     ///
     /// # Errors
-    /// `denied` for a wrong name or password.
-    pub(super) async fn log_in(&self, credentials: Credentials) -> Result<String, Status> {
+    /// `denied` for a wrong name or password, `resource` when too many clients are connected.
+    pub(super) async fn log_in(&self, credentials: Credentials, visitor: &Visitor) -> Result<String, Status> {
         let proof = match &self.users {
             Some(users) => {
                 let name = credentials.name.clone();
@@ -128,6 +140,7 @@ impl Callers {
             }
             None => None,
         };
+        visitor.take_place()?;
         let user = proof.as_ref().map_or(User::Unknown, |proof| proof.account.user.clone());
         let token = new_token()?;
         let login = Login { client: Arc::new(Client::new(&self.warehouse, user)?), proof, used: Instant::now() };
@@ -152,15 +165,14 @@ impl Callers {
 /// What a request to log in has.
 ///
 /// # Errors
-/// `denied` when there is nothing, `resource` when too many clients are connected.
+/// `denied` when there is nothing.
 pub(super) fn credentials<T>(request: &Request<T>) -> Result<Credentials, Status> {
-    visitor(request)?.check()?;
     header(request.metadata())
         .and_then(Credentials::parse)
         .ok_or_else(|| denied("a login has the header 'authorization: Basic' with a name and a password"))
 }
 
-fn visitor<T>(request: &Request<T>) -> Result<&Visitor, Fault> {
+pub(super) fn visitor<T>(request: &Request<T>) -> Result<&Visitor, Fault> {
     request.extensions().get::<Visitor>().ok_or_else(|| Fault::internal("a call came over no connection"))
 }
 

@@ -20,6 +20,7 @@ use arrow_flight::flight_service_server::FlightServiceServer;
 use lake_gateway_base::grpc::{self, Settings};
 use lake_proto::Fault;
 use lake_proto::channel::MAX_MESSAGE_BYTES;
+use lake_proto::listener::Listener;
 use tokio::net::TcpListener;
 use tonic::service::Routes;
 
@@ -31,10 +32,10 @@ use self::service::Service;
 /// # Errors
 /// `internal` when the service cannot be made, or the port fails.
 pub(crate) async fn serve(listener: TcpListener, settings: Settings) -> Result<(), Fault> {
-    let Settings { tls, places, sockets, stopping, .. } = settings.clone();
+    let Settings { tls, places, stopping, .. } = settings.clone();
     let service = FlightServiceServer::new(Service::new(settings)?)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
-    let visitor = move || Visitor::new(places.clone().try_acquire_owned().ok());
-    grpc::serve(listener, tls, sockets, stopping, Routes::new(service), visitor).await
+    let visitor = move |slot| Visitor::new(places.clone(), slot);
+    grpc::serve(Listener::new(listener), tls, stopping, Routes::new(service), visitor).await
 }

@@ -36,7 +36,7 @@ use tonic::metadata::AsciiMetadataValue;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::answers::{self, Frames, Limit};
-use super::callers::{Callers, credentials};
+use super::callers::{Callers, credentials, visitor};
 use super::client::Client;
 use super::handle::{Handle, encoded};
 use super::{ingest, listing, parameters};
@@ -193,8 +193,8 @@ impl FlightSqlService for Service {
         &self,
         request: Request<Streaming<HandshakeRequest>>,
     ) -> Answered<BoxStream<'static, Result<HandshakeResponse, Status>>> {
-        let credentials = credentials(&request)?;
-        let token = self.callers.log_in(credentials).await?;
+        let (credentials, visitor) = (credentials(&request)?, visitor(&request)?.clone());
+        let token = self.callers.log_in(credentials, &visitor).await?;
         let header: AsciiMetadataValue =
             format!("Bearer {token}").parse().map_err(|_| Fault::internal("a token is no header"))?;
         let answer = HandshakeResponse { protocol_version: 0, payload: token.into() };

@@ -10,6 +10,7 @@ use bytes::BytesMut;
 use futures::StreamExt as _;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_warehouse::{Right, Scope, User};
+use lake_gateway_base::compute;
 use lake_gateway_base::problem::Problem;
 use lake_gateway_postgres::catalog::Listing;
 use lake_gateway_postgres::connection::Connection;
@@ -113,7 +114,7 @@ impl Reading {
         drop(running);
         let Some(batch) = next?.transpose()? else { return Ok(None) };
         let (_, zone) = connection.facts.variables().time_zone()?;
-        Ok(Some(lines(&batch, &zone)?))
+        compute::run(Box::pin(async move { lines(&batch, &zone).map(Some) })).await
     }
 
     /// So many rows at most, and whether there are more.

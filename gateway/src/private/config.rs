@@ -66,7 +66,7 @@ impl Config {
         };
         let host_cores = std::thread::available_parallelism().map_or(1, usize::from);
         let (master, cores) = parse_master(get("spark.master").unwrap_or("local[*]"), host_cores)?;
-        let memory = size("spark.lake.memory", memory_bytes().map_or(1 << 30, |total| total / 5 * 3))?;
+        let memory = size("spark.lake.memory", memory_bytes().map_or(1 << 30, |total| total / 4 * 3))?;
         let max_cores = get("spark.cores.max").filter(|_| master.is_some()).map_or(Ok(0), str::parse::<u32>);
         let driver = variable(DRIVER_FILE_VARIABLE).map(|path| read_driver_file(&path)).transpose()?;
         let program = ProgramOptions {

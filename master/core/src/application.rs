@@ -271,6 +271,11 @@ impl Application {
         if self.is_program() { self.id.as_str() } else { &self.options.job_name }
     }
 
+    /// Id of the token that it was submitted with; empty without one.
+    pub fn token(&self) -> &str {
+        self.submitter.as_deref().unwrap_or_default()
+    }
+
     /// Memory its driver holds on a worker.
     pub const fn driver_memory_bytes(&self) -> u64 {
         match self.options.driver_memory_bytes {

@@ -7,6 +7,7 @@ use crate::command::Command;
 use crate::liveness::{is_silent, lost_workers};
 use crate::observed::{Observed, ObservedWorker};
 use crate::placement::{self, Place, Waiting};
+use crate::pools;
 use crate::schedule::unknown;
 use crate::state::State;
 use crate::worker::Worker;
@@ -165,7 +166,7 @@ fn places(state: &State, observed: &Observed) -> Vec<Place> {
     taking(state, observed).map(place).collect()
 }
 
-/// Those whose turn may have come, in the order of the queue. An earlier run of the job goes first, and to its end.
+/// Those whose turn may have come, in the order that the pools give. An earlier run of the job goes first, and to its end.
 /// A driver that fits no worker even when all are empty is passed over; what waits behind these few is not looked at.
 fn waiting(state: &State, observed: &Observed, largest_bytes: u64) -> impl Iterator<Item = Waiting> {
     let now_ms = observed.now_ms;
@@ -185,7 +186,8 @@ fn waiting(state: &State, observed: &Observed, largest_bytes: u64) -> impl Itera
     let fits = move |application: &&Application| {
         !application.is_program() || application.driver_memory_bytes() <= python_bytes
     };
-    state.placeable(largest_bytes).filter(is_due).filter(fits).take(ASSIGNMENTS_AT_ONCE).map(waiting)
+    let is_ready = move |application: &&Application| is_due(application) && fits(application);
+    pools::fair_order(state, &observed.pools, largest_bytes, is_ready, ASSIGNMENTS_AT_ONCE).into_iter().map(waiting)
 }
 
 #[cfg(test)]

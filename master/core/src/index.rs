@@ -5,7 +5,6 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
-use std::ops::Bound;
 
 use lake_proto::{AppId, ApplicationState, WorkerId};
 
@@ -18,8 +17,10 @@ pub(crate) struct Index {
     order: BTreeMap<u64, AppId>,
     /// Those that have not ended, by job. The first one of a job is the only one that may run.
     runs: BTreeMap<String, BTreeMap<u64, Run>>,
-    /// Those that wait for a worker and for no earlier run, by driver memory.
-    placeable: BTreeMap<u64, BTreeMap<u64, AppId>>,
+    /// Those that wait for a worker and for no earlier run, by token and driver memory.
+    placeable: BTreeMap<(String, u64), BTreeMap<u64, AppId>>,
+    /// Of the tokens with runs that have not ended.
+    pub(crate) by_token: BTreeMap<String, Totals>,
     waiting: BTreeMap<u64, AppId>,
     running: BTreeMap<u64, AppId>,
     on_workers: BTreeMap<WorkerId, Load>,
@@ -29,10 +30,32 @@ pub(crate) struct Index {
     pub(crate) pipeline_bytes: u64,
 }
 
+/// Sums over runs that have not ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Totals {
+    pub(crate) running: u64,
+    pub(crate) queued: u64,
+    /// Of drivers on workers.
+    pub(crate) memory_bytes: u64,
+    pub(crate) pipeline_bytes: u64,
+}
+
+impl Totals {
+    pub(crate) fn combine(self, other: Self, operation: fn(u64, u64) -> u64) -> Self {
+        Self {
+            running: operation(self.running, other.running),
+            queued: operation(self.queued, other.queued),
+            memory_bytes: operation(self.memory_bytes, other.memory_bytes),
+            pipeline_bytes: operation(self.pipeline_bytes, other.pipeline_bytes),
+        }
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Run {
     app: AppId,
-    driver_memory_bytes: u64,
+    /// In [`Index::placeable`].
+    key: (String, u64),
     is_waiting: bool,
 }
 
@@ -69,8 +92,9 @@ impl Index {
             }
         }
         if is_open_run(application) {
-            let driver_memory_bytes = application.driver_memory_bytes();
-            let run = Run { app: app.clone(), driver_memory_bytes, is_waiting: application.is_waiting() };
+            self.change_totals(application, u64::saturating_add);
+            let key = (application.token().to_owned(), application.driver_memory_bytes());
+            let run = Run { app: app.clone(), key, is_waiting: application.is_waiting() };
             self.change_runs(application.queue_key(), |runs| drop(runs.insert(at, run)));
         }
     }
@@ -93,7 +117,22 @@ impl Index {
             }
         }
         if is_open_run(application) {
+            self.change_totals(application, u64::saturating_sub);
             self.change_runs(application.queue_key(), |runs| drop(runs.remove(&at)));
+        }
+    }
+
+    fn change_totals(&mut self, application: &Application, operation: fn(u64, u64) -> u64) {
+        let is_on_worker = application.running().is_some_and(|attempt| attempt.worker.is_some());
+        let own = Totals {
+            running: u64::from(application.running().is_some()),
+            queued: u64::from(application.is_waiting()),
+            memory_bytes: if is_on_worker { application.driver_memory_bytes() } else { 0 },
+            pipeline_bytes: pipeline_bytes(application),
+        };
+        let totals = self.by_token.remove(application.token()).unwrap_or_default().combine(own, operation);
+        if totals != Totals::default() {
+            self.by_token.insert(application.token().to_owned(), totals);
         }
     }
 
@@ -105,15 +144,15 @@ impl Index {
         let after = waiting_head(&runs);
         if before != after {
             if let Some((at, run)) = before
-                && let Some(same_size) = self.placeable.get_mut(&run.driver_memory_bytes)
+                && let Some(same_size) = self.placeable.get_mut(&run.key)
             {
                 same_size.remove(&at);
                 if same_size.is_empty() {
-                    self.placeable.remove(&run.driver_memory_bytes);
+                    self.placeable.remove(&run.key);
                 }
             }
             if let Some((at, run)) = after {
-                self.placeable.entry(run.driver_memory_bytes).or_default().insert(at, run.app);
+                self.placeable.entry(run.key).or_default().insert(at, run.app);
             }
         }
         if !runs.is_empty() {
@@ -136,19 +175,27 @@ impl Index {
         self.runs.get(job_name).into_iter().flat_map(|runs| runs.values().rev()).map(|run| &run.app)
     }
 
-    /// Those that may be placed on a worker of this size, in the order of the queue. Costs what is taken of it, not
-    /// what waits.
-    pub(crate) fn placeable(&self, largest_bytes: u64) -> impl Iterator<Item = &AppId> {
-        let mut heads: BinaryHeap<Reverse<(u64, u64)>> = BinaryHeap::new();
-        for (size, same_size) in self.placeable.range(..=largest_bytes) {
-            heads.extend(same_size.keys().next().map(|at| Reverse((*at, *size))));
+    /// Those of these tokens that may be placed on a worker of this size, in the order of the queue. Costs what is taken of
+    /// it, not what waits.
+    pub(crate) fn placeable<'a>(
+        &'a self,
+        tokens: &[&str],
+        largest_bytes: u64,
+    ) -> impl Iterator<Item = &'a AppId> + use<'a> {
+        let mut lists = Vec::new();
+        let mut heads: BinaryHeap<Reverse<((&u64, &AppId), usize)>> = BinaryHeap::new();
+        for token in tokens {
+            for (_, same_size) in self.placeable.range(((*token).to_owned(), 0)..=((*token).to_owned(), largest_bytes))
+            {
+                let mut list = same_size.iter();
+                heads.extend(list.next().map(|head| Reverse((head, lists.len()))));
+                lists.push(list);
+            }
         }
         std::iter::from_fn(move || {
-            let Reverse((at, size)) = heads.pop()?;
-            let same_size = self.placeable.get(&size)?;
-            let next = same_size.range((Bound::Excluded(at), Bound::Unbounded)).next();
-            heads.extend(next.map(|(at, _)| Reverse((*at, size))));
-            same_size.get(&at)
+            let Reverse(((_, app), list)) = heads.pop()?;
+            heads.extend(lists.get_mut(list)?.next().map(|head| Reverse((head, list))));
+            Some(app)
         })
     }
 

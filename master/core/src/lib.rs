@@ -26,6 +26,7 @@ pub mod invariants;
 mod liveness;
 pub mod observed;
 mod placement;
+pub mod pools;
 pub mod reconcile;
 pub mod schedule;
 pub mod security;

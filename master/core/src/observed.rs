@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use lake_proto::pools::Pools;
 use lake_proto::{DEFAULT_WORKER_TIMEOUT, DriverId, MIN_DRIVER_LEASE, WorkerId};
 
 /// The time that workers need to find a new leader. They get it however short the worker timeout is.
@@ -76,6 +77,8 @@ pub struct Observed {
     pub may_have_older_master: bool,
     /// How long silence is borne.
     pub timeouts: Timeouts,
+    /// As this leader's settings have them.
+    pub pools: Pools,
 }
 
 /// One worker as the leader sees it.

@@ -1,6 +1,6 @@
 //! Which waiting driver goes to which worker. Pure, over plain numbers.
 //!
-//! First come, first served. A driver that would fit a worker if others ended keeps its turn: nobody behind it is
+//! The pools give the order. A driver that would fit a worker if others ended keeps its turn: nobody behind it is
 //! placed before it, so that large drivers are not starved by small ones. A driver that fits no worker even when all
 //! are empty is passed over. Drivers are spread: the worker with the most memory left takes it; ties go to the
 //! smaller number of drivers, then to the id. A relaunched driver prefers another worker than its last, and of

@@ -123,7 +123,7 @@ impl Security {
     }
 
     /// The token that something came with, which may have been revoked since.
-    fn submitter(&self, id: &str) -> Option<&Token> {
+    pub(crate) fn submitter(&self, id: &str) -> Option<&Token> {
         self.tokens.get(id).or_else(|| self.revoked.get(id))
     }
 

@@ -5,6 +5,7 @@ mod network;
 
 use std::collections::BTreeSet;
 
+use lake_proto::pools::{Pool, Pools};
 use lake_proto::{AppId, DriverId, ErrorClass, Fault, WorkerId};
 
 use crate::application::{ApplicationKind, DeployMode, Options};
@@ -81,10 +82,10 @@ fn submission(random: &mut Random) -> Submission {
     Submission {
         id: format!("s-{}", random.below(60)).parse().unwrap(),
         pipeline: pipeline.to_owned(),
+        submitter: Some(options.driver_memory_bytes % 3).filter(|token| *token > 0).map(|token| format!("t{token}")),
         options,
         bound,
         traceparent: String::new(),
-        submitter: None,
         alert: None,
     }
 }
@@ -156,7 +157,7 @@ fn scheduling(random: &mut Random, world: &mut World, state: &State, now_ms: u64
     let job = format!("job-{}", random.below(3));
     match random.below(12) {
         0 | 1 => {
-            let mut submission = submission(random);
+            let mut submission = Submission { submitter: None, ..submission(random) };
             submission.options.deploy_mode = DeployMode::Cluster;
             let when = match random.below(5) {
                 0 => When::After([job].into()),
@@ -210,6 +211,7 @@ fn run(seed: u64) {
         for largest_bytes in [0, 90, 500] {
             assert_eq!(placeable(&first, largest_bytes), placeable_by_looking(&first, largest_bytes), "seed {seed}");
         }
+        assert!(respects_pool_limits(&first), "seed {seed}");
         for (driver, epoch) in epochs(&first) {
             let before = epochs_before.iter().find(|(other, _)| *other == driver).map_or(0, |(_, epoch)| *epoch);
             assert!(epoch >= before, "seed {seed}: the epoch of {driver} fell from {before} to {epoch}");
@@ -231,8 +233,16 @@ fn run(seed: u64) {
     assert_eq!(digest::of_state(&first).unwrap(), digest::of_state(&second).unwrap(), "seed {seed}");
 }
 
+fn respects_pool_limits(state: &State) -> bool {
+    let pools = Pools::new([Pool { max_running: Some(2), max_memory_bytes: Some(200), ..Pool::default() }]);
+    let next = crate::pools::fair_order(state, &pools, 500, |_| true, 64);
+    let all: Vec<&Application> = state.running().chain(next.iter().copied()).collect();
+    let on_workers = all.iter().filter(|run| run.options.deploy_mode == DeployMode::Cluster);
+    next.is_empty() || (all.len() <= 2 && on_workers.map(|run| run.driver_memory_bytes()).sum::<u64>() <= 200)
+}
+
 fn placeable(state: &State, largest_bytes: u64) -> Vec<&AppId> {
-    state.placeable(largest_bytes).map(|application| &application.id).collect()
+    state.placeable(&["", "t1", "t2"], largest_bytes).map(|application| &application.id).collect()
 }
 
 /// The same without an index.

@@ -117,9 +117,13 @@ impl State {
         self.index.waiting().len()
     }
 
-    /// Applications that may be placed on a worker of this size, in the order of the queue.
-    pub(crate) fn placeable(&self, largest_bytes: u64) -> impl Iterator<Item = &Application> {
-        self.index.placeable(largest_bytes).filter_map(|app| self.applications.get(app))
+    /// Applications of these tokens that may be placed on a worker of this size, in the order of the queue.
+    pub(crate) fn placeable<'a>(
+        &'a self,
+        tokens: &[&str],
+        largest_bytes: u64,
+    ) -> impl Iterator<Item = &'a Application> + use<'a> {
+        self.index.placeable(tokens, largest_bytes).filter_map(|app| self.applications.get(app))
     }
 
     /// The worker with this id.

@@ -87,6 +87,9 @@ pub struct ApplicationSummary {
     pub driver_memory_bytes: u64,
     /// Cores it may use at most; 0 = no cap.
     pub total_executor_cores: u32,
+    /// Its pool; empty where the masters define none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub pool: String,
     /// Why it failed, or why its last attempt ended.
     pub failure: Option<Fault>,
     /// What it waits for, in words; empty when it does not wait.
@@ -329,6 +332,7 @@ fn view_of(state: &State, application: &Application, room: &Room) -> Application
         },
         driver_memory_bytes: application.driver_memory_bytes(),
         total_executor_cores: application.options.total_executor_cores,
+        pool: String::new(),
         failure: application.phase.fault(),
         waits_for: waits_for(state, application, room).unwrap_or_default(),
         worker_id: worker.map(ToString::to_string).unwrap_or_default(),
@@ -432,6 +436,7 @@ impl From<ApplicationView> for v1::ApplicationStatus {
             worker_address: summary.worker_address,
             deploy_mode: summary.deploy_mode,
             waits_for: summary.waits_for,
+            pool: summary.pool,
             relaunch_reason: relaunch_reason.map(Into::into),
             // Only the leader's picture has them.
             rounds: Vec::new(),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use lake_proto::pools::Pool;
 use lake_proto::{AppId, ErrorClass, Fault, WorkerId, v1};
 use lake_record::QueryRecord;
 use lake_scheduler_core::LossCause;
@@ -224,7 +225,12 @@ impl Scheduler {
         answer.await.map_err(|_| stopped(&id))?
     }
 
-    /// People wait for the queries of an application: they get free cores before those of others. To be called before its
+    /// Puts an application into a pool. To be called before its first query.
+    pub async fn assign(&self, app: AppId, pool: Arc<Pool>, owner: String) {
+        self.tell(Message::ApplicationAssigned { app, pool, owner }).await;
+    }
+
+    /// People wait for the queries of an application: they get free cores before others of its pool. To be called before its
     /// first query.
     pub async fn prefer(&self, app: AppId) {
         self.tell(Message::ApplicationPreferred { app }).await;

@@ -23,7 +23,7 @@ use lake_engine_base::origins::{is_filtered_scan, origins};
 use self::size::Size;
 use crate::map_output::ShuffleSize;
 
-/// Each task of a filtered stage has the keys in memory, with what was written beside them, and cannot spill them.
+/// Each task of a filtered stage has the keys in memory, with what was written beside them. Spilling them is costly.
 const MOST_BYTES: u64 = 32 << 20;
 /// Each task of a filtered stage opens all parts of the stage that has the keys.
 pub(crate) const MOST_PARTS: u32 = 1_024;

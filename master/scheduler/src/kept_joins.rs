@@ -82,7 +82,7 @@ fn estimate(side: &Plan) -> Option<Arc<Statistics>> {
     StatisticsContext::new().compute(side.as_ref(), &StatisticsArgs::new()).ok()
 }
 
-/// A plan for one core shares a side of each join, however large it is, and a shared side cannot spill. The planner may divide
+/// A plan for one core shares a side of each join, however large it is, and each task reads all of it. The planner may divide
 /// such a join where nothing is lost: one partition without an order stays one.
 fn is_better_divided(join: &HashJoinExec, config: &SessionConfig) -> bool {
     let (limits, right) = (&config.options().optimizer, join.right());

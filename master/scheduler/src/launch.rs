@@ -241,6 +241,7 @@ impl LaunchBatch {
             epoch: 0,
             lineage: self.lineage,
             compresses: false,
+            memory_failures: 0,
             traceparent: String::new(),
         })
     }

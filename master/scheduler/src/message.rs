@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use lake_proto::pools::Pool;
 use lake_proto::{AppId, Fault, QueryId, WorkerId, v1};
 use lake_record::QueryRecord;
 use lake_scheduler_core::{Launch, LossCause, Spent};
@@ -51,6 +52,11 @@ pub(crate) enum Message {
     Submit {
         submission: Box<Submission>,
         reply: oneshot::Sender<Result<mpsc::Receiver<v1::QueryEvent>, Fault>>,
+    },
+    ApplicationAssigned {
+        app: AppId,
+        pool: Arc<Pool>,
+        owner: String,
     },
     /// People wait for its queries.
     ApplicationPreferred {

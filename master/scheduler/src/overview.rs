@@ -1,6 +1,6 @@
 //! What the UI shows of the scheduler. Pure.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use lake_proto::v1::StageProgress;
 use lake_proto::{AppId, QueryId, WorkerId};
@@ -11,10 +11,12 @@ use lake_scheduler_core::WorkerView;
 pub struct Overview {
     /// Every attached worker, by id.
     pub workers: Vec<WorkerView>,
-    /// Every running query, in the order in which they get cores.
+    /// Every running query, those of sessions first.
     pub queries: Vec<QueryOverview>,
     /// As [`lake_scheduler_core::Queries::wanted_cores`].
     pub wanted_cores: u64,
+    /// As [`lake_scheduler_core::Queries::cores_by_pool`].
+    pub cores_by_pool: BTreeMap<String, u32>,
     /// As [`lake_scheduler_core::Queries::bypassed_workers`].
     pub bypassed_workers: BTreeSet<WorkerId>,
 }

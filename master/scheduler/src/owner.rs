@@ -116,6 +116,9 @@ impl Owner {
                 // The driver may be gone already; then the channel is closed and the query cancelled.
                 let _ = reply.send(self.submit(*submission));
             }
+            Message::ApplicationAssigned { app, pool, owner } => {
+                self.event(Event::ApplicationAssigned { app, pool, owner })
+            }
             Message::ApplicationPreferred { app } => self.event(Event::ApplicationPreferred { app }),
             Message::ApplicationEnded { app, reply } => {
                 self.drop_remains_of(&app);

@@ -7,7 +7,7 @@ use clap::{ArgAction, CommandFactory, FromArgMatches, Parser, Subcommand};
 use lake_proto::Fault;
 use lake_proto::quantity::parse_duration;
 use lake_raft::{Directory, Member};
-use lake_settings::{Settings, certified, invalid, listed};
+use lake_settings::{Settings, certified, invalid, listed, read_pools};
 use serde::Deserialize;
 
 use super::{Config, LogFormat, Protection};
@@ -84,6 +84,9 @@ struct Flags {
     /// Applications that may wait for a driver; more are refused [default: 20000]
     #[arg(long, env = "LAKE_MASTER_MAX_QUEUED_APPLICATIONS", value_name = "N")]
     max_queued_applications: Option<u64>,
+    /// TOML file with pools: the weights and limits of teams [default: one pool]
+    #[arg(long, env = "LAKE_MASTER_POOLS_FILE", value_name = "FILE")]
+    pools_file: Option<PathBuf>,
     /// Cores of each worker that jobs leave to the queries of lake gateway and lake sql. A worker that has no more than
     /// these is for all [default: 0]
     #[arg(long, env = "LAKE_MASTER_INTERACTIVE_CORES", value_name = "N")]
@@ -257,6 +260,7 @@ fn picked(settings: &mut Settings<Flags>, usual: Protection) -> Result<Config, F
             |keys| &keys.max_queued_applications,
             default.max_queued_applications,
         ),
+        pools: read_pools(&settings.pick("pools_file", |keys| &keys.pools_file, PathBuf::new()))?,
         interactive_cores: settings.pick(
             "interactive_cores",
             |keys| &keys.interactive_cores,

@@ -1,12 +1,14 @@
 //! What drivers call. Edge. Every call is fenced by the driver's epoch.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use lake_master_core::observed::RECOVERY_MS;
-use lake_master_core::{Application, ApplicationKind, Attempt, Command, Event, State, Step};
+use lake_master_core::{Application, ApplicationKind, Attempt, Command, Event, State, Step, pools};
 use lake_proto::host::now_ms;
 use lake_proto::places::Places;
+use lake_proto::pools::Pool;
 use lake_proto::v1::drivers_server::Drivers;
 use lake_proto::{AppId, DriverId, ErrorClass, Fault, v1};
 use lake_scheduler::CODEC_VERSION;
@@ -52,9 +54,11 @@ impl Service {
 
     fn runner(&self, extensions: &Extensions, query: Option<&v1::RunQueryRequest>) -> Result<Runner, Fault> {
         let (driver, epoch) = self.caller(extensions, query.and_then(|query| query.driver.as_ref()))?;
+        let (pool, owner) = self.membership(&driver);
         self.admitted(&driver, epoch, |application| {
             query.map_or(Ok(()), |query| check_release(application, query))?;
-            let cap = application.options.total_executor_cores;
+            let own_cap = Some(application.options.total_executor_cores).filter(|cap| *cap > 0);
+            let cap = own_cap.into_iter().chain(pool.max_cores).min();
             let is_session = application.options.kind == ApplicationKind::Session;
             let subscription = Subscription {
                 query: query.map(|query| query.query_id.clone()).unwrap_or_default(),
@@ -64,8 +68,22 @@ impl Service {
                 attachment: 0,
                 hangup: hangup(extensions),
             };
-            Ok(Runner { app: application.id.clone(), cap: (cap > 0).then_some(cap), is_session, subscription })
+            Ok(Runner { app: application.id.clone(), cap, pool, owner, is_session, subscription })
         })?
+    }
+
+    /// The pool and the owner of a driver's application.
+    fn membership(&self, driver: &DriverId) -> (Arc<Pool>, String) {
+        self.master.raft.read(|state| {
+            let owner = state.application_of(driver).map_or("", |application| pools::owner(state, application.token()));
+            (self.master.pools.for_member(owner).clone(), owner.to_owned())
+        })
+    }
+
+    /// The cores of the cluster that a driver's pool may use.
+    fn pool_cores(&self, driver: &DriverId) -> u32 {
+        let (pool, _) = self.membership(driver);
+        self.master.leadership().scheduler.total_cores().min(pool.max_cores.unwrap_or(u32::MAX))
     }
 
     /// The page of an application, at the address at which the caller has reached this master.
@@ -127,7 +145,7 @@ impl Drivers for Service {
     ) -> Result<Response<v1::DriverStartResponse>, Status> {
         let (driver, epoch) = self.caller(request.extensions(), request.get_ref().driver.as_ref())?;
         self.master.confirm().await?;
-        let total = self.master.leadership().scheduler.total_cores();
+        let total = self.pool_cores(&driver);
         let largest = self.master.leadership().scheduler.largest_cores();
         let (app, is_on_worker, is_program, mut answer) = self.admitted(&driver, epoch, |application| {
             let is_on_worker = application.running().is_some_and(|attempt| attempt.worker.is_some());
@@ -160,7 +178,7 @@ impl Drivers for Service {
         let (_, extensions, request) = request.into_parts();
         let (driver, epoch) = self.caller(&extensions, request.driver.as_ref())?;
         self.master.confirm().await?;
-        let total = self.master.leadership().scheduler.total_cores();
+        let total = self.pool_cores(&driver);
         let (app, worker, is_paused, cores, program) = self.admitted(&driver, epoch, |application| {
             let worker = application.running().and_then(|attempt| attempt.worker.clone());
             let may_relaunch = application.is_program() && application.options.supervise;
@@ -288,6 +306,8 @@ impl Drivers for Service {
 struct Runner {
     app: AppId,
     cap: Option<u32>,
+    pool: Arc<Pool>,
+    owner: String,
     /// People wait for its queries.
     is_session: bool,
     subscription: Subscription,
@@ -295,6 +315,7 @@ struct Runner {
 
 impl Runner {
     async fn take_place(&self, leadership: &Leadership) {
+        leadership.scheduler.assign(self.app.clone(), self.pool.clone(), self.owner.clone()).await;
         if self.is_session {
             leadership.scheduler.prefer(self.app.clone()).await;
         }

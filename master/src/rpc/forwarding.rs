@@ -54,10 +54,11 @@ pub(super) async fn forward(State(master): State<Arc<Master>>, mut request: Requ
     }
     let Some((leader, way)) = route(&master, &request) else { return next.run(request).await };
     let path = request.uri().path().to_owned();
+    let is_stranger = master.security.admit(&path, request.extensions()).is_err();
     // The leader's audit log has this master as the origin, so the caller's address is recorded here.
     let caller = master.security.is_recorded(&path).then(|| Recorded {
         object: format!("forwarded to {leader}"),
-        is_stranger: master.security.admit(&path, request.extensions()).is_err(),
+        is_stranger,
         ..Recorded::refused(request.extensions())
     });
     let sent = master.stop.run_until_cancelled(Box::pin(send(&way, &leader, request, master.stop.clone()))).await;

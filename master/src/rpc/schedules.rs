@@ -2,7 +2,7 @@
 
 use lake_master_core::decide::change;
 use lake_master_core::schedule::{shown, unknown};
-use lake_master_core::{ApplicationKind, Command, DeployMode, Plan, Submission, When};
+use lake_master_core::{ApplicationKind, Command, DeployMode, Plan, Submission, When, pools};
 use lake_proto::host::now_ms;
 use lake_proto::{Fault, v1};
 use tonic::Request;
@@ -33,6 +33,7 @@ impl Service {
         let next_ms = plan.next_tick(now_ms())?;
         self.master.raft.check_leader()?;
         self.check_places(&plan.job)?;
+        self.master.raft.read(|state| pools::check(state, &self.master.pools, &plan.job))?;
         self.master.raft.propose(Command::PutSchedule { plan, next_ms }).await?;
         self.master.raft.read(|state| state.schedule(&name).map(shown)).ok_or_else(|| unknown(&name))
     }

@@ -7,7 +7,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use lake_master_core::schedule::shown;
 use lake_master_core::view::{self, ApplicationView};
 use lake_master_core::{
-    ApplicationKind, Command, DeployMode, Event, Options, QueueBound, State, Submission, admission,
+    ApplicationKind, Command, DeployMode, Event, Options, QueueBound, State, Submission, admission, pools,
 };
 use lake_proto::host::now_ms;
 use lake_proto::v1::submissions_server::Submissions;
@@ -49,15 +49,18 @@ impl Service {
         self.master.raft.catch_up().await
     }
 
-    /// Refuses what the state machine would refuse for want of room, without a log entry: a full queue must not fill
+    /// Refuses what the state machine or the pool has no room for, without a log entry: a full queue must not fill
     /// the log. Only a leader of now may: another one might not know what was accepted since.
     async fn check_room(&self, submission: &Submission) -> Result<(), Fault> {
         self.master.raft.check_leader()?;
-        if self.master.raft.read(|state| admission::check(state, submission)).is_ok() {
+        let check = |state: &State| {
+            admission::check(state, submission).and_then(|()| pools::check(state, &self.master.pools, submission))
+        };
+        if self.master.raft.read(check).is_ok() {
             return Ok(());
         }
         self.current().await?;
-        self.master.raft.read(|state| admission::check(state, submission))
+        self.master.raft.read(check)
     }
 
     /// Refuses a job that names a place which its token may not use, before it waits for a worker. What it opens is checked
@@ -75,7 +78,10 @@ impl Service {
 
     fn find(&self, id: &str) -> Result<ApplicationView, Fault> {
         self.master.raft.check_leader()?;
-        self.master.raft.read(|state| view::find(state, id)).ok_or_else(|| unknown(id))
+        self.master
+            .raft
+            .read(|state| Some(self.master.with_pool(state, view::find(state, id)?)))
+            .ok_or_else(|| unknown(id))
     }
 
     fn app_id(&self, id: &str) -> Result<AppId, Fault> {
@@ -151,6 +157,11 @@ impl Submissions for Service {
         let (_, extensions, mut request) = request.into_parts();
         let program = request.program.take();
         let submission = Submission { submitter, ..submission(request, self.master.queue)? };
+        let _admitting = match submission.options.deploy_mode {
+            _ if !self.master.pools.are_configured() => None,
+            DeployMode::Cluster => Some(self.master.queueing.lock().await),
+            DeployMode::Client => Some(self.master.starting.lock().await),
+        };
         self.check_room(&submission).await?;
         self.check_places(&submission)?;
         self.accept_program(&submission, program)?;
@@ -310,7 +321,9 @@ async fn watch(
     loop {
         status.mark_unchanged();
         progress.mark_unchanged();
-        let Some(now) = master.raft.read(|state| view::application(state, &app)) else { return };
+        let Some(now) = master.raft.read(|state| Some(master.with_pool(state, view::application(state, &app)?))) else {
+            return;
+        };
         let is_over = now.summary.is_over();
         let (newer, steps) = leadership.progress.since(&app, version);
         version = newer;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use lake_master_core::pools;
 use lake_master_core::view::{self, WorkerView};
 use lake_metrics::{CONTENT_TYPE, Page, master as metrics, process, spark};
 use lake_proto::WorkerState;
@@ -43,7 +44,10 @@ async fn figures(master: &Master) -> metrics::Figures {
     let status = master.raft.status();
     let group = timeout(GROUP_TIMEOUT, master.raft.group()).await.ok().and_then(Result::ok).unwrap_or_default();
     let leadership = master.leadership();
-    let cores_wanted = leadership.scheduler.overview().await.wanted_cores;
+    let overview = leadership.scheduler.overview().await;
+    let usage = master.raft.read(|state| {
+        master.pools.iter().map(|pool| (pool.name.clone(), pools::usage(state, &master.pools, pool))).collect()
+    });
     let (live, queries) = master.live().await;
     let (applications, workers) = master.raft.read(|state| (view::in_states(state), view::workers(state, &live)));
     let queries: Vec<&QueryOverview> = queries.values().flatten().collect();
@@ -72,7 +76,9 @@ async fn figures(master: &Master) -> metrics::Figures {
         queries: queries.len(),
         tasks_running,
         tasks_waiting,
-        cores_wanted,
+        cores_wanted: overview.wanted_cores,
+        pools: usage,
+        cores_by_pool: overview.cores_by_pool,
         lags: lags(master),
     }
 }

@@ -37,7 +37,7 @@ pub(super) async fn cluster(State(master): State<Arc<Master>>, relayed: Relay) -
             state.alerts().latest().take(pages::ALERTS_SHOWN).cloned().collect::<Vec<_>>(),
             view::workers(state, &live),
             view::in_states(state),
-            view::active(state, pages::SHOWN),
+            master.with_pools(state, view::active(state, pages::SHOWN)),
             view::ended(state, pages::ENDED_SHOWN),
         )
     });

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lake_proto::pools::Usage;
 use lake_proto::{ApplicationState, Role, WorkerState, v1};
 
 use crate::declared::metrics;
@@ -30,6 +31,10 @@ metrics! {
     APPLICATIONS = Gauge "lake_master_applications" ["state"] "Applications that the masters keep, by state";
     QUEUED = Gauge "lake_master_queued_applications" [] "Applications that wait for a driver";
     MAX_QUEUED = Gauge "lake_master_max_queued_applications" [] "Applications that may wait before more are refused";
+    POOL_RUNNING = Gauge "lake_master_pool_running_applications" ["pool"] "Runs of a pool that have a driver";
+    POOL_QUEUED = Gauge "lake_master_pool_queued_applications" ["pool"] "Runs of a pool that wait for a driver";
+    POOL_MEMORY = Gauge "lake_master_pool_driver_memory_bytes" ["pool"] "Memory that the drivers of a pool hold";
+    POOL_CORES = Gauge "lake_master_pool_cores_used" ["pool"] "Cores that the task attempts of a pool hold";
     SUBMISSIONS = Counter "lake_master_submissions_total" [] "Submissions that were accepted; a repeat is not one more";
     ENDED = Counter "lake_master_applications_ended_total" ["state"] "Applications that ended, by their last state";
     FAILURES = Counter "lake_master_application_failures_total" ["class"] "Applications that ended without success, by class of error";
@@ -105,6 +110,10 @@ pub struct Figures {
     pub applications: BTreeMap<ApplicationState, usize>,
     /// Applications that may wait.
     pub max_queued: u64,
+    /// What the runs of each pool use.
+    pub pools: BTreeMap<String, Usage>,
+    /// Cores that task attempts hold; pools without one may be missing.
+    pub cores_by_pool: BTreeMap<String, u32>,
     /// Workers by state; states without one may be missing.
     pub workers: BTreeMap<WorkerState, usize>,
     /// Address and reason of each excluded worker.
@@ -169,6 +178,11 @@ fn write_applications(page: &mut Page, figures: &Figures, moves: &Moves) {
     page.values(&APPLICATIONS, ApplicationState::ALL.iter().map(|state| (state.name(), in_state(state))));
     page.value(&QUEUED, figures.waiting());
     page.value(&MAX_QUEUED, figures.max_queued);
+    page.values(&POOL_RUNNING, figures.pools.iter().map(|(pool, usage)| (pool, usage.running)));
+    page.values(&POOL_QUEUED, figures.pools.iter().map(|(pool, usage)| (pool, usage.queued)));
+    page.values(&POOL_MEMORY, figures.pools.iter().map(|(pool, usage)| (pool, usage.memory_bytes)));
+    let cores = |pool: &String| figures.cores_by_pool.get(pool).copied().map_or(0, u64::from);
+    page.values(&POOL_CORES, figures.pools.keys().map(|pool| (pool, cores(pool))));
     page.value(&SUBMISSIONS, moves.submissions.get());
     page.values(&ENDED, LAST_STATES.iter().zip(&moves.ended).map(|(state, counter)| (state.name(), counter.get())));
     page.values(&FAILURES, moves.failures.all());

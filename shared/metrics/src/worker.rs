@@ -26,6 +26,9 @@ metrics! {
     DRIVERS_RUNNING = Gauge "lake_worker_drivers_running" [] "Driver processes that run now";
     DRIVERS_RESIDENT = Gauge "lake_worker_drivers_resident_memory_bytes" [] "Resident memory of its driver processes";
     MEMORY = Gauge "lake_worker_memory_bytes" [] "Memory offered";
+    MEMORY_LIMIT = Gauge "lake_worker_memory_limit_bytes" [] "Limit of the resident memory of this process, beyond its idle size";
+    MEMORY_USED = Gauge "lake_worker_memory_used_bytes" [] "Resident memory that counts against the limit";
+    MEMORY_KILLS = Counter "lake_worker_memory_kills_total" [] "Task attempts that were ended to hold the memory limit";
     MEMORY_POOL = Gauge "lake_worker_memory_pool_bytes" [] "Memory that task attempts may reserve together before they spill";
     MEMORY_RESERVED = Gauge "lake_worker_memory_reserved_bytes" [] "Memory that task attempts have reserved";
     CACHE_BYTES = Gauge "lake_worker_column_cache_bytes" [] "Memory that cached columns of Delta tables hold; they leave when task attempts need it";
@@ -73,6 +76,12 @@ pub struct Figures {
     pub pool_bytes: u64,
     /// What they have reserved.
     pub reserved_bytes: u64,
+    /// The memory limit of the process.
+    pub limit_bytes: usize,
+    /// What counts against it.
+    pub used_bytes: usize,
+    /// Task attempts that were ended for it.
+    pub memory_kills: u64,
     /// What cached columns hold.
     pub cache_bytes: usize,
     /// Columns of row groups that were found in the cache.
@@ -162,6 +171,9 @@ pub fn write(page: &mut Page, figures: &Figures, tally: &Tally) {
     page.value(&DRIVERS_RUNNING, figures.drivers_running);
     page.value(&DRIVERS_RESIDENT, figures.drivers_resident_bytes);
     page.value(&MEMORY, figures.memory_bytes);
+    page.value(&MEMORY_LIMIT, figures.limit_bytes);
+    page.value(&MEMORY_USED, figures.used_bytes);
+    page.value(&MEMORY_KILLS, figures.memory_kills);
     page.value(&MEMORY_POOL, figures.pool_bytes);
     page.value(&MEMORY_RESERVED, figures.reserved_bytes);
     page.value(&CACHE_BYTES, figures.cache_bytes);

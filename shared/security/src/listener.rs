@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use lake_proto::Fault;
 use lake_proto::host::now_ms;
+use lake_proto::listener::{Listener, Slot, SlotHandle, first_byte};
 use rustls::ServerConfig;
 use rustls::version::TLS13;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
@@ -34,10 +35,6 @@ use crate::{ALPN, ALPN_WITH_TOKEN, provider};
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
 /// A server that has just started may not have its certificate yet. Shorter than clients wait for a connection.
 const CERTIFICATE_LIMIT: Duration = Duration::from_secs(2);
-/// More clients wait in the queue of the operating system.
-const MOST_HANDSHAKES: usize = 1_024;
-/// After the operating system refused a connection, for example for want of file descriptors.
-const PAUSE: Duration = Duration::from_millis(100);
 /// What a TLS connection begins with: the type of a handshake record.
 const HANDSHAKE: u8 = 0x16;
 
@@ -60,6 +57,8 @@ pub struct Peer {
     pub link: Link,
     /// Whether the connection has ended.
     pub hangup: Hangup,
+    /// Its place on the port, which is safe once a call was admitted.
+    pub slot: SlotHandle,
 }
 
 /// The end of a connection by its client or by an error. It is recorded before the server learns of it, so a handler whose
@@ -103,6 +102,7 @@ pub enum Link {
 pub struct Connection {
     stream: Stream,
     peer: Peer,
+    _slot: Slot,
 }
 
 /// With TLS or without it.
@@ -139,49 +139,47 @@ impl Acceptor {
     ///
     /// # Errors
     /// When the handshake fails, or takes too long.
-    pub async fn accept(&self, stream: TcpStream) -> io::Result<Connection> {
-        if let Err(error) = stream.set_nodelay(true) {
-            // Without it every answer waits for the reader's delayed acknowledgement; it costs time only.
-            tracing::trace!("nodelay: {error}");
-        }
+    async fn accept(&self, stream: TcpStream, slot: Slot) -> io::Result<Connection> {
         let (local, remote) = (stream.local_addr().ok(), stream.peer_addr().ok());
         let (stream, link): (Stream, Link) = match &self.tls {
             Some((tls, credentials)) => match timeout(self.limit, protect(tls, credentials, stream)).await {
                 Ok(protected) => protected?,
                 Err(_) => return Err(io::Error::new(io::ErrorKind::TimedOut, "the client did not end its handshake")),
             },
-            None => (Box::pin(stream), Link::Plain),
+            None => {
+                first_byte(&stream).await?;
+                (Box::pin(stream), Link::Plain)
+            }
         };
-        Ok(Connection { stream, peer: Peer { local, remote, link, hangup: Hangup::default() } })
+        if matches!(link, Link::Certified(_)) {
+            slot.handle().set_logged_in();
+        }
+        let peer = Peer { local, remote, link, hangup: Hangup::default(), slot: slot.handle() };
+        Ok(Connection { stream, peer, _slot: slot })
     }
 
     /// Accepts connections until the receiver of `accepted` is gone. Failed handshakes are log lines.
     pub async fn serve(self, listener: TcpListener, accepted: mpsc::Sender<io::Result<Connection>>) {
-        let mut handshakes = JoinSet::new();
+        let (mut listener, mut handshakes) = (Listener::new(listener), JoinSet::new());
         loop {
-            let has_room = handshakes.len() < MOST_HANDSHAKES;
             let arrived = tokio::select! {
                 biased;
                 () = accepted.closed() => return,
                 Some(_) = handshakes.join_next() => continue,
-                arrived = listener.accept(), if has_room => arrived,
+                arrived = listener.accept() => arrived,
             };
             match arrived {
-                Ok((stream, remote)) => {
+                Ok((stream, remote, slot)) => {
                     let (acceptor, accepted) = (self.clone(), accepted.clone());
                     handshakes.spawn(async move {
-                        match acceptor.accept(stream).await {
+                        match acceptor.accept(stream, slot).await {
                             // When the server has ended, so has its client.
                             Ok(connection) => drop(accepted.send(Ok(connection)).await),
                             Err(error) => tracing::debug!(%remote, "a connection was not accepted: {error}"),
                         }
                     });
                 }
-                Err(error) if is_of_one_connection(&error) => {}
-                Err(error) => {
-                    tracing::warn!("a connection could not be accepted: {error}");
-                    tokio::time::sleep(PAUSE).await;
-                }
+                Err(error) => tracing::warn!("a connection could not be accepted: {error}"),
             }
         }
     }
@@ -216,12 +214,6 @@ async fn read_token(stream: &mut TlsStream<TcpStream>) -> io::Result<Token> {
     token.parse().map_err(|fault: Fault| io::Error::new(io::ErrorKind::InvalidData, fault))
 }
 
-/// Whether only the connection that was to be accepted is at fault.
-fn is_of_one_connection(error: &io::Error) -> bool {
-    use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
-    matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset)
-}
-
 impl Connected for Connection {
     type ConnectInfo = Peer;
 
@@ -232,7 +224,7 @@ impl Connected for Connection {
 
 impl AsyncRead for Connection {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let Self { stream, peer } = self.get_mut();
+        let Self { stream, peer, .. } = self.get_mut();
         let room = buffer.remaining();
         let polled = stream.as_mut().poll_read(context, buffer);
         // Both an error and the end of the stream leave the buffer as it was.
@@ -245,7 +237,7 @@ impl AsyncRead for Connection {
 
 impl AsyncWrite for Connection {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        let Self { stream, peer } = self.get_mut();
+        let Self { stream, peer, .. } = self.get_mut();
         peer.hangup.record_if_failed(stream.as_mut().poll_write(context, bytes))
     }
 
@@ -254,7 +246,7 @@ impl AsyncWrite for Connection {
         context: &mut Context<'_>,
         parts: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let Self { stream, peer } = self.get_mut();
+        let Self { stream, peer, .. } = self.get_mut();
         peer.hangup.record_if_failed(stream.as_mut().poll_write_vectored(context, parts))
     }
 
@@ -263,7 +255,7 @@ impl AsyncWrite for Connection {
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let Self { stream, peer } = self.get_mut();
+        let Self { stream, peer, .. } = self.get_mut();
         peer.hangup.record_if_failed(stream.as_mut().poll_flush(context))
     }
 

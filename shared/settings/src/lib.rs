@@ -4,6 +4,7 @@
 #![warn(missing_docs)]
 
 mod environment;
+mod pools;
 mod protection;
 
 use std::fmt::Debug;
@@ -16,6 +17,7 @@ use lake_proto::{ErrorClass, Fault};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+pub use self::pools::read_pools;
 pub use self::protection::Protection;
 
 /// The sources of a daemon's settings, and what was taken from them. `K` has the keys, each as an `Option`: clap fills it

@@ -63,3 +63,16 @@ def test_columns_have_the_capitals_and_keywords_of_their_calls(spark):
     minus = spark.udf.register("myMinus", lambda a, b: a - b, "long")
     frame = spark.range(3, 4).select(F.expr("MYMINUS(id, 1)"), minus(b="id", a=F.lit(1)))
     assert frame.first().asDict() == {"myMinus(id, 1)": 2, "myMinus(b => id, a => 1)": -2}
+
+
+def test_a_function_in_the_argument_of_repeat_is_called_once_for_a_row(spark, tmp_path):
+    calls = str(tmp_path / "calls")
+
+    def noted(number):
+        with open(calls, "a") as file:
+            file.write(str(number))
+        return "ab"
+
+    rows = spark.range(0, 4, 1, 1).select(F.repeat(F.udf(noted)("id"), 2)).collect()
+    assert [row[0] for row in rows] == ["abab"] * 4
+    assert (tmp_path / "calls").read_text() == "0123"

@@ -5,12 +5,10 @@ import argparse
 import collections
 import dataclasses
 import json
-import math
 import pathlib
 import signal
 import sys
 import tempfile
-import threading
 import time
 
 import cases
@@ -19,12 +17,12 @@ import processes
 import rows
 import tables
 import tree
+from expected import comparable, expected_rows, in_order
 from lake import RESOURCE, Answer, Lake
 
 OUTCOMES = ["equal", "different", "failed", "unanswered", "unsupported", "out of memory", "left out"]
 FAULTS = ["different", "failed", "unanswered"]
 TRAITS = ["several stages", "partitioned join", "broadcast join", "spilled on workers", "spilled in one process", "no rows"]
-DUCKDB_SECONDS = 10
 
 
 @dataclasses.dataclass
@@ -34,29 +32,11 @@ class Result:
     answer: Answer = dataclasses.field(default_factory=Answer)
 
 
-def expected_rows(database: duckdb.DuckDBPyConnection, text: str) -> list[rows.Row]:
-    for words, others in cases.FOR_DUCKDB.items():
-        text = text.replace(words, others)
-    limit = threading.Timer(DUCKDB_SECONDS, database.interrupt)
-    limit.start()
-    try:
-        return comparable(database.execute(text).fetchall())
-    finally:
-        limit.cancel()
-
-
 def found_rows(database: duckdb.DuckDBPyConnection, files: list[str]) -> list[rows.Row]:
     table = database.read_parquet(files)
     # For a time zone, DuckDB would need another package.
     columns = [f"CAST({name} AS timestamp)" if name == "m" else name for name in table.columns]
     return comparable(table.select(", ".join(columns)).fetchall())
-
-
-def comparable(found: list[rows.Row]) -> list[rows.Row]:
-    """Structs, which have no order in Python, and doubles that are not finite become texts."""
-    def is_odd(value: object) -> bool:
-        return isinstance(value, dict) or (isinstance(value, float) and not math.isfinite(value))
-    return [tuple(str(value) if is_odd(value) else value for value in row) for row in found]
 
 
 def check(database: duckdb.DuckDBPyConnection, lake: Lake, case: cases.Case) -> Result:
@@ -96,10 +76,6 @@ def is_right_without_optimizer(database: duckdb.DuckDBPyConnection, case: cases.
         return False
     finally:
         database.execute("PRAGMA enable_optimizer")
-
-
-def in_order(row: rows.Row) -> rows.Row:
-    return tuple((value is not None, isinstance(value, str), value) for value in row)
 
 
 def shrink(database: duckdb.DuckDBPyConnection, lake: Lake, case: cases.Case, result: Result,

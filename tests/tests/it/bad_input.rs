@@ -393,8 +393,8 @@ fn a_sort_larger_than_memory_spills_and_finishes() -> Result<()> {
     Ok(())
 }
 
-/// Keeps all rows of one side in memory, and that cannot spill. The rows are larger than the memory on either side.
-const CROSS_JOIN: &str = r#"
+/// Makes single values that are larger than the memory, and those cannot spill.
+const LARGE_VALUE: &str = r#"
 [[source]]
 name = "numbers"
 kind = "files"
@@ -406,20 +406,17 @@ schema = { id = "bigint", bucket = "int", amount = "decimal(12,2)" }
 name = "gold.joined"
 mode = "overwrite"
 sql = """
-WITH words AS (
-    SELECT repeat(md5(cast(a.id * 1000 + b.bucket AS string)), 4) AS word
-    FROM numbers AS a CROSS JOIN (SELECT DISTINCT bucket FROM numbers) AS b
-)
-SELECT max(a.word || b.word) AS longest FROM words AS a CROSS JOIN words AS b
+SELECT max(repeat(md5(cast(a.id * 1000 + b.bucket AS string)), 20000000)) AS longest
+FROM numbers AS a CROSS JOIN (SELECT DISTINCT bucket FROM numbers) AS b
 """
 "#;
 
 #[test]
-fn a_join_larger_than_memory_is_resource_and_the_worker_stays_up() -> Result<()> {
+fn a_value_larger_than_memory_is_resource_and_the_worker_stays_up() -> Result<()> {
     let workspace = Workspace::with_numbers(600_000)?;
-    let job = workspace.job("large", CROSS_JOIN)?;
+    let job = workspace.job("large", LARGE_VALUE)?;
     let mut cluster = Cluster::builder().worker_argument("--memory").worker_argument("512m").start(1)?;
-    // Without its limit of memory the join would take years.
+    // Without its limit of memory the step would take years.
     let submit = cluster.submit().args(["--no-supervise", "--conf", "job.timeout=10m"]);
     submit.arg(&job).run()?.failed("resource", "memory", &["gold.joined"])?;
     assert_eq!(workspace.tables_with_data(), [""; 0]);

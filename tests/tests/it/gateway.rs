@@ -1,6 +1,8 @@
 //! Clients of PostgreSQL, Arrow Flight SQL and Spark Connect read the tables that a job has written: psql, a driver, a client
 //! of columns, what PySpark sends, and people with a browser.
 
+mod limits;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{Cursor, Write as _};

@@ -13,6 +13,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use lake_engine_base::error::class_of_io;
+use lake_engine_base::memory::ChildMemory;
 use lake_proto::v1::{DriverExited, LaunchDriver};
 use lake_proto::{ErrorClass, Fault};
 use rustix::process::{Pid, Signal, kill_process_group};
@@ -80,6 +81,7 @@ impl Process {
     /// is what it was promised, 0 for no limit.
     pub(super) async fn wait(mut self, memory_bytes: u64, stop: &CancellationToken, grace: Duration) -> DriverExited {
         let limit = memory_limit(memory_bytes);
+        let mut counted = ChildMemory::new(self.pid);
         let mut found_over = None;
         let mut kill_at: Option<Instant> = None;
         let mut killed = false;
@@ -98,6 +100,7 @@ impl Process {
                     self.signal_group(Signal::KILL);
                 }
                 _ = look.tick(), if limit.is_some() && found_over.is_none() => {
+                    counted.measure();
                     let found = host::resident_bytes(self.pid).unwrap_or(0);
                     if limit.is_some_and(|limit| found > limit) {
                         found_over = Some(found);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use axum::extract::State as Extract;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use lake_engine_base::memory;
 use lake_metrics::{CONTENT_TYPE, Page, process, spark, worker};
 use lake_telemetry::trace;
 
@@ -39,6 +40,7 @@ fn figures(view: &View) -> worker::Figures {
     let pids = drivers.iter().filter(|driver| driver.end.is_none() && driver.pid > 0).map(|driver| driver.pid);
     let disk = host::disk(view.work.root());
     let cache = view.tasks.cache_counts();
+    let usage = memory::usage();
     worker::Figures {
         uptime: view.started.elapsed(),
         is_registered: matches!(*view.state.borrow(), State::Registered { .. }),
@@ -52,6 +54,9 @@ fn figures(view: &View) -> worker::Figures {
         drivers_running: view.drivers.running().len(),
         drivers_resident_bytes: pids.filter_map(host::resident_bytes).sum(),
         memory_bytes: view.offer.memory_bytes,
+        limit_bytes: usage.limit_bytes,
+        used_bytes: usage.used_bytes,
+        memory_kills: usage.kills,
         pool_bytes: view.tasks.memory_limit(),
         reserved_bytes: view.tasks.memory_used(),
         cache_bytes: cache.bytes,

@@ -28,7 +28,7 @@ use super::failure::Failed;
 use super::probe::{Counters, ProbeExec, Watch};
 use super::query::Query;
 use super::result::{self, Rows};
-use super::{build_sides, operators, pruning};
+use super::{build_sides, operators, pruning, retry};
 use crate::flight::ticket::ResultTicket;
 use crate::shuffle::blocks::StageFiles;
 use crate::shuffle::fetch::Sources;
@@ -98,6 +98,11 @@ async fn execute(attempt: &Attempt, watch: &Arc<Watch>) -> Result<Output, Failed
         .map_err(|error| undecodable(error.into()))?;
     let (plan, swapped) =
         build_sides::put(plan, context.session_config().options()).map_err(|error| undecodable(error.into()))?;
+    let context = match retry::batch_size(&plan, context.session_config().batch_size(), attempt.launch.memory_failures)
+    {
+        Some(rows) => attempt.query.with_batch_size(&context, rows)?,
+        None => context,
+    };
     lake_proto::point::reached("task-before-rows");
     let mut output = run_plan(attempt, watch, plan, context).await?;
     attempt.query.broadcasts.linger(attempt.stage);
@@ -198,7 +203,8 @@ async fn collect_rows(
     let readable = with_own_operators(attempt, plan).map_err(|error| Failed::of_writer(error, &shuffle))?;
     let root: Arc<dyn ExecutionPlan> = Arc::new(ProbeExec::new(readable, watch.clone()));
     let file = attempt.work.result_file(&attempt.query.id, attempt.stage, attempt.number);
-    let cores = usize::try_from(attempt.launch.cores).unwrap_or(1);
+    // After a failure for memory, it holds further cores only to keep other tasks away.
+    let cores = if attempt.launch.memory_failures > 0 { 1 } else { usize::try_from(attempt.launch.cores).unwrap_or(1) };
     let rows = match result::collect(root, context, cores, file).await {
         Ok(rows) => rows,
         Err(result::Error::Plan(error)) => return Err(blame(watch, error, &shuffle)),

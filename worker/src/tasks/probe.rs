@@ -25,6 +25,7 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Pla
 use futures::{Stream, StreamExt};
 use lake_engine_base::EngineError;
 use lake_engine_base::batches::compact;
+use lake_engine_base::memory::Account;
 use lake_engine_delta::is_actions;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
@@ -74,6 +75,8 @@ pub(super) struct Watch {
     first_error: Mutex<Option<Arc<DataFusionError>>>,
     // What is below the probe: not the plan that was decoded, because Ballista makes nodes anew.
     plan: Mutex<Option<Arc<dyn ExecutionPlan>>>,
+    // Writers spawn their tasks past DataFusion, so the account does not follow by itself.
+    account: Account,
     // It is dropped when the attempt has ended, which signals the end.
     _alive: DropGuard,
 }
@@ -81,7 +84,14 @@ pub(super) struct Watch {
 impl Watch {
     /// `stop` ends the streams; `alive` is dropped with the last reference to this.
     pub(super) fn new(stop: CancellationToken, counters: Arc<Counters>, alive: DropGuard) -> Self {
-        Self { stop, counters, first_error: Mutex::new(None), plan: Mutex::new(None), _alive: alive }
+        Self {
+            stop,
+            counters,
+            first_error: Mutex::new(None),
+            plan: Mutex::new(None),
+            account: Account::current(),
+            _alive: alive,
+        }
     }
 
     /// The first error that passed, as its type was below the writer.
@@ -179,7 +189,8 @@ impl ExecutionPlan for ProbeExec {
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         self.watch.executes(&self.input);
-        let started = catch_unwind(AssertUnwindSafe(|| self.input.execute(partition, context)));
+        let started =
+            catch_unwind(AssertUnwindSafe(|| self.watch.account.enter(|| self.input.execute(partition, context))));
         let mut input =
             started.unwrap_or_else(|panic| Err(panicked(panic.as_ref()))).map_err(|error| self.watch.note(error))?;
         if self.compacts {
@@ -189,7 +200,7 @@ impl ExecutionPlan for ProbeExec {
         }
         Ok(Box::pin(ProbeStream {
             schema: input.schema(),
-            input: Some(input),
+            input: Some(self.watch.account.stream(input)),
             cancelled: Box::pin(self.watch.stop.clone().cancelled_owned()),
             counters: (!is_actions(&self.input.schema())).then(|| self.watch.counters.clone()),
             watch: self.watch.clone(),

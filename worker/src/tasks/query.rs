@@ -7,6 +7,7 @@ use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::prelude::SessionConfig;
+use lake_engine_base::memory::QueryPool;
 use lake_engine_operators::python::Pool;
 use lake_engine_session::session::{cluster_config, task_context, with_settings};
 use lake_engine_stores::{Guard, Profiles, RetryLimit, Stores};
@@ -90,8 +91,17 @@ impl Query {
     /// The context of one attempt.
     pub(super) fn context(&self, task: String) -> Result<Arc<TaskContext>, Fault> {
         let Session { config, shared } = self.session.as_ref().map_err(Clone::clone)?;
-        let context = task_context(Some(task), &self.id, config.clone(), &shared.functions, shared.runtime.clone());
+        let memory_pool = QueryPool::over(shared.runtime.memory_pool.clone());
+        let runtime = Arc::new(RuntimeEnv { memory_pool, ..shared.runtime.as_ref().clone() });
+        let context = task_context(Some(task), &self.id, config.clone(), &shared.functions, runtime);
         Ok(Arc::new(context))
+    }
+
+    /// The context of the same attempt, with batches of so many rows.
+    pub(super) fn with_batch_size(&self, context: &TaskContext, rows: usize) -> Result<Arc<TaskContext>, Fault> {
+        let Session { shared, .. } = self.session.as_ref().map_err(Clone::clone)?;
+        let config = context.session_config().clone().with_batch_size(rows);
+        Ok(Arc::new(task_context(context.task_id(), &self.id, config, &shared.functions, context.runtime_env())))
     }
 }
 

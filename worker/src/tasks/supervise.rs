@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use futures::TryFutureExt;
 use lake_engine_base::EngineError;
+use lake_engine_base::memory::Account;
 use lake_proto::codes;
 use lake_proto::v1::Ack;
 use lake_proto::v1::task_status::Outcome;
@@ -32,7 +33,8 @@ impl Tasks {
         let (query, lineage) = (attempt.query.clone(), attempt.launch.lineage);
         let (ended, stop) = (CancellationToken::new(), attempt.stop.clone());
         let spill = self.work.spill();
-        let run = attempt::run(attempt, ended.clone().drop_guard())
+        let run = Account::open()
+            .scope(Box::pin(attempt::run(attempt, ended.clone().drop_guard())))
             .map_err(move |failed: Failed| failed.blame_spill_directory(&spill));
         let outcome = match self.compute.spawn(run.in_current_span()) {
             Err(error) => Err(Failed::from(error)),

@@ -23,7 +23,9 @@ use std::time::Instant;
 
 use arrow::datatypes::SchemaRef;
 use console::Term;
-use futures::StreamExt as _;
+use futures::future::{BoxFuture, Shared};
+use futures::{FutureExt as _, StreamExt as _};
+use lake_engine_base::cancellation;
 use lake_engine_warehouse::{
     self as warehouse, Answer, ClusterOptions, EntryKind, Masters, Session, Warehouse, WarehouseOptions,
 };
@@ -164,16 +166,29 @@ struct Client<'a> {
     has_file: Cell<bool>,
 }
 
+/// The outcome of a statement, or the signal that has ended it, even while it was planned.
+async fn until<S: Clone + Send + Sync + 'static>(
+    signal: &Shared<BoxFuture<'static, S>>,
+    statement: impl Future<Output = Result<Next, Fault>>,
+) -> Result<Result<Next, Fault>, S> {
+    let polled = signal.clone();
+    let statement = cancellation::scope(move || polled.clone().now_or_never().is_some(), statement);
+    tokio::select! {
+        biased;
+        caught = signal.clone() => Err(caught),
+        outcome = statement => signal.peek().cloned().map_or(Ok(outcome), Err),
+    }
+}
+
 impl Client<'_> {
     /// Runs statements to the first that fails, and gives the exit code.
     async fn script(&self, text: &str) -> Result<u8, Failed> {
         let mut signals = Signals::default();
         signals.catch()?;
+        let signal = async move { signals.next().await }.boxed().shared();
         for statement in Script::read(text, self.language).all() {
-            let outcome = tokio::select! {
-                outcome = Box::pin(self.run(statement)) => outcome,
-                name = signals.next() => Err(interrupted(name)),
-            };
+            let outcome =
+                until(&signal, Box::pin(self.run(statement))).await.unwrap_or_else(|name| Err(interrupted(name)));
             match outcome {
                 Ok(Next::Another) => {}
                 Ok(Next::End) => break,

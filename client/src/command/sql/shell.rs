@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use futures::FutureExt as _;
 use lake_engine_warehouse::Warehouse;
 use lake_job::Language;
 use lake_proto::{ErrorClass, Fault};
@@ -18,7 +19,7 @@ use tokio::task::JoinSet;
 
 use super::script::Script;
 use super::words::Words;
-use super::{Client, Next, explained, note, say};
+use super::{Client, Next, explained, note, say, until};
 
 const PROMPT: &str = "lake> ";
 const HISTORY: &str = ".lake_sql_history";
@@ -69,12 +70,10 @@ pub(super) async fn run(client: &Client<'_>) -> Result<(), Fault> {
 /// Runs what was typed to the first statement that fails.
 async fn answer(client: &Client<'_>, line: &str) -> Next {
     for statement in Script::read(line, client.language).all() {
-        let outcome = tokio::select! {
-            outcome = Box::pin(client.run(statement)) => outcome,
-            _ = tokio::signal::ctrl_c() => {
-                say("cancelled");
-                return Next::Another;
-            }
+        let signal = tokio::signal::ctrl_c().map(drop).boxed().shared();
+        let Ok(outcome) = until(&signal, Box::pin(client.run(statement))).await else {
+            say("cancelled");
+            return Next::Another;
         };
         match outcome {
             Ok(Next::Another) => {}

@@ -17,8 +17,14 @@ use super::plain::{lower_first, plain, unqualified};
 const COLUMNS_SHOWN: usize = 30;
 
 /// Parts of the names under which operators reserve memory, and what users call them.
-const MEMORY_CONSUMERS: [(&str, &str); 5] =
-    [("Join", "a join"), ("SMJ", "a join"), ("Sort", "a sort"), ("TopK", "a sort"), ("Aggregat", "an aggregation")];
+const MEMORY_CONSUMERS: [(&str, &str); 6] = [
+    ("Window", "a window"),
+    ("Join", "a join"),
+    ("SMJ", "a join"),
+    ("Sort", "a sort"),
+    ("TopK", "a sort"),
+    ("Aggregat", "an aggregation"),
+];
 
 /// What DataFusion says. Of several mistakes in one statement, all.
 pub(crate) fn of_datafusion(error: &DataFusionError) -> String {

@@ -19,6 +19,7 @@ use futures::future::BoxFuture;
 use lake_engine_base::EngineError;
 use lake_engine_base::column_cache::ColumnCache;
 use lake_engine_base::error::BAD_FILE;
+use lake_engine_base::memory;
 use lake_proto::ErrorClass;
 use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt};
 use parquet::arrow::arrow_reader::ArrowReaderOptions;
@@ -153,6 +154,7 @@ impl AsyncFileReader for Reader {
             match self.inner.get_bytes(range).await {
                 Ok(bytes) => {
                     self.read.add(bytes.len());
+                    memory::charge(bytes.len());
                     Ok(bytes)
                 }
                 Err(error) => Err(failed(self.store.as_ref(), &self.file.object_meta, error.into()).await),
@@ -166,7 +168,9 @@ impl AsyncFileReader for Reader {
         async move {
             match self.inner.get_byte_ranges(ranges).await {
                 Ok(parts) => {
-                    self.read.add(parts.iter().map(Bytes::len).sum());
+                    let bytes = parts.iter().map(Bytes::len).sum();
+                    self.read.add(bytes);
+                    memory::charge(bytes);
                     Ok(parts)
                 }
                 Err(error) => Err(failed(self.store.as_ref(), &self.file.object_meta, error.into()).await),

@@ -40,6 +40,22 @@ async fn changes_come_in_any_order_and_each_is_counted_once() {
 }
 
 #[tokio::test]
+async fn files_that_are_rewritten_do_not_enter_the_column_cache() {
+    let folder = folder();
+    let step = |sql: &str| format!("sql = \"{sql}\"\nmode = \"merge\"\nkeys = [\"id\"]");
+    // A smaller file would never be cached.
+    run(&folder, &step("SELECT value AS id, md5(CAST(value AS text)) AS hash FROM range(5000)"), 1).await.unwrap();
+    let pipeline = job(&folder, &step("SELECT 7 AS id, 'new' AS hash"));
+    let stores = Arc::new(Stores::new(profiles(&pipeline)));
+    let runtime = session::runtime(256 << 20, folder.path()).unwrap();
+    let identity = Identity { run_id: "run-2".to_owned(), run_number: 2, moment: DateTime::UNIX_EPOCH };
+    let (runner, (progress, _watched)) = (Arc::new(LocalRunner::new(1, runtime.clone())), watch::channel(Vec::new()));
+    let second = Run::new(pipeline, identity, stores, runtime.clone(), runner, Arc::new(Alone), progress);
+    assert_eq!(counts(&second.execute(Vec::new()).await.unwrap()[0]).updated, 1);
+    assert_eq!(lake_engine_base::column_cache::counts(runtime.memory_pool.as_ref()).loads, 0);
+}
+
+#[tokio::test]
 async fn a_newer_row_with_the_same_values_keeps_older_ones_out() {
     // Names that begin with `_` are left out where rows are compared, but not this one.
     let history = "mode = \"scd2\"\nlate = \"ignore\"";

@@ -61,6 +61,23 @@ async fn cells_have_their_types_and_errors_are_null_and_counted() {
 }
 
 #[tokio::test]
+async fn a_cell_beyond_the_limit_is_refused_however_it_is_written() {
+    let half = "x".repeat(1 << 19);
+    let runs = format!("<r><t>{half}</t></r>").repeat(2);
+    let tag = format!("<t a=\"{}\">x</t>", half.repeat(17));
+    for (content, fits) in [(format!("{runs}<r><t>x</t></r>"), false), (runs, true), (tag, false)] {
+        let fixture = Fixture::new();
+        fixture.write("in.xlsx", workbook(&format!("<row><c t=\"inlineStr\"><is>{content}</is></c></row>"), OTHER));
+        let mut source = fixture.source(FileFormat::Xlsx, "in.xlsx", ParseMode::FailFast);
+        source.excel.header = false;
+        match fixture.rows(&source, "SELECT octet_length(_c0) AS n FROM src").await {
+            Ok(rows) => assert!(fits && rows == ["n", "1048576"], "{rows:?}"),
+            Err(error) => assert!(!fits && error.to_string().contains("more than 1 MiB"), "{error}"),
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_sheet_a_range_and_declared_columns_are_taken_as_the_job_says() {
     let fixture = Fixture::new();
     fixture.write("in.xlsx", workbook(SALES, OTHER));

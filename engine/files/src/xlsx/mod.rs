@@ -15,7 +15,7 @@ use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use lake_engine_base::malformed::Reading;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::Zone;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, Result, memory};
 use lake_job::ExcelOptions;
 use lake_proto::ErrorClass;
 
@@ -96,7 +96,9 @@ async fn load(file: OpenFile, excel: ExcelOptions) -> Result<(Table, Vec<String>
     }
     let bytes = file.range(0..size).await?;
     let load = SpawnedTask::spawn_blocking(move || {
-        let workbook = Workbook::open(bytes).map_err(|problem| file.bad(problem))?;
+        // A read that the memory limit has ended is no fault of the file.
+        let failed = |problem: String| memory::check().map_or_else(EngineError::from, |()| file.bad(problem));
+        let workbook = Workbook::open(bytes).map_err(failed)?;
         let part = sheet_of(&workbook, &excel, &file.name)?;
         let range = match &excel.range {
             Some(text) => Range::parse(text).ok_or_else(|| {
@@ -105,7 +107,7 @@ async fn load(file: OpenFile, excel: ExcelOptions) -> Result<(Table, Vec<String>
             })?,
             None => Range::ALL,
         };
-        let (rows, merged) = sheet::rows(&workbook, &part, range).map_err(|problem| file.bad(problem))?;
+        let (rows, merged) = sheet::rows(&workbook, &part, range).map_err(failed)?;
         let begin = excel.range.is_some().then_some(range.columns.0);
         let others = other_sheets(&workbook, &excel, &file.name);
         let mut table = Table::new(rows, workbook.texts, excel.header, begin);
@@ -164,6 +166,8 @@ impl Rows {
                 arrays.push(new_null_array(field.data_type(), rows.len()));
                 continue;
             };
+            let bytes = rows.iter().filter_map(|row| row.cells.get(*at)).map(|cell| self.table.shared_bytes(cell));
+            memory::ensure_room(bytes.sum(), "a column of the workbook")?;
             let text = |row: &Row| row.cells.get(*at).and_then(|cell| self.table.text(cell));
             let texts: StringViewArray = rows.iter().map(text).collect();
             let mut failed = Vec::new();

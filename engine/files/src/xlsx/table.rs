@@ -74,6 +74,11 @@ impl Table {
         text_of(cell, &self.texts)
     }
 
+    /// The length of the shared text that the cell refers to. Any number of cells can refer to the same one.
+    pub(super) fn shared_bytes(&self, cell: &Cell) -> usize {
+        if let Cell::Shared(at) = cell { self.texts.get(*at).map_or(0, String::len) } else { 0 }
+    }
+
     /// What the author should know of the types of columns.
     pub(super) fn doubts(&self) -> Vec<String> {
         let doubt = |column| {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{BufReader, Read};
 
 use bytes::Bytes;
+use lake_engine_base::memory;
 use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::{BytesStart, Event};
 
@@ -11,6 +12,12 @@ use crate::unzip::Archive;
 
 /// What old workbooks, and those with a password, begin with.
 const COMPOUND_FILE: &[u8] = b"\xd0\xcf\x11\xe0";
+
+/// Excel itself stops at 32,767 characters. Compressed, a cell of gigabytes fits into a small file.
+const MAX_CELL_BYTES: usize = 1 << 20;
+/// Of one tag or run of characters, which the XML reader buffers whole. Lists of ranges in attributes can be long.
+const MAX_EVENT_BYTES: u64 = 8 << 20;
+const EVENTS_PER_MEMORY_CHECK: usize = 64;
 
 /// Fewer zeros are those of numbers, such as months. No number has more digits.
 const DIGITS_OF_CODES: std::ops::RangeInclusive<usize> = 3..=18;
@@ -105,11 +112,20 @@ pub(super) fn walk(
     part: BufReader<Box<dyn Read>>,
     mut visit: impl FnMut(Event<'_>) -> Result<(), String>,
 ) -> Result<(), String> {
-    let mut reader = quick_xml::Reader::from_reader(part);
+    let mut reader = quick_xml::Reader::from_reader(part.take(MAX_EVENT_BYTES));
     reader.config_mut().expand_empty_elements = true;
-    let mut buffer = Vec::new();
+    let (mut buffer, mut events) = (Vec::new(), 0_usize);
     loop {
-        match reader.read_event_into(&mut buffer) {
+        events += 1;
+        if events.is_multiple_of(EVENTS_PER_MEMORY_CHECK) {
+            memory::check().map_err(|error| error.to_string())?;
+        }
+        reader.get_mut().set_limit(MAX_EVENT_BYTES);
+        let event = reader.read_event_into(&mut buffer);
+        if reader.get_ref().limit() == 0 {
+            return Err(too_long());
+        }
+        match event {
             Ok(Event::Eof) => return Ok(()),
             Ok(event) => visit(event)?,
             Err(quick_xml::Error::Io(error)) => return Err(error.to_string()),
@@ -131,7 +147,7 @@ pub(super) fn attribute(element: &BytesStart<'_>, name: &[u8]) -> Result<Option<
     Ok(None)
 }
 
-/// Adds the characters of an event to a text.
+/// Adds the characters of an event to the text of a cell, up to [`MAX_CELL_BYTES`].
 pub(super) fn add_text(event: &Event<'_>, text: &mut String) -> Result<(), String> {
     let damaged = |error: &dyn std::fmt::Display| format!("its XML is damaged: {error}");
     match event {
@@ -147,7 +163,14 @@ pub(super) fn add_text(event: &Event<'_>, text: &mut String) -> Result<(), Strin
         },
         _ => {}
     }
-    Ok(())
+    if text.len() > MAX_CELL_BYTES { Err(too_long()) } else { Ok(()) }
+}
+
+fn too_long() -> String {
+    format!(
+        "it has a value of more than {} MiB, the limit for a cell; shorten it, or save the sheet as csv",
+        MAX_CELL_BYTES >> 20
+    )
 }
 
 /// `_x000D_` to the character that it stands for.

@@ -65,7 +65,7 @@ fn is_expression(dialect: &dyn Dialect, tokens: &[TokenWithSpan]) -> bool {
     parser.parse_expr().is_ok() && parser.peek_token().token == Token::EOF
 }
 
-fn keyword(token: &Token) -> Keyword {
+pub(super) fn keyword(token: &Token) -> Keyword {
     match token {
         Token::Word(word) => word.keyword,
         _ => Keyword::NoKeyword,

@@ -15,7 +15,7 @@ const OR: &[BinaryOperator] = &[BinaryOperator::Or];
 
 /// Gives each `IS [NOT] DISTINCT FROM` the right side that it has in SQL. The tree must be as the parser has made it, with a node
 /// for each pair of parentheses.
-pub fn bind_distinct(tree: &mut dyn Tree) {
+pub(super) fn bind_distinct(tree: &mut dyn Tree) {
     let _ = each_expression_mut(tree, |node| {
         bind(node);
         ControlFlow::<()>::Continue(())

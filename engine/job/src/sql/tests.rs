@@ -83,6 +83,26 @@ fn statements_too_deep_for_the_stack_are_refused_and_long_ones_are_not() {
 }
 
 #[test]
+fn long_chains_are_balanced_in_their_order() {
+    for (start, link) in [("SELECT ", " OR x = "), ("SELECT ", " AND x <> "), ("SELECT 1, ", " UNION ALL SELECT 1, ")] {
+        let chain = |links: usize| (0..=links).map(|number| number.to_string()).collect::<Vec<_>>().join(link);
+        let text = format!("{start}{}", chain(6_000));
+        assert_eq!(super::parse_statement(Language::DataFusion, &text).unwrap().to_string(), text);
+        assert!(problem(&format!("{start}{}", chain(10_001))).message.contains("at most 10000"), "{link}");
+    }
+    assert!(problem(&format!("SELECT 1{}", " EXCEPT SELECT 1".repeat(1_001))).message.contains("less deeply"));
+    reads(&format!("SELECT CASE {}END", "WHEN x = 1 THEN 2 ".repeat(3_000)));
+}
+
+#[test]
+fn a_type_has_at_most_200_levels() {
+    reads(&format!("SELECT CAST(NULL AS int{})", "[]".repeat(200)));
+    for deep in [format!("int{}", "[]".repeat(201)), format!("{}int{}", "ARRAY<".repeat(201), ">".repeat(201))] {
+        assert!(problem(&format!("SELECT CAST(NULL AS {deep})")).message.contains("200 levels"));
+    }
+}
+
+#[test]
 fn a_query_may_name_many_tables_and_not_any_number_of_them() {
     let query = |tables: usize| {
         let names: Vec<String> = (0..tables).map(|number| format!("t{number}")).collect();

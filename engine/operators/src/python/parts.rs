@@ -35,7 +35,7 @@ use tokio::time::timeout;
 use super::Task;
 use super::process::{decoded, encoded, read, write};
 use super::ready::{Ready, Wire, damaged};
-use crate::yielding;
+use crate::{spilling_joins, spilling_sorts, yielding};
 
 const NAME: &str = "PythonMapExec";
 /// Batches that wait for their reader.
@@ -180,7 +180,11 @@ impl ExecutionPlan for PythonMapExec {
 
     fn execute(&self, _: usize, context: Arc<TaskContext>) -> DataFusionResult<SendableRecordBatchStream> {
         // No pass over the plan has seen the input of a closed node.
-        let input = if self.is_open { self.input.clone() } else { yielding::put(self.input.clone())? };
+        let input = if self.is_open {
+            self.input.clone()
+        } else {
+            spilling_joins::put(yielding::put(spilling_sorts::put(self.input.clone())?)?)?
+        };
         let rows = through(self.function.clone(), execute_stream(input, context)?);
         let projection = self.projection.clone();
         let rows = rows.map(move |batch| -> DataFusionResult<RecordBatch> { Ok(batch?.project(&projection)?) });

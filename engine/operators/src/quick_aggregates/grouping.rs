@@ -34,7 +34,7 @@ enum Next {
     Emit,
     /// Hand on the states, and then each row as it comes.
     Pass,
-    /// DataFusion's operator goes on, with this batch if it was not added.
+    /// The general operator goes on, with this batch if it was not added.
     HandOver(Option<RecordBatch>),
 }
 
@@ -186,12 +186,12 @@ impl Operator {
         Ok(states.boxed())
     }
 
-    /// What DataFusion's operator makes of the rows.
+    /// What the general operator makes of the rows.
     fn plain(&self, rows: Batches) -> Result<Batches> {
         self.run(&over(&self.aggregate, vec![opened(self.aggregate.input().schema(), rows)])?)
     }
 
-    /// The results of a single aggregation, by a final one of DataFusion over the states of the table and of the rows.
+    /// The results of a single aggregation, by a final one over the states of the table and of the rows.
     fn merged(&self, table: Table, memory: MemoryReservation, rows: Batches) -> Result<Batches> {
         let (aggregate, results) = (&self.aggregate, self.aggregate.schema());
         let (keys, functions) = (aggregate.group_expr().as_final(), aggregate.aggr_expr().to_vec());
@@ -214,6 +214,7 @@ impl Operator {
     }
 
     fn run(&self, plan: &Arc<dyn ExecutionPlan>) -> Result<Batches> {
+        let plan = crate::spilling_aggregates::wrap(plan).unwrap_or_else(|| Arc::clone(plan));
         let rows = plan.execute(0, Arc::clone(&self.context))?;
         for metric in plan.metrics().unwrap_or_default().iter() {
             self.metrics.register(Arc::clone(metric));

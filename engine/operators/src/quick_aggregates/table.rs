@@ -13,6 +13,7 @@ use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode, aggreg
 use lake_kernels::aggregates::{Groups, Total, Totals};
 
 use super::min_max::create_accumulator;
+use crate::spilling::evaluate;
 
 /// With so few groups, a batch is counted and summed by itself, and the functions get only its totals.
 const FEW_GROUPS: usize = 256;
@@ -64,12 +65,12 @@ impl Table {
 
     /// Adds the rows, and answers with the group of each. `None`, and nothing changes, when it cannot hold their keys.
     pub(super) fn add(&mut self, batch: &RecordBatch) -> Result<Option<Vec<usize>>> {
-        let Some(numbers) = self.groups.number(&evaluated(&self.keys, batch)?) else { return Ok(None) };
+        let Some(numbers) = self.groups.number(&evaluate(&self.keys, batch)?) else { return Ok(None) };
         let count = self.groups.count();
         let few: Option<Vec<usize>> = (count <= FEW_GROUPS).then(|| (0..count).collect());
         let mut totals = Totals::new(&numbers, count);
         for function in &mut self.functions {
-            let values = evaluated(&function.arguments, batch)?;
+            let values = evaluate(&function.arguments, batch)?;
             if self.merges {
                 function.accumulator.merge_batch(&values, &numbers, count)?;
             } else if let (Some(all), Some(total), [column]) = (&few, &function.total, values.as_slice())
@@ -87,9 +88,9 @@ impl Table {
 
     /// Each row of values as a group of its own, with its states.
     pub(super) fn passed(&self, batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch> {
-        let mut columns = evaluated(&self.keys, batch)?;
+        let mut columns = evaluate(&self.keys, batch)?;
         for function in &self.functions {
-            let (values, filter) = (evaluated(&function.arguments, batch)?, function.filtered(batch)?);
+            let (values, filter) = (evaluate(&function.arguments, batch)?, function.filtered(batch)?);
             columns.extend(function.accumulator.convert_to_state(&values, filter.as_ref())?);
         }
         Ok(RecordBatch::try_new(Arc::clone(schema), columns)?)
@@ -140,8 +141,4 @@ fn total_of(function: &AggregateFunctionExpr) -> Result<Option<Total>> {
         ("avg", [DataType::UInt64, DataType::Decimal128(..)]) => Some(Total::Average(kinds[1].clone())),
         _ => None,
     })
-}
-
-fn evaluated(expressions: &[PhysicalExprRef], batch: &RecordBatch) -> Result<Vec<ArrayRef>> {
-    expressions.iter().map(|expression| expression.evaluate(batch)?.into_array(batch.num_rows())).collect()
 }

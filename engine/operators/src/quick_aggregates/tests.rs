@@ -64,7 +64,7 @@ async fn compared(session: &SessionContext, sql: &str) -> Vec<MetricsSet> {
 #[tokio::test]
 async fn groups_are_those_of_datafusion() {
     let folder = tempfile::tempdir().unwrap();
-    // So many different long texts that DataFusion's operator takes over on the way.
+    // So many different long texts that the general operator takes over on the way.
     let texts =
         [1, 2, 3, 4, 5, 6].map(|n| format!("late || CAST(sparse AS VARCHAR) || 'long enough text {n}'")).join(", ");
     for (partitions, is_on) in [(1, true), (2, true), (2, false)] {
@@ -165,7 +165,7 @@ async fn other_keys_other_functions_and_sorted_rows_are_left_alone() {
 }
 
 #[tokio::test]
-async fn groups_that_do_not_fit_are_spilled_by_datafusion() {
+async fn groups_that_do_not_fit_are_spilled() {
     let folder = tempfile::tempdir().unwrap();
     let sql = "SELECT count(*), sum(k), sum(n), min(n), sum(s) FROM \
                (SELECT value * 7919 % 60000 AS k, count(*) AS n, sum(value) AS s FROM range(120000) GROUP BY 1)";

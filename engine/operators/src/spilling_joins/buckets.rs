@@ -1,77 +1,97 @@
 //! The rows of one side of a join, divided into files by their keys. Edge.
 
-use std::sync::Arc;
-
 use arrow::array::{Array, ArrayRef, RecordBatch, UInt32Array};
 use arrow::buffer::NullBuffer;
 use arrow::compute::take_record_batch;
-use datafusion::common::NullEquality;
 use datafusion::common::hash_utils::{RandomState, create_hashes};
+use datafusion::common::{JoinSide, NullEquality};
 use datafusion::error::Result;
-use datafusion::execution::{SendableRecordBatchStream, SpillFile};
-use datafusion::physical_expr::PhysicalExprRef;
-use datafusion::physical_plan::{EmptyRecordBatchStream, SpillManager};
+use datafusion::execution::SendableRecordBatchStream;
 use futures::TryStreamExt;
+use lake_kernels::views::compact;
+
+use super::condition::Join;
+use super::spilled::GraceJoin;
+use crate::spill_files::{SpilledRows, value_bytes};
+use crate::yielding::time_sliced;
 
 /// Files of one side. All of them are open at once, and each gets a part of every batch.
 const BUCKETS: usize = 16;
 
-/// How rows find their file. Equal keys of both sides find the same one.
-pub(super) struct Division {
-    pub(super) keys: Vec<PhysicalExprRef>,
-    pub(super) nulls: NullEquality,
-    /// How often the rows were divided before. Each time needs another hash, and shuffles have used one, too.
-    pub(super) depth: u64,
+/// Equal keys of both sides are in the same part. A join without keys has one part.
+#[derive(Debug, Clone)]
+pub(super) struct Buckets {
+    pub(super) parts: Vec<SpilledRows>,
+    pub(super) has_null_key: bool,
 }
 
-/// A file, which is removed when it has been read or is dropped.
-pub(super) struct Bucket {
-    files: SpillManager,
-    /// None without rows.
-    file: Option<Arc<dyn SpillFile>>,
-}
-
-impl Bucket {
-    pub(super) fn rows(self) -> Result<SendableRecordBatchStream> {
-        match self.file {
-            Some(file) => self.files.read_spill_as_stream_unbuffered(file, None),
-            None => Ok(Box::pin(EmptyRecordBatchStream::new(Arc::clone(self.files.schema())))),
+impl Buckets {
+    /// `depth` says how often the rows were divided before. Each time needs another hash, and shuffles have used one, too.
+    pub(super) async fn write(
+        grace: &GraceJoin,
+        side: JoinSide,
+        rows: SendableRecordBatchStream,
+        depth: u64,
+    ) -> Result<Self> {
+        let count = if grace.join.hash().is_some() { BUCKETS } else { 1 };
+        let parts = vec![SpilledRows::new(&grace.context, &grace.spilled, rows.schema()); count];
+        let mut open = Vec::with_capacity(count);
+        for part in &parts {
+            open.push(part.manager().create_in_progress_file("a join")?);
         }
-    }
-}
-
-impl Division {
-    /// Writes all rows.
-    pub(super) async fn write(&self, mut rows: SendableRecordBatchStream, files: SpillManager) -> Result<Vec<Bucket>> {
-        let open = (0..BUCKETS).map(|_| files.create_in_progress_file("a join"));
-        let mut open = open.collect::<Result<Vec<_>>>()?;
+        // Rows that were collected before come from no operator that would yield.
+        let (mut buckets, mut rows) = (Self { parts, has_null_key: false }, time_sliced(rows));
         while let Some(batch) = rows.try_next().await? {
-            for (file, positions) in open.iter_mut().zip(self.positions(&batch)?) {
-                if !positions.is_empty() {
-                    file.append_batch(&take_record_batch(&batch, &UInt32Array::from(positions))?)?;
+            let pieces = buckets.divide(&grace.join, side, batch, depth)?;
+            for ((file, part), piece) in open.iter_mut().zip(&mut buckets.parts).zip(pieces) {
+                if piece.num_rows() > 0 {
+                    file.append_batch(&compact(&piece)?)?;
+                    part.rows += piece.num_rows();
+                    part.bytes += value_bytes(&piece);
                 }
             }
         }
-        open.iter_mut().map(|file| Ok(Bucket { files: files.clone(), file: file.finish()? })).collect()
+        for (file, part) in open.iter_mut().zip(&mut buckets.parts) {
+            part.files.extend(file.finish()?);
+        }
+        Ok(buckets)
     }
 
-    /// The rows of the batch for each file.
-    fn positions(&self, batch: &RecordBatch) -> Result<Vec<Vec<u32>>> {
-        let keys = self.keys.iter().map(|key| key.evaluate(batch)?.into_array(batch.num_rows()));
+    pub(super) fn merge(mut self, other: Self) -> Self {
+        self.has_null_key |= other.has_null_key;
+        self.parts.iter_mut().zip(other.parts).for_each(|(part, more)| part.append(more));
+        self
+    }
+
+    pub(super) fn rows(&self) -> usize {
+        self.parts.iter().map(|part| part.rows).sum()
+    }
+
+    /// The rows of the batch for each part.
+    fn divide(&mut self, join: &Join, side: JoinSide, batch: RecordBatch, depth: u64) -> Result<Vec<RecordBatch>> {
+        let Some(hash) = join.hash() else { return Ok(vec![batch]) };
+        let keys = hash.on().iter().map(|(left, right)| if side == JoinSide::Left { left } else { right });
+        let keys = keys.map(|key| key.evaluate(&batch)?.into_array(batch.num_rows()));
         let keys = keys.collect::<Result<Vec<ArrayRef>>>()?;
         let mut hashes = vec![0; batch.num_rows()];
-        let seed = (self.depth + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let seed = (depth + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         create_hashes(&keys, &RandomState::with_seed(seed), &mut hashes)?;
+        let nulls = keys.iter().fold(None, |all, key| NullBuffer::union(all.as_ref(), key.logical_nulls().as_ref()));
+        self.has_null_key |= nulls.as_ref().is_some_and(|nulls| nulls.null_count() > 0);
         // Such rows match nothing, wherever they are. Often there are very many.
-        let unmatched = (self.nulls == NullEquality::NullEqualsNothing)
-            .then(|| keys.iter().fold(None, |all, key| NullBuffer::union(all.as_ref(), key.logical_nulls().as_ref())))
-            .flatten();
+        let unmatched = nulls.filter(|_| join.nulls() == NullEquality::NullEqualsNothing);
         let mut positions = vec![Vec::new(); BUCKETS];
         for ((row, hash), position) in hashes.into_iter().enumerate().zip(0_u32..) {
             let is_unmatched = unmatched.as_ref().is_some_and(|nulls| nulls.is_null(row));
             let number = if is_unmatched { row } else { usize::from(hash.to_be_bytes()[1]) };
             positions[number % BUCKETS].push(position);
         }
-        Ok(positions)
+        let take = |rows: Vec<u32>| -> Result<RecordBatch> {
+            if batch.num_columns() == 0 {
+                return Ok(batch.slice(0, rows.len()));
+            }
+            Ok(take_record_batch(&batch, &UInt32Array::from(rows))?)
+        };
+        positions.into_iter().map(take).collect()
     }
 }

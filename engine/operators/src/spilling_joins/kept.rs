@@ -3,19 +3,11 @@
 //! It copies that side into one batch. And each batch that it answers lists every buffer of text of that side, so a join that
 //! keeps the answer of another has the product of both numbers of batches, and answers that in each of its own.
 
-use std::fmt;
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, GenericByteViewArray, RecordBatch};
 use arrow::datatypes::{ByteViewType, DataType};
-use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::error::Result;
-use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::PhysicalExpr;
-use datafusion::physical_plan::metrics::MetricsSet;
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
-use futures::StreamExt;
 
 /// Scans and filters answer no more buffers than these for a column.
 const FEW_BUFFERS: usize = 8;
@@ -57,72 +49,6 @@ pub(super) fn copy_bytes(batch: &RecordBatch) -> usize {
         other => column.len() * other.primitive_width().unwrap_or(0),
     };
     batch.columns().iter().map(bytes).sum()
-}
-
-/// The left input of a join that cannot spill, with its texts in few buffers.
-///
-/// To all that look at the plan it is that input itself: masters find the figures of an operator by its place.
-#[derive(Debug)]
-pub(super) struct Kept(Arc<dyn ExecutionPlan>);
-
-impl Kept {
-    pub(super) fn of(input: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
-        Arc::new(Self(input))
-    }
-}
-
-impl DisplayAs for Kept {
-    fn fmt_as(&self, kind: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt_as(kind, f)
-    }
-}
-
-impl ExecutionPlan for Kept {
-    fn name(&self) -> &str {
-        self.0.name()
-    }
-
-    fn downcast_delegate(&self) -> Option<&dyn ExecutionPlan> {
-        Some(self.0.as_ref())
-    }
-
-    fn properties(&self) -> &Arc<PlanProperties> {
-        self.0.properties()
-    }
-
-    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
-        self.0.children()
-    }
-
-    fn apply_expressions(
-        &self,
-        visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        self.0.apply_expressions(visit)
-    }
-
-    #[expect(deprecated, reason = "every node has the older of the two methods")]
-    fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> Result<Arc<dyn ExecutionPlan>> {
-        Arc::clone(&self.0).with_new_children(children).map(Self::of)
-    }
-
-    /// A recursive query runs its plan again and again.
-    fn reset_state(self: Arc<Self>) -> Result<Arc<dyn ExecutionPlan>> {
-        Arc::clone(&self.0).reset_state().map(Self::of)
-    }
-
-    fn with_new_state(&self, state: Arc<dyn std::any::Any + Send + Sync>) -> Option<Arc<dyn ExecutionPlan>> {
-        self.0.with_new_state(state).map(Self::of)
-    }
-
-    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let rows = self.0.execute(partition, context)?;
-        Ok(Box::pin(RecordBatchStreamAdapter::new(rows.schema(), rows.map(|batch| compact(batch?)))))
-    }
-
-    fn metrics(&self) -> Option<MetricsSet> {
-        self.0.metrics()
-    }
 }
 
 #[cfg(test)]

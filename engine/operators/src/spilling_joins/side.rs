@@ -1,5 +1,6 @@
-//! A stream that is already open, as an input of a join or an aggregation. Pure.
+//! Streams that are already open, as an input of an operator. Pure.
 
+use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 
@@ -12,32 +13,39 @@ use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties};
 use parking_lot::Mutex;
 
-/// One partition, which can be read once.
+/// Each call of `execute` takes the next stream.
 pub(crate) struct Side {
     /// Where the rows are from. A join only fills its filter in when it finds a scan below it that has this filter.
     origin: Arc<dyn ExecutionPlan>,
-    rows: Mutex<Option<SendableRecordBatchStream>>,
+    rows: Mutex<VecDeque<SendableRecordBatchStream>>,
     properties: Arc<PlanProperties>,
 }
 
 impl Side {
+    /// One partition.
     pub(crate) fn of(origin: &Arc<dyn ExecutionPlan>, rows: SendableRecordBatchStream) -> Arc<dyn ExecutionPlan> {
-        Self::with_columns(origin, rows, EquivalenceProperties::new(origin.schema()))
+        let side = Self::unsorted(origin, 1);
+        side.push(rows);
+        side
+    }
+
+    pub(super) fn unsorted(origin: &Arc<dyn ExecutionPlan>, partitions: usize) -> Arc<Self> {
+        Self::new(origin, partitions, EquivalenceProperties::new(origin.schema()))
     }
 
     /// For rows in the order of their origin. An outer join keeps the order of a side only when that states one.
-    pub(super) fn sorted(origin: &Arc<dyn ExecutionPlan>, rows: SendableRecordBatchStream) -> Arc<dyn ExecutionPlan> {
-        Self::with_columns(origin, rows, origin.properties().equivalence_properties().clone())
+    pub(crate) fn sorted(origin: &Arc<dyn ExecutionPlan>, partitions: usize) -> Arc<Self> {
+        Self::new(origin, partitions, origin.properties().equivalence_properties().clone())
     }
 
-    fn with_columns(
-        origin: &Arc<dyn ExecutionPlan>,
-        rows: SendableRecordBatchStream,
-        columns: EquivalenceProperties,
-    ) -> Arc<dyn ExecutionPlan> {
-        let one = Partitioning::UnknownPartitioning(1);
-        let properties = Arc::new(PlanProperties::new(columns, one, EmissionType::Incremental, Boundedness::Bounded));
-        Arc::new(Self { origin: Arc::clone(origin), rows: Mutex::new(Some(rows)), properties })
+    pub(crate) fn push(&self, rows: SendableRecordBatchStream) {
+        self.rows.lock().push_back(rows);
+    }
+
+    fn new(origin: &Arc<dyn ExecutionPlan>, partitions: usize, columns: EquivalenceProperties) -> Arc<Self> {
+        let partitions = Partitioning::UnknownPartitioning(partitions);
+        let properties = PlanProperties::new(columns, partitions, EmissionType::Incremental, Boundedness::Bounded);
+        Arc::new(Self { origin: Arc::clone(origin), rows: Mutex::default(), properties: Arc::new(properties) })
     }
 }
 
@@ -78,6 +86,6 @@ impl ExecutionPlan for Side {
     }
 
     fn execute(&self, _: usize, _: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        self.rows.lock().take().ok_or_else(|| internal_datafusion_err!("the side of a join is read twice"))
+        self.rows.lock().pop_front().ok_or_else(|| internal_datafusion_err!("the side of a join is read twice"))
     }
 }

@@ -1,13 +1,17 @@
+mod seeded;
+
 use std::path::Path;
 
-use arrow::array::{ArrayRef, Int64Array, RecordBatch};
+use arrow::array::{ArrayRef, Int64Array};
+use arrow::datatypes::DataType;
 use arrow::util::pretty::pretty_format_batches;
 use datafusion::common::NullEquality;
 use datafusion::datasource::memory::MemorySourceConfig;
+use datafusion::logical_expr::{ColumnarValue, ScalarFunctionImplementation, Volatility, create_udf};
+use datafusion::physical_expr::ScalarFunctionExpr;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::{collect, displayable};
 use datafusion::prelude::SessionContext;
-use lake_engine_base::EngineError;
 use lake_engine_stores::Stores;
 use lake_engine_testing::session;
 
@@ -75,28 +79,48 @@ async fn every_kind_of_join_gives_the_same_rows_from_files_as_from_memory() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_key_whose_rows_are_more_than_all_memory_is_refused() {
+async fn one_key_may_have_more_rows_than_fit_into_memory() {
     let directory = tempfile::tempdir().unwrap();
     let session = session_of(1, LITTLE, directory.path());
-    let sql = format!("{SIDES} SELECT max(a.t || b.t) FROM a JOIN b ON ascii(a.t) = ascii(b.t)");
+    let sql = format!("{SIDES} SELECT count(a.t || b.t) FROM a JOIN b ON ascii(a.t) = ascii(b.t) - (b.k = 15001)::int");
     let plan = put(planned(&session, &sql).await).unwrap();
-    let error = EngineError::from(answer(&session, &plan).await.unwrap_err());
-    assert_eq!((error.code(), files(directory.path())), ("memory", 0));
+    assert!(answer(&session, &plan).await.unwrap().contains("| 40000 "));
+    assert_eq!((spills(&plan) > 0, files(directory.path())), (true, 0));
 }
 
 #[tokio::test]
-async fn a_join_whose_answer_depends_on_all_keys_or_on_their_order_is_left_alone() {
+async fn a_join_whose_answer_depends_on_all_keys_or_on_their_order_spills_too() {
+    let directory = tempfile::tempdir().unwrap();
+    let (roomy, tiny) = (session_of(1, MUCH, directory.path()), session_of(1, 16, directory.path()));
+    for sql in [
+        "SELECT 1 FROM range(9) x JOIN range(9) y ON x.value % 2 = y.value % 2 LIMIT 3",
+        "SELECT sum(x.value) FROM range(5) x, range(9) y",
+        "SELECT y.value FROM range(5) x JOIN range(9) y ON x.value = y.value ORDER BY 1",
+        "SELECT x.value FROM range(5) x JOIN range(9) y ON x.value = y.value % 5 ORDER BY y.value",
+        "SELECT x.value FROM range(600) x JOIN range(3) y ON x.value % 2 = y.value % 2 ORDER BY y.value, x.value",
+    ] {
+        let expected = answer(&roomy, &planned(&roomy, sql).await).await.unwrap();
+        let plan = put(crate::spilling_sorts::put(planned(&tiny, sql).await).unwrap()).unwrap();
+        assert_eq!(answer(&tiny, &plan).await.unwrap(), expected, "{sql}");
+        assert!(spills(&plan) > 0, "{sql}");
+    }
+}
+
+#[tokio::test]
+async fn wide_rows_leave_joins_and_sorts_in_short_batches() {
     let directory = tempfile::tempdir().unwrap();
     let session = session_of(1, MUCH, directory.path());
-    for (query, spills) in [
-        ("SELECT a.k FROM a JOIN b ON a.k = b.k", true),
-        ("SELECT a.k FROM a JOIN b ON a.k = b.k LIMIT 3", false),
-        ("SELECT k FROM a WHERE k NOT IN (SELECT k FROM b)", false),
-        ("SELECT y.value FROM range(5) x JOIN range(9) y ON x.value = y.value ORDER BY 1", false),
-        ("SELECT x.value FROM range(5) x JOIN range(9) y ON x.value = y.value % 5 ORDER BY y.value", false),
+    let wide = "(SELECT value % 2 AS k, repeat('a', 100000) || value AS t FROM range(10)) a";
+    let narrow = "(SELECT value % 2 AS k FROM range(20)) b";
+    for sql in [
+        format!("SELECT t FROM {wide} FULL JOIN {narrow} ON a.k = b.k"),
+        format!("SELECT t FROM {narrow} FULL JOIN {wide} ON a.k = b.k"),
+        "SELECT repeat('a', 100000) || value, value % 7 FROM range(100) ORDER BY 2".to_owned(),
     ] {
-        let plan = put(planned(&session, &format!("{SIDES} {query}")).await).unwrap();
-        assert_eq!(plan.exists(|node| Ok(node.is::<SpillingJoinExec>())).unwrap(), spills, "{query}");
+        let plan = put(crate::spilling_sorts::put(planned(&session, &sql).await).unwrap()).unwrap();
+        let rows: Vec<usize> =
+            collect(plan, session.task_ctx()).await.unwrap().iter().map(RecordBatch::num_rows).collect();
+        assert_eq!((rows.iter().sum::<usize>(), rows.iter().max()), (100, Some(&41)), "{sql}");
     }
 }
 
@@ -118,7 +142,7 @@ fn lopsided(kind: JoinType) -> Arc<dyn ExecutionPlan> {
 }
 
 #[tokio::test]
-async fn a_join_that_cannot_spill_needs_no_more_of_the_pool_than_that_of_datafusion() {
+async fn a_join_filter_needs_no_more_of_the_pool_than_that_of_datafusion() {
     let directory = tempfile::tempdir().unwrap();
     let little = session_of(1, LITTLE, directory.path());
     let plain = lopsided(JoinType::RightSemi);
@@ -127,7 +151,27 @@ async fn a_join_that_cannot_spill_needs_no_more_of_the_pool_than_that_of_datafus
     let text = |plan: &Arc<dyn ExecutionPlan>| displayable(plan.as_ref()).indent(false).to_string();
     assert_eq!(text(&plan), text(&plain));
     drop(plain);
-    assert_eq!(answer(&little, &plan).await.unwrap(), expected);
+    assert_eq!((answer(&little, &plan).await.unwrap(), spills(&plan)), (expected, 0));
+}
+
+#[tokio::test]
+async fn a_large_hash_table_is_built_on_another_thread() {
+    let threads = Arc::new(Mutex::new(Vec::new()));
+    let seen = Arc::clone(&threads);
+    let key: ScalarFunctionImplementation = Arc::new(move |values: &[ColumnarValue]| {
+        seen.lock().push(std::thread::current().id());
+        Ok(values[0].clone())
+    });
+    let key = Arc::new(create_udf("key", vec![DataType::Int64], DataType::Int64, Volatility::Immutable, key));
+    let plain = lopsided(JoinType::Inner);
+    let join = plain.downcast_ref::<HashJoinExec>().unwrap();
+    let (left, right) = join.on()[0].clone();
+    let left = ScalarFunctionExpr::try_new(key, vec![left], &join.left().schema(), Arc::default()).unwrap();
+    let left: Arc<dyn PhysicalExpr> = Arc::new(left);
+    let plan = put(join.builder().with_on(vec![(left, right)]).build_exec().unwrap()).unwrap();
+    assert_eq!(collect(plan, Arc::default()).await.unwrap()[0].num_rows(), 1);
+    let threads = threads.lock();
+    assert!(!threads.is_empty() && !threads.contains(&std::thread::current().id()));
 }
 
 #[tokio::test]

@@ -1,6 +1,4 @@
-//! Polls a sort-merge join on the blocking threads, and ends it when its stream is dropped. Edge.
-//!
-//! This join cannot go on after an error, so its filter cannot pause it.
+//! Polls operators on the blocking threads where nothing can pause them. Edge.
 
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
@@ -12,12 +10,30 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::SortMergeJoinExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use futures::{StreamExt, stream};
+use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::Notify;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::checkpoint::cancellable;
 
+type Batches = BoxStream<'static, Result<RecordBatch>>;
+
+/// The same rows, whose first poll runs on a blocking thread. That poll runs to its end even when the stream is dropped.
+pub(crate) fn start_blocking(mut rows: Batches) -> Batches {
+    let poll_once = move || -> Batches {
+        match rows.poll_next_unpin(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(Some(first)) => stream::iter([first]).chain(rows).boxed(),
+            Poll::Ready(None) => stream::empty().boxed(),
+            // The next poll follows at once, and brings a real waker.
+            Poll::Pending => rows,
+        }
+    };
+    let started = stream::iter([poll_once]).then(SpawnedTask::spawn_blocking);
+    started.map_err(|error| DataFusionError::ExecutionJoin(Box::new(error))).try_flatten().boxed()
+}
+
+/// A sort-merge join cannot go on after an error, so its filter cannot pause it. It ends when its stream is dropped.
 pub(super) fn execute(
     join: &SortMergeJoinExec,
     partition: usize,

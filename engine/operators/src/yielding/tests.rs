@@ -16,12 +16,15 @@ use super::*;
 use crate::spilling_joins;
 
 const JOINS: [&str; 8] = ["INNER", "LEFT", "RIGHT", "FULL", "LEFT SEMI", "LEFT ANTI", "RIGHT SEMI", "RIGHT ANTI"];
+const EXCHANGES: [&str; 4] = ["RepartitionExec", "CoalescePartitionsExec", "SortPreservingMergeExec", "UnionExec"];
 const ONE_KEY: &str = "x / 100 = y / 100";
 
-/// A plan with batches of 32 rows. It runs in one task, but for a sort-merge join, which needs partitions.
+/// A plan with batches of 32 rows. It runs in one task, but for exchanges and sort-merge joins, which need partitions.
 async fn plan(sql: &str, operator: &str, on_step: impl Fn() + Send + Sync + 'static) -> (Plan, Arc<TaskContext>) {
     let sorts = operator.starts_with("SortMerge");
-    let config = SessionConfig::new().with_batch_size(32).with_target_partitions(if sorts { 2 } else { 1 });
+    let config = SessionConfig::new()
+        .with_batch_size(32)
+        .with_target_partitions(if sorts || EXCHANGES.contains(&operator) { 2 } else { 1 });
     let session = SessionContext::new_with_config(config.set_bool("datafusion.optimizer.prefer_hash_join", !sorts));
     let step: ScalarFunctionImplementation = Arc::new(move |values: &[ColumnarValue]| {
         on_step();
@@ -111,12 +114,40 @@ async fn an_operator_that_gives_no_rows_yields_between_the_batches_of_its_input(
         ("SELECT step(x) % 7 FROM range(999) a(x) ORDER BY 1", "SortExec"),
         ("SELECT sum(step(n)) FROM (SELECT row_number() OVER ()::bigint AS n FROM range(999))", "WindowAggExec"),
         ("SELECT sum(step(y)) FROM (SELECT unnest([x, x]) AS y FROM range(999) a(x))", "UnnestExec"),
+        ("SELECT step(x) FROM range(999) a(x) ORDER BY 1 DESC LIMIT 3", "TopK"),
+        ("SELECT x FROM range(999) a(x) WHERE step(x) >= 0 OFFSET 990", "GlobalLimitExec"),
+        ("SELECT count(DISTINCT step(x)) FROM range(999) a(x)", "AggregateExec"),
+        ("SELECT x % 2, sum(step(x)) FROM range(999) a(x) GROUP BY ROLLUP (x % 2)", "AggregateExec"),
+        ("SELECT step(x) + 1 FROM range(999) a(x)", "ProjectionExec"),
         (
             "WITH RECURSIVE r AS (SELECT 1 AS n UNION ALL SELECT step(n) + 1 FROM r WHERE n < 40) SELECT sum(n) FROM r",
             "RecursiveQueryExec",
         ),
     ] {
         assert_yields(sql, operator).await;
+    }
+}
+
+#[tokio::test]
+async fn the_tasks_of_an_exchange_end_within_a_few_steps_of_a_cancellation() {
+    // Each batch of one side makes 99 steps without a pause.
+    let pairs = "FROM range(99) a(x), range(99) b(y)";
+    let queries = [
+        format!("SELECT x % 2, sum(step(x + y)) {pairs} GROUP BY 1"),
+        format!("SELECT sum(step(x + y)) {pairs}"),
+        format!("SELECT step(x + y) {pairs} ORDER BY 1"),
+        format!("SELECT sum(step(x + y)) {pairs} UNION ALL SELECT 1"),
+    ];
+    for (sql, operator) in queries.iter().zip(EXCHANGES) {
+        let (stepped, mut steps) = tokio::sync::mpsc::channel(10_000);
+        let (plan, context) = plan(sql, operator, move || stepped.try_send(()).unwrap()).await;
+        tokio::select! {
+        _ = collect(put(plan).unwrap(), context) => panic!("it has ended by itself: {sql}"),
+        _ = steps.recv() => {}
+        }
+        let later = stream::poll_fn(|context| steps.poll_recv(context)).count();
+        let later = tokio::time::timeout(Duration::from_secs(60), later).await.unwrap();
+        assert!(later < 10, "{sql}: {later} steps");
     }
 }
 

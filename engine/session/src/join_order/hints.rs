@@ -48,7 +48,7 @@ pub(super) fn has_hint(side: &Plan, other: &Plan, hint: JoinHint) -> bool {
 fn hinted(node: &Plan, config: &ConfigOptions) -> Result<Option<Plan>> {
     let Some(join) = node.downcast_ref::<HashJoinExec>().filter(|join| is_changeable(join)) else { return Ok(None) };
     let (left, right, kind) = (join.left(), join.right(), *join.join_type());
-    // As in Spark, a side whose unmatched rows are given out is not shared. A shared side cannot spill.
+    // As in Spark, a side whose unmatched rows are given out is not shared. A shared side is costly to spill.
     let is_broadcast = |side: &Plan, other: &Plan, kind: JoinType| {
         matches!(kind, JoinType::Inner | JoinType::Right | JoinType::RightSemi | JoinType::RightAnti)
             && has_hint(side, other, JoinHint::Broadcast)

@@ -1,4 +1,4 @@
-//! A large `NOT IN (SELECT …)` as joins that can spill and be cut into tasks. Pure.
+//! A large `NOT IN (SELECT …)` as joins that can be cut into tasks. Pure.
 //!
 //! DataFusion's own join keeps all rows of the query in the memory of one process, and looks out for a NULL among all keys. Here a
 //! plain anti join finds the rows without a match, and the keys are read once more to count their NULLs.

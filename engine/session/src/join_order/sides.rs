@@ -1,6 +1,6 @@
 //! Which side of a hash join is kept in memory, and whether all tasks share it. Pure.
 //!
-//! A shared side saves the shuffle of the other one, but cannot spill.
+//! A shared side saves the shuffle of the other one, but is costly to spill.
 
 use std::sync::Arc;
 

@@ -23,6 +23,7 @@ use datafusion::physical_plan::{
 use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
 use lake_engine_base::wire_node::only_input;
 use lake_engine_sql::collapse::{MAX_INLINED_NODES, count_nodes};
+use lake_engine_sql::long_chains::nest_unions;
 
 /// Filters that may become one.
 const MAX_FILTERS: usize = 32;
@@ -34,9 +35,10 @@ type Plan = Arc<dyn ExecutionPlan>;
 /// As [`SessionState::create_physical_plan`].
 pub(super) async fn create_physical_plan(state: &SessionState, query: &LogicalPlan) -> Result<Plan> {
     if !query.exists(|node| Ok(std::iter::successors(Some(node), |node| step_input(node)).nth(MIN_RUN).is_some()))? {
-        return state.create_physical_plan(query).await;
+        let optimized = nest_unions(state.optimize(query)?)?;
+        return state.query_planner().create_physical_plan(&optimized, state).await;
     }
-    let optimized = state.optimize(&with_barriers(query.clone())?)?;
+    let optimized = nest_unions(state.optimize(&with_barriers(query.clone())?)?)?;
     let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(BarrierPlanner)]);
     let plan = planner.create_physical_plan(&optimized, state).await?;
     let opened = plan.transform_up(|node| match node.downcast_ref::<BarrierExec>() {

@@ -14,6 +14,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::Stores;
 use lake_proto::channel::Way;
 use lake_proto::masters::Masters;
+use lake_proto::program::heartbeat_runtime;
 use lake_proto::v1::drivers_client::DriversClient;
 use lake_proto::v1::submissions_client::SubmissionsClient;
 use lake_proto::v1::{self, DriverIdentity};
@@ -81,9 +82,16 @@ struct Registered {
 impl Application {
     /// Nothing is sent yet.
     pub fn new(masters: Masters, name: String, warehouse: String, stores: Arc<Stores>, certified: Certified) -> Self {
-        let (is_killed, registered) = (Arc::default(), Mutex::new(None));
+        let (masters, is_killed, registered) = (masters.for_heartbeats(), Arc::default(), Mutex::new(None));
         let steps: Steps = Arc::new(Vec::<v1::StepProgress>::new);
         Self { masters, name, warehouse, stores, certified, most_cores: 0, program: None, steps, is_killed, registered }
+    }
+
+    /// Another session of this process, with a suffix to its name.
+    #[must_use]
+    pub fn sibling(&self, suffix: &str) -> Self {
+        let name = format!("{} ({suffix})", self.name);
+        Self::new(self.masters.clone(), name, self.warehouse.clone(), self.stores.clone(), self.certified)
     }
 
     /// The same for a PySpark program, which does not go on after it was killed. The masters show its `steps`.
@@ -174,14 +182,15 @@ impl Application {
         let mut signs = JoinSet::new();
         let (masters, identity, steps) = (self.masters.clone(), driver.clone(), self.steps.clone());
         let (is_killed, has_driver) = (self.is_killed.clone(), self.cluster_driver().is_some());
-        signs.spawn(async move {
+        let heartbeats = async move {
             let error = give_signs(&masters, &identity, &steps).await;
             // In cluster mode another launch of the program may run by now.
             is_killed.fetch_or(has_driver || error.class() == ErrorClass::Cancelled, Ordering::Relaxed);
             if !has_driver {
                 end(&masters, &identity, Some(error)).await;
             }
-        });
+        };
+        signs.spawn_on(heartbeats, heartbeat_runtime()?);
         *registered = Some(Registered { driver: driver.clone(), _signs: signs });
         Ok((driver, started))
     }

@@ -11,6 +11,7 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, SendableRecordBatchStream, execute_stream};
 use datafusion::prelude::SessionConfig;
 use futures::TryStreamExt;
+use lake_engine_base::memory::Account;
 use lake_engine_base::{EngineError, Result};
 use lake_proto::v1::StageProgress;
 use tokio::sync::watch;
@@ -57,13 +58,14 @@ impl QueryRunner for LocalRunner {
         let done = Arc::new(AtomicU32::new(0));
         // Dropping the set aborts its tasks: that is how a dropped query ends.
         let mut tasks = JoinSet::new();
+        let account = Account::current();
         for partition in 0..partitions {
             let (plan, context, done) = (plan.clone(), context.clone(), done.clone());
-            tasks.spawn(async move {
+            tasks.spawn(account.scope(Box::pin(async move {
                 let batches: Vec<RecordBatch> = plan.execute(partition, context)?.try_collect().await?;
                 done.fetch_add(1, Ordering::Relaxed);
                 Ok::<_, EngineError>((partition, batches))
-            });
+            })));
         }
         let mut outputs: Vec<Vec<RecordBatch>> = vec![Vec::new(); partitions];
         let mut tick = tokio::time::interval(PROGRESS_INTERVAL);
@@ -93,7 +95,8 @@ impl QueryRunner for LocalRunner {
 
     async fn stream(&self, query: Query) -> Result<SendableRecordBatchStream> {
         let context = self.context(&query);
-        Ok(execute_stream(operators::substitute(query.plan)?, context)?)
+        let (plan, account) = (operators::substitute(query.plan)?, Account::current());
+        Ok(account.stream(account.enter(|| execute_stream(plan, context))?))
     }
 }
 

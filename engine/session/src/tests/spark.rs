@@ -18,6 +18,7 @@ use tempfile::TempDir;
 use crate::codec::{codec, decode_plan, encode_plan};
 use crate::session;
 
+mod spills;
 mod tpch;
 
 const TIME: &str = "%Y-%m-%d %H:%M:%S%.f";

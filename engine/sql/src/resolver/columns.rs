@@ -11,6 +11,7 @@ use lake_engine_functions::Collation;
 
 use super::hints::Hints;
 use super::relation::same_name;
+use crate::limits::is_oversized;
 
 /// Gives each column an id, which is its name in the logical plan: `amount` for the first of that name, then `amount#7`.
 ///
@@ -25,6 +26,8 @@ pub(super) struct ColumnTable {
     collations: HashMap<String, Option<Collation>>,
     /// Whether any column or expression so far has one.
     pub(super) has_collations: bool,
+    /// Whether the type of a column is beyond the limits.
+    pub(super) has_oversized_type: bool,
 }
 
 impl ColumnTable {
@@ -60,6 +63,7 @@ impl ColumnTable {
             id = format!("{stem}#{number}{suffix}");
             number += 1;
         }
+        self.has_oversized_type |= is_oversized(field.data_type());
         let mut field = field.as_ref().clone().with_name(&id);
         if let Some(name) = field.metadata_mut().remove(COLLATION) {
             self.collations.insert(id.clone(), Collation::parse(&name));

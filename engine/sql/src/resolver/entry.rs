@@ -20,12 +20,11 @@ use super::relation::{Attribute, Relation};
 use super::scope::Scope;
 use super::state::{Naming, Resolver};
 use crate::collapse::{MIN_WIDTH, align_union_names, collapse};
+use crate::limits::{MAX_HEIGHT, height};
 use crate::spark::flatten_sums;
 
 /// Joins, aggregates, windows and their like on top of each other. DataFusion plans and runs them recursively.
 const MAX_OPERATORS: usize = 500;
-/// The same with projections and filters, most of which are merged.
-const MAX_HEIGHT: usize = 5_000;
 
 type Tables = HashMap<TableReference, Arc<dyn TableSource>>;
 
@@ -122,7 +121,7 @@ fn resolve(session: &SessionState, query: &ast::Query, tables: Tables, naming: N
         }
         let message =
             format!("the query has more than {limit} operators on top of each other: write a part of it to a table");
-        Err(resolver.unsupported(query.root, message))
+        Err(resolver.too_large(query.root, message))
     };
     check_height(
         &rows.plan,
@@ -160,15 +159,4 @@ impl Resolver<'_> {
         let plan = self.projection(rows.plan, items)?;
         if are_unique && names.len() >= MIN_WIDTH { collapse(plan) } else { Ok(plan) }
     }
-}
-
-/// The most nodes of a kind between the root and a leaf.
-fn height(plan: &LogicalPlan, is_counted: fn(&LogicalPlan) -> bool) -> usize {
-    let (mut pending, mut most) = (vec![(plan, 0)], 0);
-    while let Some((node, above)) = pending.pop() {
-        let count = above + usize::from(is_counted(node));
-        most = count.max(most);
-        pending.extend(node.inputs().into_iter().map(|input| (input, count)));
-    }
-    most
 }

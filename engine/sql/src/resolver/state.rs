@@ -10,14 +10,18 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, ExprSchemable, Subquery, TableSource};
 use lake_engine_base::EngineError;
+use lake_engine_base::cancellation::checkpoint;
 use lake_engine_base::dialect::EvalMode;
 use lake_syntax::{NodeId, Origin, Position, Tree};
 
 use super::columns::ColumnTable;
 use super::ctes::CteScope;
 use super::provenance::Provenance;
+use crate::limits::{MAX_EXPRESSIONS, PlanSize, TOO_LARGE, check_count, oversized_type};
 
 pub(super) use super::relation::same_name;
+
+const EXPRESSIONS_PER_MEMORY_CHECK: usize = 20_000;
 
 pub(super) struct Resolver<'a> {
     pub(super) session: &'a SessionState,
@@ -40,6 +44,8 @@ pub(super) struct Walk {
     pub(super) frame_depth: usize,
     /// How many plans were resolved.
     pub(super) nodes: usize,
+    /// How many expressions were resolved or copied.
+    expressions: usize,
     /// The expressions around the node.
     pub(super) expression_depth: usize,
 }
@@ -111,6 +117,21 @@ impl<'a> Resolver<'a> {
     /// The refusal of a node. The message says what to write instead.
     pub(super) fn unsupported(&self, at: impl Into<NodeId>, message: impl Display) -> DataFusionError {
         self.locate(at.into(), "sql-unsupported", message.to_string())
+    }
+
+    /// The refusal of a query that passes a limit at this node.
+    pub(super) fn too_large(&self, at: impl Into<NodeId>, message: String) -> DataFusionError {
+        self.locate(at.into(), TOO_LARGE, message)
+    }
+
+    /// Counts new expressions, and ends a query that is too large or was cancelled.
+    pub(super) fn count_expressions(&mut self, count: usize) -> Result<()> {
+        if self.walk.expressions % EXPRESSIONS_PER_MEMORY_CHECK + count >= EXPRESSIONS_PER_MEMORY_CHECK {
+            PlanSize { operators: 0, expressions: EXPRESSIONS_PER_MEMORY_CHECK }.ensure_room()?;
+        }
+        self.walk.expressions += count;
+        check_count(self.walk.expressions, MAX_EXPRESSIONS, "expressions")?;
+        if self.columns.has_oversized_type { Err(oversized_type()) } else { checkpoint() }
     }
 
     pub(super) fn locate(&self, at: NodeId, code: &str, message: String) -> DataFusionError {

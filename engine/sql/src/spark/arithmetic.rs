@@ -18,6 +18,7 @@ use datafusion::logical_expr::{
     Volatility,
 };
 use datafusion::physical_expr_common::datum::apply;
+use lake_engine_base::cancellation::checkpoint;
 use lake_engine_base::sql_type::sql_type;
 
 /// Shorter sums stay nested.
@@ -153,6 +154,8 @@ impl ScalarUDFImpl for Checked {
     }
 
     fn return_field_from_args(&self, arguments: ReturnFieldArgs<'_>) -> Result<FieldRef> {
+        // One rule asks this at each level of a long chain, for all levels below.
+        checkpoint()?;
         let types: Vec<DataType> = arguments.arg_fields.iter().map(|field| field.data_type().clone()).collect();
         let is_nullable = !self.is_operator || arguments.arg_fields.iter().any(|field| field.is_nullable());
         Ok(Arc::new(Field::new(self.name(), self.return_type(&types)?, is_nullable)))

@@ -12,11 +12,13 @@ use datafusion::common::{DFSchema, ExprSchema, ScalarValue};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
-use datafusion::logical_expr::utils::{conjunction, disjunction, split_conjunction};
+use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{BinaryExpr, Case, Cast, Expr, ExprSchemable, Filter, LogicalPlan, Operator, lit};
 use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRule};
 use lake_engine_functions::is_time;
+
+use crate::long_chains::balanced;
 
 /// Functions that fail for some values, by their names in plans.
 const FAILING: [&str; 14] = [
@@ -52,13 +54,19 @@ pub(crate) fn guarded<'a>(
     if !may_fail(right, schema) || !is_of_one_row(right) {
         return None;
     }
-    let before = before.filter(|condition| is_of_one_row(condition) && !may_fail(condition, schema)).cloned();
+    let before: Vec<Expr> = before.filter(|condition| can_guard(condition, schema)).cloned().collect();
     let (is_open, otherwise) = match op {
-        Operator::And => (Expr::IsNotFalse(Box::new(conjunction(before)?)), false),
-        _ => (Expr::IsNotTrue(Box::new(disjunction(before)?)), true),
+        _ if before.is_empty() => return None,
+        Operator::And => (balanced(before, op).is_not_false(), false),
+        _ => (balanced(before, Operator::Or).is_not_true(), true),
     };
     let when_then_expr = vec![(Box::new(is_open), Box::new(right.clone()))];
     Some(Expr::Case(Case { expr: operand(), when_then_expr, else_expr: Some(Box::new(lit(otherwise))) }))
+}
+
+/// Whether a condition can be repeated in the guard of a later one.
+pub(crate) fn can_guard(condition: &Expr, schema: &dyn ExprSchema) -> bool {
+    is_of_one_row(condition) && !may_fail(condition, schema)
 }
 
 /// Lets the optimizer guard conditions where it has made one WHERE of that of a subquery and that of the query around it.
@@ -179,7 +187,7 @@ fn constant(value: &Expr) -> Option<ScalarValue> {
 }
 
 /// A part that is planned as a join, or that belongs to another query, must stay where it is.
-fn is_of_one_row(value: &Expr) -> bool {
+pub(crate) fn is_of_one_row(value: &Expr) -> bool {
     !exists(value, |node| {
         matches!(
             node,

@@ -4,6 +4,7 @@
 
 mod correlated;
 mod counted_sets;
+mod expanded_size;
 pub(crate) mod planner;
 mod subqueries;
 mod using_joins;

@@ -17,20 +17,22 @@ use datafusion::sql::sqlparser::ast::{Expr as Sql, Ident, Query, Statement as Pa
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::ParserError;
 use datafusion::sql::sqlparser::tokenizer::Tokenizer;
+use lake_engine_base::cancellation::checkpoint;
 use lake_engine_base::dialect::{COLLATION, use_strftime};
 use lake_engine_base::missing_columns::{Missing, missing};
 use lake_engine_base::{new_rows, titles};
 use lake_engine_optimizer::workarounds::unique_keys;
 use lake_job::walk::{Tree, each_expression_mut};
-use lake_job::{bind_distinct, unchained};
+use lake_job::{check_depth, reassociate, unchained};
 
-use super::counted_sets;
 use super::using_joins::UsingJoins;
+use super::{counted_sets, expanded_size};
+use crate::limits::{MAX_HEIGHT, height, too_large};
 
 pub(crate) async fn query(state: &SessionState, text: &str) -> Result<LogicalPlan> {
     let mut statement = only_statement(text)?;
     if let Statement::Statement(parsed) = &mut statement {
-        bind_distinct(parsed.as_mut());
+        reassociate(parsed.as_mut())?;
     }
     planned(state, statement).await
 }
@@ -48,6 +50,7 @@ fn only_statement(text: &str) -> Result<Statement> {
 fn parser(text: &str) -> Result<DFParser<'static>> {
     static DIALECT: GenericDialect = GenericDialect {};
     let tokens = Tokenizer::new(&DIALECT, text).tokenize_with_location().map_err(ParserError::from)?;
+    check_depth(&tokens)?;
     DFParserBuilder::new(unchained(&DIALECT, tokens)).with_dialect(&DIALECT).build()
 }
 
@@ -64,6 +67,7 @@ async fn planned(state: &SessionState, statement: Statement) -> Result<LogicalPl
         Statement::Statement(parsed) => parsed,
         own => return only_reading(state.statement_to_plan(own).await?),
     };
+    expanded_size::check(&parsed)?;
     new_rows::rewrite(parsed.as_mut());
     let mut joins = UsingJoins::default();
     match Box::pin(planned_with_joins(state, &mut parsed, &mut joins)).await {
@@ -92,12 +96,16 @@ async fn planned_as_written(state: &SessionState, mut parsed: Box<Parsed>, joins
     counted_sets::nest_all(parsed.as_mut())?;
     let mut with_keys: Option<Box<SessionState>> = None;
     loop {
+        checkpoint()?;
         let planner = with_keys.as_deref().unwrap_or(state);
         let planned = planner.statement_to_plan(Statement::Statement(parsed.clone())).await;
         match planned {
             Err(error) if respell(parsed.as_mut(), &error) || joins.resolve(parsed.as_mut(), &error) => {}
             Err(error) if with_keys.is_none() && unique_keys::may_need_keys(&error) => {
                 with_keys = Some(unique_keys::with_keys(state));
+            }
+            Ok(plan) if height(&plan, |_| true) > MAX_HEIGHT => {
+                return Err(too_large(format_args!("more than {MAX_HEIGHT} operators on top of each other")));
             }
             planned => return only_reading(planned?),
         }
@@ -120,7 +128,7 @@ fn only_reading(plan: LogicalPlan) -> Result<LogicalPlan> {
 
 pub(crate) fn expression(state: &SessionState, text: &str, schema: &DFSchema) -> Result<Expr> {
     let mut parsed = parser(text)?.parse_into_expr()?;
-    bind_distinct(&mut parsed.expr);
+    reassociate(&mut parsed.expr)?;
     use_strftime(&mut parsed.expr)?;
     loop {
         let planned = state.create_logical_expr_from_sql_expr(parsed.clone(), schema);

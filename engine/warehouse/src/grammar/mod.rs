@@ -45,6 +45,7 @@ impl Reading<'_> {
     /// # Errors
     /// As [`Self::parse_ddl`].
     pub(super) fn parse(self, text: &str) -> Result<Asked> {
+        lake_engine_sql::limits::ensure_room_to_parse(text)?;
         if self.language == Language::Spark
             && let Some(asked) = Cursor::new(self, text)?.dml()?
         {

@@ -36,7 +36,7 @@ async fn open_parts_do_not_wait_for_each_other_and_other_queries_of_their_client
     let client = client(Language::DataFusion).await.with_sales().await;
     let (longest_wait, longest_pause) = (Duration::from_millis(1), Duration::ZERO);
     let limits = QueryLimits { at_once: 1, longest_wait, longest_pause, memory_bytes: 64 << 20, most_rows: 0 };
-    client.warehouse.limit(limits);
+    client.warehouse.limit(limits, Default::default());
     let prepared = client.session.prepare("SELECT id FROM gold.sales").await.unwrap();
     let version = newest(&client).await;
     let part = |number| prepared.part(Part { version, number, count: 2 });

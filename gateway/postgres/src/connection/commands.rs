@@ -54,7 +54,9 @@ impl Connection {
                 "ROLLBACK"
             }
             Command::Commit => {
-                let committed = apart::commit(&self.session).await;
+                let committed = self.interrupts.unless_committing(apart::commit(&self.session)).await;
+                let committed =
+                    committed.inspect_err(|_| self.session.roll_back()).and_then(|done| done.map_err(Problem::from));
                 self.end(if committed.is_ok() { Transaction::commit } else { Transaction::roll_back });
                 committed?;
                 "COMMIT"

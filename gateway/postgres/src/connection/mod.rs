@@ -28,6 +28,7 @@ use self::answer::{Answer, Rows, batches};
 use self::cursors::Cursor;
 use self::prepared::{Action, Query, Statement};
 use crate::catalog::{self, Facts, Identity};
+use crate::parsing::offload;
 use crate::statement::settings::settings;
 use crate::statement::words::Words;
 use crate::statement::{
@@ -79,7 +80,7 @@ impl Connection {
     /// # Errors
     /// What is wrong with it, with its place in `text`.
     pub async fn prepare(&self, text: &str, types: &[Option<Type>]) -> Result<Statement, Problem> {
-        let tokens = tokens(text)?;
+        let tokens = Box::pin(offload(&self.interrupts, text, tokens)).await?;
         if let Some(command) = session_commands::command(text, &tokens)? {
             return Ok(Statement::new(Action::Command(command)));
         }
@@ -104,7 +105,9 @@ impl Connection {
     }
 
     async fn query(&self, text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]) -> Result<Query, Problem> {
-        let query::Sql { mut statement, names, types, needs_listing } = query::sql(text, tokens, types)?;
+        let declared = types.to_vec();
+        let parsing = offload(&self.interrupts, text, move |text| query::sql(text, tokens, &declared).map(Box::new));
+        let query::Sql { mut statement, names, types, needs_listing } = *Box::pin(parsing).await?;
         let settings = settings(&statement);
         let mut path = self.facts.variables().search_path();
         path.retain(|schema| schema != "$user" && schema != "pg_catalog");
@@ -179,6 +182,11 @@ impl Connection {
     /// The number of a statement that waits in the queue, as it changes; 0 once it runs.
     pub(crate) fn queue_number(&self) -> watch::Receiver<usize> {
         self.session.queue_number()
+    }
+
+    /// The pool of its user, where pools are defined.
+    pub(crate) fn pool_name(&self) -> Option<&str> {
+        self.session.pool().map(|pool| pool.name.as_str())
     }
 
     /// What the last statement warns of.

@@ -29,13 +29,16 @@ pub(crate) mod words;
 
 use datafusion::sql::sqlparser::dialect::PostgreSqlDialect;
 use datafusion::sql::sqlparser::tokenizer::{TokenWithSpan, Tokenizer};
+use lake_engine_base::EngineError;
+use lake_engine_sql::limits::ensure_room_to_parse;
 use lake_gateway_base::problem::Problem;
 
 /// The tokens of a text, each with its place.
 ///
 /// # Errors
-/// For a string or comment without an end, and the like.
+/// For a string or comment without an end, and the like; for a text whose tree would not fit the memory.
 pub(crate) fn tokens(text: &str) -> Result<Vec<TokenWithSpan>, Problem> {
+    ensure_room_to_parse(text).map_err(EngineError::from)?;
     Tokenizer::new(&PostgreSqlDialect {}, text).tokenize_with_location().map_err(|error| {
         Problem::new("42601", place::sentence(&error.message)).at(place::character(text, error.location))
     })

@@ -6,6 +6,8 @@ use datafusion::sql::sqlparser::ast::{Expr, Statement};
 use datafusion::sql::sqlparser::dialect::PostgreSqlDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
+use lake_engine_base::EngineError;
+use lake_engine_base::cancellation::checkpoint;
 use lake_gateway_base::problem::Problem;
 use lake_job::walk::each_expression;
 use pgwire::api::Type;
@@ -50,6 +52,7 @@ pub(crate) struct Sql {
 /// # Errors
 /// When it does not parse, with its place, and when there is not exactly one statement.
 pub(crate) fn sql(text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]) -> Result<Sql, Problem> {
+    lake_job::check_depth(&tokens).map_err(|error| Problem { state: "54001", ..place::syntax(text, &error) })?;
     let tokens = lake_job::with_older(understood(with_role(tokens))).map_err(|error| place::syntax(text, &error))?;
     let tokens = lake_job::unchained(&PostgreSqlDialect {}, tokens);
     let mut parser = Parser::new(&PostgreSqlDialect {}).with_tokens_with_locations(tokens);
@@ -59,7 +62,8 @@ pub(crate) fn sql(text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]
     if !statements.is_empty() {
         return Err(Problem::new("42601", "cannot insert multiple commands into a prepared statement"));
     }
-    lake_job::bind_distinct(&mut statement);
+    lake_job::reassociate(&mut statement).map_err(|error| place::syntax(text, &error))?;
+    checkpoint().map_err(EngineError::from)?;
     let names = naming::name(&mut statement);
     let parameters = rewrite::parameters(&statement, types);
     let is_of_catalog = catalog_rules::is_of_catalog(&statement);

@@ -1,19 +1,21 @@
 //! Rows as `COPY … TO STDOUT` writes them: one message for each. Pure, but for reading the rows.
 
+use std::iter;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use arrow::array::RecordBatch;
 use arrow::array::timezone::Tz;
 use bytes::{BufMut, Bytes, BytesMut};
-use futures::stream::try_unfold;
+use futures::stream::{BoxStream, try_unfold};
 use futures::{Stream, StreamExt as _};
 use lake_gateway_base::interrupts::Interrupts;
 use lake_gateway_base::problem::Problem;
 use pgwire::error::{PgWireError, PgWireResult};
 use pgwire::messages::copy::CopyData;
 
-use crate::connection::answer::{Batches, Rows};
+use super::encoding;
+use crate::connection::answer::Rows;
 use crate::statement::copy::Format;
 use crate::types::cells::Cells;
 use crate::types::rows;
@@ -37,16 +39,16 @@ pub(super) fn lines(
 ) -> impl Stream<Item = PgWireResult<CopyData>> + Send + 'static {
     copied.store(0, Ordering::Relaxed);
     let names: Vec<String> = rows.columns.fields().iter().map(|field| field.name().clone()).collect();
-    let copying = Copying {
-        begin: begin(&format, &names),
-        batches: rows.batches,
-        batch: None,
-        is_over: false,
-        format,
-        zone,
-        interrupts,
-        copied,
+    let (begin, end) = (begin(&format, &names), if format == Format::Binary { BINARY_END } else { &[] });
+    let encode = move |batch: &RecordBatch| {
+        let (mut lines, format) = (Lines::of(batch)?, format.clone());
+        Ok(iter::from_fn(move || {
+            let mut out = BytesMut::new();
+            lines.write(&format, &zone, &mut out).map(|is_row| is_row.then_some(out)).transpose()
+        }))
     };
+    let lines = encoding::messages(rows.batches, encode, BytesMut::len, interrupts);
+    let copying = Copying { begin, lines, end: Some(end), copied };
     try_unfold(copying, |mut copying| async move {
         let line = copying.next().await?;
         Ok::<_, PgWireError>(line.map(|line| (CopyData::new(line), copying)))
@@ -56,37 +58,24 @@ pub(super) fn lines(
 struct Copying {
     /// What stands before the first row, in its message.
     begin: BytesMut,
-    batches: Batches,
-    batch: Option<Lines>,
-    is_over: bool,
-    format: Format,
-    zone: Tz,
-    interrupts: Arc<Interrupts>,
+    lines: BoxStream<'static, Result<BytesMut, Problem>>,
+    /// What stands behind the last row; `None` once it is sent.
+    end: Option<&'static [u8]>,
     copied: Arc<AtomicUsize>,
 }
 
 impl Copying {
     async fn next(&mut self) -> Result<Option<Bytes>, Problem> {
-        while !self.is_over {
-            let mut out = std::mem::take(&mut self.begin);
-            if let Some(batch) = &mut self.batch
-                && batch.write(&self.format, &self.zone, &mut out)?
-            {
-                self.copied.fetch_add(1, Ordering::Relaxed);
-                return Ok(Some(out.freeze()));
-            }
-            if let Some(batch) = self.interrupts.unless(self.batches.next()).await? {
-                self.batch = Some(Lines::of(&batch?)?);
-                self.begin = out;
-                continue;
-            }
-            self.is_over = true;
-            if self.format == Format::Binary {
-                out.put_slice(BINARY_END);
-            }
-            return Ok((!out.is_empty()).then(|| out.freeze()));
+        let Some(end) = self.end else { return Ok(None) };
+        let mut out = std::mem::take(&mut self.begin);
+        if let Some(line) = self.lines.next().await {
+            out.unsplit(line?);
+            self.copied.fetch_add(1, Ordering::Relaxed);
+        } else {
+            out.put_slice(end);
+            self.end = None;
         }
-        Ok(None)
+        Ok((!out.is_empty()).then(|| out.freeze()))
     }
 }
 

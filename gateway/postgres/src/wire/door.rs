@@ -90,6 +90,7 @@ pub struct Door {
     pub interrupts: Arc<Interrupts>,
     client: Client,
     logins: AuthDriver<Client>,
+    on_login: Box<dyn Fn() + Send + Sync>,
     /// What ends with the socket: its place among the clients, and in the list for those who cancel.
     held: Mutex<Vec<Box<dyn Any + Send>>>,
 }
@@ -114,10 +115,17 @@ impl Client {
 }
 
 impl Door {
-    pub fn new(shared: Arc<Shared>) -> Self {
+    pub fn new(shared: Arc<Shared>, on_login: impl Fn() + Send + Sync + 'static) -> Self {
         let interrupts = Arc::new(Interrupts::new(&shared.stopping));
         let client = Client::default();
-        Self { shared, interrupts, logins: AuthDriver::new(client.clone()), client, held: Mutex::default() }
+        Self {
+            shared,
+            interrupts,
+            logins: AuthDriver::new(client.clone()),
+            client,
+            on_login: Box::new(on_login),
+            held: Mutex::default(),
+        }
     }
 
     /// Begins a login, or goes on with it.
@@ -135,7 +143,6 @@ impl Door {
                     let problem = Problem::fatal("28000", "this gateway takes encrypted connections only");
                     return Err(problem.with_hint("connect with sslmode=require").into());
                 }
-                self.hold(self.shared.place()?);
                 let Some((scram, users)) = &self.shared.users else {
                     return Ok(AuthOutcome::Authenticated { identity: None, final_message: None });
                 };
@@ -163,6 +170,9 @@ impl Door {
     {
         let outcome = self.log_in(client, message).await?;
         let AuthOutcome::Authenticated { final_message: last, .. } = outcome else { return Ok(()) };
+        // Only now, or a client that never sends its password would have a place.
+        self.hold(self.shared.place()?);
+        (self.on_login)();
         let (process, secret) = self.shared.processes.generate(client);
         let (identity, variables) = greeting::read(client.metadata(), &self.shared.variables, process)?;
         let variables = variables.with_max_timeout(self.shared.max_statement_timeout);

@@ -29,7 +29,7 @@ use super::door::Client;
 use super::replies;
 use crate::connection::Connection;
 use crate::connection::prepared::{Query, Statement};
-use crate::statement::pieces::pieces;
+use crate::parsing::split;
 use crate::types::{parameters, rows};
 
 #[async_trait]
@@ -41,14 +41,14 @@ impl QueryParser for Client {
         C: ClientInfo + Unpin + Send + Sync,
     {
         let connection = self.confirmed().await?;
-        let pieces = pieces(text)?;
+        let _running = connection.interrupts.begin(connection.facts.variables().statement_timeout());
+        let pieces = split(&connection.interrupts, text).await?;
         if pieces.is_empty() {
             return Ok(None);
         }
         if pieces.len() > 1 {
             return Err(Problem::new("42601", "cannot insert multiple commands into a prepared statement").into());
         }
-        let _running = connection.interrupts.begin(connection.facts.variables().statement_timeout());
         Ok(Some(Box::pin(connection.prepare(text, types)).await?))
     }
 

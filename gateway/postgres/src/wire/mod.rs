@@ -7,6 +7,7 @@
 mod cancels;
 mod copy_out;
 mod door;
+mod encoding;
 mod extended;
 mod greeting;
 mod replies;

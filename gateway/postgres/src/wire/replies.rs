@@ -4,16 +4,15 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use arrow::array::RecordBatch;
 use arrow::array::timezone::Tz;
-use arrow::datatypes::SchemaRef;
 use datafusion::common::ScalarValue;
-use futures::stream::try_unfold;
-use futures::{Sink, SinkExt as _, StreamExt as _};
+use futures::{Sink, SinkExt as _, StreamExt as _, TryStreamExt as _};
 use lake_gateway_base::interrupts::Interrupts;
 use lake_gateway_base::problem::Problem;
 use pgwire::api::portal::Format;
 use pgwire::api::query::{send_execution_response, send_query_response};
-use pgwire::api::results::{CopyResponse, FieldFormat, QueryResponse, Response, Tag};
+use pgwire::api::results::{CopyResponse, QueryResponse, Response, Tag};
 use pgwire::api::store::PortalStore;
 use pgwire::api::{ClientInfo, ClientPortalStore};
 use pgwire::error::{ErrorInfo, PgWireError, PgWireResult};
@@ -23,9 +22,9 @@ use pgwire::messages::data::DataRow;
 use pgwire::messages::response::TransactionStatus;
 use pgwire::messages::startup::ParameterStatus;
 
-use super::copy_out;
+use super::{copy_out, encoding};
 use crate::connection::Connection;
-use crate::connection::answer::{Answer, Batches, Rows};
+use crate::connection::answer::{Answer, Rows};
 use crate::connection::prepared::{Action, Statement};
 use crate::statement::commands::Command;
 use crate::types::rows;
@@ -57,7 +56,7 @@ where
                 Ok(()) = queue.changed() => {}
             }
             let number = *queue.borrow_and_update();
-            client.send(PgWireBackendMessage::NoticeResponse(waiting(number).into())).await?;
+            client.send(PgWireBackendMessage::NoticeResponse(waiting(number, connection.pool_name()).into())).await?;
         }
     };
     if answer.is_err() && matches!(statement.action(), Action::Command(Command::Commit)) {
@@ -79,10 +78,11 @@ where
 }
 
 /// What a client reads while its statement waits for others.
-fn waiting(number: usize) -> ErrorInfo {
+fn waiting(number: usize, pool: Option<&str>) -> ErrorInfo {
+    let pool = pool.map(|name| format!(", in pool '{name}'")).unwrap_or_default();
     let message = match number {
         0 => "the query runs now".to_owned(),
-        number => format!("the query waits for others to end: it is number {number} in the queue"),
+        number => format!("the query waits for others to end: it is number {number} in the queue{pool}"),
     };
     ErrorInfo::new("NOTICE".to_owned(), "00000".to_owned(), message)
 }
@@ -147,39 +147,12 @@ fn query_response(
     let Rows { tag, columns, batches } = rows;
     let formats = rows::formats(format, columns.fields().len())?;
     let fields = rows::fields(&columns, &formats);
-    let reading = Reading { batches, rows: None, columns, formats, zone, interrupts };
-    let rows = try_unfold(reading, |mut reading| async move {
-        let row = reading.next().await?;
-        Ok::<_, PgWireError>(row.map(|row| (row, reading)))
-    });
+    let encode = move |batch: &RecordBatch| rows::Rows::of(batch, &columns, &formats, zone);
+    let rows =
+        encoding::messages(batches, encode, |row: &DataRow| row.data.len(), interrupts).map_err(PgWireError::from);
     let mut response = QueryResponse::new(Arc::new(fields), rows);
     response.set_command_tag(tag);
     Ok(response)
-}
-
-/// Rows on their way to a client.
-struct Reading {
-    batches: Batches,
-    rows: Option<rows::Rows>,
-    /// As they were announced.
-    columns: SchemaRef,
-    formats: Vec<FieldFormat>,
-    zone: Tz,
-    interrupts: Arc<Interrupts>,
-}
-
-impl Reading {
-    async fn next(&mut self) -> Result<Option<DataRow>, Problem> {
-        loop {
-            if let Some(row) = self.rows.as_mut().and_then(Iterator::next) {
-                return row.map(Some);
-            }
-            match self.interrupts.unless(self.batches.next()).await? {
-                Some(batch) => self.rows = Some(rows::Rows::of(&batch?, &self.columns, &self.formats, self.zone)?),
-                None => return Ok(None),
-            }
-        }
-    }
 }
 
 /// Sends an answer, rows behind a description of their columns.

@@ -16,7 +16,7 @@ use pgwire::messages::simplequery::Query;
 
 use super::door::Client;
 use super::replies;
-use crate::statement::pieces::pieces;
+use crate::parsing::split;
 
 #[async_trait]
 impl SimpleQueryHandler for Client {
@@ -34,13 +34,15 @@ impl SimpleQueryHandler for Client {
         }
         client.set_state(PgWireConnectionState::QueryInProgress);
         let connection = self.connection()?;
-        let pieces = pieces(&message.query)?;
+        let mut first = Some(connection.interrupts.begin(connection.facts.variables().statement_timeout()));
+        let pieces = split(&connection.interrupts, &message.query).await?;
         if pieces.is_empty() {
             client.feed(PgWireBackendMessage::EmptyQueryResponse(EmptyQueryResponse::new())).await?;
         }
-        for piece in pieces {
-            let _running = connection.interrupts.begin(connection.facts.variables().statement_timeout());
-            let answers = self.do_query(client, piece.text).await.map_err(|error| moved(error, piece.begin))?;
+        for (text, begin) in pieces {
+            let timeout = connection.facts.variables().statement_timeout();
+            let _running = first.take().unwrap_or_else(|| connection.interrupts.begin(timeout));
+            let answers = self.do_query(client, &text).await.map_err(|error| moved(error, begin))?;
             for answer in answers {
                 replies::send(client, connection, answer).await?;
             }

@@ -6,7 +6,7 @@ use arrow::datatypes::{DataType, Schema};
 use futures::TryStreamExt as _;
 use lake_engine_base::EngineError;
 use lake_engine_warehouse::Answer;
-use lake_proto::Fault;
+use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::Set;
 use lake_spark_proto::config_request::operation::OpType;
@@ -145,6 +145,7 @@ impl Client {
     }
 
     fn check_settings(&self, has_trigger: &impl Fn(&str) -> bool) -> Result<(), Fault> {
+        self.check_pool()?;
         let refusals = self.settings().refusals(has_trigger);
         for (setting, refusal) in refusals {
             if setting.default_value().is_some() || setting.verdict == Verdict::Catalog {
@@ -154,6 +155,15 @@ impl Client {
             self.tolerate(refusal)?;
         }
         Ok(())
+    }
+
+    fn check_pool(&self) -> Result<(), Fault> {
+        let Some(pool) = self.session.pool() else { return Ok(()) };
+        if self.settings().get("spark.scheduler.pool").is_none_or(|name| name == pool.name) {
+            return Ok(());
+        }
+        let message = format!("spark.scheduler.pool is not this user's pool: expected '{}', or unset it", pool.name);
+        Err(Fault::new(ErrorClass::Denied, "pool-member", message))
     }
 
     fn set(&self, key: &str, value: &str) -> Result<(), Fault> {

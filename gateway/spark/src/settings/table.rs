@@ -154,6 +154,11 @@ pub const SETTINGS: &[SettingRow] = &[
                spark.hadoop.javax.jdo.option.ConnectionURL",
         verdict: Warned("names of tables are kept in the warehouse; register others with CREATE TABLE … LOCATION"),
     },
+    SettingRow {
+        prefix: "spark.scheduler.",
+        keys: "pool allocation.file",
+        verdict: Warned("the --pools-file of masters and gateways gives each user or token its pool"),
+    },
     // Every key of Spark 4.3 has another row.
     SettingRow {
         prefix: "spark.sql.",

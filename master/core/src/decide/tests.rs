@@ -9,6 +9,8 @@ use crate::observed::{Seen, Timeouts};
 use crate::reconcile::{Effect, reconcile};
 use crate::view::{self, Live, LiveWorker};
 
+mod pools;
+
 const START_MS: u64 = 1_000_000;
 
 struct Leader {
@@ -37,6 +39,11 @@ impl Leader {
     }
 
     fn submit_as(&mut self, deploy_mode: DeployMode, driver_memory_bytes: u64) -> DriverId {
+        self.apply(Command::Submit(self.submission(deploy_mode, driver_memory_bytes)));
+        self.state.applications().last().unwrap().driver.clone()
+    }
+
+    fn submission(&self, deploy_mode: DeployMode, driver_memory_bytes: u64) -> Submission {
         let options = Options {
             name: "n".to_owned(),
             job_name: format!("j-{}", self.index),
@@ -48,7 +55,7 @@ impl Leader {
             kind: ApplicationKind::Job,
         };
         let id = format!("s-{}", self.index).parse().unwrap();
-        self.apply(Command::Submit(Submission {
+        Submission {
             id,
             pipeline: "{}".to_owned(),
             options,
@@ -56,8 +63,7 @@ impl Leader {
             traceparent: String::new(),
             submitter: None,
             alert: None,
-        }));
-        self.state.applications().last().unwrap().driver.clone()
+        }
     }
 
     /// Registers a worker and opens its stream.

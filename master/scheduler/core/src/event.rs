@@ -3,8 +3,10 @@
 //! `O` is what a done task leaves behind: opaque here, locations and rows at the edge.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
+use lake_proto::pools::Pool;
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, WorkerId};
 
 use crate::ids::{Attempt, AttemptRef, StageId, TaskIndex};
@@ -86,8 +88,17 @@ pub enum Event<O> {
         /// Which one; unknown ones are ignored.
         query: QueryId,
     },
-    /// People wait for the queries of the application, so they go before those of others. To be said before its first query;
-    /// afterwards it changes nothing.
+    /// The application belongs to a pool. Without this it is in the default pool. Ignored while it holds cores.
+    ApplicationAssigned {
+        /// Which one.
+        app: AppId,
+        /// The same for all applications of that pool.
+        pool: Arc<Pool>,
+        /// Who submitted it.
+        owner: String,
+    },
+    /// People wait for the queries of the application, so they go before others of its pool. To be said before its first
+    /// query; afterwards it changes nothing.
     ApplicationPreferred {
         /// Which one.
         app: AppId,

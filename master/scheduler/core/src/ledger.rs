@@ -10,6 +10,7 @@ use lake_proto::{AppId, QueryId, WorkerId};
 
 use crate::event::Action;
 use crate::ids::{Attempt, AttemptRef, StageId, TaskIndex};
+use crate::shares::Shares;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Booking {
@@ -25,6 +26,7 @@ pub(crate) struct Ledger {
     bookings: BTreeMap<(QueryId, Attempt), Booking>,
     by_worker: BTreeMap<WorkerId, u32>,
     by_app: BTreeMap<AppId, u32>,
+    pub(crate) shares: Shares,
     /// The keys of the bookings of each worker. No set is empty.
     attempts: BTreeMap<WorkerId, BTreeSet<(QueryId, Attempt)>>,
     changed: BTreeSet<WorkerId>,
@@ -38,6 +40,7 @@ impl Ledger {
         debug_assert!(previous.is_none(), "attempt {attempt:?} was booked twice");
         *self.by_worker.entry(worker.clone()).or_default() += cores;
         *self.by_app.entry(app.clone()).or_default() += cores;
+        self.shares.book(app, &attempt.query, cores);
         self.attempts.entry(worker.clone()).or_default().insert((attempt.query.clone(), attempt.attempt));
         self.changed.insert(worker.clone());
     }
@@ -51,6 +54,7 @@ impl Ledger {
         let booking = self.bookings.remove(&key)?;
         subtract(&mut self.by_worker, &booking.worker, booking.cores);
         subtract(&mut self.by_app, &booking.app, booking.cores);
+        self.shares.release(&booking.app, query, booking.cores);
         if let Some(attempts) = self.attempts.get_mut(worker) {
             attempts.remove(&key);
             if attempts.is_empty() {
@@ -131,6 +135,11 @@ impl Ledger {
         }
         assert_eq!(by_worker, self.by_worker);
         assert_eq!(by_app, self.by_app);
+        let mut by_pool: BTreeMap<String, u32> = BTreeMap::new();
+        for (app, cores) in &by_app {
+            *by_pool.entry(self.shares.pool(app).name.clone()).or_default() += cores;
+        }
+        assert_eq!(by_pool, self.shares.cores_by_pool());
         for (worker, cores) in &by_worker {
             assert_eq!(self.on_worker(worker).map(|(_, booking)| booking.cores).sum::<u32>(), *cores);
         }

@@ -9,6 +9,7 @@
 //! * a stage is launched only when every task of every input stage is done, and reads what is done at that moment;
 //! * a task has at most two attempts that decide about it, on different workers, and the second one only because the
 //!   first one straggles; when one has succeeded the other is cancelled;
+//! * no launch takes an application or a pool above its limit of cores;
 //! * cores are booked per attempt and freed once, when its end is reported or its worker is lost;
 //! * where a further attempt of a task may give other rows (`random()`, `LIMIT` without an order), an answer derives
 //!   from one and the same attempt of it: what has read a lost output is run again before the new one is read;
@@ -32,6 +33,7 @@ mod queries;
 mod query;
 mod readout;
 mod retry;
+mod shares;
 mod sizing;
 mod stage;
 mod stragglers;

@@ -78,6 +78,11 @@ impl Round {
         self.is_at_batch = true;
     }
 
+    /// Undoes [`Self::keep`], under the same condition.
+    pub(crate) fn open(&mut self) {
+        self.is_at_batch = false;
+    }
+
     /// Whether nothing more can be placed in this round.
     pub(crate) fn is_over(&self) -> bool {
         self.freest(0, |_| true).is_none_or(|(free, _)| free == 0)

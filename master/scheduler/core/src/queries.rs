@@ -7,12 +7,10 @@ use std::time::Duration;
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, WorkerId};
 
 use self::bypass::Bypass;
-use self::demand::Offer;
 use self::health::Health;
-use crate::event::{Action, Event, Launch, LossCause, QueryDefinition, Sizing};
+use crate::event::{Action, Event, LossCause, QueryDefinition};
 use crate::fleet::Fleet;
 use crate::handover::Handovers;
-use crate::ids::AttemptRef;
 use crate::ledger::Ledger;
 use crate::losses::Loss;
 use crate::placement::{Round, for_batch};
@@ -23,6 +21,7 @@ mod bypass;
 mod decommission;
 mod demand;
 mod health;
+mod launch;
 mod reports;
 mod slow;
 
@@ -36,7 +35,7 @@ pub struct Queries<O> {
     handovers: Handovers,
     round: Round,
     applications: BTreeMap<AppId, Application>,
-    /// In line: those that people wait for first; by application in the order of their first query, then by query.
+    /// The order among equal shares: by application in the order of their first query, then by query.
     pub(crate) queries: BTreeMap<Turn, Query<O>>,
     turns: BTreeMap<QueryId, Turn>,
     next_turn: u64,
@@ -128,6 +127,11 @@ impl<O> Queries<O> {
             Event::QueryAttached { definition, left } => self.attach(definition, left, &mut actions),
             Event::StageSized { query, stage, tasks, digest } => self.resize(&query, stage, tasks, digest),
             Event::QueryCancelled { query } => self.cancel(&query, &mut actions),
+            Event::ApplicationAssigned { app, pool, owner } => {
+                if self.ledger.used_by(&app) == 0 {
+                    self.ledger.shares.assign(app, pool, owner);
+                }
+            }
             Event::ApplicationPreferred { app } => {
                 self.ledger.reconsider(&app);
                 let turn = self.next_turn;
@@ -180,7 +184,7 @@ impl<O> Queries<O> {
 
     #[cfg(test)]
     pub(crate) fn has_applications(&self) -> bool {
-        !self.applications.is_empty()
+        !self.applications.is_empty() || !self.ledger.shares.is_empty()
     }
 
     /// Gives the query its place in line, unless it is refused.
@@ -256,6 +260,7 @@ impl<O> Queries<O> {
 
     fn application_ended(&mut self, app: &AppId, actions: &mut Vec<Action<O>>) {
         self.applications.remove(app);
+        self.leave_pool_if_ended(app);
         self.ledger.reconsider(app);
         let ended: Vec<QueryId> =
             self.queries.values().filter(|query| query.app == *app).map(|query| query.id.clone()).collect();
@@ -307,75 +312,16 @@ impl<O> Queries<O> {
         }
         if let Some(query) = self.queries.remove(&turn) {
             self.turns.remove(&query.id);
+            self.ledger.shares.forget_query(&query.id);
+            self.leave_pool_if_ended(&query.app);
             actions.push(Action::Retired { query: query.id });
         }
     }
 
-    fn refresh_free_cores(&mut self, round: &mut Round) {
-        let is_for_people = |app: &AppId| self.applications.get(app).is_some_and(|known| !known.is_batch);
-        round.follow(&mut self.fleet, &mut self.ledger, self.kept_cores, is_for_people);
-    }
-
-    /// Gives free cores to the queries in line.
-    fn launch(&mut self, round: &mut Round, actions: &mut Vec<Action<O>>) {
-        self.due_at = None;
-        let awaited = self.awaited_holders();
-        round.begin();
-        self.refresh_free_cores(round);
-        let mut largest = round.largest();
-        let mut keeps = self.kept_cores > 0;
-        for (turn, offer) in self.offers() {
-            if turn.is_batch && keeps {
-                self.refresh_free_cores(round);
-                round.keep();
-                largest = round.largest();
-                keeps = false;
-            }
-            if round.is_over() {
-                return;
-            }
-            self.speculate_early(turn, round, actions);
-            let Some(query) = self.queries.get_mut(&turn) else { continue };
-            let Phase::Running(graph) = &mut query.phase else { continue };
-            let cap = self.applications.get(&query.app).and_then(|application| application.cores_cap);
-            let cap = cap.unwrap_or(u32::MAX);
-            let stages = graph.launchable(&awaited);
-            let mut last = None;
-            while let Some((id, task)) = graph.next_pending(&stages, last) {
-                last = Some((id, task));
-                if round.is_over() {
-                    return;
-                }
-                let Some(stage) = graph.stages.get(&id) else { continue };
-                let not_before = stage.not_before(task);
-                if self.clock.now < not_before {
-                    self.due_at = Some(self.due_at.map_or(not_before, |due| due.min(not_before)));
-                    continue;
-                }
-                let cores = stage.cores.min(largest).min(cap);
-                let used = self.ledger.used_by(&query.app);
-                if used.saturating_add(cores) > cap || (offer == Offer::FirstCore && used > 0) {
-                    break;
-                }
-                if stage.sizing == Sizing::Undecided {
-                    actions.push(Action::SizeStage { query: query.id.clone(), stage: id });
-                    return;
-                }
-                let Some(avoid) = stage.avoid(task) else { continue };
-                // Where hosts are replaced in turn, the newest goes last. Where the task kills, it has least to lose.
-                let preferred = if graph.has_lost_a_worker(id, task) { self.fleet.newest() } else { Vec::new() };
-                let placed = round.place_on_first(cores, &preferred, avoid).or_else(|| round.place(cores, avoid));
-                let Some(worker) = placed else { continue };
-                let attempt = graph.next_attempt();
-                let lineage = graph.launch_lineage(id);
-                if let Some(stage) = graph.stages.get_mut(&id) {
-                    stage.lineage = lineage;
-                    stage.start(task, attempt, worker.clone());
-                }
-                let attempt = AttemptRef { query: query.id.clone(), stage: id, task, attempt };
-                self.ledger.book(&attempt, &worker, &query.app, cores);
-                actions.push(Action::Launch(Launch { attempt, worker, cores }));
-            }
+    /// The attempts of an application that has ended count for its pool until they have ended, too.
+    fn leave_pool_if_ended(&mut self, app: &AppId) {
+        if !self.applications.contains_key(app) && self.ledger.used_by(app) == 0 {
+            self.ledger.shares.forget_application(app);
         }
     }
 }

@@ -146,7 +146,7 @@ impl<O> Graph<O> {
         };
         let try_again = |stage: &mut Stage<_>, fault: Fault| {
             stage.reopen(*task, attempt);
-            let failures = stage.count_failure(*task, worker);
+            let failures = stage.count_failure(*task, worker, &fault);
             stage.hold_back(*task, clock.again_at(failures, fault.class));
             retry::after_task_failure(failures, &retry::named(*id, &stage.operators), *task, fault)
         };

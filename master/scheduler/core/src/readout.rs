@@ -145,6 +145,12 @@ impl<O> Queries<O> {
         self.ledger.on_worker(worker).map(|(attempt, _)| attempt)
     }
 
+    /// How often the task of this attempt has failed for memory.
+    pub fn memory_failures(&self, attempt: &AttemptRef) -> u32 {
+        let Some(Phase::Running(graph)) = self.find(&attempt.query).map(|query| &query.phase) else { return 0 };
+        graph.stages.get(&attempt.stage).map_or(0, |stage| stage.memory_failures(attempt.task))
+    }
+
     /// The booking of an attempt that holds cores.
     pub fn booking(&self, query: &QueryId, attempt: Attempt) -> Option<Launch> {
         let booking = self.ledger.get(query, attempt)?;

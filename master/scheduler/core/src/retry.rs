@@ -55,6 +55,12 @@ impl Clock {
     }
 }
 
+/// The cores of a task that has failed for memory so many times. Each core that it holds keeps another task out of the worker's
+/// memory, and the last attempt has the worker to itself.
+pub(crate) fn cores(planned: u32, memory_failures: u32) -> u32 {
+    if memory_failures + 1 >= MAX_TASK_FAILURES { u32::MAX } else { planned.saturating_mul(1 << memory_failures) }
+}
+
 /// `stage` as [`named`] has it.
 pub(crate) fn after_task_failure(failures: u32, stage: &str, task: TaskIndex, fault: Fault) -> Verdict {
     if failures < MAX_TASK_FAILURES {

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::time::Duration;
 
-use lake_proto::WorkerId;
+use lake_proto::{Fault, WorkerId, codes};
 
 use crate::event::{Kept, Sizing, StageDefinition};
 use crate::ids::{Attempt, StageId, TaskIndex};
-use crate::retry::MAX_TASK_FAILURES;
+use crate::retry::{self, MAX_TASK_FAILURES};
 
 /// Where a task is.
 #[derive(Debug)]
@@ -39,6 +39,8 @@ pub(crate) struct Task<O> {
     state: TaskState<O>,
     /// Transient failures of its own.
     failures: u32,
+    /// Those of them that were for memory, under this leader.
+    memory_failures: u32,
     /// Times an input could not be read, by its holder.
     fetch_failures: BTreeMap<WorkerId, u32>,
     /// Times its output was found missing.
@@ -272,13 +274,23 @@ impl<O> Stage<O> {
     }
 
     /// Counts a transient failure on `worker`; how many there have been.
-    pub(crate) fn count_failure(&mut self, index: TaskIndex, worker: &WorkerId) -> u32 {
+    pub(crate) fn count_failure(&mut self, index: TaskIndex, worker: &WorkerId, fault: &Fault) -> u32 {
         self.failed.insert(index);
         self.tasks.get_mut(&index).map_or(0, |task| {
             task.avoid.insert(worker.clone());
+            task.memory_failures += u32::from(fault.code == codes::MEMORY);
             task.failures += 1;
             task.failures
         })
+    }
+
+    pub(crate) fn memory_failures(&self, index: TaskIndex) -> u32 {
+        self.tasks.get(&index).map_or(0, |task| task.memory_failures)
+    }
+
+    /// What the next attempt of the task takes, if a worker has so many.
+    pub(crate) fn task_cores(&self, index: TaskIndex) -> u32 {
+        retry::cores(self.cores, self.memory_failures(index))
     }
 
     /// Transient failures of the tasks that have any.
@@ -446,6 +458,7 @@ impl<O> Task<O> {
         Self {
             state: TaskState::Pending,
             failures: 0,
+            memory_failures: 0,
             fetch_failures: BTreeMap::new(),
             output_losses: 0,
             not_before: Duration::ZERO,

@@ -11,6 +11,7 @@ mod attempts;
 mod demand;
 mod handover;
 mod hosts;
+mod pools;
 mod scale;
 
 type Output = &'static str;
@@ -232,6 +233,20 @@ fn a_task_waits_for_what_is_away_and_for_nothing_else() {
     assert_eq!(table.ends(0, "q", 2, memory()), ["launch q/1.0#3@w0"]);
     assert!(table.ends(0, "q", 3, transient()).is_empty());
     assert_eq!(table.wait(), ["launch q/1.0#4@w0"]);
+}
+
+#[test]
+fn a_task_that_fails_for_memory_gets_more_cores_and_at_last_the_whole_worker() {
+    let memory = || Outcome::FailedTransiently(Fault::new(ErrorClass::Resource, "memory", "the pool is used up"));
+    let mut table = Table::new(&[16]);
+    table.submit("q", "a", vec![stage(1, &[], 2)]);
+    assert_eq!(table.ends(0, "q", 1, memory()), ["launch q/1.0#3@w0 x2"]);
+    assert_eq!(table.ends(0, "q", 2, transient()), ["launch q/1.1#4@w0"]);
+    assert_eq!(table.ends(0, "q", 3, memory()), ["launch q/1.0#5@w0 x4"]);
+    assert!(table.ends(0, "q", 5, memory()).is_empty(), "the other task has a core");
+    assert_eq!(table.ends(0, "q", 4, done()), ["launch q/1.0#6@w0 x16"]);
+    let last = table.machine.booking(&query("q"), Attempt(6)).unwrap();
+    assert_eq!(table.machine.memory_failures(&last.attempt), 3);
 }
 
 #[test]

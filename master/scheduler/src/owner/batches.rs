@@ -119,6 +119,7 @@ impl Owner {
             message.app_id.clone_from(&entry.prepare.app_id);
             message.epoch = entry.prepare.epoch;
             message.compresses = entry.shuffle_compression.unwrap_or(self.has_several_hosts);
+            message.memory_failures = self.machine.memory_failures(&launch.attempt);
             message.traceparent = entry.spans.traceparent(launch.attempt.stage);
             if entry.pace.starts(&launch.attempt, now) {
                 tracing::info!(

@@ -37,6 +37,7 @@ impl Owner {
             workers: self.machine.workers().collect(),
             queries: queries.collect(),
             wanted_cores: self.machine.wanted_cores(),
+            cores_by_pool: self.machine.cores_by_pool(),
             bypassed_workers: self.machine.bypassed_workers().clone(),
         }
     }

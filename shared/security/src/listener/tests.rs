@@ -51,7 +51,7 @@ async fn meet(server: &Acceptor, client: &Dialer) -> (io::Result<String>, Result
     let port = listener.local_addr().unwrap().port();
     let serving = async {
         let (stream, _) = listener.accept().await.unwrap();
-        let mut connection = server.accept(stream).await?;
+        let mut connection = server.accept(stream, Slot::default()).await?;
         connection.write_all(b"!").await?;
         Ok::<_, io::Error>(format!("{:?}", connection.peer.link))
     };
@@ -148,7 +148,7 @@ async fn a_token_is_not_sent_to_another_cluster_and_the_reason_survives_the_chan
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let way = Dialer::with_token(Token::create(Role::Admin, own.pin()).unwrap()).unwrap().way();
-    let serving = async { server.accept(listener.accept().await.unwrap().0).await.is_err() };
+    let serving = async { server.accept(listener.accept().await.unwrap().0, Slot::default()).await.is_err() };
     let (is_refused, called) = tokio::join!(serving, way.connect(&address));
     let fault = called.err().unwrap();
     assert_eq!((fault.class, fault.code.as_str()), (ErrorClass::Denied, "wrong-cluster"));
@@ -198,7 +198,7 @@ async fn a_client_without_tls_is_passed_on_with_all_that_it_has_sent() {
     let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
     client.write_all(b"GET / HTTP/1.1").await.unwrap();
     let (stream, _) = listener.accept().await.unwrap();
-    let mut connection = server.accept(stream).await.unwrap();
+    let mut connection = server.accept(stream, Slot::default()).await.unwrap();
     assert!(matches!(connection.peer.link, Link::Plain));
     let mut sent = [0; 14];
     connection.read_exact(&mut sent).await.unwrap();
@@ -213,7 +213,7 @@ async fn a_silent_client_is_given_up() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let _silent = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
     let (stream, _) = listener.accept().await.unwrap();
-    assert_eq!(server.accept(stream).await.err().unwrap().kind(), io::ErrorKind::TimedOut);
+    assert_eq!(server.accept(stream, Slot::default()).await.err().unwrap().kind(), io::ErrorKind::TimedOut);
 }
 
 /// Answers with what it knows of its caller.

@@ -77,6 +77,7 @@ fn application(number: u32, name: &str, state: &str, ago_ms: u64, steps: usize) 
             "KILLED" => Some(Fault::new(ErrorClass::Cancelled, "killed", "killed on request")),
             _ => None,
         },
+        pool: String::new(),
         waits_for: match state {
             "SUBMITTED" => "a worker with 8192 MiB for the driver: the largest has 4096 MiB".to_owned(),
             _ => String::new(),

@@ -40,6 +40,7 @@ pub(crate) fn summary(number: u64, job: &str, state: &str, started_at_ms: u64) -
         driver_memory_bytes: 1 << 29,
         total_executor_cores: 48,
         failure: None,
+        pool: String::new(),
         waits_for: String::new(),
         worker_id: worker_id("h3"),
         worker_address: "h3:7078".to_owned(),

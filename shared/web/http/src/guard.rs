@@ -8,6 +8,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use http::header::{CONNECTION, CONTENT_LENGTH, HeaderValue};
 use http::{StatusCode, Uri};
+use lake_proto::listener::SlotHandle;
 use lake_proto::{ErrorClass, Fault};
 use percent_encoding::percent_decode_str;
 use tokio::time::timeout;
@@ -79,7 +80,12 @@ async fn check(State(guard): State<Guard>, request: Request, next: Next) -> Resp
         return refuse(&parts.uri, StatusCode::PAYLOAD_TOO_LARGE, &too_large(most));
     }
     match timeout(guard.limits.body, to_bytes(body, most)).await {
-        Ok(Ok(bytes)) => next.run(Request::from_parts(parts, Body::from(bytes))).await,
+        Ok(Ok(bytes)) => {
+            if let Some(slot) = parts.extensions.get::<SlotHandle>() {
+                slot.set_busy();
+            }
+            next.run(Request::from_parts(parts, Body::from(bytes))).await
+        }
         // It is longer than it said, or its sender broke off and does not read the answer.
         Ok(Err(_)) => refuse(&parts.uri, StatusCode::PAYLOAD_TOO_LARGE, &too_large(most)),
         Err(_) => {

@@ -49,8 +49,10 @@ impl Remote {
 /// How much of a daemon one server gives away.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// Connections at once; more wait until one ends.
+    /// Connections at once; more wait until one ends, or has used up its `grace`.
     pub connections: usize,
+    /// How long a full port waits for a client before it closes that connection for a new one.
+    pub grace: Duration,
     /// For the head of a request to arrive, and so also between two requests of a connection.
     pub head: Duration,
     /// Bytes of a request's body.
@@ -65,6 +67,7 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             connections: 1_024,
+            grace: lake_proto::listener::GRACE,
             head: Duration::from_secs(15),
             body_bytes: 1 << 20,
             body: Duration::from_secs(15),

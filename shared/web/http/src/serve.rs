@@ -3,26 +3,23 @@
 //! HTTP/1.1 only: browsers, curl and Prometheus speak it with and without TLS, and what a stranger can do to a server is less
 //! of it than of HTTP/2.
 
-use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Router;
 use axum::response::Response;
 use http::header::CONNECTION;
 use http::{HeaderValue, Request, StatusCode, Uri};
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use lake_proto::host::is_same_host;
+use lake_proto::listener::{Listener, Slot};
 use lake_proto::{ErrorClass, Fault};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -31,9 +28,6 @@ use crate::headers::forbid;
 use crate::stall::Impatient;
 use crate::tls::{Certificate, Opened};
 use crate::{Limits, Remote, refusal_in_text};
-
-/// After the operating system refused a connection, for example for want of file descriptors.
-const PAUSE: Duration = Duration::from_millis(100);
 
 /// What all connections of a port have in common.
 #[derive(Clone)]
@@ -54,65 +48,43 @@ pub async fn serve(
     certificate: Option<Certificate>,
     stop: CancellationToken,
 ) {
-    let places = Arc::new(Semaphore::new(limits.connections));
+    let mut listener = Listener::new(listener).with_limit(limits.connections, limits.grace);
     let port = Port { router, limits, certificate, stop };
     let mut open = JoinSet::new();
     loop {
-        let next = async {
-            let place = Arc::clone(&places).acquire_owned().await;
-            (listener.accept().await, place)
-        };
-        let (accepted, place) = tokio::select! {
+        let accepted = tokio::select! {
             biased;
             () = port.stop.cancelled() => break,
             Some(_) = open.join_next() => continue,
-            next = next => next,
+            accepted = listener.accept() => accepted,
         };
         match accepted {
-            Ok((stream, remote)) => {
-                let port = port.clone();
-                open.spawn(async move {
-                    connection(stream, remote, port).await;
-                    drop(place);
-                });
+            Ok((stream, remote, slot)) => {
+                open.spawn(connection(stream, remote, slot, port.clone()));
             }
-            Err(error) if is_of_one_connection(&error) => {}
-            Err(error) => {
-                tracing::warn!("a connection could not be accepted: {error}");
-                tokio::time::sleep(PAUSE).await;
-            }
+            Err(error) => tracing::warn!("a connection could not be accepted: {error}"),
         }
     }
     while open.join_next().await.is_some() {}
 }
 
-/// Whether only the connection that was to be accepted is at fault.
-fn is_of_one_connection(error: &io::Error) -> bool {
-    use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
-    matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset)
-}
-
-async fn connection(stream: TcpStream, remote: SocketAddr, port: Port) {
+async fn connection(stream: TcpStream, remote: SocketAddr, slot: Slot, port: Port) {
     let local = stream.local_addr().ok().map(|local| local.ip());
     let is_here = is_same_host(remote.ip(), local);
     let remote = Remote { address: remote.ip().to_canonical(), is_here, is_encrypted: false };
-    if let Err(error) = stream.set_nodelay(true) {
-        // Without it every answer waits for the reader's delayed acknowledgement; it costs time only.
-        tracing::trace!("nodelay: {error}");
-    }
-    let Some(certificate) = port.certificate.clone() else { return converse(stream, remote, port).await };
+    let Some(certificate) = port.certificate.clone() else { return converse(stream, slot, remote, port).await };
     let opening = timeout(port.limits.head, certificate.accept(stream));
     let opened = port.stop.run_until_cancelled(opening).await;
     match opened {
         Some(Ok(Ok(Opened::Encrypted(stream)))) => {
-            converse(stream, Remote { is_encrypted: true, ..remote }, port).await;
+            converse(stream, slot, Remote { is_encrypted: true, ..remote }, port).await;
         }
         Some(Ok(Ok(Opened::Plain(stream)))) if is_here && certificate.is_for_others => {
-            converse(stream, remote, port).await;
+            converse(stream, slot, remote, port).await;
         }
         Some(Ok(Ok(Opened::Plain(stream)))) => {
             let router = Router::new().fallback(refuse_plain);
-            converse(stream, remote, Port { router, ..port }).await;
+            converse(stream, slot, remote, Port { router, ..port }).await;
         }
         Some(Ok(Err(error))) => tracing::debug!("a connection was not accepted: {error}"),
         Some(Err(_)) => tracing::debug!("a client did not end its handshake"),
@@ -131,13 +103,29 @@ async fn refuse_plain(uri: Uri) -> Response {
 }
 
 /// Answers the requests of one connection.
-async fn converse<S: AsyncRead + AsyncWrite + Unpin>(stream: S, remote: Remote, port: Port) {
+async fn converse<S: AsyncRead + AsyncWrite + Unpin>(stream: S, slot: Slot, remote: Remote, port: Port) {
     let Port { router, limits, stop, .. } = port;
     let stream = TokioIo::new(Impatient::new(stream, limits.stall));
     let router = TowerToHyperService::new(router);
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(remote);
-        router.call(request)
+        let slot = slot.handle();
+        request.extensions_mut().insert(slot.clone());
+        // With a body it is busy once the guard has read that.
+        if request.body().is_end_stream() {
+            slot.set_busy();
+        } else {
+            slot.set_pending();
+        }
+        let answering = router.call(request);
+        async move {
+            let answer = answering.await;
+            // An answer of unknown length is still being made. Any other waits only for its reader.
+            if answer.as_ref().is_ok_and(|response| response.body().size_hint().exact().is_some()) {
+                slot.set_pending();
+            }
+            answer
+        }
     });
     let served = http1::Builder::new()
         .timer(TokioTimer::new())

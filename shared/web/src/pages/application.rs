@@ -273,7 +273,7 @@ impl Application<'_> {
                 place
             }
         };
-        let list = facts(vec![
+        let mut list = vec![
             ("Application", text(&summary.app_id)),
             ("Driver", text(&summary.driver_id)),
             ("Submission", text(&summary.submission_id)),
@@ -288,8 +288,11 @@ impl Application<'_> {
             ("Started", moment(summary.started_at_ms)),
             ("Ended", moment(summary.ended_at_ms)),
             ("Logs of the driver", logs_of(summary)),
-        ]);
-        section("summary", "Details", "", &[list])
+        ];
+        if !summary.pool.is_empty() {
+            list.push(("Pool", text(&summary.pool)));
+        }
+        section("summary", "Details", "", &[facts(list)])
     }
 }
 

@@ -42,6 +42,7 @@ pub(crate) fn summary(state: &str) -> ApplicationSummary {
         driver_memory_bytes: 1 << 29,
         total_executor_cores: 0,
         failure: Some(fault()),
+        pool: String::new(),
         waits_for: hostile(),
         worker_id: hostile(),
         worker_address: hostile(),

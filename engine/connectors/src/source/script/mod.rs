@@ -18,10 +18,10 @@ use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use arrow::ipc::writer::StreamWriter;
 use datafusion::catalog::TableProvider;
 use datafusion::common::runtime::SpawnedTask;
-use datafusion::execution::memory_pool::MemoryLimit;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::StreamExt;
+use lake_engine_base::column_cache::ColumnCache;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_files::{Temporary, arrow_type, provider_of};
 use lake_engine_stores::Stores;
@@ -65,10 +65,8 @@ pub async fn rows(
     std::fs::write(folder.0.join("script.py"), &script.text)?;
     write(rows, &folder.0.join("rows.arrow")).await?;
     StreamWriter::try_new(File::create(folder.0.join("columns.arrow"))?, &plain(&columns(table)))?.finish()?;
-    let memory = match runtime.memory_pool.memory_limit() {
-        MemoryLimit::Finite(bytes) => bytes.max(LEAST_MEMORY),
-        _ => USUAL_MEMORY,
-    };
+    let memory = ColumnCache::of(runtime.memory_pool.as_ref())
+        .map_or(USUAL_MEMORY, |pool| pool.configured_bytes().max(LEAST_MEMORY));
     let made = process::run(python, &folder.0, memory).await.map_err(|error| error.within(&script.file))?;
 
     let mut files = Temporary::beside(location, stores)?;

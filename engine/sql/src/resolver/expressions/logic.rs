@@ -4,20 +4,20 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use arrow::datatypes::DataType;
+use datafusion::common::ExprSchema;
 use datafusion::common::tree_node::{Transformed, TreeNode as _};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::split_binary;
-use datafusion::logical_expr::{BinaryExpr, Case, Expr, Operator, binary_expr, lit};
+use datafusion::logical_expr::{BinaryExpr, Case, Expr, Operator, binary_expr};
 use lake_engine_base::sql_type::sql_type;
 use lake_syntax::{self as ast, BinaryOp, ExprId, NodeId};
 
 use super::operand::Operand;
+use crate::limits::count_expressions;
+use crate::long_chains::balanced;
 use crate::resolver::scope::{Layer, Scope};
 use crate::resolver::state::Resolver;
-use crate::spark::guard::guarded;
-
-/// Longer chains of AND or OR become balanced trees, because DataFusion walks expressions by recursion.
-const MAX_CHAIN: usize = 32;
+use crate::spark::guard::{can_guard, guarded};
 
 impl Resolver<'_> {
     /// The condition of a filter or a join.
@@ -25,23 +25,24 @@ impl Resolver<'_> {
     /// Its parts are guarded so that each can still move to its table or become the key of a join. Those that stay in a filter
     /// get their guards from the optimizer.
     pub(in crate::resolver) fn condition(&mut self, id: ExprId, scope: &Scope) -> Result<Expr> {
-        let mut parts: Vec<Expr> = Vec::new();
+        let mut parts = Chain::default();
         for mut part in self.chain_operands(id, BinaryOp::And, scope)? {
             if may_be_join_key(&part, scope) {
                 part = part.map_children(|key| Ok(Transformed::yes(self.guard_join_key(&parts, key))))?.data;
             } else {
-                let before = parts.iter().filter(|other| tables(other, scope).is_subset(&tables(&part, scope)));
+                let before = parts.guards().filter(|other| tables(other, scope).is_subset(&tables(&part, scope)));
                 let safe = guarded(before, Operator::And, &part, &self.columns);
+                self.count_expressions(safe.as_ref().map_or(0, count_expressions))?;
                 part = safe.unwrap_or(part);
             }
-            parts.push(part);
+            parts.push(part, &self.columns);
         }
-        Ok(join(parts, Operator::And))
+        Ok(balanced(parts.operands, Operator::And))
     }
 
     /// The key is NULL where an earlier condition on its own columns is false.
-    fn guard_join_key(&self, before: &[Expr], key: Expr) -> Expr {
-        let before = before.iter().filter(|condition| condition.column_refs().is_subset(&key.column_refs()));
+    fn guard_join_key(&self, before: &Chain, key: Expr) -> Expr {
+        let before = before.guards().filter(|condition| condition.column_refs().is_subset(&key.column_refs()));
         let safe = guarded(before, Operator::And, &key, &self.columns);
         if let Some(Expr::Case(case)) = safe { Expr::Case(Case { else_expr: None, ..case }) } else { key }
     }
@@ -53,12 +54,13 @@ impl Resolver<'_> {
 
     pub(super) fn logical_chain(&mut self, id: ExprId, op: BinaryOp, scope: &Scope) -> Result<Expr> {
         let operator = if op == BinaryOp::And { Operator::And } else { Operator::Or };
-        let mut parts: Vec<Expr> = Vec::new();
+        let mut parts = Chain::default();
         for part in self.chain_operands(id, op, scope)? {
-            let safe = guarded(parts.iter(), operator, &part, &self.columns);
-            parts.push(safe.unwrap_or(part));
+            let safe = guarded(parts.guards(), operator, &part, &self.columns);
+            self.count_expressions(safe.as_ref().map_or(0, count_expressions))?;
+            parts.push(safe.unwrap_or(part), &self.columns);
         }
-        Ok(join(parts, operator))
+        Ok(balanced(parts.operands, operator))
     }
 
     fn chain_operands(&mut self, id: ExprId, wanted: BinaryOp, scope: &Scope) -> Result<Vec<Expr>> {
@@ -153,12 +155,23 @@ impl Resolver<'_> {
     }
 }
 
-fn join(mut parts: Vec<Expr>, op: Operator) -> Expr {
-    if parts.len() > MAX_CHAIN {
-        let second = parts.split_off(parts.len() / 2);
-        return binary_expr(join(parts, op), op, join(second, op));
+/// The operands of AND or OR so far.
+#[derive(Default)]
+struct Chain {
+    operands: Vec<Expr>,
+    /// The positions of those that can guard a later one.
+    guards: Vec<usize>,
+}
+
+impl Chain {
+    fn push(&mut self, operand: Expr, schema: &dyn ExprSchema) {
+        self.guards.extend(can_guard(&operand, schema).then_some(self.operands.len()));
+        self.operands.push(operand);
     }
-    parts.into_iter().reduce(|left, right| binary_expr(left, op, right)).unwrap_or_else(|| lit(op == Operator::And))
+
+    fn guards(&self) -> impl Iterator<Item = &Expr> {
+        self.guards.iter().filter_map(|position| self.operands.get(*position))
+    }
 }
 
 fn may_be_join_key(condition: &Expr, scope: &Scope) -> bool {

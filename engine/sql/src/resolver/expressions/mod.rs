@@ -38,8 +38,9 @@ impl Resolver<'_> {
         if self.walk.expression_depth == MAX_DEPTH {
             let message =
                 format!("an expression is nested more than {MAX_DEPTH} levels deep: compute a part as a column first");
-            return Err(self.unsupported(id, message));
+            return Err(self.too_large(id, message));
         }
+        self.count_expressions(1)?;
         self.walk.expression_depth += 1;
         let value = self.expression_node(id, scope);
         self.walk.expression_depth -= 1;

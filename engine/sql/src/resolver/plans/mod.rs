@@ -15,6 +15,7 @@ use arrow::datatypes::DataType;
 use datafusion::common::{ScalarValue, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, Limit, LogicalPlan, lit};
+use lake_engine_base::cancellation::checkpoint;
 use lake_engine_base::sql_type::sql_type;
 use lake_syntax::{self as ast, ExprId, PlanId};
 
@@ -24,11 +25,10 @@ use super::relation::Relation;
 use super::scope::Scope;
 use super::select::DroppedColumns;
 use super::state::Resolver;
+use crate::limits::MAX_PARTS;
 
 /// Right sides, subqueries and CTEs inside each other. Each level takes room on the stack.
 const MAX_NESTING: usize = 1_000;
-/// A CTE counts for each of its uses, so a short query can have very many.
-const MAX_NODES: usize = 50_000;
 
 impl Resolver<'_> {
     /// Resolves a plan in which the names of `outer` can be used besides its own.
@@ -50,12 +50,12 @@ impl Resolver<'_> {
             above.push(std::mem::replace(&mut id, input));
         }
         self.walk.nodes += above.len() + 1;
-        if self.walk.nesting > MAX_NESTING || self.walk.nodes > MAX_NODES {
+        if self.walk.nesting > MAX_NESTING || self.walk.nodes > MAX_PARTS {
             let message = format!(
-                "the query has more than {MAX_NODES} parts, or more than {MAX_NESTING} queries inside each other: write a \
+                "the query has more than {MAX_PARTS} parts, or more than {MAX_NESTING} queries inside each other: write a \
                  part of it to a table"
             );
-            return Err(self.unsupported(id, message));
+            return Err(self.too_large(id, message));
         }
         above.iter().chain([&id]).for_each(|node| self.columns.hints.enter(tree, *node));
         let mut rows = match &tree[id] {
@@ -72,6 +72,7 @@ impl Resolver<'_> {
             above.iter().position(|id| matches!(tree[*id], ast::Plan::Filter { .. } | ast::Plan::Sort { .. }));
         let mut dropped = DroppedColumns::default();
         while let Some(next) = above.pop() {
+            checkpoint()?;
             self.note_frame_step(next);
             let may_drop = matches!(tree[next], ast::Plan::Select(_) | ast::Plan::Transform { .. });
             let is_read = last_reader.is_some_and(|position| position < above.len());

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use datafusion::logical_expr::{Expr, ident, lit, when};
-use datafusion::prelude::{DataFrame, JoinType};
+use datafusion::prelude::{DataFrame, JoinType, SessionContext};
 use deltalake_core::kernel::AddCDCFile;
 use lake_engine_base::Result;
+use lake_engine_base::switches::Switches;
 use lake_engine_delta::keyed::decision::{OUTCOME, Outcome};
 use lake_engine_delta::{DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, Written};
 use lake_engine_session::planning::physical_plan;
@@ -93,7 +94,14 @@ impl<'a> Touched<'a> {
         let rows = joined(self.rows(&files)?, self.gone()?, JoinType::LeftAnti, &self.identity, &self.equality)?;
         let rows = rows.select(columns.collect::<Vec<_>>())?;
         let plan = planned(self.writer.session, rows.logical_plan(), bytes(&files), self.decided).await?;
-        self.writer.write(Rows { query: rows.logical_plan(), plan, checks: Vec::new() }).await
+        let session = without_column_cache(self.writer.session);
+        let writer = Writer {
+            table: self.writer.table.clone(),
+            spec: self.writer.spec.clone(),
+            session: &session,
+            ..*self.writer
+        };
+        writer.write(Rows { query: rows.logical_plan(), plan, checks: Vec::new() }).await
     }
 
     /// Writes each change as the table's change data feed has it.
@@ -130,6 +138,15 @@ impl<'a> Touched<'a> {
     fn gone(&self) -> Result<DataFrame> {
         Ok(self.decided.read(self.writer.session)?.filter(became(GONE))?)
     }
+}
+
+/// The second scan of a file would load it into the cache, just before the commit removes it from its table.
+fn without_column_cache(session: &SessionContext) -> SessionContext {
+    let mut state = session.state();
+    let options = state.config_mut().options_mut();
+    let switches = Switches { cached_columns: false, ..Switches::of(options) };
+    options.extensions.insert(switches);
+    SessionContext::new_with_state(state)
 }
 
 fn bytes(files: &[(usize, &LiveFile)]) -> u64 {

@@ -1,24 +1,16 @@
-//! What queries want of the cluster, and in which order they get it. Pure.
+//! What queries want of the cluster. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use lake_proto::{AppId, QueryId};
 
-use super::{Queries, Turn};
+use super::Queries;
 use crate::ids::StageId;
 use crate::query::{Phase, Query};
 use crate::stage::Stage;
 
-/// What a query may take when it is asked.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Offer {
-    /// One task, unless its application has one by then.
-    FirstCore,
-    AllCores,
-}
-
 impl<O> Queries<O> {
-    /// Cores that tasks hold, or would take at once if they were free, within the caps of their applications.
+    /// Cores that tasks hold, or would take at once if they were free, within the caps of their applications and pools.
     pub fn wanted_cores(&self) -> u64 {
         let mut by_app: BTreeMap<&AppId, u64> = BTreeMap::new();
         for query in self.queries.values() {
@@ -28,7 +20,18 @@ impl<O> Queries<O> {
             }
         }
         let cap = |app: &AppId| self.applications.get(app).and_then(|known| known.cores_cap).unwrap_or(u32::MAX);
-        by_app.into_iter().map(|(app, wanted)| wanted.min(u64::from(cap(app)))).sum()
+        let mut by_pool: BTreeMap<&str, u64> = BTreeMap::new();
+        for (app, wanted) in by_app {
+            let pool = self.ledger.shares.pool(app);
+            let sum = by_pool.entry(&pool.name).or_default();
+            *sum = (*sum + wanted.min(u64::from(cap(app)))).min(pool.max_cores.map_or(u64::MAX, u64::from));
+        }
+        by_pool.values().sum()
+    }
+
+    /// The cores that tasks hold, for each pool that holds any.
+    pub fn cores_by_pool(&self) -> BTreeMap<String, u32> {
+        self.ledger.shares.cores_by_pool()
     }
 
     pub(super) fn resize(&mut self, id: &QueryId, stage: StageId, tasks: u32, digest: u64) {
@@ -39,38 +42,6 @@ impl<O> Queries<O> {
             stage.resize(tasks, digest);
         }
     }
-
-    /// The line, in which a batch application without a core is asked once before the others. So a small job waits for one
-    /// task of a large job, and not for its stage.
-    pub(super) fn offers(&self) -> Vec<(Turn, Offer)> {
-        let (mut early, mut late) = (Vec::new(), Vec::new());
-        let mut may_overtake = true;
-        for (turn, query) in &self.queries {
-            if !turn.is_batch {
-                early.push((*turn, Offer::AllCores));
-                continue;
-            }
-            let is_starved = may_overtake && self.ledger.used_by(&query.app) == 0;
-            // A task of several cores reserves a worker, which it must do once, and before those behind it take from it.
-            may_overtake = may_overtake && !waits_for_several_cores(query);
-            if is_starved && !may_overtake {
-                early.push((*turn, Offer::AllCores));
-                continue;
-            }
-            if is_starved {
-                early.push((*turn, Offer::FirstCore));
-            }
-            late.push((*turn, Offer::AllCores));
-        }
-        early.append(&mut late);
-        early
-    }
-}
-
-fn waits_for_several_cores<O>(query: &Query<O>) -> bool {
-    let Phase::Running(graph) = &query.phase else { return false };
-    // The first look is the cheaper one, and mostly enough.
-    graph.stages.values().any(|stage| stage.cores > 1) && waiting_stages(query).iter().any(|stage| stage.cores > 1)
 }
 
 /// The stages with tasks that lack nothing but cores.

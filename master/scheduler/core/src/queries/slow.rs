@@ -20,9 +20,11 @@ impl<O> Queries<O> {
         round: &mut Round,
         actions: &mut Vec<Action<O>>,
     ) {
+        let Some(turn) = self.turns.get(id).copied() else { return };
+        self.open_cores_for(turn, round);
         let largest = round.largest();
         let awaited = self.awaited_holders();
-        let query = self.turns.get(id).and_then(|turn| self.queries.get_mut(turn));
+        let query = self.queries.get_mut(&turn);
         let Some(Query { app, phase: Phase::Running(graph), .. }) = query else { return };
         let cap = self.applications.get(app).and_then(|application| application.cores_cap).unwrap_or(u32::MAX);
         for slow in attempts {
@@ -30,8 +32,12 @@ impl<O> Queries<O> {
             let (stage_id, task) = (booking.stage, booking.task);
             let Some(avoid) = graph.avoid_beside(*slow, booking) else { continue };
             let Some(stage) = graph.stages.get(&stage_id) else { continue };
-            let cores = stage.cores.min(largest).min(cap);
-            if self.ledger.used_by(app).saturating_add(cores) > cap || graph.reads_from(stage_id, &awaited) {
+            let pool = self.ledger.shares.pool(app);
+            let cores = stage.task_cores(task).min(largest).min(cap).min(pool.max_cores.unwrap_or(u32::MAX));
+            if self.ledger.used_by(app).saturating_add(cores) > cap
+                || !self.ledger.shares.has_room(pool, cores)
+                || graph.reads_from(stage_id, &awaited)
+            {
                 continue;
             }
             let Some(worker) = round.place_elsewhere(cores, &avoid) else { continue };

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use lake_proto::pools::Pool;
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, WorkerId, codes};
 
 use crate::{
@@ -313,10 +314,13 @@ impl World {
         self.event(Event::QuerySubmitted(definition));
     }
 
-    /// People wait for the queries of one application. Each leader learns that before it has one of them.
+    /// People wait for the queries of one application, and the others share a pool. Each leader learns that first.
     pub(super) fn prefer(&mut self, app: &AppId) {
         if app.as_str() == "app-1" {
             self.event(Event::ApplicationPreferred { app: app.clone() });
+        } else {
+            let pool = Pool { weight: 2, max_cores: Some(5), ..Pool::new("etl", &[]) }.into();
+            self.event(Event::ApplicationAssigned { app: app.clone(), pool, owner: app.to_string() });
         }
     }
 

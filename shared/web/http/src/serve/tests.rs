@@ -1,6 +1,8 @@
-use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fs, io};
 
 use axum::Extension;
 use axum::body::Bytes;
@@ -167,7 +169,7 @@ async fn a_head_without_end_is_cut_at_a_bound() {
 
 #[tokio::test]
 async fn connections_above_the_cap_wait_for_a_place() {
-    let server = served(Limits { connections: 2, ..Limits::default() }).await;
+    let server = served(Limits { connections: 2, grace: Duration::MAX, ..Limits::default() }).await;
     let mut open = [server.open().await, server.open().await];
     let mut third = Box::pin(server.ask(b"GET / HTTP/1.1\r\nHost: h1\r\nConnection: close\r\n\r\n"));
     for _ in 0..5 {
@@ -185,6 +187,23 @@ async fn connections_above_the_cap_wait_for_a_place() {
     drop(open);
     let answer = timeout(TIME_LIMIT, third).await.unwrap();
     assert_eq!(status(&answer), "200", "{answer}");
+    server.end().await;
+}
+
+#[tokio::test]
+async fn a_full_port_closes_a_silent_slow_or_idle_connection_for_a_new_one() {
+    let long = Duration::from_secs(3_600);
+    let limits =
+        Limits { connections: 1, grace: Duration::from_millis(50), head: long, body: long, ..Limits::default() };
+    let server = served(limits).await;
+    let half_body = "POST /length HTTP/1.1\r\nHost: h1\r\nContent-Length: 5\r\n\r\n012";
+    for sent in ["", "GET / HT", half_body, "GET / HTTP/1.1\r\nHost: h1\r\n\r\n"] {
+        let mut slow = server.open().await;
+        slow.write_all(sent.as_bytes()).await.unwrap();
+        let answer = server.ask(b"GET / HTTP/1.1\r\nHost: h1\r\nConnection: close\r\n\r\n").await;
+        assert_eq!(status(&answer), "200", "{sent}");
+        rest(&mut slow).await;
+    }
     server.end().await;
 }
 

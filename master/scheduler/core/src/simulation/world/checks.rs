@@ -78,6 +78,9 @@ impl World {
                 .sum();
             assert!(real <= worker.used, "{worker:?} runs more than is booked");
         }
+        let in_pool = |launch: &Launch| self.queries[&launch.attempt.query].definition.app.as_str() != "app-1";
+        let used = self.machine.cores_by_pool().get("etl").copied().unwrap_or(0) - self.taken_over(in_pool);
+        assert!(used <= 5, "the pool uses {used} cores");
         for (app, cap) in &self.caps {
             let of_app = |launch: &Launch| self.queries[&launch.attempt.query].definition.app == *app;
             let used = self.machine.ledger.used_by(app) - self.taken_over(of_app);

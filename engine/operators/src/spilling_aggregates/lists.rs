@@ -1,0 +1,201 @@
+//! `array_agg`, `collect_list` and `collect_set` by groups. Pure.
+//!
+//! DataFusion keeps whole input batches for them, and counts 16 bytes for a string of any length. Here the values are copied as they
+//! come, and sorted by group once.
+
+use std::mem;
+use std::sync::Arc;
+
+use arrow::array::{
+    Array, ArrayRef, AsArray, BinaryViewArray, BooleanArray, ListArray, RecordBatch, UInt64Array, new_empty_array,
+};
+use arrow::buffer::{NullBuffer, OffsetBuffer};
+use arrow::compute::{cast, interleave, take};
+use arrow::datatypes::{ArrowNativeType, DataType, Field, FieldRef, Schema};
+use arrow::row::{RowConverter, SortField};
+use datafusion::common::cast::as_list_array;
+use datafusion::common::utils::take_function_args;
+use datafusion::common::{internal_err, resources_err};
+use datafusion::error::Result;
+use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
+use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
+use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
+use datafusion::physical_plan::aggregates::order::GroupOrdering;
+use lake_kernels::views::compact;
+
+/// Whether the state of the function is one list, and merging appends to it.
+pub(super) fn is_list(function: &AggregateFunctionExpr) -> bool {
+    matches!(function.fun().name(), "array_agg" | "spark_collect_list" | "spark_collect_set")
+        && function.order_bys().is_empty()
+}
+
+/// For each item, its row and its position among the values.
+pub(super) fn items(lists: ListArray) -> impl Iterator<Item = (usize, usize)> {
+    (0..lists.len()).flat_map(move |row| {
+        let start = lists.value_offsets()[row].as_usize();
+        let length = if lists.is_valid(row) { lists.value_length(row).as_usize() } else { 0 };
+        (start..start + length).map(move |item| (row, item))
+    })
+}
+
+pub(super) struct ListAccumulator {
+    item: FieldRef,
+    ignores_nulls: bool,
+    is_null_when_empty: bool,
+    /// For a set: the pairs of group and value so far, in Arrow's row format.
+    seen: Option<Box<dyn GroupValues>>,
+    /// Values, and the group of each.
+    chunks: Vec<(ArrayRef, Vec<usize>)>,
+    chunk_bytes: usize,
+    groups: usize,
+}
+
+impl ListAccumulator {
+    /// `None` for other functions.
+    pub(super) fn try_new(function: &AggregateFunctionExpr) -> Result<Option<Self>> {
+        let (name, result) = (function.fun().name(), function.field());
+        let (true, DataType::List(item)) = (is_list(function), result.data_type()) else { return Ok(None) };
+        let pairs = Arc::new(Schema::new(vec![Field::new("pair", DataType::BinaryView, false)]));
+        let is_set = function.is_distinct() || name == "spark_collect_set";
+        Ok(Some(Self {
+            item: Arc::clone(item),
+            ignores_nulls: name != "array_agg" || function.ignore_nulls(),
+            is_null_when_empty: name == "array_agg",
+            seen: is_set.then(|| new_group_values(pairs, &GroupOrdering::None)).transpose()?,
+            chunks: Vec::new(),
+            chunk_bytes: 0,
+            groups: 0,
+        }))
+    }
+
+    fn selected_rows(&self, values: &ArrayRef, filter: Option<&BooleanArray>) -> Vec<usize> {
+        let nulls = values.logical_nulls().filter(|_| self.ignores_nulls);
+        let is_selected = |row: &usize| {
+            nulls.as_ref().is_none_or(|nulls| nulls.is_valid(*row))
+                && filter.is_none_or(|filter| filter.is_valid(*row) && filter.value(*row))
+        };
+        (0..values.len()).filter(is_selected).collect()
+    }
+
+    /// `groups` has the group of each of `rows`.
+    fn append(&mut self, values: &ArrayRef, rows: &[usize], mut groups: Vec<usize>) -> Result<()> {
+        let mut values = self.select(values, rows)?;
+        if let Some(seen) = &mut self.seen {
+            let new = first_occurrences(seen.as_mut(), &values, &groups)?;
+            groups = new.iter().map(|row| groups[*row]).collect();
+            values = self.select(&values, &new)?;
+        }
+        if !groups.is_empty() {
+            let values = with_own_buffers(values)?;
+            groups.shrink_to_fit();
+            self.chunk_bytes += values.get_array_memory_size() + size_of_val(groups.as_slice());
+            self.chunks.push((values, groups));
+        }
+        Ok(())
+    }
+
+    fn select(&self, values: &ArrayRef, rows: &[usize]) -> Result<ArrayRef> {
+        Ok(cast(&take(values.as_ref(), &indices(rows), None)?, self.item.data_type())?)
+    }
+
+    fn take_lists(&mut self, emit_to: EmitTo) -> Result<ListArray> {
+        if emit_to != EmitTo::All {
+            return internal_err!("lists are emitted all at once");
+        }
+        let (chunks, mut lengths) = (mem::take(&mut self.chunks), vec![0_usize; mem::take(&mut self.groups)]);
+        chunks.iter().flat_map(|(_, groups)| groups).for_each(|group| lengths[*group] += 1);
+        let total: usize = lengths.iter().sum();
+        if i32::try_from(total).is_err() {
+            return resources_err!("the arrays of one partition have {total} items; use more partitions");
+        }
+        let offsets = OffsetBuffer::<i32>::from_lengths(lengths);
+        let mut next: Vec<usize> = offsets.iter().map(|offset| offset.as_usize()).collect();
+        let mut sources = vec![(0, 0); total];
+        for (chunk, (_, groups)) in chunks.iter().enumerate() {
+            for (row, group) in groups.iter().enumerate() {
+                sources[next[*group]] = (chunk, row);
+                next[*group] += 1;
+            }
+        }
+        let arrays: Vec<&dyn Array> = chunks.iter().map(|(values, _)| values.as_ref()).collect();
+        let values = if total == 0 { new_empty_array(self.item.data_type()) } else { interleave(&arrays, &sources)? };
+        Ok(ListArray::try_new(Arc::clone(&self.item), offsets, values, None)?)
+    }
+}
+
+/// It is used up by `state` or `evaluate`.
+impl GroupsAccumulator for ListAccumulator {
+    fn update_batch(
+        &mut self,
+        values: &[ArrayRef],
+        groups: &[usize],
+        filter: Option<&BooleanArray>,
+        count: usize,
+    ) -> Result<()> {
+        let [values] = take_function_args("array_agg", values)?;
+        self.groups = count;
+        let rows = self.selected_rows(values, filter);
+        self.append(values, &rows, rows.iter().map(|row| groups[*row]).collect())
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef], groups: &[usize], count: usize) -> Result<()> {
+        let [lists] = take_function_args("array_agg", states)?;
+        let lists = as_list_array(lists)?;
+        self.groups = count;
+        let (groups, rows): (Vec<usize>, Vec<usize>) =
+            items(lists.clone()).map(|(row, item)| (groups[row], item)).unzip();
+        self.append(lists.values(), &rows, groups)
+    }
+
+    fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {
+        Ok(vec![Arc::new(self.take_lists(emit_to)?)])
+    }
+
+    fn evaluate(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
+        let (item, offsets, values, _) = self.take_lists(emit_to)?.into_parts();
+        let nulls: Option<NullBuffer> =
+            self.is_null_when_empty.then(|| offsets.lengths().map(|length| length > 0).collect());
+        Ok(Arc::new(ListArray::try_new(item, offsets, values, nulls)?))
+    }
+
+    fn convert_to_state(&self, values: &[ArrayRef], filter: Option<&BooleanArray>) -> Result<Vec<ArrayRef>> {
+        let [values] = take_function_args("array_agg", values)?;
+        let (rows, mut lengths) = (self.selected_rows(values, filter), vec![0; values.len()]);
+        rows.iter().for_each(|row| lengths[*row] = 1);
+        let (offsets, values) = (OffsetBuffer::from_lengths(lengths), self.select(values, &rows)?);
+        Ok(vec![Arc::new(ListArray::try_new(Arc::clone(&self.item), offsets, values, None)?)])
+    }
+
+    fn size(&self) -> usize {
+        self.chunk_bytes + self.seen.as_ref().map_or(0, |seen| seen.size())
+    }
+}
+
+/// The rows whose pair of group and value is new.
+fn first_occurrences(seen: &mut dyn GroupValues, values: &ArrayRef, groups: &[usize]) -> Result<Vec<usize>> {
+    let columns: [ArrayRef; 2] = [Arc::new(indices(groups)), Arc::clone(values)];
+    let converter =
+        RowConverter::new(columns.iter().map(|column| SortField::new(column.data_type().clone())).collect())?;
+    let pairs = converter.convert_columns(&columns)?;
+    let pairs: ArrayRef = Arc::new(BinaryViewArray::from_iter_values(pairs.iter().map(|pair| pair.data())));
+    let (known, mut numbers, mut new) = (seen.len(), Vec::new(), Vec::new());
+    seen.intern(&[pairs], &mut numbers)?;
+    for (row, number) in numbers.into_iter().enumerate() {
+        if number == known + new.len() {
+            new.push(row);
+        }
+    }
+    Ok(new)
+}
+
+fn with_own_buffers(values: ArrayRef) -> Result<ArrayRef> {
+    Ok(match values.data_type() {
+        DataType::Utf8View => Arc::new(values.as_string_view().gc()),
+        DataType::BinaryView => Arc::new(values.as_binary_view().gc()),
+        _ => Arc::clone(compact(&RecordBatch::try_from_iter([("item", values)])?)?.column(0)),
+    })
+}
+
+fn indices(rows: &[usize]) -> UInt64Array {
+    UInt64Array::from_iter_values(rows.iter().map(|row| *row as u64))
+}

@@ -1,0 +1,67 @@
+use datafusion::error::DataFusionError;
+
+use super::*;
+use crate::spilling::testing::{AMPLE, FULL, Fixture, substitute};
+
+#[tokio::test]
+async fn groups_are_those_of_datafusion_when_the_pool_refuses_everything() {
+    let others = "count(*), avg(n), min(pad), median(n), first_value(n ORDER BY id), sum(n) FILTER (WHERE n > 50)";
+    let counts = "count(DISTINCT pad), count(DISTINCT id) FILTER (WHERE n > 9)";
+    let lists = "array_sort(array_agg(pad)), array_sort(array_agg(DISTINCT n)), \
+                 array_sort(array_agg(n) FILTER (WHERE n > 90)), array_sort(array_agg(n) IGNORE NULLS)";
+    for (seed, partitions) in [(1, 1), (2, 3)] {
+        let fixture = Fixture::new(seed, partitions).await;
+        for sql in [
+            format!("SELECT pad, {others}, {lists} FROM t GROUP BY pad ORDER BY pad"),
+            format!("SELECT many, {lists}, array_agg(n ORDER BY id) FROM t GROUP BY many ORDER BY many"),
+            format!("SELECT sum(id), {counts}, {others} FROM t"),
+            format!("SELECT id % 2 AS k, {counts}, {others} FROM t GROUP BY k ORDER BY k"),
+            format!(
+                "SELECT sum(id), {counts} FROM t GROUP BY CUBE (nullif(id % 2, 0), nullif(id / 700, 0)) ORDER BY 1, 2"
+            ),
+        ] {
+            fixture.compare(&sql, "AggregateExec").await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn spilling_keeps_the_order_of_lists_and_of_sorted_keys() {
+    let fixture = Fixture::new(3, 1).await;
+    let sorted = "(SELECT * FROM t ORDER BY part, id LIMIT 990)";
+    for sql in [
+        "SELECT many, array_agg(pad), array_agg(struct(id, pad)), last_value(id) FROM t GROUP BY many ORDER BY many",
+        &format!("SELECT part, count(DISTINCT pad), count(DISTINCT n) FROM {sorted} GROUP BY part"),
+        &format!("SELECT part FROM {sorted} GROUP BY part, pad"),
+    ] {
+        fixture.compare(sql, "AggregateExec").await;
+    }
+}
+
+#[tokio::test]
+async fn no_rows_give_a_group_only_without_keys() {
+    let fixture = Fixture::new(4, 2).await;
+    for (keys, expected) in [("", vec!["0|0"]), ("GROUP BY ROLLUP (part)", vec!["0|0"]), ("GROUP BY part", vec![])] {
+        let sql = format!("SELECT count(DISTINCT pad), count(DISTINCT n) FROM t WHERE id % 7 = 9 {keys}");
+        assert_eq!(fixture.run(&substitute(fixture.plan(&sql).await), FULL).await.unwrap(), expected, "{sql}");
+    }
+}
+
+#[tokio::test]
+async fn the_strings_of_one_list_must_fit() {
+    let fixture = Fixture::new(5, 1).await;
+    let plan = substitute(fixture.plan("SELECT array_agg(pad) FROM t GROUP BY part").await);
+    let error = fixture.run(&plan, FULL).await.unwrap_err();
+    assert!(matches!(error.find_root(), DataFusionError::ResourcesExhausted(_)), "{error}");
+}
+
+#[tokio::test]
+async fn long_lists_leave_a_partial_aggregation_in_narrow_rows() {
+    let fixture = Fixture::new(6, 2).await;
+    let mut plan = substitute(fixture.plan("SELECT array_agg(pad), count(*) FROM t GROUP BY id % 2").await);
+    while plan.downcast_ref::<AggregateExec>().is_none_or(|plan| *plan.mode() != AggregateMode::Partial) {
+        plan = Arc::clone(plan.children()[0]);
+    }
+    let widest = fixture.run(&plan, AMPLE).await.unwrap().iter().map(String::len).max().unwrap();
+    assert!(widest < 1000, "{widest}");
+}

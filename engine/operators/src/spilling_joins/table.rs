@@ -1,0 +1,228 @@
+//! Left rows in memory, and DataFusion's join over them. Edge.
+
+use std::sync::Arc;
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::SchemaRef;
+use datafusion::common::utils::memory::RecordBatchMemoryCounter;
+use datafusion::error::Result;
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryReservation};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::expressions::DynamicFilterPhysicalExpr;
+use datafusion::physical_plan::empty::EmptyExec;
+use datafusion::physical_plan::joins::HashJoinExec;
+use datafusion::physical_plan::metrics::Metric;
+use datafusion::physical_plan::{
+    ChildrenPropertiesMode, ExecutionPlan, ExecutionPlanProperties, ReplaceChildrenOptions,
+};
+use datafusion::prelude::SessionConfig;
+use futures::{StreamExt, TryStreamExt, stream};
+use lake_engine_base::memory::has_room;
+use parking_lot::Mutex;
+
+use super::condition::Join;
+use super::kept::{compact, copy_bytes};
+use super::{Batches, Plan, Side, holding, passes_order};
+use crate::spill_files::{guaranteed_bytes, max_batch_bytes, unlimited, value_bytes, with_schema};
+use crate::yielding;
+
+/// What a hash table takes for a row.
+const ROW_BYTES: usize = 32;
+/// The copy of a side leaves one of so many parts of all memory to others.
+const SPARE_PARTS: usize = 8;
+/// The width of rows is taken from so many batches, and from so many rows of each.
+const SAMPLED_BATCHES: usize = 16;
+const SAMPLED_ROWS: usize = 256;
+/// A larger table may take more than a time slice to build.
+const MAX_INLINE_BYTES: usize = 8 << 20;
+
+/// As many left rows as fit, and at least one batch.
+pub(super) struct Block {
+    schema: SchemaRef,
+    batches: Vec<RecordBatch>,
+    memory: MemoryReservation,
+    /// DataFusion copies the rows into one batch, and does not count that.
+    copy_bytes: usize,
+    pub(super) rows: usize,
+    /// Whether the stream has ended.
+    pub(super) is_last: bool,
+}
+
+impl Block {
+    /// It takes no more than it leaves: its rows are copied once, and the operators around it need memory, too. A join that
+    /// would have to sort its answer takes what it gets.
+    pub(super) async fn read(join: &Join, left: &mut SendableRecordBatchStream, context: &TaskContext) -> Result<Self> {
+        let memory = MemoryConsumer::new("HashJoinInput").register(context.memory_pool());
+        let (schema, batches) = (left.schema(), Vec::new());
+        let mut block = Self { schema, batches, memory, copy_bytes: 0, rows: 0, is_last: false };
+        let (mut counter, guaranteed) = (RecordBatchMemoryCounter::new(), guaranteed_bytes(context));
+        let (row_bytes, is_ordered) = (if join.hash().is_some() { ROW_BYTES } else { 0 }, join.is_ordered());
+        while let Some(batch) = left.try_next().await? {
+            let batch = compact(batch)?;
+            let bytes = counter.count_batch(&batch) + batch.num_rows() * row_bytes;
+            block.copy_bytes += copy_bytes(&batch);
+            block.rows += batch.num_rows();
+            block.batches.push(batch);
+            let wanted = block.memory.size() + bytes;
+            let is_granted = wanted > guaranteed
+                && (is_ordered || wanted + bytes <= free_bytes(context))
+                && has_room(block.copy_bytes + block.rows * row_bytes)
+                && block.memory.try_grow(bytes).is_ok();
+            if !is_granted {
+                block.memory.grow(bytes);
+                if wanted > guaranteed {
+                    return Ok(block);
+                }
+            }
+        }
+        block.is_last = true;
+        Ok(block)
+    }
+
+    /// Joins that collect at the same time have all counted on the same free memory.
+    pub(super) fn has_room_for_copy(&self, context: &TaskContext) -> bool {
+        let MemoryLimit::Finite(limit) = context.memory_pool().memory_limit() else { return true };
+        self.copy_bytes <= guaranteed_bytes(context) || self.copy_bytes + limit / SPARE_PARTS <= free_bytes(context)
+    }
+
+    /// The stream as it was before this block was read from it.
+    pub(super) fn unread(self, rest: SendableRecordBatchStream) -> SendableRecordBatchStream {
+        let read = holding(stream::iter(self.batches).map(Ok).boxed(), self.memory);
+        if self.is_last { with_schema(self.schema, read) } else { with_schema(self.schema, read.chain(rest)) }
+    }
+}
+
+fn free_bytes(context: &TaskContext) -> usize {
+    let pool = context.memory_pool();
+    match pool.memory_limit() {
+        MemoryLimit::Finite(limit) => limit.saturating_sub(pool.reserved()),
+        MemoryLimit::Infinite | MemoryLimit::Unknown => usize::MAX,
+    }
+}
+
+/// A block that is joined. It may outlive its task, so it holds nothing of the plan.
+#[derive(Debug)]
+pub(super) struct Table {
+    left: Plan,
+    /// All joins that are made from this one share its hash table, and its metrics.
+    hashed: Option<HashJoinExec>,
+    memory: MemoryReservation,
+    /// None without rows.
+    row_bytes: Option<usize>,
+    /// Until the table is built and the batches are dropped.
+    copy: MemoryReservation,
+    /// Held while a partition starts and finds its metrics.
+    starting: Mutex<()>,
+}
+
+impl Table {
+    pub(super) fn new(join: &Join, block: Block) -> Result<Arc<Self>> {
+        let Block { schema, batches, memory, copy_bytes, .. } = block;
+        let row_bytes = batches.iter().step_by(batches.len() / SAMPLED_BATCHES + 1).filter_map(row_bytes).max();
+        let copy = memory.new_empty();
+        if memory.size() > MAX_INLINE_BYTES {
+            copy.grow(copy_bytes);
+        }
+        let empty = |side: &Plan| -> Plan { Arc::new(EmptyExec::new(side.schema())) };
+        let left = Side::of(&empty(&join.left), with_schema(schema, stream::iter(batches).map(Ok)));
+        let sides = vec![Arc::clone(&left), empty(&join.right)];
+        let hashed = match join.hash() {
+            Some(hash) => Some(hash.builder().reset_state().recompute_properties().with_new_children(sides)?.build()?),
+            None => None,
+        };
+        Ok(Arc::new(Self { left, hashed, memory, row_bytes, copy, starting: Mutex::new(()) }))
+    }
+}
+
+/// Joins a table with the partitions of one right side.
+pub(super) struct Probe {
+    running: Plan,
+    right: Arc<Side>,
+    config: SessionConfig,
+    /// Whether right rows may be wide, and may be read before the table is built.
+    peeks: bool,
+    table: Arc<Table>,
+}
+
+impl Probe {
+    pub(super) fn new(join: &Join, table: Arc<Table>, context: &TaskContext) -> Result<Arc<Self>> {
+        let side = if join.hash().is_some_and(passes_order) { Side::sorted } else { Side::unsorted };
+        let right = side(&join.right, join.probe_partitions());
+        let sides: Vec<Plan> = vec![Arc::clone(&table.left), right.clone()];
+        let running: Plan = if let Some(hashed) = &table.hashed {
+            let mut hashed = hashed.builder().recompute_properties().with_new_children(sides)?.build()?;
+            if let Some(filter) = dynamic_filter(join) {
+                hashed = hashed.with_dynamic_filter_expr(filter)?;
+            }
+            Arc::new(hashed)
+        } else {
+            let options = ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute);
+            Arc::clone(&join.node).replace_children(sides, options)?
+        };
+        let is_narrow = join.right.schema().fields().iter().all(|field| field.data_type().is_primitive());
+        // A scan that starts before its filter is filled in skips nothing.
+        let peeks = !is_narrow && table.row_bytes.is_some() && dynamic_filter(join).is_none();
+        let config = context.session_config().clone();
+        Ok(Arc::new(Self { running: yielding::wrap(running)?, right, config, peeks, table }))
+    }
+
+    /// The joined rows of one partition, and their metrics.
+    pub(super) async fn rows(
+        self: Arc<Self>,
+        partition: usize,
+        right: SendableRecordBatchStream,
+    ) -> Result<(Batches, Vec<Arc<Metric>>)> {
+        if !self.peeks {
+            return self.start(partition, right, 0);
+        }
+        let (schema, mut right) = (right.schema(), right.fuse());
+        let first = right.try_next().await?;
+        let bytes = first.as_ref().and_then(row_bytes).unwrap_or(0);
+        self.start(partition, with_schema(schema, stream::iter(first).map(Ok).chain(right)), bytes)
+    }
+
+    fn start(
+        self: Arc<Self>,
+        partition: usize,
+        right: SendableRecordBatchStream,
+        right_row_bytes: usize,
+    ) -> Result<(Batches, Vec<Arc<Metric>>)> {
+        let batch_rows = max_batch_bytes(&self.config) / (self.table.row_bytes.unwrap_or(0) + right_row_bytes).max(1);
+        let mut config = self.config.clone();
+        if batch_rows < config.batch_size() {
+            config = config.with_batch_size(batch_rows.max(1));
+        }
+        let (context, is_large) = (unlimited(&config), self.table.memory.size() > MAX_INLINE_BYTES);
+        let starting = self.table.starting.lock();
+        self.right.push(if is_large { after_build(Arc::clone(&self.table), right) } else { right });
+        let others = self.running.metrics().unwrap_or_default().iter().count();
+        let rows = self.running.execute(partition, context)?;
+        let metrics = self.running.metrics().unwrap_or_default().iter().skip(others).cloned().collect();
+        drop(starting);
+        let rows = holding(rows.boxed(), self);
+        Ok((if is_large { yielding::start_blocking(rows) } else { rows }, metrics))
+    }
+}
+
+fn row_bytes(batch: &RecordBatch) -> Option<usize> {
+    let rows = batch.num_rows().min(SAMPLED_ROWS);
+    value_bytes(&batch.slice(0, rows)).checked_div(rows)
+}
+
+/// A join first reads its right side when it has built its table. That ends the poll on the blocking thread.
+fn after_build(table: Arc<Table>, right: SendableRecordBatchStream) -> SendableRecordBatchStream {
+    let schema = right.schema();
+    let opened = async move {
+        table.copy.free();
+        tokio::task::yield_now().await;
+        right
+    };
+    with_schema(schema, stream::once(opened).flatten())
+}
+
+/// What the join fills in for the scans below it. Only one that has all keys may do that.
+fn dynamic_filter(join: &Join) -> Option<Arc<DynamicFilterPhysicalExpr>> {
+    let has_all_keys = join.probe_partitions() == join.right.output_partitioning().partition_count();
+    let filter = join.hash()?.dynamic_expressions_produced().pop().filter(|_| has_all_keys)?;
+    Arc::downcast(filter).ok()
+}

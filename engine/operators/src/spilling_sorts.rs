@@ -1,0 +1,165 @@
+//! Sorts that go on whenever memory is refused. Pure; `spilling_sorts/` reads and writes.
+//!
+//! DataFusion's sort asks for more memory while it spills and while it merges, and fails without. Its top-k and its merge of
+//! partitions cannot spill. Here they work without a limit, on as many rows as this node has reserved.
+
+mod sorter;
+#[cfg(test)]
+mod tests;
+
+use std::fmt;
+use std::sync::Arc;
+
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::error::Result;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::{LexOrdering, PhysicalExpr};
+use datafusion::physical_plan::limit::LimitStream;
+use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, SpillMetrics};
+use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
+use datafusion::physical_plan::{
+    ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
+    ReplaceChildrenOptions,
+};
+use futures::{FutureExt, TryStreamExt, stream};
+
+use self::sorter::Sorter;
+use crate::spill_files::{unlimited, with_schema};
+use crate::spilling_joins::Side;
+use crate::yielding::time_sliced;
+
+type Plan = Arc<dyn ExecutionPlan>;
+
+/// A sort with a higher limit may spill. Which of several equal rows it keeps then depends on the free memory.
+pub const MAX_TOP_K_ROWS: usize = 10_000;
+
+/// The plan, with sorts that do not fail for memory. They yield by themselves.
+///
+/// # Errors
+/// Those of nodes that are made anew with other inputs.
+pub fn put(plan: Plan) -> Result<Plan> {
+    let changed = plan.transform_up(|node| {
+        let sorts = node.is::<SortExec>() || node.is::<SortPreservingMergeExec>();
+        if !sorts || node.downcast_delegate().is_some() {
+            return Ok(Transformed::no(node));
+        }
+        let ours: Plan = Arc::new(SpillingSortExec { node, metrics: ExecutionPlanMetricsSet::new() });
+        Ok(Transformed::yes(ours))
+    });
+    changed.data()
+}
+
+/// The rows in this order. Equal rows come in any order.
+pub(crate) fn sort(
+    rows: SendableRecordBatchStream,
+    order: LexOrdering,
+    context: Arc<TaskContext>,
+    spilled: SpillMetrics,
+) -> SendableRecordBatchStream {
+    let schema = rows.schema();
+    let sorter = Sorter::new(Arc::clone(&schema), order, None, context, &spilled, ExecutionPlanMetricsSet::new());
+    time_sliced(with_schema(schema, stream::once(sorter.sort(rows).boxed()).try_flatten()))
+}
+
+/// To all that look at the plan it is `node` itself.
+#[derive(Debug)]
+struct SpillingSortExec {
+    node: Plan,
+    metrics: ExecutionPlanMetricsSet,
+}
+
+impl SpillingSortExec {
+    fn sort(&self, sort: &SortExec, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
+        let mut rows = sort.input().execute(partition, Arc::clone(&context))?;
+        if !sort.input().equivalence_properties().ordering_satisfy(sort.expr().clone())? {
+            let (order, spilled) = (sort.expr().clone(), SpillMetrics::new(&self.metrics, partition));
+            let sorter = Sorter::new(rows.schema(), order, sort.fetch(), context, &spilled, self.metrics.clone());
+            let sorted = match sort.fetch() {
+                Some(_) => sorter.top_k(Arc::new(sort.clone()), partition, rows).boxed(),
+                None => sorter.sort(rows).boxed(),
+            };
+            rows = with_schema(self.schema(), stream::once(sorted).try_flatten());
+        }
+        Ok(Box::pin(LimitStream::new(rows, 0, sort.fetch(), BaselineMetrics::new(&self.metrics, partition))))
+    }
+
+    /// It holds a few batches of each partition, which the sorts below it have reserved.
+    fn merge(&self, partition: usize, context: &Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
+        let mut inputs: Vec<Plan> = Vec::new();
+        for input in self.node.children() {
+            let partitions = input.output_partitioning().partition_count();
+            let side = Side::sorted(input, partitions);
+            for number in 0..partitions {
+                side.push(input.execute(number, Arc::clone(context))?);
+            }
+            inputs.push(side);
+        }
+        let options = ReplaceChildrenOptions::new(ChildrenPropertiesMode::Keep);
+        let merge = Arc::clone(&self.node).replace_children(inputs, options)?;
+        let rows = merge.execute(partition, unlimited(context.session_config()))?;
+        merge.metrics().unwrap_or_default().iter().for_each(|metric| self.metrics.register(Arc::clone(metric)));
+        Ok(rows)
+    }
+}
+
+impl DisplayAs for SpillingSortExec {
+    fn fmt_as(&self, kind: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.node.fmt_as(kind, f)
+    }
+}
+
+impl ExecutionPlan for SpillingSortExec {
+    fn name(&self) -> &str {
+        self.node.name()
+    }
+
+    fn downcast_delegate(&self) -> Option<&dyn ExecutionPlan> {
+        Some(self.node.as_ref())
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.node.properties()
+    }
+
+    fn children(&self) -> Vec<&Plan> {
+        self.node.children()
+    }
+
+    fn fetch(&self) -> Option<usize> {
+        self.node.fetch()
+    }
+
+    fn apply_expressions(
+        &self,
+        visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        self.node.apply_expressions(visit)
+    }
+
+    /// It shares the metrics, as DataFusion's sort does.
+    fn replace_children(self: Arc<Self>, children: Vec<Plan>, options: ReplaceChildrenOptions) -> Result<Plan> {
+        let node = Arc::clone(&self.node).replace_children(children, options)?;
+        Ok(Arc::new(Self { node, metrics: self.metrics.clone() }))
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {
+        self.replace_children(children, ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute))
+    }
+
+    fn reset_state(self: Arc<Self>) -> Result<Plan> {
+        Ok(Arc::new(Self { node: Arc::clone(&self.node).reset_state()?, metrics: ExecutionPlanMetricsSet::new() }))
+    }
+
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
+        let rows = match self.node.downcast_ref::<SortExec>() {
+            Some(sort) => self.sort(sort, partition, context)?,
+            None => self.merge(partition, &context)?,
+        };
+        Ok(time_sliced(rows))
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        Some(self.metrics.clone_inner())
+    }
+}
