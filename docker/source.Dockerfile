@@ -21,7 +21,7 @@ WORKDIR /build
 FROM tools AS manifests
 COPY . .
 RUN find . -type f -name '*.rs' ! -name lib.rs ! -name main.rs ! -name build.rs ! -path '*/bin/*' -delete \
-    && find . -type f ! -name '*.rs' ! -name Cargo.toml ! -name Cargo.lock -delete \
+    && find . -type f ! -name '*.rs' ! -name Cargo.toml ! -name Cargo.lock ! -path './.cargo/*' -delete \
     && find . -type f -name lib.rs -exec truncate -s 0 {} + \
     && find . -type f -name '*.rs' ! -name lib.rs -exec sh -c 'for file; do echo "fn main() {}" >"$file"; done' sh {} +
 

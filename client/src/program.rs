@@ -138,11 +138,11 @@ fn run_on<F: Future<Output = u8>>(
         Err(fault) => return refused(fault),
     };
     let main = std::thread::Builder::new().name("main".to_owned()).stack_size(STACK_BYTES).spawn(move || {
-        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        let mut builder = lake_proto::program::runtime_builder();
         if let Some(threads) = threads {
             builder.worker_threads(threads);
         }
-        let runtime = builder.enable_all().thread_stack_size(STACK_BYTES).build()?;
+        let runtime = builder.build()?;
         let code = runtime.block_on(work());
         // A cancelled query may still hold threads; the process does not wait for them. Nor does it detach them, as a
         // shutdown in the background does: glibc 2.36 touches the stack of a thread that ends meanwhile, and a stack of

@@ -11,6 +11,7 @@ pub mod channel;
 pub mod codes;
 pub mod error;
 pub mod folders;
+pub mod heap;
 pub mod host;
 pub mod ids;
 pub mod last_word;

@@ -30,17 +30,22 @@ pub fn keep_memory(name: &str, arguments: &[String]) {
     let _ = Command::new(program).arg0(name).args(arguments.iter().skip(1)).env(PURGE_DELAY, PURGE_DELAY_MS).exec();
 }
 
+/// For threads that may run plans.
+pub fn runtime_builder() -> Builder {
+    let mut builder = Builder::new_multi_thread();
+    builder.thread_stack_size(STACK_BYTES).on_thread_park(crate::heap::join_purge).enable_all();
+    builder
+}
+
 /// What serves calls. `file_threads` is how many reads and writes of files may wait at once.
 ///
 /// # Errors
 /// `internal` when the operating system gives no threads.
 pub fn runtime(threads: usize, file_threads: usize) -> Result<Runtime, Fault> {
-    Builder::new_multi_thread()
+    runtime_builder()
         .worker_threads(threads)
         .max_blocking_threads(file_threads)
         .thread_name("service")
-        .thread_stack_size(STACK_BYTES)
-        .enable_all()
         .build()
         .map_err(|error| Fault::internal(format!("cannot start threads: {error}")))
 }

@@ -18,7 +18,7 @@ mod tests;
 use std::sync::{Arc, LazyLock, OnceLock};
 
 use datafusion::error::{DataFusionError, Result};
-use lake_proto::{host, quantity};
+use lake_proto::{heap, host, quantity};
 
 pub use self::account::{Account, charge};
 pub(crate) use self::account::{discharge, unaccounted};
@@ -53,7 +53,7 @@ pub fn set_limit(bytes: usize) -> crate::Result<()> {
     let Some(resident) = resident::Resident::open() else { return Ok(()) };
     let bytes = policy::effective_limit(bytes, *HOST_BYTES);
     let limit =
-        Limit::new(bytes, Box::new(move || resident.bytes() + resident::children_bytes()), Box::new(resident::purge));
+        Limit::new(bytes, Box::new(move || resident.bytes() + resident::children_bytes()), Box::new(heap::purge));
     if LIMIT.set(limit.clone()).is_err() {
         return Ok(());
     }
@@ -110,7 +110,7 @@ pub(crate) fn partitions(cores: usize) -> usize {
     limit().map_or(cores, |limit| cores.min(limit.bytes / policy::BYTES_PER_PARTITION))
 }
 
-/// The figures of this moment.
+/// The current figures.
 pub fn usage() -> Usage {
     limit().map(|limit| limit.usage()).unwrap_or_default()
 }

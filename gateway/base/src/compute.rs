@@ -10,8 +10,8 @@ use lake_engine_base::EngineError;
 use lake_engine_base::commit_gate::CommitGate;
 use lake_engine_base::priority::Budget;
 use lake_proto::Fault;
-use lake_proto::program::STACK_BYTES;
-use tokio::runtime::{Builder, Handle, Runtime};
+use lake_proto::program::runtime_builder;
+use tokio::runtime::{Handle, Runtime};
 use tokio_util::task::AbortOnDropHandle;
 
 /// A statement that has computed for longer goes on in the background.
@@ -40,12 +40,10 @@ pub fn start_background(cores: usize, file_threads: usize) -> Result<(), Fault> 
 }
 
 fn start_runtime(place: &OnceLock<Runtime>, name: &str, cores: usize, file_threads: usize) -> Result<(), Fault> {
-    let runtime = Builder::new_multi_thread()
+    let runtime = runtime_builder()
         .worker_threads(cores.saturating_add(SPARE_THREADS))
         .max_blocking_threads(file_threads)
         .thread_name(name)
-        .thread_stack_size(STACK_BYTES)
-        .enable_all()
         .build()
         .map_err(|error| Fault::internal(format!("cannot start compute threads: {error}")))?;
     place.set(runtime).map_err(|_| Fault::internal("the compute threads were started twice"))

@@ -4,9 +4,9 @@
 use std::future::Future;
 
 use lake_engine_base::EngineError;
-use lake_proto::program::STACK_BYTES;
+use lake_proto::program::runtime_builder;
 use parking_lot::Mutex;
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::{Handle, Runtime};
 use tokio::task::JoinHandle;
 
 /// A runtime with one thread per core.
@@ -39,13 +39,11 @@ impl Compute {
         if let Some(runtime) = runtime.as_ref() {
             return Ok(runtime.handle().clone());
         }
-        let built = Builder::new_multi_thread()
+        let built = runtime_builder()
             // One more than there are cores: a merge that polls a spill's reader within one turn would keep the only
             // thread from running that reader, for ever.
             .worker_threads(self.threads + 1)
             .thread_name("compute")
-            .thread_stack_size(STACK_BYTES)
-            .enable_all()
             .build()
             .map_err(|error| EngineError::unavailable("threads", format!("cannot start compute threads: {error}")))?;
         let handle = built.handle().clone();

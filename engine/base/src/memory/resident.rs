@@ -1,7 +1,6 @@
-//! Resident memory as the kernel counts it, and how the allocator is made to give some back. Edge: reads /proc.
+//! Resident memory as the kernel counts it. Edge: reads /proc.
 
 use std::fs::File;
-use std::hint::black_box;
 use std::os::unix::fs::FileExt;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -59,13 +58,6 @@ impl Resident {
     pub(super) fn bytes(&self) -> usize {
         anonymous_bytes(&self.status).unwrap_or(0).saturating_sub(self.idle_bytes)
     }
-}
-
-/// Returns freed pages to the system. mimalloc has no safe call for that, but does it before it lets an allocation fail.
-pub(super) fn purge() {
-    let mut impossible: Vec<u8> = Vec::new();
-    let _ = impossible.try_reserve_exact(black_box(usize::MAX / 4));
-    black_box(&impossible);
 }
 
 fn anonymous_bytes(status: &File) -> Option<usize> {

@@ -115,7 +115,7 @@ fn a_purge_returns_freed_pages_to_the_system() {
     drop(held);
     // It does nothing while another thread of the tests purges.
     let is_returned = (0..100).any(|_| {
-        resident::purge();
+        lake_proto::heap::purge();
         resident.bytes() + 128 * MIB < before
     });
     assert!(is_returned, "{} of {before}", resident.bytes());
