@@ -236,9 +236,10 @@ pub(super) fn damaged(number: u32, error: &serde_json::Error) -> EngineError {
 
 /// Creates the entry of `version` unless one is there: the atomic step of every commit.
 pub(super) async fn put(root: &dyn ObjectStore, version: i64, body: Bytes) -> Put {
-    if let Err(cancelled) = CommitGate::current().pass() {
-        return Put::Doubtful(cancelled);
-    }
+    let _in_flight = match CommitGate::current().pass() {
+        Ok(guard) => guard,
+        Err(cancelled) => return Put::Doubtful(cancelled),
+    };
     let options = PutOptions { mode: PutMode::Create, ..PutOptions::default() };
     match root.put_opts(&entry_path(version), body.into(), options).await {
         Ok(_) => Put::Written,

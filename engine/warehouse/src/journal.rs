@@ -13,6 +13,7 @@ use datafusion::physical_plan::display::DisplayableExecutionPlan;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
 use futures::{StreamExt as _, stream};
+use lake_engine_base::commit_gate::{COMMIT_GRACE, CommitGate, IN_DOUBT};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_tables::catalog::User;
 use lake_proto::{ErrorClass, Fault, QueryState};
@@ -211,15 +212,25 @@ impl Running {
         Watch(self.0.clone())
     }
 
-    /// The answer, whose rows are counted. `start` is dropped when the statement is cancelled.
+    /// The answer, whose rows are counted. `start` is dropped when the statement is cancelled, but not within a commit.
     ///
     /// # Errors
     /// Those of `start`; `cancelled` (code `query-cancelled`).
     pub(super) async fn answer(self, start: impl Future<Output = Result<Answer>>) -> Result<Answer> {
-        let outcome = tokio::select! {
+        let gate = CommitGate::current();
+        let mut start = Box::pin(gate.clone().scope(start));
+        let ended = tokio::select! {
             biased;
-            () = self.0.cancelled.cancelled() => Err(cancelled(ON_PAGE)),
-            outcome = start => outcome,
+            () = self.0.cancelled.cancelled() => None,
+            outcome = &mut start => Some(outcome),
+        };
+        let outcome = match ended {
+            Some(outcome) => outcome,
+            None if gate.try_close() => Err(cancelled(ON_PAGE)),
+            None => gate
+                .finish(start, COMMIT_GRACE)
+                .await
+                .unwrap_or_else(|| Err(cancelled(&format!("{ON_PAGE}; {IN_DOUBT}")))),
         };
         match outcome {
             Ok(Answer::Rows(rows)) => Ok(Answer::Rows(self.counted(rows))),

@@ -8,19 +8,15 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt as _, StreamExt as _};
-use lake_engine_base::commit_gate::CommitGate;
+use lake_engine_base::commit_gate::{COMMIT_GRACE, CommitGate, IN_DOUBT};
 use lake_proto::Fault;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::problem::Problem;
-
-/// How long an interrupted statement may go on once it has begun to commit.
-const COMMIT_GRACE: Duration = Duration::from_millis(800);
-const IN_DOUBT: &str = "it had begun to commit: check its tables before you run it again";
 
 /// Of one connection. A statement that has ended cannot be interrupted, and leaves nothing for the next one.
 #[derive(Debug)]
@@ -103,7 +99,7 @@ impl Interrupts {
                 () = ended.cancelled() => pending::<Problem>().await,
                 () = ending.cancelled() => Problem::fatal("57P01", "terminating connection due to administrator command"),
                 () = cancelled.cancelled() => Problem::new("57014", "canceling statement due to user request"),
-                () = reached(deadline) => Problem::new("57014", "canceling statement due to statement timeout"),
+                problem = timed_out(deadline) => problem,
             }
         })
     }
@@ -128,7 +124,7 @@ impl From<Interruption<Fault>> for Fault {
     }
 }
 
-/// The outcome of `work`, unless `interrupted` comes first. A commit that has begun by then gets a moment to end.
+/// The outcome of `work`, unless `interrupted` comes first. A commit that has begun by then is awaited.
 ///
 /// # Errors
 /// What `interrupted` gives. Nothing was committed, unless the error says so.
@@ -154,7 +150,7 @@ async fn race_with_grace<T, E>(
     if gate.try_close() {
         return Err(Interruption { cause, may_have_committed: false });
     }
-    timeout(grace, work).await.map_err(|_| Interruption { cause, may_have_committed: true })
+    gate.finish(work, grace).await.ok_or(Interruption { cause, may_have_committed: true })
 }
 
 /// The same items until `interrupted` gives an error. That drops them, and their query, also while the client does not read.
@@ -196,6 +192,12 @@ async fn next_item<T: Send + 'static, E: Send + 'static>(
     Ok(Some((item, Some(AbortOnDropHandle::new(watcher)))))
 }
 
+/// The error of a statement, once its deadline is [`reached`].
+pub async fn timed_out(deadline: Option<Instant>) -> Problem {
+    reached(deadline).await;
+    Problem::new("57014", "canceling statement due to statement timeout")
+}
+
 /// Waits for a deadline; for ever without one.
 pub async fn reached(deadline: Option<Instant>) {
     match deadline {
@@ -226,6 +228,7 @@ impl Drop for Guard<'_> {
 mod tests {
     use tokio::sync::oneshot;
     use tokio::task::yield_now;
+    use tokio::time::timeout;
 
     use super::*;
 
