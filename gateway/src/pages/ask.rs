@@ -1,16 +1,17 @@
 //! Statements of a browser, in a session like those of other clients: what holds for them holds here. Edge.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use arrow::array::RecordBatch;
 use arrow::array::timezone::Tz;
 use arrow::datatypes::{FieldRef, Schema};
 use bytes::BytesMut;
-use futures::StreamExt as _;
+use futures::{FutureExt as _, StreamExt as _};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_warehouse::{Right, Scope, User};
 use lake_gateway_base::compute;
+use lake_gateway_base::interrupts::{deadline, interruptible, timed_out};
 use lake_gateway_base::problem::Problem;
 use lake_gateway_postgres::catalog::Listing;
 use lake_gateway_postgres::connection::Connection;
@@ -40,9 +41,8 @@ pub(super) enum Reply {
 pub(super) struct Reading {
     pub(super) columns: Vec<Column>,
     session: Session,
+    /// They end at the time limit, also while nobody reads them.
     batches: Batches,
-    began: Instant,
-    limit: Option<Duration>,
 }
 
 impl Session {
@@ -72,7 +72,7 @@ impl Session {
     pub(super) async fn ask(&self, text: &str, most: Option<Duration>) -> Result<Reply, Problem> {
         let connection = self.connection();
         let limit = connection.facts.variables().statement_timeout().into_iter().chain(most).min();
-        let began = Instant::now();
+        let end = limit.and_then(deadline);
         let _running = connection.interrupts.begin(limit);
         let mut last = None;
         for piece in pieces(text)? {
@@ -83,7 +83,8 @@ impl Session {
         match last {
             Some(Answer::Rows(rows) | Answer::Copy { rows, .. }) => {
                 let columns = columns(&rows.columns);
-                Ok(Reply::Rows(Reading { columns, session: self.clone(), batches: rows.batches, began, limit }))
+                let batches = interruptible(rows.batches, move || timed_out(end).boxed());
+                Ok(Reply::Rows(Reading { columns, session: self.clone(), batches }))
             }
             // The session ends with this answer, and the transaction with it.
             Some(Answer::Done { .. }) if connection.is_in_block() => {
@@ -109,7 +110,7 @@ impl Reading {
     /// The next rows; `None` at their end.
     pub(super) async fn next(&mut self) -> Result<Option<Vec<Vec<Option<String>>>>, Problem> {
         let connection = self.session.connection();
-        let running = connection.interrupts.begin(self.limit.map(|limit| limit.saturating_sub(self.began.elapsed())));
+        let running = connection.interrupts.begin(None);
         let next = connection.interrupts.unless(self.batches.next()).await;
         drop(running);
         let Some(batch) = next?.transpose()? else { return Ok(None) };

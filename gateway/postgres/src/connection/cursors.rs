@@ -8,6 +8,7 @@ use datafusion::common::ScalarValue;
 use futures::StreamExt as _;
 use futures::stream::try_unfold;
 use lake_engine_warehouse as warehouse;
+use lake_gateway_base::interrupts::interruptible;
 use lake_gateway_base::problem::Problem;
 use tokio::sync::Mutex;
 
@@ -97,7 +98,10 @@ impl Connection {
         let warehouse::Answer::Rows(stream) = self.start(query, parameters).await? else {
             return Err(Problem::new("42601", "DECLARE CURSOR takes a query that gives rows"));
         };
-        let rest = Arc::new(Mutex::new(Rest { batch: None, batches: Some(batches(stream)) }));
+        // The cursor outlives a FETCH, whose timeout must end the query also while its client does not read.
+        let interrupts = self.interrupts.clone();
+        let rows = interruptible(batches(stream), move || interrupts.interrupted());
+        let rest = Arc::new(Mutex::new(Rest { batch: None, batches: Some(rows) }));
         self.state.lock().cursors.insert(name.to_owned(), Cursor { columns: query.columns(), is_held, rest });
         Ok(Answer::done("DECLARE CURSOR"))
     }
