@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lake_proto::{AppId, QueryId};
 
-use super::Queries;
+use super::{Queries, Turn};
 use crate::ids::StageId;
 use crate::query::{Phase, Query};
 use crate::stage::Stage;
@@ -32,6 +32,19 @@ impl<O> Queries<O> {
     /// The cores that tasks hold, for each pool that holds any.
     pub fn cores_by_pool(&self) -> BTreeMap<String, u32> {
         self.ledger.shares.cores_by_pool()
+    }
+
+    /// Whether the query is the next one of a job, holds no core, and waits for several at once.
+    pub(super) fn needs_reservation(&self, turn: Turn, query: &Query<O>) -> bool {
+        let Phase::Running(graph) = &query.phase else { return false };
+        // This look is the cheapest, and mostly enough.
+        if !turn.is_batch || graph.stages.values().all(|stage| stage.cores <= 1) {
+            return false;
+        }
+        let first = Turn { query: 0, ..turn };
+        self.ledger.of_query(&query.id).next().is_none()
+            && waiting_stages(query).iter().any(|stage| stage.cores > 1)
+            && self.queries.range(first..turn).all(|(_, earlier)| waiting_stages(earlier).is_empty())
     }
 
     pub(super) fn resize(&mut self, id: &QueryId, stage: StageId, tasks: u32, digest: u64) {

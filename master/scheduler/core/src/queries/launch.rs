@@ -17,6 +17,8 @@ use crate::query::Phase;
 struct Cursor {
     turn: Turn,
     pool: Arc<Pool>,
+    /// It ranks as if its job had no core, so that it reserves a worker before younger jobs of its owner take from that.
+    needs_reservation: bool,
     stages: Option<Vec<StageId>>,
     last: Option<(StageId, TaskIndex)>,
 }
@@ -45,6 +47,7 @@ impl<O> Queries<O> {
             line.push(Cursor {
                 turn: *turn,
                 pool: self.ledger.shares.pool(&query.app).clone(),
+                needs_reservation: self.needs_reservation(*turn, query),
                 stages: None,
                 last: None,
             });
@@ -59,7 +62,7 @@ impl<O> Queries<O> {
             match self.launch_next(&mut cursor, &awaited, round, actions) {
                 Step::Launched if self.kept_cores == 0 && round.is_over() => return,
                 Step::Launched => {
-                    line.push(cursor);
+                    line.push(Cursor { needs_reservation: false, ..cursor });
                     self.sort_by_share(&mut line);
                 }
                 Step::Exhausted => {}
@@ -86,7 +89,7 @@ impl<O> Queries<O> {
     fn sort_by_share(&self, line: &mut [Cursor]) {
         line.sort_by_cached_key(|cursor| {
             let query = self.queries.get(&cursor.turn)?;
-            let cores = self.ledger.used_by(&query.app);
+            let cores = if cursor.needs_reservation { 0 } else { self.ledger.used_by(&query.app) };
             Some(Reverse((self.ledger.shares.rank(&query.app, cores, &query.id, cursor.turn.is_batch), cursor.turn)))
         });
     }
