@@ -62,6 +62,9 @@ fn with_defaults(config: SessionConfig, cores: usize) -> SessionConfig {
         .with_target_partitions(cores.max(1))
         .with_information_schema(false)
         .set_usize("datafusion.execution.perfect_hash_join_small_build_threshold", ARRAY_KEYS)
+        // Inputs of a repartition that spill at once write several files. Its reader waits for the end of the first, while they
+        // wait for the reader. So each file ends with its first batch.
+        .set_usize("datafusion.execution.max_spill_file_size_bytes", 1)
         // Without one, `TIMESTAMP WITH TIME ZONE` would be a wall-clock time.
         .set_str("datafusion.execution.time_zone", "UTC")
         // So that an error in a query has its place.

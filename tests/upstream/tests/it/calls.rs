@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use ballista_core::JobId;
@@ -20,9 +21,11 @@ use datafusion::execution::TaskContext;
 use datafusion::logical_expr::ScalarUDF;
 use datafusion::object_store;
 use datafusion::physical_plan::empty::EmptyExec;
-use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
+use datafusion::physical_plan::limit::LimitStream;
+use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, SpillMetrics};
 use datafusion::physical_plan::repartition::RepartitionExec;
-use datafusion::physical_plan::{Partitioning, collect};
+use datafusion::physical_plan::spill::spill_pool::mpsc_channel;
+use datafusion::physical_plan::{Partitioning, SpillManager, collect, common};
 use datafusion::prelude::{SessionConfig, SessionContext, abs, col};
 use datafusion_proto::bytes::physical_plan_to_bytes_with_extension_codec;
 use datafusion_proto::physical_plan::{
@@ -43,6 +46,7 @@ pub(crate) enum Call {
     LookUpFunctions,
     ReadMissingFooter,
     RestrictUnknownLeaf,
+    SpillConcurrently,
     TimeJoin,
 }
 
@@ -55,6 +59,7 @@ impl Call {
             Self::LookUpFunctions => Ok(look_up_functions()),
             Self::ReadMissingFooter => read_missing_footer().await,
             Self::RestrictUnknownLeaf => restrict_unknown_leaf().await,
+            Self::SpillConcurrently => spill_concurrently().await,
             Self::TimeJoin => time_join().await,
         }
     }
@@ -120,6 +125,30 @@ async fn restrict_unknown_leaf() -> Result<String> {
     let session = SessionContext::new();
     let task = restrict_plan_to_partitions(sql::plan(&session, "SELECT * FROM range(3)").await?, &[])?;
     sql::print(&collect(task, session.task_ctx()).await?)
+}
+
+/// Threads spill until they have overlapped. Their rows are then read while a writer is still open.
+async fn spill_concurrently() -> Result<String> {
+    let batch = RecordBatch::try_from_iter([("n", Arc::new(Int64Array::from(vec![1])) as ArrayRef)])?;
+    let metrics = ExecutionPlanMetricsSet::new();
+    let spilled = SpillMetrics::new(&metrics, 0);
+    let files = SpillManager::new(Arc::default(), spilled.clone(), batch.schema());
+    let (writer, reader) = mpsc_channel(usize::MAX, Arc::new(files));
+    std::thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| {
+                while spilled.spill_file_count.value() < 2 && spilled.spilled_rows.value() < 20_000 {
+                    assert!(writer.push_batch(&batch).is_ok());
+                }
+            });
+        }
+    });
+    let rows = LimitStream::new(reader, 0, Some(spilled.spilled_rows.value()), BaselineMetrics::new(&metrics, 0));
+    let Ok(read) = tokio::time::timeout(Duration::from_secs(3), common::collect(Box::pin(rows))).await else {
+        return Ok("the reader waits".to_owned());
+    };
+    read?;
+    Ok("all rows are read".to_owned())
 }
 
 /// The join gets one row, which takes its input long to find. With the fault, one time encloses the other on any host.

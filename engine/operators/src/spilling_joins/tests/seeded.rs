@@ -1,11 +1,14 @@
 //! Joins of seeded rows, with memory for one batch and for all, against DataFusion's own.
 
+use std::time::Duration;
+
 use arrow::datatypes::{Field, Schema};
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::expressions::BinaryExpr;
-use datafusion::physical_expr::{LexOrdering, PhysicalExprRef, PhysicalSortExpr};
+use datafusion::physical_expr::{LexOrdering, Partitioning, PhysicalExprRef, PhysicalSortExpr};
 use datafusion::physical_plan::collect_partitioned;
 use datafusion::physical_plan::joins::utils::JoinFilter;
+use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 
 use super::*;
@@ -163,4 +166,16 @@ async fn tasks_share_the_files_of_a_broadcast_side() {
     }
     drop(table);
     assert_eq!(files(fixture.directory.path()), 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_repartition_whose_inputs_spill_at_once_does_not_deadlock() {
+    let directory = tempfile::tempdir().unwrap();
+    let (config, runtime) = (session::local_config(1).with_batch_size(8), session::runtime(16, directory.path()));
+    let tiny = session::session(config, runtime.unwrap(), Arc::new(Stores::default()));
+    let keys = Partitioning::Hash(vec![column("v", 1)], 2);
+    let plan: Plan = Arc::new(RepartitionExec::try_new(side(1, 4, 50, &LEFT), keys).unwrap());
+    let rows = tokio::time::timeout(Duration::from_secs(60), lines(&tiny, &plan)).await.unwrap();
+    assert_eq!(rows.len(), 1600);
+    assert!(plan.metrics().unwrap().spill_count().unwrap() >= 100, "batches have shared their files");
 }
