@@ -19,8 +19,10 @@ use super::blocks::{self, ROW_NUMBER, assemble, with_row_number};
 use super::buckets::Buckets;
 use super::condition::Join;
 use super::table::{Block, Probe, Table};
+use crate::bounded_batches::coalesced;
 use crate::spill_files::{SpilledRows, with_schema};
 use crate::spilling_sorts::sort;
+use crate::yielding::time_sliced;
 
 /// Rows are divided at most so many times.
 const MAX_DEPTH: u64 = 4;
@@ -100,9 +102,15 @@ impl GraceJoin {
         if depth >= MAX_DEPTH || reread_bytes <= READS_PER_DIVISION * (left.bytes + right.bytes) {
             return Ok(blocks::join(self, block, rest, right));
         }
-        let left = Buckets::write(&self, JoinSide::Left, block.unread(rest), depth).await?;
-        let right = Buckets::write(&self, JoinSide::Right, right.read(), depth).await?;
+        let left = self.divide(JoinSide::Left, block.unread(rest), depth).await?;
+        let right = self.divide(JoinSide::Right, right.read(), depth).await?;
         Ok(self.join_buckets(left, right, depth + 1))
+    }
+
+    /// Each division cuts every batch into pieces. Unless these are put together first, batches soon have a row or two.
+    async fn divide(&self, side: JoinSide, rows: SendableRecordBatchStream, depth: u64) -> Result<Buckets> {
+        let (schema, batch_rows) = (rows.schema(), self.context.session_config().batch_size());
+        Buckets::write(self, side, with_schema(schema, coalesced(time_sliced(rows), batch_rows)), depth).await
     }
 
     /// All columns of a join of this kind.
