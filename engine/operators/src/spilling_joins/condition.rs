@@ -75,7 +75,9 @@ impl Join {
 
     /// Whether its rows must come in the order of the right side.
     pub(super) fn is_ordered(&self) -> bool {
-        self.hash().is_some_and(|join| keeps_order(join) || passes_order(join))
+        // Where the right side is sorted by constants, it states no order, but the join states that of its left side.
+        let states_order = !marks_left(self.kind) && self.node.output_ordering().is_some();
+        self.hash().is_some_and(|join| states_order || keeps_order(join) || passes_order(join))
     }
 }
 
