@@ -4,9 +4,11 @@ use std::fmt;
 
 use arrow::array::{Int64Array, RecordBatch};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use arrow::ipc::reader::StreamReader;
 use ballista_core::execution_plans::sort_shuffle::SortShuffleConfig;
 use ballista_core::execution_plans::{ShuffleWriterExec, SortShuffleWriterExec};
 use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::error::{DataFusionError, Result as DataFusionResult};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::expressions::col;
@@ -16,6 +18,7 @@ use datafusion::physical_plan::limit::LocalLimitExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties};
 use futures::StreamExt;
+use lake_engine_session::codec;
 use lake_proto::v1::WorkerMessage;
 use lake_proto::v1::worker_message::Message;
 
@@ -305,6 +308,34 @@ async fn the_queries_of_a_driver_that_was_replaced_stop_and_their_tasks_are_refu
     assert_eq!(tasks.fence.check_query(&old.id).unwrap_err().code, "stale-epoch");
     tasks.launch(launch("q2", 9));
     assert_ne!(code(&next(&outbox).await).1, "stale-epoch");
+    in_time(tasks.wait_idle(DEADLINE)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_launch_after_failures_for_memory_gives_all_rows_in_smaller_batches() {
+    let directory = tempfile::tempdir().unwrap();
+    let work = Arc::new(WorkDir::open(directory.path(), "one").unwrap());
+    let outbox = Arc::new(Outbox::default());
+    let tasks = Tasks::new(2, 1 << 30, Guard::default(), None, work, outbox.clone(), Membership::default());
+    tasks.prepare(&PrepareQuery { query_id: "q1".to_owned(), ..PrepareQuery::default() });
+    let batch = RecordBatch::try_new(schema(), vec![Arc::new(Int64Array::from_iter_values(0..2000))]).unwrap();
+    let partitions = [vec![batch.clone()], vec![batch]];
+    let plan: Arc<dyn ExecutionPlan> = MemorySourceConfig::try_new_exec(&partitions, schema(), None).unwrap();
+    for (attempt, memory_failures, batch_rows) in [(1, 0, 2000), (2, 1, 1024), (3, 3, 16)] {
+        tasks.launch(LaunchTask {
+            task: Some(TaskRef { query_id: "q1".to_owned(), stage_id: 1, task_index: 0, attempt }),
+            plan: codec::encode_plan(&plan, codec::codec().as_ref()).unwrap().into(),
+            cores: 2,
+            is_result: true,
+            memory_failures,
+            ..LaunchTask::default()
+        });
+        let status = next(&outbox).await;
+        let Some(Outcome::Done(done)) = &status.outcome else { panic!("expected rows, found {status:?}") };
+        let batches = StreamReader::try_new(&done.inline_ipc[..], None).unwrap();
+        let rows: Vec<usize> = batches.map(|batch| batch.unwrap().num_rows()).collect();
+        assert_eq!((rows.iter().sum::<usize>(), rows.iter().max()), (4000, Some(&batch_rows)));
+    }
     in_time(tasks.wait_idle(DEADLINE)).await;
 }
 
