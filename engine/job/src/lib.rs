@@ -58,10 +58,10 @@ pub use pin_name::PinName;
 pub use pipeline::*;
 pub use select::keep as keep_steps;
 pub use sql::{
-    ASK_MODELS, DRIFT, DRIFT_BY_FEATURE, EVERY_COLUMN, EVOLVING_MERGE, Language, MAKE_ROWS, MAX_TYPE_DEPTH, PREDICT,
-    Unnamed, as_of, check_depth, check_query, drop_doubled_quotes, older, parse_rest, parse_statement, parser_error,
-    reassociate, spark_expression, spark_query, statement_parser, stream_of, streamed, tokens, unchained,
-    unnamed_columns, unnamed_columns_of, walk, with_older,
+    ASK_MODELS, DRIFT, DRIFT_BY_FEATURE, EVERY_COLUMN, EVOLVING_MERGE, Language, MAKE_ROWS, MAX_TYPE_DEPTH,
+    MAX_UNBALANCED_LINKS, PREDICT, Unnamed, as_of, check_depth, check_query, drop_doubled_quotes, older, parse_rest,
+    parse_statement, parser_error, reassociate, spark_expression, spark_query, statement_parser, stream_of, streamed,
+    tokens, unchained, unnamed_columns, unnamed_columns_of, walk, with_older,
 };
 pub use suggest::closest;
 pub use time_pattern::{TimePattern, strftime};

@@ -29,7 +29,7 @@ use sqlparser::dialect::{Dialect, GenericDialect, PostgreSqlDialect};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
-pub use self::balance::reassociate;
+pub use self::balance::{MAX_UNBALANCED_LINKS, reassociate};
 pub use self::chains::unchained;
 pub use self::columns::{MAKE_ROWS, Unnamed};
 pub use self::depth::{MAX_TYPE_DEPTH, check_depth};

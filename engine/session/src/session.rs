@@ -45,7 +45,7 @@ use lake_engine_optimizer::workarounds::{
 use lake_engine_sql::long_chains::GroupConjuncts;
 use lake_engine_sql::spark;
 use lake_engine_sql::spark_sql;
-use lake_engine_sql::version1::{Correlated, CountedSets, MarkedRows};
+use lake_engine_sql::version1::{Correlated, CountedSets, LongUnions, MarkedRows, NestedCoalesce};
 use lake_engine_stores::Stores;
 use lake_job::Language;
 use lake_proto::{QueryId, v1};
@@ -159,6 +159,8 @@ pub fn builder(
     moment: DateTime<Utc>,
 ) -> SessionStateBuilder {
     let mut analyzer = Analyzer::new();
+    let coercion = analyzer.rules.iter().position(|rule| rule.name() == "type_coercion").unwrap_or_default();
+    analyzer.rules.insert(coercion, Arc::new(LongUnions));
     analyzer.rules.insert(0, Arc::new(Correlated));
     // First, so that the rules after it coerce types as they are.
     analyzer.rules.insert(0, Arc::new(PlainText));
@@ -166,7 +168,11 @@ pub fn builder(
     analyzer.add_function_rewrite(Arc::new(WindowCalls));
     analyzer.add_function_rewrite(Arc::new(PeerFrames));
     analyzer.add_function_rewrite(Arc::new(StructFields));
-    analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![Arc::new(ShortTimes), Arc::new(WrittenDecimals)])));
+    analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![
+        Arc::new(ShortTimes),
+        Arc::new(WrittenDecimals),
+        Arc::new(NestedCoalesce),
+    ])));
     let mut physical_rules = lake_engine_optimizer::workarounds::dynamic_filters::guarded(crate::join_order::rules());
     physical_rules.insert(0, Arc::new(PaddedConstants));
     let config = config.with_extension(Arc::new(SparkExpressionPlanner(spark_expression)));
@@ -191,6 +197,7 @@ pub fn builder(
     builder.aggregate_functions().get_or_insert_default().push(models::mllib::aggregate_function());
     builder.relation_planners().get_or_insert_default().insert(0, Arc::new(KeylessTables));
     builder.relation_planners().get_or_insert_default().push(Arc::new(CountedSets));
+    builder.relation_planners().get_or_insert_default().push(Arc::new(LongUnions));
     *builder.analyzer() = Some(analyzer);
     let mut optimizer = lossy_casts::optimizer();
     late_conditions::guard(&mut optimizer);

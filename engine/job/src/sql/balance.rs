@@ -1,7 +1,7 @@
 //! Makes balanced trees of long chains of AND, OR and UNION. Pure.
 //!
 //! The parser makes them left-deep, and DataFusion walks the left side at each link. Operands keep their order, and the tree
-//! prints as before.
+//! prints as before. The planner still widens the types of a union from left to right.
 
 use std::mem;
 use std::ops::ControlFlow;
@@ -13,11 +13,11 @@ use super::distinct::bind_distinct;
 use super::walk::{Tree, walk_mut};
 
 /// A chain with no more links stays as it is.
-const MAX_LINKS: usize = 64;
+pub const MAX_UNBALANCED_LINKS: usize = 64;
 /// Of the expressions of a balanced tree, which is cloned by recursion.
 const MAX_DEPTH: usize = 5_000;
-/// The same of its set operations.
-const MAX_SET_DEPTH: usize = 1_000;
+/// The same of its set operations, each of which counts as [`levels`] says.
+const MAX_SET_DEPTH: usize = 5_000;
 
 /// Finishes a tree that the parser has just made: binds `IS DISTINCT FROM` as SQL does, and balances long chains.
 ///
@@ -47,8 +47,9 @@ impl VisitorMut for Balancer {
             if depth > MAX_SET_DEPTH {
                 return ControlFlow::Break(ParserError::RecursionLimitExceeded);
             }
-            if let SetExpr::SetOperation { left, right, .. } = body {
-                pending.extend([(left.as_ref(), depth + 1), (right.as_ref(), depth + 1)]);
+            if let SetExpr::SetOperation { left, op, set_quantifier, right } = body {
+                let below = depth + levels(*op, *set_quantifier);
+                pending.extend([(left.as_ref(), below), (right.as_ref(), below)]);
             }
         }
         ControlFlow::Continue(())
@@ -69,6 +70,11 @@ impl VisitorMut for Balancer {
     }
 }
 
+/// A link is planned as up to two operators. One that counts equal rows also gets a subquery and a window.
+fn levels(op: SetOperator, quantifier: SetQuantifier) -> usize {
+    if op != SetOperator::Union && quantifier == SetQuantifier::All { 5 } else { 2 }
+}
+
 fn balance_conditions(root: &mut Expr) {
     let Expr::BinaryOp { op: chained @ (BinaryOperator::And | BinaryOperator::Or), .. } = &*root else { return };
     let chained = chained.clone();
@@ -76,7 +82,7 @@ fn balance_conditions(root: &mut Expr) {
         Expr::BinaryOp { left, op, .. } if *op == chained => Some(left.as_ref()),
         _ => None,
     });
-    if lefts.count() <= MAX_LINKS + 1 {
+    if lefts.count() <= MAX_UNBALANCED_LINKS + 1 {
         return;
     }
     let (mut rest, mut operands) = (mem::replace(root, Expr::value(Value::Null)), Vec::new());
@@ -104,7 +110,7 @@ fn balance_unions(root: &mut SetExpr) {
         }
         _ => None,
     });
-    if lefts.count() <= MAX_LINKS + 1 {
+    if lefts.count() <= MAX_UNBALANCED_LINKS + 1 {
         return;
     }
     let empty = SetExpr::Values(Values { explicit_row: false, value_keyword: false, rows: Vec::new() });

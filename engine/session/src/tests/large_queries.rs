@@ -64,11 +64,30 @@ async fn ctes_that_double_a_plan_or_deepen_a_type_are_refused() {
 }
 
 #[tokio::test]
-async fn coalesce_may_nest_deeply_only_in_its_last_argument() {
+async fn a_long_union_widens_its_types_from_left_to_right() {
     let session = session(Language::DataFusion);
-    let nested = |open: &str, close: &str| format!("SELECT {}1{} AS x", open.repeat(13), close.repeat(13));
-    assert_eq!(plan(&session, &nested("coalesce(", ", 2)")).await.unwrap_err().code(), "sql-too-large");
-    plan(&session, &nested("coalesce(2, ", ")")).await.unwrap();
+    for link in [" UNION ALL ", " UNION "] {
+        let integers = chain(60, "SELECT # AS x", link);
+        let later = chain(6, "SELECT 100 + #", link);
+        // The integers before the string become floats first, except for the one in parentheses.
+        for string in ["SELECT 'a'", "(SELECT 77 UNION ALL SELECT 'a')"] {
+            let rows = ["SELECT CAST(0.5 AS DOUBLE) AS x", integers.as_str(), string, later.as_str()].join(link);
+            let text = format!("SELECT count(*) AS n FROM ({rows}) AS t WHERE CAST(x AS TEXT) LIKE '%.0'");
+            assert_eq!(value(&session, plan(&session, &text).await.unwrap()).await, "60", "{link}{string}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn nested_coalesce_is_refused_only_where_it_expands_too_far() {
+    let session = session(Language::DataFusion);
+    let nested = |open: &str, close: &str| {
+        format!("SELECT sum(coalesce({}x{}, 7)) AS s FROM {ROWS}", open.repeat(22), close.repeat(22))
+    };
+    for (open, close) in [("coalesce(", ", x + 1)"), ("nvl(", ", x + 1)"), ("coalesce(x, ", ")")] {
+        assert_eq!(value(&session, plan(&session, &nested(open, close)).await.unwrap()).await, "662", "{open}");
+    }
+    assert_eq!(plan(&session, &nested("coalesce(", " + 1, 2)")).await.unwrap_err().code(), "sql-too-large");
 }
 
 #[tokio::test]

@@ -40,13 +40,16 @@ fn nest(body: &mut SetExpr) -> Result<()> {
     let SetExpr::SetOperation { left, right, .. } = body else { return Ok(()) };
     nest(left)?;
     nest(right)?;
-    if is_counted(body) {
-        let operation = std::mem::replace(body, *template()?.body);
-        if let SetExpr::Select(select) = body
-            && let Some(from) = select.from.first_mut()
-        {
-            from.relation = derived(Box::new(operation))?;
-        }
+    if is_counted(body) { wrap_in_subquery(body) } else { Ok(()) }
+}
+
+/// Makes `SELECT * FROM (body)`, which a planner of relations gets to see.
+pub(super) fn wrap_in_subquery(body: &mut SetExpr) -> Result<()> {
+    let operation = std::mem::replace(body, *template()?.body);
+    if let SetExpr::Select(select) = body
+        && let Some(from) = select.from.first_mut()
+    {
+        from.relation = derived(Box::new(operation))?;
     }
     Ok(())
 }
@@ -93,13 +96,13 @@ impl RelationPlanner for CountedSets {
     }
 }
 
-fn derived(body: Box<SetExpr>) -> Result<TableFactor> {
+pub(super) fn derived(body: Box<SetExpr>) -> Result<TableFactor> {
     let mut subquery = template()?;
     subquery.body = body;
     Ok(TableFactor::Derived { lateral: false, subquery, alias: None, sample: None })
 }
 
-fn template() -> Result<Box<Query>> {
+pub(super) fn template() -> Result<Box<Query>> {
     match lake_job::parse_statement(Language::DataFusion, "SELECT * FROM t")? {
         Statement::Query(query) => Ok(query),
         _ => internal_err!("a SELECT is no query"),

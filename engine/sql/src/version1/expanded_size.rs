@@ -5,20 +5,15 @@ use std::collections::HashMap;
 use std::ops::ControlFlow;
 
 use datafusion::error::{DataFusionError, Result};
-use datafusion::sql::sqlparser::ast::{
-    Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Query, Select, Statement, TableFactor, Visitor,
-};
+use datafusion::sql::sqlparser::ast::{Expr, Ident, Query, Select, Statement, TableFactor, Visitor};
 use lake_job::walk::walk;
 
-use crate::limits::{MAX_EXPRESSIONS, MAX_PARTS, PlanSize, check_count, too_large};
-
-/// DataFusion makes a CASE of `coalesce`, with two copies of each argument but the last.
-const MAX_NESTED_COALESCE: usize = 12;
+use crate::limits::{MAX_EXPRESSIONS, MAX_PARTS, PlanSize, check_count};
 
 /// # Errors
 /// `invalid-job/sql-too-large`; `resource/memory`.
 pub(super) fn check(statement: &Statement) -> Result<()> {
-    let mut counter = Counter { scopes: vec![Scope::default()], fallbacks: Vec::new() };
+    let mut counter = Counter { scopes: vec![Scope::default()] };
     walk(statement, &mut counter).break_value().map_or(Ok(()), Err)?;
     counter.scopes.pop().unwrap_or_default().size.ensure_room()
 }
@@ -26,8 +21,6 @@ pub(super) fn check(statement: &Statement) -> Result<()> {
 struct Counter {
     /// The statement, and the queries around the current node.
     scopes: Vec<Scope>,
-    /// By identity, the last argument of each `coalesce` that has the current node in an earlier one.
-    fallbacks: Vec<*const Expr>,
 }
 
 #[derive(Default)]
@@ -84,23 +77,9 @@ impl Visitor for Counter {
         self.count(PlanSize { operators: size.operators + 1, ..size })
     }
 
-    fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<DataFusionError> {
-        self.fallbacks.pop_if(|fallback| std::ptr::eq(*fallback, expr));
-        self.fallbacks.extend(coalesce_fallback(expr).map(std::ptr::from_ref));
-        if self.fallbacks.len() > MAX_NESTED_COALESCE {
-            return ControlFlow::Break(too_large(format_args!(
-                "more than {MAX_NESTED_COALESCE} calls of coalesce inside each other"
-            )));
-        }
+    fn pre_visit_expr(&mut self, _: &Expr) -> ControlFlow<DataFusionError> {
         self.count(PlanSize { operators: 0, expressions: 1 })
     }
-}
-
-fn coalesce_fallback(expr: &Expr) -> Option<&Expr> {
-    let Expr::Function(call) = expr else { return None };
-    let FunctionArguments::List(list) = &call.args else { return None };
-    let FunctionArg::Unnamed(FunctionArgExpr::Expr(last)) = list.args.last()? else { return None };
-    matches!(normalized(call.name.0.last()?.as_ident()?).as_str(), "coalesce" | "nvl" | "ifnull").then_some(last)
 }
 
 fn normalized(name: &Ident) -> String {

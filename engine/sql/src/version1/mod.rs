@@ -5,10 +5,14 @@
 mod correlated;
 mod counted_sets;
 mod expanded_size;
+mod long_unions;
+mod nested_coalesce;
 pub(crate) mod planner;
 mod subqueries;
 mod using_joins;
 
 pub use self::correlated::Correlated;
 pub use self::counted_sets::CountedSets;
+pub use self::long_unions::LongUnions;
+pub use self::nested_coalesce::NestedCoalesce;
 pub use self::subqueries::MarkedRows;

@@ -26,7 +26,7 @@ use lake_job::walk::{Tree, each_expression_mut};
 use lake_job::{check_depth, reassociate, unchained};
 
 use super::using_joins::UsingJoins;
-use super::{counted_sets, expanded_size};
+use super::{counted_sets, expanded_size, long_unions};
 use crate::limits::{MAX_HEIGHT, height, too_large};
 
 pub(crate) async fn query(state: &SessionState, text: &str) -> Result<LogicalPlan> {
@@ -93,6 +93,7 @@ async fn planned_with_joins(state: &SessionState, parsed: &mut Parsed, joins: &m
 
 async fn planned_as_written(state: &SessionState, mut parsed: Box<Parsed>, joins: &UsingJoins) -> Result<LogicalPlan> {
     use_strftime(parsed.as_mut())?;
+    long_unions::nest_all(parsed.as_mut())?;
     counted_sets::nest_all(parsed.as_mut())?;
     let mut with_keys: Option<Box<SessionState>> = None;
     loop {
