@@ -21,6 +21,7 @@ use lake_telemetry::lineage::Catalogue;
 use lake_telemetry::mlflow::Tracking;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
 use super::connection_limits::ConnectionLimits;
@@ -236,7 +237,12 @@ impl Run {
         lineage.run_started();
         let _under_way = UnderWay(lineage.clone());
         let outcome = match Box::pin(self.placed()).await {
-            Ok(run) => Arc::new(run).execute_planned(recorded).await,
+            Ok(run) => {
+                // A run is killed by dropping it, which alone does not end a task that is planning.
+                let dropped = CancellationToken::new();
+                let _guard = dropped.clone().drop_guard();
+                cancellation::scope(move || dropped.is_cancelled(), Arc::new(run).execute_planned(recorded)).await
+            }
             Err(error) => Err(error),
         };
         lineage.run_ended(outcome.as_ref().err());
@@ -249,7 +255,7 @@ impl Run {
         if !run.is_further {
             run.probe_stores(&unchanged).await?;
             if !plans_before_it_writes(&run.pipeline) {
-                run.check_plans(&unchanged).await?;
+                run.clone().check_plans_on_thread(unchanged.clone()).await?;
             }
         }
         let mut waits = run.pipeline.dependencies();
@@ -316,6 +322,22 @@ impl Run {
         match failure {
             Some(error) => Err(error),
             None => Ok(finished),
+        }
+    }
+
+    /// Planning does not yield, and the caller's task must still notice a kill or a signal.
+    async fn check_plans_on_thread(self: Arc<Self>, unchanged: BTreeMap<usize, StepRecord>) -> Result<()> {
+        let (runtime, span, dropped) =
+            (tokio::runtime::Handle::current(), tracing::Span::current(), CancellationToken::new());
+        let _guard = dropped.clone().drop_guard();
+        let thread = tokio::task::spawn_blocking(move || {
+            let token = dropped.clone();
+            let check = cancellation::scope(move || token.is_cancelled(), self.check_plans(&unchanged));
+            runtime.block_on(dropped.run_until_cancelled(check).instrument(span))
+        });
+        match thread.await {
+            Ok(Some(outcome)) => outcome,
+            Ok(None) | Err(_) => Err(EngineError::internal("the check of the plans panicked")),
         }
     }
 
