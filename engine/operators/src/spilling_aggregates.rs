@@ -89,7 +89,7 @@ fn sorted_keys(plan: &AggregateExec) -> Vec<PhysicalExprRef> {
     }
 }
 
-/// Its state is one list without NULL, and its result the number of different items.
+/// Its state is one list, and its result the number of different items other than NULL.
 fn is_distinct_count(function: &AggregateFunctionExpr) -> bool {
     let name = function.fun().name();
     name == "lake_distinct_count" || (name == "count" && function.is_distinct())

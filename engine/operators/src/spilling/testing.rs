@@ -1,11 +1,15 @@
 //! Compares our operators with DataFusion's over seeded rows. Edge.
 
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
+use arrow::datatypes::DataType;
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::execution::{FunctionRegistry, TaskContext};
+use datafusion::logical_expr::{ColumnarValue, ScalarFunctionImplementation, Volatility, create_udf};
 use datafusion::physical_plan::collect;
 use datafusion::prelude::SessionContext;
 use lake_engine_stores::Stores;
@@ -74,6 +78,27 @@ impl Fixture {
             assert_eq!(rows.len(), expected.len(), "{memory}: {sql}");
             assert_eq!(spills(&plan, operator) > 0, memory == FULL, "{memory}: {sql}");
         }
+    }
+
+    /// Asserts that the query gives its thread back between its calls of `step(bigint)`. It must run in one partition.
+    pub(crate) async fn assert_yields(&self, sql: &str) {
+        let counter = Arc::new(AtomicUsize::new(0));
+        let counted = Arc::clone(&counter);
+        let step: ScalarFunctionImplementation = Arc::new(move |values: &[ColumnarValue]| {
+            counted.fetch_add(1, Ordering::Relaxed);
+            Ok(values[0].clone())
+        });
+        let step = create_udf("step", vec![DataType::Int64], DataType::Int64, Volatility::Immutable, step);
+        SessionContext::register_udf(&self.session, step);
+        let plan = substitute(self.plan(sql).await);
+        let (mut running, mut steps) = (Box::pin(self.run(&plan, AMPLE)), Vec::new());
+        let polls = poll_fn(|context| {
+            let polled = running.as_mut().poll(context);
+            steps.push(counter.swap(0, Ordering::Relaxed));
+            polled
+        });
+        polls.await.unwrap();
+        assert!(steps.iter().sum::<usize>() >= 10 && steps.iter().all(|steps| *steps <= 2), "{sql}: {steps:?}");
     }
 }
 

@@ -17,7 +17,7 @@ use crate::spill_files::max_batch_bytes;
 use crate::spilling::{Batches, KeyChanges, Resources, offload, slices};
 use crate::spilling_joins::holding;
 
-/// Larger states may take more than a time slice to become arrays.
+/// Larger tables may take more than a time slice to become arrays.
 const MAX_INLINE_BYTES: usize = 8 << 20;
 
 #[derive(Clone)]
@@ -51,7 +51,8 @@ impl Aggregation {
         table: Table,
         columns: fn(Table) -> Result<Vec<ArrayRef>>,
     ) -> Result<Vec<ArrayRef>> {
-        let (is_large, time) = (table.state_bytes() > MAX_INLINE_BYTES, self.resources.time.clone());
+        let is_large = table.key_bytes() + table.state_bytes() > MAX_INLINE_BYTES;
+        let time = self.resources.time.clone();
         let work = move || {
             let _timer = time.timer();
             columns(table)

@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 use std::mem;
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, Int64Array, RecordBatch, UInt64Array};
+use arrow::array::{Array, ArrayRef, Int64Array, RecordBatch, UInt64Array};
 use arrow::compute::{take, take_arrays, take_record_batch};
 use arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef};
 use datafusion::common::cast::as_list_array;
@@ -84,7 +84,7 @@ impl Buckets {
         create_hashes(keys(&self.merging.plan, states), &RandomState::with_seed(seed), &mut hashes)?;
         let mut divided: Vec<Vec<(u64, u64)>> = vec![Vec::new(); BUCKETS];
         for (row, hash) in (0..).zip(hashes) {
-            divided[usize::from(hash.to_be_bytes()[1]) % BUCKETS].push((row, hash));
+            divided[bucket_number(hash, seed)].push((row, hash));
         }
         for (number, rows) in divided.iter().enumerate() {
             let Some((_, hash)) = rows.first() else { continue };
@@ -137,7 +137,7 @@ async fn merge_indivisible(merging: Aggregation, states: SpilledRows) -> Result<
     merging.batches(columns, memory)
 }
 
-/// The different pairs of keys and an item of `lists`.
+/// The different pairs of keys and an item of `lists` that is not NULL.
 fn distinct_items(merging: &Aggregation, states: &SpilledRows, lists: PhysicalExprRef) -> Result<Batches> {
     let DataType::List(item) = lists.data_type(&states.schema())? else { return internal_err!("expected a list") };
     let mut fields = merging.plan.group_expr().group_schema(&states.schema())?.fields().to_vec();
@@ -159,7 +159,11 @@ fn distinct_items(merging: &Aggregation, states: &SpilledRows, lists: PhysicalEx
 fn unnest(keys: Vec<ArrayRef>, lists: &ArrayRef, schema: SchemaRef, batch_rows: usize) -> Result<Batches> {
     let lists = as_list_array(lists)?;
     let values = Arc::clone(lists.values());
-    let batches = stream::iter(super::lists::items(lists.clone())).chunks(batch_rows).map(move |items| {
+    // DataFusion's sets of strings keep a NULL, which does not count.
+    let nulls = values.logical_nulls();
+    let items = super::lists::items(lists.clone())
+        .filter(move |(_, item)| nulls.as_ref().is_none_or(|nulls| nulls.is_valid(*item)));
+    let batches = stream::iter(items).chunks(batch_rows).map(move |items| {
         let rows = UInt64Array::from_iter_values(items.iter().map(|(row, _)| *row as u64));
         let items = UInt64Array::from_iter_values(items.iter().map(|(_, item)| *item as u64));
         let mut columns = take_arrays(&keys, &rows, None)?;
@@ -185,6 +189,13 @@ fn final_plan(
     let (keys, filters) = (PhysicalGroupBy::new_single(keys).as_final(), vec![None; functions.len()]);
     let input = Arc::new(EmptyExec::new(Arc::new(Schema::new(fields))));
     AggregateExec::try_new(AggregateMode::Final, keys, functions.to_vec(), filters, input, arguments).map(Arc::new)
+}
+
+/// DataFusion's hash ignores the seed when the first key is NULL. Such rows would share a bucket at every depth.
+fn bucket_number(hash: u64, seed: u64) -> usize {
+    const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
+    let mixed = (hash ^ seed).wrapping_mul(ODD);
+    usize::from((mixed ^ (mixed >> 32)).wrapping_mul(ODD).to_be_bytes()[0]) % BUCKETS
 }
 
 fn keys<'a>(merging: &AggregateExec, states: &'a RecordBatch) -> &'a [ArrayRef] {

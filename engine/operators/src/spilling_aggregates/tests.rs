@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use datafusion::error::DataFusionError;
 
 use super::*;
@@ -64,4 +66,30 @@ async fn long_lists_leave_a_partial_aggregation_in_narrow_rows() {
     }
     let widest = fixture.run(&plan, AMPLE).await.unwrap().iter().map(String::len).max().unwrap();
     assert!(widest < 1000, "{widest}");
+}
+
+#[tokio::test]
+async fn a_spilled_distinct_count_of_strings_leaves_out_null() {
+    let sql = "SELECT count(DISTINCT CASE WHEN n > 9 THEN pad END), count(DISTINCT n) FROM t";
+    Fixture::new(7, 1).await.compare(sql, "AggregateExec").await;
+}
+
+#[tokio::test]
+async fn groups_whose_first_key_is_null_are_divided_at_each_depth() {
+    let fixture = Fixture::new(8, 1).await;
+    let sql =
+        "SELECT nullif(id / 2000, 0) AS k, id, octet_length(max(repeat(pad, 10))) FROM t GROUP BY k, id ORDER BY id";
+    tokio::time::timeout(Duration::from_secs(60), Box::pin(fixture.compare(sql, "AggregateExec"))).await.unwrap();
+}
+
+#[tokio::test]
+async fn each_kind_of_aggregation_yields_between_batches() {
+    let fixture = Fixture::new(9, 1).await;
+    for sql in [
+        "SELECT array_agg(step(id)) FROM t GROUP BY part",
+        "SELECT sum(step(id)) FROM t GROUP BY ROLLUP (part, many)",
+        "SELECT count(DISTINCT step(id)), count(DISTINCT pad) FROM t",
+    ] {
+        fixture.assert_yields(sql).await;
+    }
 }

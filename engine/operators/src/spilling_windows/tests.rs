@@ -60,3 +60,17 @@ async fn what_cannot_spill_is_reserved() {
         assert!(matches!(error.find_root(), DataFusionError::ResourcesExhausted(_)), "{sql}: {error}");
     }
 }
+
+#[tokio::test]
+async fn each_kind_of_window_yields_between_batches_and_small_partitions() {
+    let fixture = Fixture::new(5, 1).await;
+    for call in [
+        "sum(step(id)) OVER ()",
+        "sum(step(id)) OVER (PARTITION BY many)",
+        "sum(step(id)) OVER (ORDER BY id ROWS BETWEEN 2 PRECEDING AND CURRENT ROW)",
+        "sum(step(id)) OVER (ORDER BY id ROWS BETWEEN 500 FOLLOWING AND UNBOUNDED FOLLOWING)",
+        "last_value(step(n)) IGNORE NULLS OVER ()",
+    ] {
+        fixture.assert_yields(&format!("SELECT {call} FROM t")).await;
+    }
+}
