@@ -330,7 +330,9 @@ impl Run {
         let (runtime, span, dropped) =
             (tokio::runtime::Handle::current(), tracing::Span::current(), CancellationToken::new());
         let _guard = dropped.clone().drop_guard();
+        let subscriber = tracing::dispatcher::get_default(tracing::Dispatch::clone);
         let thread = tokio::task::spawn_blocking(move || {
+            let _logging = tracing::dispatcher::set_default(&subscriber);
             let token = dropped.clone();
             let check = cancellation::scope(move || token.is_cancelled(), self.check_plans(&unchanged));
             runtime.block_on(dropped.run_until_cancelled(check).instrument(span))
