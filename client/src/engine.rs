@@ -168,6 +168,8 @@ mod open {
     /// Limits the memory of this process; without `bytes`, to what its host or container can give.
     pub(crate) fn limit_memory(bytes: Option<u64>) -> Result<(), Fault> {
         let bytes = bytes.and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(usize::MAX);
+        // A query that spills keeps many files open.
+        lake_proto::host::raise_open_files();
         Ok(lake_engine_base::memory::set_limit(bytes)?)
     }
 

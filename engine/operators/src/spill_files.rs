@@ -96,3 +96,10 @@ pub(crate) fn value_bytes(batch: &RecordBatch) -> usize {
 pub(crate) fn max_batch_bytes(config: &SessionConfig) -> usize {
     MAX_BATCH_BYTES.max(config.options().execution.sort_in_place_threshold_bytes)
 }
+
+/// Below 256. DataFusion's hash ignores the seed when the first key is NULL. Such rows would share a bucket at every depth.
+pub(crate) fn bucket_hash(hash: u64, seed: u64) -> usize {
+    const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
+    let mixed = (hash ^ seed).wrapping_mul(ODD);
+    usize::from((mixed ^ (mixed >> 32)).wrapping_mul(ODD).to_be_bytes()[0])
+}

@@ -195,9 +195,9 @@ impl SpillWriter {
 
 /// The rows in their order. Only a slice of one row has more than `max_bytes`.
 pub(crate) fn slices(batch: RecordBatch, max_rows: usize, max_bytes: usize) -> impl Iterator<Item = RecordBatch> {
-    let mut start = 0;
+    let (mut start, mut rows) = (0, max_rows);
     iter::from_fn(move || {
-        let mut rows = max_rows.min(batch.num_rows() - start);
+        rows = rows.saturating_mul(2).min(max_rows).min(batch.num_rows() - start);
         while rows > 1 && batch_bytes(&batch, start..start + rows) > max_bytes {
             rows /= 2;
         }

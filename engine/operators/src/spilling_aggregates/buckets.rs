@@ -25,7 +25,7 @@ use lake_engine_base::large_values::MAX_BATCH_BYTES;
 use super::aggregator::Aggregation;
 use super::is_distinct_count;
 use super::table::Table;
-use crate::spill_files::{SpilledRows, with_schema};
+use crate::spill_files::{SpilledRows, bucket_hash, with_schema};
 use crate::spilling::{Batches, SpillWriter, slices};
 use crate::yielding::{TimeSlice, time_sliced};
 
@@ -84,7 +84,7 @@ impl Buckets {
         create_hashes(keys(&self.merging.plan, states), &RandomState::with_seed(seed), &mut hashes)?;
         let mut divided: Vec<Vec<(u64, u64)>> = vec![Vec::new(); BUCKETS];
         for (row, hash) in (0..).zip(hashes) {
-            divided[bucket_number(hash, seed)].push((row, hash));
+            divided[bucket_hash(hash, seed) % BUCKETS].push((row, hash));
         }
         for (number, rows) in divided.iter().enumerate() {
             let Some((_, hash)) = rows.first() else { continue };
@@ -189,13 +189,6 @@ fn final_plan(
     let (keys, filters) = (PhysicalGroupBy::new_single(keys).as_final(), vec![None; functions.len()]);
     let input = Arc::new(EmptyExec::new(Arc::new(Schema::new(fields))));
     AggregateExec::try_new(AggregateMode::Final, keys, functions.to_vec(), filters, input, arguments).map(Arc::new)
-}
-
-/// DataFusion's hash ignores the seed when the first key is NULL. Such rows would share a bucket at every depth.
-fn bucket_number(hash: u64, seed: u64) -> usize {
-    const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
-    let mixed = (hash ^ seed).wrapping_mul(ODD);
-    usize::from((mixed ^ (mixed >> 32)).wrapping_mul(ODD).to_be_bytes()[0]) % BUCKETS
 }
 
 fn keys<'a>(merging: &AggregateExec, states: &'a RecordBatch) -> &'a [ArrayRef] {

@@ -12,7 +12,7 @@ use lake_kernels::views::compact;
 
 use super::condition::Join;
 use super::spilled::GraceJoin;
-use crate::spill_files::{SpilledRows, value_bytes};
+use crate::spill_files::{SpilledRows, bucket_hash, value_bytes};
 use crate::yielding::time_sliced;
 
 /// Files of one side. All of them are open at once, and each gets a part of every batch.
@@ -83,7 +83,7 @@ impl Buckets {
         let mut positions = vec![Vec::new(); BUCKETS];
         for ((row, hash), position) in hashes.into_iter().enumerate().zip(0_u32..) {
             let is_unmatched = unmatched.as_ref().is_some_and(|nulls| nulls.is_null(row));
-            let number = if is_unmatched { row } else { usize::from(hash.to_be_bytes()[1]) };
+            let number = if is_unmatched { row } else { bucket_hash(hash, seed) };
             positions[number % BUCKETS].push(position);
         }
         let take = |rows: Vec<u32>| -> Result<RecordBatch> {
