@@ -4,6 +4,7 @@ use std::io::{Write, stdout};
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -34,6 +35,8 @@ pub fn keep_memory(name: &str, arguments: &[String]) {
 pub fn runtime_builder() -> Builder {
     let mut builder = Builder::new_multi_thread();
     builder.thread_stack_size(STACK_BYTES).on_thread_park(crate::heap::join_purge).enable_all();
+    // Each thread holds a few megabytes of the allocator. Waiting ones take turns, so under load none would end after a burst.
+    builder.thread_keep_alive(Duration::from_millis(100));
     builder
 }
 

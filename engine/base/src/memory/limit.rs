@@ -90,7 +90,9 @@ impl Limit {
     /// it can go on after the spill.
     pub(crate) fn admit(&self, reservation: &MemoryReservation, additional: usize) -> Result<()> {
         let held = reservation.size();
-        if !reservation.consumer().can_spill() || held < 2 * policy::step(self.bytes) || self.has_room(additional) {
+        // A table doubles before it reports that.
+        let wanted = additional.saturating_add(held.min(self.bytes / 8));
+        if !reservation.consumer().can_spill() || held < 2 * policy::step(self.bytes) || self.has_room(wanted) {
             return Ok(());
         }
         let (held, limit) = (size(held), size(self.bytes));
