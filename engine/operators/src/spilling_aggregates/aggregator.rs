@@ -181,7 +181,7 @@ impl Aggregator {
         }
         let states = self.aggregation.emit(table, Table::into_states).await?;
         let buckets = self.buckets.take().map_or_else(|| Buckets::new(&self.aggregation), Ok)?;
-        self.buckets.insert(buckets).write(states).await?;
+        self.buckets.insert(buckets).write(&self.aggregation.plan, states).await?;
         self.memory.free();
         Ok(())
     }

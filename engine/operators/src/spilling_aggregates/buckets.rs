@@ -23,8 +23,8 @@ use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use lake_engine_base::large_values::MAX_BATCH_BYTES;
 
 use super::aggregator::Aggregation;
-use super::is_distinct_count;
 use super::table::Table;
+use super::{is_distinct_count, wide_states};
 use crate::spill_files::{SpilledRows, bucket_hash, with_schema};
 use crate::spilling::{Batches, SpillWriter, slices};
 use crate::yielding::{TimeSlice, time_sliced};
@@ -52,8 +52,9 @@ impl Buckets {
         Ok(Self { merging, open: BTreeMap::new() })
     }
 
-    pub(super) async fn write(&mut self, states: Vec<ArrayRef>) -> Result<()> {
-        let states = RecordBatch::try_new(self.merging.plan.input().schema(), states)?;
+    /// `plan` has made the states.
+    pub(super) async fn write(&mut self, plan: &Arc<AggregateExec>, states: Vec<ArrayRef>) -> Result<()> {
+        let states = wide_states::split(plan, RecordBatch::try_new(self.merging.plan.input().schema(), states)?)?;
         let mut time_slice = TimeSlice::start();
         for slice in slices(states, self.merging.resources.batch_rows() * BUCKETS / 2, MAX_BATCH_BYTES) {
             self.divide(&slice)?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, BooleanArray, RecordBatch, new_null_array};
-use arrow::datatypes::{Schema, SchemaRef};
+use arrow::datatypes::SchemaRef;
 use datafusion::common::cast::as_boolean_array;
 use datafusion::error::Result;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
@@ -65,7 +65,7 @@ impl Table {
         if batch.num_rows() == 0 {
             return Ok(());
         }
-        let merges = matches!(self.plan.mode(), AggregateMode::Final | AggregateMode::FinalPartitioned);
+        let merges = merges(&self.plan);
         let mut inputs = Vec::with_capacity(self.functions.len());
         for function in &self.functions {
             inputs.push(if merges { (evaluate(&function.arguments, batch)?, None) } else { function.inputs(batch)? });
@@ -130,10 +130,11 @@ impl Table {
 
 impl Function {
     /// The state of one group whose only row a filter has left out. Merging it changes nothing.
-    pub(super) fn into_empty_state(mut self, input: &Schema) -> Result<Vec<ArrayRef>> {
-        let mut nulls = Vec::with_capacity(self.arguments.len());
-        for argument in &self.arguments {
-            nulls.push(new_null_array(&argument.data_type(input)?, 1));
+    pub(super) fn into_empty_state(mut self, plan: &AggregateExec) -> Result<Vec<ArrayRef>> {
+        let input = if merges(plan) { plan.input_schema() } else { plan.input().schema() };
+        let mut nulls = Vec::new();
+        for argument in aggregate_expressions(&[self.call], &AggregateMode::Partial, 0)?.concat() {
+            nulls.push(new_null_array(&argument.data_type(&input)?, 1));
         }
         self.accumulator.update_batch(&nulls, &[0], Some(&BooleanArray::from(vec![false])), 1)?;
         self.accumulator.state(EmitTo::All)
@@ -152,6 +153,11 @@ impl Function {
         }
         Ok((values, Some(passes.clone())))
     }
+}
+
+/// Whether its input has states, and not values.
+fn merges(plan: &AggregateExec) -> bool {
+    matches!(plan.mode(), AggregateMode::Final | AggregateMode::FinalPartitioned)
 }
 
 fn create_accumulator(plan: &AggregateExec, call: &Arc<AggregateFunctionExpr>) -> Result<Box<dyn GroupsAccumulator>> {

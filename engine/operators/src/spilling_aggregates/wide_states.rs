@@ -1,6 +1,6 @@
-//! Keeps the rows of partial states narrow. Pure.
+//! Keeps the rows of states narrow. Pure.
 //!
-//! Exchanges and shuffles fill their batches by rows. With a few groups of long lists, one batch would have the whole input.
+//! Exchanges, shuffles and spills cut batches between rows. With a few groups of long lists, one batch would have the whole input.
 
 use std::iter;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ pub(super) fn split(plan: &Arc<AggregateExec>, states: RecordBatch) -> Result<Re
     let pieces: Vec<usize> = (0..rows).map(|row| count_pieces(&states, &lists, row)).collect();
     let mut empty_states: Vec<Option<ArrayRef>> = vec![None; key_count];
     for function in Table::new(plan)?.functions {
-        empty_states.extend(function.into_empty_state(&plan.input().schema())?.into_iter().map(Some));
+        empty_states.extend(function.into_empty_state(plan)?.into_iter().map(Some));
     }
     let (mut repeated, mut padded) = (Vec::new(), Vec::new());
     for (row, count) in pieces.iter().enumerate() {
