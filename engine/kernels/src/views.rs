@@ -40,12 +40,25 @@ pub fn split(batch: &RecordBatch, max_bytes: usize) -> Result<Vec<RecordBatch>> 
     (0..rows).step_by(step).map(|start| compact(&whole.slice(start, step.min(rows - start)))).collect()
 }
 
+/// The same values, in which views of any depth have buffers of their own without spare capacity.
+///
+/// # Errors
+/// As [`compact`].
+pub fn copy_strings(column: &ArrayRef) -> Result<ArrayRef> {
+    match column.data_type() {
+        DataType::Utf8View => Ok(Arc::new(column.as_string_view().gc())),
+        DataType::BinaryView => Ok(Arc::new(column.as_binary_view().gc())),
+        _ if string_bytes(&column.to_data()) == 0 => Ok(Arc::clone(column)),
+        _ => map_children(column, copy_strings),
+    }
+}
+
 pub(crate) fn compact_column(column: &ArrayRef) -> Result<ArrayRef> {
     let copy = match column.data_type() {
         DataType::Utf8View => compact_views(column.as_string_view()),
         DataType::BinaryView => compact_views(column.as_binary_view()),
         _ if string_bytes(&column.to_data()) == 0 => None,
-        _ => Some(compact_children(column)?),
+        _ => Some(map_children(column, compact_column)?),
     };
     Ok(copy.unwrap_or_else(|| Arc::clone(column)))
 }
@@ -55,13 +68,13 @@ fn compact_views<T: ByteViewType>(array: &GenericByteViewArray<T>) -> Option<Arr
     (held > 0 && held > 2 * array.total_buffer_bytes_used()).then(|| Arc::new(array.gc()) as ArrayRef)
 }
 
-fn compact_children(column: &ArrayRef) -> Result<ArrayRef> {
+fn map_children(column: &ArrayRef, map: fn(&ArrayRef) -> Result<ArrayRef>) -> Result<ArrayRef> {
     // A slice of a list has the items of all rows.
     let rows = UInt64Array::from_iter_values(0..column.len() as u64);
     let data = take(column.as_ref(), &rows, None)?.to_data();
     let mut children = Vec::with_capacity(data.child_data().len());
     for child in data.child_data() {
-        children.push(compact_column(&make_array(child.clone()))?.to_data());
+        children.push(map(&make_array(child.clone()))?.to_data());
     }
     Ok(make_array(data.into_builder().child_data(children).build()?))
 }

@@ -6,6 +6,7 @@
 
 mod aggregator;
 mod buckets;
+mod chunked;
 mod lists;
 mod table;
 #[cfg(test)]

@@ -6,9 +6,7 @@
 use std::mem;
 use std::sync::Arc;
 
-use arrow::array::{
-    Array, ArrayRef, AsArray, BinaryViewArray, BooleanArray, ListArray, RecordBatch, UInt64Array, new_empty_array,
-};
+use arrow::array::{Array, ArrayRef, BinaryViewArray, BooleanArray, ListArray, UInt64Array, new_empty_array};
 use arrow::buffer::{NullBuffer, OffsetBuffer};
 use arrow::compute::{cast, interleave, take};
 use arrow::datatypes::{ArrowNativeType, DataType, Field, FieldRef, Schema};
@@ -21,7 +19,7 @@ use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
 use datafusion::physical_plan::aggregates::order::GroupOrdering;
-use lake_kernels::views::compact;
+use lake_kernels::views::copy_strings;
 
 /// Whether the state of the function is one list, and merging appends to it.
 pub(super) fn is_list(function: &AggregateFunctionExpr) -> bool {
@@ -86,7 +84,7 @@ impl ListAccumulator {
             values = self.select(&values, &new)?;
         }
         if !groups.is_empty() {
-            let values = with_own_buffers(values)?;
+            let values = copy_strings(&values)?;
             groups.shrink_to_fit();
             self.chunk_bytes += values.get_array_memory_size() + size_of_val(groups.as_slice());
             self.chunks.push((values, groups));
@@ -186,14 +184,6 @@ fn first_occurrences(seen: &mut dyn GroupValues, values: &ArrayRef, groups: &[us
         }
     }
     Ok(new)
-}
-
-fn with_own_buffers(values: ArrayRef) -> Result<ArrayRef> {
-    Ok(match values.data_type() {
-        DataType::Utf8View => Arc::new(values.as_string_view().gc()),
-        DataType::BinaryView => Arc::new(values.as_binary_view().gc()),
-        _ => Arc::clone(compact(&RecordBatch::try_from_iter([("item", values)])?)?.column(0)),
-    })
 }
 
 fn indices(rows: &[usize]) -> UInt64Array {

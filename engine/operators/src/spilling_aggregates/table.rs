@@ -7,12 +7,13 @@ use arrow::datatypes::SchemaRef;
 use datafusion::common::cast::as_boolean_array;
 use datafusion::error::Result;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
+use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
-use datafusion::physical_expr::{GroupsAccumulatorAdapter, PhysicalExprRef};
 use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
 use datafusion::physical_plan::aggregates::order::GroupOrdering;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode, aggregate_expressions, evaluate_group_by};
 
+use super::chunked::ChunkedAdapter;
 use super::lists::ListAccumulator;
 use crate::spilling::evaluate;
 
@@ -168,6 +169,5 @@ fn create_accumulator(plan: &AggregateExec, call: &Arc<AggregateFunctionExpr>) -
     if call.groups_accumulator_supported() && !plan.group_expr().is_true_no_grouping() {
         return call.create_groups_accumulator();
     }
-    let call = Arc::clone(call);
-    Ok(Box::new(GroupsAccumulatorAdapter::new(move || call.create_accumulator())))
+    Ok(Box::new(ChunkedAdapter::new(Arc::clone(call))))
 }

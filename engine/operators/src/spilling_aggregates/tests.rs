@@ -17,13 +17,25 @@ async fn groups_are_those_of_datafusion_when_the_pool_refuses_everything() {
             format!("SELECT pad, {others}, {lists} FROM t GROUP BY pad ORDER BY pad"),
             format!("SELECT many, {lists}, array_agg(n ORDER BY id) FROM t GROUP BY many ORDER BY many"),
             format!("SELECT sum(id), {counts}, {others} FROM t"),
-            format!("SELECT id % 2 AS k, {counts}, {others} FROM t GROUP BY k ORDER BY k"),
+            format!("SELECT id % 2 AS k, {counts}, count(*), avg(n) FROM t GROUP BY k ORDER BY k"),
             format!(
                 "SELECT sum(id), {counts} FROM t GROUP BY CUBE (nullif(id % 2, 0), nullif(id / 700, 0)) ORDER BY 1, 2"
             ),
         ] {
             fixture.compare(&sql, "AggregateExec").await;
         }
+    }
+    // From several partitions these states arrive in one batch, which never spills.
+    let sql = format!("SELECT id % 2 AS k, {counts}, {others} FROM t GROUP BY k ORDER BY k");
+    Fixture::new(1, 1).await.compare(&sql, "AggregateExec").await;
+}
+
+#[tokio::test]
+async fn ordered_lists_of_many_groups_are_those_of_datafusion() {
+    let sql = "SELECT id % 700 AS k, array_agg(pad ORDER BY id DESC), string_agg(pad, ',' ORDER BY id DESC) FILTER (WHERE n > 9) \
+               FROM t GROUP BY k ORDER BY k";
+    for partitions in [1, 2] {
+        Fixture::new(10, partitions).await.compare(sql, "AggregateExec").await;
     }
 }
 
