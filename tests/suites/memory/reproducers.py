@@ -34,6 +34,7 @@ def joins_and_sorts() -> list[Query]:
         Query("sorted-answer", "SELECT * FROM m.names ORDER BY name", is_ordered=True),
         Query("sort-step", "SELECT * FROM m.events ORDER BY token", reference="FROM m.events ORDER BY id", client="step"),
         Query("cross-join", "SELECT max(a.pad), max(b.pad) FROM m.t a CROSS JOIN m.t b WHERE a.id + b.id = 7", client="cancel"),
+        Query("cancelled-function", "SELECT sum(levenshtein(repeat(pad, 30), repeat(h, 30))) FROM m.t", client="cancel"),
         Query("cancelled-join", "SELECT count(*) FROM m.t a, m.t b WHERE (a.id + b.id) % 7 = 9", client="cancel"),
     ]
 
@@ -50,6 +51,8 @@ def windows_and_aggregates() -> list[Query]:
         *(Query(name, lists.format(size="size", max="array_max", list="collect_list", key=key),
                 lists.format(size="len", max="list_max", list="list", key=key))
           for name, key in [("few-lists", "k"), ("many-lists", "id % 500000")]),
+        Query("ordered-lists", "SELECT max(l[1]) FROM (SELECT array_agg(pad ORDER BY id DESC) AS l FROM m.t WHERE id < 300000 "
+              "GROUP BY id % 150000) g", client="postgres"),
         Query("two-distincts", "SELECT count(DISTINCT pad) AS pads, count(DISTINCT h) AS hashes FROM m.t"),
         Query("distinct-beside-avg", "SELECT sum(n), sum(a) FROM (SELECT count(DISTINCT CAST(id AS string)) AS n, avg(id) AS a "
               "FROM m.ids GROUP BY id) g"),

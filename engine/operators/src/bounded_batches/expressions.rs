@@ -21,6 +21,8 @@ type Expression = Arc<dyn PhysicalExpr>;
 
 /// A batch of copies of a smaller constant is small enough.
 const MIN_LARGE_CONSTANT_BYTES: usize = 1 << 10;
+/// Their time is the product of the lengths of their arguments. A step counts as a byte, so that a slice takes milliseconds.
+const QUADRATIC_FUNCTIONS: [&str; 2] = ["levenshtein", "jaro_winkler_similarity"];
 
 #[derive(Default)]
 pub(super) struct LargeExpressions {
@@ -28,6 +30,8 @@ pub(super) struct LargeExpressions {
     calls: Vec<(Growth, Vec<Expression>)>,
     /// Conditions and lambdas around calls. Only a trial shows what these are called with.
     trials: Vec<Expression>,
+    /// The arguments of each call of [`QUADRATIC_FUNCTIONS`].
+    quadratic_calls: Vec<Vec<Expression>>,
     /// Of constants that are copied for each row, such as a folded `sequence(1, 100000)`.
     constant_bytes: usize,
 }
@@ -43,9 +47,13 @@ impl LargeExpressions {
         let mut found = Self::default();
         node.apply_expressions(&mut |root| {
             found.add_calls(root)?;
+            found.add_quadratic_calls(root)?;
             found.add_constants(root)
         })?;
-        let is_empty = found.calls.is_empty() && found.trials.is_empty() && found.constant_bytes == 0;
+        let is_empty = found.calls.is_empty()
+            && found.quadratic_calls.is_empty()
+            && found.trials.is_empty()
+            && found.constant_bytes == 0;
         Ok(if is_empty || (is_aggregate && merges_states(node)) { None } else { Some(found) })
     }
 
@@ -59,7 +67,8 @@ impl LargeExpressions {
                 let values: Result<Vec<_>> = arguments.iter().map(|argument| argument.evaluate(rows)).collect();
                 growth.bytes(&values.ok()?, rows.num_rows()).ok()
             });
-            calls.fold(0, usize::saturating_add)
+            let steps = self.quadratic_calls.iter().filter_map(|arguments| quadratic_steps(arguments, rows).ok());
+            calls.chain(steps).fold(0, usize::saturating_add)
         });
         predicted.saturating_add(made).saturating_add(self.constant_bytes.saturating_mul(rows.num_rows()))
     }
@@ -70,10 +79,7 @@ impl LargeExpressions {
             if own.is_none() && !is_conditional(expression) {
                 return Ok(TreeNodeRecursion::Continue);
             }
-            // A user's function may have effects, so no prediction calls it.
-            if expression
-                .exists(|inner| Ok(ScalarFunctionExpr::try_downcast_func::<Called>(inner.as_ref()).is_some()))?
-            {
+            if calls_python(expression)? {
                 return Ok(TreeNodeRecursion::Jump);
             }
             if let Some(growth) = own {
@@ -82,6 +88,22 @@ impl LargeExpressions {
                 self.trials.push(Arc::clone(expression));
             }
             Ok(TreeNodeRecursion::Jump)
+        })
+    }
+
+    fn add_quadratic_calls(&mut self, root: &Expression) -> Result<TreeNodeRecursion> {
+        root.apply(|expression| {
+            // The variables of a lambda have no values outside it.
+            if expression.downcast_ref::<HigherOrderFunctionExpr>().is_some() {
+                return Ok(TreeNodeRecursion::Jump);
+            }
+            if let Some(call) = expression.downcast_ref::<ScalarFunctionExpr>()
+                && QUADRATIC_FUNCTIONS.contains(&call.fun().name().trim_start_matches("spark_"))
+                && !calls_python(expression)?
+            {
+                self.quadratic_calls.push(call.args().to_vec());
+            }
+            Ok(TreeNodeRecursion::Continue)
         })
     }
 
@@ -94,6 +116,24 @@ impl LargeExpressions {
             Ok(TreeNodeRecursion::Continue)
         })
     }
+}
+
+/// A user's function may have effects, so no prediction calls it.
+fn calls_python(expression: &Expression) -> Result<bool> {
+    expression.exists(|inner| Ok(ScalarFunctionExpr::try_downcast_func::<Called>(inner.as_ref()).is_some()))
+}
+
+fn quadratic_steps(arguments: &[Expression], rows: &RecordBatch) -> Result<usize> {
+    let mut steps = vec![1_usize; rows.num_rows()];
+    for argument in arguments {
+        let values = argument.evaluate(rows)?.into_array(1)?;
+        for (row, steps) in steps.iter_mut().enumerate() {
+            // A constant has one value for all rows.
+            let row = if values.len() == 1 { 0 } else { row };
+            *steps = steps.saturating_mul(logical_bytes(values.as_ref(), row..row + 1));
+        }
+    }
+    Ok(steps.into_iter().fold(0, usize::saturating_add))
 }
 
 fn growth(expression: &Expression) -> Option<Growth> {

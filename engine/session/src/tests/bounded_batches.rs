@@ -67,6 +67,15 @@ async fn arguments_are_bounded_in_filters_aggregates_and_sorts() {
 }
 
 #[tokio::test]
+async fn distances_of_long_strings_are_computed_for_few_rows_at_once() {
+    for function in ["levenshtein", "jaro_winkler_similarity"] {
+        let text = format!("SELECT {function}(pad, reverse(pad)) FROM t WHERE id < 8");
+        let batches = run(&session(Spark, 1), &text).await.unwrap();
+        assert_eq!(batches.iter().map(RecordBatch::num_rows).collect::<Vec<_>>(), [4, 4], "{function}");
+    }
+}
+
+#[tokio::test]
 async fn rows_that_do_not_reach_a_call_stay_in_one_batch() {
     let text = "SELECT CASE WHEN id = 0 THEN repeat(pad, id * 1000000000000) END FROM t";
     assert_eq!(run(&session(DataFusion, 1), text).await.unwrap().len(), 1);
