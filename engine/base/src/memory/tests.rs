@@ -152,7 +152,8 @@ fn a_query_that_grows_finds_the_limit_without_the_monitor() {
 fn two_threads_cannot_count_on_the_same_room() {
     let process = Process::new();
     let elsewhere = |bytes: usize| {
-        let (account, _) = process.query(0);
+        // Entering it here would end the promise of this thread.
+        let account = Account::under(Some(process.limit.clone()));
         std::thread::spawn(move || account.enter(|| ensure_room(bytes, "a list"))).join().unwrap()
     };
     process.query(0).0.enter(|| {

@@ -99,8 +99,8 @@ fn the_dashboard_is_one_that_grafana_reads_with_a_panel_of_each_topic() {
 fn no_metric_is_declared_twice_and_none_has_an_unbounded_label() {
     let all = [master::ALL, worker::ALL, gateway::ALL, process::ALL];
     assert_eq!(declared().len(), all.iter().map(|metrics| metrics.len()).sum::<usize>());
-    // Job and table are bounded by `Steps`, members by the size of a group; the others are closed lists.
-    let bounded = ["state", "role", "member", "class", "outcome", "version", "job_name", "table", "change"];
+    // Job and table are bounded by `Steps`, members by the size of a group, pools by their file; the others are closed lists.
+    let bounded = ["state", "role", "member", "class", "outcome", "version", "job_name", "table", "change", "pool"];
     for metric in all.iter().flat_map(|metrics| metrics.iter()) {
         // Its series end with their exclusions, so there are no more of them than living workers.
         if metric.name == "lake_master_worker_excluded" {

@@ -47,10 +47,11 @@ fn etl() -> Pool {
 fn runs_start_by_weight_and_within_limits() {
     for (pools, expected) in [
         (vec![], "abcaba"),
-        (vec![etl()], "abacab"),
+        // Between pools of equal load, the owner with fewer runs is first.
+        (vec![etl()], "abcaba"),
         (vec![Pool { weight: 5, ..etl() }], "abaaaa"),
         (vec![Pool { max_running: Some(1), ..etl() }], "abcbb"),
-        (vec![Pool { max_memory_bytes: Some(119), ..etl() }], "abacbb"),
+        (vec![Pool { max_memory_bytes: Some(119), ..etl() }], "abcabb"),
         (vec![Pool { max_memory_bytes: Some(39), ..etl() }], "bcbb"),
     ] {
         let mut leader = leader(pools, "aaaaaabbbc", 40);
