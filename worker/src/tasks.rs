@@ -348,7 +348,7 @@ impl Tasks {
             return Ok(shared.clone());
         }
         let memory = usize::try_from(self.memory_limit())
-            .map_err(|_| EngineError::new(ErrorClass::Resource, "memory", "the memory setting is too large"))?;
+            .map_err(|_| EngineError::new(ErrorClass::Resource, codes::MEMORY, "the memory setting is too large"))?;
         let runtime = session::runtime(memory, &self.work.spill())?;
         guard_files(&runtime, &self.guard);
         let (functions, python) = (Arc::new(functions::functions()), self.python.clone());

@@ -13,7 +13,7 @@ use ballista_core::error::BallistaError;
 use datafusion::error::DataFusionError;
 use datafusion::parquet::errors::ParquetError;
 use deltalake_core::DeltaTableError;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, Fault, codes};
 
 pub use self::find::{BAD_FILE, bare, class_of_io, damage, find_classed, find_own, io_below};
 use self::find::{classify_ballista, classify_io, classify_store, unreadable_parquet};
@@ -99,7 +99,7 @@ impl From<DataFusionError> for EngineError {
             }
             DataFusionError::NotImplemented(_) => (ErrorClass::InvalidJob, "sql-unsupported"),
             DataFusionError::Configuration(_) => (ErrorClass::InvalidJob, "setting"),
-            DataFusionError::ResourcesExhausted(_) => (ErrorClass::Resource, "memory"),
+            DataFusionError::ResourcesExhausted(_) => (ErrorClass::Resource, codes::MEMORY),
             // Evaluation of the user's expressions on the user's rows: casts, division by zero, overflow.
             DataFusionError::ArrowError(..) | DataFusionError::Execution(_) => (ErrorClass::InvalidJob, "sql-runtime"),
             _ => (ErrorClass::Internal, "engine"),

@@ -117,7 +117,7 @@ fn state(fault: &Fault) -> &'static str {
         (ErrorClass::Conflict, "schema-exists") => "42P06",
         (ErrorClass::Conflict, "columns-changed") => "0A000",
         (ErrorClass::Conflict, _) => "40001",
-        (ErrorClass::Resource, "memory") => "53200",
+        (ErrorClass::Resource, codes::MEMORY) => "53200",
         (ErrorClass::Resource, codes::DISK_FULL) => "53100",
         // Of PostgreSQL's states the one by which drivers know that a server is full.
         (ErrorClass::Resource, "query-queue") => "53300",

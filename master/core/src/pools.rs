@@ -45,21 +45,18 @@ pub fn check(state: &State, pools: &Pools, submission: &Submission) -> Result<()
     }
     let pool = pools.for_member(owner(state, submission.submitter.as_deref().unwrap_or_default()));
     let (name, used) = (&pool.name, totals(state, pools, pool));
-    let refuse = |code: &str, message: String| Err(Fault::new(ErrorClass::Resource, code, message));
+    let refuse = |message: String| Err(Fault::new(ErrorClass::Resource, "pool-limit", message));
     if options.deploy_mode == DeployMode::Client {
         if let Some(max) = pool.max_running.filter(|max| used.running >= *max) {
             let hint = "submit again later, or in cluster mode, where the run is queued";
-            return refuse("pool-limit", format!("pool '{name}' has reached max_running = {max}: {hint}"));
+            return refuse(format!("pool '{name}' has reached max_running = {max}: {hint}"));
         }
         return Ok(());
     }
     let wanted = Some(options.driver_memory_bytes).filter(|bytes| *bytes > 0).unwrap_or(DEFAULT_DRIVER_MEMORY_BYTES);
     if let Some(max) = pool.max_memory_bytes.filter(|max| wanted > *max) {
         let (wanted, max) = (bytes(wanted), bytes(max));
-        return refuse(
-            "pool-limit",
-            format!("the driver needs {wanted}, and pool '{name}' has {max}: lower --driver-memory"),
-        );
+        return refuse(format!("the driver needs {wanted}, and pool '{name}' has {max}: lower --driver-memory"));
     }
     let Some(bound) = submission.bound else { return Ok(()) };
     if used.queued >= pools.max_queued(pool, bound.applications)
@@ -71,7 +68,7 @@ pub fn check(state: &State, pools: &Pools, submission: &Submission) -> Result<()
             counted(used.queued, "waiting run"),
             bytes(used.pipeline_bytes)
         );
-        return refuse("queue-full", message);
+        return Err(Fault::new(ErrorClass::Resource, "queue-full", message));
     }
     Ok(())
 }

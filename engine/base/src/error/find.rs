@@ -158,7 +158,7 @@ fn classify_datafusion(error: &DataFusionError) -> Option<EngineError> {
         DataFusionError::Context(_, inner) => find_classed(inner.as_ref()),
         DataFusionError::Shared(inner) => find_classed(inner.as_ref()),
         DataFusionError::ResourcesExhausted(text) => {
-            Some(EngineError::new(ErrorClass::Resource, "memory", words::of_memory(text)))
+            Some(EngineError::new(ErrorClass::Resource, codes::MEMORY, words::of_memory(text)))
         }
         _ => None,
     }
@@ -255,7 +255,7 @@ pub fn class_of_io(kind: io::ErrorKind) -> Option<ErrorClass> {
 pub(super) fn classify_io(error: &io::Error) -> Option<EngineError> {
     let class = class_of_io(error.kind())?;
     let code = match class {
-        ErrorClass::Resource if error.kind() == io::ErrorKind::OutOfMemory => "memory",
+        ErrorClass::Resource if error.kind() == io::ErrorKind::OutOfMemory => codes::MEMORY,
         ErrorClass::Resource => codes::DISK_FULL,
         ErrorClass::NotFound => "file-not-found",
         ErrorClass::Denied => "file-denied",

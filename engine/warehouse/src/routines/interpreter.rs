@@ -15,7 +15,7 @@ use futures::future::BoxFuture;
 use lake_engine_base::EngineError;
 use lake_engine_sql::resolver::Variable;
 use lake_job::Language;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, Fault, codes};
 use lake_syntax::Parser;
 use tokio::sync::{mpsc, oneshot};
 
@@ -154,7 +154,7 @@ impl ResultSet {
                 let message = format!(
                     "a query in a script or in EXECUTE IMMEDIATE gives more than {limit} MiB: write its rows into a table"
                 );
-                return Err(Fault::new(ErrorClass::Resource, "memory", message));
+                return Err(Fault::new(ErrorClass::Resource, codes::MEMORY, message));
             }
             batches.push(batch);
         }
