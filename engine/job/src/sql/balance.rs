@@ -16,8 +16,10 @@ use super::walk::{Tree, walk_mut};
 pub const MAX_UNBALANCED_LINKS: usize = 64;
 /// Of the expressions of a balanced tree, which is cloned by recursion.
 const MAX_DEPTH: usize = 5_000;
-/// The same of its set operations, each of which counts as [`levels`] says.
-const MAX_SET_DEPTH: usize = 5_000;
+/// The same of its set operations, each of which counts as [`levels`] says. Queries inside each other add up.
+const MAX_SET_DEPTH: usize = 6_000;
+/// Of both together, since they share one stack.
+const MAX_TOTAL_DEPTH: usize = 6_500;
 
 /// Finishes a tree that the parser has just made: binds `IS DISTINCT FROM` as SQL does, and balances long chains.
 ///
@@ -25,11 +27,19 @@ const MAX_SET_DEPTH: usize = 5_000;
 /// The tree is too deep even then.
 pub fn reassociate(tree: &mut dyn Tree) -> Result<(), ParserError> {
     bind_distinct(tree);
-    walk_mut(tree, &mut Balancer { depth: 0 }).break_value().map_or(Ok(()), Err)
+    walk_mut(tree, &mut Balancer { depth: 0, set_depths: Vec::new() }).break_value().map_or(Ok(()), Err)
 }
 
 struct Balancer {
     depth: usize,
+    /// For each open query, the depth of its deepest operand from the root.
+    set_depths: Vec<usize>,
+}
+
+impl Balancer {
+    fn set_depth(&self) -> usize {
+        self.set_depths.last().copied().unwrap_or(0)
+    }
 }
 
 impl VisitorMut for Balancer {
@@ -42,9 +52,11 @@ impl VisitorMut for Balancer {
             balance_unions(left);
             body = left.as_mut();
         }
-        let mut pending = vec![(query.body.as_ref(), 0)];
+        let mut deepest = self.set_depth();
+        let mut pending = vec![(query.body.as_ref(), deepest)];
         while let Some((body, depth)) = pending.pop() {
-            if depth > MAX_SET_DEPTH {
+            deepest = deepest.max(depth);
+            if depth > MAX_SET_DEPTH || self.depth + depth > MAX_TOTAL_DEPTH {
                 return ControlFlow::Break(ParserError::RecursionLimitExceeded);
             }
             if let SetExpr::SetOperation { left, op, set_quantifier, right } = body {
@@ -52,13 +64,19 @@ impl VisitorMut for Balancer {
                 pending.extend([(left.as_ref(), below), (right.as_ref(), below)]);
             }
         }
+        self.set_depths.push(deepest);
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<ParserError> {
+        self.set_depths.pop();
         ControlFlow::Continue(())
     }
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<ParserError> {
         balance_conditions(expr);
         self.depth += 1;
-        if self.depth > MAX_DEPTH {
+        if self.depth > MAX_DEPTH || self.depth + self.set_depth() > MAX_TOTAL_DEPTH {
             return ControlFlow::Break(ParserError::RecursionLimitExceeded);
         }
         ControlFlow::Continue(())
@@ -70,9 +88,9 @@ impl VisitorMut for Balancer {
     }
 }
 
-/// A link is planned as up to two operators. One that counts equal rows also gets a subquery and a window.
+/// A link takes more stack to clone than an expression. One that counts equal rows also gets a subquery.
 fn levels(op: SetOperator, quantifier: SetQuantifier) -> usize {
-    if op != SetOperator::Union && quantifier == SetQuantifier::All { 5 } else { 2 }
+    if op != SetOperator::Union && quantifier == SetQuantifier::All { 6 } else { 4 }
 }
 
 fn balance_conditions(root: &mut Expr) {

@@ -90,10 +90,12 @@ fn long_chains_are_balanced_in_their_order() {
         assert_eq!(super::parse_statement(Language::DataFusion, &text).unwrap().to_string(), text);
         assert!(problem(&format!("{start}{}", chain(10_001))).message.contains("at most 10000"), "{link}");
     }
-    for (link, most) in [(" EXCEPT SELECT 1", 2_500), (" EXCEPT ALL SELECT 1", 1_000)] {
+    for (link, most) in [(" EXCEPT SELECT 1", 1_500), (" EXCEPT ALL SELECT 1", 1_000)] {
         super::parse_statement(Language::DataFusion, &format!("SELECT 1{}", link.repeat(most))).unwrap();
         assert!(problem(&format!("SELECT 1{}", link.repeat(most + 1))).message.contains("less deeply"), "{link}");
     }
+    let links = " EXCEPT SELECT 1".repeat(800);
+    assert!(problem(&format!("(SELECT 1{links}){links}")).message.contains("less deeply"));
     reads(&format!("SELECT CASE {}END", "WHEN x = 1 THEN 2 ".repeat(3_000)));
 }
 

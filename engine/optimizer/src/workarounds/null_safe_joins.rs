@@ -13,6 +13,10 @@ use datafusion::optimizer::eliminate_cross_join::EliminateCrossJoin;
 use datafusion::optimizer::extract_equijoin_predicate::ExtractEquijoinPredicate;
 use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRule};
 
+/// DataFusion arranges a chain of inner joins in quartic time, without a checkpoint. A longer one is cut into segments.
+const MAX_UNCUT_JOINS: usize = 64;
+const JOINS_PER_SEGMENT: usize = 8;
+
 /// Replaces the two rules.
 pub fn guard(optimizer: &mut Optimizer) {
     for rule in &mut optimizer.rules {
@@ -61,8 +65,38 @@ impl OptimizerRule for Chains {
         if search == TreeNodeRecursion::Stop {
             plan = plan.transform_up_with_subqueries(set_apart)?.data;
         }
+        let search = plan.apply_with_subqueries(|node| {
+            Ok(if ends_segment(node) { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+        })?;
+        if search == TreeNodeRecursion::Stop {
+            plan = plan.transform_down_with_subqueries(cut_chain)?.data;
+        }
         self.0.rewrite(plan, config)
     }
+}
+
+fn cut_chain(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    if !ends_segment(&node) {
+        return Ok(Transformed::no(node));
+    }
+    node.map_children(|side| Ok(Transformed::yes(projected(side))))
+}
+
+/// A chain is not cut above a join without keys, which may get them from another order.
+fn ends_segment(node: &LogicalPlan) -> bool {
+    let (mut pending, mut joins) = (vec![node], 0_usize);
+    while let Some(node) = pending.pop() {
+        if let LogicalPlan::Join(join) = node
+            && join.join_type == JoinType::Inner
+        {
+            if join.on.is_empty() {
+                return false;
+            }
+            joins += 1;
+            pending.extend([join.left.as_ref(), join.right.as_ref()]);
+        }
+    }
+    joins > MAX_UNCUT_JOINS && joins % JOINS_PER_SEGMENT == 1
 }
 
 fn is_null_safe(node: &LogicalPlan) -> bool {

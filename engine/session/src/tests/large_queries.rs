@@ -79,6 +79,15 @@ async fn a_long_union_widens_its_types_from_left_to_right() {
 }
 
 #[tokio::test]
+async fn a_chain_that_counts_equal_rows_is_applied_from_left_to_right() {
+    let session = session(Language::DataFusion);
+    let inner = "SELECT * FROM (VALUES (1), (1), (1), (1), (20), (20), (300)) AS t (x) EXCEPT ALL SELECT 20";
+    let rows = format!("SELECT * FROM ({inner}) WHERE x < 300{}", " EXCEPT ALL SELECT 1".repeat(3));
+    let text = format!("SELECT sum(x) AS s FROM ({rows}) AS t");
+    assert_eq!(value(&session, plan(&session, &text).await.unwrap()).await, "21");
+}
+
+#[tokio::test]
 async fn nested_coalesce_is_refused_only_where_it_expands_too_far() {
     let session = session(Language::DataFusion);
     let nested = |open: &str, close: &str| {

@@ -10,7 +10,9 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::planner::{PlannedRelation, RelationPlanner, RelationPlannerContext, RelationPlanning};
 use datafusion::logical_expr::{Expr, ExprFunctionExt, LogicalPlan, LogicalPlanBuilder};
-use datafusion::sql::sqlparser::ast::{Query, SetExpr, SetOperator, SetQuantifier, Statement, TableFactor, VisitorMut};
+use datafusion::sql::sqlparser::ast::{
+    Query, SetExpr, SetOperator, SetQuantifier, Statement, TableFactor, Values, VisitorMut,
+};
 use lake_job::Language;
 use lake_job::walk::{Tree, walk_mut};
 
@@ -72,28 +74,49 @@ pub struct CountedSets;
 impl RelationPlanner for CountedSets {
     fn plan_relation(
         &self,
-        relation: TableFactor,
+        mut relation: TableFactor,
         context: &mut dyn RelationPlannerContext,
     ) -> Result<RelationPlanning> {
-        let operation = match &relation {
-            TableFactor::Derived { subquery, alias: None, .. } if is_counted(&subquery.body) => {
-                subquery.body.as_ref().clone()
-            }
-            _ => return Ok(RelationPlanning::Original(Box::new(relation))),
-        };
-        let SetExpr::SetOperation { op, left, right, .. } = operation else {
+        let Some((mut first, op, right)) = take_operation(&mut relation) else {
             return Ok(RelationPlanning::Original(Box::new(relation)));
         };
-        let (left, right) = (numbered(context.plan(derived(left)?)?)?, numbered(context.plan(derived(right)?)?)?);
-        let rows = if op == SetOperator::Except {
-            LogicalPlanBuilder::except(left, right, true)?
-        } else {
-            LogicalPlanBuilder::intersect(left, right, true)?
-        };
-        let columns: Vec<Expr> = columns(&rows).filter(|column| column.name != NUMBER).map(Expr::Column).collect();
-        let plan = LogicalPlanBuilder::from(rows).project(columns)?.build()?;
+        // A chain is planned in a loop, because the planner's frames are large.
+        let mut links = vec![(op, right)];
+        while let Some((left, op, right)) = first_relation(&mut first).and_then(take_operation) {
+            links.push((op, right));
+            first = left;
+        }
+        let mut plan = context.plan(derived(first)?)?;
+        for (op, right) in links.into_iter().rev() {
+            let (left, right) = (numbered(plan)?, numbered(context.plan(derived(right)?)?)?);
+            let rows = if op == SetOperator::Except {
+                LogicalPlanBuilder::except(left, right, true)?
+            } else {
+                LogicalPlanBuilder::intersect(left, right, true)?
+            };
+            let columns: Vec<Expr> = columns(&rows).filter(|column| column.name != NUMBER).map(Expr::Column).collect();
+            plan = LogicalPlanBuilder::from(rows).project(columns)?.build()?;
+        }
         Ok(RelationPlanning::Planned(Box::new(PlannedRelation::new(plan, None))))
     }
+}
+
+/// Empties a subquery that [`nest`] has made. No other has such a body, so the SELECT around it does nothing.
+fn take_operation(relation: &mut TableFactor) -> Option<(Box<SetExpr>, SetOperator, Box<SetExpr>)> {
+    let TableFactor::Derived { subquery, alias: None, .. } = relation else { return None };
+    if !is_counted(&subquery.body) {
+        return None;
+    }
+    let empty = SetExpr::Values(Values { explicit_row: false, value_keyword: false, rows: Vec::new() });
+    match std::mem::replace(subquery.body.as_mut(), empty) {
+        SetExpr::SetOperation { left, op, right, .. } => Some((left, op, right)),
+        _ => None,
+    }
+}
+
+fn first_relation(body: &mut SetExpr) -> Option<&mut TableFactor> {
+    let SetExpr::Select(select) = body else { return None };
+    select.from.first_mut().map(|from| &mut from.relation)
 }
 
 pub(super) fn derived(body: Box<SetExpr>) -> Result<TableFactor> {
