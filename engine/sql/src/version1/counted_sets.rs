@@ -82,7 +82,7 @@ impl RelationPlanner for CountedSets {
         };
         // A chain is planned in a loop, because the planner's frames are large.
         let mut links = vec![(op, right)];
-        while let Some((left, op, right)) = first_relation(&mut first).and_then(take_operation) {
+        while let Some((left, op, right)) = wrapped_relation(&mut first).and_then(take_operation) {
             links.push((op, right));
             first = left;
         }
@@ -101,7 +101,7 @@ impl RelationPlanner for CountedSets {
     }
 }
 
-/// Empties a subquery that [`nest`] has made. No other has such a body, so the SELECT around it does nothing.
+/// Moves the operation out of such a subquery. A copy at each link would take quadratic memory.
 fn take_operation(relation: &mut TableFactor) -> Option<(Box<SetExpr>, SetOperator, Box<SetExpr>)> {
     let TableFactor::Derived { subquery, alias: None, .. } = relation else { return None };
     if !is_counted(&subquery.body) {
@@ -114,9 +114,16 @@ fn take_operation(relation: &mut TableFactor) -> Option<(Box<SetExpr>, SetOperat
     }
 }
 
-fn first_relation(body: &mut SetExpr) -> Option<&mut TableFactor> {
+/// The relation of `SELECT * FROM relation`, without any other clause.
+fn wrapped_relation(body: &mut SetExpr) -> Option<&mut TableFactor> {
     let SetExpr::Select(select) = body else { return None };
-    select.from.first_mut().map(|from| &mut from.relation)
+    let from = std::mem::take(&mut select.from);
+    let is_plain = select.to_string() == "SELECT *";
+    select.from = from;
+    match select.from.as_mut_slice() {
+        [only] if is_plain && only.joins.is_empty() => Some(&mut only.relation),
+        _ => None,
+    }
 }
 
 pub(super) fn derived(body: Box<SetExpr>) -> Result<TableFactor> {
