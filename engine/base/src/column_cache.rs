@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 
 use self::shelf::Shelf;
 pub use self::shelf::{Chunk, Key};
-use crate::memory::{self, Limit, QueryPool};
+use crate::memory::{self, Cache, Limit, QueryPool};
 use crate::query_share::Share;
 
 /// How often chunks are looked for that have not been used for long.
@@ -49,7 +49,7 @@ pub struct ColumnCache {
     shared: Arc<Shared>,
 }
 
-pub(crate) struct Shared {
+struct Shared {
     configured_bytes: usize,
     memory: usize,
     limit: Option<Arc<Limit>>,
@@ -78,7 +78,7 @@ impl ColumnCache {
             sweeper: OnceLock::new(),
         });
         if let Some(limit) = &shared.limit {
-            limit.add_cache(Arc::downgrade(&shared));
+            limit.add_cache(Arc::<Shared>::downgrade(&shared));
         }
         Self { shared }
     }
@@ -160,9 +160,8 @@ impl ColumnCache {
     }
 }
 
-impl Shared {
-    /// Drops at least `bytes` of chunks, or all. False when there were none.
-    pub(crate) fn evict(&self, bytes: usize) -> bool {
+impl Cache for Shared {
+    fn evict(&self, bytes: usize) -> bool {
         let mut shelf = self.shelf.lock();
         let held = shelf.counts().bytes;
         shelf.shrink_to(held.saturating_sub(bytes));

@@ -30,7 +30,6 @@ pub mod parquet_file;
 pub mod places;
 pub mod priority;
 pub mod query_share;
-pub mod quota;
 pub mod spreadsheet;
 pub mod sql_type;
 pub mod switches;

@@ -11,6 +11,7 @@ mod account;
 mod limit;
 mod policy;
 mod query_pool;
+mod quota;
 mod resident;
 #[cfg(test)]
 mod tests;
@@ -22,8 +23,9 @@ use lake_proto::{heap, host, quantity};
 
 pub use self::account::{Account, charge};
 pub(crate) use self::account::{discharge, unaccounted};
-pub(crate) use self::limit::Limit;
+pub(crate) use self::limit::{Cache, Limit};
 pub use self::query_pool::QueryPool;
+pub use self::quota::Quota;
 pub use self::resident::ChildMemory;
 use crate::EngineError;
 

@@ -3,7 +3,6 @@
 //! DataFusion sizes batches by rows. Here such an operator gets its input in slices, and the filters and round-robin exchanges
 //! above it do not put the slices together again.
 
-mod coalesce;
 mod expressions;
 mod slices;
 mod unnest;
@@ -32,9 +31,9 @@ use datafusion::physical_plan::{
 use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::large_values::batch_bytes;
 
-pub(crate) use self::coalesce::coalesced;
 use self::expressions::LargeExpressions;
 use self::slices::sliced;
+use crate::coalesce::coalesced;
 use crate::yielding::time_sliced;
 
 type Plan = Arc<dyn ExecutionPlan>;

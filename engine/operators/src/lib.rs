@@ -8,15 +8,19 @@
 //! Never here: scans and writes, which belong to the crate of their format.
 
 pub mod bounded_batches;
+mod coalesce;
 pub mod compressed_shuffle;
 pub mod latest_rows;
 pub mod python;
 pub mod quick_aggregates;
 pub mod ranges;
+mod side;
 mod spill_files;
 mod spilling;
 pub mod spilling_aggregates;
 pub mod spilling_joins;
 pub mod spilling_sorts;
 pub mod spilling_windows;
+#[cfg(test)]
+mod testing;
 pub mod yielding;

@@ -12,7 +12,8 @@ use datafusion::physical_plan::SpillManager;
 use datafusion::physical_plan::metrics::SpillMetrics;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::SessionConfig;
-use futures::{Stream, TryStreamExt, stream};
+use futures::stream::BoxStream;
+use futures::{Stream, StreamExt, TryStreamExt, future, stream};
 use lake_engine_base::large_values::{MAX_BATCH_BYTES, batch_bytes};
 
 use crate::yielding::time_sliced;
@@ -69,6 +70,15 @@ pub(crate) fn with_schema(
     batches: impl Stream<Item = Result<RecordBatch>> + Send + 'static,
 ) -> SendableRecordBatchStream {
     Box::pin(RecordBatchStreamAdapter::new(schema, batches))
+}
+
+/// The rows; the memory is given back behind the last one.
+pub(crate) fn holding(
+    rows: BoxStream<'static, Result<RecordBatch>>,
+    memory: impl Send + 'static,
+) -> BoxStream<'static, Result<RecordBatch>> {
+    let end = stream::once(async move { drop(memory) }).filter_map(|()| future::ready(None));
+    rows.chain(end).boxed()
 }
 
 /// What an operator keeps even when the pool refuses, so that it makes progress.

@@ -1,8 +1,6 @@
 //! What spilling aggregations and windows have in common: their node, their memory and their files. Edge.
 
 mod key_changes;
-#[cfg(test)]
-pub(crate) mod testing;
 
 use std::sync::Arc;
 use std::{fmt, iter};

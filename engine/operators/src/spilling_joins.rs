@@ -10,7 +10,6 @@ mod buckets;
 mod condition;
 mod joining;
 mod kept;
-mod side;
 mod spilled;
 mod table;
 #[cfg(test)]
@@ -32,13 +31,11 @@ use datafusion::physical_plan::{
     ReplaceChildrenOptions,
 };
 use futures::stream::BoxStream;
-use futures::{StreamExt, future, stream};
 use parking_lot::Mutex;
 
 use self::condition::{Join, marks_left};
 pub use self::joining::BroadcastTable;
 use self::joining::Joining;
-pub(crate) use self::side::Side;
 
 type Plan = Arc<dyn ExecutionPlan>;
 type Batches = BoxStream<'static, Result<RecordBatch>>;
@@ -95,12 +92,6 @@ pub fn passes_order(join: &HashJoinExec) -> bool {
 /// Whether the join only filters its right side, whose rows stay in their order. Join filters are such joins.
 pub fn keeps_order(join: &HashJoinExec) -> bool {
     *join.join_type() == JoinType::RightSemi && *join.partition_mode() != PartitionMode::Partitioned
-}
-
-/// The rows; the memory is given back behind the last one.
-pub(crate) fn holding(rows: Batches, memory: impl Send + 'static) -> Batches {
-    let end = stream::once(async move { drop(memory) }).filter_map(|()| future::ready(None));
-    rows.chain(end).boxed()
 }
 
 /// Stands in the place of a join, and has its inputs.

@@ -25,8 +25,8 @@ use datafusion::physical_plan::{
 use futures::{FutureExt, TryStreamExt, stream};
 
 use self::sorter::Sorter;
+use crate::side::Side;
 use crate::spill_files::{unlimited, with_schema};
-use crate::spilling_joins::Side;
 use crate::yielding::time_sliced;
 
 type Plan = Arc<dyn ExecutionPlan>;

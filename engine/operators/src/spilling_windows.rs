@@ -26,9 +26,9 @@ use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::large_values::MAX_BATCH_BYTES;
 use parking_lot::Mutex;
 
+use crate::side::Side;
 use crate::spill_files::{value_bytes, with_schema};
 use crate::spilling::{Batches, Operator, Plan, Resources, SpillingExec};
-use crate::spilling_joins::Side;
 
 /// The plan, with windows that spill or reserve what they hold. They yield by themselves.
 ///

@@ -19,7 +19,8 @@ use lake_engine_base::cancellation::checkpoint;
 
 /// Adds a checkpoint before each rule that the builder has. Most logical rules get one for each node.
 pub(crate) fn install(builder: &mut SessionStateBuilder) {
-    builder.relation_planners().get_or_insert_default().insert(0, Arc::new(Checkpoint));
+    // The first place belongs to `KeylessTables`.
+    builder.relation_planners().get_or_insert_default().push(Arc::new(Checkpoint));
     builder.expr_planners().get_or_insert_default().insert(0, Arc::new(Checkpoint));
     for rule in builder.analyzer().iter_mut().flat_map(|analyzer| &mut analyzer.rules) {
         *rule = Arc::new(Cancellable(Arc::clone(rule)));

@@ -9,6 +9,7 @@
 //!
 //! Never here: what functions compute, stores, where a plan runs.
 
+mod balance;
 pub mod collapse;
 pub mod join_hints;
 pub mod limits;

@@ -7,13 +7,12 @@ use datafusion::common::tree_node::{Transformed, TransformedResult as _};
 use datafusion::common::{Column, DFSchema};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::{merge_schema, split_conjunction};
-use datafusion::logical_expr::{Expr, LogicalPlan, Operator, Union, binary_expr, lit};
+use datafusion::logical_expr::{Expr, LogicalPlan, Operator, Union};
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 
+use crate::balance::balanced;
 use crate::spark::guard::{is_of_one_row, may_fail};
 
-/// Longer chains of AND or OR become balanced trees.
-const MAX_CHAIN: usize = 32;
 /// A condition with no more conjuncts stays as it is.
 const MAX_CONJUNCTS: usize = 128;
 /// The first conjuncts over the same columns stay plain, so that they can leave out files and be the keys of joins.
@@ -75,15 +74,6 @@ pub fn nest_unions(plan: LogicalPlan) -> Result<LogicalPlan> {
         other => Ok(Transformed::no(other)),
     });
     nested.data()
-}
-
-/// The AND or OR of the operands, in their order.
-pub(crate) fn balanced(mut operands: Vec<Expr>, op: Operator) -> Expr {
-    if operands.len() > MAX_CHAIN {
-        let second = operands.split_off(operands.len() / 2);
-        return binary_expr(balanced(operands, op), op, balanced(second, op));
-    }
-    operands.into_iter().reduce(|left, right| binary_expr(left, op, right)).unwrap_or_else(|| lit(op == Operator::And))
 }
 
 /// A conjunct that may fail never moves ahead of one that could guard it, nor into its group.

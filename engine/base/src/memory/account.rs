@@ -21,9 +21,9 @@ use futures::{FutureExt, StreamExt, stream};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use super::quota::{Meter, Quota, Throttle};
 use super::{Limit, exhausted, policy};
 use crate::priority;
-use crate::quota::{Meter, Quota, Throttle};
 
 thread_local! {
     static CURRENT: RefCell<Option<Arc<Balance>>> = const { RefCell::new(None) };

@@ -11,7 +11,6 @@ use parking_lot::{Condvar, Mutex};
 use super::account::{Balance, unaccounted};
 use super::policy::{self, Load};
 use super::{Usage, exhausted, size};
-use crate::column_cache::Shared as Cache;
 
 const BUSY_INTERVAL: Duration = Duration::from_millis(10);
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
@@ -19,6 +18,12 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 const PURGE_INTERVAL: Duration = Duration::from_millis(50);
 /// The tasks of a killed query outlive its account by up to this time.
 const FREEING_TIME: Duration = Duration::from_millis(500);
+
+/// Memory that is given up before any query spills.
+pub(crate) trait Cache: Send + Sync {
+    /// Drops at least `bytes`, or all. False when it was empty.
+    fn evict(&self, bytes: usize) -> bool;
+}
 
 /// A limit with the queries and caches that it applies to.
 pub(crate) struct Limit {
@@ -38,7 +43,7 @@ pub(crate) struct Limit {
 
 #[derive(Default)]
 struct State {
-    caches: Vec<Weak<Cache>>,
+    caches: Vec<Weak<dyn Cache>>,
     /// When, and what was resident afterwards.
     purged: Option<(Instant, usize)>,
     /// When a killed query was last seen while the process was above its limit.
@@ -64,7 +69,7 @@ impl Limit {
         })
     }
 
-    pub(crate) fn add_cache(&self, cache: Weak<Cache>) {
+    pub(crate) fn add_cache(&self, cache: Weak<dyn Cache>) {
         let mut state = self.state.lock();
         state.caches.retain(|cache| cache.strong_count() > 0);
         state.caches.push(cache);

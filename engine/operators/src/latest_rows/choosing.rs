@@ -23,7 +23,8 @@ use lake_engine_base::volatile::calls_volatile;
 use lake_kernels::first_rows::FirstRows;
 
 use super::over;
-use crate::spilling_joins::{Side, holding};
+use crate::side::Side;
+use crate::spill_files::holding;
 
 type Batches = BoxStream<'static, Result<RecordBatch>>;
 

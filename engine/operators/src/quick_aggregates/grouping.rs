@@ -18,7 +18,8 @@ use lake_kernels::aggregates::count_below;
 
 use super::over;
 use super::table::Table;
-use crate::spilling_joins::{Side, holding};
+use crate::side::Side;
+use crate::spill_files::holding;
 
 /// A partial aggregation whose keys do not come back hands on its groups when it has so many. So they stay in the cache.
 const CACHED_GROUPS: usize = 1 << 15;

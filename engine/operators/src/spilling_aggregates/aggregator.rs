@@ -13,9 +13,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use super::buckets::Buckets;
 use super::table::Table;
 use super::{sorted_keys, wide_states};
-use crate::spill_files::max_batch_bytes;
+use crate::spill_files::{holding, max_batch_bytes};
 use crate::spilling::{Batches, KeyChanges, Resources, offload, slices};
-use crate::spilling_joins::holding;
 
 /// Larger tables may take more than a time slice to become arrays.
 const MAX_INLINE_BYTES: usize = 8 << 20;

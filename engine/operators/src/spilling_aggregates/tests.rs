@@ -3,7 +3,7 @@ use std::time::Duration;
 use datafusion::error::DataFusionError;
 
 use super::*;
-use crate::spilling::testing::{AMPLE, FULL, Fixture, substitute};
+use crate::testing::{AMPLE, FULL, Fixture, substitute};
 
 #[tokio::test]
 async fn groups_are_those_of_datafusion_when_the_pool_refuses_everything() {

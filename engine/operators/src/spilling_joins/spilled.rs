@@ -19,7 +19,7 @@ use super::blocks::{self, ROW_NUMBER, assemble, with_row_number};
 use super::buckets::Buckets;
 use super::condition::Join;
 use super::table::{Block, Probe, Table};
-use crate::bounded_batches::coalesced;
+use crate::coalesce::coalesced;
 use crate::spill_files::{SpilledRows, with_schema};
 use crate::spilling_sorts::sort;
 use crate::yielding::time_sliced;

@@ -22,8 +22,9 @@ use parking_lot::Mutex;
 
 use super::condition::Join;
 use super::kept::{compact, copy_bytes};
-use super::{Batches, Plan, Side, holding, passes_order};
-use crate::spill_files::{guaranteed_bytes, max_batch_bytes, unlimited, value_bytes, with_schema};
+use super::{Batches, Plan, passes_order};
+use crate::side::Side;
+use crate::spill_files::{guaranteed_bytes, holding, max_batch_bytes, unlimited, value_bytes, with_schema};
 use crate::yielding;
 
 /// What a hash table takes for a row.

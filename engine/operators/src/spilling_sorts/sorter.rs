@@ -24,8 +24,10 @@ use lake_kernels::views::compact;
 use tokio::sync::oneshot;
 
 use super::{MAX_TOP_K_ROWS, Plan};
-use crate::spill_files::{SpilledRows, guaranteed_bytes, max_batch_bytes, unlimited, value_bytes, with_schema};
-use crate::spilling_joins::{Side, holding};
+use crate::side::Side;
+use crate::spill_files::{
+    SpilledRows, guaranteed_bytes, holding, max_batch_bytes, unlimited, value_bytes, with_schema,
+};
 use crate::yielding::{start_blocking, time_sliced};
 
 /// Of the batches in a file.

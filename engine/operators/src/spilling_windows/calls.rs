@@ -22,9 +22,8 @@ use super::buffer::Partition;
 use super::cursors::{Arrays, Peers};
 use super::execute_bounded;
 use super::frames::{FrameAggregate, FrameStart, FrameValue};
-use crate::spill_files::value_bytes;
+use crate::spill_files::{holding, value_bytes};
 use crate::spilling::{Batches, Plan, offload, slices};
-use crate::spilling_joins::holding;
 use crate::yielding::TimeSlice;
 
 pub(super) struct Call {

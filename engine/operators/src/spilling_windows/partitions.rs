@@ -17,7 +17,7 @@ use lake_engine_base::large_values::{MAX_BATCH_BYTES, logical_bytes};
 use super::buffer::PartitionBuffer;
 use super::calls::Call;
 use super::cursors::{Cursor, concatenate};
-use crate::bounded_batches::coalesced;
+use crate::coalesce::coalesced;
 use crate::spill_files::with_schema;
 use crate::spilling::{Batches, KeyChanges, Plan, Resources};
 use crate::yielding::{TimeSlice, time_sliced};

@@ -1,6 +1,6 @@
 use datafusion::error::DataFusionError;
 
-use crate::spilling::testing::{AMPLE, FULL, Fixture, substitute};
+use crate::testing::{AMPLE, FULL, Fixture, substitute};
 
 async fn compare(fixture: &Fixture, calls: &[&str], window: &str) {
     let calls: Vec<String> =

@@ -18,7 +18,7 @@ use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRule};
 use lake_engine_functions::is_time;
 
-use crate::long_chains::balanced;
+use crate::balance::balanced;
 
 /// Functions that fail for some values, by their names in plans.
 const FAILING: [&str; 14] = [

@@ -13,8 +13,8 @@ use lake_engine_base::sql_type::sql_type;
 use lake_syntax::{self as ast, BinaryOp, ExprId, NodeId};
 
 use super::operand::Operand;
+use crate::balance::balanced;
 use crate::limits::count_expressions;
-use crate::long_chains::balanced;
 use crate::resolver::scope::{Layer, Scope};
 use crate::resolver::state::Resolver;
 use crate::spark::guard::{can_guard, guarded};

@@ -4,14 +4,12 @@ use arrow::array::RecordBatch;
 use arrow::compute::BatchCoalescer;
 use datafusion::error::Result;
 use datafusion::execution::SendableRecordBatchStream;
-use futures::stream::{self, Fuse};
+use futures::stream::{self, BoxStream, Fuse};
 use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::large_values::{MAX_BATCH_BYTES, batch_bytes};
 
-use super::slices::Batches;
-
 /// The rows in their order. A batch that is half full is not copied.
-pub(crate) fn coalesced(rows: SendableRecordBatchStream, batch_rows: usize) -> Batches {
+pub(crate) fn coalesced(rows: SendableRecordBatchStream, batch_rows: usize) -> BoxStream<'static, Result<RecordBatch>> {
     let buffer = BatchCoalescer::new(rows.schema(), batch_rows);
     let coalescer = Coalescer { rows: rows.fuse(), buffer, batch_rows, buffered_bytes: 0, large: None };
     stream::try_unfold(coalescer, Coalescer::next_batch).boxed()

@@ -29,7 +29,7 @@ impl Side {
         side
     }
 
-    pub(super) fn unsorted(origin: &Arc<dyn ExecutionPlan>, partitions: usize) -> Arc<Self> {
+    pub(crate) fn unsorted(origin: &Arc<dyn ExecutionPlan>, partitions: usize) -> Arc<Self> {
         Self::new(origin, partitions, EquivalenceProperties::new(origin.schema()))
     }
 

@@ -41,7 +41,7 @@ impl Quota {
     /// `whole` is the memory of all pools.
     pub fn new(pool: &Pool, whole: Arc<dyn MemoryPool>) -> Self {
         let memory: Arc<dyn MemoryPool> = match pool.max_memory_bytes.and_then(|bytes| usize::try_from(bytes).ok()) {
-            Some(bytes) => Arc::new(Share::new(crate::memory::pool_bytes(bytes), whole)),
+            Some(bytes) => Arc::new(Share::new(super::pool_bytes(bytes), whole)),
             None => whole,
         };
         Self { memory, cores: pool.max_cores, busy_until: Mutex::new(Instant::now()) }

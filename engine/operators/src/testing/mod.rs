@@ -16,7 +16,7 @@ use lake_engine_stores::Stores;
 use lake_engine_testing::session;
 use tempfile::TempDir;
 
-use super::Plan;
+use crate::spilling::Plan;
 
 pub(crate) const AMPLE: usize = 1 << 30;
 /// A pool of this size is taken by another query.
