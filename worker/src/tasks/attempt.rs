@@ -151,7 +151,8 @@ async fn write_shuffle(
     }
     let options = context.session_config().options();
     let probed = put_probe_below(attempt, plan, watch, options).map_err(|error| Failed::of_writer(error, &shuffle))?;
-    let compression = if attempt.launch.compresses { Compression::new(&probed) } else { Ok(None) };
+    let compresses = attempt.launch.compresses || Compression::is_required(&probed);
+    let compression = if compresses { Compression::new(&probed) } else { Ok(None) };
     let compression = compression.map_err(|error| Failed::of_writer(error, &shuffle))?;
     let stage = DefaultExecutionEngine::new()
         .create_query_stage_exec(

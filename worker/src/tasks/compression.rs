@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use arrow::datatypes::DataType;
 use ballista_core::execution_plans::sort_shuffle::SortShuffleConfig;
 use ballista_core::execution_plans::{ShuffleWriterExec, SortShuffleWriterExec};
 use ballista_core::serde::protobuf::ShuffleWritePartition;
@@ -21,6 +22,16 @@ pub(super) struct Compression {
 }
 
 impl Compression {
+    /// Ballista's writer compacts only views that are columns. Each batch of nested ones would have the strings of all batches.
+    pub(super) fn is_required(writer: &Arc<dyn ExecutionPlan>) -> bool {
+        let is_view = |kind: &DataType| matches!(kind, DataType::Utf8View | DataType::BinaryView);
+        writer.is::<SortShuffleWriterExec>()
+            && writer.children().iter().map(|input| input.schema()).any(|schema| {
+                let all = schema.flattened_fields().iter().filter(|field| is_view(field.data_type())).count();
+                all > schema.fields().iter().filter(|field| is_view(field.data_type())).count()
+            })
+    }
+
     /// The replacement of `writer`. `None` for rows without columns, and for a writer that passes several partitions
     /// through, whose sizes could not be distinguished.
     pub(super) fn new(writer: &Arc<dyn ExecutionPlan>) -> Result<Option<Self>> {
@@ -79,6 +90,28 @@ mod tests {
         let mut written = stage.unwrap().execute_query_stage(1, context).await.unwrap();
         written.sort_by_key(|partition| partition.partition_id);
         written
+    }
+
+    #[test]
+    fn only_nested_views_require_frames() {
+        let list = |item| DataType::new_list(item, true);
+        for (kind, expected) in
+            [(DataType::Utf8View, false), (list(DataType::Utf8), false), (list(list(DataType::Utf8View)), true)]
+        {
+            let schema = RecordBatch::try_from_iter([("s", arrow::array::new_empty_array(&kind))]).unwrap().schema();
+            let keys = Partitioning::Hash(vec![col("s", &schema).unwrap()], 2);
+            let input = MemorySourceConfig::try_new_exec(&[Vec::new()], schema, None).unwrap();
+            let writer = SortShuffleWriterExec::try_new(
+                "q1".into(),
+                1,
+                input,
+                String::new(),
+                keys,
+                SortShuffleConfig::new(true, 8192),
+            );
+            let writer: Arc<dyn ExecutionPlan> = Arc::new(writer.unwrap());
+            assert_eq!(Compression::is_required(&writer), expected, "{kind}");
+        }
     }
 
     /// With more partitions than rows, the partitions that the writer reports show where it has put the frames.
