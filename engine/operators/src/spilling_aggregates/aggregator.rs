@@ -9,6 +9,7 @@ use datafusion::error::Result;
 use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use futures::{StreamExt, TryStreamExt, stream};
+use lake_engine_base::memory::has_room;
 
 use super::buckets::Buckets;
 use super::table::Table;
@@ -105,6 +106,8 @@ impl Aggregator {
     /// Adds the rows, and answers with the groups that can be handed on.
     async fn push(&mut self, batch: RecordBatch) -> Result<Vec<Batches>> {
         let mut parts = Vec::new();
+        let growth = self.table.growth_bytes(batch.num_rows());
+        self.is_full |= growth > MAX_INLINE_BYTES && !has_room(growth);
         if self.is_full && self.aggregation.is_partial() {
             parts.extend(self.flush().await?);
         } else if self.is_full {

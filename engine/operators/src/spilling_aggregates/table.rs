@@ -17,6 +17,9 @@ use super::chunked::ChunkedAdapter;
 use super::lists::ListAccumulator;
 use crate::spilling::evaluate;
 
+/// Those of strings are the largest.
+const MAX_SLOT_BYTES: usize = 33;
+
 pub(super) struct Table {
     plan: Arc<AggregateExec>,
     /// `None` for an aggregation without keys.
@@ -56,6 +59,14 @@ impl Table {
 
     pub(super) fn key_bytes(&self) -> usize {
         self.keys.as_ref().map_or(0, |keys| keys.size()).saturating_sub(self.empty_bytes)
+    }
+
+    /// What the hash table would allocate at once, beside its old slots, if all of so many rows had new keys.
+    pub(super) fn growth_bytes(&self, rows: usize) -> usize {
+        // It doubles when 7/8 of its slots are taken.
+        let slots = |groups: usize| (groups * 8).div_ceil(7).next_power_of_two();
+        let next = slots(self.groups() + rows * self.plan.group_expr().groups().len());
+        if next > slots(self.groups()) { (next * MAX_SLOT_BYTES).min(2 * self.key_bytes()) } else { 0 }
     }
 
     pub(super) fn state_bytes(&self) -> usize {
