@@ -1,6 +1,6 @@
 //! Bounds the bytes of batches where operators multiply them: in functions such as `repeat`, in `unnest`, and in cross joins. Edge.
 //!
-//! DataFusion sizes batches by rows. Here such an operator gets its input in slices, and the filters and round-robin exchanges
+//! DataFusion sizes batches by rows. Here such an operator gets its input in slices, and the filters and exchanges
 //! above it do not put the slices together again.
 
 mod expressions;
@@ -25,7 +25,7 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::unnest::{ListUnnest, UnnestExec};
 use datafusion::physical_plan::{
-    ChildStats, ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties,
+    ChildStats, ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties,
     ReplaceChildrenOptions, StatisticsArgs,
 };
 use futures::{StreamExt, TryStreamExt};
@@ -75,7 +75,7 @@ fn bound(node: &Plan, has_wide_input: bool) -> Result<Option<Plan>> {
     if steps.is_empty() && uncoalesced.is_none() {
         return Ok(None);
     }
-    let step = if uncoalesced.is_some() || is_round_robin(node) { Step::Coalesce } else { Step::Pass };
+    let step = if uncoalesced.is_some() || is_unordered_exchange(node) { Step::Coalesce } else { Step::Pass };
     let mut running = uncoalesced.unwrap_or_else(|| Arc::clone(node));
     if !steps.is_empty() {
         let inputs = node.children().into_iter().zip(steps).map(|(input, step)| with_step(input, step)).collect();
@@ -96,15 +96,15 @@ fn input_steps(node: &Plan, has_wide_input: bool) -> Result<Vec<Step>> {
         let widest = Arc::new(AtomicUsize::new(0));
         return Ok(vec![Step::MeasureBuildSide(Arc::clone(&widest)), Step::SliceProbeSide(widest)]);
     }
-    if has_wide_input && is_round_robin(node) {
+    if has_wide_input && is_unordered_exchange(node) {
         return Ok(vec![Step::Unbounded]);
     }
     Ok(LargeExpressions::find(node)?.map(Arc::new).map(Step::SliceArguments).into_iter().collect())
 }
 
-fn is_round_robin(node: &Plan) -> bool {
+fn is_unordered_exchange(node: &Plan) -> bool {
     let exchange = node.downcast_ref::<RepartitionExec>();
-    exchange.is_some_and(|exchange| matches!(exchange.partitioning(), Partitioning::RoundRobinBatch(_)))
+    exchange.is_some_and(|exchange| !exchange.preserve_order())
 }
 
 /// With a target of one row, these nodes hand on each batch as it is.

@@ -6,7 +6,9 @@ use arrow::datatypes::DataType;
 use chrono::Utc;
 use datafusion::common::{ScalarValue, exec_err};
 use datafusion::logical_expr::{ColumnarValue, Volatility, create_udf};
-use datafusion::physical_plan::{ExecutionPlan, collect};
+use datafusion::physical_expr::expressions::col;
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::{ExecutionPlan, Partitioning, collect};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::EngineError;
 use lake_engine_base::large_values::{MAX_BATCH_BYTES, batch_bytes, logical_bytes, reserving};
@@ -64,6 +66,17 @@ async fn arguments_are_bounded_in_filters_aggregates_and_sorts() {
             "{text}"
         );
     }
+}
+
+#[tokio::test]
+async fn a_hash_exchange_keeps_wide_rows_in_bounded_batches() {
+    let session = session(DataFusion, 1);
+    let wide = plan(&session, "SELECT id, repeat(pad, 400) FROM t").await;
+    let keys = Partitioning::Hash(vec![col("id", &wide.schema()).unwrap()], 2);
+    let exchange = lake_engine_operators::bounded_batches::put(Arc::new(RepartitionExec::try_new(wide, keys).unwrap()));
+    let batches = collect(exchange.unwrap(), session.task_ctx()).await.unwrap();
+    assert_eq!(batches.iter().map(RecordBatch::num_rows).sum::<usize>(), 64);
+    assert!(largest(&batches) <= MAX_BATCH_BYTES);
 }
 
 #[tokio::test]
