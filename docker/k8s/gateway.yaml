@@ -43,7 +43,7 @@ spec:
             - {name: LAKE_GATEWAY_USERS, value: /run/secrets/lake/users}
             - {name: LAKE_TOKEN_FILE, value: /run/secrets/submit/submit.token}
             - {name: LAKE_GATEWAY_CORES, value: "2"}
-            - {name: LAKE_GATEWAY_MEMORY, value: 2g}
+            - {name: LAKE_GATEWAY_MEMORY, value: 2300m}
           envFrom:
             - configMapRef: {name: lake}
             - secretRef: {name: lake-store}

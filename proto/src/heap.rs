@@ -13,7 +13,7 @@ thread_local! {
     static JOINED: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Returns the free pages of no thread and of this one. Other threads follow at their next [`join_purge`].
+/// Returns the free pages that this thread owns, or none does. Other threads follow at their next [`join_purge`].
 pub fn purge() {
     PURGES.fetch_add(1, Relaxed);
     join_purge();

@@ -1,8 +1,8 @@
 //! What crosses between processes: messages, ids, error classes, the one way to open a channel; and what more than one
 //! of our programs must say in the same words: quantities, remedies, pages, defaults, how long silence is borne.
 //!
-//! Never here: decisions. Pure, except for [`channel`], [`host`], [`last_word`], [`listener`], [`masters`], [`point`] and
-//! [`program`].
+//! Never here: decisions. Pure, except for [`channel`], [`heap`], [`host`], [`last_word`], [`listener`], [`masters`],
+//! [`point`] and [`program`].
 
 pub mod alert;
 pub mod app_name;

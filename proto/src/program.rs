@@ -13,6 +13,8 @@ use crate::Fault;
 
 /// Threads that run plans, and walk expressions as deep as people write them. Only what is used of a stack takes memory.
 pub const STACK_BYTES: usize = 32 * 1024 * 1024;
+/// Each thread holds a few megabytes of the allocator. Waiting ones take turns, so under load none would end after a burst.
+const IDLE_THREAD_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The allocator's setting for how long freed memory stays with the process, in milliseconds.
 pub const PURGE_DELAY: &str = "MIMALLOC_PURGE_DELAY";
@@ -35,8 +37,7 @@ pub fn keep_memory(name: &str, arguments: &[String]) {
 pub fn runtime_builder() -> Builder {
     let mut builder = Builder::new_multi_thread();
     builder.thread_stack_size(STACK_BYTES).on_thread_park(crate::heap::join_purge).enable_all();
-    // Each thread holds a few megabytes of the allocator. Waiting ones take turns, so under load none would end after a burst.
-    builder.thread_keep_alive(Duration::from_millis(100));
+    builder.thread_keep_alive(IDLE_THREAD_TIMEOUT);
     builder
 }
 

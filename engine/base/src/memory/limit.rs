@@ -95,8 +95,7 @@ impl Limit {
     /// it can go on after the spill.
     pub(crate) fn admit(&self, reservation: &MemoryReservation, additional: usize) -> Result<()> {
         let held = reservation.size();
-        // A table doubles before it reports that.
-        let wanted = additional.saturating_add(held.min(self.bytes / 8));
+        let wanted = additional.saturating_add(policy::headroom(self.bytes, held));
         if !reservation.consumer().can_spill() || held < 2 * policy::step(self.bytes) || self.has_room(wanted) {
             return Ok(());
         }

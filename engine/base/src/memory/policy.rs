@@ -27,6 +27,11 @@ pub(super) const fn spill_mark(limit: usize) -> usize {
     limit / 16 * 13
 }
 
+/// What must be free beside an operator that holds so much: a table doubles before it reports that.
+pub(super) fn headroom(limit: usize, held: usize) -> usize {
+    held.min(limit / 8)
+}
+
 /// Less than this is not worth a measurement or a spill.
 pub(super) const fn step(limit: usize) -> usize {
     limit / 64
