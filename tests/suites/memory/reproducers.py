@@ -1,7 +1,7 @@
 """Statements that take a daemon's memory, disk or threads unless something bounds them."""
 from query import MB, Query
 
-ROWS, QUICK_ROWS = 2_500_000, 100_000
+ROWS, QUICK_ROWS = 2_500_000, 1_000_000
 QUICK = ["self-join", "sorted-answer", "distinct-beside-avg", "huge-list", "long-strings", "cancelled-join", "deep-type"]
 
 SELF_JOIN = "SELECT count(*) AS n, max(a.pad) AS x, max(b.pad) AS y FROM m.t a JOIN m.t b ON a.h = b.h"

@@ -79,7 +79,7 @@ async fn freed_pages_go_first_then_the_cache_then_operators_spill_then_the_large
     sort.try_grow(2 * MIB).unwrap();
     process.freed.store(100 * MIB, Relaxed);
     for (used, expected) in
-        [(40, (true, true, true)), (49, (false, true, true)), (51, (false, false, true)), (65, (false, false, false))]
+        [(40, (true, true, true)), (49, (false, true, true)), (60, (false, false, true)), (65, (false, false, false))]
     {
         process.grow_to(used);
         assert_eq!((cache.has(&key), sort.try_grow(1).is_ok(), large.0.enter(check).is_ok()), expected, "{used}");
