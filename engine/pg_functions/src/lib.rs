@@ -1,0 +1,1 @@
+//! PostgreSQL's values in Arrow. Pure.

@@ -1,0 +1,31 @@
+//! PostgreSQL 15's types with their text forms, casts, operators and functions, over single values. Pure.
+//!
+//! A [`Function`] has a signature as in PostgreSQL's catalogue, and [`choose`] finds the one that a call means.
+//!
+//! Never here: Arrow, plans, SQL's grammar, the catalogue of a warehouse.
+
+mod arrays;
+mod cast;
+mod datetime;
+mod error;
+mod function;
+mod json;
+mod numbers;
+mod overloads;
+mod registry;
+mod signature;
+mod sort_key;
+mod strings;
+mod types;
+mod value;
+
+pub use self::cast::{Coercion, cast, coercion};
+pub use self::datetime::{Interval, Zone};
+pub use self::error::{Error, Result};
+pub use self::function::{Call, Function, Settings};
+pub use self::numbers::Numeric;
+pub use self::overloads::{Choice, choose, common_type};
+pub use self::registry::{all_functions, functions_named};
+pub use self::signature::{Parameter, Signature};
+pub use self::types::{Modifier, ObjectKind, Type};
+pub use self::value::Value;

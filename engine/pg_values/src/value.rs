@@ -1,0 +1,61 @@
+//! One value of any type. Pure.
+
+use crate::datetime::Interval;
+use crate::numbers::Numeric;
+
+/// `==` compares representations. SQL's order and equality are those of [`Value::sort_key`].
+#[derive(Debug, Clone, Default, PartialEq)]
+pub enum Value {
+    #[default]
+    Null,
+    Bool(bool),
+    /// Of any integer type, and the id of an object. A result that is too large for its type is an error.
+    Int(i64),
+    Float4(f32),
+    Float8(f64),
+    Numeric(Numeric),
+    Text(String),
+    /// With its blanks.
+    Char(String),
+    Bytea(Vec<u8>),
+    /// Days since 1970. The least and the greatest number are `-infinity` and `infinity`.
+    Date(i32),
+    /// Microseconds since midnight.
+    Time(i64),
+    /// Microseconds since 1970, with the infinities of a date.
+    Timestamp(i64),
+    TimestampTz(i64),
+    Interval(Interval),
+    /// As it was written.
+    Json(String),
+    /// In the normal form that PostgreSQL prints.
+    Jsonb(String),
+    Uuid(u128),
+    Array(Vec<Value>),
+    Record(Vec<(String, Value)>),
+}
+
+macro_rules! conversions {
+    ($($from:ty => $variant:ident),*) => {$(
+        impl From<$from> for Value {
+            fn from(value: $from) -> Self {
+                Self::$variant(value.into())
+            }
+        }
+    )*};
+}
+
+conversions!(bool => Bool, i32 => Int, i64 => Int, f32 => Float4, f64 => Float8, Numeric => Numeric, String => Text, &str => Text,
+    Interval => Interval, Vec<Value> => Array);
+
+impl<T: Into<Value>> From<Option<T>> for Value {
+    fn from(value: Option<T>) -> Self {
+        value.map_or(Self::Null, Into::into)
+    }
+}
+
+impl Value {
+    pub fn is_null(&self) -> bool {
+        matches!(self, Self::Null)
+    }
+}
