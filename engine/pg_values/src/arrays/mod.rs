@@ -1,17 +1,23 @@
-//! Arrays and records. Pure.
+//! Arrays and records, series, and the parts of aggregates that work on collected rows. Pure.
+//!
+//! An array of several dimensions is an array of arrays. Every dimension starts at 1.
 
-use crate::error::{Error, Result};
-use crate::function::{Function, Settings};
-use crate::types::Type;
-use crate::value::Value;
+mod aggregates;
+mod arithmetic;
+#[cfg(test)]
+pub(crate) mod cases;
+mod elements;
+mod series;
+mod shape;
+mod text;
+
+pub(crate) use self::text::{parse, write};
+use crate::function::Function;
 
 pub(crate) fn functions() -> Vec<Function> {
-    Vec::new()
+    let families = [shape::functions(), elements::functions(), series::functions(), aggregates::functions()];
+    families.into_iter().flatten().collect()
 }
-/// The text must have as many dimensions as the type, or be empty.
-pub(crate) fn parse(text: &str, of: &Type, _settings: &Settings) -> Result<Value> {
-    Err(Error::invalid_input(of, text))
-}
-pub(crate) fn write(_value: &Value, _settings: &Settings, _out: &mut String) -> Result<()> {
-    Ok(())
-}
+
+#[cfg(test)]
+mod tests;
