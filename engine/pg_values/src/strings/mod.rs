@@ -1,16 +1,32 @@
 //! Strings, bytes, regular expressions and `uuid`. Pure.
 
-use crate::error::{Error, Result};
+mod bytes;
+mod case;
+mod encodings;
+mod format;
+mod like;
+mod positions;
+mod quoting;
+mod regex;
+#[cfg(test)]
+mod tests;
+mod text;
+mod uuid;
+
+pub(crate) use self::encodings::{parse_bytea, write_bytea};
+pub(crate) use self::uuid::{parse_uuid, write_uuid};
 use crate::function::Function;
 
 pub(crate) fn functions() -> Vec<Function> {
-    Vec::new()
+    let families = [
+        text::functions(),
+        case::functions(),
+        bytes::functions(),
+        encodings::functions(),
+        format::functions(),
+        quoting::functions(),
+        like::functions(),
+        regex::functions(),
+    ];
+    families.into_iter().flatten().collect()
 }
-pub(crate) fn parse_bytea(text: &str) -> Result<Vec<u8>> {
-    Err(Error::unsupported(text))
-}
-pub(crate) fn parse_uuid(text: &str) -> Result<u128> {
-    Err(Error::unsupported(text))
-}
-pub(crate) fn write_bytea(_bytes: &[u8], _out: &mut String) {}
-pub(crate) fn write_uuid(_id: u128, _out: &mut String) {}
